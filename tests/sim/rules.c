@@ -460,6 +460,10 @@ static void check_applied(const struct life *life)
              ", others were at %" PRId64,
              life->slot, revision, node->engine.applied, c->revision);
     c->revision = revision;
+    /* The entries of term 1 name the founders. Those know each other from the
+     * beginning; who joins learns of one after the other. */
+    if (node->engine.applied_term <= 1)
+        return;
     uint64_t conf = conf_hash(raft_conf_state(node->engine.raft));
     SIM_RULE(c->conf == 0 || c->conf == conf,
              "%u has another configuration after entry %" PRIu64
