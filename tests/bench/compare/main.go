@@ -38,7 +38,7 @@ type bench struct {
 	steadyRate           int
 	failovers            int
 	loginFor             time.Duration
-	steadyFor            time.Duration
+	steadyFor, tailFor   time.Duration
 	neighbourFor         time.Duration
 	many                 manySizes
 	kube                 kubeSizes
@@ -79,7 +79,7 @@ func (b *bench) sizes(short bool) {
 	b.watchers, b.watchPuts, b.idleWatchers = 10000, 60, 90000
 	b.conns = 9000
 	b.keys, b.steadyRate, b.steadyFor = 1000000, 1000, 10*time.Second
-	b.tailKeys, b.tailLeases = 500000, 100000
+	b.tailKeys, b.tailLeases, b.tailFor = 500000, 100000, 5*time.Second
 	b.failovers, b.loginFor = 10, 8*time.Second
 	b.neighbourFor = 30 * time.Minute
 	if short {
@@ -89,7 +89,7 @@ func (b *bench) sizes(short bool) {
 		b.lonePuts, b.loneRanges = 800, 4000
 		b.watchPuts, b.idleWatchers, b.conns = 20, 30000, 3000
 		b.keys, b.steadyFor = 200000, 4*time.Second
-		b.tailKeys, b.tailLeases = 150000, 30000
+		b.tailKeys, b.tailLeases, b.tailFor = 150000, 30000, 3*time.Second
 	}
 }
 
@@ -212,7 +212,7 @@ func write(path, name, report string) error {
 
 func main() {
 	b := &bench{notes: map[string]string{}, began: time.Now()}
-	var only, document, parent string
+	var only, document, parent, disturb, at string
 	var short, alone bool
 	var failovers int
 	flag.StringVar(&b.root, "root", ".", "the repository")
@@ -225,6 +225,8 @@ func main() {
 	flag.IntVar(&failovers, "failovers", 0, "how often a leader is killed")
 	flag.BoolVar(&short, "short", false, "a short, rough run")
 	flag.BoolVar(&alone, "alone", false, "without etcd")
+	flag.StringVar(&disturb, "disturb", "", "only be this disturbance of tails")
+	flag.StringVar(&at, "at", "", "with -disturb: the server's address")
 	b.scale.flags()
 	flag.Parse()
 	b.programs = []string{"chorad", "etcd"}
@@ -232,6 +234,13 @@ func main() {
 		b.programs = b.programs[:1]
 	}
 	b.sizes(short)
+	if disturb != "" {
+		if err := b.disturbAt(disturb, at); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	if failovers > 0 {
 		b.failovers = failovers
 	}

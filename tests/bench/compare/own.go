@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 )
 
@@ -154,15 +153,6 @@ func (s *steady) run(perSecond int, next func(int) (string, []byte)) {
 		path, body := next(i)
 		c.submit(&call{path: path, began: due, onEnd: s.ended}, body, true)
 		c.flush()
-	}
-}
-
-// pause sleeps to the microsecond: Go's own timers are a millisecond late,
-// which is more than a put takes.
-func pause(d time.Duration) {
-	if d > 0 {
-		t := syscall.NsecToTimespec(int64(d))
-		_ = syscall.Nanosleep(&t, nil)
 	}
 }
 

@@ -188,7 +188,7 @@ func (b *bench) reminder(text string) (quiet func()) {
 
 // ---- the steps ----
 
-// put is a load of n of the keys by transactions: etcd takes 128 operations in
+// put is a load of n puts, one key after the other, by transactions: etcd takes 128 operations in
 // one, and our client sends what fits a frame.
 func (z dbSizes) put(ctx context.Context, b *bench, s *server, n int) (float64,
 	error) {
@@ -199,13 +199,13 @@ func (z dbSizes) put(ctx context.Context, b *bench, s *server, n int) (float64,
 	// doesn't answer in time.
 	depth := max(1, 400/each)
 	rate, err := flood(ctx, s.addr, calls, depth, pathTxn, func(i int) []byte {
-		if i%max(1, calls/10) == 0 && i > 0 {
+		if i%(1e6/each) == 0 && i > 0 {
 			b.say("%s: %d of %d keys", s.program, i*each, n)
 		}
 		var body []byte
 		for k := i * each; k < min(n, (i+1)*each); k++ {
 			body = appendBytes(body, 2, appendBytes(nil, 2,
-				putRequest(nil, key(k), v)))
+				putRequest(nil, key(k%z.keys), v)))
 		}
 		return body
 	})
@@ -403,7 +403,7 @@ func (z dbSizes) compact(ctx context.Context, b *bench, s *server,
 		return err
 	}
 	out["compact"], err = z.beside(ctx, b, s, func(c *conn) error {
-		return compactNow(ctx, c, true)
+		return compactAll(ctx, b, s, c)
 	})
 	return err
 }

@@ -235,6 +235,20 @@ func (s *server) ownCPU() (time.Duration, error) {
 	return time.Duration(user+system) * (time.Second / clockTicks), nil
 }
 
+// calm waits, 20 s at most, until it has done what a load has left behind.
+func (s *server) calm(ctx context.Context) error {
+	before, err := s.ownCPU()
+	for i := 0; i < 40 && err == nil && ctx.Err() == nil; i++ {
+		time.Sleep(500 * time.Millisecond)
+		var now time.Duration
+		if now, err = s.ownCPU(); now-before <= time.Second/clockTicks {
+			break
+		}
+		before = now
+	}
+	return err
+}
+
 // clockTicks is Linux's USER_HZ, the same on every architecture Go runs on.
 const clockTicks = 100
 
