@@ -242,7 +242,8 @@ void file_dissolve(int fd, const atomic_bool *stop)
     struct timespec pause = {0, DISSOLVE_PAUSE_NS};
     struct stat st;
 
-    if (fstat(fd, &st) != 0)
+    /* Another name is somebody's backup. */
+    if (fstat(fd, &st) != 0 || st.st_nlink > 0)
         return;
     for (off_t size = st.st_size; size > DISSOLVE_BYTES;) {
         if (stop != NULL && atomic_load(stop))
@@ -252,6 +253,23 @@ void file_dissolve(int fd, const atomic_bool *stop)
             return;
         (void)nanosleep(&pause, NULL);
     }
+}
+
+int file_remove_slowly(const char *path, const atomic_bool *stop,
+                       struct errmsg *msg)
+{
+    int fd = open_retrying(path, O_WRONLY | O_NOFOLLOW, 0);
+    int err = file_remove_tree(path, msg);
+
+    if (fd < 0)
+        return err;
+    /* Else a power failure could bring it back, cut short. */
+    if (err == 0)
+        err = sync_parent_dir(path, msg);
+    if (err == 0)
+        file_dissolve(fd, stop);
+    (void)close(fd);
+    return err;
 }
 
 bool file_exists(const char *path)

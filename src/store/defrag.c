@@ -6,7 +6,6 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -181,19 +180,11 @@ static int swap_in_copy(struct defrag *d, struct errmsg *msg)
     return err;
 }
 
-/* The copy may have come far. Its name goes first, then the blocks bit by bit:
- * a truncation of hundreds of megabytes would keep the log's syncs waiting for
- * the journal. */
+/* The copy may have come far. */
 static void remove_copy(const struct defrag *d)
 {
-    int fd = open(d->path_tmp, O_WRONLY | O_CLOEXEC);
-
-    (void)file_remove_tree(d->path_tmp, NULL);
     (void)file_remove_tree(d->path_tmp_lock, NULL);
-    if (fd < 0)
-        return;
-    file_dissolve(fd, NULL);
-    close(fd);
+    (void)file_remove_slowly(d->path_tmp, NULL, NULL);
 }
 
 /* With the flush parked, what is applied meanwhile stays in memory, where reads

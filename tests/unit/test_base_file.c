@@ -288,6 +288,37 @@ static void test_dissolve(void **state)
     assert_int_equal(close(fd), 0);
 }
 
+static void test_remove_slowly(void **state)
+{
+    struct fixture *f = *state;
+    const char *path = in(f, "large");
+    int fd = open(path, O_RDWR | O_CREAT, 0600);
+
+    assert_true(fd >= 0);
+    assert_int_equal(ftruncate(fd, 20 << 20), 0);
+    assert_int_equal(file_remove_slowly(path, NULL, NULL), 0);
+    assert_false(file_exists(path));
+    assert_in_range(size_of(fd), 0, 4 << 20);
+    assert_int_equal(file_remove_slowly(path, NULL, NULL), 0);
+    assert_int_equal(close(fd), 0);
+}
+
+/* As a backup by `cp -l` has it. */
+static void test_another_name_keeps_the_contents(void **state)
+{
+    struct fixture *f = *state;
+    char *path = mem_strdup(in(f, "large"));
+    int fd = open(path, O_RDWR | O_CREAT, 0600);
+
+    assert_true(fd >= 0);
+    assert_int_equal(ftruncate(fd, 20 << 20), 0);
+    assert_int_equal(link(path, in(f, "backup")), 0);
+    assert_int_equal(file_remove_slowly(path, NULL, NULL), 0);
+    assert_int_equal(size_of(fd), 20 << 20);
+    assert_int_equal(close(fd), 0);
+    free(path);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -300,6 +331,8 @@ int main(void)
         TEST(test_relative_names),
         TEST(test_remove_tree),
         TEST(test_dissolve),
+        TEST(test_remove_slowly),
+        TEST(test_another_name_keeps_the_contents),
         TEST(test_mode_texts),
         TEST(test_open_directories),
         TEST(test_open_keys),

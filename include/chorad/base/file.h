@@ -26,7 +26,8 @@ int file_write_atomic(const char *path, const void *data, size_t len,
 int file_write_all(int fd, const void *data, size_t len, struct errmsg *msg);
 
 /* Has the disk take what was written there, so that it doesn't pile up for a sync,
- * which is still needed. An error that is told here isn't told again by that. */
+ * which is still needed. An error that is told here isn't told again by that.
+ * A `len` of 0 is all from `at` on. */
 int file_push(int fd, uint64_t at, size_t len, struct errmsg *msg);
 
 /* Makes the directory and those above it that are missing, with mode 0700,
@@ -46,6 +47,10 @@ int file_remove_tree(const char *path, struct errmsg *msg);
  * is written to the file system. Leaves the rest to the close when `stop`,
  * unless NULL, becomes true. Blocks. */
 void file_dissolve(int fd, const atomic_bool *stop);
+
+/* Removes a file in that way. Fine if there is none. */
+int file_remove_slowly(const char *path, const atomic_bool *stop,
+                       struct errmsg *msg);
 
 #define FILE_MODE_TEXT 16
 
