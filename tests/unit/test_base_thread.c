@@ -8,6 +8,8 @@
 
 #include <cmocka.h>
 
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include <sched.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
@@ -40,10 +42,54 @@ static void test_prompt(void **state)
         assert_in_range(slice_ns(), 1, usual - 1);
 }
 
+/* In the place of the clock and of the kernel: others keep the processor for
+ * `away_ns`. */
+static uint64_t now_ns;
+static uint64_t away_ns;
+static unsigned yields;
+
+uint64_t clock_mono_ns(void)
+{
+    return now_ns;
+}
+
+int sched_yield(void)
+{
+    yields++;
+    now_ns += away_ns;
+    return 0;
+}
+
+static void work_a_second(uint64_t others_ns)
+{
+    away_ns = others_ns;
+    yields = 0;
+    for (size_t i = 0; i < 1000000; i++) {
+        now_ns += 1000;
+        thread_give_way_at(i);
+    }
+}
+
+static void test_gives_way_to_small_requests(void **state)
+{
+    (void)state;
+    work_a_second(NS_PER_MS / 20);
+    assert_in_range(yields, 5000, 10000);
+}
+
+static void test_keeps_its_share_beside_busy_programs(void **state)
+{
+    (void)state;
+    work_a_second(4 * NS_PER_MS);
+    assert_in_range(yields * away_ns, 1, 130 * NS_PER_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_prompt),
+        cmocka_unit_test(test_gives_way_to_small_requests),
+        cmocka_unit_test(test_keeps_its_share_beside_busy_programs),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

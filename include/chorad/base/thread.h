@@ -2,6 +2,8 @@
 #ifndef CHORAD_BASE_THREAD_H
 #define CHORAD_BASE_THREAD_H
 
+#include <stddef.h>
+
 /* The calling thread, and those it starts from now on, get the processor sooner
  * when they wake up on a busy machine, and for shorter at a time: no more of it
  * than before. For one that sleeps often, and that all others wait for. Linux has
@@ -12,5 +14,19 @@ void thread_be_prompt(void);
  * on the processor. There is no way back for most users. Not for a thread that
  * another may have to wait for. */
 void thread_stand_back(void);
+
+/* For long work, to be called often and with no lock held that others want: lets
+ * threads go first that wait for this processor. The kernel would leave them
+ * waiting until its next tick, 1 to 4 ms, even while another processor is idle.
+ * Beside programs that never sleep the caller loses a ninth of its time at most. */
+void thread_give_way(void);
+
+/* The same in the i-th round of a loop whose rounds take a microsecond or so.
+ * Short loops never give way. */
+static inline void thread_give_way_at(size_t i)
+{
+    if (i % 64 == 63)
+        thread_give_way();
+}
 
 #endif
