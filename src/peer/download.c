@@ -17,8 +17,10 @@
 #include <string.h>
 #include <unistd.h>
 
-/* Bytes that are written by one job, and twice as many that may wait. */
-#define BATCH ((size_t)512 << 10)
+/* Bytes that are written by one job, and twice as many that may wait. Each
+ * batch is on the disk before the next: piled up for the sync at the end they would
+ * keep it from everybody else for seconds. */
+#define BATCH ((size_t)256 << 10)
 
 struct download {
     struct peers *peers;
@@ -106,6 +108,8 @@ static void on_work(uv_work_t *work)
         err = open_tmp(d);
     if (err == 0 && d->writing.len > 0)
         err = file_write_all(d->fd, d->writing.data, d->writing.len, &d->msg);
+    if (err == 0)
+        err = file_push(d->fd, 0, 0, &d->msg);
     if (err == 0 && d->syncing)
         err = make_durable(d);
     /* What is whole has lost its temporary name here, so that only the

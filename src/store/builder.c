@@ -4,12 +4,13 @@
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
+#include "chorad/base/thread.h"
 #include <errno.h>
 #include <stdlib.h>
 
-/* A transaction's: large ones spare syncs, but LMDB keeps all of it in memory,
- * and what is synced in one go keeps the disk from others. */
-#define TXN_BYTES (16 << 20)
+/* A transaction's. It goes to the disk in one go, and keeps that from others. None
+ * is synced: a store that isn't finished is thrown away. */
+#define TXN_BYTES (256 << 10)
 
 struct store_builder {
     char *dir;
@@ -18,6 +19,7 @@ struct store_builder {
     MDB_cursor *cursor; /* of `bucket`, in `txn` */
     enum store_bucket bucket;
     uint64_t txn_bytes;
+    size_t records;
     uint8_t *value; /* a value with its CRC behind it */
     size_t value_cap;
     int failed;
@@ -43,17 +45,24 @@ static int begin_builder_txn(struct store_builder *b, struct errmsg *msg)
 static int commit_builder_txn(struct store_builder *b, struct errmsg *msg)
 {
     MDB_txn *txn = b->txn;
+    int fd;
+    int err;
 
     /* Forgotten first: LMDB frees the transaction even where its commit
      * fails. */
     b->txn = NULL;
     b->cursor = NULL;
-    return builder_err(b, mdb_txn_commit(txn), "commit", msg);
+    err = builder_err(b, mdb_txn_commit(txn), "commit", msg);
+    if (err < 0)
+        return err;
+    CHECK(mdb_env_get_fd(b->env->mdb, &fd) == 0);
+    err = file_push(fd, 0, 0, msg);
+    return err < 0 ? err_wrap(msg, err, "%s", b->dir) : 0;
 }
 
 static int open_env(struct store_builder *b, uint64_t bytes, struct errmsg *msg)
 {
-    struct env_config config = {.map_bytes = STORE_MAP_BYTES};
+    struct env_config config = {.map_bytes = STORE_MAP_BYTES, .no_sync = true};
     char *path = mem_printf("%s/" STORE_FILE, b->dir);
     int err;
 
@@ -168,6 +177,7 @@ int store_builder_put(struct store_builder *b, enum store_bucket bucket,
                       struct bytes key, struct bytes value, struct errmsg *msg)
 {
     CHECK(b->failed == 0 && bucket < STORE_BUCKETS);
+    thread_give_way_at(b->records++);
     b->failed = build_record(b, bucket, key, value, msg);
     return b->failed;
 }
@@ -184,6 +194,8 @@ int store_builder_finish(struct store_builder *b, struct errmsg *msg)
     err = builder_err(b, err, "finish", msg);
     if (err == 0)
         err = commit_builder_txn(b, msg);
+    if (err == 0)
+        err = builder_err(b, mdb_env_sync(b->env->mdb, 1), "sync", msg);
     if (err == 0)
         err = file_sync_dir(b->dir, msg);
     b->failed = err;

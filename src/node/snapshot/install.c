@@ -143,7 +143,9 @@ static void close_install(struct node_work *work)
 
     domain_close(&in->made);
     if ((in->dir != NULL && file_remove_tree(in->dir, &msg) < 0) ||
-        ((!in->wanted || in->done) && file_remove_tree(image, &msg) < 0))
+        ((!in->wanted || in->done) &&
+         file_remove_slowly(image, &in->snapshots->engine->stop_works, &msg) <
+             0))
         log_warn("failed to clean up behind a snapshot",
                  LOG_STR("error", msg.text));
 }

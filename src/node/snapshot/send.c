@@ -15,6 +15,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/thread.h"
 #include "chorad/snapshot.h"
@@ -57,9 +58,14 @@ struct snapshot_send {
 
 /* ---- the thread ---- */
 
+/* What a pipe holds. The image comes page by page, and each write is a turn of
+ * the loop, here and at the member that gets it. */
+#define PIECE_BYTES ((size_t)64 << 10)
+
 struct image {
     struct snapshot_send *send;
     struct store_reader *reader;
+    struct buf piece;
     uint64_t since_ns; /* see store_rest */
     struct errmsg *msg;
 };
@@ -95,24 +101,27 @@ static int on_image_begin(void *arg, const struct snapshot_info *info)
     return 0;
 }
 
-static int on_image_write(void *arg, struct bytes bytes)
+static int pipe_piece(struct image *image)
 {
-    struct image *image = arg;
     uint64_t began_ns;
+    int err;
 
     store_rest(image->send->snapshots->domain->store, &image->since_ns);
     began_ns = clock_mono_ns();
-    while (bytes.len > 0) {
-        ssize_t n = write(image->send->pipe[1], bytes.data, bytes.len);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return err_errno(image->msg, errno, "sending it");
-        bytes = bytes_of(bytes.data + n, bytes.len - (size_t)n);
-    }
+    err = file_write_all(image->send->pipe[1], image->piece.data,
+                         image->piece.len, image->msg);
+    image->piece.len = 0;
     /* It may have waited for the member. */
     image->since_ns += clock_mono_ns() - began_ns;
-    return 0;
+    return err < 0 ? err_wrap(image->msg, err, "sending it") : 0;
+}
+
+static int on_image_write(void *arg, struct bytes bytes)
+{
+    struct image *image = arg;
+
+    buf_append(&image->piece, bytes.data, bytes.len);
+    return image->piece.len >= PIECE_BYTES ? pipe_piece(image) : 0;
 }
 
 static int read_for_image(struct image *image)
@@ -125,6 +134,9 @@ static int read_for_image(struct image *image)
         return err_set(image->msg, err, "reading the store: %s", err_text(err));
     err = snapshot_write(image->reader, &sink, image->msg);
     store_read_end(image->reader);
+    if (err == 0)
+        err = pipe_piece(image);
+    buf_close(&image->piece);
     return err;
 }
 
@@ -147,6 +159,7 @@ static void *send_thread(void *arg)
     struct snapshot_send *s = arg;
     struct errmsg msg = {""};
 
+    (void)pthread_setname_np(pthread_self(), "snapshot");
     thread_stand_back();
     s->err = make_image(s, &msg);
     if (s->err < 0)
