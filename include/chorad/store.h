@@ -104,12 +104,10 @@ uint64_t store_flushed_index(const struct store *store);
  * down by it. */
 uint64_t store_pending_bytes(const struct store *store);
 
-/* The pace of long work beside the store's clients: sleeps for as long as the
- * calling thread has worked since the last time, so that it takes half of the
- * processor or of the disk at most; not where nobody writes, or so much is
- * queued that the work has to end. To be called often: it sleeps once there is a
- * millisecond to sleep. *since_ns is the caller's to keep, 0 at first; what it
- * waits for others it adds. */
+/* The pace of long work beside the store's clients: gives way on the processor,
+ * and sleeps as base/backoff.h says; not where so much is queued that the work has
+ * to end. To be called often. *since_ns is the caller's to keep, 0 at first; what
+ * it waits for others it adds. */
 void store_rest(const struct store *store, uint64_t *since_ns);
 
 /* Calls done(arg, err) on the flush thread once everything queued before is

@@ -18,6 +18,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/size.h"
+#include "chorad/base/thread.h"
 #include "record.h"
 #include <stdlib.h>
 
@@ -72,11 +73,6 @@ static bool note_dropped(struct compaction *c, const struct item *item,
 
         if (c->n_dropped == max)
             return false;
-        if (c->n_dropped == c->cap_dropped) {
-            c->cap_dropped = c->cap_dropped == 0 ? 1024 : 2 * c->cap_dropped;
-            c->dropped =
-                mem_realloc(c->dropped, c->cap_dropped * sizeof(c->dropped[0]));
-        }
         item_get(item, c->noted, &at);
         c->dropped[c->n_dropped++] = (struct mvcc_rev){at.main, at.sub};
     }
@@ -94,6 +90,12 @@ static bool compact_chunk(struct mvcc *mvcc, struct compaction *c, bool resumed)
     size_t notes_max = c->n_dropped + CHUNK_REVS;
     size_t n_gone = 0;
 
+    /* Before the lock: megabytes may have to move for it. */
+    if (c->cap_dropped < notes_max) {
+        c->cap_dropped = 2 * notes_max;
+        c->dropped =
+            mem_realloc(c->dropped, c->cap_dropped * sizeof(c->dropped[0]));
+    }
     pthread_rwlock_wrlock(&mvcc->lock);
     index_seek(&mvcc->index, bytes_of(c->resume.data, c->resume.len),
                resumed && c->noted == 0, bytes_of(NULL, 0), &cursor);
@@ -137,10 +139,21 @@ static int order_revs(const void *a, const void *b)
     return (l->sub > r->sub) - (l->sub < r->sub);
 }
 
+/* A million of them are sorted for a tenth of a second. */
+static int order_giving_way(const void *a, const void *b, void *arg)
+{
+    size_t *compared = arg;
+
+    thread_give_way_at((*compared)++);
+    return order_revs(a, b);
+}
+
 static void begin_records(struct compaction *c)
 {
-    if (c->n_dropped > 0)
-        qsort(c->dropped, c->n_dropped, sizeof(c->dropped[0]), order_revs);
+    size_t compared = 0;
+
+    qsort_r(c->dropped, c->n_dropped, sizeof(c->dropped[0]), order_giving_way,
+            &compared);
     metric_observe(metrics_index_pause_ms(), (double)ms_since(c->began_ns));
     hasher_init(&c->hasher, c->request.prev, c->request.rev, c->any_kept);
     c->phase = PHASE_RECORDS;
@@ -170,6 +183,7 @@ static int64_t step_index(struct mvcc *mvcc, struct compaction *c)
         }
     }
     for (int i = 0; i < STEP_CHUNKS; i++) {
+        thread_give_way();
         if (!compact_chunk(mvcc, c, true)) {
             begin_records(c);
             break;
@@ -223,6 +237,7 @@ static int64_t step_records(struct mvcc *mvcc, struct compaction *c,
                             struct store_txn *txn)
 {
     uint64_t begin = clock_mono_ns();
+    uint64_t deleted = c->deleted;
     uint8_t space[REV_KEY_MAX];
     struct bytes from = rev_encode((struct rev_key){.rev = c->next}, space);
 
@@ -233,7 +248,10 @@ static int64_t step_records(struct mvcc *mvcc, struct compaction *c,
         return -1;
     if (c->batch == mvcc->config.compact_batch) {
         metric_observe(metrics_db_pause_ms(), (double)ms_since(begin));
-        return (int64_t)mvcc->config.compact_pause_ns;
+        /* The pause is for what was written. Most of a large store is only
+         * read, at each compaction, and would take 10 s a million records. */
+        return c->deleted > deleted ? (int64_t)mvcc->config.compact_pause_ns
+                                    : 0;
     }
     /* In the transaction of the last deletions, so that it is never there
      * before they are. */

@@ -2,6 +2,7 @@
  * the tail or the store without it. */
 #include "internal.h"
 
+#include "chorad/base/thread.h"
 #include "record.h"
 #include <stdlib.h>
 #include <string.h>
@@ -334,6 +335,7 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
             .version = hit->version,
             .record = hit->record};
 
+        thread_give_way_at(i);
         if (wants_records(walk->want) && kv.record.data == NULL) {
             /* One transaction for all of the chunk that isn't in the tail. */
             if (!reading)
@@ -400,8 +402,11 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
         walk.left = 0;
     if (reader->hits == NULL)
         reader->hits = mem_alloc(CHUNK_HITS * sizeof(*reader->hits));
-    while (err == 0 && !walk.done)
+    while (err == 0 && !walk.done) {
+        if (walk.resumed)
+            thread_give_way();
         err = walk_chunk(&walk, visitor);
+    }
     *count = walk.count;
     return err;
 }

@@ -5,6 +5,7 @@
 #include "checkpoint.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/thread.h"
 #include "compact.h"
 #include "records.h"
 
@@ -46,7 +47,7 @@ static void take_record(struct restore *r, const struct record_head *head)
         r->met = true;
         return;
     }
-    r->records++;
+    thread_give_way_at(r->records++);
     index_record(r, head);
 }
 

@@ -1,6 +1,7 @@
 /* The flush thread: batches, jobs, and those who wait for them. */
 #include "internal.h"
 
+#include "chorad/base/backoff.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
@@ -343,11 +344,12 @@ static void run_job_step(struct store *store, struct store_job *job)
     pthread_mutex_unlock(&store->lock);
     err = store_job_step(store, job, &pause_ns, &disk_failed, &msg);
     now = clock_mono_ns();
-    /* At least as long as the step took the disk is left alone. */
-    if (pause_ns >= 0)
+    if (pause_ns >= 0) {
+        uint64_t rest_ns = backoff_rest_ns(now - began, now);
+
         job->not_before_ns =
-            now + ((uint64_t)pause_ns > now - began ? (uint64_t)pause_ns
-                                                    : now - began);
+            now + ((uint64_t)pause_ns > rest_ns ? (uint64_t)pause_ns : rest_ns);
+    }
     /* A job that has failed by itself ends alone; the disk takes the member
      * with it. */
     if (err < 0 && disk_failed)
@@ -451,6 +453,7 @@ void *store_flush_main(void *arg)
 {
     struct store *store = arg;
 
+    (void)pthread_setname_np(pthread_self(), "flush");
     pthread_mutex_lock(&store->lock);
     for (;;) {
         /* First those who wait for what has just been written; a store that has

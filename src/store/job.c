@@ -3,6 +3,7 @@
 
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
+#include "chorad/base/thread.h"
 #include <stdlib.h>
 
 /* A damaged record ends only the job: it has raised the alarm. Where the disk
@@ -99,7 +100,8 @@ int store_txn_scan(struct store_txn *txn, enum store_bucket bucket,
     if (err < 0)
         return txn_fail(txn, err);
     err = move_scan(&scan, from.len == 0 ? MDB_FIRST : MDB_SET_RANGE);
-    while (err == 0 && !scan.stop) {
+    for (size_t i = 0; err == 0 && !scan.stop; i++) {
+        thread_give_way_at(i);
         err = judge_record(&scan, judge, arg);
         /* Behind a deleted record this is the one that took its place. */
         if (err == 0 && !scan.stop)

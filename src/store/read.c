@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/thread.h"
 #include <sched.h>
 #include <stdlib.h>
 
@@ -293,13 +294,15 @@ struct scan {
     enum store_bucket bucket;
     store_visit_cb visit;
     void *arg;
+    size_t visited;
 };
 
 static int visit_record(void *arg, struct bytes key, struct bytes data)
 {
-    const struct scan *scan = arg;
+    struct scan *scan = arg;
     struct bytes value;
 
+    thread_give_way_at(scan->visited++);
     if (store_record_check(scan->bucket, key, data, &value))
         return scan->visit(scan->arg, key, value);
     store_report_corrupt(scan->reader->store, scan->bucket, key);
@@ -309,7 +312,7 @@ static int visit_record(void *arg, struct bytes key, struct bytes data)
 int store_scan(struct store_reader *reader, enum store_bucket bucket,
                struct bytes from, store_visit_cb visit, void *arg)
 {
-    struct scan scan = {reader, bucket, visit, arg};
+    struct scan scan = {reader, bucket, visit, arg, 0};
     MDB_val k = {from.len, (void *)from.data};
     MDB_val v;
     MDB_cursor *cursor;

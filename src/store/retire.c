@@ -8,9 +8,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/thread.h"
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 struct retiree {
     struct retiree *next;
@@ -20,19 +18,15 @@ struct retiree {
     atomic_bool done;
 };
 
+/* While it is mapped still: its pages leave the map bit by bit, too. All at once
+ * they would keep the process's threads from mapping any memory meanwhile. */
 static void give_blocks_back(const struct retiree *r)
 {
-    int mdb_fd;
     int fd;
 
-    CHECK(mdb_env_get_fd(r->env->mdb, &mdb_fd) == 0);
-    /* LMDB closes its own; the blocks go with the last one. */
-    fd = fcntl(mdb_fd, F_DUPFD_CLOEXEC, 0);
-    store_env_close(r->env);
-    if (fd < 0)
-        return;
+    CHECK(mdb_env_get_fd(r->env->mdb, &fd) == 0);
     file_dissolve(fd, &r->store->stop_retiring);
-    close(fd);
+    store_env_close(r->env);
 }
 
 static void *run_retiree(void *arg)

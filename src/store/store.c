@@ -1,10 +1,12 @@
 /* Opening and closing the store, and what the loop queues. */
 #include "internal.h"
 
+#include "chorad/base/backoff.h"
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
+#include "chorad/base/thread.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -20,7 +22,7 @@
 /* What is queued is memory, and the node takes no proposals once there is very
  * much of it. */
 #define HURRY_BYTES ((uint64_t)64 << 20)
-#define REST_MIN_NS 1000000u
+#define WORK_MIN_NS 1000000u
 #define REST_MAX_NS 100000000u
 
 /* LMDB alone would let a second process in. Ours holds parts of the state in
@@ -351,19 +353,22 @@ uint64_t store_pending_bytes(const struct store *store)
 
 void store_rest(const struct store *store, uint64_t *since_ns)
 {
-    uint64_t pending = store_pending_bytes(store);
     uint64_t now_ns = clock_mono_ns();
     uint64_t worked_ns = now_ns - *since_ns;
+    uint64_t rest_ns;
 
-    if (*since_ns == 0 || pending == 0 || pending >= HURRY_BYTES) {
+    if (*since_ns == 0 || store_pending_bytes(store) >= HURRY_BYTES) {
         *since_ns = now_ns;
         return;
     }
-    if (worked_ns < REST_MIN_NS)
+    thread_give_way();
+    if (worked_ns < WORK_MIN_NS)
         return;
-    if (worked_ns > REST_MAX_NS)
-        worked_ns = REST_MAX_NS;
-    (void)nanosleep(&(struct timespec){.tv_nsec = (long)worked_ns}, NULL);
+    rest_ns = backoff_rest_ns(worked_ns, now_ns);
+    if (rest_ns > REST_MAX_NS)
+        rest_ns = REST_MAX_NS;
+    if (rest_ns > 0)
+        (void)nanosleep(&(struct timespec){.tv_nsec = (long)rest_ns}, NULL);
     *since_ns = clock_mono_ns();
 }
 

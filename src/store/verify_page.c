@@ -2,6 +2,7 @@
 #include "verify.h"
 
 #include "chorad/base/be.h"
+#include "chorad/base/thread.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -119,6 +120,7 @@ int verify_mark(struct verify *v, uint64_t page, const char *what)
                               "free",
                               page);
     v->seen[page / 8] |= bit;
+    thread_give_way_at(v->done);
     return ++v->done % TELL_PAGES == 0 ? verify_tell(v) : 0;
 }
 

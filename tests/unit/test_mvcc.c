@@ -56,6 +56,20 @@ static void sleep_ms(long ms)
 
 /* ---- compaction -------------------------------------------------------- */
 
+static void test_no_pause_behind_what_is_only_read(void **state)
+{
+    struct kv *kv = *state;
+
+    set_batch(kv, 7, 3600000000000);
+    put_rounds(kv, 1, 100);
+    kv_put(kv, "key0099", "newer");
+    assert_int_equal(mvcc_compact(kv->mvcc, 102, NULL, NULL), 0);
+    kv_flush(kv);
+    for (int i = 0; records_on_disk(kv) != 100 && i < 2000; i++)
+        sleep_ms(10);
+    assert_int_equal(records_on_disk(kv), 100);
+}
+
 static void test_cut_off_compaction_goes_on(void **state)
 {
     struct kv *kv = *state;
@@ -529,6 +543,7 @@ int main(void)
         KV_TEST(test_bumped_revision),
         KV_TEST(test_compaction_of_long_histories),
         KV_TEST(test_no_compaction_follows_one_that_failed),
+        KV_TEST(test_no_pause_behind_what_is_only_read),
         KV_TEST(test_metrics),
         KV_TEST(test_visitor_stops),
         KV_TEST(test_budget),
