@@ -15,9 +15,10 @@
 
 /* Small output is copied into such pieces. */
 #define CHUNK_BYTES ((size_t)16 * 1024)
-/* A connection's turn. */
+/* A connection's turn. All others of its shard wait meanwhile: to read so much of
+ * a long answer from the store and write it takes 0.1 ms. */
 #define INPUT_BYTES ((size_t)16 * 1024)
-#define OUTPUT_BYTES ((size_t)256 * 1024)
+#define OUTPUT_BYTES ((size_t)64 * 1024)
 /* Pieces that leave by one writev. */
 #define VECTORS 64
 /* All that one read can bring of plaintext: with the record that its first

@@ -14,10 +14,10 @@
 #include <string.h>
 
 /* What is encrypted at once: a whole number of full records. */
-#define ENCRYPT_BYTES (OUTPUT_BYTES / 2)
+#define ENCRYPT_BYTES (2 * OUTPUT_BYTES)
 /* A client may ask for new keys again and again and not read the answers: they
  * are put whether the socket takes them or not. */
-#define CIPHERTEXT_MAX (2 * OUTPUT_BYTES)
+#define CIPHERTEXT_MAX (4 * ENCRYPT_BYTES)
 
 static void put_ciphertext(void *arg, struct bytes ciphertext)
 {

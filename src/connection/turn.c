@@ -10,6 +10,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/thread.h"
 #include "chorad/base/units.h"
 
 #include <stdlib.h>
@@ -194,6 +195,9 @@ static void on_prepare(uv_prepare_t *prepare)
         do_turn_work(shard);
     set_shard_clock(shard);
     observe_turn(shard);
+    /* With a long answer under way it never sleeps. */
+    if (shard->shared_out)
+        thread_give_way();
     shard->slept = true;
     atomic_store(&shard->asleep, true);
     if (shard->dirty != NULL || shard->dying != NULL ||

@@ -10,6 +10,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/pb.h"
+#include "chorad/base/thread.h"
 
 #include <string.h>
 
@@ -17,7 +18,7 @@
 #define FIRST_LIMIT 10
 /* About a piece's length (at most twice that, unless values are longer): the
  * shard's other calls wait as long as it is made. */
-#define PIECE_BYTES (128 * 1024)
+#define PIECE_BYTES (64 * 1024)
 
 /* etcdserverpb.RangeStreamResponse and RangeResponse (proto/rpc_kv.proto). */
 enum { STREAM_RESPONSE = 1, RESPONSE_MORE = 3, RESPONSE_COUNT = 4 };
@@ -158,6 +159,7 @@ static void advance_stream(struct range_stream *s)
         rpc_finish(s->call, err);
         return;
     }
+    thread_give_way();
     err = next_piece(s, &last);
     if (err < 0 || last)
         finish_stream(s, err);
