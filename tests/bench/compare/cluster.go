@@ -45,13 +45,20 @@ func clusterWorks() []work {
 					b.loneRanges/2, get("l")(b)...)
 			})),
 		{name: "failover", group: "cluster", members: 3, once: true,
-			run: failover, rows: []row{{name: "failover", unit: "s",
-				title: "three members: from the leader's `kill -9` until " +
-					"another member has taken a put"}}},
+			run: failover, rows: []row{
+				{name: "failover", unit: "s", aims: []aim{{of: "value", alone: 0.15}},
+					title: "three members: from the leader's `kill -9` until " +
+						"another member has taken a put, median"},
+				{name: "failover-worst", unit: "s", aims: []aim{{of: "value", alone: 0.5}},
+					title: "the same, at worst"},
+				{name: "failover-put", unit: "s",
+					title: "the slowest of 200 puts a second meanwhile, in all rounds"},
+			}},
 		{name: "handover", group: "cluster", members: 3, once: true,
 			run: handover, rows: []row{{name: "handover", unit: "s",
+				aims: []aim{{of: "value", alone: 0.1}},
 				title: "three members: the slowest put at another member " +
-					"when the leader is told to stop"}}},
+					"when the leader is told to stop, in all rounds"}}},
 	}
 }
 
@@ -68,18 +75,18 @@ func ofCluster(w work) work {
 	return w
 }
 
-// failover kills the leader again and again; the value is the median.
+// failover kills the leader again and again.
 func failover(ctx context.Context, b *bench, s *server) (samples, error) {
 	took, slowest, err := endLeaders(ctx, b, s, os.Kill)
 	if err != nil {
 		return nil, err
 	}
-	b.note(s.program, "failover", fmt.Sprintf(
-		"took a put again %s s after its leader was killed, beside 200 puts a "+
-			"second (each of %d; median %s, at most %s; the slowest of the "+
-			"puts beside it %s)", numbers(took), len(took),
-		number(median(took)), number(slices.Max(took)), numbers(slowest)))
-	return samples{"failover": {value: median(took)}}, nil
+	b.say("%s: took a put again after %s s", s.program, numbers(took))
+	b.note(s.program, "failover", fmt.Sprintf("had its leader killed %d times",
+		len(took)))
+	return samples{"failover": {value: median(took)},
+		"failover-worst": {value: slices.Max(took)},
+		"failover-put":   {value: slices.Max(slowest)}}, nil
 }
 
 // handover is the same with leaders that stop in order.
@@ -88,12 +95,11 @@ func handover(ctx context.Context, b *bench, s *server) (samples, error) {
 	if err != nil {
 		return nil, err
 	}
-	b.note(s.program, "handover", fmt.Sprintf(
-		"took %s s for the slowest of 200 puts a second when its leader was "+
-			"told to stop (each of %d; median %s, at most %s)",
-		numbers(slowest), len(slowest), number(median(slowest)),
-		number(slices.Max(slowest))))
-	return samples{"handover": {value: median(slowest)}}, nil
+	b.say("%s: the slowest puts took %s s", s.program, numbers(slowest))
+	b.note(s.program, "handover", fmt.Sprintf("had its leader stopped %d times; "+
+		"the median of the slowest puts is %s s", len(slowest),
+		number(median(slowest))))
+	return samples{"handover": {value: slices.Max(slowest)}}, nil
 }
 
 // endLeaders says how long each time another member took no put, and how long

@@ -193,6 +193,17 @@ func (b *bench) report(all results, failures map[string]string,
 	return t.String()
 }
 
+// section is the document's place for what was asked for.
+func (b *bench) section() string {
+	switch {
+	case b.scale.asked:
+		return "scale"
+	case len(b.only) > 0:
+		return strings.Join(b.only, ",")
+	}
+	return "measured"
+}
+
 // write puts the report between the marks of that name in the document.
 func write(path, name, report string) error {
 	beginMark := "<!-- " + name + ": begin -->\n"
@@ -294,11 +305,7 @@ func (b *bench) main(parent, document string) int {
 		return 1
 	}
 	if document != "" {
-		name := "measured"
-		if b.scale.asked {
-			name = "scale"
-		}
-		if err := write(document, name, report); err != nil {
+		if err := write(document, b.section(), report); err != nil {
 			fmt.Fprintln(os.Stderr, "error:", err)
 			return 1
 		}

@@ -17,7 +17,9 @@ var leaderChanges = regexp.MustCompile(`(?m)^etcd_server_leader_changes_seen_tot
 // neighbourWorks ask whether a leader stays one while its machine has far too much to do.
 func neighbourWorks() []work {
 	return []work{{name: "elections", group: "elections", asked: true, once: true, members: 3,
-		run: besideBusyNeighbour, rows: []row{{name: "elections",
+		// Half an hour of puts is more than the quota.
+		flags: []string{"--auto-compaction-retention", "1m", "--quota-backend-bytes", fmt.Sprint(8 << 30)},
+		run:   besideBusyNeighbour, rows: []row{{name: "elections",
 			title: "three members beside a busy neighbour, 100 connections, 1000 clients: put"}}}}
 }
 
@@ -27,7 +29,7 @@ func besideBusyNeighbour(ctx context.Context, b *bench, s *server) (samples, err
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	for range 2 * runtime.NumCPU() {
-		burner := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
+		burner := exec.CommandContext(ctx, "nice", "sh", "-c", "while :; do :; done")
 		if err := burner.Start(); err != nil {
 			return nil, err
 		}

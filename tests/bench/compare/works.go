@@ -102,7 +102,7 @@ func works(b *bench) []work {
 					append([]string{"txn-mixed", "--limit=10"},
 						sized(b)...)...)
 			}),
-		benchWork("put-1", alone+"put", []aim{{of: "p50", atMost: 0.7}},
+		benchWork("put-1", alone+"put", []aim{{of: "p50", atMost: 0.6}},
 			func(ctx context.Context, b *bench, s *server) (sample, error) {
 				return benchmark(ctx, b, s, 1, 1, b.lonePuts,
 					append([]string{"put"}, sized(b)...)...)
