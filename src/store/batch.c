@@ -33,10 +33,11 @@ static int batch_cursor(struct batch *b, enum store_bucket bucket,
 /* It isn't the last one, which LMDB may have in any case. */
 static int look_at_leaf(const struct batch *b, struct bytes key)
 {
+    struct store_early early = {.env = b->env, .txn = b->txn};
     struct bytes data;
 
     if (!atomic_load(&b->env->unchecked) ||
-        store_early_get(b->env, b->txn, key, &data) != ERR_CORRUPT)
+        store_early_get(&early, key, &data) != ERR_CORRUPT)
         return 0;
     return MDB_CORRUPTED;
 }

@@ -43,14 +43,14 @@ struct store_check {
 /* ---- reading meanwhile ---- */
 
 /* The file as the transaction sees it, and the bucket in it. */
-static int begin_early(const struct store_env *env, MDB_txn *txn,
-                       struct verify *v, struct verify_tree *t,
-                       struct lmdb_db *db)
+static int begin_early(struct store_early *early, struct verify *v,
+                       struct verify_tree *t, struct lmdb_db *db)
 {
+    const struct store_env *env = early->env;
     const char *name = store_bucket_name(STORE_KEY);
     MDB_val key = {strlen(name), (void *)name};
     MDB_val value;
-    int err = mdb_get(txn, env->main, &key, &value);
+    int err = mdb_get(early->txn, env->main, &key, &value);
 
     if (err != 0)
         return store_err(v->msg, err, v->path);
@@ -59,7 +59,9 @@ static int begin_early(const struct store_env *env, MDB_txn *txn,
     *db = verify_read_db(value.mv_data);
     v->map = env->map;
     v->page_bytes = env->page_size;
-    v->size = store_env_file_size(env);
+    if (early->file_bytes == 0)
+        early->file_bytes = store_env_file_size(env);
+    v->size = early->file_bytes;
     v->meta.last_page = v->size / v->page_bytes - 1;
     t->v = v;
     t->name = name;
@@ -114,15 +116,15 @@ static int scan_leaf(struct early_scan *scan, uint64_t root,
     return err == 0 ? verify_one_leaf(&scan->tree, leaf, bounds) : err;
 }
 
-int store_early_scan(const struct store_env *env, MDB_txn *txn,
-                     struct bytes from, store_disk_cb visit, void *arg)
+int store_early_scan(struct store_early *early, struct bytes from,
+                     store_disk_cb visit, void *arg)
 {
     struct errmsg msg = {""};
     struct verify v = {.msg = &msg, .path = STORE_FILE};
     struct early_scan scan = {.from = from, .visit = visit, .arg = arg};
     struct verify_bounds bounds;
     struct lmdb_db db = {.root = NO_ROOT};
-    int err = begin_early(env, txn, &v, &scan.tree, &db);
+    int err = begin_early(early, &v, &scan.tree, &db);
 
     if (err == 0 && db.root == NO_ROOT)
         return 0;
@@ -153,11 +155,11 @@ static int take_if_equal(void *arg, struct bytes key, struct bytes data)
     return STORE_ENOUGH;
 }
 
-int store_early_get(const struct store_env *env, MDB_txn *txn, struct bytes key,
+int store_early_get(struct store_early *early, struct bytes key,
                     struct bytes *data)
 {
     struct early_get get = {key, data};
-    int err = store_early_scan(env, txn, key, take_if_equal, &get);
+    int err = store_early_scan(early, key, take_if_equal, &get);
 
     if (err == STORE_ENOUGH)
         return 0;

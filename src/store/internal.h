@@ -362,9 +362,14 @@ void store_end_check(struct store *store);
  * lie on disk. The visitor returns what that of store_scan does, and so does the
  * scan. */
 typedef int (*store_disk_cb)(void *arg, struct bytes key, struct bytes data);
-int store_early_scan(const struct store_env *env, MDB_txn *txn,
-                     struct bytes from, store_disk_cb visit, void *arg);
-int store_early_get(const struct store_env *env, MDB_txn *txn, struct bytes key,
+struct store_early {
+    const struct store_env *env;
+    MDB_txn *txn;
+    uint64_t file_bytes; /* 0 at first: asked for once in a transaction */
+};
+int store_early_scan(struct store_early *early, struct bytes from,
+                     store_disk_cb visit, void *arg);
+int store_early_get(struct store_early *early, struct bytes key,
                     struct bytes *data);
 
 /* job.c */

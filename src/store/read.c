@@ -24,6 +24,7 @@ struct store_reader {
     struct store *store;
     struct store_env *env; /* NULL: none attached */
     MDB_txn *txn;          /* reset while idle */
+    struct store_early early;
     MDB_cursor *cursors[STORE_BUCKETS];
     struct store_reader *next;
     struct store_reader **link;
@@ -130,6 +131,8 @@ int store_read_begin(struct store_reader *reader)
         err = store_err(NULL, mdb_txn_renew(reader->txn), "read the store");
     else
         err = attach_reader(reader);
+    reader->early =
+        (struct store_early){.env = reader->env, .txn = reader->txn};
     if (err < 0) {
         /* A transaction that couldn't be renewed is as good as reset. */
         if (!move_reader(reader, READER_ACTIVE, READER_IDLE)) {
@@ -246,7 +249,7 @@ int store_get_upto(struct store_reader *reader, enum store_bucket bucket,
     if (key.len == 0 || key.len > STORE_MAX_KEY)
         return ERR_NOTFOUND;
     if (is_early(reader, bucket)) {
-        err = store_early_get(reader->env, reader->txn, key, &data);
+        err = store_early_get(&reader->early, key, &data);
         if (err == ERR_CORRUPT)
             report_early(reader->store, key);
     } else {
@@ -320,8 +323,7 @@ int store_scan(struct store_reader *reader, enum store_bucket bucket,
 
     CHECK(bucket < STORE_BUCKETS);
     if (is_early(reader, bucket)) {
-        err = store_early_scan(reader->env, reader->txn, from, visit_record,
-                               &scan);
+        err = store_early_scan(&reader->early, from, visit_record, &scan);
         if (err == ERR_CORRUPT)
             report_early(reader->store, from);
         return err;
