@@ -13,7 +13,7 @@
 /* Entries applied in a turn, or one that is larger. */
 #define APPLY_BYTES ((uint64_t)64 << 10)
 /* For tasks in a turn: a client can have hundreds queued. */
-#define TASKS_NS (5 * NS_PER_MS)
+#define TASKS_NS NS_PER_MS
 
 /* ---- the beginning ---- */
 

@@ -190,7 +190,7 @@ void engine_jump(struct engine *engine, const struct raft_snapshot *snapshot,
 /* ---- what is committed ---- */
 
 /* For entries in a turn: heartbeats, votes and other clients wait meanwhile. */
-#define APPLY_NS (5 * NS_PER_MS)
+#define APPLY_NS NS_PER_MS
 
 /* Returns up to where it has come: what one entry may ask for is bounded, but a
  * few hundred of them could take the loop for seconds. */
