@@ -1,6 +1,7 @@
 /* chorad: read the settings, set up the log, run the member; or a tool. */
 #include "chorad/app.h"
 #include "chorad/base/log.h"
+#include "chorad/base/mem.h"
 #include "chorad/config.h"
 #include "chorad/tool.h"
 
@@ -92,6 +93,7 @@ int main(int argc, char *argv[])
     enum config_action action;
     int code;
 
+    mem_tune();
     fill_standard_streams();
     if (tool_knows(argc, argv))
         return tool_main(argc, argv);

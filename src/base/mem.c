@@ -3,6 +3,7 @@
 
 #include "chorad/base/log.h"
 
+#include <malloc.h>
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -93,4 +94,12 @@ void *mem_try_alloc(size_t size)
 void *mem_try_zalloc(size_t size)
 {
     return calloc(1, at_least_one(size));
+}
+
+/* glibc lets small blocks that are freed pile up, and has the next large allocation
+ * merge them all: behind a compaction of a million revisions that kept the loop for
+ * 0.1 s. Without, who frees does it. */
+void mem_tune(void)
+{
+    (void)mallopt(M_MXFAST, 0);
 }

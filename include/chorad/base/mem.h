@@ -23,6 +23,9 @@ static inline struct bytes bytes_of(const void *data, size_t len)
 /* memcmp order, the shorter one first where one is the other's prefix. */
 int bytes_cmp(struct bytes a, struct bytes b);
 
+/* For a process whose threads mustn't pause; before it has a second one. */
+void mem_tune(void);
+
 /* Small allocations of our own: never NULL, free with free(). */
 void *mem_alloc(size_t size);
 void *mem_zalloc(size_t size);
