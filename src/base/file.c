@@ -231,9 +231,10 @@ int file_remove_tree(const char *path, struct errmsg *msg)
     return err_errno(msg, errno, "remove %s", path);
 }
 
-/* Measured on ext4: steps twice as long hold up a sync visibly. */
-#define DISSOLVE_BYTES ((off_t)4 << 20)
-#define DISSOLVE_PAUSE_NS 5000000
+/* Where the file system tells the disk of blocks that are free (`discard`), a sync
+ * waits for that: 0.3 ms a megabyte, measured on ext4. */
+#define DISSOLVE_BYTES ((off_t)1 << 20)
+#define DISSOLVE_PAUSE_NS 2000000
 
 /* Removing a large file at once keeps the file system's journal busy, and the
  * log's syncs wait for that. */

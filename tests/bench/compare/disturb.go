@@ -35,8 +35,6 @@ func disturbances() []disturbance {
 			run: repeated(readPages)},
 		{name: "range-stream", title: "a client reads all by RangeStream",
 			run: repeated(readWhole(pathRangeStream))},
-		{name: "txn", title: "a client reads all by ranges in a transaction",
-			run: repeated(readByTxn)},
 		{name: "watchers", title: "50,000 watchers connect",
 			run: repeated(manyWatchers)},
 		{name: "auto-compact", title: "at 2,000 puts a second, while those of " +
@@ -45,6 +43,8 @@ func disturbances() []disturbance {
 		{name: "compact", title: "a physical compaction of 1 M revisions",
 			prepare: rewriteTwice, run: compactAll},
 		{name: "defrag", title: "a defragmentation", run: defrag},
+		{name: "txn", title: "a client reads all by ranges in a transaction",
+			run: repeated(readByTxn)},
 		// The last one: both servers take 100 s to revoke them all.
 		{name: "leases", title: "100,000 leases with a key each end in one " +
 			"second", prepare: grantLeases, run: standBy},
