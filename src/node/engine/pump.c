@@ -28,6 +28,7 @@ struct append {
     bool failed;
     struct append *riders;
     struct append *next_rider;
+    struct append *last_rider; /* kept by the first */
 };
 
 /* ---- the log ---- */
@@ -53,6 +54,16 @@ static bool only_commit(const struct raft_append *append)
            !append->must_sync;
 }
 
+/* Thousands may come while one sync is slow. */
+static void add_rider(struct append **first, struct append *rider)
+{
+    if (*first == NULL)
+        *first = rider;
+    else
+        (*first)->last_rider->next_rider = rider;
+    (*first)->last_rider = rider;
+}
+
 static void submit_append(struct engine *engine, struct raft_append *asked)
 {
     struct append *append = mem_zalloc(sizeof(*append));
@@ -61,12 +72,9 @@ static void submit_append(struct engine *engine, struct raft_append *asked)
     append->engine = engine;
     append->asked = asked;
     if (only_commit(asked)) {
-        struct append **at = engine->appends.last != NULL
-                                 ? &engine->appends.last->riders
-                                 : &engine->appends.idle;
-        while (*at != NULL)
-            at = &(*at)->next_rider;
-        *at = append;
+        add_rider(engine->appends.last != NULL ? &engine->appends.last->riders
+                                               : &engine->appends.idle,
+                  append);
         return;
     }
     batch->snapshot = asked->snapshot;
@@ -113,10 +121,13 @@ static void finish_append(struct engine *engine, struct append *append,
 
 static void finish_idle_appends(struct engine *engine)
 {
-    while (engine->appends.idle != NULL) {
-        struct append *append = engine->appends.idle;
-        engine->appends.idle = append->next_rider;
+    struct append *append = engine->appends.idle;
+
+    engine->appends.idle = NULL;
+    while (append != NULL) {
+        struct append *next = append->next_rider;
         finish_append(engine, append, false);
+        append = next;
     }
 }
 
