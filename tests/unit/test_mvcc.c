@@ -64,6 +64,7 @@ static void test_no_pause_behind_what_is_only_read(void **state)
     put_rounds(kv, 1, 100);
     kv_put(kv, "key0099", "newer");
     assert_int_equal(mvcc_compact(kv->mvcc, 102, NULL, NULL), 0);
+    kv_mark(kv);
     kv_flush(kv);
     for (int i = 0; records_on_disk(kv) != 100 && i < 2000; i++)
         sleep_ms(10);
