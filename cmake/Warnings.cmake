@@ -12,3 +12,11 @@ if(CHORAD_SANITIZE)
   add_compile_options(-fsanitize=${CHORAD_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CHORAD_SANITIZE})
 endif()
+
+# The tests are 160 programs, built three times. gold links them in half the time.
+if(CMAKE_BUILD_TYPE STREQUAL Debug AND CMAKE_C_COMPILER_ID STREQUAL GNU)
+  find_program(GOLD ld.gold)
+  if(GOLD)
+    add_link_options(-fuse-ld=gold)
+  endif()
+endif()
