@@ -2,7 +2,10 @@
  * body as the client's windows allow; it goes out from where it lies. */
 #include "internal.h"
 
+#include "chorad/base/backoff.h"
 #include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -221,6 +224,8 @@ static void drop_head(struct http2_stream *s)
 
 void body_close(struct http2_stream *s)
 {
+    if (s->resting)
+        shard_timer_clear(http2_shard(s), &s->rest);
     s->session->backlog -= s->bytes;
     s->bytes = 0;
     while (s->head != NULL)
@@ -244,6 +249,45 @@ size_t http2_queued_messages(const struct http2_stream *s)
     return s->messages;
 }
 
+/* ---- the pace of a long body ------------------------------------------ */
+
+/* A page of a list is shorter. */
+#define UNPACED_BYTES ((uint64_t)4 << 20)
+#define BURST_BYTES ((uint64_t)256 << 10)
+/* One that took longer was held back by its client or its maker. */
+#define BURST_NS NS_PER_MS
+
+static void end_body_rest(struct shard_timer *timer)
+{
+    struct http2_stream *s = container_of(timer, struct http2_stream, rest);
+
+    s->resting = false;
+    s->burst_ns = clock_mono_ns();
+    resume_body(s);
+}
+
+/* A client that takes whatever comes would never let the shard sleep. The kernel
+ * runs a thread at once that wakes up for a small request, and has one wait for its
+ * turn that has been running all along. */
+static void pace_body(struct http2_stream *s, size_t len)
+{
+    uint64_t now_ns;
+    uint64_t rest_ns = 0;
+
+    s->sent += len;
+    if (s->sent < UNPACED_BYTES || s->sent % BURST_BYTES >= len || s->resting)
+        return;
+    now_ns = clock_mono_ns();
+    if (now_ns - s->burst_ns < BURST_NS)
+        rest_ns = backoff_rest_ns(now_ns - s->burst_ns, now_ns);
+    s->burst_ns = now_ns;
+    if (rest_ns == 0)
+        return;
+    s->resting = true;
+    shard_timer_init(&s->rest, end_body_rest);
+    shard_timer_set(http2_shard(s), &s->rest, now_ns + rest_ns);
+}
+
 /* ---- what nghttp2 asks for ------------------------------------------- */
 
 /* The type is nghttp2's. NOLINTNEXTLINE(readability-non-const-parameter) */
@@ -260,7 +304,7 @@ static ssize_t body_read(nghttp2_session *ng, int32_t id, uint8_t *to,
     if (s->bytes == 0 && s->source != NULL && read_source(s, len) < 0)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     /* nghttp2 passes the stream over until resume_body. */
-    if (s->bytes == 0 && !s->finished) {
+    if (s->resting || (s->bytes == 0 && !s->finished)) {
         s->deferred = true;
         return NGHTTP2_ERR_DEFERRED;
     }
@@ -327,6 +371,7 @@ int body_send(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *head,
     connection_put(session->connection, head, 9);
     s->bytes -= len;
     session->backlog -= len;
+    pace_body(s, len);
     while (len > 0) {
         size_t part = s->head->len < len ? s->head->len : len;
 

@@ -154,6 +154,12 @@ struct http2_stream {
     nghttp2_nv trailers[TRAILERS_MAX];
     size_t trailers_n;
 
+    /* The pace of a long body. */
+    uint64_t sent;
+    uint64_t burst_ns; /* when the present one began */
+    bool resting;
+    struct shard_timer rest; /* a timer while it is resting */
+
     /* The request's flow control. */
     size_t unconsumed; /* bytes that the client may not send again yet */
     size_t expected;   /* bytes of room asked for */

@@ -47,10 +47,15 @@ static inline void connect_to(struct fixture *f,
 {
     /* The client's windows stay as small as they begin, so that it holds what
      * nobody reads up by itself. */
-    grpc_arg no_probe = {.type = GRPC_ARG_INTEGER,
-                         .key = (char *)(uintptr_t)GRPC_ARG_HTTP2_BDP_PROBE,
-                         .value.integer = 0};
-    const grpc_channel_args fixed = {.num_args = 1, .args = &no_probe};
+    grpc_arg args[] = {
+        {.type = GRPC_ARG_INTEGER,
+         .key = (char *)(uintptr_t)GRPC_ARG_HTTP2_BDP_PROBE,
+         .value.integer = 0},
+        {.type = GRPC_ARG_INTEGER,
+         .key = (char *)(uintptr_t)GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
+         .value.integer = INT32_MAX},
+    };
+    const grpc_channel_args fixed = {.num_args = 2, .args = args};
     grpc_channel_credentials *creds;
     int fds[2];
     int err = socketpair(AF_UNIX, SOCK_STREAM | SOCK_NONBLOCK, 0, fds);

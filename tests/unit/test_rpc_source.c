@@ -1,5 +1,7 @@
 /* Answers whose message is made while the client takes it, and those that are
  * too long to be sent. */
+#include "chorad/base/backoff.h"
+#include "chorad/base/clock.h"
 #include "chorad/rpc.h"
 #include "test_rpc_client.h"
 
@@ -7,6 +9,7 @@
 
 #define BEGINNING "beginning"
 #define BEHIND ((size_t)300000)
+#define PACED ((size_t)16 << 20)
 
 static atomic_uint released;
 
@@ -14,6 +17,8 @@ static int read_slice(struct http2_source *source, size_t max, struct buf *out)
 {
     size_t len = source->left < max ? source->left : max;
 
+    /* As if others wrote meanwhile. */
+    backoff_note_sync(1, clock_mono_ns());
     memset(buf_reserve(out, len), 's', len);
     out->len += len;
     source->left -= len;
@@ -39,6 +44,11 @@ static void reply(struct rpc_call *call, size_t behind)
 static void open_long(struct rpc_call *call)
 {
     reply(call, BEHIND);
+}
+
+static void open_paced(struct rpc_call *call)
+{
+    reply(call, PACED);
 }
 
 static void open_too_long(struct rpc_call *call)
@@ -69,6 +79,7 @@ static void stream_done(struct rpc_call *call)
 
 static const struct rpc_method methods[] = {
     {.name = "Long", .kind = RPC_UNARY, .open = open_long},
+    {.name = "Paced", .kind = RPC_UNARY, .open = open_paced},
     {.name = "TooLong", .kind = RPC_UNARY, .open = open_too_long},
     {.name = "TooLongStream",
      .kind = RPC_SERVER_STREAM,
@@ -118,6 +129,18 @@ static void test_one_message(void **state)
     end(&c);
 }
 
+static void test_goes_on_behind_its_rests(void **state)
+{
+    struct client_call c;
+
+    begin(*state, &c, "test.Service/Paced");
+    unary_start(&c, "", 0, NULL, 0);
+    unary_finish(&c);
+    assert_int_equal(c.code, GRPC_STATUS_OK);
+    assert_int_equal(c.body.len, strlen(BEGINNING) + PACED);
+    end(&c);
+}
+
 /* Nothing of it is made. */
 static void test_too_long(void **state)
 {
@@ -140,6 +163,8 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_one_message, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_goes_on_behind_its_rests, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_too_long, setup, teardown),
         cmocka_unit_test_setup_teardown(test_too_long_for_a_stream, setup,
                                         teardown),
