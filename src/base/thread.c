@@ -1,7 +1,6 @@
 /* Threads that others wait for, and threads whose work can wait. */
 #include "chorad/base/thread.h"
 
-#include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
 #include <pthread.h>
@@ -15,11 +14,6 @@
 /* On two processors others get 1.4 ms at a time. Still shorter slices cost
  * processor time under load, for switches, and gain nothing. */
 #define PROMPT_SLICE_NS (NS_PER_MS / 2)
-/* A put has seven threads wake up, one after the other. */
-#define GIVE_WAY_EVERY_NS (NS_PER_MS / 10)
-/* Who keeps the processor for longer has no small request to answer. */
-#define BRIEF_NS NS_PER_MS
-#define STAY_TIMES 8
 
 /* The kernel's `struct sched_attr`, which not every C library has. */
 struct scheduling {
@@ -57,20 +51,4 @@ void thread_stand_back(void)
     /* Where either isn't allowed the thread runs as it did. */
     (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &param);
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE);
-}
-
-void thread_give_way(void)
-{
-    static _Thread_local uint64_t next_ns;
-    uint64_t before_ns = clock_mono_ns();
-    uint64_t away_ns;
-
-    if (before_ns < next_ns)
-        return;
-    (void)sched_yield();
-    away_ns = clock_mono_ns() - before_ns;
-    /* A busy program takes a whole slice each time: beside it this thread would
-     * get a thirtieth of its share. */
-    next_ns = before_ns + away_ns +
-              (away_ns > BRIEF_NS ? STAY_TIMES * away_ns : GIVE_WAY_EVERY_NS);
 }
