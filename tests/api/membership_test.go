@@ -44,6 +44,10 @@ func (r *rehearsal) note(what string, message proto.Message, err error) {
 	case err != nil:
 		s := status.Convert(err)
 		text = fmt.Sprintf("%v: %s", s.Code(), s.Message())
+		// The client's own words, by which side saw the deadline first.
+		text = strings.Replace(text, "DeadlineExceeded: stream terminated by "+
+			"RST_STREAM with error code: CANCEL",
+			"DeadlineExceeded: context deadline exceeded", 1)
 	default:
 		data, _ := json.Marshal(withoutHeader(message))
 		text = string(data)

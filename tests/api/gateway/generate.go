@@ -78,12 +78,22 @@ func newPlanner(seed uint64) *planner {
 	return p
 }
 
+// mayEndEtcd: 3.7.3 panics where a transaction deletes all keys from one on, and
+// then puts one of them with its old value or lease. chorad says "key not found".
+func mayEndEtcd(body string) bool {
+	return strings.Contains(strings.ToLower(body), "delete") &&
+		strings.Contains(body, `"AA`) && strings.Contains(body, `"ignore`)
+}
+
 func (p *planner) body(m *Method) string {
 	p.strange = p.chance(30)
 	if write, ok := written[m.Path]; ok {
 		return write(p.generator)
 	}
 	body := p.object(m.Method.Input(), 0)
+	for mayEndEtcd(body) {
+		body = p.object(m.Method.Input(), 0)
+	}
 	// Without its lease an election makes one, whose ID is the server's choice.
 	if p.strange && p.chance(20) && !strings.Contains(m.Path, "member") &&
 		!strings.Contains(m.Path, "election") {
