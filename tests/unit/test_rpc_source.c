@@ -114,31 +114,29 @@ static int teardown(void **state)
     return 0;
 }
 
-static void test_one_message(void **state)
+static void assert_whole(struct fixture *f, const char *method, size_t behind)
 {
     struct client_call c;
 
-    begin(*state, &c, "test.Service/Long");
+    begin(f, &c, method);
     unary_start(&c, "", 0, NULL, 0);
     unary_finish(&c);
     assert_int_equal(c.code, GRPC_STATUS_OK);
-    assert_int_equal(c.body.len, strlen(BEGINNING) + BEHIND);
+    assert_int_equal(c.body.len, strlen(BEGINNING) + behind);
     assert_memory_equal(c.body.data, BEGINNING "s", strlen(BEGINNING) + 1);
     assert_int_equal(c.body.data[c.body.len - 1], 's');
     assert_int_equal(atomic_load(&released), 1);
     end(&c);
 }
 
+static void test_one_message(void **state)
+{
+    assert_whole(*state, "test.Service/Long", BEHIND);
+}
+
 static void test_goes_on_behind_its_rests(void **state)
 {
-    struct client_call c;
-
-    begin(*state, &c, "test.Service/Paced");
-    unary_start(&c, "", 0, NULL, 0);
-    unary_finish(&c);
-    assert_int_equal(c.code, GRPC_STATUS_OK);
-    assert_int_equal(c.body.len, strlen(BEGINNING) + PACED);
-    end(&c);
+    assert_whole(*state, "test.Service/Paced", PACED);
 }
 
 /* Nothing of it is made. */
