@@ -33,7 +33,7 @@ find_path(HTTP_PARSER_INCLUDE http_parser.h REQUIRED)
 find_library(WSLAY_LIBRARY wslay REQUIRED)
 find_path(WSLAY_INCLUDE wslay/wslay.h REQUIRED)
 
-include(cmake/Warnings.cmake)
+include(cmake/Compiler.cmake)
 include(cmake/Modules.cmake)
 include(cmake/Proto.cmake)
 include(cmake/Web.cmake)

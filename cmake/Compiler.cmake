@@ -1,4 +1,4 @@
-# Compiler warnings and sanitizers, carried by one interface target.
+# How all is compiled and linked: warnings, sanitizers, the linker.
 add_library(chorad_warnings INTERFACE)
 target_compile_options(chorad_warnings INTERFACE
   -Wall -Wextra -Werror -Wshadow -Wstrict-prototypes -Wmissing-prototypes
