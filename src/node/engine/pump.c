@@ -98,37 +98,45 @@ static void submit_append(struct engine *engine, struct raft_append *asked)
     wal_writer_submit(engine->writer, &append->wal);
 }
 
-static void finish_append(struct engine *engine, struct append *append,
-                          bool failed)
+static void give_append_back(struct engine *engine, struct append *append,
+                             bool failed)
 {
-    struct append *rider = append->riders;
-
-    if (engine->appends.last == append)
-        engine->appends.last = NULL;
     if (failed || engine->failed || engine->raft == NULL)
         raft_append_close(append->asked);
     else
         raft_append_done(engine->raft, append->asked);
     free(append);
-    /* After the append they waited for: their responses may name its
-     * entries. */
+}
+
+static void finish_riders(struct engine *engine, struct append *rider,
+                          bool failed)
+{
     while (rider != NULL) {
         struct append *next = rider->next_rider;
-        finish_append(engine, rider, failed);
+        give_append_back(engine, rider, failed);
         rider = next;
     }
 }
 
+static void finish_append(struct engine *engine, struct append *append,
+                          bool failed)
+{
+    struct append *riders = append->riders;
+
+    if (engine->appends.last == append)
+        engine->appends.last = NULL;
+    give_append_back(engine, append, failed);
+    /* After the append they waited for: their responses may name its
+     * entries. */
+    finish_riders(engine, riders, failed);
+}
+
 static void finish_idle_appends(struct engine *engine)
 {
-    struct append *append = engine->appends.idle;
+    struct append *riders = engine->appends.idle;
 
     engine->appends.idle = NULL;
-    while (append != NULL) {
-        struct append *next = append->next_rider;
-        finish_append(engine, append, false);
-        append = next;
-    }
+    finish_riders(engine, riders, false);
 }
 
 /* Appends are given back in order: those behind a snapshot that is being

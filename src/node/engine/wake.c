@@ -9,7 +9,7 @@
  * libuv's own wake-up writes each time, and a thread that is preempted between
  * its write and its last step keeps the loop spinning on the other core. Here a
  * loop that is at work isn't written to: it looks once more before it sleeps.
- * / */
+ */
 #include "internal.h"
 
 #include "chorad/base/check.h"
