@@ -14,6 +14,8 @@
 /* On two processors others get 1.4 ms at a time. Still shorter slices cost
  * processor time under load, for switches, and gain nothing. */
 #define PROMPT_SLICE_NS (NS_PER_MS / 2)
+/* Nobody has more than 3 ms unasked. */
+#define PATIENT_SLICE_NS (10 * NS_PER_MS)
 
 /* The kernel's `struct sched_attr`, which not every C library has. */
 struct scheduling {
@@ -27,19 +29,23 @@ struct scheduling {
     uint64_t period_ns;
 };
 
-void thread_be_prompt(void)
+/* A thread that wakes up takes the processor from one with longer slices. */
+static void set_slices(uint32_t policy, uint64_t ns)
 {
     struct scheduling s = {0};
 
     /* Who runs it with another policy has thought of that. */
     if (syscall(SYS_sched_getattr, 0, &s, sizeof(s), 0) != 0 ||
-        s.policy != SCHED_OTHER)
+        s.policy != policy)
         return;
-    /* A thread that wakes up takes the processor from one with longer
-     * slices. */
-    s.runtime_ns = PROMPT_SLICE_NS;
+    s.runtime_ns = ns;
     /* Where it isn't allowed the thread runs as it did. */
     (void)syscall(SYS_sched_setattr, 0, &s, 0);
+}
+
+void thread_be_prompt(void)
+{
+    set_slices(SCHED_OTHER, PROMPT_SLICE_NS);
 }
 
 void thread_stand_back(void)
@@ -51,4 +57,15 @@ void thread_stand_back(void)
     /* Where either isn't allowed the thread runs as it did. */
     (void)pthread_setschedparam(pthread_self(), SCHED_BATCH, &param);
     (void)setpriority(PRIO_PROCESS, (id_t)gettid(), NICE);
+    set_slices(SCHED_BATCH, PATIENT_SLICE_NS);
+}
+
+void thread_run_aside(void *(*run)(void *arg), void *arg)
+{
+    pthread_t thread;
+
+    if (pthread_create(&thread, NULL, run, arg) == 0)
+        (void)pthread_detach(thread);
+    else
+        (void)run(arg);
 }

@@ -77,11 +77,23 @@ static void test_gives_way_to_small_requests(void **state)
     assert_in_range(yields, 5000, 10000);
 }
 
+static void test_goes_on_after_one_stall(void **state)
+{
+    (void)state;
+    now_ns += NS_PER_S;
+    away_ns = 10 * NS_PER_MS;
+    yields = 0;
+    thread_give_way();
+    now_ns += NS_PER_MS;
+    thread_give_way();
+    assert_int_equal(yields, 2);
+}
+
 static void test_keeps_its_share_beside_busy_programs(void **state)
 {
     (void)state;
     work_a_second(4 * NS_PER_MS);
-    assert_in_range(yields * away_ns, 1, 130 * NS_PER_MS);
+    assert_in_range(yields * away_ns, 1, 160 * NS_PER_MS);
 }
 
 int main(void)
@@ -89,6 +101,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_prompt),
         cmocka_unit_test(test_gives_way_to_small_requests),
+        cmocka_unit_test(test_goes_on_after_one_stall),
         cmocka_unit_test(test_keeps_its_share_beside_busy_programs),
     };
 

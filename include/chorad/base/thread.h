@@ -15,17 +15,22 @@ void thread_be_prompt(void);
  * another may have to wait for. */
 void thread_stand_back(void);
 
+/* Runs it on a thread of its own, which nobody waits for; here and now if none can
+ * be had. For what is rare, takes milliseconds, and may be cut off by the end of the
+ * process. */
+void thread_run_aside(void *(*run)(void *arg), void *arg);
+
 /* For long work, to be called often and with no lock held that others want: lets
  * threads go first that wait for this processor. The kernel would leave them
  * waiting until its next tick, 1 to 4 ms, even while another processor is idle.
  * Beside programs that never sleep the caller loses a ninth of its time at most. */
 void thread_give_way(void);
 
-/* The same in the i-th round of a loop whose rounds take a microsecond or so.
- * Short loops never give way. */
+/* The same in the i-th round of a loop whose rounds take a microsecond or so, or
+ * ten with a page fault. Short loops never give way. */
 static inline void thread_give_way_at(size_t i)
 {
-    if (i % 64 == 63)
+    if (i >= 64 && i % 8 == 0)
         thread_give_way();
 }
 
