@@ -24,10 +24,10 @@
 
 /* Items compacted under one hold of the lock, and in one step. Readers and the
  * loop wait for a chunk, the flush of new writes for a step. */
-#define CHUNK_ITEMS 256
+#define CHUNK_ITEMS 64
 #define CHUNK_BYTES 1048576 /* of keys that go */
 #define CHUNK_REVS 1024
-#define STEP_CHUNKS 64
+#define STEP_CHUNKS 128
 
 enum phase { PHASE_INDEX, PHASE_RECORDS };
 
@@ -144,7 +144,8 @@ static int order_giving_way(const void *a, const void *b, void *arg)
 {
     size_t *compared = arg;
 
-    thread_give_way_at((*compared)++);
+    if (++*compared % 1024 == 0)
+        thread_give_way();
     return order_revs(a, b);
 }
 
