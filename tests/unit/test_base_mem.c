@@ -8,9 +8,11 @@
 
 #include <cmocka.h>
 
+#include <malloc.h>
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 static struct bytes str(const char *s)
 {
@@ -49,6 +51,33 @@ static void test_alloc(void **state)
     free(copy);
     free(text);
     free(none);
+}
+
+/* Also where it lies in the heap, on pages that it shares with others. */
+static void test_free_large(void **state)
+{
+    const size_t size = (20 << 20) + 1000;
+    uint8_t *blocks[3];
+    size_t used;
+
+    (void)state;
+    (void)mallopt(M_MMAP_MAX, 0);
+    for (int i = 0; i < 3; i++)
+        blocks[i] = memset(mem_alloc(size), 1, size);
+    used = mallinfo2().uordblks;
+    mem_free_large(blocks[1]);
+    mem_free_large(mem_alloc(1));
+    mem_free_large(NULL);
+    /* The sanitizers have heaps of their own, which this doesn't count. */
+    for (int ms = 0; used > size && mallinfo2().uordblks > used - size / 2;
+         ms++) {
+        assert_in_range(ms, 0, 60000);
+        (void)usleep(1000);
+    }
+    for (int i = 0; i < 3; i += 2) {
+        assert_null(memchr(blocks[i], 0, size));
+        free(blocks[i]);
+    }
 }
 
 static void test_try_alloc_refuses(void **state)
@@ -201,6 +230,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_bytes_cmp),
         cmocka_unit_test(test_alloc),
+        cmocka_unit_test(test_free_large),
         cmocka_unit_test(test_try_alloc_refuses),
         cmocka_unit_test(test_arena_keeps_all_apart),
         cmocka_unit_test(test_arena_zalloc_after_reset),

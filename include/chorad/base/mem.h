@@ -26,6 +26,10 @@ int bytes_cmp(struct bytes a, struct bytes b);
 /* For a process whose threads mustn't pause; before it has a second one. */
 void mem_tune(void);
 
+/* As free(), for what may be hundreds of megabytes: the caller doesn't wait for the
+ * kernel to take them back. */
+void mem_free_large(void *ptr);
+
 /* Small allocations of our own: never NULL, free with free(). */
 void *mem_alloc(size_t size);
 void *mem_zalloc(size_t size);
