@@ -10,6 +10,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
 #include <errno.h>
@@ -130,7 +131,7 @@ static void bury_connection(struct connection *c)
 
 /* `closed` may abort others. None of them may be in the list of the dirty any
  * more when its memory goes. */
-void connection_bury(struct shard *shard)
+void connection_bury(struct shard *shard, uint64_t until_ns)
 {
     struct connection **at = &shard->dying;
 
@@ -144,6 +145,8 @@ void connection_bury(struct shard *shard)
         }
         *at = c->next_dying;
         bury_connection(c);
+        if (clock_mono_ns() > until_ns)
+            return;
     }
 }
 

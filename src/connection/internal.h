@@ -101,7 +101,8 @@ struct shard {
     pthread_t thread;
     char name[16];
     uv_loop_t loop;
-    uv_async_t wake;
+    int wake_fd;
+    uv_poll_t wake;
     uv_prepare_t prepare;
     uv_check_t check;
     uv_idle_t again; /* keeps the loop from sleeping */
@@ -118,8 +119,8 @@ struct shard {
     struct list all; /* connections, those first that were heard of last */
     struct connection *dirty;
     struct connection **dirty_tail;
-    bool shared_out; /* those in it have written their share of this turn */
     struct connection *dying;
+    bool shared_out; /* those in both lists have had their share of this turn */
     struct chunk *chunks; /* a few to use again */
     size_t chunks_n;
     struct free_list blocks[BLOCK_SIZES];
@@ -141,8 +142,7 @@ struct shards {
     struct shard *list;
     unsigned n;
     atomic_uint next;
-    atomic_size_t connections_n;   /* taken and not buried */
-    _Atomic uint64_t next_trim_ns; /* see memory.c */
+    atomic_size_t connections_n; /* taken and not buried */
     struct handshake_pool *pool;
 };
 
@@ -169,8 +169,9 @@ bool connection_flush(struct connection *connection);
 bool connection_evict(struct shard *shard);
 /* The peer sends no more. */
 void connection_peer_ended(struct connection *connection);
-/* Ends those that were aborted. */
-void connection_bury(struct shard *shard);
+/* Ends those that were aborted: one at least, and more until it is later than
+ * until_ns. */
+void connection_bury(struct shard *shard, uint64_t until_ns);
 
 /* ---- output.c -------------------------------------------------------- */
 

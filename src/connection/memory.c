@@ -4,6 +4,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/thread.h"
 
 #include <malloc.h>
 #include <stdlib.h>
@@ -12,8 +13,8 @@
 /* Memory that is free is given back to the system so long after a connection's
  * end. */
 #define TRIM_NS UINT64_C(2000000000)
-/* All that allocate wait for a trim, the longer the more holes there are: it may
- * take a thousandth of the time. */
+/* Who allocates waits while its own arena is trimmed, the longer the more holes
+ * there are: that may take a thousandth of the time. */
 #define TRIM_SHARE 1000
 
 /* Of each size, for what is under way at once. */
@@ -108,30 +109,40 @@ void *shard_realloc(struct shard *shard, void *ptr, size_t size)
     return copy;
 }
 
+/* There is one heap for all shards. UINT64_MAX: it is being trimmed. */
+static _Atomic uint64_t next_trim_ns;
+
 /* The allocator gives back by itself what is free at the end of its heaps only:
  * one block that is kept there holds all the rest. */
-static void trim_heap(struct shard_timer *timer)
+static void *trim_heap(void *arg)
+{
+    uint64_t began_ns = clock_mono_ns();
+    uint64_t now_ns;
+
+    (void)malloc_trim(0);
+    now_ns = clock_mono_ns();
+    atomic_store(&next_trim_ns,
+                 now_ns + TRIM_NS + TRIM_SHARE * (now_ns - began_ns));
+    return arg;
+}
+
+static void trim_when_due(struct shard_timer *timer)
 {
     struct shard *shard = container_of(timer, struct shard, trim);
-    _Atomic uint64_t *next_ns = &shard->shards->next_trim_ns;
-    uint64_t began_ns = clock_mono_ns();
-    uint64_t due_ns = atomic_load(next_ns);
+    uint64_t due_ns = atomic_load(&next_trim_ns);
 
-    /* One for all shards. UINT64_MAX: another is at it. */
-    if (began_ns < due_ns ||
-        !atomic_compare_exchange_strong(next_ns, &due_ns, UINT64_MAX)) {
+    if (shard->now_ns >= due_ns &&
+        atomic_compare_exchange_strong(&next_trim_ns, &due_ns, UINT64_MAX))
+        thread_run_aside(trim_heap, NULL);
+    else
         shard_timer_set(shard, timer,
-                        due_ns == UINT64_MAX ? began_ns + TRIM_NS : due_ns);
-        return;
-    }
-    (void)malloc_trim(0);
-    due_ns = clock_mono_ns();
-    atomic_store(next_ns, due_ns + TRIM_NS + TRIM_SHARE * (due_ns - began_ns));
+                        due_ns == UINT64_MAX ? shard->now_ns + TRIM_NS
+                                             : due_ns);
 }
 
 void memory_open(struct shard *shard)
 {
-    shard_timer_init(&shard->trim, trim_heap);
+    shard_timer_init(&shard->trim, trim_when_due);
 }
 
 void memory_trim_soon(struct shard *shard)

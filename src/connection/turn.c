@@ -14,17 +14,24 @@
 #include "chorad/base/units.h"
 
 #include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#define BURY_NS (NS_PER_MS / 4)
 
 /* ---- posting --------------------------------------------------------- */
 
 /* Either the poster sees that the thread sleeps, or the thread sees before it
  * goes to sleep that something is there: each writes its own word first and
- * reads the other's after, all of it in one order. */
+ * reads the other's after, all of it in one order.
+ *
+ * Not by uv_async_send: up to libuv 1.44 the thread that is woken spins until the
+ * sender has returned from that, whose processor it has often just taken. */
 void shard_post(struct shard *shard, struct shard_task *task)
 {
     (void)queue_push(&shard->posted, &task->node);
     if (!atomic_exchange(&shard->pending, true) && atomic_load(&shard->asleep))
-        (void)uv_async_send(&shard->wake);
+        (void)eventfd_write(shard->wake_fd, 1);
 }
 
 static void run_posted_tasks(struct shard *shard)
@@ -46,9 +53,22 @@ static void run_posted_tasks(struct shard *shard)
 }
 
 /* The queue is looked at in each turn anyway. */
-static void on_wake(uv_async_t *wake)
+static void on_wake(uv_poll_t *wake, int status, int events)
 {
-    (void)wake;
+    struct shard *shard = container_of(wake, struct shard, wake);
+    eventfd_t count;
+
+    (void)status;
+    (void)events;
+    (void)eventfd_read(shard->wake_fd, &count);
+}
+
+static void open_shard_wake(struct shard *shard)
+{
+    shard->wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    CHECK(shard->wake_fd >= 0);
+    CHECK(uv_poll_init(&shard->loop, &shard->wake, shard->wake_fd) == 0);
+    CHECK(uv_poll_start(&shard->wake, UV_READABLE, on_wake) == 0);
 }
 
 /* ---- timers ---------------------------------------------------------- */
@@ -96,6 +116,8 @@ void shard_turn(struct shard *shard)
     if (!shard->slept)
         return;
     shard->slept = false;
+    /* What is posted while sockets are read is found without a wake-up. */
+    atomic_store_explicit(&shard->asleep, false, memory_order_relaxed);
     shard->now_ns = clock_mono_ns();
     shard->turn_ns = shard->now_ns;
 }
@@ -160,21 +182,30 @@ static void keep_awake(struct shard *shard)
         (void)uv_idle_start(&shard->again, on_again);
 }
 
+/* Each may have thousands of watchers to end, and they go together when a
+ * proxy does. They get as long as all else has taken, so as not to pile up. */
+static void bury_some(struct shard *shard)
+{
+    uint64_t now_ns = clock_mono_ns();
+
+    connection_bury(shard, now_ns + (now_ns - shard->turn_ns) + BURY_NS);
+}
+
 static void do_turn_work(struct shard *shard)
 {
     run_posted_tasks(shard);
     flush_dirty(shard);
-    connection_bury(shard);
+    if (shard->dying != NULL)
+        bury_some(shard);
 }
 
 static void on_check(uv_check_t *check)
 {
     struct shard *shard = check->data;
 
-    atomic_store_explicit(&shard->asleep, false, memory_order_relaxed);
     shard_turn(shard);
     do_turn_work(shard);
-    shard->shared_out = shard->dirty != NULL;
+    shard->shared_out = shard->dirty != NULL || shard->dying != NULL;
 }
 
 /* All of the shard's clients have waited that long. */
@@ -196,7 +227,7 @@ static void on_prepare(uv_prepare_t *prepare)
     set_shard_clock(shard);
     observe_turn(shard);
     /* With a long answer under way it never sleeps. */
-    if (shard->shared_out)
+    if (shard->shared_out && shard->dirty != NULL)
         thread_give_way();
     shard->slept = true;
     atomic_store(&shard->asleep, true);
@@ -214,8 +245,7 @@ void shard_loop_open(struct shard *shard)
     int err = uv_loop_init(&shard->loop);
 
     CHECK(err == 0);
-    err = uv_async_init(&shard->loop, &shard->wake, on_wake);
-    CHECK(err == 0);
+    open_shard_wake(shard);
     err = uv_prepare_init(&shard->loop, &shard->prepare);
     CHECK(err == 0);
     err = uv_check_init(&shard->loop, &shard->check);
@@ -260,7 +290,7 @@ void shard_loop_stop(struct shard *shard)
     /* No newcomers from here on; they are closed as they arrive. */
     shard->draining = true;
     shard_abort_connections(shard);
-    connection_bury(shard);
+    connection_bury(shard, UINT64_MAX);
     shard->stopping = true;
     uv_close((uv_handle_t *)&shard->wake, NULL);
     uv_close((uv_handle_t *)&shard->prepare, NULL);
@@ -274,6 +304,7 @@ void shard_loop_close(struct shard *shard)
     int err = uv_loop_close(&shard->loop);
 
     CHECK(err == 0);
+    (void)close(shard->wake_fd);
     output_close_pool(shard);
     memory_close(shard);
     heap_close(&shard->timers);

@@ -644,6 +644,56 @@ static void test_no_room(void **state)
         close(fds[i]);
 }
 
+#define DYING 20
+
+static unsigned closed_by_next_turn;
+
+static void count_closed(struct shard_task *task)
+{
+    (void)task;
+    closed_by_next_turn = seen.closed;
+    note(&seen.ran);
+}
+
+static void closed_slowly(void *state)
+{
+    static struct shard_task next_turn = {.run = count_closed};
+
+    if (seen.closed == 0)
+        shard_post(connection_shard(state), &next_turn);
+    (void)usleep(50000);
+    closed(state);
+}
+
+static void abort_all(struct shard_task *task)
+{
+    (void)task;
+    shard_abort_connections(seen.shard);
+}
+
+/* Those that end together, with much to let go of, don't do it in one turn. */
+static void test_ends_take_turns(void **state)
+{
+    static const struct connection_protocol slow = {
+        .open = opened, .input = input, .closed = closed_slowly};
+    static struct shard_task task = {.run = abort_all};
+    struct fixture *f = *state;
+    int fds[DYING];
+
+    shards_close(f->shards);
+    f->shards = shards_open(&(struct shards_config){.n = 1, .name = "test"});
+    shards_start(f->shards);
+    for (int i = 0; i < DYING; i++)
+        fds[i] = dial(f, &slow);
+    wait_for(&seen.opened, DYING);
+    shard_post(seen.shard, &task);
+    wait_for(&seen.ran, 1);
+    wait_for(&seen.closed, DYING);
+    assert_in_range(closed_by_next_turn, 1, DYING - 1);
+    for (int i = 0; i < DYING; i++)
+        close(fds[i]);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -655,7 +705,7 @@ int main(void)
         TEST(test_pause),   TEST(test_gone_while_paused),
         TEST(test_post),    TEST(test_timers),
         TEST(test_drain),   TEST(test_many),
-        TEST(test_close),
+        TEST(test_close),   TEST(test_ends_take_turns),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

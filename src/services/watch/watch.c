@@ -76,7 +76,6 @@ static void free_watcher(struct watcher *watcher)
         atomic_fetch_sub(&stream->shard->progress_watchers, 1);
     }
     range_index_remove(stream->shard->index, &watcher->link);
-    metric_add(stream->shard->metrics.watchers, -1);
     free(watcher);
 }
 
@@ -246,6 +245,7 @@ static void cancel_watcher(struct watch_stream *stream, int64_t id)
         at = &(*at)->id_next;
     *at = watcher->id_next;
     stream->n_watchers--;
+    metric_add(stream->shard->metrics.watchers, -1);
     free_watcher(watcher);
     watch_answer(stream, &answer);
 }
@@ -339,6 +339,7 @@ static void on_done(struct rpc_call *call)
         stream->next->prev = stream->prev;
     if (shard->streams == NULL)
         changes_unfollow(shard->changes, &shard->follower);
+    metric_add(shard->metrics.watchers, -(double)stream->n_watchers);
     metric_add(shard->metrics.streams, -1);
     free(stream->ids);
     free(stream);
