@@ -156,6 +156,9 @@ struct rpc_task {
  * thread. Many posts cost one wake-up. The shard's thread runs everything
  * that was posted before the server's stop returned. */
 void rpc_post(struct rpc_shard *shard, struct rpc_task *task);
+/* Only from a task of this shard: `task` is the next to run, in this turn if there
+ * is time left. */
+void rpc_post_next(struct rpc_shard *shard, struct rpc_task *task);
 
 /* A buffer of the shard to encode into, emptied by each call of this: good
  * until the handler returns. */

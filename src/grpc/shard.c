@@ -17,6 +17,12 @@ void rpc_post(struct rpc_shard *shard, struct rpc_task *task)
         shard_post(shard->shard, &shard->run_posted);
 }
 
+void rpc_post_next(struct rpc_shard *shard, struct rpc_task *task)
+{
+    task->node.next = shard->due;
+    shard->due = &task->node;
+}
+
 /* What posted tasks may take of a turn: a read among them is up to 1 MB, and
  * whoever has sent 1,000 of them at once isn't alone here. */
 #define TURN_NS (2 * NS_PER_MS)

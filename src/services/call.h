@@ -78,7 +78,8 @@ struct services {
 struct service_local {
     struct services *services;
     unsigned index;
-    struct access_door *door; /* to the store: access.h */
+    struct access_door *door;          /* to the store: access.h */
+    struct call_barrier *last_barrier; /* of those that have yet to leave */
     /* Made when they are first wanted, NULL before; given back by
      * services_close. */
     struct changes *changes;
@@ -149,8 +150,9 @@ struct call_barrier {
     struct rpc_call *call;
     /* On the shard. err: there is no leader, the server stops. */
     void (*then)(struct call_barrier *barrier, int err);
+    struct call_barrier *next; /* of the same turn */
     struct node_barrier node;
-    struct rpc_task back;
+    struct rpc_task task;
 };
 
 /* Calls `then` when a read of this member shows everything that had been

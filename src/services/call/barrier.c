@@ -1,36 +1,59 @@
 /* Read barriers.
  *
  *   shard: call_barrier --free--> then
- *              \--node_barrier--> loop: passed --post--> shard: then */
+ *              \-- with the others of its turn --> loop: passed --> shard: then
+ *
+ * The first of a turn goes to the loop for all. One by one they would wake it
+ * for a round that has hardly anybody in it, and be woken for one by one. */
 #include "services/call.h"
 
+/* Each is a task of its own: a turn may end between any two reads. */
 static void barrier_back(struct rpc_task *task)
 {
     struct call_barrier *barrier =
-        container_of(task, struct call_barrier, back);
+        container_of(task, struct call_barrier, task);
+    struct call_barrier *next = barrier->next;
 
+    if (next != NULL) {
+        next->node.err = barrier->node.err;
+        next->task.run = barrier_back;
+        rpc_post_next(next->call->shard, &next->task);
+    }
     barrier->then(barrier, barrier->node.err);
 }
 
-static void call_barrier_passed(struct node_barrier *node)
+static void barriers_passed(struct node_barrier *node)
 {
-    struct call_barrier *barrier =
-        container_of(node, struct call_barrier, node);
+    struct call_barrier *first = container_of(node, struct call_barrier, node);
 
-    rpc_post(barrier->call->shard, &barrier->back);
+    first->task.run = barrier_back;
+    rpc_post(first->call->shard, &first->task);
+}
+
+static void send_barriers(struct rpc_task *task)
+{
+    struct call_barrier *first = container_of(task, struct call_barrier, task);
+
+    /* Who comes from here on may know of a write that this round won't. */
+    local_of(first->call)->last_barrier = NULL;
+    first->node = (struct node_barrier){.done = barriers_passed};
+    node_barrier(services_of(first->call)->node, &first->node);
 }
 
 void call_barrier(struct call_barrier *barrier)
 {
-    struct node *node = services_of(barrier->call)->node;
+    struct service_local *local = local_of(barrier->call);
 
-    if (node_reads_free(node)) {
+    if (node_reads_free(local->services->node)) {
         barrier->then(barrier, 0);
         return;
     }
-    /* Reads may get free just now: then it is passed on this thread, and `then`
-     * comes a turn later all the same. */
-    barrier->back.run = barrier_back;
-    barrier->node = (struct node_barrier){.done = call_barrier_passed};
-    node_barrier(node, &barrier->node);
+    barrier->next = NULL;
+    if (local->last_barrier != NULL) {
+        local->last_barrier->next = barrier;
+    } else {
+        barrier->task.run = send_barriers;
+        rpc_post(barrier->call->shard, &barrier->task);
+    }
+    local->last_barrier = barrier;
 }
