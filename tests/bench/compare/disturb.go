@@ -2,14 +2,17 @@ package main
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"math"
+	"math/rand/v2"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"sync"
+	"syscall"
 	"time"
-
-	"google.golang.org/protobuf/encoding/protowire"
 )
 
 type action func(context.Context, *bench, *server, *conn) error
@@ -27,6 +30,8 @@ func disturbances() []disturbance {
 	return []disturbance{
 		{name: "nothing", title: "nothing, to show the machine's own noise",
 			run: standBy},
+		{name: "neighbour", title: "nothing, while another program reads the " +
+			"store's file", run: readFile},
 		{name: "snapshot", title: "a client takes a snapshot",
 			run: repeated(takeSnapshot)},
 		{name: "range", title: "a client reads all by one range",
@@ -61,7 +66,9 @@ func (d disturbance) elsewhere(ctx context.Context, s *server) error {
 	}
 	args := append([]string{"--idle", "0", self, "-disturb", d.name, "-at",
 		s.addr}, os.Args[1:]...)
-	if out, err := exec.CommandContext(ctx, "chrt", args...).CombinedOutput(); err != nil {
+	cmd := exec.CommandContext(ctx, "chrt", args...)
+	cmd.Dir = s.dir
+	if out, err := cmd.CombinedOutput(); err != nil {
 		return fmt.Errorf("%w: %s", err, out)
 	}
 	return nil
@@ -102,6 +109,37 @@ func standBy(_ context.Context, b *bench, _ *server, _ *conn) error {
 	return nil
 }
 
+// readFile shows what the machine makes of it when all pages are looked at, some
+// 100,000 a second, and the server has no part in that.
+func readFile(_ context.Context, b *bench, _ *server, _ *conn) error {
+	path, size := largestFile(".")
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	mapped, err := syscall.Mmap(int(f.Fd()), 0, size, syscall.PROT_READ, syscall.MAP_SHARED)
+	if err != nil {
+		return err
+	}
+	for began := time.Now(); time.Since(began) < b.tailFor; pause(time.Millisecond) {
+		for range 200 {
+			crc32.ChecksumIEEE(mapped[rand.IntN(size-tailValue):][:tailValue])
+		}
+	}
+	return nil
+}
+
+func largestFile(dir string) (path string, size int) {
+	_ = filepath.Walk(dir, func(at string, info os.FileInfo, err error) error {
+		if err == nil && int(info.Size()) > size {
+			path, size = at, int(info.Size())
+		}
+		return nil
+	})
+	return path, size
+}
+
 func takeSnapshot(ctx context.Context, _ *bench, _ *server, c *conn) error {
 	_, err := c.swallow(ctx, pathSnapshot, nil)
 	return err
@@ -126,33 +164,17 @@ func readWhole(path string) action {
 	}
 }
 
+// readPages needn't look at a page to know where the next begins: keys are
+// spread evenly.
 func readPages(ctx context.Context, b *bench, s *server, c *conn) error {
-	first := []byte{0}
-	for n := 0; ; {
-		reply, err := c.unary(ctx, pathRange, fromKey(first, tailPage))
-		if err != nil {
+	pages := uint64(b.tailKeys / tailPage)
+	for i := range pages {
+		first := binary.BigEndian.AppendUint64(nil, math.MaxUint64/pages*i)
+		if _, err := c.swallow(ctx, pathRange, fromKey(first, tailPage)); err != nil {
 			return err
 		}
-		keys := 0
-		err = fields(reply, func(field protowire.Number, _ uint64, kv []byte) {
-			if field != 2 {
-				return
-			}
-			keys++
-			_ = fields(kv, func(field protowire.Number, _ uint64, key []byte) {
-				if field == 1 {
-					first = append(first[:0], key...)
-				}
-			})
-		})
-		if err != nil {
-			return err
-		}
-		if n += keys; keys < tailPage {
-			return nil
-		}
-		first = append(first, 0)
 	}
+	return nil
 }
 
 // readByTxn asks for 1/64 of the keys by each of the 64 ranges of one call.

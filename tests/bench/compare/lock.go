@@ -157,11 +157,18 @@ func lockCalls(ctx context.Context, b *bench, s *server) (samples, error) {
 	var l lockers
 	done := make(chan struct{})
 	finish := sync.OnceFunc(func() { close(done) })
+	// Its key may be in the queue, and nobody would get past it.
+	refused := func() {
+		l.failed.Add(1)
+		finish()
+	}
 	want := func(i int) {
 		c := conns[i%len(conns)]
 		var key []byte
 		release := &call{path: pathUnlock, onEnd: func(_ *call, err error) {
-			if l.fail(err); err != nil || int(l.had.Add(1)) == n {
+			if err != nil {
+				refused()
+			} else if int(l.had.Add(1)) == n {
 				finish()
 			}
 		}}
@@ -169,8 +176,7 @@ func lockCalls(ctx context.Context, b *bench, s *server) (samples, error) {
 			inside(answer, func(b []byte) { key = bytes.Clone(b) }, 2)
 		}, onEnd: func(_ *call, err error) {
 			if err != nil {
-				l.fail(err)
-				finish()
+				refused()
 				return
 			}
 			l.passed()

@@ -187,6 +187,8 @@ func (b *bench) report(all results, failures map[string]string,
 	}
 	if b.scale.asked {
 		fmt.Fprintf(&t, "\n%s", b.scale.table(b, all))
+	} else if b.section() == "tails" {
+		fmt.Fprintf(&t, "\n%s", tailTable(b, all))
 	} else {
 		fmt.Fprintf(&t, "\n%s", b.table(all, failures))
 	}
@@ -197,7 +199,7 @@ func (b *bench) report(all results, failures map[string]string,
 func (b *bench) section() string {
 	switch {
 	case b.scale.asked:
-		return "scale"
+		return fmt.Sprintf("scale %dx%d", b.scale.keys, b.scale.value)
 	case len(b.only) > 0:
 		return strings.Join(b.only, ",")
 	}
@@ -272,7 +274,7 @@ func main() {
 		}
 	}
 	if b.scale.asked {
-		b.works, b.reps = b.scale.works(), 1
+		b.works, b.reps = []work{b.scale.work()}, 1
 	}
 	os.Exit(b.main(parent, document))
 }

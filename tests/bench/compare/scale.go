@@ -16,10 +16,9 @@ import (
 
 // scale is how both programs behave as the database grows.
 type scale struct {
-	asked       bool
-	keys, value int
-	limit       time.Duration // of each step
-	sizes       []dbSizes
+	dbSizes
+	asked bool
+	limit time.Duration // of each step
 }
 
 // scaleRate is how many puts and how many gets a second there are.
@@ -30,29 +29,18 @@ type dbSizes struct{ keys, value int }
 // flags are this part's own.
 func (z *scale) flags() {
 	flag.BoolVar(&z.asked, "scale", false, "how both behave as they grow")
-	flag.IntVar(&z.keys, "keys", 0, "with -scale: so many keys only")
-	flag.IntVar(&z.value, "value", 1024, "with -keys: bytes of a value")
+	flag.IntVar(&z.keys, "keys", 1e6, "with -scale: so many keys")
+	flag.IntVar(&z.value, "value", 1024, "with -scale: bytes of a value")
 	flag.DurationVar(&z.limit, "limit", 15*time.Minute,
 		"with -scale: how long a step may take")
 }
 
-// works are one for each size.
-func (z *scale) works() (all []work) {
-	z.sizes = []dbSizes{{1e6, 1024}, {1e7, 1024}, {3e7, 64}}
-	if z.keys > 0 {
-		z.sizes = []dbSizes{{z.keys, z.value}}
-	}
-	for _, size := range z.sizes {
-		all = append(all, work{name: size.String(), once: true,
-			rows: size.rows(),
-			flags: []string{"--quota-backend-bytes",
-				fmt.Sprint(2 * size.disk())},
-			run: func(ctx context.Context, b *bench, s *server) (samples,
-				error) {
-				return size.run(ctx, b, s, z.limit)
-			}})
-	}
-	return all
+func (z *scale) work() work {
+	return work{name: z.String(), once: true, rows: z.rows(),
+		flags: []string{"--quota-backend-bytes", fmt.Sprint(2 * z.disk())},
+		run: func(ctx context.Context, b *bench, s *server) (samples, error) {
+			return z.run(ctx, b, s, z.limit)
+		}}
 }
 
 func (z dbSizes) String() string {
@@ -73,13 +61,10 @@ func (z *scale) room(dir string) error {
 		return fmt.Errorf("%s: %w", dir, err)
 	}
 	free := int64(disk.Bavail) * disk.Bsize
-	for _, size := range z.sizes {
-		if free < size.disk() {
-			return fmt.Errorf("%s needs %.0f GB of disk and %s has %.0f GB "+
-				"free: name another place with --dir, or fewer keys with "+
-				"--keys", size, float64(size.disk())/1e9, dir,
-				float64(free)/1e9)
-		}
+	if z.asked && free < z.disk() {
+		return fmt.Errorf("%s needs %.0f GB of disk and %s has %.0f GB "+
+			"free: name another place with --dir, or fewer keys with "+
+			"--keys", z, float64(z.disk())/1e9, dir, float64(free)/1e9)
 	}
 	return nil
 }
@@ -90,7 +75,7 @@ func (z dbSizes) rows() []row {
 		start = []aim{{of: "value", alone: 5}, {of: "value", atMost: 0.05}}
 	}
 	beside := "; p50 / p95 / p99 of puts meanwhile"
-	all := []row{
+	return []row{
 		{name: "load", title: "loading, in transactions", unit: "keys/s"},
 		{name: "disk", title: "disk used", unit: "MB"},
 		{name: "memory", title: "anonymous memory", unit: "MB",
@@ -112,15 +97,6 @@ func (z dbSizes) rows() []row {
 			"the keys" + beside, unit: "s"},
 		{name: "defrag", title: "defragmenting" + beside, unit: "s"},
 	}
-	for i := range all {
-		all[i].name = z.id(all[i].name)
-	}
-	return all
-}
-
-// id is a row's name, which no other size has.
-func (z dbSizes) id(row string) string {
-	return fmt.Sprintf("%dx%d %s", z.keys, z.value, row)
 }
 
 // A scaleStep fills in the row that it is named by, and maybe others.
@@ -143,7 +119,7 @@ func (z dbSizes) steps() []scaleStep {
 // server would do next says little.
 func (z dbSizes) run(ctx context.Context, b *bench, s *server,
 	limit time.Duration) (samples, error) {
-	out, all := samples{}, samples{}
+	out := samples{}
 	for _, step := range z.steps() {
 		b.say("%s: %s: %s", s.program, z, step.name)
 		limited, cancel := context.WithTimeout(ctx, limit)
@@ -155,18 +131,13 @@ func (z dbSizes) run(ctx context.Context, b *bench, s *server,
 		if over {
 			b.say("%s: %s takes more than %v", s.program, step.name, limit)
 			out[step.name] = sample{value: limit.Seconds(), over: true}
-		}
-		for name, one := range out {
-			all[z.id(name)] = one
-		}
-		if over {
-			return all, nil
+			return out, nil
 		}
 		if err != nil {
-			return all, fmt.Errorf("%s: %w", step.name, err)
+			return out, fmt.Errorf("%s: %w", step.name, err)
 		}
 	}
-	return all, nil
+	return out, nil
 }
 
 // reminder says every half minute that something goes on, until it is told to
@@ -419,7 +390,6 @@ func (z dbSizes) defrag(ctx context.Context, b *bench, s *server,
 
 // ---- the table ----
 
-// table is one for each size.
 func (z *scale) table(b *bench, all results) string {
 	var t strings.Builder
 	for _, w := range b.works {

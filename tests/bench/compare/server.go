@@ -16,16 +16,17 @@ import (
 
 // A server is one process of one of the two programs, with its directory.
 type server struct {
-	program string // "chorad" or "etcd"
-	binary  string
-	dir     string
-	name    string
-	addr    string    // host:port of its client URL
-	peer    string    // its peer URL
-	others  []*server // of its cluster
-	more    []string  // flags
-	cmd     *exec.Cmd
-	exited  chan struct{}
+	program   string // "chorad" or "etcd"
+	binary    string
+	dir       string
+	name      string
+	addr      string    // host:port of its client URL
+	peer      string    // its peer URL
+	others    []*server // of its cluster
+	more      []string  // flags
+	elsewhere bool      // it gets only what others leave of the processors
+	cmd       *exec.Cmd
+	exited    chan struct{}
 }
 
 // members are all of the cluster, this one first.
@@ -78,6 +79,9 @@ func (s *server) launch() error {
 	}
 	defer log.Close()
 	s.cmd = exec.Command(s.binary, s.flags()...)
+	if s.elsewhere {
+		s.cmd = exec.Command("chrt", append([]string{"--idle", "0"}, s.cmd.Args...)...)
+	}
 	s.cmd.Stdout, s.cmd.Stderr = log, log
 	s.cmd.Env = withoutEtcd(os.Environ())
 	if err := s.cmd.Start(); err != nil {

@@ -9,6 +9,8 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"runtime/debug"
+	"slices"
+	"strings"
 	"time"
 )
 
@@ -18,6 +20,7 @@ const (
 	tailPage  = 1000
 	// At most, of the p99 without the disturbance.
 	tailAim = 2
+	ofPuts  = ": p99 of puts"
 	warmUp  = 500 * time.Millisecond
 )
 
@@ -44,7 +47,7 @@ func tailRows(name, title string) []row {
 	aims := []aim{{of: "value", alone: tailAim}}
 	return []row{
 		{name: "tail-" + name + "-put", unit: "x", aims: aims,
-			title: title + ": p99 of puts"},
+			title: title + ofPuts},
 		{name: "tail-" + name + "-get", unit: "x", aims: aims,
 			title: title + ": of gets"},
 	}
@@ -104,8 +107,8 @@ func besides(b *bench, s *server, d disturbance, f func() error) (samples,
 	took := time.Since(began)
 	err = errors.Join(err, small.finish())
 	put, get := small.take()
-	put.value = put.p[2] / quietPut.p[2]
-	get.value = get.p[2] / quietGet.p[2]
+	put.took = took.Seconds()
+	put, get = put.against(quietPut.p[2]), get.against(quietGet.p[2])
 	b.say("%s: %s for %.1f s: puts %s ms, without %s; gets %s ms, without %s%s",
 		s.program, d.name, took.Seconds(), latencyCell(put),
 		latencyCell(quietPut), latencyCell(get), latencyCell(quietGet),
@@ -114,11 +117,30 @@ func besides(b *bench, s *server, d disturbance, f func() error) (samples,
 		"tail-" + d.name + "-get": get}, err
 }
 
+// against compares its p99 with that of a quiet time.
+func (s sample) against(quiet float64) sample {
+	s.quiet, s.value = quiet, s.p[2]/quiet
+	return s
+}
+
+// shareQuiet compares these rows with the median of their quiet times: the p99 of
+// one of them is that of a few stalls, and may be twice the next one's.
+func (all samples) shareQuiet(rows []string) {
+	var quiet []float64
+	for _, name := range rows {
+		quiet = append(quiet, all[name].quiet)
+	}
+	for _, name := range rows {
+		all[name] = all[name].against(median(quiet))
+	}
+}
+
 func runTails(ctx context.Context, b *bench, s *server) (samples, error) {
 	if err := rewrite(ctx, b, s, b.tailKeys); err != nil {
 		return nil, err
 	}
 	out := samples{}
+	var puts, gets []string
 	for _, d := range disturbances() {
 		if !b.wants("tails", "tail-"+d.name) {
 			continue
@@ -134,7 +156,13 @@ func runTails(ctx context.Context, b *bench, s *server) (samples, error) {
 			continue
 		}
 		maps.Copy(out, got)
+		if d.puts == 0 {
+			puts = append(puts, "tail-"+d.name+"-put")
+			gets = append(gets, "tail-"+d.name+"-get")
+		}
 	}
+	out.shareQuiet(puts)
+	out.shareQuiet(gets)
 	return out, s.alive()
 }
 
@@ -158,6 +186,7 @@ func followerTail(ctx context.Context, b *bench, s *server) (samples, error) {
 	}
 	follower := leader.others[0]
 	follower.kill()
+	follower.elsewhere = true
 	// An entry each: far more than the log keeps for those who are behind.
 	if _, err = load(ctx, leader.addr, 0, b.tailKeys, tailValue); err != nil {
 		return nil, err
@@ -171,4 +200,35 @@ func followerTail(ctx context.Context, b *bench, s *server) (samples, error) {
 		}
 		return follower.ready(ctx, time.Now().Add(300*time.Second))
 	})
+}
+
+// tailTable has a line for each disturbance.
+func tailTable(b *bench, all results) string {
+	var t strings.Builder
+	fmt.Fprintf(&t, "| p99 ms without, with it (times) | chorad: puts | gets | for | "+
+		"etcd: puts | gets | for | at most %d times |\n"+
+		"|---|---|---|---|---|---|---|---|\n", tailAim)
+	for _, w := range b.works {
+		for rows := range slices.Chunk(w.rows, 2) {
+			put, get := rows[0], rows[1]
+			t.WriteString("| " + strings.TrimSuffix(put.title, ofPuts))
+			for _, program := range []string{"chorad", "etcd"} {
+				puts := middle(all[put.name][program])
+				fmt.Fprintf(&t, " | %s | %s | %s s", tailCell(puts),
+					tailCell(middle(all[get.name][program])), number(puts.took))
+			}
+			_, putMet := verdicts(put, all)
+			_, getMet := verdicts(get, all)
+			fmt.Fprintf(&t, " | %s; %s |\n", putMet, getMet)
+		}
+	}
+	return t.String()
+}
+
+func tailCell(s sample) string {
+	text := fmt.Sprintf("%s, %s (%s)", number(s.quiet), number(s.p[2]), number(s.value))
+	if s.failed > 0 {
+		text += fmt.Sprintf(", %d failed", s.failed)
+	}
+	return text
 }

@@ -12,6 +12,8 @@ type sample struct {
 	p      [3]float64
 	cpu    float64 // server's microseconds per request
 	value  float64
+	quiet  float64 // of a tail: the p99 without the disturbance
+	took   float64 // and how many seconds that lasted
 	failed int
 	over   bool   // value is how long it was waited for, in vain
 	short  string // how far it came, where its time was over before
