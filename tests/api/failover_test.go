@@ -26,11 +26,32 @@ func TestWritesOutliveTheLeader(t *testing.T) {
 			for range 3 {
 				lead(t, cluster, victim)
 				writeWhile(t, cluster.Others(victim), victim.Kill)
-				victim.Restart(t)
+				restartBesideWrites(t, victim, cluster.Others(victim)[0])
 			}
 			sameHashes(t, cluster)
 		})
 	}
+}
+
+// restartBesideWrites is for a member that may be etcd and need a snapshot. etcd
+// 3.7 doesn't count that as applied: until another entry comes it takes itself to be
+// far behind, and refuses the proposal that ends its own start.
+func restartBesideWrites(t *testing.T, s, other *harness.Server) {
+	t.Helper()
+	var writer sync.WaitGroup
+	var done atomic.Bool
+	defer writer.Wait()
+	defer done.Store(true)
+	client := httpClient(t, other)
+	writer.Go(func() {
+		for ; !done.Load(); time.Sleep(200 * time.Millisecond) {
+			if _, err := client.Put(timeout(t), "meanwhile", ""); err != nil {
+				t.Errorf("a put while a member comes back: %v", err)
+				return
+			}
+		}
+	})
+	s.Restart(t)
 }
 
 // writeWhile has clients at these members put new keys until what happens has
