@@ -399,7 +399,9 @@ func (z *scale) table(b *bench, all results) string {
 			chorad := middle(all[r.name]["chorad"])
 			etcd := middle(all[r.name]["etcd"])
 			ratio := ratios(r, chorad, etcd)
-			if etcd.over {
+			if chorad.over || etcd.over && r.unit != "s" {
+				ratio = ""
+			} else if etcd.over {
 				ratio = "below " + ratio
 			}
 			aims, met := verdicts(r, all)
