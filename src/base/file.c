@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <ftw.h>
+#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -76,6 +77,22 @@ int file_write_all(int fd, const void *data, size_t len, struct errmsg *msg)
             return err_errno(msg, errno, "write");
         at += n;
         len -= (size_t)n;
+    }
+    return 0;
+}
+
+int file_read_at(int fd, uint64_t at, void *out, size_t len, struct errmsg *msg)
+{
+    for (size_t done = 0; done < len;) {
+        ssize_t n =
+            pread(fd, (uint8_t *)out + done, len - done, (off_t)(at + done));
+
+        if (n < 0 && errno == EINTR)
+            continue;
+        if (n <= 0)
+            return err_errno(msg, n < 0 ? errno : EIO, "read at byte %" PRIu64,
+                             at + done);
+        done += (size_t)n;
     }
     return 0;
 }

@@ -1,5 +1,6 @@
 /* An image's bytes out of a file. It isn't mapped: what is cut short meanwhile
  * is an error then, and not the process's end. */
+#include "chorad/base/file.h"
 #include "internal.h"
 
 #include <errno.h>
@@ -9,24 +10,9 @@
 static int read_file_at(void *arg, uint64_t offset, void *data, size_t len)
 {
     struct source *source = arg;
-    uint8_t *at = data;
 
     source->read += len;
-    while (len > 0) {
-        ssize_t n = pread(source->file->fd, at, len, (off_t)offset);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        /* An end before all is read, too: the image has been cut short
-         * meanwhile. */
-        if (n <= 0)
-            return err_errno(source->msg, n < 0 ? errno : EIO,
-                             "read at byte %llu", (unsigned long long)offset);
-        at += n;
-        offset += (uint64_t)n;
-        len -= (size_t)n;
-    }
-    return 0;
+    return file_read_at(source->file->fd, offset, data, len, source->msg);
 }
 
 int snapshot_source_open(struct source *source,

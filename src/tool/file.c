@@ -1,4 +1,5 @@
 /* A snapshot's file: an image, and mostly a SHA-256 behind it. */
+#include "chorad/base/file.h"
 #include "internal.h"
 
 #include <errno.h>
@@ -42,19 +43,9 @@ void bbolt_file_close(struct bbolt_file *image)
 int bbolt_file_read(const struct bbolt_file *image, uint64_t offset,
                     uint8_t *out, size_t len, struct errmsg *msg)
 {
-    while (len > 0) {
-        ssize_t n = pread(image->file.fd, out, len, (off_t)offset);
+    int err = file_read_at(image->file.fd, offset, out, len, msg);
 
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return err_errno(msg, n < 0 ? errno : EIO, "%s: read",
-                             image->file.name);
-        out += n;
-        offset += (uint64_t)n;
-        len -= (size_t)n;
-    }
-    return 0;
+    return err < 0 ? err_wrap(msg, err, "%s", image->file.name) : 0;
 }
 
 static int sum_up(const struct bbolt_file *image, uint64_t len, EVP_MD_CTX *ctx,

@@ -6,6 +6,7 @@
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/crc32c.h"
+#include "chorad/base/file.h"
 #include "chorad/base/pb.h"
 #include <errno.h>
 #include <stdarg.h>
@@ -40,19 +41,9 @@ struct wal_source wal_source_memory(const char *name, struct bytes content)
 static int read_segment_file(const struct wal_source *source, uint64_t offset,
                              void *out, size_t len, struct errmsg *msg)
 {
-    uint8_t *p = out;
-    while (len > 0) {
-        ssize_t n = pread(source->fd, p, len, (off_t)offset);
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return err_errno(msg, n < 0 ? errno : EIO, "%s: read at byte %llu",
-                             source->name, (unsigned long long)offset);
-        p += n;
-        len -= (size_t)n;
-        offset += (uint64_t)n;
-    }
-    return 0;
+    int err = file_read_at(source->fd, offset, out, len, msg);
+
+    return err < 0 ? err_wrap(msg, err, "%s", source->name) : 0;
 }
 
 int wal_source_file(struct wal_source *source, const char *name, int fd,

@@ -5,6 +5,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -107,23 +108,15 @@ static void forget_written(struct wal *wal)
 int wal_set_end(struct wal *wal, uint64_t end, struct errmsg *msg)
 {
     size_t len = end & (WAL_BLOCK_BYTES - 1);
-    size_t done = 0;
+    int err;
 
     wal->offset = end - len;
     wal->len = 0;
     (void)wal_buf_reserve(wal, WAL_BLOCK_BYTES);
     /* Its part of the last block is written again with what follows. */
-    while (done < len) {
-        ssize_t n = pread(wal->fd, wal->buf + done, len - done,
-                          (off_t)(wal->offset + done));
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n <= 0)
-            return err_errno(msg, n < 0 ? errno : EIO,
-                             "%s: read at byte %" PRIu64, wal->path,
-                             wal->offset + done);
-        done += (size_t)n;
-    }
+    err = file_read_at(wal->fd, wal->offset, wal->buf, len, msg);
+    if (err < 0)
+        return err_wrap(msg, err, "%s", wal->path);
     wal->len = len;
     wal->written = len;
     wal->direct =

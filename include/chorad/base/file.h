@@ -14,6 +14,10 @@
 int file_read(const char *path, size_t max, struct buf *out,
               struct errmsg *msg);
 
+/* Exactly `len` bytes; ERR_IO also where the file ends before. */
+int file_read_at(int fd, uint64_t at, void *out, size_t len,
+                 struct errmsg *msg);
+
 /* Replaces or makes the file: written beside it as "<path>.tmp", synced,
  * renamed, and the directory synced. When this returns 0 the new content is
  * there after a power failure; after an error the old one is, or already the
