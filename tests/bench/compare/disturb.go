@@ -21,7 +21,7 @@ type action func(context.Context, *bench, *server, *conn) error
 type disturbance struct {
 	name    string
 	title   string
-	puts    int    // a second, where that isn't the usual rate
+	puts    int    // a second, where its quiet times aren't like the others'
 	prepare action // what has to be there before, and isn't measured
 	run     action
 }
@@ -97,7 +97,7 @@ func (a action) at(ctx context.Context, b *bench, s *server) error {
 // repeated goes on until there are enough latencies for a p99.
 func repeated(a action) action {
 	return func(ctx context.Context, b *bench, s *server, c *conn) (err error) {
-		for began := time.Now(); err == nil && time.Since(began) < b.tailFor; {
+		for began := time.Now(); err == nil && time.Since(began) < 2*b.tailFor; {
 			err = a(ctx, b, s, c)
 		}
 		return err

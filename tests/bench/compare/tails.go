@@ -19,9 +19,10 @@ const (
 	tailValue = 1024
 	tailPage  = 1000
 	// At most, of the p99 without the disturbance.
-	tailAim = 2
-	ofPuts  = ": p99 of puts"
-	warmUp  = 500 * time.Millisecond
+	tailAim  = 2
+	ownQuiet = 5
+	ofPuts   = ": p99 of puts"
+	warmUp   = 500 * time.Millisecond
 )
 
 // tailWorks compare the latency of puts and of linearizable gets at a steady
@@ -78,6 +79,23 @@ func (small smallRequests) take() (put, get sample) {
 		sample{p: percentiles(gets), failed: failedGets}
 }
 
+// quiet measures before the disturbance. One stall of the machine would make
+// any aim easy, so one that has no others' quiet times to share gets the median of
+// several.
+func (small smallRequests) quiet(each time.Duration, d disturbance) (put, get sample) {
+	times := 1
+	if d.puts != 0 {
+		times = ownQuiet
+	}
+	var puts, gets []sample
+	for range times {
+		time.Sleep(each)
+		put, get = small.take()
+		puts, gets = append(puts, put), append(gets, get)
+	}
+	return middle(puts), middle(gets)
+}
+
 func (small smallRequests) finish() error {
 	err := small.puts.finish()
 	if err2 := small.gets.finish(); err == nil {
@@ -100,8 +118,7 @@ func besides(b *bench, s *server, d disturbance, f func() error) (samples,
 	turns := longTurns(s)
 	time.Sleep(warmUp)
 	small.take()
-	time.Sleep(b.tailFor)
-	quietPut, quietGet := small.take()
+	quietPut, quietGet := small.quiet(b.tailFor, d)
 	began := time.Now()
 	err = f()
 	took := time.Since(began)
@@ -194,7 +211,7 @@ func followerTail(ctx context.Context, b *bench, s *server) (samples, error) {
 	if err = leader.calm(ctx); err != nil {
 		return nil, err
 	}
-	return besides(b, leader, disturbance{name: "follower"}, func() error {
+	return besides(b, leader, disturbance{name: "follower", puts: b.steadyRate}, func() error {
 		if err := follower.launch(); err != nil {
 			return err
 		}
