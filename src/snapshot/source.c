@@ -1,8 +1,8 @@
 /* An image's bytes out of a file. It isn't mapped: what is cut short meanwhile
  * is an error then, and not the process's end. */
-#include "chorad/base/file.h"
 #include "internal.h"
 
+#include "chorad/base/file.h"
 #include <errno.h>
 #include <sys/stat.h>
 #include <unistd.h>

@@ -1,7 +1,7 @@
 /* A snapshot's file: an image, and mostly a SHA-256 behind it. */
-#include "chorad/base/file.h"
 #include "internal.h"
 
+#include "chorad/base/file.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <openssl/evp.h>

@@ -83,7 +83,7 @@ static int open_path(const char *path, int flags)
     if (file == NULL)
         file = disk_make(path, false);
     else if (flags & O_TRUNC)
-        file_set_size(file, 0);
+        disk_set_size(file, 0);
     file->refs++;
     return new_handle((struct handle){
         .kind = HANDLE_FILE, .file = file, .path = mem_strdup(path)});
@@ -147,7 +147,7 @@ int __wrap_close(int fd)
     if (h->kind == HANDLE_PIPE)
         close_pipe(h);
     if (h->kind == HANDLE_FILE)
-        file_unref(h->file);
+        disk_unref(h->file);
     free(h->path);
     *h = (struct handle){0};
     return 0;
@@ -168,7 +168,7 @@ ssize_t __wrap_pread(int fd, void *out, size_t len, off_t offset)
     const struct handle *h = handle_of(fd);
     size_t n = within(h->file, len, (uint64_t)offset);
 
-    file_read_at(h->file, out, n, (uint64_t)offset);
+    disk_read_at(h->file, out, n, (uint64_t)offset);
     return (ssize_t)n;
 }
 
@@ -186,7 +186,7 @@ static ssize_t write_file(struct handle *h, const void *data, size_t len,
     /* A short one now and then. */
     if (len > DISK_PAGE && sim_chance(20))
         len = DISK_PAGE;
-    file_write_at(h->file, data, len, offset);
+    disk_write_at(h->file, data, len, offset);
     return (ssize_t)len;
 }
 
@@ -278,12 +278,12 @@ int __wrap_fdatasync(int fd)
     wait_for_disk(file->slot);
     if (sim_chance(disk_faults(file->slot)->fail_sync) && !file->is_dir) {
         sim_say("%u: a sync fails", file->slot);
-        file_lose(file);
-        file_unref(file);
+        disk_lose(file);
+        disk_unref(file);
         return fail(EIO);
     }
-    file_sync(file);
-    file_unref(file);
+    disk_sync(file);
+    disk_unref(file);
     return 0;
 }
 
@@ -296,7 +296,7 @@ int __wrap_fsync(int fd)
 
 int __wrap_ftruncate(int fd, off_t size)
 {
-    file_set_size(handle_of(fd)->file, (uint64_t)size);
+    disk_set_size(handle_of(fd)->file, (uint64_t)size);
     return 0;
 }
 
@@ -306,7 +306,7 @@ int __wrap_fallocate(int fd, int mode, off_t offset, off_t len)
 
     CHECK(mode == 0 && offset == 0);
     if (file->size < (uint64_t)len)
-        file_set_size(file, (uint64_t)len);
+        disk_set_size(file, (uint64_t)len);
     return 0;
 }
 

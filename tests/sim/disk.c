@@ -80,13 +80,13 @@ static void free_file(struct file *file)
     free(file);
 }
 
-void file_unref(struct file *file)
+void disk_unref(struct file *file)
 {
     if (--file->refs == 0)
         free_file(file);
 }
 
-void file_read_at(const struct file *file, void *out, size_t len,
+void disk_read_at(const struct file *file, void *out, size_t len,
                   uint64_t offset)
 {
     uint8_t *at = out;
@@ -124,7 +124,7 @@ static uint8_t *dirty_page(struct file *file, size_t i)
     return file->pages[i];
 }
 
-void file_write_at(struct file *file, const void *data, size_t len,
+void disk_write_at(struct file *file, const void *data, size_t len,
                    uint64_t offset)
 {
     const uint8_t *at = data;
@@ -144,7 +144,7 @@ void file_write_at(struct file *file, const void *data, size_t len,
     }
 }
 
-void file_set_size(struct file *file, uint64_t size)
+void disk_set_size(struct file *file, uint64_t size)
 {
     grow(file, size);
     for (size_t i = (size_t)(size / DISK_PAGE);
@@ -168,12 +168,12 @@ static void forget_undos(unsigned slot)
         free(undos[i].path);
         free(undos[i].from);
         if (undos[i].file != NULL)
-            file_unref(undos[i].file);
+            disk_unref(undos[i].file);
     }
     undo_count = kept;
 }
 
-void file_sync(struct file *file)
+void disk_sync(struct file *file)
 {
     if (file->is_dir) {
         forget_undos(file->slot);
@@ -188,7 +188,7 @@ void file_sync(struct file *file)
     file->stable_size = file->size;
 }
 
-void file_lose(struct file *file)
+void disk_lose(struct file *file)
 {
     bool sizes_differ = file->size != file->stable_size;
 
@@ -209,8 +209,8 @@ void file_lose(struct file *file)
         file->stable[i] = page;
     }
     if (sizes_differ && sim_chance(500))
-        file_set_size(file, file->stable_size);
-    file_sync(file);
+        disk_set_size(file, file->stable_size);
+    disk_sync(file);
 }
 
 /* ---- names -------------------------------------------------------------- */
@@ -381,7 +381,7 @@ static void undo_one(const struct undo *u)
     case UNDO_MAKE:
         file = take_name(u->path);
         if (file != NULL)
-            file_unref(file);
+            disk_unref(file);
         break;
     case UNDO_UNLINK:
         add_name(mem_strdup(u->path), u->file);
@@ -421,7 +421,7 @@ void disk_crash(unsigned slot)
     lose_names(slot);
     for (size_t i = 0; i < name_count; i++)
         if (names[i].file->slot == slot && !names[i].file->is_dir)
-            file_lose(names[i].file);
+            disk_lose(names[i].file);
 }
 
 void disk_wipe(unsigned slot)
@@ -431,7 +431,7 @@ void disk_wipe(unsigned slot)
         if (names[i].file->slot != slot)
             continue;
         char *path = mem_strdup(names[i].path);
-        file_unref(take_name(path));
+        disk_unref(take_name(path));
         free(path);
     }
 }

@@ -42,15 +42,15 @@ int disk_unlink(const char *path);
 /* The name of the nth thing in the directory, or NULL. */
 const char *disk_list(const char *dir, size_t n);
 
-void file_read_at(const struct file *file, void *out, size_t len,
+void disk_read_at(const struct file *file, void *out, size_t len,
                   uint64_t offset);
-void file_write_at(struct file *file, const void *data, size_t len,
+void disk_write_at(struct file *file, const void *data, size_t len,
                    uint64_t offset);
-void file_set_size(struct file *file, uint64_t size);
+void disk_set_size(struct file *file, uint64_t size);
 /* All of it, or the names of the directory's slot. */
-void file_sync(struct file *file);
+void disk_sync(struct file *file);
 /* A sync that failed: what was unsynced is as after a crash. */
-void file_lose(struct file *file);
-void file_unref(struct file *file);
+void disk_lose(struct file *file);
+void disk_unref(struct file *file);
 
 #endif

@@ -92,7 +92,7 @@ static void make_roots(void)
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         char path[16];
         snprintf(path, sizeof(path), "/sim/%u", i);
-        file_sync(disk_make(path, true));
+        disk_sync(disk_make(path, true));
     }
 }
 
