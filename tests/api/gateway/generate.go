@@ -3,6 +3,7 @@ package gateway
 import (
 	"encoding/base64"
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -107,15 +108,28 @@ func (p *planner) body(m *Method) string {
 	return body
 }
 
+const (
+	form     = "Content-Type: application/x-www-form-urlencoded"
+	override = "X-HTTP-Method-Override: GET"
+	expect   = "Expect: 100-continue"
+)
+
 var headers = []string{"Accept: application/json", "Accept: */*",
 	"Content-Type: application/json", "Content-Type: text/plain",
-	"Content-Type: application/x-www-form-urlencoded", "Grpc-Timeout: 10S",
+	form, "Grpc-Timeout: 10S",
 	"Grpc-Timeout: abc", "Grpc-Timeout: 5", "Grpc-Timeout: 9999999999999S",
 	"Grpc-Metadata-Hasleader: true", "Grpc-Metadata-X: é",
 	"Grpc-Metadata-X-Bin: YQ==",
 	"X-Forwarded-For: 1.2.3.4", "Authorization: x", "Authorization: Bearer x",
-	"X-HTTP-Method-Override: GET", "Origin: http://a", "Cookie: token=x",
-	"User-Agent: curl/8", "Expect: 100-continue", "TE: trailers"}
+	override, "Origin: http://a", "Cookie: token=x",
+	"User-Agent: curl/8", expect, "TE: trailers"}
+
+// showsFormIsRead: both refuse a form that stands for another method, but etcd reads
+// it first. So it asks for the body, and finds fault with what is no form.
+func showsFormIsRead(r *Request) bool {
+	return slices.Contains(r.Header, form) && slices.Contains(r.Header, override) &&
+		(slices.Contains(r.Header, expect) || strings.ContainsAny(r.Path+r.Body, "%;"))
+}
 
 // next makes the next request.
 func (p *planner) next() *Request {
@@ -133,6 +147,9 @@ func (p *planner) next() *Request {
 	}
 	if p.chance(3) {
 		r.Path = p.path(r.Path)
+	}
+	if showsFormIsRead(r) {
+		return p.next()
 	}
 	return r
 }

@@ -104,8 +104,13 @@ func (a Answer) normalHead() string {
 func (a Answer) normal(r *Request) Answer {
 	a.Header = slices.Clone(a.Header)
 	a.checkLength(r.Method)
+	// Go closes where it has asked for a body and not read all of it: behind a fault
+	// in a long one that depends on how its decoder's buffer has grown.
+	mayClose := slices.Contains(r.Header, expect) && len(r.Body) > 512 &&
+		strings.Contains(a.Status, " 400 ")
 	a.Header = slices.DeleteFunc(a.Header, func(line string) bool {
-		return strings.HasPrefix(line, "Date: ")
+		return strings.HasPrefix(line, "Date: ") ||
+			(mayClose && line == "Connection: close")
 	})
 	a.Body = normalBody(r.Path, a.Body)
 	if byOther.MatchString(r.Body) {
