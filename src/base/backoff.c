@@ -4,7 +4,6 @@
 
 #include "chorad/base/units.h"
 #include <stdatomic.h>
-#include <stdbool.h>
 
 /* About so many syncs count in each. */
 #define RECENT_SYNCS 16
@@ -36,6 +35,11 @@ void backoff_note_sync(uint64_t took_ns, uint64_t now_ns)
         usual_ns = move_average(usual_ns, took_ns, USUAL_SYNCS);
 }
 
+bool backoff_others_write(uint64_t now_ns)
+{
+    return !is_gone_by(synced_at_ns, now_ns);
+}
+
 uint64_t backoff_rest_ns(uint64_t worked_ns, uint64_t now_ns)
 {
     uint64_t recent = recent_ns;
@@ -43,7 +47,7 @@ uint64_t backoff_rest_ns(uint64_t worked_ns, uint64_t now_ns)
     double times;
 
     worked_at_ns = now_ns;
-    if (is_gone_by(synced_at_ns, now_ns))
+    if (!backoff_others_write(now_ns))
         return 0;
     if (recent <= usual || usual == 0)
         return worked_ns;

@@ -5,6 +5,7 @@
 #ifndef CHORAD_BASE_BACKOFF_H
 #define CHORAD_BASE_BACKOFF_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 /* Long work rests at most so many times as long as it works: it has to end. */
@@ -12,6 +13,9 @@
 
 /* The log was written and synced, which took that long and ended now. */
 void backoff_note_sync(uint64_t took_ns, uint64_t now_ns);
+
+/* Whether the log has been synced of late. Any thread. */
+bool backoff_others_write(uint64_t now_ns);
 
 /* How long to rest after that much work; 0 where nobody writes. Any thread. */
 uint64_t backoff_rest_ns(uint64_t worked_ns, uint64_t now_ns);
