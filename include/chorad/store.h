@@ -180,6 +180,14 @@ void store_reader_close(struct store_reader *reader);
 int store_read_begin(struct store_reader *reader);
 void store_read_end(struct store_reader *reader);
 
+/* For a read that is part of a sweep over much of the file: until its end
+ * store_get copies records of STORE_KEY from the file, and their bytes are valid
+ * until the next one only. That is a system call or two for each. But pages that
+ * were touched in the map count as the process's, and where the kernel or its host
+ * ages them all threads stand still, the longer the more there are
+ * (docs/performance.md, Tails). */
+void store_read_copies(struct store_reader *reader);
+
 /* Inside begin/end; the bytes are valid until the end. ERR_NOTFOUND;
  * ERR_CORRUPT when the record's CRC doesn't match (the corrupt callback of
  * store_on_corrupt has been called). */

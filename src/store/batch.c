@@ -33,13 +33,18 @@ static int batch_cursor(struct batch *b, enum store_bucket bucket,
 /* It isn't the last one, which LMDB may have in any case. */
 static int look_at_leaf(const struct batch *b, struct bytes key)
 {
-    struct store_early early = {.env = b->env, .txn = b->txn};
+    struct store_direct *direct;
     struct bytes data;
+    int err;
 
-    if (!atomic_load(&b->env->unchecked) ||
-        store_early_get(&early, key, &data) != ERR_CORRUPT)
+    if (!atomic_load(&b->env->unchecked))
         return 0;
-    return MDB_CORRUPTED;
+    err = store_direct_open(b->env, b->txn, &direct);
+    if (err == 0) {
+        err = store_early_get(direct, key, &data);
+        store_direct_close(direct);
+    }
+    return err == ERR_CORRUPT ? MDB_CORRUPTED : 0;
 }
 
 static int batch_put(struct batch *b, enum store_bucket bucket,

@@ -105,6 +105,7 @@ static void log_progress(struct copy *c, uint64_t now_ns)
 static void *carry_pipe(void *arg)
 {
     struct copy *c = arg;
+    struct store_shed shed = {0};
     size_t len = PIECE_BYTES;
 
     thread_stand_back();
@@ -114,6 +115,7 @@ static void *carry_pipe(void *arg)
             c->err = write_piece(c, len);
         if (c->err == 0 && store_ends_jobs(c->store))
             c->err = err_set(&c->msg, ERR_STOPPED, "the member stops");
+        store_shed(&shed, c->store->env, len);
         store_rest(c->store, &c->since_ns);
         log_progress(c, clock_mono_ns());
     }

@@ -7,7 +7,6 @@
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
@@ -211,6 +210,8 @@ int store_env_open(const char *path, const struct env_config *config,
         err = extend_file(env, path, length, msg);
     if (err == 0)
         err = open_buckets(env, path, length, msg);
+    if (err == 0)
+        err = store_map_open(env, path, msg);
     if (err == 0) {
         *out = env;
         return 0;
@@ -236,8 +237,7 @@ void store_env_unref(struct store_env *env)
 
 void store_env_close(struct store_env *env)
 {
-    if (env->map != NULL)
-        (void)munmap((void *)env->map, env->map_bytes);
+    store_map_close(env);
     mdb_env_close(env->mdb);
     CHECK(sem_destroy(&env->unused) == 0);
     free(env);

@@ -133,12 +133,26 @@ struct store_env {
     MDB_dbi dbi[STORE_BUCKETS];
     MDB_dbi main;
     unsigned page_size;
-    /* check.c: the key bucket's leaves aren't for LMDB yet, but to be read in
-     * the map, which stays until the end. */
+    /* check.c: the key bucket's leaves aren't for LMDB yet. */
     atomic_bool unchecked;
-    const uint8_t *map; /* NULL: there was no need */
-    size_t map_bytes;
+    /* map.c: all of the file, read-only, and room for it to grow. */
+    struct bytes map;
+    bool own_map;          /* it isn't LMDB's */
+    _Atomic uint64_t gets; /* by readers in LMDB's, about */
 };
+
+/* map.c: for a file whose buckets are there. */
+int store_map_open(struct store_env *env, const char *path, struct errmsg *msg);
+void store_map_close(struct store_env *env);
+/* Of one pass over the file. All zeros at first. */
+struct store_shed {
+    uint64_t bytes; /* since pages were last to be shed */
+    uint64_t gets;  /* the file's then */
+    uint64_t at;    /* where in the file that goes on */
+};
+/* The pass has read so much more. Takes milliseconds now and then. */
+void store_shed(struct store_shed *shed, const struct store_env *env,
+                size_t bytes);
 
 struct env_config {
     uint64_t map_bytes;
@@ -198,9 +212,11 @@ struct store_job {
     store_step_cb step;
     void (*finished)(void *arg, int err);
     void *arg;
+    struct store_shed shed;
 };
 
 struct store_txn {
+    size_t scanned; /* bytes */
     struct store *store;
     MDB_txn *mdb;
     int err; /* the first one: the step does not commit */
@@ -358,19 +374,22 @@ void store_stop_check(struct store *store);
 /* flush.c: what waited for it goes on. */
 void store_end_check(struct store *store);
 
-/* Reading the key bucket meanwhile, inside a transaction; the bytes are as they
- * lie on disk. The visitor returns what that of store_scan does, and so does the
- * scan. */
+/* direct.c: the key bucket as that transaction sees it; to be closed before its
+ * end. The bytes are as they lie on disk. ERR_CORRUPT from each. */
+struct store_direct;
+int store_direct_open(const struct store_env *env, MDB_txn *txn,
+                      struct store_direct **out);
+/* Says in the log what damage it has met. */
+void store_direct_close(struct store_direct *direct);
+/* The visitor returns what that of store_scan does, and so does the scan. */
 typedef int (*store_disk_cb)(void *arg, struct bytes key, struct bytes data);
-struct store_early {
-    const struct store_env *env;
-    MDB_txn *txn;
-    uint64_t file_bytes; /* 0 at first: asked for once in a transaction */
-};
-int store_early_scan(struct store_early *early, struct bytes from,
+int store_early_scan(struct store_direct *direct, struct bytes from,
                      store_disk_cb visit, void *arg);
-int store_early_get(struct store_early *early, struct bytes key,
+int store_early_get(struct store_direct *direct, struct bytes key,
                     struct bytes *data);
+/* Valid until the next one. Nothing is copied for data longer than `max`. */
+int store_copied_get(struct store_direct *direct, struct bytes key, size_t max,
+                     struct bytes *data);
 
 /* job.c */
 /* One step of the job in a transaction of its own. `disk_failed` tells a

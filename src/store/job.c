@@ -29,6 +29,7 @@ int store_job_step(struct store *store, struct store_job *job,
         else
             err = store_commit(store, txn.mdb, store->flushed.pages, msg);
     }
+    store_shed(&job->shed, store->env, txn.scanned);
     *disk_failed = is_disk_error(err);
     return err;
 }
@@ -58,6 +59,7 @@ static int judge_record(struct txn_scan *scan, store_judge_cb judge, void *arg)
     struct bytes data = bytes_of(scan->data.mv_data, scan->data.mv_size);
     struct bytes value;
 
+    txn->scanned += key.len + data.len;
     /* It isn't dropped: which key it belonged to can't be told. */
     if (!store_record_check(scan->bucket, key, data, &value)) {
         store_report_corrupt(txn->store, scan->bucket, key);

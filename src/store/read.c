@@ -7,6 +7,9 @@
 #include <sched.h>
 #include <stdlib.h>
 
+/* Readers share the count, and so add to it seldom. */
+#define GETS_AT_ONCE 64
+
 /*
  *            begin                end
  *   IDLE ------------> ACTIVE ------------> IDLE
@@ -22,9 +25,11 @@ struct store_reader {
     /* In a cache line of its own, as it changes with every read. */
     _Alignas(64) atomic_int state;
     struct store *store;
-    struct store_env *env; /* NULL: none attached */
-    MDB_txn *txn;          /* reset while idle */
-    struct store_early early;
+    struct store_env *env;       /* NULL: none attached */
+    MDB_txn *txn;                /* reset while idle */
+    struct store_direct *direct; /* of this read, once it needs one */
+    bool copies;
+    unsigned gets;
     MDB_cursor *cursors[STORE_BUCKETS];
     struct store_reader *next;
     struct store_reader **link;
@@ -131,8 +136,6 @@ int store_read_begin(struct store_reader *reader)
         err = store_err(NULL, mdb_txn_renew(reader->txn), "read the store");
     else
         err = attach_reader(reader);
-    reader->early =
-        (struct store_early){.env = reader->env, .txn = reader->txn};
     if (err < 0) {
         /* A transaction that couldn't be renewed is as good as reset. */
         if (!move_reader(reader, READER_ACTIVE, READER_IDLE)) {
@@ -143,8 +146,17 @@ int store_read_begin(struct store_reader *reader)
     return err;
 }
 
+void store_read_copies(struct store_reader *reader)
+{
+    reader->copies = true;
+}
+
 void store_read_end(struct store_reader *reader)
 {
+    if (reader->direct != NULL)
+        store_direct_close(reader->direct);
+    reader->direct = NULL;
+    reader->copies = false;
     /* The slot in LMDB's table stays ours, the pages are given free. Before the
      * state moves on: from then on a swap may close the transaction. */
     mdb_txn_reset(reader->txn);
@@ -230,10 +242,32 @@ static bool is_early(const struct store_reader *reader,
 }
 
 /* What else is damaged is to be known soon. */
-static void report_early(struct store *store, struct bytes key)
+static void report_damage(struct store *store, struct bytes key)
 {
     atomic_store(&store->hurry_check, true);
     store_report_corrupt(store, STORE_KEY, key);
+}
+
+static int need_direct(struct store_reader *reader)
+{
+    if (reader->direct != NULL)
+        return 0;
+    return store_direct_open(reader->env, reader->txn, &reader->direct);
+}
+
+static int get_directly(struct store_reader *reader, struct bytes key,
+                        size_t max, struct bytes *data)
+{
+    int err = need_direct(reader);
+
+    /* The check may just have ended: only who has asked for a copy gets one. */
+    if (err == 0 && reader->copies && !is_early(reader, STORE_KEY))
+        err = store_copied_get(reader->direct, key, max, data);
+    else if (err == 0)
+        err = store_early_get(reader->direct, key, data);
+    if (err == ERR_CORRUPT)
+        report_damage(reader->store, key);
+    return err;
 }
 
 int store_get_upto(struct store_reader *reader, enum store_bucket bucket,
@@ -241,18 +275,18 @@ int store_get_upto(struct store_reader *reader, enum store_bucket bucket,
 {
     MDB_val k = {key.len, (void *)key.data};
     MDB_val v = {0};
-    struct bytes data;
+    struct bytes data = {0};
     int err;
 
     CHECK(bucket < STORE_BUCKETS);
     /* LMDB can't have it, and refuses to look for it. */
     if (key.len == 0 || key.len > STORE_MAX_KEY)
         return ERR_NOTFOUND;
-    if (is_early(reader, bucket)) {
-        err = store_early_get(&reader->early, key, &data);
-        if (err == ERR_CORRUPT)
-            report_early(reader->store, key);
+    if (is_early(reader, bucket) || (reader->copies && bucket == STORE_KEY)) {
+        err = get_directly(reader, key, max, &data);
     } else {
+        if (++reader->gets % GETS_AT_ONCE == 0)
+            atomic_fetch_add(&reader->env->gets, GETS_AT_ONCE);
         err = store_err(NULL,
                         mdb_get(reader->txn, reader->env->dbi[bucket], &k, &v),
                         "read the store");
@@ -298,6 +332,7 @@ struct scan {
     store_visit_cb visit;
     void *arg;
     size_t visited;
+    struct store_shed shed;
 };
 
 static int visit_record(void *arg, struct bytes key, struct bytes data)
@@ -306,6 +341,7 @@ static int visit_record(void *arg, struct bytes key, struct bytes data)
     struct bytes value;
 
     thread_give_way_at(scan->visited++);
+    store_shed(&scan->shed, scan->reader->env, key.len + data.len);
     if (store_record_check(scan->bucket, key, data, &value))
         return scan->visit(scan->arg, key, value);
     store_report_corrupt(scan->reader->store, scan->bucket, key);
@@ -315,7 +351,7 @@ static int visit_record(void *arg, struct bytes key, struct bytes data)
 int store_scan(struct store_reader *reader, enum store_bucket bucket,
                struct bytes from, store_visit_cb visit, void *arg)
 {
-    struct scan scan = {reader, bucket, visit, arg, 0};
+    struct scan scan = {reader, bucket, visit, arg};
     MDB_val k = {from.len, (void *)from.data};
     MDB_val v;
     MDB_cursor *cursor;
@@ -323,9 +359,11 @@ int store_scan(struct store_reader *reader, enum store_bucket bucket,
 
     CHECK(bucket < STORE_BUCKETS);
     if (is_early(reader, bucket)) {
-        err = store_early_scan(&reader->early, from, visit_record, &scan);
+        err = need_direct(reader);
+        if (err == 0)
+            err = store_early_scan(reader->direct, from, visit_record, &scan);
         if (err == ERR_CORRUPT)
-            report_early(reader->store, from);
+            report_damage(reader->store, from);
         return err;
     }
     err = reader_cursor(reader, bucket, &cursor);

@@ -478,6 +478,11 @@ int store_read_begin(struct store_reader *reader)
     return 0;
 }
 
+void store_read_copies(struct store_reader *reader)
+{
+    (void)reader;
+}
+
 void store_read_end(struct store_reader *reader)
 {
     reader->db = NULL;
