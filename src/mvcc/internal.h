@@ -4,6 +4,7 @@
 
 #include "chorad/mvcc.h"
 #include "index.h"
+#include "sweep.h"
 #include "tail.h"
 #include <pthread.h>
 #include <stdatomic.h>
@@ -83,7 +84,8 @@ struct mvcc {
     pthread_mutex_t readers_lock;
     struct mvcc_reader *readers;
     _Atomic uint64_t epoch;
-    uint64_t closed_ranges; /* of readers that are gone */
+    uint64_t closed_ranges;    /* of readers that are gone */
+    _Atomic uint64_t swept_ms; /* when one of them was last in a sweep */
 
     pthread_mutex_t hash_lock;
     struct mvcc_hash hashes[HASHES_MAX]; /* by hash_rev, ascending */
@@ -117,6 +119,8 @@ struct mvcc_reader {
     struct buf keys;
     struct buf resume; /* the last key of the chunk before */
     struct mvcc_budget *budget;
+    struct sweep sweep;
+    size_t record_bytes; /* of those that its ranges read, a moving average */
 };
 
 /* Between the two, tail records found under the lock stay valid, also after

@@ -2,7 +2,10 @@
  * the tail or the store without it. */
 #include "internal.h"
 
+#include "chorad/base/backoff.h"
+#include "chorad/base/clock.h"
 #include "chorad/base/thread.h"
+#include "chorad/base/units.h"
 #include "record.h"
 #include <stdlib.h>
 #include <string.h>
@@ -14,6 +17,13 @@
 #define CHUNK_KEY_BYTES 1048576
 /* Changes behind a revision that a count is set right for. */
 #define NEWER_MAX 256
+/* From one page of a sweep to the next. */
+#define SWEPT_MS 100
+/* A record that is copied takes as long as so many keys that are counted. */
+#define COPY_KEYS 80
+/* A whole page is copied for each. With shorter records an answer would take many
+ * times as long for that, and they have few pages in all. */
+#define COPY_RECORD_MIN 768
 
 bool range_bounds(struct bytes end_asked, struct bytes *end)
 {
@@ -188,6 +198,7 @@ struct walk {
     size_t whole; /* bytes of records that are still read whole */
     enum mvcc_want want;
     bool counted; /* all of the range: only what is visited is looked at */
+    bool sweeps;  /* and others write, who are to be spared */
     bool resumed;
     bool done;
     size_t n_hits;
@@ -320,6 +331,21 @@ static void collect(struct walk *walk)
     walk->resumed = true;
 }
 
+static struct bytes hit_key(const struct mvcc_reader *reader,
+                            const struct hit *hit)
+{
+    return bytes_of(reader->keys.data + hit->key_at, hit->key_len);
+}
+
+static int begin_reading(const struct walk *walk)
+{
+    int err = store_read_begin(walk->reader->store);
+
+    if (err == 0 && walk->sweeps)
+        store_read_copies(walk->reader->store);
+    return err;
+}
+
 static int visit_hits(struct walk *walk, struct visitor visitor)
 {
     struct mvcc_reader *reader = walk->reader;
@@ -328,18 +354,17 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
 
     for (size_t i = 0; i < walk->n_hits && err == 0; i++) {
         const struct hit *hit = &reader->hits[i];
-        struct mvcc_kv kv = {
-            .key = bytes_of(reader->keys.data + hit->key_at, hit->key_len),
-            .create_rev = hit->created,
-            .mod_rev = hit->main,
-            .version = hit->version,
-            .record = hit->record};
+        struct mvcc_kv kv = {.key = hit_key(reader, hit),
+                             .create_rev = hit->created,
+                             .mod_rev = hit->main,
+                             .version = hit->version,
+                             .record = hit->record};
 
         thread_give_way_at(i);
         if (wants_records(walk->want) && kv.record.data == NULL) {
             /* One transaction for all of the chunk that isn't in the tail. */
             if (!reading)
-                err = store_read_begin(reader->store);
+                err = begin_reading(walk);
             reading = reading || err == 0;
             if (err == 0)
                 err = record_from_store(reader, hit->main, hit->sub, walk->rev,
@@ -347,6 +372,9 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
         }
         if (err == 0)
             err = spend_record(reader, kv.record);
+        if (kv.record.len > 0)
+            reader->record_bytes =
+                (reader->record_bytes * 31 + kv.record.len) / 32;
         take_whole(&walk->whole, &kv.record);
         if (err == 0)
             err = visitor.visit(visitor.arg, &kv);
@@ -354,6 +382,31 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
     if (reading)
         store_read_end(reader->store);
     return err;
+}
+
+/* Looks at the keys that have just been collected. The loop is better done soon. */
+static void follow_sweep(struct walk *walk)
+{
+    struct mvcc_reader *reader = walk->reader;
+    struct mvcc *mvcc = reader->mvcc;
+    const struct hit *last;
+    uint64_t now_ns;
+    uint64_t now_ms;
+
+    if (!wants_records(walk->want) || walk->n_hits == 0 || reader == mvcc->own)
+        return;
+    last = &reader->hits[walk->n_hits - 1];
+    now_ns = clock_mono_ns();
+    now_ms = now_ns / NS_PER_MS;
+    walk->sweeps = sweep_note(&reader->sweep, hit_key(reader, last),
+                              walk->n_hits, now_ms) &&
+                   reader->record_bytes >= COPY_RECORD_MIN;
+    if (walk->sweeps)
+        atomic_store(&mvcc->swept_ms, now_ms);
+    /* Its pages are measured on workers, each by a new reader. */
+    else if (atomic_load(&reader->ranges) == 1)
+        walk->sweeps = atomic_load(&mvcc->swept_ms) + SWEPT_MS > now_ms;
+    walk->sweeps = walk->sweeps && backoff_others_write(now_ns);
 }
 
 static int walk_chunk(struct walk *walk, struct visitor visitor)
@@ -376,7 +429,9 @@ static int walk_chunk(struct walk *walk, struct visitor visitor)
         walk->counted = count_at_once(walk);
     collect(walk);
     pthread_rwlock_unlock(&mvcc->lock);
-    err = spend_keys(reader, walk->n_seen);
+    follow_sweep(walk);
+    err = spend_keys(reader, walk->n_seen +
+                                 (walk->sweeps ? COPY_KEYS * walk->n_hits : 0));
     if (err == 0)
         err = visit_hits(walk, visitor);
     reader_exit(reader);
