@@ -199,6 +199,9 @@ uint64_t connection_last_input_ns(const struct connection *connection);
 void connection_want_output(struct connection *connection);
 /* How many more bytes `output` should put. */
 size_t connection_room(const struct connection *connection);
+/* From an `output` whose bytes can wait: where they are what makes the turn long,
+ * there is no more room in it. */
+void connection_cut_share(struct connection *connection);
 /* Bytes that were put and that the socket hasn't taken. */
 size_t connection_queued(const struct connection *connection);
 /* Bytes that the socket has ever taken. */

@@ -329,6 +329,7 @@ bool connection_flush(struct connection *c)
         /* Filled before it is written: all answers of this turn go out
          * together. */
         more = c->protocol->output(c->state);
+    c->sated = false;
     if (c->aborted)
         return false;
     error = c->secure != NULL ? secure_write(c)

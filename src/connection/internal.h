@@ -88,6 +88,7 @@ struct connection {
     bool dirty;      /* in the list of those that want output */
     bool paused;     /* by the protocol */
     bool blocked;    /* the socket takes no more for now */
+    bool sated;      /* it has had its share of this turn */
     bool finishing;  /* closes when the output is empty */
     bool lingering;  /* the socket is shut for sending */
     bool aborted;    /* in the list of the dying */

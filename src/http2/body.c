@@ -18,6 +18,8 @@
 /* Of a source. */
 #define SLICE_MIN ((size_t)1024)
 #define SLICE_MAX ((size_t)32 * 1024)
+/* A connection's share of a turn. */
+#define LONG_BYTES ((uint64_t)64 << 10)
 
 static nghttp2_nv nv_of(const struct http2_header *h)
 {
@@ -149,6 +151,14 @@ void http2_put_source(struct http2_stream *s, struct http2_source *source)
     resume_body(s);
 }
 
+/* A long answer, which is to keep out of the way of others' writes. Whose client
+ * still talks is none: a watch has to keep up. */
+static bool stands_back(const struct http2_stream *s)
+{
+    return s->sent >= LONG_BYTES && s->remote_ended &&
+           backoff_others_write(shard_now_ns(http2_shard(s)));
+}
+
 /* As much as the client lets go out now, where that is less than a frame: what
  * is made beyond may lie there for long. */
 static int read_source(struct http2_stream *s, size_t len)
@@ -157,7 +167,7 @@ static int read_source(struct http2_stream *s, size_t len)
     int err;
 
     if (len >= FRAME_BYTES)
-        len = SLICE_MAX;
+        len = stands_back(s) ? FRAME_BYTES : SLICE_MAX;
     else if (len < SLICE_MIN)
         len = SLICE_MIN;
     err = s->source->read(s->source, len, &slice);
@@ -251,18 +261,24 @@ size_t http2_queued_messages(const struct http2_stream *s)
 
 /* ---- the pace of a long body ------------------------------------------ */
 
-/* A page of a list is shorter. */
+/* A page of a list is shorter, and doesn't rest. */
 #define UNPACED_BYTES ((uint64_t)4 << 20)
 #define BURST_BYTES ((uint64_t)256 << 10)
-/* One that took longer was held back by its client or its maker. */
-#define BURST_NS NS_PER_MS
+/* What the shard has worked beyond that during a burst was for others. */
+#define BURST_WORK_MAX_NS (2 * NS_PER_MS)
+
+static void begin_burst(struct http2_stream *s)
+{
+    s->burst_ns = clock_mono_ns();
+    s->burst_thread_ns = clock_thread_ns();
+}
 
 static void end_body_rest(struct shard_timer *timer)
 {
     struct http2_stream *s = container_of(timer, struct http2_stream, rest);
 
     s->resting = false;
-    s->burst_ns = clock_mono_ns();
+    begin_burst(s);
     resume_body(s);
 }
 
@@ -272,20 +288,28 @@ static void end_body_rest(struct shard_timer *timer)
 static void pace_body(struct http2_stream *s, size_t len)
 {
     uint64_t now_ns;
-    uint64_t rest_ns = 0;
+    uint64_t worked_ns;
+    uint64_t next_ns;
 
     s->sent += len;
+    if (!stands_back(s))
+        return;
+    connection_cut_share(s->session->connection);
     if (s->sent < UNPACED_BYTES || s->sent % BURST_BYTES >= len || s->resting)
         return;
+    worked_ns = clock_thread_ns() - s->burst_thread_ns;
     now_ns = clock_mono_ns();
-    if (now_ns - s->burst_ns < BURST_NS)
-        rest_ns = backoff_rest_ns(now_ns - s->burst_ns, now_ns);
-    s->burst_ns = now_ns;
-    if (rest_ns == 0)
+    if (worked_ns > BURST_WORK_MAX_NS)
+        worked_ns = BURST_WORK_MAX_NS;
+    /* From the burst's beginning: to wait for the client or the maker was a rest. */
+    next_ns = s->burst_ns + worked_ns + backoff_rest_ns(worked_ns, now_ns);
+    if (next_ns <= now_ns) {
+        begin_burst(s);
         return;
+    }
     s->resting = true;
     shard_timer_init(&s->rest, end_body_rest);
-    shard_timer_set(http2_shard(s), &s->rest, now_ns + rest_ns);
+    shard_timer_set(http2_shard(s), &s->rest, next_ns);
 }
 
 /* ---- what nghttp2 asks for ------------------------------------------- */

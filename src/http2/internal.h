@@ -156,7 +156,8 @@ struct http2_stream {
 
     /* The pace of a long body. */
     uint64_t sent;
-    uint64_t burst_ns; /* when the present one began */
+    uint64_t burst_ns;        /* when the present one began */
+    uint64_t burst_thread_ns; /* the same by clock_thread_ns */
     bool resting;
     struct shard_timer rest; /* a timer while it is resting */
 

@@ -18,7 +18,7 @@
 #define FIRST_LIMIT 10
 /* About a piece's length (at most twice that, unless values are longer): the
  * shard's other calls wait as long as it is made. */
-#define PIECE_BYTES (32 * 1024)
+#define PIECE_BYTES (16 * 1024)
 
 /* etcdserverpb.RangeStreamResponse and RangeResponse (proto/rpc_kv.proto). */
 enum { STREAM_RESPONSE = 1, RESPONSE_MORE = 3, RESPONSE_COUNT = 4 };
