@@ -157,9 +157,15 @@ func lockCalls(ctx context.Context, b *bench, s *server) (samples, error) {
 	var l lockers
 	done := make(chan struct{})
 	finish := sync.OnceFunc(func() { close(done) })
-	// Its key may be in the queue, and nobody would get past it.
-	refused := func() {
-		l.failed.Add(1)
+	// Its key may be in the queue, and nobody would get past it. That etcd
+	// doesn't get through is a result; of chorad it is a failure.
+	refused := func(err error) {
+		if s.program == "chorad" {
+			l.fail(err)
+		}
+		if l.failed.Add(1) == 1 {
+			b.say("%s: lock-call: %v", s.program, err)
+		}
 		finish()
 	}
 	want := func(i int) {
@@ -167,7 +173,7 @@ func lockCalls(ctx context.Context, b *bench, s *server) (samples, error) {
 		var key []byte
 		release := &call{path: pathUnlock, onEnd: func(_ *call, err error) {
 			if err != nil {
-				refused()
+				refused(err)
 			} else if int(l.had.Add(1)) == n {
 				finish()
 			}
@@ -176,7 +182,7 @@ func lockCalls(ctx context.Context, b *bench, s *server) (samples, error) {
 			inside(answer, func(b []byte) { key = bytes.Clone(b) }, 2)
 		}, onEnd: func(_ *call, err error) {
 			if err != nil {
-				refused()
+				refused(err)
 				return
 			}
 			l.passed()
