@@ -97,10 +97,6 @@ struct mvcc_budget {
  * ends with ERR_TOOBIG. NULL: from now on there is no bound again. */
 void mvcc_reader_bound(struct mvcc_reader *reader, struct mvcc_budget *budget);
 
-/* For a reader of one request, on a thread that may sleep: ranges that pass over
- * very many keys rest while others write, as all long work does (store_rest). */
-void mvcc_reader_pace(struct mvcc_reader *reader);
-
 enum mvcc_want {
     MVCC_COUNT,   /* nothing is visited */
     MVCC_KEYS,    /* from the index alone: record, lease and value are empty */

@@ -119,7 +119,6 @@ static int read_wide(struct loop_job *job)
         err = access_open_reader(&read->access, &reader);
         if (err < 0)
             return err;
-        mvcc_reader_pace(reader);
         err = read_range(read, reader, &now_ns);
         mvcc_reader_close(reader);
     }
@@ -173,7 +172,6 @@ static int read_wide_txn(struct loop_job *job)
         err = access_open_reader(&read->access, &reader);
     if (err == 0) {
         mvcc_reader_bound(reader, &budget);
-        mvcc_reader_pace(reader);
         err = read_txn(read, reader, &job->body);
         mvcc_reader_close(reader);
     }
