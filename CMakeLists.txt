@@ -24,8 +24,6 @@ pkg_check_modules(OPENSSL REQUIRED IMPORTED_TARGET openssl)
 pkg_check_modules(ZLIB REQUIRED IMPORTED_TARGET zlib)
 pkg_check_modules(PCRE2 REQUIRED IMPORTED_TARGET libpcre2-8)
 pkg_check_modules(CRYPT REQUIRED IMPORTED_TARGET libxcrypt)
-# That of Debian 12; older ones have other names for what is used.
-pkg_check_modules(GRPC REQUIRED IMPORTED_TARGET grpc>=29)
 find_package(Threads REQUIRED)
 # They come without a pkg-config file.
 find_library(HTTP_PARSER_LIBRARY http_parser REQUIRED)
@@ -34,6 +32,7 @@ find_library(WSLAY_LIBRARY wslay REQUIRED)
 find_path(WSLAY_INCLUDE wslay/wslay.h REQUIRED)
 
 include(cmake/Compiler.cmake)
+include(cmake/Grpc.cmake)
 include(cmake/Modules.cmake)
 include(cmake/Proto.cmake)
 include(cmake/Web.cmake)
@@ -115,7 +114,7 @@ chorad_module(console grpc http node json PkgConfig::PCRE2)
 chorad_web(console)
 
 # Calls that go out.
-chorad_module(client codec tls base PkgConfig::GRPC)
+chorad_module(client codec tls base grpc_core)
 string(REGEX MATCH "^[0-9]+" grpc_major "${GRPC_VERSION}")
 target_compile_definitions(client PRIVATE CHORAD_GRPC="${grpc_major}")
 chorad_module(discovery client config codec base)

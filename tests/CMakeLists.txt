@@ -38,12 +38,19 @@ endforeach()
 foreach(stem test_rpc_transport test_rpc_admit test_rpc_source test_service_passwords
     test_service_kv test_service_watch test_service_lease test_service_lock
     test_service_auth test_service_admin)
-  target_link_libraries(${stem} PRIVATE PkgConfig::GRPC)
+  target_link_libraries(${stem} PRIVATE grpc_core)
 endforeach()
 
 # The longest begin first, so that none of them is alone at the end.
 set_tests_properties(unit.test_wal_damage unit.test_bbolt unit.test_peer
   unit.test_raft_net PROPERTIES COST 10)
+
+# Long under sanitizers, and without a time limit of their own: scripts/test plays
+# them while other tests wait.
+foreach(stem wal_damage bbolt store_verify mvcc_count mvcc_model raft_net
+    raft_refuse)
+  set_tests_properties(unit.test_${stem} PROPERTIES LABELS patient)
+endforeach()
 
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/raft/CMakeLists.txt)
   add_subdirectory(raft)
