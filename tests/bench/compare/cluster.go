@@ -133,7 +133,7 @@ func endLeaders(ctx context.Context, b *bench, s *server,
 		if err != nil {
 			return nil, nil, err
 		}
-		slowest = append(slowest, slices.Max(puts.lasted).Seconds())
+		slowest = append(slowest, slices.Max(latencies(puts.timings)).Seconds())
 		if err := leader.launch(); err != nil {
 			return nil, nil, err
 		}

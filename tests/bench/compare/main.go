@@ -188,7 +188,7 @@ func (b *bench) report(all results, failures map[string]string,
 	if b.scale.asked {
 		fmt.Fprintf(&t, "\n%s", b.scale.table(b, all))
 	} else if b.section() == "tails" {
-		fmt.Fprintf(&t, "\n%s", tailTable(b, all))
+		fmt.Fprintf(&t, "\n%s", tailTables(b, all))
 	} else {
 		fmt.Fprintf(&t, "\n%s", b.table(all, failures))
 	}

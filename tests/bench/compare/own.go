@@ -98,9 +98,21 @@ type steady struct {
 	stopped chan struct{}
 	pending sync.WaitGroup
 	mu      sync.Mutex
-	lasted  []time.Duration
+	timings []timing
 	failed  int
 	failure error
+}
+
+type timing struct {
+	due    time.Time
+	lasted time.Duration
+}
+
+func latencies(all []timing) (lasted []time.Duration) {
+	for _, t := range all {
+		lasted = append(lasted, t.lasted)
+	}
+	return lasted
 }
 
 // startSteady puts.
@@ -162,18 +174,23 @@ func (s *steady) ended(k *call, err error) {
 		s.failed++
 		s.failure = err
 	}
-	s.lasted = append(s.lasted, time.Since(k.began))
+	s.timings = append(s.timings, timing{k.began, time.Since(k.began)})
 	s.mu.Unlock()
 	s.pending.Done()
 }
 
 // take returns the latencies so far and starts over.
 func (s *steady) take() (lasted []time.Duration, failed int) {
+	all, failed := s.takeTimings()
+	return latencies(all), failed
+}
+
+func (s *steady) takeTimings() (all []timing, failed int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	lasted, failed = s.lasted, s.failed
-	s.lasted, s.failed = nil, 0
-	return lasted, failed
+	all, failed = s.timings, s.failed
+	s.timings, s.failed = nil, 0
+	return all, failed
 }
 
 // finish stops new calls and waits for those under way.

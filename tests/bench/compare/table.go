@@ -30,6 +30,7 @@ func middle(all []sample) (out sample) {
 	out.cpu = of(func(s sample) float64 { return s.cpu })
 	out.value = of(func(s sample) float64 { return s.value })
 	out.quiet = of(func(s sample) float64 { return s.quiet })
+	out.between = of(func(s sample) float64 { return s.between })
 	out.took = of(func(s sample) float64 { return s.took })
 	for i := range out.p {
 		out.p[i] = of(func(s sample) float64 { return s.p[i] })

@@ -57,6 +57,7 @@ func tailRows(name, title string) []row {
 // smallRequests are the puts and gets beside which the big things happen.
 type smallRequests struct {
 	puts, gets *steady
+	aging      *aging // nil: not looked for, or there is none
 }
 
 func startSmall(b *bench, s *server, puts int) (small smallRequests, err error) {
@@ -73,10 +74,17 @@ func startSmall(b *bench, s *server, puts int) (small smallRequests, err error) 
 }
 
 func (small smallRequests) take() (put, get sample) {
-	puts, failedPuts := small.puts.take()
-	gets, failedGets := small.gets.take()
-	return sample{p: percentiles(puts), failed: failedPuts},
-		sample{p: percentiles(gets), failed: failedGets}
+	puts, failedPuts := small.puts.takeTimings()
+	gets, failedGets := small.gets.takeTimings()
+	return small.sample(puts, failedPuts), small.sample(gets, failedGets)
+}
+
+func (small smallRequests) sample(all []timing, failed int) sample {
+	s := sample{p: percentiles(latencies(all)), failed: failed}
+	if small.aging != nil {
+		s.between = percentiles(latencies(small.aging.between(all)))[2]
+	}
+	return s
 }
 
 // quiet measures before the disturbance. One stall of the machine would make
@@ -115,6 +123,9 @@ func besides(b *bench, s *server, d disturbance, f func() error) (samples,
 	if err != nil {
 		return nil, err
 	}
+	if small.aging = watchAging(); small.aging != nil {
+		defer small.aging.stop()
+	}
 	turns := longTurns(s)
 	time.Sleep(warmUp)
 	small.take()
@@ -125,7 +136,8 @@ func besides(b *bench, s *server, d disturbance, f func() error) (samples,
 	err = errors.Join(err, small.finish())
 	put, get := small.take()
 	put.took = took.Seconds()
-	put, get = put.against(quietPut.p[2]), get.against(quietGet.p[2])
+	put, get = put.against(quietPut.p[2], quietPut.between),
+		get.against(quietGet.p[2], quietGet.between)
 	b.say("%s: %s for %.1f s: puts %s ms, without %s; gets %s ms, without %s%s",
 		s.program, d.name, took.Seconds(), latencyCell(put),
 		latencyCell(quietPut), latencyCell(get), latencyCell(quietGet),
@@ -135,20 +147,21 @@ func besides(b *bench, s *server, d disturbance, f func() error) (samples,
 }
 
 // against compares its p99 with that of a quiet time.
-func (s sample) against(quiet float64) sample {
-	s.quiet, s.value = quiet, s.p[2]/quiet
+func (s sample) against(quiet, between float64) sample {
+	s.quiet, s.quietBetween, s.value = quiet, between, s.p[2]/quiet
 	return s
 }
 
 // shareQuiet compares these rows with the median of their quiet times: the p99 of
 // one of them is that of a few stalls, and may be twice the next one's.
 func (all samples) shareQuiet(rows []string) {
-	var quiet []float64
+	var quiet, between []float64
 	for _, name := range rows {
 		quiet = append(quiet, all[name].quiet)
+		between = append(between, all[name].quietBetween)
 	}
 	for _, name := range rows {
-		all[name] = all[name].against(median(quiet))
+		all[name] = all[name].against(median(quiet), median(between))
 	}
 }
 
@@ -217,6 +230,32 @@ func followerTail(ctx context.Context, b *bench, s *server) (samples, error) {
 		}
 		return follower.ready(ctx, time.Now().Add(300*time.Second))
 	})
+}
+
+// tailTables are of all requests and, where the kernel ages pages, of those between
+// its rounds.
+func tailTables(b *bench, all results) string {
+	text := tailTable(b, all)
+	if len(agingThreads()) > 0 {
+		text += "\nThe same run, without the requests that were due while the " +
+			"kernel's `kdamond` ran:\n\n" + tailTable(b, all.betweenRounds())
+	}
+	return text
+}
+
+func (all results) betweenRounds() results {
+	out := results{}
+	for name, programs := range all {
+		out[name] = map[string][]sample{}
+		for program, repetitions := range programs {
+			for _, s := range repetitions {
+				s.p[2] = s.between
+				out[name][program] = append(out[name][program],
+					s.against(s.quietBetween, 0))
+			}
+		}
+	}
+	return out
 }
 
 // tailTable has a line for each disturbance.

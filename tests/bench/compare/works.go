@@ -8,12 +8,15 @@ import (
 // sample is what one run of one work on one program gave. Works that aren't
 // a load have a value in the unit of their row.
 type sample struct {
-	rate   float64 // requests per second
-	p      [3]float64
-	cpu    float64 // server's microseconds per request
-	value  float64
-	quiet  float64 // of a tail: the p99 without the disturbance
-	took   float64 // and how many seconds that lasted
+	rate  float64 // requests per second
+	p     [3]float64
+	cpu   float64 // server's microseconds per request
+	value float64
+	quiet float64 // of a tail: the p99 without the disturbance
+	took  float64 // and how many seconds that lasted
+	// The two p99 of a tail again, between the rounds of aging.
+	between, quietBetween float64
+
 	failed int
 	over   bool   // value is how long it was waited for, in vain
 	short  string // how far it came, where its time was over before
