@@ -183,8 +183,8 @@ void store_read_end(struct store_reader *reader);
 /* For a read that is part of a sweep over much of the file: until its end
  * store_get copies records of STORE_KEY from the file, and their bytes are valid
  * until the next one only. That is a system call or two for each. But pages that
- * were touched in the map count as the process's, and where the kernel or its host
- * ages them all threads stand still, the longer the more there are
+ * were touched in the map count as the process's, and where the kernel ages
+ * them, threads wait behind it, the longer the more there are
  * (docs/performance.md, Tails). */
 void store_read_copies(struct store_reader *reader);
 

@@ -1,7 +1,7 @@
 /* The file's map, for those who read there without LMDB; and work that passes over
  * all of it (a compaction, a snapshot, a hash, a defragmentation), which takes the
  * pages out again. They stay in the page cache. In the map they would count as the
- * process's memory, and hold up all of its threads whenever they are aged: see
+ * process's memory, and make work for a kernel that ages them: see
  * store_read_copies.
  *
  * LMDB doesn't tell which pages it has touched, so those of readers go, too, and
