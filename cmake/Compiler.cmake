@@ -9,7 +9,7 @@ target_compile_options(chorad_warnings INTERFACE
 target_compile_definitions(chorad_warnings INTERFACE _GNU_SOURCE)
 
 if(CHORAD_SANITIZE)
-  # Their reports need lines only, and three such builds are made for each test.
+  # Their reports need lines only, and a run of the tests makes three such builds.
   set(CMAKE_C_FLAGS_DEBUG -g1)
   add_compile_options(-fsanitize=${CHORAD_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${CHORAD_SANITIZE})
