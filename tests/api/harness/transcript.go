@@ -34,7 +34,10 @@ func (h *H2) Listen() *Transcript {
 		// no text is an empty one.
 		if f.Name != "grpc-accept-encoding" &&
 			(f.Name != "grpc-message" || f.Value != "") {
-			t.fields = append(t.fields, f.Name+"="+f.Value)
+			// Go's protobuf chooses the blank behind its name by a hash of the
+			// program, so it changes with how etcd was compiled.
+			t.fields = append(t.fields, f.Name+"="+
+				strings.ReplaceAll(f.Value, "proto:%C2%A0", "proto: "))
 		}
 	})
 	return t
