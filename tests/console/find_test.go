@@ -19,7 +19,8 @@ func TestKeyboard(t *testing.T) {
 	u.press(kb.End)
 	u.until(`document.querySelector("#row-449.cursor")`)
 	u.press(kb.Enter)
-	u.see("value 449")
+	// The row shows that text, too, before there is anything to escape from.
+	u.until(`document.querySelector(".value .text")?.textContent === "value 449"`)
 	u.press(kb.Escape)
 	u.until(`!document.querySelector(".value")`)
 	u.press("g")
