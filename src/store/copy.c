@@ -115,7 +115,7 @@ static void *carry_pipe(void *arg)
             c->err = write_piece(c, len);
         if (c->err == 0 && store_ends_jobs(c->store))
             c->err = err_set(&c->msg, ERR_STOPPED, "the member stops");
-        store_shed(&shed, c->store->env, len);
+        store_shed(&shed, c->store->env, bytes_of(NULL, len));
         store_rest(c->store, &c->since_ns);
         log_progress(c, clock_mono_ns());
     }

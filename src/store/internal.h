@@ -144,15 +144,19 @@ struct store_env {
 /* map.c: for a file whose buckets are there. */
 int store_map_open(struct store_env *env, const char *path, struct errmsg *msg);
 void store_map_close(struct store_env *env);
+#define SHED_MARKS 1024
 /* Of one pass over the file. All zeros at first. */
 struct store_shed {
     uint64_t bytes; /* since pages were last to be shed */
     uint64_t gets;  /* the file's then */
     uint64_t at;    /* where in the file that goes on */
+    /* Pieces of the file that it has been in. Those of a large one share marks. */
+    bool marks[SHED_MARKS];
 };
-/* The pass has read so much more. Takes milliseconds now and then. */
+/* The pass has read that, too; without data: so much, and it can't tell where.
+ * Takes milliseconds now and then. */
 void store_shed(struct store_shed *shed, const struct store_env *env,
-                size_t bytes);
+                struct bytes read);
 
 struct env_config {
     uint64_t map_bytes;
@@ -216,7 +220,7 @@ struct store_job {
 };
 
 struct store_txn {
-    size_t scanned; /* bytes */
+    struct store_shed *shed; /* its job's */
     struct store *store;
     MDB_txn *mdb;
     int err; /* the first one: the step does not commit */

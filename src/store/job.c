@@ -16,7 +16,7 @@ static bool is_disk_error(int err)
 int store_job_step(struct store *store, struct store_job *job,
                    int64_t *pause_ns, bool *disk_failed, struct errmsg *msg)
 {
-    struct store_txn txn = {.store = store, .msg = msg};
+    struct store_txn txn = {.store = store, .shed = &job->shed, .msg = msg};
     int err = store_err(msg, mdb_txn_begin(store->env->mdb, NULL, 0, &txn.mdb),
                         "begin a transaction");
 
@@ -29,7 +29,6 @@ int store_job_step(struct store *store, struct store_job *job,
         else
             err = store_commit(store, txn.mdb, store->flushed.pages, msg);
     }
-    store_shed(&job->shed, store->env, txn.scanned);
     *disk_failed = is_disk_error(err);
     return err;
 }
@@ -59,7 +58,7 @@ static int judge_record(struct txn_scan *scan, store_judge_cb judge, void *arg)
     struct bytes data = bytes_of(scan->data.mv_data, scan->data.mv_size);
     struct bytes value;
 
-    txn->scanned += key.len + data.len;
+    store_shed(txn->shed, txn->store->env, data);
     /* It isn't dropped: which key it belonged to can't be told. */
     if (!store_record_check(scan->bucket, key, data, &value)) {
         store_report_corrupt(txn->store, scan->bucket, key);

@@ -4,8 +4,9 @@
  * process's memory, and make work for a kernel that ages them: see
  * store_read_copies.
  *
- * LMDB doesn't tell which pages it has touched, so those of readers go, too, and
- * cost them a minor fault each. Where readers are many, all stay. */
+ * Readers' pages in the same pieces of the file go, too, and cost them a minor fault
+ * each; beside LMDB's own copying, which doesn't tell where it is, all of theirs do.
+ * Where readers are many, all stay. */
 #include "internal.h"
 
 #include "chorad/base/backoff.h"
@@ -95,6 +96,11 @@ void store_map_close(struct store_env *env)
         (void)munmap((void *)env->map.data, env->map.len);
 }
 
+static bool *mark_of(struct store_shed *shed, uint64_t offset)
+{
+    return &shed->marks[offset / SHED_PIECE_BYTES % SHED_MARKS];
+}
+
 static void shed_pages(struct store_shed *shed, const struct store_env *env)
 {
     uint64_t until_ns = clock_mono_ns() + SHED_NS;
@@ -102,26 +108,36 @@ static void shed_pages(struct store_shed *shed, const struct store_env *env)
 
     if (end > env->map.len)
         end = env->map.len;
-    if (shed->at >= end)
-        shed->at = 0;
-    while (shed->at < end && clock_mono_ns() < until_ns) {
+    for (; shed->at < end; shed->at += SHED_PIECE_BYTES) {
         uint64_t left = end - shed->at;
 
+        if (!*mark_of(shed, shed->at))
+            continue;
+        if (clock_mono_ns() >= until_ns)
+            return;
         /* Locked memory stays. */
         (void)madvise((void *)(env->map.data + shed->at),
                       left < SHED_PIECE_BYTES ? left : SHED_PIECE_BYTES,
                       MADV_DONTNEED);
-        shed->at += SHED_PIECE_BYTES;
         thread_give_way();
     }
+    shed->at = 0;
+    memset(shed->marks, false, sizeof(shed->marks));
 }
 
 void store_shed(struct store_shed *shed, const struct store_env *env,
-                size_t bytes)
+                struct bytes read)
 {
+    uintptr_t offset = (uintptr_t)read.data - (uintptr_t)env->map.data;
+
+    if (read.data == NULL)
+        memset(shed->marks, true, sizeof(shed->marks));
+    /* A page that a transaction has changed lies elsewhere. */
+    else if (offset < env->map.len)
+        *mark_of(shed, offset) = true;
     if (shed->bytes == 0)
         shed->gets = atomic_load(&env->gets);
-    shed->bytes += bytes;
+    shed->bytes += read.len;
     if (shed->bytes < SHED_EVERY_BYTES)
         return;
     shed->bytes = 0;

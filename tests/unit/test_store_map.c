@@ -164,14 +164,23 @@ static int pass_record(void *others_write, struct bytes key, struct bytes value)
     return 0;
 }
 
-static size_t resident_behind_scan(struct fixture *f, bool others_write)
+static size_t resident_behind_scan(struct fixture *f, unsigned from,
+                                   bool others_write)
 {
     assert_int_equal(store_read_begin(f->reader), 0);
-    assert_int_equal(store_scan(f->reader, STORE_KEY, bytes_of(NULL, 0),
+    assert_int_equal(store_scan(f->reader, STORE_KEY, record_name(from),
                                 pass_record, &others_write),
                      0);
     store_read_end(f->reader);
     return resident_bytes(f);
+}
+
+static void fill_map(struct fixture *f)
+{
+    for (unsigned i = 0; i < 1100; i++)
+        store_put(f->store, STORE_KEY, record_name(i), record_value(390));
+    mark_flush(f);
+    assert_in_range(resident_behind_scan(f, 0, false), 36 * MB, SIZE_MAX);
 }
 
 static void a_scan_beside_writes_leaves_few_pages(void **state)
@@ -179,14 +188,19 @@ static void a_scan_beside_writes_leaves_few_pages(void **state)
     struct fixture *f = *state;
     size_t left = SIZE_MAX;
 
-    for (unsigned i = 0; i < 1100; i++)
-        store_put(f->store, STORE_KEY, record_name(i), record_value(390));
-    mark_flush(f);
-    assert_in_range(resident_behind_scan(f, false), 36 * MB, SIZE_MAX);
+    fill_map(f);
     /* Shedding has a time limit, which a busy machine may use up. */
     for (unsigned i = 0; i < 20 && left > 16 * MB; i++)
-        left = resident_behind_scan(f, true);
+        left = resident_behind_scan(f, 0, true);
     assert_in_range(left, 0, 16 * MB);
+}
+
+static void pages_stay_where_a_scan_has_not_been(void **state)
+{
+    struct fixture *f = *state;
+
+    fill_map(f);
+    assert_in_range(resident_behind_scan(f, 700, true), 20 * MB, SIZE_MAX);
 }
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
@@ -197,6 +211,7 @@ int main(void)
         TEST(copies_are_the_records),
         TEST(a_damaged_leaf_gives_nothing_wrong),
         TEST(a_scan_beside_writes_leaves_few_pages),
+        TEST(pages_stay_where_a_scan_has_not_been),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
