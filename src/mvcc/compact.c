@@ -28,6 +28,8 @@
 #define CHUNK_BYTES 1048576 /* of keys that go */
 #define CHUNK_REVS 1024
 #define STEP_CHUNKS 128
+/* Whatever a step frees, the loop's next malloc has to sort. */
+#define STEP_REVS 512
 
 enum phase { PHASE_INDEX, PHASE_RECORDS };
 
@@ -163,6 +165,8 @@ static void begin_records(struct compaction *c)
 
 static int64_t step_index(struct mvcc *mvcc, struct compaction *c)
 {
+    size_t enough = c->n_dropped + STEP_REVS;
+
     if (c->began_ns == 0) {
         /* The one before has failed. What it was to take isn't known any more:
          * this one would take the tombstones behind, and the keys come back. */
@@ -183,7 +187,7 @@ static int64_t step_index(struct mvcc *mvcc, struct compaction *c)
             return 0;
         }
     }
-    for (int i = 0; i < STEP_CHUNKS; i++) {
+    for (int i = 0; i < STEP_CHUNKS && c->n_dropped < enough; i++) {
         thread_give_way();
         if (!compact_chunk(mvcc, c, true)) {
             begin_records(c);
