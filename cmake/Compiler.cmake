@@ -15,6 +15,10 @@ if(CHORAD_SANITIZE)
   add_link_options(-fsanitize=${CHORAD_SANITIZE})
 endif()
 
+# ar has written the index. ranlib would do so again, and load LLVM for it where that
+# is installed.
+set(CMAKE_C_ARCHIVE_FINISH "")
+
 # The tests are 160 programs, built three times. gold links them in half the time.
 if(CMAKE_BUILD_TYPE STREQUAL Debug AND CMAKE_C_COMPILER_ID STREQUAL GNU)
   find_program(GOLD ld.gold)
