@@ -48,7 +48,8 @@ set_tests_properties(unit.test_wal_damage unit.test_bbolt unit.test_peer
 # Long under sanitizers, and without a time limit of their own: scripts/test plays
 # them while other tests wait.
 foreach(stem wal_damage bbolt store_verify mvcc_count mvcc_model raft_net
-    raft_refuse)
+    raft_refuse mvcc_checkpoint mvcc_bounds mvcc_index snapshot store_model apply_txn
+    wal_property auth_intervals raftpb_message import peer_frame)
   set_tests_properties(unit.test_${stem} PROPERTIES LABELS patient)
 endforeach()
 
