@@ -88,7 +88,7 @@ void mvcc_reader_close(struct mvcc_reader *reader);
 /* How much more a reader may look at, where others wait for its thread. */
 struct mvcc_budget {
     int64_t keys;  /* in the index; each is a fraction of a microsecond */
-    int64_t bytes; /* of records, and MVCC_RECORD_COST for each of them */
+    int64_t bytes; /* of records read, and MVCC_RECORD_COST for each */
 };
 /* What finding a record takes, in bytes that could be copied meanwhile. */
 #define MVCC_RECORD_COST 128
@@ -101,8 +101,8 @@ enum mvcc_want {
     MVCC_COUNT,   /* nothing is visited */
     MVCC_KEYS,    /* from the index alone: record, lease and value are empty */
     MVCC_RECORDS, /* with the stored record */
-    /* The same for the first `bytes` of them. Those behind are measured:
-     * record has a length and no data. */
+    /* The same for the first `bytes` of them. Those behind are measured, by
+     * the index alone: record has a length and no data. */
     MVCC_MEASURE,
 };
 

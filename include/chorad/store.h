@@ -193,10 +193,6 @@ void store_read_copies(struct store_reader *reader);
  * store_on_corrupt has been called). */
 int store_get(struct store_reader *reader, enum store_bucket bucket,
               struct bytes key, struct bytes *value);
-/* The same, but a value longer than `max` is only measured: its data is NULL,
- * and nobody has looked at its CRC. */
-int store_get_upto(struct store_reader *reader, enum store_bucket bucket,
-                   struct bytes key, size_t max, struct bytes *value);
 
 /* The bytes are valid as those of store_get. 0 goes on, an error or
  * STORE_ENOUGH ends the scan and is what it returns. */

@@ -1,7 +1,7 @@
 /* A checkpoint: the index at a revision, in a file beside the store, so that a
  * start reads only those records that came after it.
  *
- *     file    "chorad" | 0 | version 1 | stamp u64 | blocks
+ *     file    "chorad" | 0 | version 2 | stamp u64 | blocks
  *     block   bytes u32 | crc u32 | payload      little endian; the CRC-32C is
  *             of stamp u64, the block's number from 0 u64, and the payload
  *     first   'H' | revision | compacted + 1
@@ -10,9 +10,9 @@
  *     key     leading bytes shared with the key before, 0 for the block's
  *             first | how many others | they | revisions * 2, and 1 more for a
  *             lease | its id, if so | the oldest revision | the newer ones
- *     oldest  main | sub * 2, and 1 more for a tombstone | main - created |
- *             version
- *     newer   main - that of the one before | sub * 2 + 1 or 0
+ *     oldest  main | sub * 2, and 1 more for a tombstone | bytes of its record |
+ *             main - created | version
+ *     newer   main - that of the one before | sub * 2 + 1 or 0 | bytes
  *
  * Numbers without a size are varints.
  *
@@ -28,7 +28,7 @@
 #include "internal.h"
 
 #define CHECKPOINT_FILE "index"
-#define CHECKPOINT_MAGIC UINT64_C(0x01006461726f6863) /* name and version */
+#define CHECKPOINT_MAGIC UINT64_C(0x02006461726f6863) /* name and version */
 #define CHECKPOINT_HEAD_LEN 16
 #define CHECKPOINT_BLOCK_LEN 8 /* in front of its payload */
 /* A block is as long as the revisions of one key need. */

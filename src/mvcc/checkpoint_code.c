@@ -64,11 +64,12 @@ void checkpoint_put_rev(struct buf *out, const struct item_rev *rev,
     const uint64_t numbers[] = {
         (uint64_t)(rev->main - (before != NULL ? before->main : 0)),
         (uint64_t)rev->sub * 2 + rev->tombstone,
+        rev->bytes,
         (uint64_t)(rev->main - rev->created),
         (uint64_t)rev->version,
     };
 
-    put_numbers(out, numbers, before != NULL ? 2 : 4);
+    put_numbers(out, numbers, before != NULL ? 3 : 5);
 }
 
 /* ---- reading ---- */
@@ -166,13 +167,16 @@ static int get_place(struct checkpoint_keys *keys, int64_t after,
                      struct item_rev *rev)
 {
     int64_t sub;
+    int64_t bytes;
 
     if (get_number(&keys->in, &rev->main) < 0 ||
         get_number(&keys->in, &sub) < 0 || sub / 2 > UINT32_MAX ||
+        get_number(&keys->in, &bytes) < 0 || bytes > ITEM_BYTES_MAX ||
         rev->main > keys->revision - after)
         return ERR_MALFORMED;
     rev->main += after;
     rev->sub = (uint32_t)(sub / 2);
+    rev->bytes = (uint32_t)bytes;
     rev->tombstone = sub % 2 != 0;
     return 0;
 }
@@ -202,7 +206,7 @@ static int get_newer(struct checkpoint_keys *keys, struct item *item)
     if (rev.tombstone)
         item_bury(item, rev.main, rev.sub);
     else
-        item_put(item, rev.main, rev.sub);
+        item_put(item, rev.main, rev.sub, rev.bytes);
     return 0;
 }
 

@@ -141,7 +141,7 @@ static void add_revision(struct item *item, const struct item_rev *rev,
     if (rev->tombstone) {
         item_bury(item, rev->main, rev->sub);
     } else {
-        item_put(item, rev->main, rev->sub);
+        item_put(item, rev->main, rev->sub, rev->bytes);
         item_set_lease(item, lease);
     }
 }

@@ -84,8 +84,7 @@ struct mvcc {
     pthread_mutex_t readers_lock;
     struct mvcc_reader *readers;
     _Atomic uint64_t epoch;
-    uint64_t closed_ranges;    /* of readers that are gone */
-    _Atomic uint64_t swept_ms; /* when one of them was last in a sweep */
+    uint64_t closed_ranges; /* of readers that are gone */
 
     pthread_mutex_t hash_lock;
     struct mvcc_hash hashes[HASHES_MAX]; /* by hash_rev, ascending */
@@ -102,7 +101,7 @@ struct hit {
     int64_t version;
     size_t key_at; /* in reader->keys */
     size_t key_len;
-    struct bytes record; /* in the tail; data NULL: it is in the store */
+    struct bytes record; /* data NULL: it is in the store, or only measured */
     uint32_t sub;
 };
 
@@ -120,7 +119,6 @@ struct mvcc_reader {
     struct buf resume; /* the last key of the chunk before */
     struct mvcc_budget *budget;
     struct sweep sweep;
-    size_t record_bytes; /* of those that its ranges read, a moving average */
 };
 
 /* Between the two, tail records found under the lock stay valid, also after

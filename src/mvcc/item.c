@@ -8,9 +8,11 @@
 /* Allocators round up to 16 and keep 8 bytes of their own. */
 #define CHUNK(size) (((size) + 8 + 15) & ~(size_t)15)
 
-struct past {
+/* Packed: 20 bytes, not 24. */
+struct __attribute__((packed, aligned(4))) past {
     int64_t main;
     uint32_t sub;
+    uint32_t bytes;
     uint32_t pos : 31; /* place in its generation, unless that is the oldest */
     uint32_t tombstone : 1;
 };
@@ -44,7 +46,8 @@ static bool fits_once(const struct item *item)
 {
     return item->older == NULL && item->version == 1 && !item->tombstone &&
            item->created == item->main && item->sub >> ITEM_SUB_BITS == 0 &&
-           item->main >> (63 - ITEM_SUB_BITS) == 0;
+           item->bytes >> ITEM_BYTES_BITS == 0 &&
+           item->main >> ITEM_MAIN_BITS == 0;
 }
 
 void item_keep(union item_ref *ref, const struct item *item)
@@ -52,8 +55,9 @@ void item_keep(union item_ref *ref, const struct item *item)
     if (!item_is_once(ref) && ref->item == item)
         return;
     if (fits_once(item)) {
-        ref->once = (uint64_t)item->main << (ITEM_SUB_BITS + 1) |
-                    (uint64_t)item->sub << 1 | ITEM_ONCE;
+        ref->once = (uint64_t)item->main << (64 - ITEM_MAIN_BITS) |
+                    (uint64_t)item->sub << (ITEM_BYTES_BITS + 1) |
+                    (uint64_t)item->bytes << 1 | ITEM_ONCE;
     } else {
         ref->item = mem_alloc(sizeof(*item));
         *ref->item = *item;
@@ -88,8 +92,8 @@ static void push_newest(struct item *item)
     bool oldest;
 
     if (h == NULL) {
-        h = mem_alloc(history_size(2));
-        *h = (struct history){.cap = 2};
+        h = mem_alloc(history_size(1));
+        *h = (struct history){.cap = 1};
     } else if (h->len == h->cap) {
         CHECK(h->cap < UINT32_C(1) << 30);
         h->cap += h->cap < 16 ? 2 : h->cap / 2;
@@ -108,6 +112,7 @@ static void push_newest(struct item *item)
     h->at[h->len] = (struct past){
         .main = item->main,
         .sub = item->sub,
+        .bytes = item->bytes,
         .pos = oldest ? 0 : (uint32_t)(item->version - 1) & 0x7fffffff,
         .tombstone = item->tombstone};
     h->len++;
@@ -124,9 +129,10 @@ static void push_revision(struct item *item, int64_t main, uint32_t sub)
     item->sub = sub;
 }
 
-void item_put(struct item *item, int64_t main, uint32_t sub)
+void item_put(struct item *item, int64_t main, uint32_t sub, uint32_t bytes)
 {
     push_revision(item, main, sub);
+    item->bytes = bytes & ITEM_BYTES_MAX;
     if (item->tombstone) {
         item->created = main;
         item->version = 0;
@@ -139,6 +145,7 @@ void item_bury(struct item *item, int64_t main, uint32_t sub)
 {
     CHECK(!item->tombstone);
     push_revision(item, main, sub);
+    item->bytes = 0;
     item->version++;
     item->tombstone = true;
 }
@@ -185,6 +192,7 @@ static void history_get(const struct history *h, uint32_t i,
 
     out->main = past->main;
     out->sub = past->sub;
+    out->bytes = past->bytes;
     out->tombstone = past->tombstone;
     if (i < h->first) {
         out->created = h->created;
@@ -201,6 +209,7 @@ static void get_newest(const struct item *item, struct item_rev *out)
                              .created = item->created,
                              .version = item->version,
                              .sub = item->sub,
+                             .bytes = item->bytes,
                              .tombstone = item->tombstone};
 }
 

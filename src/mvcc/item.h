@@ -5,13 +5,19 @@
  * most keys have; older ones, while they are not compacted, in a history, where
  * the lease is, too, if the key has one.
  * Only the oldest generation can have lost its beginning, to a compaction or
- * because the index was rebuilt after one. */
+ * because the index was rebuilt after one.
+ *
+ * Each put has the length of its record with it: gRPC wants that of an answer
+ * before its first byte, and a long one is read only as the client takes it. */
 #ifndef CHORAD_MVCC_ITEM_H
 #define CHORAD_MVCC_ITEM_H
 
 #include "chorad/base/mem.h"
 #include <stdbool.h>
 #include <stdint.h>
+
+/* As for any message of protobuf. */
+#define ITEM_BYTES_MAX 0x7fffffffu
 
 struct history;
 
@@ -21,7 +27,8 @@ struct item {
     int64_t version;
     struct history *older; /* NULL: there is none */
     uint32_t sub;
-    bool tombstone;
+    uint32_t bytes : 31;
+    bool tombstone : 1;
 };
 
 struct item_rev {
@@ -29,6 +36,7 @@ struct item_rev {
     int64_t created; /* 0 where a tombstone is all that is known */
     int64_t version;
     uint32_t sub;
+    uint32_t bytes; /* of its record; 0 for a tombstone */
     bool tombstone;
 };
 
@@ -39,21 +47,26 @@ static inline struct item item_of(const struct item_rev *rev)
                          .created = rev->created,
                          .version = rev->version,
                          .sub = rev->sub,
+                         .bytes = rev->bytes & ITEM_BYTES_MAX,
                          .tombstone = rev->tombstone};
 }
 
 void item_clear(struct item *item);
 
 /* What the index keeps of an item. A key that was put once, as most are, is a
- * number of 8 bytes: main, 16 bits for sub, and a 1, which no pointer has. Any
- * other item has memory of its own, where it stays until its key goes. */
+ * number of 8 bytes: main, sub, bytes, and a 1, which no pointer has. Any other
+ * item, or one whose numbers don't fit, has memory of its own, where it stays until
+ * its key goes. */
 union item_ref {
     uint64_t once;
     struct item *item;
 };
 
 #define ITEM_ONCE 1u
-#define ITEM_SUB_BITS 16
+/* Ten years of 3,000 writes a second, a transaction of --max-txn-ops, 64 KiB. */
+#define ITEM_MAIN_BITS 40
+#define ITEM_SUB_BITS 7
+#define ITEM_BYTES_BITS 16
 
 static inline bool item_is_once(const union item_ref *ref)
 {
@@ -64,14 +77,17 @@ static inline bool item_is_once(const union item_ref *ref)
 static inline struct item *item_look(const union item_ref *ref,
                                      struct item *room)
 {
-    int64_t main = (int64_t)(ref->once >> (ITEM_SUB_BITS + 1));
+    int64_t main = (int64_t)(ref->once >> (64 - ITEM_MAIN_BITS));
+    uint32_t bytes = (uint32_t)ref->once >> 1;
+    uint32_t sub = bytes >> ITEM_BYTES_BITS;
 
     if (!item_is_once(ref))
         return ref->item;
     *room = (struct item){.main = main,
                           .created = main,
                           .version = 1,
-                          .sub = ref->once >> 1 & ((1u << ITEM_SUB_BITS) - 1)};
+                          .sub = sub & ((1u << ITEM_SUB_BITS) - 1),
+                          .bytes = bytes & ((1u << ITEM_BYTES_BITS) - 1)};
     return room;
 }
 
@@ -84,7 +100,7 @@ size_t item_memory(const union item_ref *ref);
 
 /* Appends a revision, newer than all others: a put, which has no lease yet, or,
  * on a live key, a tombstone. */
-void item_put(struct item *item, int64_t main, uint32_t sub);
+void item_put(struct item *item, int64_t main, uint32_t sub, uint32_t bytes);
 void item_bury(struct item *item, int64_t main, uint32_t sub);
 
 /* The lease of the newest revision; 0: none. */

@@ -17,8 +17,8 @@
 #define CHUNK_KEY_BYTES 1048576
 /* Changes behind a revision that a count is set right for. */
 #define NEWER_MAX 256
-/* From one page of a sweep to the next. */
-#define SWEPT_MS 100
+/* So many bytes of a long key are copied in the time of one that is counted. */
+#define KEY_BYTES 512
 /* A record that is copied takes as long as so many keys that are counted. */
 #define COPY_KEYS 80
 /* A whole page is copied for each. With shorter records an answer would take many
@@ -55,13 +55,12 @@ static struct bytes from_tail(const struct mvcc *mvcc,
 /* Inside store_read_begin and _end. What isn't in the tail any more was on disk
  * before it left, so a transaction that begins now sees it. */
 static int record_from_store(struct mvcc_reader *reader, int64_t main,
-                             uint32_t sub, int64_t rev, size_t max,
-                             struct bytes *record)
+                             uint32_t sub, int64_t rev, struct bytes *record)
 {
     uint8_t space[REV_KEY_MAX];
     struct rev_key key = {.rev = {main, sub}};
-    int err = store_get_upto(reader->store, STORE_KEY, rev_encode(key, space),
-                             max, record);
+    int err =
+        store_get(reader->store, STORE_KEY, rev_encode(key, space), record);
 
     return err == ERR_NOTFOUND ? missing(reader->mvcc, rev) : err;
 }
@@ -82,7 +81,7 @@ static int spend_record(const struct mvcc_reader *reader, struct bytes record)
 {
     struct mvcc_budget *budget = reader->budget;
 
-    if (budget == NULL || record.len == 0)
+    if (budget == NULL || record.data == NULL)
         return 0;
     budget->bytes -= (int64_t)record.len + MVCC_RECORD_COST;
     return budget->bytes < 0 ? ERR_TOOBIG : 0;
@@ -101,15 +100,13 @@ static size_t whole_bytes(const struct mvcc_range *range)
     return range->want == MVCC_MEASURE ? range->bytes : SIZE_MAX;
 }
 
-/* Behind one that is only measured, all are. */
-static void take_whole(size_t *whole, struct bytes *record)
+/* False: it is only measured, as all behind it are. */
+static bool take_whole(size_t *whole, size_t bytes)
 {
-    if (record->len <= *whole) {
-        *whole -= record->len;
-    } else {
-        record->data = NULL;
-        *whole = 0;
-    }
+    bool fits = bytes <= *whole && *whole > 0;
+
+    *whole = fits ? *whole - bytes : 0;
+    return fits;
 }
 
 /* ---- one key --------------------------------------------------------- */
@@ -128,16 +125,18 @@ static int visit_found(struct mvcc_reader *reader,
                          .record = record};
     int err;
 
+    if (range->want != MVCC_KEYS && !take_whole(&whole, found->bytes)) {
+        kv.record = bytes_of(NULL, found->bytes);
+        return visitor.visit(visitor.arg, &kv);
+    }
     if (range->want == MVCC_KEYS || record.data != NULL) {
-        take_whole(&whole, &kv.record);
         err = spend_record(reader, record);
         return err < 0 ? err : visitor.visit(visitor.arg, &kv);
     }
     err = store_read_begin(reader->store);
     if (err < 0)
         return err;
-    err = record_from_store(reader, found->main, found->sub, rev, whole,
-                            &kv.record);
+    err = record_from_store(reader, found->main, found->sub, rev, &kv.record);
     if (err == 0)
         err = spend_record(reader, kv.record);
     if (err == 0)
@@ -202,7 +201,9 @@ struct walk {
     bool resumed;
     bool done;
     size_t n_hits;
-    size_t n_seen; /* keys looked at for them */
+    size_t n_whole;     /* the first so many come with their records, */
+    size_t whole_bytes; /* which are that long together */
+    size_t n_seen;      /* keys looked at for all hits */
 };
 
 static void add_hit(struct walk *walk, const struct index_cursor *cursor,
@@ -218,9 +219,15 @@ static void add_hit(struct walk *walk, const struct index_cursor *cursor,
                         .key_at = reader->keys.len};
     index_key(cursor, &reader->keys);
     hit->key_len = reader->keys.len - hit->key_at;
-    if (wants_records(walk->want))
-        hit->record = from_tail(reader->mvcc, rev);
     walk->left--;
+    if (!wants_records(walk->want))
+        return;
+    if (take_whole(&walk->whole, rev->bytes)) {
+        hit->record = from_tail(reader->mvcc, rev);
+        walk->n_whole++;
+        walk->whole_bytes += rev->bytes;
+    }
+    hit->record.len = rev->bytes;
 }
 
 static bool is_within(const struct walk *walk, struct bytes key)
@@ -292,6 +299,8 @@ static void collect(struct walk *walk)
     unsigned dead = 0;
 
     walk->n_hits = 0;
+    walk->n_whole = 0;
+    walk->whole_bytes = 0;
     walk->n_seen = 0;
     reader->keys.len = 0;
     index_seek(&reader->mvcc->index, walk->key, walk->resumed, walk->end,
@@ -361,21 +370,17 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
                              .record = hit->record};
 
         thread_give_way_at(i);
-        if (wants_records(walk->want) && kv.record.data == NULL) {
+        if (i < walk->n_whole && kv.record.data == NULL) {
             /* One transaction for all of the chunk that isn't in the tail. */
             if (!reading)
                 err = begin_reading(walk);
             reading = reading || err == 0;
             if (err == 0)
                 err = record_from_store(reader, hit->main, hit->sub, walk->rev,
-                                        walk->whole, &kv.record);
+                                        &kv.record);
         }
         if (err == 0)
             err = spend_record(reader, kv.record);
-        if (kv.record.len > 0)
-            reader->record_bytes =
-                (reader->record_bytes * 31 + kv.record.len) / 32;
-        take_whole(&walk->whole, &kv.record);
         if (err == 0)
             err = visitor.visit(visitor.arg, &kv);
     }
@@ -384,29 +389,30 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
     return err;
 }
 
-/* Looks at the keys that have just been collected. The loop is better done soon. */
-static void follow_sweep(struct walk *walk)
+/* Of the records that are read next. The loop is better done soon. */
+static bool is_in_sweep(const struct walk *walk)
 {
     struct mvcc_reader *reader = walk->reader;
-    struct mvcc *mvcc = reader->mvcc;
-    const struct hit *last;
+    size_t n = walk->n_whole;
     uint64_t now_ns;
-    uint64_t now_ms;
 
-    if (!wants_records(walk->want) || walk->n_hits == 0 || reader == mvcc->own)
-        return;
-    last = &reader->hits[walk->n_hits - 1];
+    if (n == 0 || reader == reader->mvcc->own)
+        return false;
     now_ns = clock_mono_ns();
-    now_ms = now_ns / NS_PER_MS;
-    walk->sweeps = sweep_note(&reader->sweep, hit_key(reader, last),
-                              walk->n_hits, now_ms) &&
-                   reader->record_bytes >= COPY_RECORD_MIN;
-    if (walk->sweeps)
-        atomic_store(&mvcc->swept_ms, now_ms);
-    /* Its pages are measured on workers, each by a new reader. */
-    else if (atomic_load(&reader->ranges) == 1)
-        walk->sweeps = atomic_load(&mvcc->swept_ms) + SWEPT_MS > now_ms;
-    walk->sweeps = walk->sweeps && backoff_others_write(now_ns);
+    return sweep_note(&reader->sweep, hit_key(reader, &reader->hits[n - 1]), n,
+                      now_ns / NS_PER_MS) &&
+           walk->whole_bytes >= n * COPY_RECORD_MIN &&
+           backoff_others_write(now_ns);
+}
+
+/* In keys that are counted. */
+static size_t chunk_cost(const struct walk *walk)
+{
+    size_t cost = walk->n_seen + (walk->sweeps ? COPY_KEYS * walk->n_whole : 0);
+
+    for (size_t i = 0; i < walk->n_hits; i++)
+        cost += walk->reader->hits[i].key_len / KEY_BYTES;
+    return cost;
 }
 
 static int walk_chunk(struct walk *walk, struct visitor visitor)
@@ -429,9 +435,8 @@ static int walk_chunk(struct walk *walk, struct visitor visitor)
         walk->counted = count_at_once(walk);
     collect(walk);
     pthread_rwlock_unlock(&mvcc->lock);
-    follow_sweep(walk);
-    err = spend_keys(reader, walk->n_seen +
-                                 (walk->sweeps ? COPY_KEYS * walk->n_hits : 0));
+    walk->sweeps = is_in_sweep(walk);
+    err = spend_keys(reader, chunk_cost(walk));
     if (err == 0)
         err = visit_hits(walk, visitor);
     reader_exit(reader);

@@ -59,7 +59,7 @@ static int check_stored_record(struct records *r, struct bytes key,
     /* `etcdutl snapshot restore --bump-revision` writes an empty record. */
     if (record.len > 0 && !at->tombstone && fields->mod_rev != at->rev.main)
         return damaged_revision(r, at, "the record is of another revision");
-    if (fields->version < 0 || fields->key.len > INT32_MAX)
+    if (fields->version < 0 || record.len > INT32_MAX)
         return damaged_revision(r, at, "the record has numbers that can't be");
     return 0;
 }
@@ -98,6 +98,7 @@ static int add_to_batch(void *arg, struct bytes key, struct bytes record)
     head->create_rev = fields.create_rev;
     head->version = fields.version;
     head->lease = fields.lease;
+    head->bytes = (uint32_t)record.len;
     if (++batch->n == BATCH_HEADS && !hand_over(r))
         return ERR_CANCELED;
     return 0;

@@ -16,6 +16,7 @@ struct record_head {
     int64_t create_rev;
     int64_t version;
     int64_t lease;
+    uint32_t bytes;
 };
 
 /* Begins to read, at the main revision `from`, inside the reader's transaction,

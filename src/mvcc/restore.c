@@ -27,6 +27,7 @@ static void index_record(struct restore *r, const struct record_head *head)
     bool tombstone = head->at.tombstone;
     struct item_rev rev = {.main = head->at.rev.main,
                            .sub = (uint32_t)head->at.rev.sub,
+                           .bytes = tombstone ? 0 : head->bytes,
                            .created = tombstone ? 0 : head->create_rev,
                            .version = tombstone ? 1 : head->version,
                            .tombstone = tombstone};

@@ -1,8 +1,8 @@
 /* A front that moves on, and a count that leaks. */
 #include "sweep.h"
 
-/* A page is measured, and then read again; others' ranges come in between. With
- * more than that behind the front, whoever had moved it is done. */
+/* Others' ranges come in between. With more keys than that behind the front,
+ * whoever had moved it is done. */
 #define STALE_MAX 5000
 /* It is over half a second after its last key. */
 #define PASSED_MAX (SWEEP_KEYS + 500 * SWEEP_KEYS_PER_MS)

@@ -134,12 +134,14 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
     }
     pthread_rwlock_unlock(&mvcc->lock);
 
+    /* The value is copied before the lock is taken, for which readers wait. */
+    entry = queue_record(mvcc, (struct rev_key){.rev = rev}, &fields);
+    CHECK(entry.record.len <= ITEM_BYTES_MAX);
     put = (struct item_rev){.main = rev.main,
                             .created = fields.create_rev,
                             .version = fields.version,
-                            .sub = (uint32_t)rev.sub};
-    /* The value is copied before the lock is taken, for which readers wait. */
-    entry = queue_record(mvcc, (struct rev_key){.rev = rev}, &fields);
+                            .sub = (uint32_t)rev.sub,
+                            .bytes = (uint32_t)entry.record.len};
     /* Index and tail at once: a reader that finds the revision in the one has
      * to find its record in the other, as it isn't on disk yet. */
     pthread_rwlock_wrlock(&mvcc->lock);

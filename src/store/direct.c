@@ -176,7 +176,7 @@ static int copy_leaf(struct store_direct *direct, struct bytes key)
     return err;
 }
 
-int store_copied_get(struct store_direct *direct, struct bytes key, size_t max,
+int store_copied_get(struct store_direct *direct, struct bytes key,
                      struct bytes *data)
 {
     uint8_t *room = direct->copies + direct->v.page_bytes;
@@ -191,7 +191,7 @@ int store_copied_get(struct store_direct *direct, struct bytes key, size_t max,
     *data = place.value;
     if (data->data != NULL)
         return 0;
-    if (data->len > max || data->len > COPIED_VALUE_MAX) {
+    if (data->len > COPIED_VALUE_MAX) {
         data->data = direct->v.map + place.offset;
         return 0;
     }

@@ -391,8 +391,8 @@ int store_early_scan(struct store_direct *direct, struct bytes from,
                      store_disk_cb visit, void *arg);
 int store_early_get(struct store_direct *direct, struct bytes key,
                     struct bytes *data);
-/* Valid until the next one. Nothing is copied for data longer than `max`. */
-int store_copied_get(struct store_direct *direct, struct bytes key, size_t max,
+/* Valid until the next one. */
+int store_copied_get(struct store_direct *direct, struct bytes key,
                      struct bytes *data);
 
 /* job.c */

@@ -256,13 +256,13 @@ static int need_direct(struct store_reader *reader)
 }
 
 static int get_directly(struct store_reader *reader, struct bytes key,
-                        size_t max, struct bytes *data)
+                        struct bytes *data)
 {
     int err = need_direct(reader);
 
     /* The check may just have ended: only who has asked for a copy gets one. */
     if (err == 0 && reader->copies && !is_early(reader, STORE_KEY))
-        err = store_copied_get(reader->direct, key, max, data);
+        err = store_copied_get(reader->direct, key, data);
     else if (err == 0)
         err = store_early_get(reader->direct, key, data);
     if (err == ERR_CORRUPT)
@@ -270,8 +270,8 @@ static int get_directly(struct store_reader *reader, struct bytes key,
     return err;
 }
 
-int store_get_upto(struct store_reader *reader, enum store_bucket bucket,
-                   struct bytes key, size_t max, struct bytes *value)
+int store_get(struct store_reader *reader, enum store_bucket bucket,
+              struct bytes key, struct bytes *value)
 {
     MDB_val k = {key.len, (void *)key.data};
     MDB_val v = {0};
@@ -283,7 +283,7 @@ int store_get_upto(struct store_reader *reader, enum store_bucket bucket,
     if (key.len == 0 || key.len > STORE_MAX_KEY)
         return ERR_NOTFOUND;
     if (is_early(reader, bucket) || (reader->copies && bucket == STORE_KEY)) {
-        err = get_directly(reader, key, max, &data);
+        err = get_directly(reader, key, &data);
     } else {
         if (++reader->gets % GETS_AT_ONCE == 0)
             atomic_fetch_add(&reader->env->gets, GETS_AT_ONCE);
@@ -294,20 +294,10 @@ int store_get_upto(struct store_reader *reader, enum store_bucket bucket,
     }
     if (err < 0)
         return err;
-    if (data.len > STORE_CRC_LEN && data.len - STORE_CRC_LEN > max) {
-        *value = bytes_of(NULL, data.len - STORE_CRC_LEN);
-        return 0;
-    }
     if (store_record_check(bucket, key, data, value))
         return 0;
     store_report_corrupt(reader->store, bucket, key);
     return ERR_CORRUPT;
-}
-
-int store_get(struct store_reader *reader, enum store_bucket bucket,
-              struct bytes key, struct bytes *value)
-{
-    return store_get_upto(reader, bucket, key, SIZE_MAX, value);
 }
 
 /* A cursor is kept and renewed: a scan of a few records would mostly be the

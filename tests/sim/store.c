@@ -488,23 +488,15 @@ void store_read_end(struct store_reader *reader)
     reader->db = NULL;
 }
 
-int store_get_upto(struct store_reader *reader, enum store_bucket bucket,
-                   struct bytes key, size_t max, struct bytes *value)
+int store_get(struct store_reader *reader, enum store_bucket bucket,
+              struct bytes key, struct bytes *value)
 {
     const struct db_record *r = db_find(reader->db, bucket, key);
 
     if (r == NULL)
         return ERR_NOTFOUND;
     *value = db_value(r);
-    if (value->len > max)
-        value->data = NULL;
     return 0;
-}
-
-int store_get(struct store_reader *reader, enum store_bucket bucket,
-              struct bytes key, struct bytes *value)
-{
-    return store_get_upto(reader, bucket, key, SIZE_MAX, value);
 }
 
 static int scan(const struct db *db, enum store_bucket bucket,

@@ -477,6 +477,24 @@ static void test_budget(void **state)
     assert_int_equal(read_within(kv, (struct mvcc_budget){601, 0}, all), 0);
 }
 
+/* What is only measured costs its key, by its length, and not its record. */
+static void test_budget_of_measuring(void **state)
+{
+    struct kv *kv = *state;
+    struct mvcc_range all = {
+        .key = text("a"), .end = text("b"), .want = MVCC_MEASURE};
+    char name[100000];
+
+    memset(name, 'a', sizeof(name) - 1);
+    name[sizeof(name) - 1] = '\0';
+    kv_put(kv, "a", name);
+    kv_flush(kv);
+    assert_int_equal(read_within(kv, (struct mvcc_budget){9, 0}, all), 0);
+    kv_put(kv, name, "1");
+    assert_int_equal(read_within(kv, (struct mvcc_budget){9, 0}, all),
+                     ERR_TOOBIG);
+}
+
 /* A visitor at work on a record of the tail holds the flush thread up. */
 static int visit_slowly(void *arg, const struct mvcc_kv *kv)
 {
@@ -548,6 +566,7 @@ int main(void)
         KV_TEST(test_metrics),
         KV_TEST(test_visitor_stops),
         KV_TEST(test_budget),
+        KV_TEST(test_budget_of_measuring),
         KV_TEST(test_flush_waits_for_visitors),
     };
 

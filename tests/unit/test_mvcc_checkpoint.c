@@ -59,6 +59,7 @@ static void check_same_rev(const struct item_rev *a, const struct item_rev *b)
 {
     assert_int_equal(a->main, b->main);
     assert_int_equal(a->sub, b->sub);
+    assert_int_equal(a->bytes, b->bytes);
     assert_int_equal(a->tombstone, b->tombstone);
     if (!a->tombstone) {
         assert_int_equal(a->created, b->created);

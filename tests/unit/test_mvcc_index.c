@@ -329,6 +329,7 @@ static void check_item(const struct item *item, const struct model_rev *model,
             continue;
         assert_int_equal(got.main, want.main);
         assert_int_equal(got.sub, want.sub);
+        assert_int_equal(got.bytes, want.bytes);
         assert_int_equal(got.tombstone, want.tombstone);
         assert_int_equal(got.version, want.version);
         assert_int_equal(got.created, want.created);
@@ -369,6 +370,14 @@ static void compact_at(struct kept *k, struct model_rev *model, size_t n,
     *k = (struct kept){0};
 }
 
+/* Small ones, and those that just fit into so many bits or just don't. */
+static uint32_t near_limit(struct prng *prng, unsigned bits)
+{
+    uint32_t n = (uint32_t)prng_below(prng, 3);
+
+    return prng_below(prng, 2) ? n : (1u << bits) - n;
+}
+
 static void append(struct prng *prng, struct kept *k, struct item_rev *last,
                    int64_t main)
 {
@@ -378,7 +387,8 @@ static void append(struct prng *prng, struct kept *k, struct item_rev *last,
     if (!live)
         *last = (struct item_rev){.created = main};
     last->main = main;
-    last->sub = (uint32_t)prng_below(prng, 3);
+    last->sub = near_limit(prng, ITEM_SUB_BITS);
+    last->bytes = bury ? 0 : near_limit(prng, ITEM_BYTES_BITS);
     last->version++;
     last->tombstone = bury;
     if (k->item == NULL) {
@@ -387,7 +397,7 @@ static void append(struct prng *prng, struct kept *k, struct item_rev *last,
     } else if (bury) {
         item_bury(k->item, main, last->sub);
     } else {
-        item_put(k->item, main, last->sub);
+        item_put(k->item, main, last->sub, last->bytes);
     }
     keep(k);
 }
@@ -419,6 +429,25 @@ static void test_item_random(void **state)
     }
 }
 
+static void test_item_at_high_revisions(void **state)
+{
+    (void)state;
+    for (int bits = 1; bits < 63; bits++) {
+        for (int64_t less = 0; less < 2; less++) {
+            int64_t main = ((int64_t)1 << bits) - less;
+            struct item_rev rev = {
+                .main = main, .created = main, .version = 1, .bytes = 7};
+            struct kept k = {.room = item_of(&rev), .item = &k.room};
+
+            keep(&k);
+            assert_int_equal(k.item->main, main);
+            assert_int_equal(k.item->sub, 0);
+            assert_int_equal(k.item->bytes, 7);
+            item_drop(&k.ref);
+        }
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -426,6 +455,7 @@ int main(void)
         cmocka_unit_test(test_tree_ascending_fills_leaves),
         cmocka_unit_test(test_tree_long_keys),
         cmocka_unit_test(test_item_random),
+        cmocka_unit_test(test_item_at_high_revisions),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -34,11 +34,8 @@ static unsigned read_pages(struct pager *p, unsigned n, uint64_t each_ms)
 {
     unsigned swept = 0;
 
-    for (unsigned i = 0; i < n; i++) {
-        /* Measured, and then read. */
-        (void)read_page(p, i, each_ms);
-        swept += read_page(p, i, 0);
-    }
+    for (unsigned i = 0; i < n; i++)
+        swept += read_page(p, i, each_ms);
     return swept;
 }
 

@@ -58,10 +58,6 @@ static unsigned copy_all(struct fixture *f)
             refused++;
         else
             assert_int_equal(bytes_cmp(value, record_value(i)), 0);
-        /* No CRC is looked at here. A short one lies in its leaf. */
-        if (i % 10 != 0 && store_get_upto(f->reader, STORE_KEY, record_name(i),
-                                          0, &value) == 0)
-            assert_in_range(value.len, 0, 4096);
     }
     store_read_end(f->reader);
     return refused;
@@ -70,19 +66,12 @@ static unsigned copy_all(struct fixture *f)
 static void copies_are_the_records(void **state)
 {
     struct fixture *f = *state;
-    struct bytes value;
 
     assert_int_equal(copy_all(f), RECORDS / 2);
     put_even_records(f);
     assert_int_equal(copy_all(f), 0);
     assert_int_equal(store_defrag(f->store, NULL), 0);
     assert_int_equal(copy_all(f), 0);
-    begin_copying(f);
-    assert_int_equal(
-        store_get_upto(f->reader, STORE_KEY, record_name(90), 100, &value), 0);
-    assert_null(value.data);
-    assert_int_equal(value.len, 9000);
-    store_read_end(f->reader);
     assert_int_equal(atomic_load(&f->corrupt), 0);
 }
 
