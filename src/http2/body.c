@@ -261,16 +261,29 @@ size_t http2_queued_messages(const struct http2_stream *s)
 
 /* ---- the pace of a long body ------------------------------------------ */
 
-/* A page of a list is shorter, and doesn't rest. */
-#define UNPACED_BYTES ((uint64_t)4 << 20)
+/* Rests that may be owed: a few megabytes now and then have none. */
+#define OWED_MAX_NS (8 * NS_PER_MS)
 #define BURST_BYTES ((uint64_t)256 << 10)
 /* What the shard has worked beyond that during a burst was for others. */
 #define BURST_WORK_MAX_NS (2 * NS_PER_MS)
 
-static void begin_burst(struct http2_stream *s)
+static void begin_burst(struct pace *pace)
 {
-    s->burst_ns = clock_mono_ns();
-    s->burst_thread_ns = clock_thread_ns();
+    pace->bytes = 0;
+    pace->burst_ns = clock_mono_ns();
+    pace->burst_thread_ns = clock_thread_ns();
+}
+
+/* From its beginning: to wait for the client or the maker was a rest. */
+static void end_burst(struct pace *pace)
+{
+    uint64_t worked_ns = clock_thread_ns() - pace->burst_thread_ns;
+
+    if (worked_ns > BURST_WORK_MAX_NS)
+        worked_ns = BURST_WORK_MAX_NS;
+    if (pace->even_ns < pace->burst_ns)
+        pace->even_ns = pace->burst_ns;
+    pace->even_ns += worked_ns + backoff_rest_ns(worked_ns, clock_mono_ns());
 }
 
 static void end_body_rest(struct shard_timer *timer)
@@ -278,7 +291,7 @@ static void end_body_rest(struct shard_timer *timer)
     struct http2_stream *s = container_of(timer, struct http2_stream, rest);
 
     s->resting = false;
-    begin_burst(s);
+    begin_burst(&s->session->pace);
     resume_body(s);
 }
 
@@ -287,29 +300,26 @@ static void end_body_rest(struct shard_timer *timer)
  * turn that has been running all along. */
 static void pace_body(struct http2_stream *s, size_t len)
 {
-    uint64_t now_ns;
-    uint64_t worked_ns;
-    uint64_t next_ns;
+    struct pace *pace = &s->session->pace;
+    bool was_short = s->sent < LONG_BYTES;
+    bool is_last = s->finished && s->bytes == 0 && s->source == NULL;
 
     s->sent += len;
     if (!stands_back(s))
         return;
     connection_cut_share(s->session->connection);
-    if (s->sent < UNPACED_BYTES || s->sent % BURST_BYTES >= len || s->resting)
-        return;
-    worked_ns = clock_thread_ns() - s->burst_thread_ns;
-    now_ns = clock_mono_ns();
-    if (worked_ns > BURST_WORK_MAX_NS)
-        worked_ns = BURST_WORK_MAX_NS;
-    /* From the burst's beginning: to wait for the client or the maker was a rest. */
-    next_ns = s->burst_ns + worked_ns + backoff_rest_ns(worked_ns, now_ns);
-    if (next_ns <= now_ns) {
-        begin_burst(s);
-        return;
+    if (was_short)
+        begin_burst(pace);
+    pace->bytes += len;
+    if (pace->bytes >= BURST_BYTES || is_last) {
+        end_burst(pace);
+        begin_burst(pace);
     }
+    if (is_last || s->resting || pace->even_ns <= pace->burst_ns + OWED_MAX_NS)
+        return;
     s->resting = true;
     shard_timer_init(&s->rest, end_body_rest);
-    shard_timer_set(http2_shard(s), &s->rest, next_ns);
+    shard_timer_set(http2_shard(s), &s->rest, pace->even_ns - OWED_MAX_NS);
 }
 
 /* ---- what nghttp2 asks for ------------------------------------------- */

@@ -156,8 +156,6 @@ struct http2_stream {
 
     /* The pace of a long body. */
     uint64_t sent;
-    uint64_t burst_ns;        /* when the present one began */
-    uint64_t burst_thread_ns; /* the same by clock_thread_ns */
     bool resting;
     struct shard_timer rest; /* a timer while it is resting */
 
@@ -178,6 +176,15 @@ struct http2_stream {
     struct kept_field kept[FIELDS_KEPT]; /* last: not zeroed at the start */
 };
 
+/* Of a connection's long answers together: pages, one after the other, are as
+ * much work as one answer with all of them. */
+struct pace {
+    uint64_t bytes;           /* of the present burst */
+    uint64_t burst_ns;        /* when it began */
+    uint64_t burst_thread_ns; /* the same by clock_thread_ns */
+    uint64_t even_ns;         /* when all bursts will have had their rests */
+};
+
 struct http2_session {
     nghttp2_session *ng;
     struct connection *connection;
@@ -192,6 +199,7 @@ struct http2_session {
     size_t unsettled_n;
     size_t streams_n;
     size_t room_taken;
+    struct pace pace;
     size_t backlog;      /* bytes of all streams' bodies that wait */
     struct list waiting; /* for room, first come */
     uint64_t opened_ns;

@@ -31,29 +31,50 @@ static void release(struct http2_source *source)
     free(source);
 }
 
-static void reply(struct rpc_call *call, size_t behind)
+static void reply_from(struct rpc_call *call,
+                       int (*read)(struct http2_source *, size_t, struct buf *),
+                       size_t behind)
 {
     struct http2_source *source = mem_alloc(sizeof(*source));
     struct buf buf = {0};
 
-    *source = (struct http2_source){read_slice, release, behind};
+    *source = (struct http2_source){read, release, behind};
     buf_append(&buf, BEGINNING, strlen(BEGINNING));
     rpc_reply_source(call, &buf, source);
 }
 
 static void open_long(struct rpc_call *call)
 {
-    reply(call, BEHIND);
+    reply_from(call, read_slice, BEHIND);
 }
 
 static void open_paced(struct rpc_call *call)
 {
-    reply(call, PACED);
+    reply_from(call, read_slice, PACED);
+}
+
+#define PAGE ((size_t)768 << 10)
+#define PAGES 40
+#define WORK_NS_PER_BYTE 6
+
+static int read_slowly(struct http2_source *source, size_t max, struct buf *out)
+{
+    uint64_t began_ns = clock_thread_ns();
+    int err = read_slice(source, max, out);
+
+    while (clock_thread_ns() - began_ns < out->len * WORK_NS_PER_BYTE)
+        continue;
+    return err;
+}
+
+static void open_page(struct rpc_call *call)
+{
+    reply_from(call, read_slowly, PAGE);
 }
 
 static void open_too_long(struct rpc_call *call)
 {
-    reply(call, (size_t)INT32_MAX + 1 - strlen(BEGINNING));
+    reply_from(call, read_slice, (size_t)INT32_MAX + 1 - strlen(BEGINNING));
 }
 
 /* Above what a message's length can say; the memory is one and the same. */
@@ -80,6 +101,7 @@ static void stream_done(struct rpc_call *call)
 static const struct rpc_method methods[] = {
     {.name = "Long", .kind = RPC_UNARY, .open = open_long},
     {.name = "Paced", .kind = RPC_UNARY, .open = open_paced},
+    {.name = "Page", .kind = RPC_UNARY, .open = open_page},
     {.name = "TooLong", .kind = RPC_UNARY, .open = open_too_long},
     {.name = "TooLongStream",
      .kind = RPC_SERVER_STREAM,
@@ -118,6 +140,7 @@ static void assert_whole(struct fixture *f, const char *method, size_t behind)
 {
     struct client_call c;
 
+    atomic_store(&released, 0);
     begin(f, &c, method);
     unary_start(&c, "", 0, NULL, 0);
     unary_finish(&c);
@@ -137,6 +160,17 @@ static void test_one_message(void **state)
 static void test_goes_on_behind_its_rests(void **state)
 {
     assert_whole(*state, "test.Service/Paced", PACED);
+}
+
+/* As long as they work, though none of them would alone. */
+static void test_pages_in_a_row_rest(void **state)
+{
+    uint64_t work_ns = PAGES * PAGE * WORK_NS_PER_BYTE;
+    uint64_t began_ns = clock_mono_ns();
+
+    for (int i = 0; i < PAGES; i++)
+        assert_whole(*state, "test.Service/Page", PAGE);
+    assert_in_range(clock_mono_ns() - began_ns, work_ns * 3 / 2, UINT64_MAX);
 }
 
 /* Nothing of it is made. */
@@ -162,6 +196,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_one_message, setup, teardown),
         cmocka_unit_test_setup_teardown(test_goes_on_behind_its_rests, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_pages_in_a_row_rest, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_too_long, setup, teardown),
         cmocka_unit_test_setup_teardown(test_too_long_for_a_stream, setup,
