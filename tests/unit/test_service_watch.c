@@ -473,6 +473,52 @@ static void who_is_near_neednt_wait_for_who_is_far(void **state)
     assert_int_equal(c.first_id, 1);
 }
 
+/* One that leaves with very many watchers. */
+
+static double all_watchers(void)
+{
+    return metric_value(
+        metric_gauge("etcd_debugging_mvcc_watcher_total", "", NULL, 0));
+}
+
+static void await_no_watchers(void)
+{
+    for (int i = 0; i < 60000 && all_watchers() > 0; i++)
+        usleep(1000);
+    assert_true(all_watchers() == 0);
+}
+
+static void watch_very_often(struct shard_task *task)
+{
+    static const struct rpc_local_handler handler = {.on_message = hear_answer};
+    struct inside_client *c = container_of(task, struct inside_client, task);
+
+    open_inside(c, &handler);
+    for (unsigned i = 0; i < ASKED; i++)
+        watch_inside(c, "gone", 0);
+}
+
+static void leave_and_count(struct shard_task *task)
+{
+    struct inside_client *c = container_of(task, struct inside_client, task);
+
+    rpc_local_cancel(c->local);
+    c->waiting = (size_t)all_watchers();
+    uv_sem_post(&c->member->sem);
+}
+
+static void a_crowd_goes_in_several_turns(void **state)
+{
+    struct inside_client c = {.member = *state};
+
+    await_no_watchers();
+    run_inside(&c, watch_very_often);
+    run_inside(&c, leave_and_count);
+    (void)put_key(c.member, "gone", "1", 0);
+    assert_in_range(c.waiting, ASKED / 2, ASKED - 1);
+    await_no_watchers();
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -488,6 +534,7 @@ int main(void)
         cmocka_unit_test(each_of_a_crowd_gets_each_event_once),
         cmocka_unit_test(a_client_that_only_asks_is_held_back),
         cmocka_unit_test(who_is_near_neednt_wait_for_who_is_far),
+        cmocka_unit_test(a_crowd_goes_in_several_turns),
     };
 
     return cmocka_run_group_tests(tests, open_member, shut_member);

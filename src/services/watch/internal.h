@@ -49,6 +49,9 @@
  * one. */
 #define WATCH_CROWD ((size_t)8 * WATCH_CATCH_UP_MAX)
 
+/* Buckets of an ended stream's watchers that are freed at a time. */
+#define WATCH_END_MAX 1024
+
 #define WATCH_NOBODY UINT32_MAX
 
 enum watcher_state { WATCHER_LIVE, WATCHER_BEHIND, WATCHER_DEAD };
@@ -90,6 +93,9 @@ struct watch_stream {
     uint64_t progress_due_ns;
     unsigned progress_count;
     bool paused; /* no requests are read */
+    /* Once its call is done. */
+    struct rpc_task end;
+    size_t emptied; /* buckets */
 };
 
 /* One event for one watcher. */

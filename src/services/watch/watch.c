@@ -76,6 +76,8 @@ static void free_watcher(struct watcher *watcher)
         atomic_fetch_sub(&stream->shard->progress_watchers, 1);
     }
     range_index_remove(stream->shard->index, &watcher->link);
+    stream->n_watchers--;
+    metric_add(stream->shard->metrics.watchers, -1);
     free(watcher);
 }
 
@@ -244,8 +246,6 @@ static void cancel_watcher(struct watch_stream *stream, int64_t id)
     while (*at != watcher)
         at = &(*at)->id_next;
     *at = watcher->id_next;
-    stream->n_watchers--;
-    metric_add(stream->shard->metrics.watchers, -1);
     free_watcher(watcher);
     watch_answer(stream, &answer);
 }
@@ -322,27 +322,50 @@ static void stream_drained(struct rpc_call *call)
     rpc_resume(call);
 }
 
-static void on_done(struct rpc_call *call)
+static void free_stream(struct watch_stream *stream)
 {
-    struct watch_stream *stream = call->state;
     struct watch_shard *shard = stream->shard;
 
-    for (size_t i = 0; i < stream->n_buckets; i++) {
-        while (stream->ids[i] != NULL) {
-            struct watcher *watcher = stream->ids[i];
-            stream->ids[i] = watcher->id_next;
-            free_watcher(watcher);
-        }
-    }
     *stream->prev = stream->next;
     if (stream->next != NULL)
         stream->next->prev = stream->prev;
     if (shard->streams == NULL)
         changes_unfollow(shard->changes, &shard->follower);
-    metric_add(shard->metrics.watchers, -(double)stream->n_watchers);
     metric_add(shard->metrics.streams, -1);
+    rpc_release(stream->call);
     free(stream->ids);
     free(stream);
+}
+
+/* A proxy's stream may have a million watchers: the shard's other calls come in
+ * between. Those that are left meanwhile work as ever, and send to nobody. */
+static void end_stream(struct rpc_task *task)
+{
+    struct watch_stream *stream = container_of(task, struct watch_stream, end);
+
+    for (size_t n = 0; n < WATCH_END_MAX && stream->n_watchers > 0; n++) {
+        struct watcher **bucket = &stream->ids[stream->emptied++];
+
+        while (*bucket != NULL) {
+            struct watcher *watcher = *bucket;
+
+            *bucket = watcher->id_next;
+            free_watcher(watcher);
+        }
+    }
+    if (stream->n_watchers > 0)
+        rpc_post(stream->shard->rpc, task);
+    else
+        free_stream(stream);
+}
+
+static void on_done(struct rpc_call *call)
+{
+    struct watch_stream *stream = call->state;
+
+    rpc_hold(call);
+    stream->end.run = end_stream;
+    end_stream(&stream->end);
 }
 
 static const struct rpc_method methods[] = {
