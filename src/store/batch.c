@@ -106,12 +106,12 @@ static int put_batch_number(struct batch *b, const char *name, uint64_t n)
 }
 
 static int run_operations(struct batch *b, const struct ops_count *from,
-                          const struct ops_place *end, struct ops_place *place,
+                          const struct batch_end *end, struct ops_place *place,
                           struct op_mark *mark)
 {
     int err = 0;
 
-    while (place->block != end->block || place->at != end->at) {
+    while (place->block != end->place.block || place->at != end->place.at) {
         struct op *op = store_ops_next(place);
 
         if (op->kind != OP_MARK) {
@@ -124,7 +124,8 @@ static int run_operations(struct batch *b, const struct ops_count *from,
          * none of its changes is on disk alone. */
         *mark = *(struct op_mark *)(void *)op;
         if (mark->count.seq - from->seq >= BATCH_OPS ||
-            mark->count.bytes - from->bytes >= BATCH_BYTES)
+            mark->count.bytes - from->bytes >= BATCH_BYTES ||
+            mark->count.bytes >= end->bytes)
             break;
     }
     /* In the transaction of what it stands for: the next start applies nothing
@@ -135,7 +136,7 @@ static int run_operations(struct batch *b, const struct ops_count *from,
     return err;
 }
 
-int store_batch_run(struct store *store, const struct ops_place *end,
+int store_batch_run(struct store *store, const struct batch_end *end,
                     struct ops_place *place, struct op_mark *mark,
                     struct errmsg *msg)
 {

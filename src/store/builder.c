@@ -14,6 +14,8 @@
 
 struct store_builder {
     char *dir;
+    char *path;
+    bool no_sync;
     struct store_env *env;
     MDB_txn *txn;
     MDB_cursor *cursor; /* of `bucket`, in `txn` */
@@ -31,7 +33,7 @@ static int builder_err(const struct store_builder *b, int err, const char *what,
     if (err == EIO && store_env_disk_full(b->env))
         err = ENOSPC;
     err = store_err(msg, err, what);
-    return err < 0 ? err_wrap(msg, err, "%s", b->dir) : 0;
+    return err < 0 ? err_wrap(msg, err, "%s", b->path) : 0;
 }
 
 static int begin_builder_txn(struct store_builder *b, struct errmsg *msg)
@@ -53,37 +55,25 @@ static int commit_builder_txn(struct store_builder *b, struct errmsg *msg)
     b->txn = NULL;
     b->cursor = NULL;
     err = builder_err(b, mdb_txn_commit(txn), "commit", msg);
-    if (err < 0)
+    if (err < 0 || b->no_sync)
         return err;
     CHECK(mdb_env_get_fd(b->env->mdb, &fd) == 0);
     err = file_push(fd, 0, 0, msg);
-    return err < 0 ? err_wrap(msg, err, "%s", b->dir) : 0;
+    return err < 0 ? err_wrap(msg, err, "%s", b->path) : 0;
 }
 
-static int open_env(struct store_builder *b, uint64_t bytes, struct errmsg *msg)
-{
-    struct env_config config = {.map_bytes = STORE_MAP_BYTES, .no_sync = true};
-    char *path = mem_printf("%s/" STORE_FILE, b->dir);
-    int err;
-
-    if (bytes > config.map_bytes / MAP_FACTOR)
-        config.map_bytes = bytes * MAP_FACTOR;
-    err = store_env_open(path, &config, &b->env, msg);
-    free(path);
-    return err;
-}
-
-int store_builder_open(const char *dir, uint64_t bytes,
-                       struct store_builder **out, struct errmsg *msg)
+int store_builder_open_file(const char *dir, const char *name,
+                            struct env_config config,
+                            struct store_builder **out, struct errmsg *msg)
 {
     struct store_builder *b = mem_zalloc(sizeof(*b));
-    int err = file_remove_tree(dir, msg);
+    int err;
 
     b->dir = mem_strdup(dir);
-    if (err == 0)
-        err = file_make_dirs(dir, msg);
-    if (err == 0)
-        err = open_env(b, bytes, msg);
+    b->path = mem_printf("%s/%s", dir, name);
+    b->no_sync = config.no_sync;
+    config.no_sync = true;
+    err = store_env_open(b->path, &config, &b->env, msg);
     if (err == 0)
         err = begin_builder_txn(b, msg);
     if (err < 0) {
@@ -92,6 +82,20 @@ int store_builder_open(const char *dir, uint64_t bytes,
     }
     *out = b;
     return 0;
+}
+
+int store_builder_open(const char *dir, uint64_t bytes,
+                       struct store_builder **out, struct errmsg *msg)
+{
+    struct env_config config = {.map_bytes = STORE_MAP_BYTES};
+    int err = file_remove_tree(dir, msg);
+
+    if (bytes > config.map_bytes / MAP_FACTOR)
+        config.map_bytes = bytes * MAP_FACTOR;
+    if (err == 0)
+        err = file_make_dirs(dir, msg);
+    return err < 0 ? err
+                   : store_builder_open_file(dir, STORE_FILE, config, out, msg);
 }
 
 void store_builder_close(struct store_builder *b)
@@ -103,6 +107,7 @@ void store_builder_close(struct store_builder *b)
     if (b->env != NULL)
         store_env_unref(b->env);
     free(b->value);
+    free(b->path);
     free(b->dir);
     free(b);
 }
@@ -182,6 +187,13 @@ int store_builder_put(struct store_builder *b, enum store_bucket bucket,
     return b->failed;
 }
 
+int store_builder_stamp(struct store_builder *b,
+                        const uint64_t stamps[STORE_STAMPS], struct errmsg *msg)
+{
+    return builder_err(b, store_env_put_stamps(b->env, b->txn, stamps),
+                       "stamps", msg);
+}
+
 int store_builder_finish(struct store_builder *b, struct errmsg *msg)
 {
     uint64_t in_use;
@@ -194,9 +206,9 @@ int store_builder_finish(struct store_builder *b, struct errmsg *msg)
     err = builder_err(b, err, "finish", msg);
     if (err == 0)
         err = commit_builder_txn(b, msg);
-    if (err == 0)
+    if (err == 0 && !b->no_sync)
         err = builder_err(b, mdb_env_sync(b->env->mdb, 1), "sync", msg);
-    if (err == 0)
+    if (err == 0 && !b->no_sync)
         err = file_sync_dir(b->dir, msg);
     b->failed = err;
     return err;

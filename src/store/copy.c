@@ -1,22 +1,24 @@
-/* The compact copy of the file, made at a pace that leaves disk and processor
- * to others: the raft log waits for the disk with every write. On one thread
- * LMDB writes into a pipe; another carries on from there in small pieces, each
- * of which is on the disk before the next, so that nothing piles up for a sync
- * to wait for. They stay in the page cache: readers go over to the new file all
- * at once, and would each wait for the disk. */
+/* The compact copy of the file: record by record into a new one, at a pace that
+ * leaves disk and processor to others. LMDB has a compact copy of its own, which
+ * takes pages as they are, though a compaction leaves many a third full; and it
+ * works a megabyte at a time, without giving way.
+ *
+ * The new pages stay in the page cache: readers go over to the new file all at
+ * once, and would each wait for the disk. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/size.h"
 #include "chorad/base/thread.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <unistd.h>
 
+/* Of records, between two rests. */
 #define PIECE_BYTES ((size_t)64 << 10)
 #define SAY_EVERY_NS ((uint64_t)5 * 1000000000u)
 /* The log isn't written faster than that many times the copy's pace. */
@@ -24,115 +26,32 @@
 
 struct copy {
     struct store *store;
-    int pipe[2];
+    char *path;
     int out;
-    uint8_t *piece;
-    uint64_t at;
-    uint64_t expected; /* about as long as it will be */
+    uint64_t expected; /* bytes */
+    struct store_builder *builder;
+    enum store_bucket bucket; /* that is being copied */
+    size_t piece_bytes;
+    uint64_t copied; /* records */
+    uint64_t all;
     uint64_t said_ns;
     uint64_t since_ns; /* see store_rest */
-    int read_err;      /* LMDB's */
     int err;
-    struct errmsg msg;
+    struct errmsg *msg;
 };
 
-static void *write_pipe(void *arg)
-{
-    struct copy *c = arg;
-
-    thread_stand_back();
-    /* LMDB leaves free pages out and numbers the others anew. It would write as
-     * fast as it can; a full pipe holds it back. */
-    c->read_err =
-        mdb_env_copyfd2(c->store->env->mdb, c->pipe[1], MDB_CP_COMPACT);
-    close(c->pipe[1]);
-    return NULL;
-}
-
-/* A whole piece, less at the end only. */
-static int fill_piece(struct copy *c, size_t *len)
-{
-    *len = 0;
-    while (*len < PIECE_BYTES) {
-        ssize_t n = read(c->pipe[0], c->piece + *len, PIECE_BYTES - *len);
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return err_errno(&c->msg, errno, "read the copy");
-        if (n == 0)
-            break;
-        *len += (size_t)n;
-    }
-    return 0;
-}
-
-static int write_piece(struct copy *c, size_t len)
-{
-    size_t done = 0;
-    int err = 0;
-
-    while (done < len) {
-        ssize_t n =
-            pwrite(c->out, c->piece + done, len - done, (off_t)(c->at + done));
-
-        if (n < 0 && errno == EINTR)
-            continue;
-        if (n < 0)
-            return err_errno(&c->msg, errno, "write");
-        done += (size_t)n;
-    }
-    /* What piled up in the cache would be written by the sync at the end, all at
-     * once, and the log's writes would queue behind it. */
-    if (!c->store->config.no_sync)
-        err = file_push(c->out, c->at, len, &c->msg);
-    c->at += len;
-    return err;
-}
-
-static void log_progress(struct copy *c, uint64_t now_ns)
-{
-    uint64_t all = c->expected > c->at ? c->expected : c->at;
-
-    if (now_ns - c->said_ns < SAY_EVERY_NS)
-        return;
-    c->said_ns = now_ns;
-    log_info("defragmenting", LOG_STR("path", c->store->dir),
-             LOG_U64("copied-bytes", c->at), LOG_U64("of-bytes", all),
-             LOG_U64("percent", all == 0 ? 100 : c->at * 100 / all));
-}
-
-static void *carry_pipe(void *arg)
-{
-    struct copy *c = arg;
-    struct store_shed shed = {0};
-    size_t len = PIECE_BYTES;
-
-    thread_stand_back();
-    while (c->err == 0 && len == PIECE_BYTES) {
-        c->err = fill_piece(c, &len);
-        if (c->err == 0 && len > 0)
-            c->err = write_piece(c, len);
-        if (c->err == 0 && store_ends_jobs(c->store))
-            c->err = err_set(&c->msg, ERR_STOPPED, "the member stops");
-        store_shed(&shed, c->store->env, bytes_of(NULL, len));
-        store_rest(c->store, &c->since_ns);
-        log_progress(c, clock_mono_ns());
-    }
-    /* After an error this ends LMDB's writing as well. */
-    close(c->pipe[0]);
-    return NULL;
-}
+/* ---- room on the disk ---- */
 
 static int refuse_disk(struct copy *c, uint64_t room)
 {
     char *copy = size_text(c->expected);
     char *log = size_text(room);
-    int err = err_set(&c->msg, ERR_NOSPC,
-                      "the disk has no room for a copy of %s and %s for the "
-                      "log meanwhile: free some, or stop the member and run "
-                      "chorad defrag",
-                      copy, log);
+    int err =
+        err_set(c->msg, ERR_NOSPC,
+                "%s: the disk has no room for a copy of %s and %s for the "
+                "log meanwhile: free some, or stop the member and run "
+                "chorad defrag",
+                c->path, copy, log);
 
     free(copy);
     free(log);
@@ -155,91 +74,161 @@ static int leave_room(struct copy *c)
     return refuse_disk(c, room);
 }
 
-/* Blocks for all of it, so that a disk without the room is found now. */
+/* Blocks for all of it, so that a disk without the room is found now. The file
+ * stays empty, as LMDB wants a new one. */
 static int allocate(struct copy *c)
 {
     int err = leave_room(c);
 
     if (err < 0)
         return err;
-    if (c->expected == 0 || fallocate(c->out, 0, 0, (off_t)c->expected) == 0 ||
+    if (c->expected == 0 ||
+        fallocate(c->out, FALLOC_FL_KEEP_SIZE, 0, (off_t)c->expected) == 0 ||
         errno == EOPNOTSUPP || errno == ENOSYS)
         return 0;
-    return err_errno(&c->msg, errno, "allocate %llu bytes",
+    return err_errno(c->msg, errno, "%s: allocate %llu bytes", c->path,
                      (unsigned long long)c->expected);
 }
 
-static int start_copy_thread(struct copy *c, pthread_t *thread,
-                             void *(*run)(void *arg), const char *name)
+/* What was allocated is an estimate: this frees the blocks behind the end. */
+static int free_unused(struct copy *c)
 {
-    int err = pthread_create(thread, NULL, run, c);
+    struct stat st;
 
-    if (err != 0)
-        return err_errno(&c->msg, err, "start a thread");
-    (void)pthread_setname_np(*thread, name);
+    if (fstat(c->out, &st) != 0 || ftruncate(c->out, st.st_size) != 0)
+        return err_errno(c->msg, errno, "truncate %s", c->path);
     return 0;
 }
 
-/* Both threads end when either does: the pipe breaks. */
-static int run_threads(struct copy *c)
-{
-    pthread_t reader;
-    pthread_t carrier;
-    int err;
+/* ---- the records ---- */
 
-    if (pipe2(c->pipe, O_CLOEXEC) != 0)
-        return err_errno(&c->msg, errno, "make a pipe");
-    err = start_copy_thread(c, &reader, write_pipe, "defrag-read");
-    if (err < 0) {
-        close(c->pipe[0]);
-        close(c->pipe[1]);
-        return err;
+static void log_progress(struct copy *c, uint64_t now_ns)
+{
+    if (now_ns - c->said_ns < SAY_EVERY_NS)
+        return;
+    c->said_ns = now_ns;
+    log_info("defragmenting", LOG_STR("path", c->store->dir),
+             LOG_U64("copied-records", c->copied),
+             LOG_U64("of-records", c->all),
+             LOG_U64("percent", c->copied * 100 / c->all));
+}
+
+static int end_piece(struct copy *c)
+{
+    c->piece_bytes = 0;
+    if (store_ends_jobs(c->store))
+        return err_set(c->msg, ERR_STOPPED, "the member stops");
+    store_rest(c->store, &c->since_ns);
+    log_progress(c, clock_mono_ns());
+    return 0;
+}
+
+static int copy_record(void *arg, struct bytes key, struct bytes value)
+{
+    struct copy *c = arg;
+
+    c->err = store_builder_put(c->builder, c->bucket, key, value, c->msg);
+    c->copied++;
+    c->piece_bytes += key.len + value.len;
+    if (c->err == 0 && c->piece_bytes >= PIECE_BYTES)
+        c->err = end_piece(c);
+    return c->err;
+}
+
+/* A damaged record ends it: in the copy it would have a CRC that fits. */
+static int copy_buckets(struct copy *c)
+{
+    for (c->bucket = 0; c->bucket < STORE_BUCKETS; c->bucket++) {
+        int err = store_load(c->store, c->bucket, copy_record, c);
+
+        if (c->err < 0)
+            return c->err;
+        if (err < 0)
+            return err_set(c->msg, err, "%s/" STORE_FILE ": bucket %s: %s",
+                           c->store->dir, store_bucket_name(c->bucket),
+                           err_text(err));
     }
-    err = start_copy_thread(c, &carrier, carry_pipe, "defrag-write");
-    if (err < 0)
-        close(c->pipe[0]);
-    else
-        pthread_join(carrier, NULL);
-    pthread_join(reader, NULL);
+    return 0;
+}
+
+/* What the file has beside its buckets, and how many records they have. */
+static int look_at_file(struct copy *c, uint64_t stamps[STORE_STAMPS])
+{
+    const struct store_env *env = c->store->env;
+    MDB_txn *txn;
+    MDB_stat stat;
+    int err = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn);
+
+    if (err != 0)
+        return store_err(c->msg, err, c->store->dir);
+    err = store_env_get_stamps(env, txn, stamps);
+    for (int i = 0; i < STORE_BUCKETS && err == 0; i++) {
+        err = mdb_stat(txn, env->dbi[i], &stat);
+        c->all += err == 0 ? stat.ms_entries : 0;
+    }
+    mdb_txn_abort(txn);
+    return store_err(c->msg, err, c->store->dir);
+}
+
+static int build_copy(struct copy *c)
+{
+    uint64_t stamps[STORE_STAMPS];
+    int err = look_at_file(c, stamps);
+
     if (err == 0)
-        err = c->err;
-    return err < 0 ? err : store_err(&c->msg, c->read_err, "copy the store");
+        err =
+            store_builder_open_file(c->store->dir, STORE_FILE_TMP,
+                                    c->store->env_config, &c->builder, c->msg);
+    if (err == 0)
+        err = copy_buckets(c);
+    if (err == 0)
+        err = store_builder_stamp(c->builder, stamps, c->msg);
+    if (err == 0)
+        err = store_builder_finish(c->builder, c->msg);
+    store_builder_close(c->builder);
+    return err;
+}
+
+/* A thread of its own, as there is no way back for one that stands back. */
+static void *run_copy(void *arg)
+{
+    struct copy *c = arg;
+
+    (void)pthread_setname_np(pthread_self(), "defrag");
+    thread_stand_back();
+    c->err = build_copy(c);
+    return NULL;
 }
 
 static int copy_to(struct copy *c)
 {
+    pthread_t thread;
     int err = allocate(c);
 
     if (err < 0)
         return err;
-    c->piece = mem_alloc(PIECE_BYTES);
-    err = run_threads(c);
-    free(c->piece);
-    /* What was allocated is an estimate. */
-    if (err == 0 && ftruncate(c->out, (off_t)c->at) != 0)
-        err = err_errno(&c->msg, errno, "truncate");
-    if (err == 0 && !c->store->config.no_sync && fsync(c->out) != 0)
-        err = err_errno(&c->msg, errno, "sync");
-    return err;
+    err = pthread_create(&thread, NULL, run_copy, c);
+    if (err != 0)
+        return err_errno(c->msg, err, "start a thread");
+    pthread_join(thread, NULL);
+    return c->err < 0 ? c->err : free_unused(c);
 }
 
-int store_copy(struct store *store, const char *path, uint64_t expected,
-               struct errmsg *msg)
+int store_copy(struct store *store, uint64_t expected, struct errmsg *msg)
 {
     struct copy c = {
         .store = store,
+        .path = mem_printf("%s/" STORE_FILE_TMP, store->dir),
         .expected = expected,
         .said_ns = clock_mono_ns(),
+        .msg = msg,
     };
     int err;
 
-    c.out = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (c.out < 0)
-        return err_errno(msg, errno, "%s", path);
-    err = copy_to(&c);
-    if (err < 0)
-        err = err_set(msg, err, "%s: %s", path, c.msg.text);
-    if (close(c.out) != 0 && err == 0)
-        err = err_errno(msg, errno, "%s", path);
+    c.out = open(c.path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    err = c.out < 0 ? err_errno(msg, errno, "%s", c.path) : copy_to(&c);
+    if (c.out >= 0 && close(c.out) != 0 && err == 0)
+        err = err_errno(msg, errno, "%s", c.path);
+    free(c.path);
     return err;
 }

@@ -70,7 +70,7 @@ static void await_jobs(struct store *store)
     pthread_mutex_unlock(&store->lock);
 }
 
-/* With the flush thread parked that is what the copy will hold. */
+/* With the flush thread parked the copy will hold no more. */
 static uint64_t in_use(struct store *store)
 {
     uint64_t bytes;
@@ -88,7 +88,7 @@ static int copy_store(struct defrag *d, struct errmsg *msg)
     if (err == 0)
         err = file_remove_tree(d->path_tmp, msg);
     if (err == 0)
-        err = store_copy(d->store, d->path_tmp, in_use(d->store), msg);
+        err = store_copy(d->store, in_use(d->store), msg);
     return err;
 }
 
@@ -129,21 +129,16 @@ static int compare_counts(const struct defrag *d, struct errmsg *msg)
     return 0;
 }
 
-/* The copy has no free pages: from here on the quota is measured anew. */
-static int reset_high_water(struct defrag *d, struct errmsg *msg)
+/* It is what the copy has in use: from here on the quota is measured anew. */
+static int read_high_water(struct defrag *d, struct errmsg *msg)
 {
     MDB_txn *txn;
-    int err = mdb_txn_begin(d->env->mdb, NULL, 0, &txn);
+    int err = mdb_txn_begin(d->env->mdb, NULL, MDB_RDONLY, &txn);
 
-    if (err != 0)
-        return store_err(msg, err, d->path_tmp);
-    err = store_env_in_use(d->env, txn, &d->in_use);
-    if (err == 0)
-        err = store_env_put_high_water(d->env, txn, d->in_use);
-    if (err != 0)
+    if (err == 0) {
+        err = store_env_get_high_water(d->env, txn, &d->in_use);
         mdb_txn_abort(txn);
-    else
-        err = mdb_txn_commit(txn);
+    }
     return store_err(msg, err, d->path_tmp);
 }
 
@@ -202,7 +197,7 @@ static int run_defrag(struct defrag *d, struct errmsg *msg)
     if (err == 0)
         err = compare_counts(d, msg);
     if (err == 0)
-        err = reset_high_water(d, msg);
+        err = read_high_water(d, msg);
     if (err == 0)
         err = swap_in_copy(d, msg);
     if (d->env != NULL)

@@ -9,6 +9,10 @@
 #include <string.h>
 
 #define NS_PER_S 1000000000u
+/* Of what has piled up during a defragmentation: so much goes with each batch, and
+ * more than the other doesn't wait. */
+#define ARREARS_STEP_BYTES ((uint64_t)256 << 10)
+#define ARREARS_MAX_BYTES ((uint64_t)32 << 20)
 
 static bool is_pending(const struct store *store)
 {
@@ -303,9 +307,34 @@ void store_cancel_jobs(struct store *store)
     pthread_mutex_unlock(&store->lock);
 }
 
+static void limit_arrears(struct store *store)
+{
+    uint64_t queued = store->published.bytes - store->flushed.bytes;
+
+    if (store->arrears > queued)
+        store->arrears = queued;
+}
+
+/* In one batch the arrears would keep the disk from the log for as long as a hundred
+ * writes take. Each has as much as is new, and a step more: they dwindle under any
+ * load. */
+static struct batch_end end_of_batch(struct store *store)
+{
+    bool awaited = store->stopping || store->wanted > store->flushed.entries;
+
+    limit_arrears(store);
+    if (awaited || store->arrears <= ARREARS_STEP_BYTES) {
+        store->arrears = 0;
+        return (struct batch_end){store->published_place, UINT64_MAX};
+    }
+    store->arrears -= ARREARS_STEP_BYTES;
+    return (struct batch_end){store->published_place,
+                              store->published.bytes - store->arrears};
+}
+
 static void flush_batch(struct store *store)
 {
-    struct ops_place end = store->published_place;
+    struct batch_end end = end_of_batch(store);
     struct ops_place place = store->ops.head;
     struct op_mark mark;
     struct errmsg msg;
@@ -447,6 +476,8 @@ static void park(struct store *store)
     while (store->park)
         pthread_cond_wait(&store->wake, &store->lock);
     store->state = FLUSH_RUNS;
+    store->arrears = ARREARS_MAX_BYTES;
+    limit_arrears(store);
 }
 
 void *store_flush_main(void *arg)

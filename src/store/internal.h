@@ -153,8 +153,7 @@ struct store_shed {
     /* Pieces of the file that it has been in. Those of a large one share marks. */
     bool marks[SHED_MARKS];
 };
-/* The pass has read that, too; without data: so much, and it can't tell where.
- * Takes milliseconds now and then. */
+/* The pass has read that, too. Takes milliseconds now and then. */
 void store_shed(struct store_shed *shed, const struct store_env *env,
                 struct bytes read);
 
@@ -296,8 +295,9 @@ struct store {
     bool park;
     int failed;
     pthread_t thread;
-    bool stopped;    /* the thread has ended */
-    uint64_t due_ns; /* the flush thread's own: the interval's end, or 0 */
+    bool stopped;     /* the thread has ended */
+    uint64_t due_ns;  /* the flush thread's own: the interval's end, or 0 */
+    uint64_t arrears; /* its own, too: bytes of the queue that may wait */
 
     /* Under `size_lock`. */
     pthread_mutex_t size_lock;
@@ -333,9 +333,13 @@ static inline void store_publish_counts(struct store *store)
 }
 
 /* batch.c. One transaction with the operations from `place` on, up to a mark
- * not behind `end`, bounded in size. On success *place and *count are where it
+ * not behind `end`, bounded in size. On success *place and *mark are where it
  * ended. */
-int store_batch_run(struct store *store, const struct ops_place *end,
+struct batch_end {
+    struct ops_place place;
+    uint64_t bytes; /* or at the first mark that counts so many */
+};
+int store_batch_run(struct store *store, const struct batch_end *end,
                     struct ops_place *place, struct op_mark *mark,
                     struct errmsg *msg);
 
@@ -410,10 +414,17 @@ unsigned store_readers_active(struct store *store);
 void store_report_corrupt(struct store *store, enum store_bucket bucket,
                           struct bytes key);
 
-/* copy.c. Writes a compact copy to a new file and syncs it; it will be about
- * `expected` bytes long. */
-int store_copy(struct store *store, const char *path, uint64_t expected,
-               struct errmsg *msg);
+/* builder.c: as store_builder_open, in a file that is empty or isn't there. */
+int store_builder_open_file(const char *dir, const char *name,
+                            struct env_config config,
+                            struct store_builder **out, struct errmsg *msg);
+int store_builder_stamp(struct store_builder *builder,
+                        const uint64_t stamps[STORE_STAMPS],
+                        struct errmsg *msg);
+
+/* copy.c. With the flush thread parked: writes all records to STORE_FILE_TMP, which
+ * isn't there, and syncs it; it will be about `expected` bytes long at most. */
+int store_copy(struct store *store, uint64_t expected, struct errmsg *msg);
 
 /* retire.c. Takes over the store's reference to a generation that has been
  * replaced and whose name is gone, durably. */

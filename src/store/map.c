@@ -5,8 +5,7 @@
  * store_read_copies.
  *
  * Readers' pages in the same pieces of the file go, too, and cost them a minor fault
- * each; beside LMDB's own copying, which doesn't tell where it is, all of theirs do.
- * Where readers are many, all stay. */
+ * each. Where readers are many, all stay. */
 #include "internal.h"
 
 #include "chorad/base/backoff.h"
@@ -130,10 +129,8 @@ void store_shed(struct store_shed *shed, const struct store_env *env,
 {
     uintptr_t offset = (uintptr_t)read.data - (uintptr_t)env->map.data;
 
-    if (read.data == NULL)
-        memset(shed->marks, true, sizeof(shed->marks));
     /* A page that a transaction has changed lies elsewhere. */
-    else if (offset < env->map.len)
+    if (offset < env->map.len)
         *mark_of(shed, offset) = true;
     if (shed->bytes == 0)
         shed->gets = atomic_load(&env->gets);

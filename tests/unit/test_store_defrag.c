@@ -1,8 +1,10 @@
 /* Defragmentation while the store is written to and read. */
 #include "chorad/base/check.h"
+#include "store/internal.h"
 #include "test_store.h"
 
 #include <stdio.h>
+#include <sys/stat.h>
 #include <sys/statvfs.h>
 
 /* What the disk has, instead of what this machine's has just now. */
@@ -214,6 +216,118 @@ static void test_shrinks_the_file(void **state)
     assert_int_equal(hash[0], hash[1]);
 }
 
+static struct bytes numbered(char key[16], int i)
+{
+    return bytes_of(key, (size_t)snprintf(key, 16, "%06d", i));
+}
+
+/* Each an entry of the log. */
+static void put_kilobytes(struct fixture *f, int n)
+{
+    static const uint8_t value[1000];
+    char key[16];
+
+    for (int i = 0; i < n; i++) {
+        store_put(f->store, STORE_KEY, numbered(key, i),
+                  bytes_of(value, sizeof(value)));
+        mark(f);
+    }
+}
+
+/* No page becomes free by that, as none is less than a quarter full. */
+static void test_fills_its_pages(void **state)
+{
+    struct fixture *f = *state;
+    struct stat st;
+    char path[128];
+    char key[16];
+    uint64_t before;
+
+    put_kilobytes(f, 4000);
+    for (int i = 0; i < 4000; i += 2)
+        store_delete(f->store, STORE_KEY, numbered(key, i));
+    mark_flush(f);
+    before = store_size(f->store).in_use;
+    assert_int_equal(store_defrag(f->store, NULL), 0);
+    assert_in_range(store_size(f->store).file, 2000 * 1000, before * 3 / 4);
+    /* Nor do blocks stay that were allocated for it. */
+    snprintf(path, sizeof(path), "%s/data.mdb", f->dir);
+    assert_int_equal(stat(path, &st), 0);
+    assert_in_range(st.st_blocks * 512, 0, before * 3 / 4);
+}
+
+static void test_damage_is_not_copied(void **state)
+{
+    struct fixture *f = *state;
+    struct errmsg msg;
+
+    put_text(f, STORE_LEASE, "k", "to be damaged");
+    mark_flush(f);
+    close_store(f);
+    patch_file(f, "to be damaged", "to be dam`ged");
+    open_store(f);
+    assert_int_equal(store_defrag(f->store, &msg), ERR_CORRUPT);
+    assert_non_null(strstr(msg.text, "bucket lease"));
+    assert_int_equal(atomic_load(&f->corrupt), 1);
+}
+
+/* Else the next start wouldn't take its checkpoint. */
+static void test_stamps_are_copied(void **state)
+{
+    static const uint64_t stamps[STORE_STAMPS] = {7, 8};
+    struct fixture *f = *state;
+    uint64_t found[STORE_STAMPS];
+    struct errmsg msg;
+
+    assert_int_equal(
+        store_stamp(f->store, stamps, store_generation(f->store), &msg), 0);
+    assert_int_equal(store_defrag(f->store, NULL), 0);
+    reopen_store(f);
+    store_stamps(f->store, found);
+    assert_memory_equal(found, stamps, sizeof(stamps));
+}
+
+static atomic_uint batches;
+
+static void count_batch(void *arg, uint64_t seq)
+{
+    (void)arg;
+    (void)seq;
+    atomic_fetch_add(&batches, 1);
+}
+
+static void pile_up(struct fixture *f, uint64_t interval_ns)
+{
+    close_store(f);
+    f->config.flush_interval_ns = interval_ns;
+    f->config.flushed = count_batch;
+    open_store(f);
+    atomic_store(&batches, 0);
+    assert_int_equal(store_park(f->store), 0);
+    put_kilobytes(f, 2000);
+    store_unpark(f->store);
+}
+
+static void test_arrears_go_bit_by_bit(void **state)
+{
+    struct fixture *f = *state;
+
+    pile_up(f, 1000000);
+    for (int i = 0; i < 60000 && store_pending_bytes(f->store) > 0; i++)
+        sleep_ms(1);
+    assert_int_equal(store_flushed_index(f->store), f->index);
+    assert_in_range(atomic_load(&batches), 7, 9);
+}
+
+static void test_arrears_keep_nobody_waiting(void **state)
+{
+    struct fixture *f = *state;
+
+    pile_up(f, UINT64_C(3600000000000));
+    assert_int_equal(flush(f), 0);
+    assert_int_equal(atomic_load(&batches), 1);
+}
+
 static void test_empty_store(void **state)
 {
     struct fixture *f = *state;
@@ -304,6 +418,15 @@ int main(void)
         cmocka_unit_test_setup_teardown(
             test_idle_reader_lets_go_of_the_old_file, setup, teardown),
         cmocka_unit_test_setup_teardown(test_shrinks_the_file, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_fills_its_pages, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_damage_is_not_copied, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_arrears_go_bit_by_bit, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_arrears_keep_nobody_waiting, setup,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(test_stamps_are_copied, setup,
+                                        teardown),
         cmocka_unit_test_setup_teardown(test_empty_store, setup, teardown),
         cmocka_unit_test_setup_teardown(test_leaves_room_for_the_log, setup,
                                         teardown),
