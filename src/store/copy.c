@@ -8,6 +8,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/headway.h"
 #include "chorad/base/log.h"
 #include "chorad/base/size.h"
 #include "chorad/base/thread.h"
@@ -110,7 +111,7 @@ static void log_progress(struct copy *c, uint64_t now_ns)
     log_info("defragmenting", LOG_STR("path", c->store->dir),
              LOG_U64("copied-records", c->copied),
              LOG_U64("of-records", c->all),
-             LOG_U64("percent", c->copied * 100 / c->all));
+             LOG_U64("percent", headway_percent(c->copied, c->all)));
 }
 
 static int end_piece(struct copy *c)
@@ -155,18 +156,18 @@ static int copy_buckets(struct copy *c)
 static int look_at_file(struct copy *c, uint64_t stamps[STORE_STAMPS])
 {
     const struct store_env *env = c->store->env;
+    size_t counts[STORE_BUCKETS];
     MDB_txn *txn;
-    MDB_stat stat;
     int err = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn);
 
     if (err != 0)
         return store_err(c->msg, err, c->store->dir);
     err = store_env_get_stamps(env, txn, stamps);
-    for (int i = 0; i < STORE_BUCKETS && err == 0; i++) {
-        err = mdb_stat(txn, env->dbi[i], &stat);
-        c->all += err == 0 ? stat.ms_entries : 0;
-    }
     mdb_txn_abort(txn);
+    if (err == 0)
+        err = store_env_count(env, counts);
+    for (int i = 0; i < STORE_BUCKETS && err == 0; i++)
+        c->all += counts[i];
     return store_err(c->msg, err, c->store->dir);
 }
 

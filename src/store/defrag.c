@@ -92,31 +92,15 @@ static int copy_store(struct defrag *d, struct errmsg *msg)
     return err;
 }
 
-static int count_entries(const struct store_env *env, size_t *counts)
-{
-    MDB_txn *txn;
-    MDB_stat stat;
-    int err = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn);
-
-    if (err != 0)
-        return err;
-    for (int i = 0; i < STORE_BUCKETS && err == 0; i++) {
-        err = mdb_stat(txn, env->dbi[i], &stat);
-        counts[i] = stat.ms_entries;
-    }
-    mdb_txn_abort(txn);
-    return err;
-}
-
 /* The copy has to hold as many records as the file it replaces. */
 static int compare_counts(const struct defrag *d, struct errmsg *msg)
 {
     size_t before[STORE_BUCKETS];
     size_t after[STORE_BUCKETS];
-    int err = count_entries(d->store->env, before);
+    int err = store_env_count(d->store->env, before);
 
     if (err == 0)
-        err = count_entries(d->env, after);
+        err = store_env_count(d->env, after);
     if (err != 0)
         return store_err(msg, err, d->path_tmp);
     for (int i = 0; i < STORE_BUCKETS; i++) {

@@ -254,6 +254,22 @@ int store_env_in_use(const struct store_env *env, MDB_txn *txn, uint64_t *bytes)
     return err;
 }
 
+int store_env_count(const struct store_env *env, size_t counts[STORE_BUCKETS])
+{
+    MDB_txn *txn;
+    MDB_stat stat;
+    int err = mdb_txn_begin(env->mdb, NULL, MDB_RDONLY, &txn);
+
+    if (err != 0)
+        return err;
+    for (int i = 0; i < STORE_BUCKETS && err == 0; i++) {
+        err = mdb_stat(txn, env->dbi[i], &stat);
+        counts[i] = stat.ms_entries;
+    }
+    mdb_txn_abort(txn);
+    return err;
+}
+
 /* Numbers beside the buckets, with a CRC of their own: they belong to none.
  * Zeros where there are none. */
 static int get_numbers(const struct store_env *env, MDB_txn *txn,

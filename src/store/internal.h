@@ -173,6 +173,9 @@ void store_env_close(struct store_env *env);
 int store_env_in_use(const struct store_env *env, MDB_txn *txn,
                      uint64_t *bytes);
 
+/* How many records each bucket has now. LMDB's result. */
+int store_env_count(const struct store_env *env, size_t counts[STORE_BUCKETS]);
+
 /* The high-water mark of in_use, a record beside the buckets' own in LMDB's
  * unnamed database: not part of the contents, but kept over a restart. */
 int store_env_get_high_water(const struct store_env *env, MDB_txn *txn,
@@ -332,13 +335,14 @@ static inline void store_publish_counts(struct store *store)
                           memory_order_release);
 }
 
-/* batch.c. One transaction with the operations from `place` on, up to a mark
- * not behind `end`, bounded in size. On success *place and *mark are where it
- * ended. */
 struct batch_end {
     struct ops_place place;
     uint64_t bytes; /* or at the first mark that counts so many */
 };
+
+/* batch.c. One transaction with the operations from `place` on, up to a mark
+ * not behind `end`, bounded in size. On success *place and *mark are where it
+ * ended. */
 int store_batch_run(struct store *store, const struct batch_end *end,
                     struct ops_place *place, struct op_mark *mark,
                     struct errmsg *msg);
