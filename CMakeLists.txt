@@ -37,106 +37,115 @@ include(cmake/Modules.cmake)
 include(cmake/Proto.cmake)
 include(cmake/Web.cmake)
 
-# The layering: a module links only what stands below it.
-chorad_module(base Threads::Threads PkgConfig::ZLIB HEADERS chorad/base)
-chorad_module(json base PkgConfig::JSONC)
-chorad_proto(proto PkgConfig::PROTOBUF_C)
+# The layering. A module links only modules that are listed before it, so the groups
+# depend on each other in this order.
+chorad_group(base)
+chorad_module(base Threads::Threads PkgConfig::ZLIB DIR . HEADERS chorad/base)
 
+chorad_group(encoding)
+chorad_proto(proto PkgConfig::PROTOBUF_C)
+chorad_module(json base PkgConfig::JSONC)
 chorad_module(codec base proto)
 chorad_module(protojson base PkgConfig::PROTOBUF_C)
+
+chorad_group(net)
+chorad_module(tls base PkgConfig::OPENSSL)
+chorad_module(listener base PkgConfig::UV)
+chorad_module(connection tls base PkgConfig::UV)
+chorad_module(http1 base ${HTTP_PARSER_LIBRARY})
+chorad_module(http2 connection base PkgConfig::NGHTTP2)
+chorad_module(http http1 http2 connection base)
+chorad_module(websocket http connection base ${WSLAY_LIBRARY} PkgConfig::OPENSSL)
+chorad_module(grpc http2 connection base PkgConfig::ZLIB
+  HEADERS chorad/grpc.h chorad/grpc_local.h)
+# Outgoing gRPC calls.
+chorad_module(client codec tls base grpc_core)
+string(REGEX MATCH "^[0-9]+" grpc_major "${GRPC_VERSION}")
+target_compile_definitions(client PRIVATE CHORAD_GRPC="${grpc_major}")
+
+chorad_group(consensus)
 chorad_module(raft base)
 chorad_module(raftpb raft base)
 chorad_module(wal raftpb raft base proto)
+chorad_module(peer http1 tls raftpb raft base PkgConfig::UV)
+
+chorad_group(storage)
 chorad_module(bbolt base)
-
 chorad_module(store base PkgConfig::LMDB)
-
 chorad_module(mvcc store proto base)
+chorad_module(snapshot store bbolt base)
+
+chorad_group(state)
 chorad_module(lease store proto base)
 chorad_module(cluster store json base PkgConfig::OPENSSL)
 chorad_module(alarm store proto base)
 chorad_module(auth store json base PkgConfig::OPENSSL PkgConfig::CRYPT)
-chorad_module(snapshot store bbolt base)
-
 chorad_module(request lease auth cluster raft codec)
 chorad_module(apply request mvcc alarm)
 chorad_module(feed mvcc base)
+
+# The engine drives Raft and reaches the other parts only through hooks; node connects
+# them.
+chorad_group(node)
 chorad_module(import snapshot wal raft cluster json)
-
-chorad_module(tls base PkgConfig::OPENSSL)
-chorad_module(http1 base ${HTTP_PARSER_LIBRARY})
-chorad_module(peer http1 tls raftpb raft base PkgConfig::UV)
-
-# A member: the engine drives Raft and knows the others by hooks only; node ties
-# them together.
 chorad_module(node_engine request raft wal base codec PkgConfig::UV
-  DIR node/engine HEADERS chorad/node_request.h)
-chorad_module(node_domain apply feed DIR node/domain
-  HEADERS chorad/node_config.h)
-chorad_module(node_members node_domain node_engine peer json DIR node/members
-  HEADERS chorad/node_calls.h)
-chorad_module(node_leases node_members codec DIR node/leases)
-chorad_module(node_snapshot node_members snapshot DIR node/snapshot)
-chorad_module(node_upkeep node_members json DIR node/upkeep)
-chorad_module(node_peer_api node_leases node_snapshot json DIR node/peer_api)
-chorad_module(node node_peer_api node_upkeep import)
+  DIR engine HEADERS node/engine.h chorad/node_request.h)
+chorad_module(node_domain apply feed
+  DIR domain HEADERS node/domain.h chorad/node_config.h)
+chorad_module(node_members node_domain node_engine peer json
+  DIR members HEADERS node/members.h chorad/node_calls.h)
+chorad_module(node_leases node_members codec DIR leases HEADERS node/leases.h)
+chorad_module(node_snapshot node_members snapshot DIR snapshot HEADERS node/snapshot.h)
+chorad_module(node_maintenance node_members json
+  DIR maintenance HEADERS node/maintenance.h)
+chorad_module(node_peer_api node_leases node_snapshot json
+  DIR peer_api HEADERS node/peer_api.h)
+chorad_module(node node_peer_api node_maintenance import DIR .)
 
-chorad_module(config tls base PkgConfig::YAML)
-chorad_module(listener base PkgConfig::UV)
-chorad_module(connection tls base PkgConfig::UV)
-chorad_module(http2 connection base PkgConfig::NGHTTP2)
-chorad_module(grpc http2 connection base PkgConfig::ZLIB
-  HEADERS chorad/rpc.h chorad/rpc_local.h)
-chorad_module(http http1 http2 connection base)
-chorad_module(websocket http connection base ${WSLAY_LIBRARY} PkgConfig::OPENSSL)
-
-# What clients call: the kit of all services, their folders, the registry.
+# services_call is shared by all gRPC services; services registers them.
+chorad_group(api)
 chorad_module(services_call grpc node DIR services/call
-  HEADERS services/access.h services/closed.h services/config.h)
+  HEADERS services/call.h services/access.h services/closed.h services/config.h)
 chorad_module(services_changes services_call DIR services/changes
-  HEADERS services/range_index.h)
-chorad_module(services_kv services_call DIR services/kv)
-chorad_module(services_watch services_changes DIR services/watch)
-chorad_module(services_lease services_call DIR services/lease)
-chorad_module(services_lock services_changes DIR services/lock)
-chorad_module(services_auth services_call PkgConfig::OPENSSL DIR services/auth)
+  HEADERS services/changes.h services/range_index.h)
+chorad_module(services_kv services_call DIR services/kv HEADERS services/kv.h)
+chorad_module(services_watch services_changes DIR services/watch HEADERS services/watch.h)
+chorad_module(services_lease services_call DIR services/lease HEADERS services/lease.h)
+chorad_module(services_lock services_changes DIR services/lock HEADERS services/lock.h)
+chorad_module(services_auth services_call PkgConfig::OPENSSL
+  DIR services/auth HEADERS services/auth.h)
 chorad_module(services_admin services_call snapshot PkgConfig::OPENSSL
-  DIR services/admin)
+  DIR services/admin HEADERS services/admin.h)
 chorad_module(services services_kv services_watch services_lease services_lock
   services_auth services_admin)
-
 chorad_module(gateway protojson websocket grpc http base proto)
 include(cmake/Openapi.cmake)
-
 chorad_module(routes gateway http node)
-
 chorad_module(console grpc http node json PkgConfig::PCRE2)
 chorad_web(console)
 
-# Calls that go out.
-chorad_module(client codec tls base grpc_core)
-string(REGEX MATCH "^[0-9]+" grpc_major "${GRPC_VERSION}")
-target_compile_definitions(client PRIVATE CHORAD_GRPC="${grpc_major}")
+chorad_group(cmd)
+chorad_module(config tls base PkgConfig::YAML)
 chorad_module(discovery client config codec base)
-
 chorad_module(app config listener services routes console node peer tls json
   discovery resolv)
-
 chorad_module(tool app config tls snapshot bbolt mvcc lease alarm cluster wal raft
   store PkgConfig::OPENSSL PkgConfig::JSONC)
 
-if(EXISTS ${CMAKE_SOURCE_DIR}/src/main.c)
-  add_executable(chorad src/main.c)
+if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)
+  add_executable(chorad src/cmd/main.c)
   target_link_libraries(chorad PRIVATE tool app chorad_warnings)
   set_target_properties(chorad PROPERTIES
     RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR})
-  # gRPC's are loaded when they are needed, see src/client/core.h.
+  # gRPC's are loaded when they are needed, see src/net/client/core.h.
   target_link_options(chorad PRIVATE -Wl,--as-needed)
   # Nothing in the tables that calls to libraries go through can be overwritten.
   target_link_options(chorad PRIVATE -Wl,-z,relro,-z,now)
   include(cmake/Install.cmake)
   include(cmake/Package.cmake)
 endif()
+
+chorad_check_order()
 
 # The simulation is built with the release's flags, too. An image is built
 # without the tests.

@@ -1,8 +1,8 @@
-# cmake -DSOURCE=src/console/web -DOUT=build/web -DESBUILD=... -P BundleWeb.cmake
+# cmake -DSOURCE=src/api/console/web -DOUT=build/web -DESBUILD=... -P BundleWeb.cmake
 #
 # main.js and style/main.css become files whose names change with their content, pieces
 # that are loaded later among them; index.html has the names filled in. All of them are
-# compressed, and OUT/files.c has them in it (src/console/files.h).
+# compressed, and OUT/files.c has them in it (src/api/console/files.h).
 cmake_minimum_required(VERSION 3.22)
 
 file(REMOVE_RECURSE ${OUT}/files)

@@ -1,43 +1,65 @@
-# chorad_module(name dep... [DIR path] [HEADERS path...]): the static library of
-# src/<path>/*.c; the path is the name where none is given.
+# chorad_group(name): the modules declared next are in src/<name>.
 #
-# A module sees the headers of the modules it links and of those below them, and no
-# others: each has a folder of links to its own under <build>/include, which comes
-# with the library. That is include/chorad/<name>.h, or HEADERS, below include; of a
-# folder in a folder (DIR node/engine) it is src/node/engine.h, as "node/engine.h",
-# and HEADERS, below src, or below include where they begin with chorad/.
+# chorad_module(name dep... [DIR path] [HEADERS path...]): a static library built from
+# src/<group>/<path>/*.c. The path defaults to the name.
+#
+# A module can include only its own headers and those of the modules it links, directly
+# or indirectly. Each module has a folder of symbolic links to its public headers under
+# <build>/include, and linking the module adds that folder to the include path. HEADERS
+# lists them as they are included and defaults to chorad/<name>.h. Names that start with
+# chorad/ are in include/; the others are private to the group.
 set(CHORAD_MODULES "")
 
-# Links to files below `root`, under their paths there.
-function(chorad_expose name root)
-  set(exposed ${CMAKE_BINARY_DIR}/include/${name})
-  foreach(path ${ARGN})
-    get_filename_component(folder ${exposed}/${path} DIRECTORY)
-    file(MAKE_DIRECTORY ${folder})
-    file(CREATE_LINK ${root}/${path} ${exposed}/${path} SYMBOLIC)
+macro(chorad_group name)
+  set(CHORAD_GROUP ${name})
+endmacro()
+
+function(chorad_expose name header)
+  if(header MATCHES "^chorad/")
+    set(root include)
+  elseif(header MATCHES "^${CHORAD_GROUP}/")
+    set(root src)
+  else()
+    set(root src/${CHORAD_GROUP})
+  endif()
+  set(link ${CMAKE_BINARY_DIR}/include/${name}/${header})
+  get_filename_component(folder ${link} DIRECTORY)
+  file(MAKE_DIRECTORY ${folder})
+  file(CREATE_LINK ${CMAKE_SOURCE_DIR}/${root}/${header} ${link} SYMBOLIC)
+endfunction()
+
+# Fails if a module links one that is declared after it.
+function(chorad_check_order)
+  set(later ${CHORAD_MODULES})
+  foreach(name ${CHORAD_MODULES})
+    list(POP_FRONT later)
+    get_target_property(links ${name} LINK_LIBRARIES)
+    foreach(link ${links})
+      if(link IN_LIST later)
+        message(FATAL_ERROR "module ${name} links ${link}, which is in a higher layer: "
+          "move the shared code down, or pass a callback")
+      endif()
+    endforeach()
   endforeach()
 endfunction()
 
 function(chorad_module name)
   cmake_parse_arguments(arg "" "DIR" "HEADERS" ${ARGN})
-  file(REMOVE_RECURSE ${CMAKE_BINARY_DIR}/include/${name})
-  if(arg_DIR)
-    set(arg_PUBLIC ${arg_HEADERS})
-    list(FILTER arg_PUBLIC INCLUDE REGEX "^chorad/")
-    list(FILTER arg_HEADERS EXCLUDE REGEX "^chorad/")
-    chorad_expose(${name} ${CMAKE_SOURCE_DIR}/src ${arg_DIR}.h ${arg_HEADERS})
-    chorad_expose(${name} ${CMAKE_SOURCE_DIR}/include ${arg_PUBLIC})
-  else()
+  if(NOT arg_DIR)
     set(arg_DIR ${name})
-    if(NOT arg_HEADERS)
-      set(arg_HEADERS chorad/${name}.h)
-    endif()
-    chorad_expose(${name} ${CMAKE_SOURCE_DIR}/include ${arg_HEADERS})
   endif()
-  file(GLOB sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/${arg_DIR}/*.c)
+  if(NOT arg_HEADERS)
+    set(arg_HEADERS chorad/${name}.h)
+  endif()
+  file(REMOVE_RECURSE ${CMAKE_BINARY_DIR}/include/${name})
+  foreach(header ${arg_HEADERS})
+    chorad_expose(${name} ${header})
+  endforeach()
+  get_filename_component(dir src/${CHORAD_GROUP}/${arg_DIR} ABSOLUTE)
+  file(GLOB sources CONFIGURE_DEPENDS ${dir}/*.c)
   add_library(${name} STATIC ${sources})
   target_include_directories(${name} PUBLIC ${CMAKE_BINARY_DIR}/include/${name}
-    PRIVATE ${CMAKE_SOURCE_DIR}/src/${arg_DIR})
+    PRIVATE ${dir})
   target_link_libraries(${name} PUBLIC ${arg_UNPARSED_ARGUMENTS}
     PRIVATE chorad_warnings)
   target_compile_definitions(${name} PRIVATE

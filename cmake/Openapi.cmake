@@ -1,7 +1,7 @@
 # The gateway describes itself in OpenAPI: the text is made of its own table of paths
 # and of the messages' descriptors.
-add_executable(make_openapi src/gateway/openapi/make.c src/gateway/paths.c)
-target_include_directories(make_openapi PRIVATE src)
+add_executable(make_openapi src/api/gateway/openapi/make.c src/api/gateway/paths.c)
+target_include_directories(make_openapi PRIVATE src/api)
 target_link_libraries(make_openapi PRIVATE proto chorad_warnings)
 target_compile_definitions(make_openapi PRIVATE
   CHORAD_VERSION="${PROJECT_VERSION}")

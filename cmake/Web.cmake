@@ -3,7 +3,7 @@
 find_program(ESBUILD esbuild REQUIRED)
 
 function(chorad_web target)
-  set(source ${CMAKE_SOURCE_DIR}/src/console/web)
+  set(source ${CMAKE_SOURCE_DIR}/src/api/console/web)
   set(out ${CMAKE_BINARY_DIR}/web)
   file(GLOB_RECURSE files CONFIGURE_DEPENDS ${source}/*)
   add_custom_command(OUTPUT ${out}/files.c

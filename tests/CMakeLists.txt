@@ -1,17 +1,18 @@
 find_package(PkgConfig REQUIRED)
 pkg_check_modules(CMOCKA REQUIRED IMPORTED_TARGET cmocka)
 
-# tests/unit/test_<x>.c is one cmocka program; what several of them share is
+# tests/unit/<group>/test_<x>.c is one cmocka program; what several of them share is
 # the other .c files of the folder, built once.
-file(GLOB unit_tests CONFIGURE_DEPENDS unit/test_*.c)
-file(GLOB unit_all CONFIGURE_DEPENDS unit/*.c)
+file(GLOB unit_tests CONFIGURE_DEPENDS unit/*/test_*.c)
+file(GLOB unit_all CONFIGURE_DEPENDS unit/*/*.c)
 set(unit_helpers ${unit_all})
 if(unit_tests)
   list(REMOVE_ITEM unit_helpers ${unit_tests})
 endif()
+file(GLOB unit_groups LIST_DIRECTORIES true unit/*)
 add_library(unit_helpers STATIC ${unit_helpers})
 target_include_directories(unit_helpers PUBLIC ${CMAKE_SOURCE_DIR}/include
-  ${CMAKE_SOURCE_DIR}/src)
+  ${CMAKE_SOURCE_DIR}/src ${unit_groups})
 target_link_libraries(unit_helpers PRIVATE ${CHORAD_MODULES} proto
   PkgConfig::CMOCKA chorad_warnings)
 # The engine's test has it, what stands below it, and hooks of the test's own.
@@ -20,7 +21,7 @@ foreach(source ${unit_tests})
   get_filename_component(stem ${source} NAME_WE)
   add_executable(${stem} ${source})
   if(links_${stem})
-    target_include_directories(${stem} PRIVATE ${CMAKE_SOURCE_DIR}/src)
+    target_include_directories(${stem} PRIVATE ${CMAKE_SOURCE_DIR}/src ${unit_groups})
     target_link_libraries(${stem} PRIVATE ${links_${stem}})
   else()
     target_link_libraries(${stem} PRIVATE unit_helpers ${CHORAD_MODULES})

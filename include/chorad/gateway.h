@@ -1,12 +1,12 @@
 /* etcd's JSON gateway: the methods of the v3 API by HTTP, and the description of
  * it in OpenAPI. A request's JSON becomes a message, a call from inside
- * (rpc_local.h) answers it, and that becomes JSON again; messages of a stream are
+ * (grpc_local.h) answers it, and that becomes JSON again; messages of a stream are
  * lines, or those of a websocket. */
 #ifndef CHORAD_GATEWAY_H
 #define CHORAD_GATEWAY_H
 
+#include "chorad/grpc.h"
 #include "chorad/http.h"
-#include "chorad/rpc.h"
 
 struct gateway;
 

@@ -1,9 +1,9 @@
 /* The services: what clients can call, and what the server in front of them
- * (chorad/rpc.h) needs to know. */
+ * (chorad/grpc.h) needs to know. */
 #ifndef CHORAD_SERVICES_H
 #define CHORAD_SERVICES_H
 
-#include "chorad/rpc.h"
+#include "chorad/grpc.h"
 #include "services/config.h"
 
 #include <stdbool.h>

@@ -70,7 +70,7 @@ int log_backups_list(const char *path, bool local_time, struct log_backup **out,
                      size_t *n);
 void log_backups_free(struct log_backup *backups, size_t n);
 
-/* ---- log_mill.c: what becomes of them ---- */
+/* ---- log_cleanup.c: what becomes of them ---- */
 
 /* Removes what is too much or too old and compresses the rest, in a thread of
  * its own that ends when that is done. Returns at once. */

@@ -80,7 +80,7 @@ struct wake {
     void *arg;
 };
 
-/* waiting.c: requests by id, and in the order of their timeouts. */
+/* pending.c: requests by id, and in the order of their timeouts. */
 struct waiting {
     struct node_request **buckets;
     size_t n_buckets;    /* a power of two */
@@ -144,7 +144,7 @@ struct leadership {
     uint64_t opened_ns;
 };
 
-/* succession.c */
+/* fast_failover.c */
 struct succession {
     uv_timer_t timer;
     uint64_t term; /* that of the leader that has died */
@@ -343,13 +343,13 @@ void engine_await_index(struct engine *engine, struct node_barrier *barrier,
 /* False: this member may have missed something. */
 bool engine_is_fresh(const struct engine *engine);
 
-/* ---- succession.c ---- */
+/* ---- fast_failover.c ---- */
 
 /* The process of that member has ended: if it led, another one takes over before
  * the election timeout where a majority has seen the same. */
 void engine_died(struct engine *engine, uint64_t id);
 
-/* ---- hear.c: what other members say ---- */
+/* ---- validate.c: what other members say ---- */
 
 /* Why no member sends the message, as raft_refusal has it; NULL: it may. */
 const char *engine_refusal(struct engine *engine,

@@ -2,7 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/turn.h"
+#include "chorad/base/loop_timer.h"
 #include <stdlib.h>
 
 /* With so many queued bytes behind the disk proposals wait. */

@@ -17,10 +17,10 @@
 #include "node/domain.h"
 #include "node/engine.h"
 #include "node/leases.h"
+#include "node/maintenance.h"
 #include "node/members.h"
 #include "node/peer_api.h"
 #include "node/snapshot.h"
-#include "node/upkeep.h"
 
 struct node {
     struct node_config config;
@@ -49,7 +49,7 @@ extern const struct domain_hooks node_domain_hooks;
 int node_boot(struct node *node, struct errmsg *msg);
 void node_shut(struct node *node);
 
-/* ---- force.c ---- */
+/* ---- force_new_cluster.c ---- */
 
 /* Appends to the log, which isn't Raft's yet, what makes this member its
  * cluster's only one, and to `log` the same. */

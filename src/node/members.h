@@ -104,7 +104,7 @@ void forward_free(struct forward *forward);
 void members_check_forwards(struct members *members, uint64_t now_ns);
 void members_fail_forwards(struct members *members, int err);
 
-/* ---- ask_all.c: the same question to all others ---- */
+/* ---- broadcast.c: the same question to all others ---- */
 
 struct ask_all {
     /* Set by the caller, lent until `ended`. */
@@ -126,7 +126,7 @@ struct ask_all {
 
 void members_ask_all(struct members *members, struct ask_all *ask);
 
-/* ---- survey.c: how they are ---- */
+/* ---- status_poll.c: how they are ---- */
 
 void members_survey(struct members *members, struct node_survey *survey);
 /* What answers GET /chorad/status. */

@@ -35,7 +35,7 @@ func TestFlagsPage(t *testing.T) {
 	stopping := section("Settings that stop the start")
 	flag := regexp.MustCompile(
 		`FLAG\(\s*"([^"]+)",[^;]*?\b(FULL|NOT_YET|NO_EFFECT|SILENT),`)
-	flags := flag.FindAllStringSubmatch(read("src/config/flags.def"), -1)
+	flags := flag.FindAllStringSubmatch(read("src/cmd/config/flags.def"), -1)
 	if len(flags) < 100 {
 		t.Fatalf("only %d flags", len(flags))
 	}

@@ -1,25 +1,25 @@
 // What the page knows without a page: run in a browser by TestModel, gives what is wrong.
-import { consoleOf } from "../../src/console/web/core/consoles.js";
-import { fromText, named, prefixEnd, read, show, unnamed } from "../../src/console/web/core/bytes.js";
-import { href, parse as place } from "../../src/console/web/core/router.js";
-import { remove, request, save, shellWord } from "../../src/console/web/model/change.js";
-import { format, isJson, lines, members, pathText, spread } from "../../src/console/web/model/json.js";
-import { Leaves } from "../../src/console/web/model/leaves.js";
-import { above, readPage } from "../../src/console/web/model/listing.js";
-import { groups } from "../../src/console/web/model/many.js";
-import { bears } from "../../src/console/web/model/members.js";
-import { changedLines, merge, merged } from "../../src/console/web/model/merge.js";
-import { joined, sums } from "../../src/console/web/model/samples.js";
-import { asJson } from "../../src/console/web/model/commands.js";
-import { read as readMessage } from "../../src/console/web/model/message.js";
-import { readObject } from "../../src/console/web/model/kubernetes.js";
-import { txnRequest } from "../../src/console/web/model/kv.js";
-import { rangeTools, txnLine, txnText, txnTools } from "../../src/console/web/model/tools.js";
-import { readTypes } from "../../src/console/web/model/types.js";
-import { editForm, formOf, formsOf, fromEdit, pieceOf, toEdit } from "../../src/console/web/model/value.js";
-import { xmlLines, xpath } from "../../src/console/web/model/xml.js";
-import { toYaml, yamlLines } from "../../src/console/web/model/yaml.js";
-import { parse, words } from "../../src/console/web/model/words.js";
+import { consoleOf } from "../../src/api/console/web/core/consoles.js";
+import { fromText, named, prefixEnd, read, show, unnamed } from "../../src/api/console/web/core/bytes.js";
+import { href, parse as place } from "../../src/api/console/web/core/router.js";
+import { remove, request, save, shellWord } from "../../src/api/console/web/model/change.js";
+import { format, isJson, lines, members, pathText, spread } from "../../src/api/console/web/model/json.js";
+import { Leaves } from "../../src/api/console/web/model/leaves.js";
+import { above, readPage } from "../../src/api/console/web/model/listing.js";
+import { groups } from "../../src/api/console/web/model/many.js";
+import { bears } from "../../src/api/console/web/model/members.js";
+import { changedLines, merge, merged } from "../../src/api/console/web/model/merge.js";
+import { joined, sums } from "../../src/api/console/web/model/samples.js";
+import { asJson } from "../../src/api/console/web/model/commands.js";
+import { read as readMessage } from "../../src/api/console/web/model/message.js";
+import { readObject } from "../../src/api/console/web/model/kubernetes.js";
+import { txnRequest } from "../../src/api/console/web/model/kv.js";
+import { rangeTools, txnLine, txnText, txnTools } from "../../src/api/console/web/model/tools.js";
+import { readTypes } from "../../src/api/console/web/model/types.js";
+import { editForm, formOf, formsOf, fromEdit, pieceOf, toEdit } from "../../src/api/console/web/model/value.js";
+import { xmlLines, xpath } from "../../src/api/console/web/model/xml.js";
+import { toYaml, yamlLines } from "../../src/api/console/web/model/yaml.js";
+import { parse, words } from "../../src/api/console/web/model/words.js";
 
 /** @type {string[]} */
 const wrong = [];

@@ -1,8 +1,8 @@
 /* Stored users and roles: what is read is written again the same way, and what
  * a role permits can be worked out. The first byte says which of the two. */
-#include "auth/internal.h"
-#include "auth/perm_order.h"
 #include "chorad/base/check.h"
+#include "state/auth/internal.h"
+#include "state/auth/perm_order.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 

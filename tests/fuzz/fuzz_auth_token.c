@@ -1,7 +1,7 @@
 /* What a client shows as its token: simple ones, signed ones, and the claims
  * in these, which only whoever has the key can choose. */
-#include "auth/jwt.h"
 #include "chorad/base/check.h"
+#include "state/auth/jwt.h"
 
 #include <string.h>
 

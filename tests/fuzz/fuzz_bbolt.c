@@ -1,7 +1,7 @@
 /* The image reader on any bytes. The metas' checksums are put right first, so
  * that what they lead to is reached; a map and read_at have to agree. */
-#include "bbolt/format.h"
 #include "chorad/base/check.h"
+#include "storage/bbolt/format.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,10 +1,10 @@
 /* What a page may ask the console for: the first byte chooses the endpoint, the
  * rest is the request's body. Whatever is asked, the answer is an error or JSON
  * in UTF-8 of a bounded length. */
-#include "console/internal.h"
-#include "console/live_stream.h"
-#include "console/samples.h"
-#include "console/times.h"
+#include "api/console/internal.h"
+#include "api/console/live_stream.h"
+#include "api/console/samples.h"
+#include "api/console/times.h"
 #include "fuzz_store.h"
 
 #include "chorad/base/utf8.h"

@@ -1,7 +1,7 @@
 /* What a client sends to a stream of JSON values, in pieces, and a service that doesn't
  * always read. The first byte says which method, the second how long the pieces are.
  * Calls from inside are made here: the module that makes them isn't linked. */
-#include "gateway/json_stream.h"
+#include "api/gateway/json_stream.h"
 
 #include "chorad/base/check.h"
 

@@ -4,8 +4,8 @@
 #define _GNU_SOURCE 1
 #include "fuzz_http.h"
 
-#include "connection/internal.h"
-#include "grpc/internal.h"
+#include "net/connection/internal.h"
+#include "net/grpc/internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/err.h"

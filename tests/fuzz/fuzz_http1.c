@@ -5,7 +5,7 @@
 
 #include "fuzz_http.h"
 
-#include "connection/internal.h"
+#include "net/connection/internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/err.h"

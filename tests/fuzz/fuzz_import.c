@@ -3,7 +3,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/crc32c.h"
 #include "chorad/base/pb.h"
-#include "import/internal.h"
+#include "node/import/internal.h"
 #include <stdlib.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

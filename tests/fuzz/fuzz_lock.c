@@ -1,11 +1,11 @@
 /* What Lock and Election take from clients, and what they read out of answers
  * and events. The first byte says what. */
+#include "api/services/lock/txn.h"
 #include "chorad/base/check.h"
 #include "chorad/codec.h"
 #include "chorad/feed.h"
 #include "election.pb-c.h"
 #include "lock.pb-c.h"
-#include "services/lock/txn.h"
 #include <string.h>
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,7 +1,7 @@
 /* Payloads of a checkpoint from a damaged disk: what decodes is an index, in
  * order, and encodes to the same again. */
 #include "chorad/base/check.h"
-#include "mvcc/checkpoint.h"
+#include "storage/mvcc/checkpoint.h"
 
 #include <string.h>
 

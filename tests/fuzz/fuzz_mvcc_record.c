@@ -1,7 +1,7 @@
 /* Records from a damaged or foreign disk: nothing is read beyond the end,
  * pieces lie within the record, and what decodes encodes to the same. */
 #include "chorad/base/check.h"
-#include "mvcc/record.h"
+#include "storage/mvcc/record.h"
 
 #include <string.h>
 

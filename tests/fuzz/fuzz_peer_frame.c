@@ -1,10 +1,10 @@
 /* Both streams: read whole and byte by byte, they give the same messages and
  * end the same way. What they give, a member of Raft's hears, behind the door.
  */
-#include "../unit/raft_rig.h"
+#include "../unit/consensus/raft_rig.h"
 #include "chorad/base/check.h"
 #include "chorad/raftpb.h"
-#include "peer/frame.h"
+#include "consensus/peer/frame.h"
 #include <stdlib.h>
 #include <string.h>
 

@@ -2,7 +2,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
-#include "peer/internal.h"
+#include "consensus/peer/internal.h"
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>

@@ -2,7 +2,7 @@
  * whatever order, while its disk is slow: behind the door it goes on, and keeps
  * what it has committed. The input is the role, then a row of steps: a byte
  * that names the step, and what it needs. */
-#include "../unit/raft_rig.h"
+#include "../unit/consensus/raft_rig.h"
 #include "chorad/raftpb.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);

@@ -1,5 +1,5 @@
 /* A name server's answer to the question for SRV records. */
-#include "app/srv.h"
+#include "cmd/app/srv.h"
 
 #include "chorad/base/check.h"
 

@@ -1,5 +1,5 @@
 /* A client's certificate, as DER: its names, and which hosts they match. */
-#include "tls/internal.h"
+#include "net/tls/internal.h"
 
 #include "chorad/base/check.h"
 

@@ -1,7 +1,7 @@
 /* The log's small decoders: whatever decodes is encoded and decodes again to
  * the same bytes. */
 #include "chorad/base/check.h"
-#include "wal/record.h"
+#include "consensus/wal/record.h"
 #include <stdlib.h>
 #include <string.h>
 

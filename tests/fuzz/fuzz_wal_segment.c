@@ -4,7 +4,7 @@
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/crc32c.h"
-#include "wal/replay.h"
+#include "consensus/wal/replay.h"
 #include <stdlib.h>
 #include <string.h>
 

@@ -12,7 +12,7 @@
  *               resumes, or closes
  *
  * What comes back has to be frames, too. */
-#include "websocket/internal.h"
+#include "net/websocket/internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/err.h"

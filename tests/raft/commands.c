@@ -1,8 +1,8 @@
 /* The directives of interaction scenarios. */
 #include "chorad/base/check.h"
+#include "consensus/raft/internal.h"
 #include "describe.h"
 #include "env.h"
-#include "raft/internal.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* The commands of the scenarios for configuration changes. */
+#include "consensus/raft/confchange.h"
 #include "quorum_cmds.h"
-#include "raft/confchange.h"
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>

@@ -1,6 +1,6 @@
 /* What Raft says and does, in the words of the scenario files. */
 #include "describe.h"
-#include "raft/types.h"
+#include "consensus/raft/types.h"
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

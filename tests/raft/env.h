@@ -4,8 +4,8 @@
 #define TESTS_RAFT_ENV_H
 
 #include "chorad/raft.h"
+#include "consensus/raft/types.h"
 #include "datadriven.h"
-#include "raft/types.h"
 
 /* What a member has on disk. */
 struct storage {

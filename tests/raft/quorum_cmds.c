@@ -1,6 +1,6 @@
 /* The commands of the scenarios for quorums and votes. */
 #include "quorum_cmds.h"
-#include "raft/quorum.h"
+#include "consensus/raft/quorum.h"
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>

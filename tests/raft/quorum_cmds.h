@@ -2,8 +2,8 @@
 #ifndef TESTS_RAFT_QUORUM_CMDS_H
 #define TESTS_RAFT_QUORUM_CMDS_H
 
+#include "consensus/raft/tracker.h"
 #include "datadriven.h"
-#include "raft/tracker.h"
 
 void quorum_command(void *unused, const struct directive *d, struct buf *out);
 

@@ -254,7 +254,7 @@ struct look {
     uint64_t id;
 };
 
-/* As src/peer/death.c does: silence and an open port say nothing. */
+/* As src/consensus/peer/exit_probe.c does: silence and an open port say nothing. */
 static void look_at_port(void *arg)
 {
     struct look *look = arg;

@@ -4,10 +4,10 @@
 #include "plants.h"
 #include "chorad/apply.h"
 #include "chorad/feed.h"
+#include "consensus/raft/internal.h"
+#include "consensus/wal/reader.h"
 #include "node/internal.h"
-#include "raft/internal.h"
 #include "sim.h"
-#include "wal/reader.h"
 #include <stdio.h>
 #include <string.h>
 

@@ -4,7 +4,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
-#include "chorad/base/turn.h"
+#include "chorad/base/loop_timer.h"
 #include "chorad/base/units.h"
 #include <string.h>
 

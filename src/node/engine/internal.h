@@ -18,7 +18,7 @@ void wake_up(struct wake *wake);
 void wake_again(struct wake *wake);
 void wake_close(struct wake *wake);
 
-/* ---- waiting.c ---- */
+/* ---- pending.c ---- */
 
 void waiting_init(struct waiting *waiting);
 void waiting_close(struct waiting *waiting);
@@ -26,7 +26,7 @@ void waiting_add(struct waiting *waiting, struct node_request *request);
 struct node_request *waiting_find(const struct waiting *waiting, uint64_t id);
 void waiting_remove(struct waiting *waiting, struct node_request *request);
 
-/* ---- base.c ---- */
+/* ---- common.c ---- */
 
 /* What is queued, one at least, until so much time has gone. True: there is
  * more to run. */
@@ -106,7 +106,7 @@ void engine_settle_ticks(struct engine *engine, uint64_t now_ns);
 /* A cluster of one has nobody to wait for. True: Raft has been told. */
 bool engine_campaign_alone(struct engine *engine);
 
-/* ---- succession.c ---- */
+/* ---- fast_failover.c ---- */
 
 void engine_succession_open(struct engine *engine);
 

@@ -11,7 +11,7 @@
 void leases_renew_here(struct node_renewal *renewal);
 void leases_end_renewal(struct node_renewal *renewal, int err);
 
-/* ---- pass_on.c ---- */
+/* ---- forward_renewals.c ---- */
 
 /* By the member that leads, those that aren't renewed yet. */
 void leases_pass_on(struct node_renewal *renewal);

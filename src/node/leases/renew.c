@@ -6,7 +6,7 @@
  *        |                  |     |       |      had expired and is revoked: time
  *        |                  '-----|-------'      has passed for those behind it
  *        |   (leads now)          '-- leads no more --.
- *        '-- follows ---------------------------------'--> pass_on.c
+ *        '-- follows ---------------------------------'--> forward_renewals.c
  *
  * The barrier, as another member may lead already, and may have granted or ended
  * the lease: its election waits for no time in which this one could be certain.

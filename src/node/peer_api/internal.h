@@ -18,7 +18,7 @@ bool route_method(struct peers_request *request,
  * client's request that another member passes on. */
 int route_may_manage(const struct peer_api *api, const char *authorization);
 
-/* route_errand.c */
+/* route_admin.c */
 void route_defragment(void *arg, struct peers_request *request,
                       const struct peers_query *query);
 void route_lead(void *arg, struct peers_request *request,

@@ -1,6 +1,6 @@
 /* Chorad's permission sets, played by main.go: a line in, a line out. */
-#include "auth/intervals.h"
-#include "auth/perm_order.h"
+#include "state/auth/intervals.h"
+#include "state/auth/perm_order.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>

@@ -7,7 +7,7 @@
  *    tls_chorad 0 files NAME=VALUE...     whether the files are fine
  *    tls_chorad 0 hosts                   which "name host" of the input match
  */
-#include "tls/internal.h"
+#include "net/tls/internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"

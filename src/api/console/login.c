@@ -1,0 +1,190 @@
+/* Logging in, as by the gateway, but for who has just failed to: passwords mustn't
+ * be tried out by a page.
+ *
+ *     login_run: may they try now? -> login_reply: Auth.Authenticate -> answer */
+#include "internal.h"
+
+#include "attempts.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/pb.h"
+#include "chorad/grpc.h"
+#include "chorad/grpc_local.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* etcdserverpb.AuthenticateRequest, its answer, and ResponseHeader (proto/). */
+enum { REQUEST_NAME = 1, REQUEST_PASSWORD = 2 };
+enum { RESPONSE_HEADER = 1, RESPONSE_TOKEN = 2 };
+enum { HEADER_IDS = 4 };
+
+struct login {
+    struct asker asker;
+    struct attempts *attempts;
+    struct http_exchange *x;
+    struct rpc_local *call; /* NULL: it has ended */
+    struct arena arena;
+    bool tries; /* as that user from that address */
+    const char *address;
+    struct bytes user;
+    struct bytes request;
+    struct json_object *answer;
+};
+
+static void end_try(struct login *login, enum attempt_end end)
+{
+    if (login->tries)
+        attempts_end(login->attempts, login->address, login->user,
+                     clock_mono_ns(), end);
+    login->tries = false;
+}
+
+static void free_login(struct login *login)
+{
+    end_try(login, ATTEMPT_LEFT);
+    json_object_put(login->answer);
+    arena_close(&login->arena);
+    free(login);
+}
+
+/* ---- the answer ----------------------------------------------------------- */
+
+static void say_header(struct json_object *answer, struct bytes header)
+{
+    static const char *const names[HEADER_IDS + 1] = {
+        NULL, "cluster_id", "member_id", "revision", "raft_term"};
+    struct json_object *object = say_object(answer, "header");
+    struct pb_reader r = pb_over(header);
+    struct pb_field field;
+
+    while (pb_next(&r, &field) == PB_FIELD)
+        if (field.number <= HEADER_IDS && field.wire == PB_VARINT)
+            say_id(object, names[field.number], field.value);
+}
+
+static void on_login_message(void *user, struct bytes message)
+{
+    struct login *login = user;
+    struct pb_reader r = pb_over(message);
+    struct pb_field field;
+
+    while (pb_next(&r, &field) == PB_FIELD) {
+        if (field.number == RESPONSE_HEADER && field.wire == PB_LEN)
+            say_header(login->answer, field.bytes);
+        if (field.number == RESPONSE_TOKEN && field.wire == PB_LEN)
+            say_bytes(login->answer, "token", "token64", field.bytes);
+    }
+}
+
+static void on_login_end(void *user, int code, const char *text)
+{
+    struct login *login = user;
+    struct buf json = {0};
+
+    login->call = NULL;
+    /* Other errors say nothing about the password. */
+    end_try(login, code == GRPC_OK                 ? ATTEMPT_DONE
+                   : code == GRPC_INVALID_ARGUMENT ? ATTEMPT_FAILED
+                                                   : ATTEMPT_LEFT);
+    if (code != GRPC_OK) {
+        respond_error(login->x, rpc_http_status(code), code, text);
+        return;
+    }
+    say_json(&json, login->answer);
+    respond_json(login->x, bytes_of(json.data, json.len));
+    buf_close(&json);
+}
+
+static void on_login_closed(struct asker *asker)
+{
+    struct login *login = container_of(asker, struct login, asker);
+
+    if (login->call != NULL)
+        rpc_local_cancel(login->call);
+    free_login(login);
+}
+
+/* ---- the request ---------------------------------------------------------- */
+
+static struct bytes write_request(struct arena *arena, struct bytes name,
+                                  struct bytes password)
+{
+    size_t size = pb_bytes_size(REQUEST_NAME, name) +
+                  pb_bytes_size(REQUEST_PASSWORD, password);
+    uint8_t *out = arena_alloc(arena, size);
+
+    pb_put_bytes(pb_put_bytes(out, REQUEST_NAME, name), REQUEST_PASSWORD,
+                 password);
+    return bytes_of(out, size);
+}
+
+/* All names that are nobody's are one: else who invents enough of them would have
+ * the failures forgotten that count. */
+static struct bytes known_name(const struct job *job, struct bytes name)
+{
+    struct auth *auth = job->console->auth;
+    struct auth_who who = auth_who_named(auth, name);
+    int err = auth_may_manage(auth, &who);
+
+    return err == 0 || err == ERR_PERMISSION_DENIED ? name : bytes_of("", 0);
+}
+
+static int login_run(struct job *job)
+{
+    struct attempts *attempts = job->console->attempts;
+    struct bytes name = ask_text(job, "name", "");
+    struct bytes user = known_name(job, name);
+    struct bytes password = ask_text(job, "password", "");
+    struct login *login;
+    unsigned wait_s;
+
+    if (job->err < 0)
+        return job->err;
+    wait_s = attempts_begin(attempts, job->peer, user, clock_mono_ns());
+    if (wait_s > 0)
+        return err_set(&job->msg, ERR_TOO_MANY_REQUESTS,
+                       "chorad: the last log-in has failed; the next try is in "
+                       "%u s",
+                       wait_s);
+    login = mem_zalloc(sizeof(*login));
+    login->attempts = attempts;
+    login->address = arena_dup(&login->arena, job->peer, strlen(job->peer) + 1);
+    login->user =
+        bytes_of(arena_dup(&login->arena, user.data, user.len), user.len);
+    login->tries = true;
+    login->request = write_request(&login->arena, name, password);
+    login->answer = json_object_new_object();
+    job->state = login;
+    return 0;
+}
+
+static void login_reply(struct job *job)
+{
+    static const struct rpc_local_handler handler = {
+        .on_message = on_login_message, .on_end = on_login_end};
+    struct login *login = job->state;
+    struct rpc_metadata metadata = {
+        .peer = connection_peer(http_connection(job->x))};
+
+    job->state = NULL;
+    login->asker.closed = on_login_closed;
+    login->x = job->x;
+    http_set_user(job->x, &login->asker);
+    login->call = rpc_local_open(job->console->config.rpc, job->shard,
+                                 "/etcdserverpb.Auth/Authenticate", &metadata,
+                                 &handler, login);
+    (void)rpc_local_send(login->call, login->request);
+}
+
+static void login_end(struct job *job)
+{
+    free_login(job->state);
+}
+
+const struct endpoint login_endpoint = {
+    .name = "/v3/auth/authenticate",
+    .run = login_run,
+    .end = login_end,
+    .for_anybody = true,
+    .reply = login_reply,
+};

@@ -1,0 +1,62 @@
+/* Totals from the metrics, and what their differences mean. */
+#include "metric_totals.h"
+
+#include "chorad/base/usage.h"
+
+#include <math.h>
+
+enum kind { LEVEL, RATE, CALLS, MEAN };
+
+static const struct {
+    const char *name;
+    enum kind kind;
+    const char *metric;
+    const char *part;
+} table[FIGURES_N] = {
+#define X(figure, name, kind, metric, part)                                    \
+    [FIGURE_##figure] = {name, kind, metric, part},
+    FIGURES(X)
+#undef X
+};
+
+const char *figure_name(enum figure figure)
+{
+    return table[figure].name;
+}
+
+void figures_read(struct metric_total *totals)
+{
+    for (size_t i = 0; i < FIGURES_N; i++)
+        totals[i] = metrics_total(table[i].metric, table[i].part);
+    totals[FIGURE_BEHIND].sum =
+        totals[FIGURE_COMMITTED].sum -
+        metrics_total("etcd_server_proposals_applied_total", "").sum;
+    /* On the metrics page these two are as of the last scrape. */
+    totals[FIGURE_MEMORY].sum = usage_memory().resident;
+    totals[FIGURE_CPU].sum = usage_cpu_seconds();
+}
+
+/* A member that has taken a snapshot may have begun anew. */
+static double growth(double before, double now)
+{
+    return now > before ? now - before : 0;
+}
+
+double figure_value(enum figure figure, const struct metric_total *before,
+                    const struct metric_total *now, double seconds)
+{
+    double sum = growth(before->sum, now->sum);
+    double count = growth(before->count, now->count);
+
+    switch (table[figure].kind) {
+    case LEVEL:
+        return growth(0, now->sum);
+    case RATE:
+        return sum / seconds;
+    case CALLS:
+        return count / seconds;
+    case MEAN:
+        break;
+    }
+    return count > 0 ? sum / count * 1000 : NAN;
+}

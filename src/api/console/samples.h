@@ -1,0 +1,40 @@
+/* The member's figures as they were: a point each second for the last 15
+ * minutes, and one every ten for 6 hours. Memory of a fixed size. Any thread. */
+#ifndef CHORAD_CONSOLE_SAMPLES_H
+#define CHORAD_CONSOLE_SAMPLES_H
+
+#include "metric_totals.h"
+
+#include <pthread.h>
+#include <stddef.h>
+#include <stdint.h>
+
+#define SAMPLES_SECONDS 900
+#define SAMPLES_TENS 2160
+
+struct samples;
+
+/* At `now_ms`, since 1970, the figures had come to `totals`. */
+struct samples *samples_new(int64_t now_ms, const struct metric_total *totals);
+void samples_free(struct samples *samples);
+
+/* About once a second: what they have come to, `elapsed_ms` after samples_new by
+ * a clock that isn't set and goes on while the machine sleeps. Where that was
+ * the case there are gaps. */
+void samples_add(struct samples *samples, uint64_t elapsed_ms,
+                 const struct metric_total *totals);
+
+/* Points of one ring: `n` of them, the last at `end_ms`. */
+struct samples_span {
+    unsigned step_s; /* 1 or 10 */
+    int64_t end_ms;
+    size_t n;
+};
+/* All there are behind `after_ms`. */
+struct samples_span samples_since(struct samples *samples, unsigned step_s,
+                                  int64_t after_ms);
+/* One figure's, oldest first; NAN where it isn't known. */
+void samples_copy(struct samples *samples, const struct samples_span *span,
+                  enum figure figure, float *out);
+
+#endif

@@ -1,0 +1,28 @@
+/* What the Cluster, Maintenance and Health services share. */
+#ifndef CHORAD_SERVICES_ADMIN_INTERNAL_H
+#define CHORAD_SERVICES_ADMIN_INTERNAL_H
+
+#include "services/access.h"
+#include "services/admin.h"
+
+#include <pthread.h>
+
+struct health_watch;
+
+struct admin {
+    pthread_mutex_t health_lock; /* guards the list and each `posted` */
+    struct health_watch *health_watches;
+    atomic_bool serving;
+    pthread_mutex_t backups_lock;
+    pthread_cond_t backup_ended;
+    unsigned backups; /* being made, under the lock */
+    struct metric_histogram *backup_took;
+};
+
+/* ---- snapshot_rpc.c: Maintenance.Snapshot ---- */
+
+void backup_open(struct rpc_call *call);
+void backup_drained(struct rpc_call *call);
+void backup_done(struct rpc_call *call);
+
+#endif

@@ -1,0 +1,274 @@
+/* The stream of a backup: pieces from its maker to the client. */
+#include "snapshot_rpc.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/pb.h"
+#include "chorad/base/size.h"
+#include "chorad/base/thread.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+/* etcdserverpb.SnapshotResponse (proto/rpc_maintenance.proto). */
+enum { RESPONSE_REMAINING = 2, RESPONSE_BLOB = 3, RESPONSE_VERSION = 4 };
+
+/* ---- its memory ---- */
+
+/* Not in the call's arena: the maker and the flush may still point to it when
+ * the call is long gone. */
+static struct backup *new_backup(struct rpc_call *call)
+{
+    struct backup *s = mem_zalloc(sizeof(*s));
+    pthread_condattr_t attr;
+
+    s->services = services_of(call);
+    s->shard = call->shard;
+    s->call = call;
+    s->refs = 1;
+    CHECK(pthread_mutex_init(&s->lock, NULL) == 0);
+    CHECK(pthread_condattr_init(&attr) == 0);
+    CHECK(pthread_condattr_setclock(&attr, CLOCK_MONOTONIC) == 0);
+    CHECK(pthread_cond_init(&s->changed, &attr) == 0);
+    pthread_condattr_destroy(&attr);
+    return s;
+}
+
+static void free_backup(struct backup *s)
+{
+    for (; s->n > 0; s->n--, s->first++)
+        shared_unref(s->pieces[s->first % BACKUP_WAITING].blob);
+    pthread_cond_destroy(&s->changed);
+    pthread_mutex_destroy(&s->lock);
+    free(s);
+}
+
+/* Lets go of the lock and of one reference. */
+static void unlock_backup(struct backup *s)
+{
+    bool last = --s->refs == 0;
+
+    pthread_mutex_unlock(&s->lock);
+    if (last)
+        free_backup(s);
+}
+
+/* ---- the maker's side ---- */
+
+/* With the lock held. After `over` nothing is posted, so that the shard may
+ * be gone then. */
+static void post_backup_turn(struct backup *s)
+{
+    if (s->posted || s->over)
+        return;
+    s->posted = true;
+    s->refs++;
+    rpc_post(s->shard, &s->turn);
+}
+
+int backup_give(struct backup *s, struct shared *blob, uint64_t remaining)
+{
+    uint64_t until_ns = clock_mono_ns() + BACKUP_STALL_NS;
+    struct timespec until = {(time_t)(until_ns / 1000000000),
+                             (long)(until_ns % 1000000000)};
+    int err = 0;
+    int waited = 0;
+
+    pthread_mutex_lock(&s->lock);
+    while (s->n == BACKUP_WAITING && !s->over && waited == 0)
+        waited = pthread_cond_timedwait(&s->changed, &s->lock, &until);
+    if (s->over) {
+        err = ERR_CANCELED;
+    } else if (s->n == BACKUP_WAITING) {
+        err = ERR_TIMEOUT;
+    } else {
+        s->pieces[(s->first + s->n++) % BACKUP_WAITING] =
+            (struct backup_piece){blob, remaining};
+        post_backup_turn(s);
+    }
+    pthread_mutex_unlock(&s->lock);
+    if (err < 0)
+        shared_unref(blob);
+    return err;
+}
+
+static void *run_maker(void *arg)
+{
+    struct backup *s = arg;
+    struct admin *admin = s->services->admin;
+    int err;
+
+    (void)pthread_setname_np(pthread_self(), "snapshot");
+    thread_stand_back();
+    err = backup_make(s);
+    if (err < 0 && err != ERR_CANCELED)
+        log_warn("failed to send database snapshot to client",
+                 LOG_STR("error", err == ERR_TIMEOUT ? "the client is too slow"
+                                                     : err_text(err)));
+    pthread_mutex_lock(&s->lock);
+    s->made = true;
+    s->err = err;
+    post_backup_turn(s);
+    unlock_backup(s);
+    pthread_mutex_lock(&admin->backups_lock);
+    admin->backups--;
+    pthread_cond_broadcast(&admin->backup_ended);
+    pthread_mutex_unlock(&admin->backups_lock);
+    return NULL;
+}
+
+static int start_maker(struct backup *s)
+{
+    struct admin *admin = s->services->admin;
+    pthread_attr_t attr;
+    pthread_t thread;
+    int err = ERR_TOO_MANY_REQUESTS;
+
+    CHECK(pthread_attr_init(&attr) == 0);
+    CHECK(pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED) == 0);
+    pthread_mutex_lock(&admin->backups_lock);
+    /* For the thread, which may be at its end before this goes on. */
+    s->refs++;
+    if (admin->backups < BACKUPS_MAX &&
+        pthread_create(&thread, &attr, run_maker, s) == 0) {
+        admin->backups++;
+        err = 0;
+    } else {
+        s->refs--;
+    }
+    pthread_mutex_unlock(&admin->backups_lock);
+    pthread_attr_destroy(&attr);
+    return err;
+}
+
+/* ---- the shard's side ---- */
+
+static void send_backup_piece(struct backup *s,
+                              const struct backup_piece *piece)
+{
+    struct bytes version = bytes_of(s->version, strlen(s->version));
+    struct rpc_piece parts[3];
+    uint8_t head[24];
+    uint8_t tail[SNAPSHOT_VERSION_MAX + 4];
+    uint8_t *end = pb_put_u64(head, RESPONSE_REMAINING, piece->remaining);
+
+    end = pb_put_len(end, RESPONSE_BLOB, piece->blob->len);
+    parts[0] = (struct rpc_piece){bytes_of(head, (size_t)(end - head)), NULL};
+    parts[1] = (struct rpc_piece){bytes_of(piece->blob->data, piece->blob->len),
+                                  piece->blob};
+    end = pb_put_bytes(tail, RESPONSE_VERSION, version);
+    parts[2] = (struct rpc_piece){bytes_of(tail, (size_t)(end - tail)), NULL};
+    rpc_send(s->call, parts, 3);
+    shared_unref(piece->blob);
+}
+
+/* Room for the next one is told at once, so that it is made while this one is
+ * sent. */
+static bool take_piece(struct backup *s, struct backup_piece *piece)
+{
+    bool there;
+
+    pthread_mutex_lock(&s->lock);
+    there = s->n > 0;
+    if (there) {
+        *piece = s->pieces[s->first];
+        s->first = (s->first + 1) % BACKUP_WAITING;
+        s->n--;
+        pthread_cond_broadcast(&s->changed);
+    }
+    pthread_mutex_unlock(&s->lock);
+    return there;
+}
+
+/* Operators look for these lines, which are etcd's. */
+static void log_sent(const struct backup *s)
+{
+    char *size = size_text(s->total);
+    uint64_t took_ns = clock_mono_ns() - s->began_ns;
+
+    log_info("successfully sent database snapshot to client",
+             LOG_U64("total-bytes", s->total), LOG_STR("size", size),
+             LOG_NS("took", took_ns), LOG_STR("storage-version", s->version));
+    free(size);
+    metric_observe(s->services->admin->backup_took, (double)took_ns / 1e9);
+}
+
+static void finish_backup(struct backup *s, int err)
+{
+    s->finished = true;
+    if (err == 0)
+        log_sent(s);
+    rpc_finish(s->call, err);
+}
+
+/* Sends what there is and the client has room for. A failure doesn't wait for
+ * that room. */
+static void pump_backup(struct backup *s)
+{
+    struct backup_piece piece;
+    bool made;
+    int err;
+
+    /* Looked at first: what was made before is there. */
+    pthread_mutex_lock(&s->lock);
+    made = s->made;
+    err = s->err;
+    pthread_mutex_unlock(&s->lock);
+    if (made && err < 0) {
+        finish_backup(s, err);
+        return;
+    }
+    while (!call_is_full(s->call) && take_piece(s, &piece))
+        send_backup_piece(s, &piece);
+    if (made && !call_is_full(s->call))
+        finish_backup(s, 0);
+}
+
+static void run_backup_turn(struct rpc_task *task)
+{
+    struct backup *s = container_of(task, struct backup, turn);
+
+    pthread_mutex_lock(&s->lock);
+    s->posted = false;
+    pthread_mutex_unlock(&s->lock);
+    if (!s->over && !s->finished)
+        pump_backup(s);
+    pthread_mutex_lock(&s->lock);
+    unlock_backup(s);
+}
+
+void backup_open(struct rpc_call *call)
+{
+    struct backup *s = new_backup(call);
+    int err;
+
+    call->state = s;
+    s->turn.run = run_backup_turn;
+    if (call_unpack(call, &etcdserverpb__snapshot_request__descriptor) ==
+            NULL ||
+        !access_all(call, &s->access))
+        return;
+    err = start_maker(s);
+    if (err < 0)
+        rpc_finish(call, err);
+}
+
+void backup_drained(struct rpc_call *call)
+{
+    pump_backup(call->state);
+}
+
+void backup_done(struct rpc_call *call)
+{
+    struct backup *s = call->state;
+    struct store *store = node_store(s->services->node);
+
+    pthread_mutex_lock(&s->lock);
+    s->over = true;
+    s->call = NULL;
+    pthread_cond_broadcast(&s->changed);
+    unlock_backup(s);
+    /* The maker may wait there instead. */
+    store_flush_canceled(store);
+}

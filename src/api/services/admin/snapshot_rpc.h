@@ -1,0 +1,72 @@
+/* A backup, which is what Maintenance.Snapshot gives: the whole store as a
+ * database image, in pieces.
+ *
+ *   shard   open ----- pump, drained ... ----- finish --> done
+ *             |          ^ pieces  | room         ^          |
+ *   maker   flush --> count --> write --> sum ----'     stops early
+ *
+ * The maker is a thread of its own: it reads all buckets twice within one
+ * read transaction and waits whenever a few pieces wait to be sent. One that
+ * waits too long gives up, because an open read transaction keeps the store
+ * from using freed pages again. */
+#ifndef CHORAD_SERVICES_ADMIN_BACKUP_H
+#define CHORAD_SERVICES_ADMIN_BACKUP_H
+
+#include "internal.h"
+
+#include "chorad/snapshot.h"
+
+/* Pieces, and how many of them wait at most (source: etcd's
+ * snapshotSendBufferSize). */
+#define BACKUP_PIECE ((size_t)32 * 1024)
+#define BACKUP_WAITING 4
+/* A client that takes nothing for so long is given up. */
+#define BACKUP_STALL_NS (UINT64_C(120) * 1000000000)
+/* At once; each has a thread and a read transaction. */
+#define BACKUPS_MAX 64
+
+struct backup_piece {
+    struct shared *blob;
+    uint64_t remaining;
+};
+
+struct backup {
+    struct services *services;
+    struct rpc_shard *shard;
+    struct access access;
+
+    /* The maker's; it is there for the shard once a piece has come. */
+    uint64_t total;
+    char version[SNAPSHOT_VERSION_MAX + 1];
+    uint64_t began_ns;
+
+    /* Set under `lock`, read anywhere: nobody wants it any more. */
+    atomic_bool over;
+
+    pthread_mutex_t lock; /* guards what follows */
+    pthread_cond_t changed;
+    unsigned refs;         /* shard, maker, turn */
+    struct rpc_call *call; /* NULL once `over` */
+    struct backup_piece pieces[BACKUP_WAITING];
+    unsigned first;
+    unsigned n;
+    bool posted; /* `turn` is under way */
+    bool made;   /* no piece follows */
+    int err;     /* why not all were made */
+    struct rpc_task turn;
+
+    bool finished; /* the shard's */
+};
+
+/* ---- snapshot_rpc.c: the stream ---- */
+
+/* Hands a piece over, and waits while there is no room. ERR_CANCELED: nobody
+ * wants it any more; ERR_TIMEOUT. Takes over the blob. The maker. */
+int backup_give(struct backup *s, struct shared *blob, uint64_t remaining);
+
+/* ---- snapshot_rpc_make.c ---- */
+
+/* Reads the store and gives all pieces. */
+int backup_make(struct backup *s);
+
+#endif

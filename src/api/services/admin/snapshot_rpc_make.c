@@ -1,0 +1,173 @@
+/* The maker's work: the image's bytes in pieces, and their sum. On a thread of
+ * its own, which may wait for the client and keeps no other waiting. */
+#include "snapshot_rpc.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/size.h"
+
+#include <openssl/evp.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define SUM_BYTES 32
+/* Pages that are freed meanwhile can't be used again: the file may grow by the
+ * image's length and that, and then a client that is too slow gets no more. */
+#define GROWTH_BYTES (UINT64_C(1) << 30)
+
+struct maker {
+    struct backup *s;
+    EVP_MD_CTX *sum;
+    struct shared *blob; /* the piece that fills */
+    size_t filled;
+    uint64_t sent;
+    uint64_t since_ns; /* see store_rest */
+    uint64_t file_max;
+};
+
+/* ---- the image's bytes in pieces ---- */
+
+static int give_blob(struct maker *m)
+{
+    const struct store *store = node_store(m->s->services->node);
+    struct shared *blob = m->blob;
+    uint64_t began_ns;
+    int err;
+
+    if (store_size(store).file > m->file_max)
+        return ERR_TIMEOUT;
+    store_rest(store, &m->since_ns);
+    m->blob = NULL;
+    m->sent += blob->len;
+    if (EVP_DigestUpdate(m->sum, blob->data, blob->len) != 1) {
+        shared_unref(blob);
+        return ERR_NOMEM;
+    }
+    began_ns = clock_mono_ns();
+    err = backup_give(m->s, blob, m->s->total - m->sent);
+    /* It may have waited for the client. */
+    m->since_ns += clock_mono_ns() - began_ns;
+    return err;
+}
+
+static void begin_blob(struct maker *m)
+{
+    uint64_t left = m->s->total - m->sent;
+
+    m->blob = shared_new(left < BACKUP_PIECE ? (size_t)left : BACKUP_PIECE);
+    m->filled = 0;
+}
+
+/* The writer never gives more than it has promised, unless its two passes
+ * differ. */
+static int add_bytes(void *arg, struct bytes bytes)
+{
+    struct maker *m = arg;
+
+    while (bytes.len > 0) {
+        size_t n;
+        int err;
+
+        if (m->blob == NULL && m->sent == m->s->total)
+            return ERR_CORRUPT;
+        if (m->blob == NULL)
+            begin_blob(m);
+        n = m->blob->len - m->filled;
+        if (n > bytes.len)
+            n = bytes.len;
+        memcpy(m->blob->data + m->filled, bytes.data, n);
+        m->filled += n;
+        bytes = bytes_of(bytes.data + n, bytes.len - n);
+        if (m->filled < m->blob->len)
+            continue;
+        err = give_blob(m);
+        if (err < 0)
+            return err;
+    }
+    return 0;
+}
+
+static int give_sum(struct maker *m)
+{
+    struct shared *blob = shared_new(SUM_BYTES);
+
+    if (EVP_DigestFinal_ex(m->sum, blob->data, NULL) != 1) {
+        shared_unref(blob);
+        return ERR_NOMEM;
+    }
+    log_info("sending database sha256 checksum to client",
+             LOG_U64("total-bytes", m->s->total),
+             LOG_I64("checksum-size", SUM_BYTES));
+    return backup_give(m->s, blob, 0);
+}
+
+/* ---- the image ---- */
+
+static int begin_image(void *arg, const struct snapshot_info *info)
+{
+    struct maker *m = arg;
+    char *size = size_text(info->bytes);
+
+    m->s->total = info->bytes;
+    m->file_max = store_size(node_store(m->s->services->node)).file +
+                  info->bytes + GROWTH_BYTES;
+    memcpy(m->s->version, info->version, sizeof(m->s->version));
+    m->s->began_ns = clock_mono_ns();
+    log_info("sending database snapshot to client",
+             LOG_U64("total-bytes", m->s->total), LOG_STR("size", size),
+             LOG_STR("storage-version", m->s->version));
+    free(size);
+    return 0;
+}
+
+/* Also while nothing is written yet, and so nothing waits for the client. */
+static int look_up_progress(void *arg, const struct snapshot_progress *progress)
+{
+    const struct maker *m = arg;
+
+    (void)progress;
+    return atomic_load_explicit(&m->s->over, memory_order_relaxed)
+               ? ERR_CANCELED
+               : 0;
+}
+
+static int write_image(struct maker *m)
+{
+    struct snapshot_sink sink = {begin_image, add_bytes, look_up_progress, m};
+    struct store_reader *reader;
+    int err = access_open_store(&m->s->access, &reader);
+
+    if (err < 0)
+        return err;
+    /* One transaction for all of it: the image is the store of one moment,
+     * whatever is written meanwhile. */
+    err = store_read_begin(reader);
+    if (err == 0) {
+        err = snapshot_write(reader, &sink, NULL);
+        store_read_end(reader);
+    }
+    store_reader_close(reader);
+    return err;
+}
+
+/* The image is read from LMDB, which applied writes reach a little later:
+ * without the wait the newest would be missing in the backup. */
+int backup_make(struct backup *s)
+{
+    struct maker m = {.s = s};
+    int err = store_flush_wait_unless(node_store(s->services->node), &s->over);
+
+    if (err < 0)
+        return err;
+    m.sum = EVP_MD_CTX_new();
+    if (m.sum == NULL || EVP_DigestInit_ex(m.sum, EVP_sha256(), NULL) != 1) {
+        EVP_MD_CTX_free(m.sum);
+        return ERR_NOMEM;
+    }
+    err = write_image(&m);
+    if (err == 0)
+        err = give_sum(&m);
+    shared_unref(m.blob);
+    EVP_MD_CTX_free(m.sum);
+    return err;
+}

@@ -1,0 +1,100 @@
+/* The rest of a long answer holds neither the store nor the call: it is read at
+ * a revision that a compaction may take away from a client that is slow, whose
+ * stream is reset then. What was permitted when the answer began stays so, as
+ * for bytes that wait in a socket. */
+#include "range_response.h"
+
+#include "chorad/http2.h"
+
+#include <stdlib.h>
+
+/* A client that has as much to take gets no more made in advance. */
+#define BACKLOG_BYTES ((size_t)1024 * 1024)
+#define WHOLE_BYTES ((size_t)64 * 1024)
+
+/* Of all that waits for the clients of a connection: more isn't added to it. */
+#define UNREAD_MAX ((size_t)256 * 1024 * 1024)
+
+struct rest {
+    struct http2_source source;
+    struct access access;
+    struct apply_rest rest;
+};
+
+void range_answer_begin(struct rpc_call *call, struct range_answer *answer,
+                        struct buf *out, bool owns_out)
+{
+    size_t backlog = rpc_backlog(call);
+
+    *answer = (struct range_answer){.out = out, .owns_out = owns_out};
+    answer->rest.max = backlog < BACKLOG_BYTES ? WHOLE_BYTES : 0;
+}
+
+int range_answer_read(struct rpc_call *call, struct mvcc_reader *reader,
+                      const Etcdserverpb__RangeRequest *req,
+                      struct range_answer *answer)
+{
+    int err =
+        apply_range_begin(reader, req, node_header(services_of(call)->node),
+                          answer->out, &answer->rest);
+
+    if (err < 0)
+        apply_rest_close(&answer->rest);
+    return err;
+}
+
+size_t range_answer_len(const struct range_answer *answer)
+{
+    return answer->out->len + answer->rest.len;
+}
+
+/* The shard's own reader will do: it is between two slices that others use
+ * it. */
+static int read_slice(struct http2_source *source, size_t max, struct buf *out)
+{
+    struct rest *rest = container_of(source, struct rest, source);
+    int err =
+        apply_range_rest(access_reader(&rest->access), &rest->rest, max, out);
+
+    source->left = rest->rest.len;
+    return err;
+}
+
+static void release(struct http2_source *source)
+{
+    struct rest *rest = container_of(source, struct rest, source);
+
+    apply_rest_close(&rest->rest);
+    free(rest);
+}
+
+void range_answer_whole(struct rpc_call *call, struct buf *out, bool owns_out)
+{
+    if (rpc_backlog(call) > UNREAD_MAX) {
+        if (owns_out)
+            buf_close(out);
+        rpc_fail(call, ERR_TOO_MANY_REQUESTS);
+    } else if (owns_out) {
+        rpc_reply(call, out);
+    } else {
+        (void)call_reply_scratch(call, out);
+    }
+}
+
+void range_answer_reply(struct rpc_call *call, const struct access *access,
+                        struct range_answer *answer)
+{
+    struct rest *rest;
+
+    if (answer->rest.len == 0) {
+        range_answer_whole(call, answer->out, answer->owns_out);
+        return;
+    }
+    rest = mem_alloc(sizeof(*rest));
+    *rest = (struct rest){
+        .source = {read_slice, release, answer->rest.len},
+        .access = *access,
+        .rest = answer->rest,
+    };
+    rpc_reply_source(call, answer->out, &rest->source);
+}

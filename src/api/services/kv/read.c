@@ -1,0 +1,330 @@
+/* Reads: ranges, and transactions that have nothing else.
+ *
+ *   Range --one key--> here and now --> answered
+ *     |---several-----> a turn of its own on the shard --> answered
+ *     |                      \-- more than its budget --v
+ *     `---many------------------------------------> a worker --> answered
+ *   Txn of ranges only: as a Range of several keys
+ *
+ * In front of each that isn't serializable there is a barrier. */
+#include "read.h"
+
+#include "range_response.h"
+#include "services/access.h"
+
+#include "chorad/base/clock.h"
+
+/* A Range or a transaction of ranges. */
+struct read {
+    struct rpc_call *call;
+    struct call_barrier barrier;
+    struct rpc_task turn;
+    void (*run)(struct read *read);
+    union {
+        Etcdserverpb__RangeRequest range;
+        Etcdserverpb__TxnRequest *txn;
+    } req;
+    struct access access;
+    struct range_answer answer; /* of a Range */
+};
+
+static void observe_read(struct rpc_call *call, enum service_type type,
+                         size_t len, int err, uint64_t now_ns)
+{
+    uint64_t took_ns = now_ns - call->start_ns;
+
+    call_observe(call, type, err == 0, took_ns);
+    call_log_slow_read(
+        call, type == SERVICE_RANGE ? "read-only range " : "read-only txn ",
+        took_ns, len, err);
+    call_log_slow(call, took_ns, NULL, len);
+}
+
+static int permit_range(struct read *read)
+{
+    const Etcdserverpb__RangeRequest *req = &read->req.range;
+
+    return access_range(read->call, bytes_of(req->key.data, req->key.len),
+                        bytes_of(req->range_end.data, req->range_end.len),
+                        &read->access);
+}
+
+/* On whatever thread has the reader. *now_ns: when it was done. */
+static int read_range(struct read *read, struct mvcc_reader *reader,
+                      uint64_t *now_ns)
+{
+    uint64_t begin_ns = clock_mono_ns();
+    int err =
+        range_answer_read(read->call, reader, &read->req.range, &read->answer);
+
+    *now_ns = clock_mono_ns();
+    if (err == ERR_TOOBIG)
+        return err;
+    call_observe_range(read->call, err == 0, *now_ns - begin_ns);
+    if (err == 0 && access_ended(&read->access) < 0) {
+        err = ERR_AUTH_OLD_REVISION;
+        apply_rest_close(&read->answer.rest);
+    }
+    return err;
+}
+
+/* ---- long ones: a worker reads ---- */
+
+/* More than that would keep the shard's other calls waiting: half a
+ * millisecond. What turns out to be more is begun anew, so that it isn't much
+ * either. */
+#define WIDE_KEYS 2000
+#define WIDE_COUNT 10000
+#define WIDE_BYTES (256 * 1024)
+
+/* On the shard's own reader, which others use after this. */
+static struct mvcc_reader *bound_reader(const struct access *access,
+                                        struct mvcc_budget *budget)
+{
+    struct mvcc_reader *reader = access_reader(access);
+
+    *budget = (struct mvcc_budget){.keys = WIDE_COUNT, .bytes = WIDE_BYTES};
+    mvcc_reader_bound(reader, budget);
+    return reader;
+}
+
+/* Counting is cheap beside reading: the index knows, without the records. */
+static bool is_wide_range(const struct read *read)
+{
+    const Etcdserverpb__RangeRequest *req = &read->req.range;
+    struct mvcc_range range = {
+        .key = bytes_of(req->key.data, req->key.len),
+        .end = bytes_of(req->range_end.data, req->range_end.len),
+        .rev = req->revision,
+    };
+
+    if (req->range_end.len == 0 || req->count_only ||
+        (req->limit > 0 && req->limit <= WIDE_KEYS))
+        return false;
+    return access_count(read->call, &range, WIDE_KEYS + 1) > WIDE_KEYS;
+}
+
+/* On a worker, with a reader of its own. */
+static int read_wide(struct loop_job *job)
+{
+    struct rpc_call *call = job->call;
+    struct read *read = job->state;
+    struct mvcc_reader *reader;
+    uint64_t now_ns = clock_mono_ns();
+    /* Asked for behind the barrier, as for every read: on the way here it may
+     * have changed. */
+    int err = permit_range(read);
+
+    if (err == 0) {
+        err = access_open_reader(&read->access, &reader);
+        if (err < 0)
+            return err;
+        err = read_range(read, reader, &now_ns);
+        mvcc_reader_close(reader);
+    }
+    job->behind = read->answer.rest.len;
+    call_observe(call, SERVICE_RANGE, err == 0, now_ns - call->start_ns);
+    return err;
+}
+
+static void reply_wide(struct loop_job *job)
+{
+    struct read *read = job->state;
+
+    range_answer_reply(job->call, &read->access, &read->answer);
+}
+
+static void start_wide(struct read *read, bool linearizable)
+{
+    struct loop_job *job = loop_job_new(read->call);
+
+    job->worker = read_wide;
+    job->reply = reply_wide;
+    job->state = read;
+    range_answer_begin(read->call, &read->answer, &job->body, true);
+    loop_job_start(job, linearizable);
+}
+
+static int read_txn(struct read *read, struct mvcc_reader *reader,
+                    struct buf *out)
+{
+    struct rpc_call *call = read->call;
+    struct services *services = services_of(call);
+    int err = apply_txn_read(services->mvcc, reader, read->req.txn,
+                             node_header(services->node), &call->arena, out);
+
+    return access_ended(&read->access) < 0 ? ERR_AUTH_OLD_REVISION : err;
+}
+
+/* All of the answer is in memory until it is sent. etcd can't send more
+ * either. */
+#define TXN_BYTES INT32_MAX
+
+static int read_wide_txn(struct loop_job *job)
+{
+    struct mvcc_budget budget = {.keys = INT64_MAX, .bytes = TXN_BYTES};
+    struct rpc_call *call = job->call;
+    struct read *read = job->state;
+    struct mvcc_reader *reader;
+    int err = access_txn(call, read->req.txn, &read->access);
+
+    if (err == 0)
+        err = access_open_reader(&read->access, &reader);
+    if (err == 0) {
+        mvcc_reader_bound(reader, &budget);
+        err = read_txn(read, reader, &job->body);
+        mvcc_reader_close(reader);
+    }
+    call_observe(call, SERVICE_READONLY_TXN, err == 0,
+                 clock_mono_ns() - call->start_ns);
+    return err;
+}
+
+static void reply_wide_txn(struct loop_job *job)
+{
+    range_answer_whole(job->call, &job->body, true);
+}
+
+/* Behind the barrier. */
+static void start_wide_txn(struct read *read)
+{
+    struct loop_job *job = loop_job_new(read->call);
+
+    job->worker = read_wide_txn;
+    job->reply = reply_wide_txn;
+    job->state = read;
+    loop_job_start(job, false);
+}
+
+/* ---- the others ---- */
+
+static void run_range(struct read *read)
+{
+    struct rpc_call *call = read->call;
+    int err = permit_range(read);
+    struct mvcc_budget budget;
+    size_t len = 0;
+    uint64_t now_ns;
+
+    range_answer_begin(call, &read->answer, rpc_scratch(call->shard), false);
+    if (err == 0) {
+        struct mvcc_reader *reader = bound_reader(&read->access, &budget);
+
+        err = read_range(read, reader, &now_ns);
+        mvcc_reader_bound(reader, NULL);
+    } else {
+        now_ns = clock_mono_ns();
+    }
+    if (err == ERR_TOOBIG) {
+        /* The barrier is behind it. */
+        start_wide(read, false);
+        return;
+    }
+    if (err == 0)
+        len = range_answer_len(&read->answer);
+    observe_read(call, SERVICE_RANGE, len, err, now_ns);
+    if (err == 0)
+        range_answer_reply(call, &read->access, &read->answer);
+    else
+        rpc_fail(call, err);
+}
+
+static void run_txn(struct read *read)
+{
+    struct rpc_call *call = read->call;
+    struct buf *out = rpc_scratch(call->shard);
+    struct mvcc_budget budget;
+    int err = access_txn(call, read->req.txn, &read->access);
+
+    if (err == 0) {
+        struct mvcc_reader *reader = bound_reader(&read->access, &budget);
+
+        err = read_txn(read, reader, out);
+        mvcc_reader_bound(reader, NULL);
+    }
+    if (err == ERR_TOOBIG) {
+        start_wide_txn(read);
+        return;
+    }
+    observe_read(call, SERVICE_READONLY_TXN, out->len, err, clock_mono_ns());
+    if (err == 0)
+        range_answer_whole(call, out, false);
+    else
+        rpc_fail(call, err);
+}
+
+/* After having waited. */
+static void resume_read(struct read *read, int err)
+{
+    /* What the client has given up meanwhile isn't worth the work. */
+    if (err == 0 && rpc_cancelled(read->call))
+        err = ERR_CANCELED;
+    if (err == 0) {
+        read->run(read);
+        return;
+    }
+    /* etcd counts a transaction only once it is past the barrier. */
+    if (read->run == run_range)
+        observe_read(read->call, SERVICE_RANGE, 0, err, clock_mono_ns());
+    rpc_fail(read->call, err);
+}
+
+static void read_barrier_passed(struct call_barrier *barrier, int err)
+{
+    resume_read(container_of(barrier, struct read, barrier), err);
+}
+
+static void read_turn(struct rpc_task *task)
+{
+    resume_read(container_of(task, struct read, turn), 0);
+}
+
+/* One key is read here and now. More comes after all that has arrived: a call
+ * that its client has reset by then costs nothing, and others have their turn
+ * between two of them. */
+static void begin_read(struct read *read, bool serializable, bool single)
+{
+    struct rpc_call *call = read->call;
+
+    if (!serializable && !node_reads_free(services_of(call)->node)) {
+        read->barrier.call = call;
+        read->barrier.then = read_barrier_passed;
+        call_barrier(&read->barrier);
+    } else if (single) {
+        read->run(read);
+    } else {
+        read->turn.run = read_turn;
+        rpc_post(call->shard, &read->turn);
+    }
+}
+
+void read_start_range(struct rpc_call *call)
+{
+    struct read *read = arena_alloc(&call->arena, sizeof(*read));
+    int err;
+
+    read->call = call;
+    read->run = run_range;
+    if (request_read_range(call->request, &read->req.range) < 0) {
+        call_fail_malformed(call);
+        return;
+    }
+    err = request_check_range(&read->req.range);
+    if (err < 0)
+        rpc_fail(call, err);
+    else if (is_wide_range(read))
+        start_wide(read, !read->req.range.serializable);
+    else
+        begin_read(read, read->req.range.serializable,
+                   read->req.range.range_end.len == 0);
+}
+
+void read_start_txn(struct rpc_call *call, Etcdserverpb__TxnRequest *req)
+{
+    struct read *read = arena_alloc(&call->arena, sizeof(*read));
+
+    read->call = call;
+    read->run = run_txn;
+    read->req.txn = req;
+    begin_read(read, request_txn_is_serializable(req), false);
+}

@@ -1,0 +1,251 @@
+/* Election.Leader and Observe: who is the first in the wait queue, once and
+ * from now on. Whether the caller may know is asked before each look at the
+ * queue, as etcd does: Leader's one, and Observe's whenever it needs another
+ * leader. While one leads, its values are told to whom they were when it began.
+ *
+ *   open --barrier--> in queue --news--> Leader: answered
+ *                         ^  \--news--> Observe: sent, if it is new
+ *                         |       \--the stream is full--> behind
+ *                         '------------------drained-------'
+ */
+#include "observe.h"
+#include "internal.h"
+#include "subrequest.h"
+#include "txn.h"
+
+#include "chorad/codec.h"
+#include "election.pb-c.h"
+
+/* A stream with that much unsent gets nothing; when it has drained it gets
+ * what holds then. More than what grpc.h calls drained. */
+#define BUDGET_BYTES ((size_t)1 << 20)
+#define BUDGET_MESSAGES ((size_t)4096)
+
+/* In the call's arena. */
+struct observer {
+    struct rpc_call *call;
+    struct bytes prefix; /* of the election's keys */
+    struct bytes end;
+    struct call_barrier barrier;
+    struct waiter waiter;
+    bool stopping; /* the server */
+    bool over;     /* the stream */
+    bool behind;
+    enum { LOOKING, ALONE, FOLLOWING } state; /* Observe's, see below */
+    int64_t create_rev; /* of the key that was sent last */
+    int64_t mod_rev;
+    uint64_t key_hash;
+};
+
+static int join_queue(struct observer *o)
+{
+    o->waiter.rev = mvcc_revision(services_of(o->call)->mvcc);
+    return wait_queue_join(&o->waiter, o->prefix, o->end);
+}
+
+static void observer_failed(struct waiter *waiter, int err)
+{
+    lock_fail(waiter->call, err);
+}
+
+/* NULL: answered. */
+static struct observer *new_observer(struct rpc_call *call)
+{
+    const V3electionpb__LeaderRequest *req =
+        call_unpack(call, &v3electionpb__leader_request__descriptor);
+    struct observer *o;
+
+    if (req == NULL)
+        return NULL;
+    o = arena_zalloc(&call->arena, sizeof(*o));
+    o->call = call;
+    lock_range(&call->arena, bytes_of(req->name.data, req->name.len),
+               &o->prefix, &o->end);
+    o->barrier.call = call;
+    o->waiter.call = call;
+    o->waiter.failed = observer_failed;
+    call->state = o;
+    return o;
+}
+
+/* ---- Leader ---- */
+
+static void leader_news(struct waiter *waiter, const struct queue_news *news)
+{
+    struct rpc_call *call = waiter->call;
+    int err = access_ended(&waiter->access);
+
+    wait_queue_leave(waiter);
+    if (err < 0)
+        lock_fail(call, err);
+    else if (news != NULL)
+        rpc_reply_copy(call, bytes_of(news->message->data, news->message->len));
+    else
+        lock_fail(call, ERR_ELECTION_NO_LEADER);
+}
+
+static void leader_run(struct call_barrier *barrier, int err)
+{
+    struct observer *o = container_of(barrier, struct observer, barrier);
+
+    if (err == 0)
+        err = o->stopping ? ERR_STOPPED : join_queue(o);
+    if (err < 0)
+        lock_fail(o->call, err);
+}
+
+void leader_open(struct rpc_call *call)
+{
+    struct observer *o = new_observer(call);
+
+    if (o == NULL)
+        return;
+    o->waiter.news = leader_news;
+    o->barrier.then = leader_run;
+    call_barrier(&o->barrier);
+}
+
+/* No more changes will come. */
+void leader_drain(struct rpc_call *call)
+{
+    struct observer *o = call->state;
+
+    o->stopping = true;
+    if (o->waiter.queue == NULL)
+        return;
+    wait_queue_leave(&o->waiter);
+    lock_fail(call, ERR_STOPPED);
+}
+
+/* ---- Observe ------------------------------------------------------------- */
+
+/*   LOOKING --may, there is one--> sent, FOLLOWING --its values--> sent
+ *      ^  \--may, there is none--> ALONE --the first one--> sent, may?
+ *      |                                                      |
+ *      '---- the leader is gone ---- FOLLOWING <--------------'
+ *
+ * Where the caller may not, the stream ends without an error. What comes to
+ * somebody who waits ALONE he was permitted to wait for: like a watcher's
+ * events it is told, and only then asked about (source: etcd, which waits by
+ * a watcher of the prefix, then of the key). */
+
+static bool is_over_budget(const struct rpc_call *call)
+{
+    return rpc_queued_bytes(call) > BUDGET_BYTES ||
+           rpc_queued_messages(call) > BUDGET_MESSAGES;
+}
+
+/* Whoever leads next has been created later. */
+static bool is_new(const struct observer *o, const struct queue_news *news)
+{
+    if (news->create_rev != o->create_rev)
+        return news->create_rev > o->create_rev;
+    return news->key_hash != o->key_hash || news->mod_rev > o->mod_rev;
+}
+
+static bool is_followed(const struct observer *o, const struct queue_news *news)
+{
+    return o->state == FOLLOWING && news->create_rev == o->create_rev &&
+           news->key_hash == o->key_hash;
+}
+
+/* False: the stream has ended. */
+static bool may_see(struct observer *o, struct bytes key, struct bytes end)
+{
+    struct access access;
+
+    if (access_range(o->call, key, end, &access) == 0)
+        return true;
+    wait_queue_leave(&o->waiter);
+    rpc_finish(o->call, 0);
+    return false;
+}
+
+static void send_news(struct observer *o, const struct queue_news *news)
+{
+    struct rpc_piece piece;
+
+    o->create_rev = news->create_rev;
+    o->mod_rev = news->mod_rev;
+    o->key_hash = news->key_hash;
+    piece = (struct rpc_piece){
+        bytes_of(news->message->data, news->message->len), news->message};
+    rpc_send(o->call, &piece, 1);
+}
+
+static void observe_nobody(struct observer *o)
+{
+    if (o->state != ALONE && may_see(o, o->prefix, o->end))
+        o->state = ALONE;
+}
+
+static void observe_news(struct waiter *waiter, const struct queue_news *news)
+{
+    struct observer *o = container_of(waiter, struct observer, waiter);
+    bool alone = o->state == ALONE;
+
+    if (news == NULL) {
+        observe_nobody(o);
+        return;
+    }
+    if (!is_new(o, news))
+        return;
+    if (is_over_budget(o->call)) {
+        o->behind = true;
+        return;
+    }
+    if (!alone && !is_followed(o, news) && !may_see(o, o->prefix, o->end))
+        return;
+    o->state = FOLLOWING;
+    send_news(o, news);
+    if (alone)
+        (void)may_see(o, news->key, bytes_of(NULL, 0));
+}
+
+/* The call is held meanwhile. */
+static void observe_run(struct call_barrier *barrier, int err)
+{
+    struct observer *o = container_of(barrier, struct observer, barrier);
+    struct rpc_call *call = o->call;
+
+    if (!o->over) {
+        if (err < 0)
+            lock_fail(call, err);
+        else if (join_queue(o) != 0)
+            rpc_finish(call, 0);
+    }
+    rpc_release(call);
+}
+
+void observe_open(struct rpc_call *call)
+{
+    struct observer *o = new_observer(call);
+
+    if (o == NULL)
+        return;
+    o->waiter.news = observe_news;
+    o->barrier.then = observe_run;
+    rpc_hold(call);
+    call_barrier(&o->barrier);
+}
+
+void observe_drained(struct rpc_call *call)
+{
+    struct observer *o = call->state;
+
+    if (!o->behind || o->waiter.queue == NULL)
+        return;
+    o->behind = false;
+    wait_queue_ask(&o->waiter);
+}
+
+void observe_done(struct rpc_call *call)
+{
+    struct observer *o = call->state;
+
+    if (o == NULL)
+        return; /* the request was refused */
+    o->over = true;
+    if (o->waiter.queue != NULL)
+        wait_queue_leave(&o->waiter);
+}

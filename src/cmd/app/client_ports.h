@@ -1,0 +1,35 @@
+/* Where clients come in: which URLs share a socket, and what is spoken on it,
+ * with TLS and without. */
+#ifndef CHORAD_APP_CLIENT_PORTS_H
+#define CHORAD_APP_CLIENT_PORTS_H
+
+#include "chorad/config.h"
+#include "chorad/console.h"
+#include "chorad/grpc.h"
+#include "chorad/listener.h"
+#include "chorad/routes.h"
+#include "chorad/tls.h"
+
+struct client_ports;
+
+/* All of it outlives the ports. */
+struct client_ports_config {
+    const struct config *config;
+    struct shards *shards;
+    struct rpc_server *rpc;
+    struct routes *routes;
+    struct console *console; /* NULL: no URL has it */
+    struct tls *tls;         /* NULL: no URL has TLS */
+};
+
+/* Whether the URLs go together; ERR_INVALID with etcd's text. */
+int client_ports_check(const struct config *config, struct errmsg *msg);
+
+struct client_ports *client_ports_new(const struct client_ports_config *config);
+/* Listens on all URLs for clients, for metrics and for the console. */
+int client_ports_listen(struct client_ports *ports, struct listeners *listeners,
+                        struct errmsg *msg);
+/* When the shards are closed. */
+void client_ports_free(struct client_ports *ports);
+
+#endif

@@ -1,0 +1,33 @@
+/* The loop's turns, from one poll to the next, told to base/loop_timer.h. */
+#include "loop_timing.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/loop_timer.h"
+#include "chorad/base/units.h"
+
+static void on_turn_over(uv_prepare_t *prepare)
+{
+    (void)prepare;
+    turn_end();
+}
+
+/* libuv has kept when the poll came back, in whole milliseconds. */
+static void on_after_poll(uv_check_t *check)
+{
+    turn_polled((uv_now(check->loop) + 1) * NS_PER_MS);
+}
+
+void app_turns_start(struct app_turns *turns, uv_loop_t *loop)
+{
+    turn_open();
+    CHECK(uv_prepare_init(loop, &turns->before_poll) == 0);
+    CHECK(uv_prepare_start(&turns->before_poll, on_turn_over) == 0);
+    CHECK(uv_check_init(loop, &turns->after_poll) == 0);
+    CHECK(uv_check_start(&turns->after_poll, on_after_poll) == 0);
+}
+
+void app_turns_close(struct app_turns *turns)
+{
+    uv_close((uv_handle_t *)&turns->before_poll, NULL);
+    uv_close((uv_handle_t *)&turns->after_poll, NULL);
+}

@@ -1,0 +1,19 @@
+/* The settings as each module takes them. Texts are borrowed from `c`; what
+ * isn't a setting (callbacks, other modules) is the caller's to add. Pure. */
+#ifndef CHORAD_APP_SETTINGS_H
+#define CHORAD_APP_SETTINGS_H
+
+#include "chorad/config.h"
+#include "chorad/console.h"
+#include "chorad/grpc.h"
+#include "chorad/node.h"
+#include "chorad/routes.h"
+#include "chorad/services.h"
+
+struct node_config settings_for_node(const struct config *c);
+struct services_config settings_for_services(const struct config *c);
+struct rpc_config settings_for_rpc(const struct config *c);
+struct routes_config settings_for_routes(const struct config *c);
+struct console_config settings_for_console(const struct config *c);
+
+#endif

@@ -1,0 +1,383 @@
+/* The beginning of a connection with TLS.
+ *
+ *   SHAKING --complete--> LOOKING_UP --fits--> OPEN
+ *      |                      |
+ *      `----- refused --------`--> REFUSED --a moment--> the end
+ *
+ * Steps are taken by libuv's workers, since each may be milliseconds of
+ * public-key work. They are shared with the disk and the resolver, so that
+ * only some of them are taken, and the socket isn't read meanwhile. */
+#include "conn_tls.h"
+
+#include "chorad/base/address.h"
+#include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/loop_timer.h"
+#include "chorad/base/queue.h"
+#include "chorad/base/units.h"
+#include "conn_state.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+/* Of libuv's four. */
+#define WORKING_MAX 2
+/* How long one that was refused has to read why: closing a socket with unread
+ * bytes in it takes back what was sent. */
+#define REFUSED_MS 1000
+/* A member with a wrong certificate tries again and again. */
+#define LINES_PER_S 10
+#define FIELDS_MAX 6
+
+/* ---- refusals ------------------------------------------------------------ */
+
+/* False: there have been too many of them in this second. */
+static bool may_tell_refusal(struct net *net)
+{
+    struct net_tls *all = net->tls;
+    uint64_t now = net_now_ms(net);
+
+    if (now - all->told_ms >= 1000) {
+        all->told_ms = now;
+        all->told = 0;
+    }
+    if (all->told < LINES_PER_S) {
+        all->told++;
+        return true;
+    }
+    all->untold++;
+    return false;
+}
+
+static struct log_field names_field(const char *key, const struct tls_list *l)
+{
+    return LOG_STRS(key, (const char *const *)l->items, l->n);
+}
+
+/* With etcd's text and fields. */
+static void tell_refusal(struct conn_tls *t, enum log_level level,
+                         const char *why)
+{
+    struct tls_session *session = t->working ? NULL : t->session;
+    const struct tls_identity *identity =
+        session != NULL ? tls_identity(session) : NULL;
+    const char *name = session != NULL ? tls_server_name(session) : NULL;
+    struct net_tls *all = t->net->tls;
+    struct log_field fields[FIELDS_MAX];
+    size_t n = 0;
+
+    if (level < log_level() || !may_tell_refusal(t->net))
+        return;
+    fields[n++] = LOG_STR("remote-addr", conn_remote(t->conn));
+    fields[n++] = LOG_STR("server-name", name != NULL ? name : "");
+    if (identity != NULL) {
+        fields[n++] = names_field("ip-addresses", &identity->ip_addresses);
+        fields[n++] = names_field("dns-names", &identity->dns_names);
+    }
+    fields[n++] = LOG_STR("error", why);
+    if (all->untold > 0)
+        fields[n++] = LOG_U64("others-since-last-line", all->untold);
+    all->untold = 0;
+    log_write(level, __FILE__, __LINE__, "rejected connection on peer endpoint",
+              fields, n);
+}
+
+/* Who has dialed is told why at once; the other side reads it. */
+static void refuse_member(struct conn_tls *t, const char *why)
+{
+    struct conn *conn = t->conn;
+
+    if (t->host != NULL) {
+        conn_end(conn, why);
+        return;
+    }
+    tell_refusal(t, LOG_WARN, why);
+    t->state = CONN_TLS_REFUSED;
+    conn_tls_finish(conn);
+    conn_hold(conn, false);
+    net_timer_stop(t->net, &t->late);
+    net_timer_set(t->net, &t->late, REFUSED_MS);
+}
+
+/* ---- where it comes from ------------------------------------------------- */
+
+static void recheck_later(struct conn_tls *t)
+{
+    uint64_t ms = tls_recheck_ms(t->session);
+
+    net_timer_stop(t->net, &t->late);
+    if (ms > 0)
+        net_timer_set(t->net, &t->late, ms);
+}
+
+/* Members have few connections, and this takes a fraction of a millisecond. */
+static void recheck_member(struct conn_tls *t)
+{
+    struct errmsg msg = {""};
+    int64_t now_s = (int64_t)(clock_wall_ns() / NS_PER_S);
+
+    if (tls_recheck(t->session, t->net->tls->tls, now_s, &msg) == 0) {
+        recheck_later(t);
+        return;
+    }
+    log_warn("ended connection of a member whose certificate is no longer good",
+             LOG_STR("remote-addr", conn_remote(t->conn)),
+             LOG_STR("error", msg.text));
+    conn_end(t->conn, msg.text);
+}
+
+static void open_session(struct conn_tls *t)
+{
+    struct conn *conn = t->conn;
+    struct buf rest = t->in;
+
+    t->state = CONN_TLS_OPEN;
+    recheck_later(t);
+    t->in = (struct buf){0};
+    if (t->opened != NULL)
+        t->opened(t->arg);
+    if (!conn->ended)
+        conn_hold(conn, false);
+    /* The other side may have begun to talk behind its last step. */
+    if (!conn->ended)
+        conn_tls_input(conn, bytes_of(rest.data, rest.len));
+    buf_close(&rest);
+}
+
+/* "127.0.0.1:2380", "[::1]:2380"; false for a unix socket. */
+static bool remote_ip(const struct conn *conn, char *out, size_t size)
+{
+    const char *text = conn_remote(conn);
+    const char *end = strrchr(text, ':');
+
+    if (end == NULL)
+        return false;
+    if (text[0] == '[') {
+        text++;
+        end--;
+    }
+    (void)snprintf(out, size, "%.*s", (int)(end - text), text);
+    return true;
+}
+
+static void check_remote(struct conn_tls *t, const struct tls_lookups *found)
+{
+    struct net_tls *all = t->net->tls;
+    char ip[ADDRESS_TEXT_MAX];
+    struct errmsg msg;
+    int err = 0;
+
+    if (t->host == NULL && remote_ip(t->conn, ip, sizeof(ip)))
+        err = tls_check_address(t->session, ip, found, &msg);
+    if (err == 0) {
+        open_session(t);
+    } else if (err == ERR_AGAIN) {
+        t->state = CONN_TLS_LOOKING_UP;
+        lookup_start(&all->lookups, &t->lookup, ip,
+                     &tls_identity(t->session)->dns_names);
+    } else {
+        refuse_member(t, msg.text);
+    }
+}
+
+static void on_remote_found(struct lookup *lookup,
+                            const struct tls_lookups *found)
+{
+    check_remote(container_of(lookup, struct conn_tls, lookup), found);
+}
+
+/* ---- steps --------------------------------------------------------------- */
+
+/* On a worker. Who says nothing costs no session. */
+static void take_step(uv_work_t *work)
+{
+    struct conn_tls *t = container_of(work, struct conn_tls, work);
+    struct tls *tls = t->net->tls->tls;
+    struct bytes in = bytes_of(t->in.data, t->given);
+
+    if (t->session == NULL) {
+        int64_t now_s = (int64_t)(clock_wall_ns() / NS_PER_S);
+
+        t->session = t->host != NULL ? tls_connect(tls, t->host, now_s)
+                                     : tls_accept(tls, now_s);
+        tls_output(t->session, conn_tls_put, t);
+    }
+    t->heard = t->heard || in.len > 0;
+    t->err = tls_handshake(t->session, &in);
+    t->used = t->given - in.len;
+}
+
+static void after_step(struct conn_tls *t)
+{
+    struct conn *conn = t->conn;
+    int err;
+
+    t->in.len -= t->used;
+    if (t->in.len > 0)
+        memmove(t->in.data, t->in.data + t->used, t->in.len);
+    err = conn_tls_push(conn);
+    if (err < 0)
+        conn_end(conn, uv_strerror(err));
+    else if (t->err == 0)
+        check_remote(t, NULL);
+    else if (t->err == ERR_AGAIN)
+        conn_hold(conn, false);
+    else
+        refuse_member(t, tls_reason(t->session));
+}
+
+static void on_step(uv_work_t *work, int status);
+
+static void start_steps(struct net *net)
+{
+    struct net_tls *all = net->tls;
+    struct list *link;
+
+    while (all->working < WORKING_MAX &&
+           (link = list_first(&all->waiting)) != NULL) {
+        struct conn_tls *t = container_of(link, struct conn_tls, link);
+
+        list_remove(link);
+        t->waiting = false;
+        t->working = true;
+        all->working++;
+        net_handle_opened(net);
+        CHECK(uv_queue_work(net->loop, &t->work, take_step, on_step) == 0);
+    }
+}
+
+static void on_step(uv_work_t *work, int status)
+{
+    struct conn_tls *t = container_of(work, struct conn_tls, work);
+    struct net *net = t->net;
+    enum turn_part before = turn_part(TURN_PEERS_READ);
+
+    (void)status;
+    net->tls->working--;
+    t->working = false;
+    if (t->conn != NULL)
+        after_step(t);
+    else
+        conn_tls_free(t);
+    start_steps(net);
+    turn_part(before);
+    net_handle_closed(net);
+}
+
+/* Those that we dial go first: strangers can't hold them up. */
+static void want_step(struct conn_tls *t)
+{
+    struct list *waiting = &t->net->tls->waiting;
+
+    conn_hold(t->conn, true);
+    t->waiting = true;
+    if (t->host != NULL)
+        list_add_first(waiting, &t->link);
+    else
+        list_add(waiting, &t->link);
+    start_steps(t->net);
+}
+
+/* What isn't TLS at all is refused at its first byte: it may wait for an
+ * answer. */
+void handshake_take(struct conn_tls *t, struct bytes in)
+{
+    struct bytes all;
+    size_t whole;
+
+    if (t->state != CONN_TLS_SHAKING)
+        return;
+    buf_append(&t->in, in.data, in.len);
+    all = bytes_of(t->in.data, t->in.len);
+    whole = tls_whole_records(all);
+    t->given = whole > 0 ? whole : all.len;
+    if (whole > 0 || all.len >= TLS_RECORD_MAX ||
+        (!t->heard && !tls_is_first_byte(all.data[0])))
+        want_step(t);
+}
+
+/* ---- the end ------------------------------------------------------------- */
+
+void handshake_ended(struct conn_tls *t, const char *why)
+{
+    bool orderly = strcmp(why, CONN_EOF) == 0;
+
+    /* One that just leaves isn't worth a line. */
+    if (t->state == CONN_TLS_SHAKING && t->host == NULL)
+        tell_refusal(t, orderly ? LOG_DEBUG : LOG_WARN, orderly ? "EOF" : why);
+}
+
+static void tell_timeout(struct conn_tls *t)
+{
+    struct sockaddr_storage address = {0};
+    int len = sizeof(address);
+    char local[ADDRESS_TEXT_MAX];
+    char why[2 * ADDRESS_TEXT_MAX + 32];
+
+    (void)uv_tcp_getsockname(&t->conn->tcp, (struct sockaddr *)&address, &len);
+    (void)snprintf(why, sizeof(why), "read tcp %s->%s: i/o timeout",
+                   address_text(&address, local, sizeof(local)),
+                   conn_remote(t->conn));
+    tell_refusal(t, LOG_WARN, why);
+}
+
+static void on_late(struct net_timer *timer)
+{
+    static const struct tls_lookups too_slow = {.error = "i/o timeout"};
+    struct conn_tls *t = container_of(timer, struct conn_tls, late);
+
+    if (t->state == CONN_TLS_OPEN) {
+        recheck_member(t);
+        return;
+    }
+    if (t->state == CONN_TLS_LOOKING_UP) {
+        lookup_cancel(&t->lookup);
+        check_remote(t, &too_slow);
+        return;
+    }
+    if (t->state == CONN_TLS_SHAKING && t->host == NULL)
+        tell_timeout(t);
+    conn_end(t->conn, "TLS handshake timeout");
+}
+
+void handshake_cancel(struct conn_tls *t)
+{
+    net_timer_stop(t->net, &t->late);
+    lookup_cancel(&t->lookup);
+    if (t->waiting)
+        list_remove(&t->link);
+    t->waiting = false;
+}
+
+/* ---- the beginning ------------------------------------------------------- */
+
+static struct conn_tls *begin_tls(struct conn *conn)
+{
+    struct conn_tls *t = mem_zalloc(sizeof(*t));
+
+    t->conn = conn;
+    t->net = conn->net;
+    t->late.due = on_late;
+    t->lookup.done = on_remote_found;
+    conn->tls = t;
+    net_timer_set(t->net, &t->late, t->net->tls->handshake_ms);
+    return t;
+}
+
+void conn_accept_tls(struct conn *conn)
+{
+    (void)begin_tls(conn);
+}
+
+void conn_connect_tls(struct conn *conn, const char *host,
+                      void (*opened)(void *arg), void *arg)
+{
+    struct conn_tls *t = begin_tls(conn);
+
+    t->host = mem_strdup(host);
+    t->opened = opened;
+    t->arg = arg;
+    want_step(t);
+}

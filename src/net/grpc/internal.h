@@ -1,0 +1,304 @@
+/* What gRPC's files share: calls, and what carries them. */
+#ifndef CHORAD_GRPC_INTERNAL_H
+#define CHORAD_GRPC_INTERNAL_H
+
+#include "chorad/base/check.h"
+#include "chorad/base/list.h"
+#include "chorad/base/metrics.h"
+#include "chorad/grpc.h"
+#include "chorad/http2.h"
+
+#include <pthread.h>
+#include <stdatomic.h>
+
+#define RPC_CODES 17
+
+struct call;
+
+/* In front of each message: a flag and four bytes of length. */
+#define PREFIX_BYTES ((size_t)5)
+
+static inline void put_prefix(uint8_t *to, size_t len)
+{
+    CHECK(len <= UINT32_MAX);
+    to[0] = 0;
+    to[1] = (uint8_t)(len >> 24);
+    to[2] = (uint8_t)(len >> 16);
+    to[3] = (uint8_t)(len >> 8);
+    to[4] = (uint8_t)len;
+}
+
+/* A number with one writer, its shard's thread, and readers anywhere. */
+typedef _Atomic uint64_t counter;
+
+static inline void count(counter *c, uint64_t n)
+{
+    uint64_t now = atomic_load_explicit(c, memory_order_relaxed);
+
+    atomic_store_explicit(c, now + n, memory_order_relaxed);
+}
+
+static inline uint64_t counted(const counter *c)
+{
+    return atomic_load_explicit(c, memory_order_relaxed);
+}
+
+/* One method on one shard. */
+struct slot {
+    const struct rpc_service *service;
+    const struct rpc_method *method;
+    unsigned index;   /* of the method in the server */
+    counter started;  /* calls */
+    counter received; /* messages */
+    counter sent;     /* messages */
+    counter handled[RPC_CODES];
+    struct metric_histogram *seconds; /* NULL unless extensive */
+    bool shown;                       /* its metrics are on the page */
+};
+
+/* Messages on their way in, one after the other. */
+struct incoming {
+    uint8_t prefix[PREFIX_BYTES];
+    uint8_t prefix_n;
+    bool compressed;
+    bool expected;      /* room has been asked for */
+    size_t len;         /* of the message under way */
+    struct buf body;    /* what has come of it, where that isn't all */
+    struct buf backlog; /* bytes that came while nobody read */
+};
+
+/* What the client has yet to take: of the call, and of all that shares its
+ * connection. */
+struct backlog {
+    size_t bytes;
+    size_t messages;
+    size_t connection_bytes;
+};
+
+/* What a call goes over: a stream of HTTP/2, a caller inside the server or, once
+ * its client has gone, nobody. */
+struct carrier {
+    /* A message of `len` bytes is coming and will be kept until it is whole; 0:
+     * it is there, or isn't wanted any more. */
+    void (*expect)(struct call *call, size_t len);
+    /* While it holds, nobody reads and little more may come. */
+    void (*hold)(struct call *call, bool hold);
+    /* Sends a message of `len` bytes in all, as rpc_send has them. */
+    void (*send)(struct call *call, const struct rpc_piece *pieces, size_t n,
+                 size_t len);
+    /* Sends one message, the buffer and what the source (or NULL) makes behind
+     * it, and takes both over. */
+    void (*send_taken)(struct call *call, struct buf taken,
+                       struct http2_source *source);
+    /* Sends the status; `text` may be NULL. A unary call is forgotten then, a
+     * stream's end told by rpc_call_closed. */
+    void (*end)(struct call *call, int code, const char *text);
+    struct backlog (*backlog)(const struct call *call);
+    /* As rpc_peer; lent. */
+    const char *(*peer)(const struct call *call);
+};
+
+extern const struct carrier carrier_http2;
+extern const struct carrier carrier_gone;
+
+enum encoding { ENCODING_NONE, ENCODING_GZIP };
+
+struct call {
+    struct rpc_call pub; /* first: the seam casts */
+    struct slot *slot;
+    const struct carrier *carrier;
+    union { /* the carrier's */
+        struct http2_stream *stream;
+        struct rpc_local *local;
+    };
+    struct incoming in;
+    enum encoding encoding;
+    struct bytes encoding_name; /* as sent; lives as long as `stream` */
+    struct bytes content_type;  /* the same */
+    struct shard_timer due;     /* its deadline */
+    unsigned holds;             /* rpc_hold, and one for the call's life */
+    bool started;               /* the handler has been called */
+    bool has_request;           /* unary, server stream: the message is there */
+    bool cancelled;
+    bool ended;     /* its life is over, somebody holds it */
+    bool answered;  /* unary */
+    bool responded; /* HTTP/2: the fields of the answer have been sent */
+    bool malformed; /* HTTP/2: the request's fields are */
+    bool finishing; /* stream: rpc_finish has been called */
+    bool half_closed;
+    bool end_seen; /* the client's last byte has come */
+    bool paused;
+    bool delivering; /* inside on_message */
+    char *peer;
+    struct list link;  /* in the shard's list of open calls */
+    struct call *next; /* in its pool */
+};
+
+#define RPC_API_VERSION_SIZE 65
+
+struct api_version {
+    char text[RPC_API_VERSION_SIZE];
+    size_t len;
+    struct metric *unary;
+    struct metric *stream;
+};
+
+#define RPC_API_VERSIONS 16
+
+struct rpc_shard {
+    struct rpc_server *server;
+    struct shard *shard;
+    unsigned index;
+    void *local;
+    struct slot *slots;
+    struct slot **by_path; /* hash table, open addressing */
+    struct queue posted;
+    bool announced;         /* `run_posted` has come, and `posted` is there */
+    struct queue_node *due; /* taken out of `posted`, to be run next */
+    struct shard_task run_posted;
+    struct shard_task run_rest; /* what a turn had no time for */
+    bool rest_posted;
+    struct buf scratch; /* rpc_scratch */
+    struct buf joined;  /* the parts of a message that are copied */
+    struct list open;   /* calls */
+    size_t streams;    /* of HTTP/2 and callers inside, whatever they are for */
+    size_t held;       /* calls that are over but held */
+    struct call *idle; /* the pool */
+    size_t idle_n;
+    counter open_n;
+    counter bytes_in;
+    counter bytes_out;
+    struct api_version versions[RPC_API_VERSIONS];
+    size_t versions_n;
+    struct shard_task drain_task;
+    struct shard_task cancel_task;
+    struct shard_task lost_task;
+    atomic_bool lost_posted;
+    bool draining;
+    bool quiet; /* draining and without calls */
+};
+
+struct rpc_server {
+    struct rpc_config config;
+    struct http2_config http2;
+    struct rpc_shard *shards;
+    unsigned shards_n;
+    unsigned methods_n;
+    unsigned paths_n;     /* size of by_path, a power of two */
+    struct slot *methods; /* a template for each shard's */
+    struct series *series;
+    size_t series_n;
+    atomic_bool draining;
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    unsigned quiet_n; /* drained shards without calls */
+};
+
+static inline struct call *call_of(const struct rpc_call *pub)
+{
+    return container_of(pub, struct call, pub);
+}
+
+/* ---- shard.c --------------------------------------------------------- */
+
+void shard_drain(struct rpc_shard *shard);
+/* Ends every connection. */
+void shard_cancel(struct rpc_shard *shard);
+/* Ends the streams that asked for a leader. */
+void shard_leader_lost(struct rpc_shard *shard);
+/* After anything that may have been the last thing to wait for. */
+void shard_check_quiet(struct rpc_shard *shard);
+void shard_posts_init(struct rpc_shard *shard);
+/* All that is posted, however long that takes. */
+void shard_run_all(struct rpc_shard *shard);
+
+/* ---- path.c ---------------------------------------------------------- */
+
+/* Makes the shard's slots and the table of their paths. */
+void paths_open(struct rpc_shard *shard);
+/* The method of ":path", or NULL. */
+struct slot *path_find(struct rpc_shard *shard, struct bytes path);
+/* What to answer to a path that leads nowhere. */
+void path_describe(const struct rpc_server *server, struct bytes path,
+                   char *text, size_t size);
+
+/* ---- request.c: from a stream to a call ------------------------------ */
+
+extern const struct http2_handler grpc_handler;
+
+/* ---- message.c ------------------------------------------------------- */
+
+/* Bytes of the request have come, or (len 0) may go on after a pause. */
+void message_input(struct call *call, struct bytes data);
+/* A message has come as a whole, without its prefix. */
+void message_whole(struct call *call, struct bytes message);
+/* The client's end has come, maybe inside a message. */
+void message_end(struct call *call);
+void message_close(struct call *call);
+
+/* ---- call.c ---------------------------------------------------------- */
+
+struct call *rpc_call_new(struct rpc_shard *shard, struct slot *slot,
+                          const struct carrier *carrier);
+/* To a method that nobody serves. */
+void rpc_call_unserved(struct call *call);
+/* The request, or for bidi the stream, is there: checks it and calls the
+ * handler. */
+void rpc_call_begin(struct call *call);
+/* The server stops: tells the handler if it wants to know. */
+void rpc_call_drain(struct call *call);
+/* Counts the answer. */
+void rpc_call_handled(struct call *call, int status);
+/* Ends the call's life; its memory goes when nobody holds it. */
+void rpc_call_end(struct call *call);
+void rpc_call_close_pool(struct rpc_shard *shard);
+/* Nobody waits for the answer of a unary call any more. */
+void rpc_call_cancel(struct call *call);
+/* The carrier is gone. `clean`: all has been sent, the status included. */
+void rpc_call_closed(struct call *call, bool clean);
+
+/* ---- inflate.c ------------------------------------------------------- */
+
+/* Unpacks a gzip message into the arena: 0, ERR_TOOBIG when it is longer than
+ * `max`, ERR_MALFORMED, ERR_NOMEM. */
+int inflate_message(struct bytes packed, struct arena *arena, size_t max,
+                    struct bytes *bytes);
+
+/* ---- metadata.c ------------------------------------------------------ */
+
+/* Reads what the stream's fields say of the call: 0, or -1 and why that can't
+ * be. */
+int metadata_read(struct call *call, const struct http2_field *fields,
+                  char *text, size_t size);
+/* Counts the call and applies the rules that all calls share: 0 or the error
+ * to answer with. */
+int metadata_check(struct call *call);
+/* "application/grpc", maybe with a subtype. */
+bool metadata_is_grpc(struct bytes content_type);
+/* The value of the first field of that name; data is NULL without one. */
+struct bytes metadata_find(const struct http2_field *fields, const char *name);
+
+/* ---- transport_http2.c ------------------------------------------------- */
+
+/* A status and nothing else. `http_status` is a literal, `type` the request's
+ * content type. */
+void answer_only(struct http2_stream *stream, const char *http_status,
+                 struct bytes type, int code, const char *text);
+
+/* ---- stream.c -------------------------------------------------------- */
+
+/* Neither ended nor about to. */
+bool stream_is_open(const struct call *call);
+/* What waited to be sent has fallen below the marks of on_drained. */
+void stream_tell_drained(struct call *call);
+/* As rpc_call_closed. */
+void stream_closed(struct call *call, bool clean);
+
+/* ---- metrics.c ------------------------------------------------------- */
+
+void rpc_metrics_open(struct rpc_server *server);
+void rpc_metrics_close(struct rpc_server *server);
+void rpc_metrics_show(struct slot *slot, struct rpc_server *server);
+void rpc_metrics_api_version(struct call *call);
+
+#endif

@@ -1,0 +1,53 @@
+/* A call from inside, and what of its answer waits for the caller. */
+#ifndef CHORAD_GRPC_LOCAL_H
+#define CHORAD_GRPC_LOCAL_H
+
+#include "chorad/grpc_local.h"
+#include "internal.h"
+
+struct local_message {
+    struct list link;
+    struct buf body;
+};
+
+struct rpc_local {
+    struct call *call; /* NULL: a unary one that is answered, or none */
+    struct rpc_shard *shard;
+    const struct rpc_local_handler *handler;
+    void *user;
+    const char *peer;
+    struct shard_task task;
+    struct shard_timer due;
+    struct list messages;
+    struct http2_source *source; /* of what comes behind the message, or NULL */
+    size_t bytes;                /* of the messages */
+    size_t messages_n;
+    size_t sent; /* messages of the caller's */
+    int code;
+    char *text;  /* NULL for none */
+    bool ended;  /* with that code */
+    bool posted; /* the task is, or it runs */
+    bool above;  /* has been over the marks of on_drained */
+    bool held;   /* the service isn't reading */
+    bool ready;  /* it does again, and on_ready is to say so */
+    bool paused;
+    bool over; /* nothing is called any more */
+};
+
+extern const struct carrier carrier_local;
+
+/* There is something to tell, and the caller listens. */
+bool local_has_news(const struct rpc_local *local);
+/* Has the task run in the shard's next turn. */
+void local_post(struct rpc_local *local);
+void local_post_news(struct rpc_local *local);
+
+/* Takes it out of the queue; the body is the caller's to close. */
+struct buf local_take(struct rpc_local *local, struct local_message *message);
+void local_drop_source(struct rpc_local *local);
+/* All that waits. */
+void local_drop(struct rpc_local *local);
+/* The same, with a status in its place. */
+void local_fail(struct rpc_local *local, int err);
+
+#endif

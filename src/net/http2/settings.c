@@ -1,0 +1,57 @@
+/* What is said before the first request: to the library, how it shall read, and
+ * to the client, what it may send. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+
+/* The connection's window: the streams' windows and the room for messages are
+ * the bound, this one is only for how much is on its way. */
+#define CONNECTION_WINDOW (16 * 1024 * 1024)
+/* CONTINUATION, 9, is the last that RFC 9113 knows. */
+#define FIRST_UNKNOWN_TYPE 10
+
+nghttp2_option *greeting_option(void)
+{
+    nghttp2_option *option;
+    int err = nghttp2_option_new(&option);
+
+    CHECK(err == 0);
+    nghttp2_option_set_no_auto_window_update(option, 1);
+    /* What fields may hold is checked in field.c, as leniently as clients of
+     * etcd need it: old ones send a URL as :authority. */
+    nghttp2_option_set_no_http_messaging(option, 1);
+    /* rate_limit.c counts resets; the library's own bound is met by clients that
+     * mean well and cancel many calls at once. */
+    nghttp2_option_set_stream_reset_rate_limit(option, 1 << 20, 1 << 20);
+    /* So are pings and settings. */
+    nghttp2_option_set_max_outbound_ack(option, 8192);
+    /* Closed streams are no use to us. */
+    nghttp2_option_set_no_closed_streams(option, 1);
+    for (unsigned type = FIRST_UNKNOWN_TYPE; type <= UINT8_MAX; type++)
+        nghttp2_option_set_user_recv_extension_type(option, (uint8_t)type);
+    return option;
+}
+
+void greeting_send(struct http2_session *session)
+{
+    nghttp2_settings_entry entries[4];
+    size_t n = 0;
+    int err;
+
+    entries[n++] = (nghttp2_settings_entry){
+        NGHTTP2_SETTINGS_MAX_HEADER_LIST_SIZE, 64 * 1024};
+    entries[n++] = (nghttp2_settings_entry){
+        NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, HTTP2_STREAM_WINDOW};
+    /* Without the tree of RFC 7540, which costs much and is of little use. */
+    entries[n++] =
+        (nghttp2_settings_entry){NGHTTP2_SETTINGS_NO_RFC7540_PRIORITIES, 1};
+    if (session->config->max_concurrent_streams < UINT32_MAX)
+        entries[n++] =
+            (nghttp2_settings_entry){NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS,
+                                     session->config->max_concurrent_streams};
+    err = nghttp2_submit_settings(session->ng, NGHTTP2_FLAG_NONE, entries, n);
+    CHECK(err == 0);
+    err = nghttp2_session_set_local_window_size(session->ng, NGHTTP2_FLAG_NONE,
+                                                0, CONNECTION_WINDOW);
+    CHECK(err == 0);
+}

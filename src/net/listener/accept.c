@@ -1,0 +1,91 @@
+/* Accepting, and what happens when there are no more file descriptors. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/log.h"
+#include "chorad/base/loop_timer.h"
+
+#include <errno.h>
+#include <string.h>
+#include <unistd.h>
+
+/* Connections taken in one turn, so that a flood of them doesn't keep the
+ * loop from its other work. */
+#define ACCEPT_TURN 64
+#define PAUSE_MS 100
+#define TELL_MS 10000
+
+static void on_readable(uv_poll_t *poll, int status, int events);
+
+int accept_start(struct listener *listener)
+{
+    return uv_poll_start(&listener->poll, UV_READABLE, on_readable);
+}
+
+static void on_pause_over(uv_timer_t *timer)
+{
+    struct listeners *listeners = timer->data;
+
+    listeners->paused = false;
+    for (size_t i = 0; i < listeners->listeners_n; i++) {
+        int err = accept_start(listeners->listeners[i]);
+
+        CHECK(err == 0);
+    }
+}
+
+/* The sockets stay in the backlog meanwhile: trying again at once would only
+ * turn the loop hot. */
+static void pause_accepting(struct listeners *listeners, int error)
+{
+    uint64_t now_ms = uv_now(listeners->config.loop);
+    int err;
+
+    /* It comes ten times a second for as long as it lasts. */
+    if (listeners->told_ms == 0 || now_ms - listeners->told_ms >= TELL_MS) {
+        listeners->told_ms = now_ms;
+        log_warn("failed to accept, pausing",
+                 LOG_STR("error", strerror(error)));
+    }
+    listeners->paused = true;
+    for (size_t i = 0; i < listeners->listeners_n; i++)
+        (void)uv_poll_stop(&listeners->listeners[i]->poll);
+    err = uv_timer_start(&listeners->pause, on_pause_over, PAUSE_MS, 0);
+    CHECK(err == 0);
+}
+
+static void on_readable(uv_poll_t *poll, int status, int events)
+{
+    struct listener *listener = poll->data;
+
+    (void)status;
+    (void)events;
+    for (unsigned i = 0; i < ACCEPT_TURN && !listener->listeners->paused; i++) {
+        int fd =
+            accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
+
+        if (fd >= 0) {
+            enum turn_part before = turn_part(TURN_CONNECTIONS);
+
+            listener->target.take(listener->target.arg, fd);
+            turn_part(before);
+            continue;
+        }
+        /* All that waited have been taken. */
+        if (errno == EAGAIN || errno == EWOULDBLOCK)
+            return;
+        if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS ||
+            errno == ENOMEM)
+            pause_accepting(listener->listeners, errno);
+        /* Anything else is the one connection's own trouble. */
+    }
+}
+
+void accept_init(struct listeners *listeners)
+{
+    int err = uv_timer_init(listeners->config.loop, &listeners->pause);
+
+    CHECK(err == 0);
+    listeners->pause.data = listeners;
+    listeners->handles++;
+}

@@ -1,0 +1,116 @@
+/* What every part of the engine uses: failing, ids, tasks and work. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/loop_timer.h"
+
+/* How long a request may wait beyond two election timeouts (source: etcd's
+ * ReqTimeout). */
+#define REQUEST_TIMEOUT_NS UINT64_C(5000000000)
+
+/* A dead member is safe, one that goes on with a log it can't write or entries
+ * it can't apply isn't. The first reason counts; later ones follow from it. */
+void engine_fail(struct engine *engine, const char *what, const char *why)
+{
+    if (atomic_exchange(&engine->failed, true))
+        return;
+    log_error("the member stops: it can't go on safely", LOG_STR("while", what),
+              LOG_STR("error", why));
+    engine->hooks->fatal(engine->arg, why);
+}
+
+uint64_t engine_next_id(struct engine *engine)
+{
+    uint64_t id =
+        atomic_fetch_add_explicit(&engine->next_id, 1, memory_order_relaxed);
+    uint64_t low = (UINT64_C(1) << 48) - 1;
+
+    return engine->config.member_id << 48 | (id & low);
+}
+
+uint64_t engine_timeout_ns(const struct engine *engine)
+{
+    return REQUEST_TIMEOUT_NS + 2 * engine->config.election_ms * 1000000;
+}
+
+/* ---- tasks and work ---- */
+
+void engine_run(struct engine *engine, struct node_task *task)
+{
+    if (queue_push(&engine->tasks, &task->node))
+        wake_up(&engine->wake);
+}
+
+bool engine_run_tasks(struct engine *engine, uint64_t for_ns)
+{
+    uint64_t began_ns = clock_mono_ns();
+    bool all = engine->due == NULL;
+
+    if (all)
+        engine->due = queue_take_all(&engine->tasks);
+    while (engine->due != NULL) {
+        struct node_task *task =
+            container_of(engine->due, struct node_task, node);
+
+        engine->due = engine->due->next; /* the task may free itself */
+        task->run(task);
+        if (clock_mono_ns() - began_ns >= for_ns)
+            break;
+    }
+    return engine->due != NULL || !all;
+}
+
+static void on_pool(uv_work_t *uv)
+{
+    struct node_work *work = container_of(uv, struct node_work, uv);
+
+    work->run(work);
+}
+
+static void back_from_pool(uv_work_t *uv, int status);
+
+static void start_work(struct engine *engine, struct node_work *work)
+{
+    work->uv.data = engine;
+    CHECK(uv_queue_work(engine->loop, &work->uv, on_pool, back_from_pool) == 0);
+}
+
+/* The first in the list has come back. */
+static void start_next_slow(struct engine *engine)
+{
+    engine->slow = engine->slow->next;
+    if (engine->slow != NULL)
+        start_work(engine, engine->slow);
+    else
+        engine->slow_tail = &engine->slow;
+}
+
+static void back_from_pool(uv_work_t *uv, int status)
+{
+    struct node_work *work = container_of(uv, struct node_work, uv);
+    struct engine *engine = uv->data;
+
+    (void)status; /* nothing is ever cancelled */
+    engine->works--;
+    if (work->slow)
+        start_next_slow(engine);
+    turn_part(TURN_TASKS);
+    work->done(work);
+    turn_part(TURN_OTHER);
+}
+
+void engine_work(struct engine *engine, struct node_work *work)
+{
+    engine->works++;
+    if (!work->slow) {
+        start_work(engine, work);
+        return;
+    }
+    work->next = NULL;
+    *engine->slow_tail = work;
+    engine->slow_tail = &work->next;
+    if (engine->slow == work)
+        start_work(engine, work);
+}

@@ -1,0 +1,190 @@
+/* The database becomes a store: all records as they are, then what the log's
+ * replay needs to find. */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+#include "chorad/base/progress_meter.h"
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct conversion {
+    struct store *store;
+    const struct wal_contents *log;
+    const struct roster *history;
+};
+
+static int tell_progress(void *arg, const struct snapshot_progress *at)
+{
+    headway_at(arg, at->done, at->total, at->records);
+    return 0;
+}
+
+static struct bytes text_bytes(const char *s)
+{
+    return bytes_of(s, strlen(s));
+}
+
+static int delete_meta(void *arg, struct bytes key, struct bytes value)
+{
+    (void)value;
+    store_delete(arg, STORE_MEMBERS, key);
+    return 0;
+}
+
+static int delete_removed(void *arg, struct bytes key, struct bytes value)
+{
+    (void)value;
+    store_delete(arg, STORE_MEMBERS_REMOVED, key);
+    return 0;
+}
+
+/* In the form that etcd has them in: the cluster reads them from there as if
+ * they had always been ours. */
+static void store_members(struct store *store, const struct roster *m)
+{
+    char key[17];
+
+    for (size_t i = 0; i < m->n; i++) {
+        char *json = cluster_member_json(&m->members[i]);
+
+        (void)snprintf(key, sizeof(key), "%" PRIx64, m->members[i].id);
+        (void)store_put(store, STORE_MEMBERS, text_bytes(key),
+                        text_bytes(json));
+        free(json);
+    }
+    for (size_t i = 0; i < m->n_removed; i++) {
+        (void)snprintf(key, sizeof(key), "%" PRIx64, m->removed[i]);
+        (void)store_put(store, STORE_MEMBERS_REMOVED, text_bytes(key),
+                        text_bytes("removed"));
+    }
+    if (m->version != NULL)
+        (void)store_put(store, STORE_CLUSTER, text_bytes("clusterVersion"),
+                        text_bytes(m->version));
+}
+
+/* What the backup's cluster was mustn't be left beside what this one is. */
+static int replace_members(struct conversion *c)
+{
+    /* Deleting while reading is safe: a deletion waits in the store's queue,
+     * and the reader sees the records as they were. */
+    int err = store_load(c->store, STORE_MEMBERS, delete_meta, c->store);
+
+    if (err == 0)
+        err = store_load(c->store, STORE_MEMBERS_REMOVED, delete_removed,
+                         c->store);
+    if (err == 0)
+        store_members(c->store, c->history);
+    return err;
+}
+
+static int compare_roster(const void *a, const void *b)
+{
+    const struct cluster_member *x = a;
+    const struct cluster_member *y = b;
+
+    return x->id < y->id ? -1 : x->id > y->id;
+}
+
+static void save_conf_state(struct cluster *cluster,
+                            const struct cluster_member *members, size_t n)
+{
+    uint64_t *voters = mem_alloc((n + 1) * sizeof(uint64_t));
+    uint64_t *learners = mem_alloc((n + 1) * sizeof(uint64_t));
+    size_t n_voters = 0;
+    size_t n_learners = 0;
+
+    for (size_t i = 0; i < n; i++) {
+        if (members[i].is_learner)
+            learners[n_learners++] = members[i].id;
+        else
+            voters[n_voters++] = members[i].id;
+    }
+    cluster_save_conf_state(cluster, voters, n_voters, learners, n_learners);
+    free(voters);
+    free(learners);
+}
+
+/* Raft's configuration follows from the members (source: etcd 3.7, which
+ * doesn't read its own record of it). */
+static int put_conf_state(struct conversion *c, struct errmsg *msg)
+{
+    const struct roster *history = c->history;
+    const struct cluster_member *members;
+    struct cluster *cluster;
+    size_t n;
+    int err = cluster_open(c->store, &cluster, msg);
+
+    if (err < 0)
+        return err;
+    members = cluster_members(cluster, &n);
+    /* In the order of ids, as a cluster that is read from the store has
+     * them. */
+    if (history != NULL) {
+        members = history->members;
+        n = history->n;
+        if (n > 1)
+            qsort(history->members, n, sizeof(members[0]), compare_roster);
+    }
+    save_conf_state(cluster, members, n);
+    cluster_close(cluster);
+    return 0;
+}
+
+/* That of the entry; etcd before 3.5 didn't keep it. The log has the entry, or
+ * begins behind it: the database wouldn't have been taken otherwise. */
+static uint64_t term_of(const struct wal_contents *log, uint64_t index)
+{
+    if (index <= log->snapshot.index)
+        return log->snapshot.term;
+    return log->entries[index - log->snapshot.index - 1].term;
+}
+
+static int finish_conversion(struct conversion *c, const char *dir,
+                             uint64_t index, struct errmsg *msg)
+{
+    struct store_config config = {.dir = dir};
+    int err = store_open(&config, &c->store, msg);
+
+    if (err < 0)
+        return err;
+    err = put_conf_state(c, msg);
+    if (err == 0 && c->history != NULL) {
+        err = replace_members(c);
+        if (err < 0)
+            (void)err_set(msg, err, "%s: the members: %s", dir, err_text(err));
+    }
+    if (err == 0) {
+        /* Last: a store without the mark would be taken for one that has
+         * applied nothing. */
+        store_mark(c->store, index, term_of(c->log, index));
+        err = store_flush_wait(c->store);
+        if (err < 0)
+            (void)err_set(msg, err, "%s: write: %s", dir, err_text(err));
+    }
+    store_close(c->store);
+    return err;
+}
+
+int import_convert(const struct database *db, const char *dir,
+                   const struct wal_contents *log, const struct roster *history,
+                   struct errmsg *msg)
+{
+    struct conversion c = {.log = log, .history = history};
+    struct headway headway;
+    struct snapshot_build build = {
+        .file = {db->fd, db->path},
+        .dir = dir,
+        .progress = tell_progress,
+        .arg = &headway,
+    };
+    struct snapshot_info info;
+    int err;
+
+    headway_begin(&headway, headway_way(HEADWAY_LOG),
+                  "taking over the database");
+    err = snapshot_build(&build, &info, msg);
+    headway_end(&headway);
+    return err == 0 ? finish_conversion(&c, dir, info.index, msg) : err;
+}

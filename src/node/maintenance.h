@@ -1,0 +1,55 @@
+/* What a member does by itself: publishes its name, raises alarms, compacts,
+ * and compares what it stores with the others. */
+#ifndef CHORAD_NODE_UPKEEP_H
+#define CHORAD_NODE_UPKEEP_H
+
+#include "node/members.h"
+
+struct compactor;
+struct corrupt_check;
+
+struct upkeep {
+    const struct node_config *config;
+    struct engine *engine;
+    struct domain *domain;
+    struct members *members;
+
+    atomic_bool published;     /* the member serves */
+    bool publish_due;          /* once more */
+    atomic_uint alarm_raising; /* mask of types under way */
+    struct compactor *compactor;
+    uint64_t last_tokens_ns;
+
+    struct corrupt_check *corrupt_check; /* under way, or NULL */
+    struct corrupt_check *compact_check;
+    uint64_t corrupt_due_ns;
+    uint64_t compact_due_ns;
+    int64_t compact_checked_rev;
+};
+
+/* ---- maintenance.c ---- */
+
+void upkeep_open(struct upkeep *upkeep, uint64_t now_ns);
+void upkeep_close(struct upkeep *upkeep);
+/* Whatever of it is due. */
+void upkeep_check(struct upkeep *upkeep, uint64_t now_ns);
+
+/* ---- publish.c ---- */
+
+/* Proposes this member's name and URLs until that is through; the config's
+ * `ready` follows. */
+void upkeep_publish(struct upkeep *upkeep);
+
+/* ---- raise_alarm.c ---- */
+
+/* An alarm of this member, through the log, unless it is raised already. Any
+ * thread. */
+void upkeep_raise_alarm(struct upkeep *upkeep, enum alarm_type type);
+
+/* ---- corrupt.c ---- */
+
+/* Before a start: blocks; ERR_CORRUPT: another member's hash differs from this
+ * one's. */
+int upkeep_check_initially(struct upkeep *upkeep, struct errmsg *msg);
+
+#endif

@@ -1,9 +1,0 @@
-/* The KV service. */
-#ifndef CHORAD_SERVICES_KV_H
-#define CHORAD_SERVICES_KV_H
-
-#include "chorad/rpc.h"
-
-extern const struct rpc_service service_kv;
-
-#endif

@@ -1,0 +1,273 @@
+/* Ranges: records go into the answer as they come, in key order. What has to be
+ * sorted first is in range_sorted.c, what is made later in range_slices.c. */
+#include "range.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
+#include "encode.h"
+#include <stdlib.h>
+
+/* How long a read begins anew, if compactions pass it again and again. */
+#define ANEW_NS (5 * NS_PER_S)
+
+/* etcdserverpb.RangeResponse and mvccpb.KeyValue (proto/). */
+enum { RESPONSE_HEADER = 1, RANGE_MORE = 3, RANGE_COUNT = 4 };
+enum { KV_KEY = 1, KV_CREATE = 2, KV_MOD = 3, KV_VERSION = 4, KV_LEASE = 6 };
+enum { HEADER_CLUSTER = 1, HEADER_MEMBER = 2, HEADER_REV = 3, HEADER_TERM = 4 };
+
+void apply_put_header(struct buf *out, const struct apply_header *header)
+{
+    uint8_t *start = buf_reserve(out, 64);
+    uint8_t *body = start + 2;
+    uint8_t *p = body;
+
+    p = pb_put_u64(p, HEADER_CLUSTER, header->cluster_id);
+    p = pb_put_u64(p, HEADER_MEMBER, header->member_id);
+    p = pb_put_u64(p, HEADER_REV, (uint64_t)header->revision);
+    p = pb_put_u64(p, HEADER_TERM, header->raft_term);
+    /* At most 4 * 11 bytes: the length takes one. */
+    pb_put_len(start, RESPONSE_HEADER, (size_t)(p - body));
+    out->len += (size_t)(p - start);
+}
+
+static size_t index_kv_size(const struct mvcc_kv *kv, int64_t lease)
+{
+    return pb_bytes_size(KV_KEY, kv->key) +
+           pb_u64_size(KV_CREATE, (uint64_t)kv->create_rev) +
+           pb_u64_size(KV_MOD, (uint64_t)kv->mod_rev) +
+           pb_u64_size(KV_VERSION, (uint64_t)kv->version) +
+           pb_u64_size(KV_LEASE, (uint64_t)lease);
+}
+
+void range_put_bare(struct buf *out, const struct mvcc_kv *kv, int64_t lease)
+{
+    uint64_t create = (uint64_t)kv->create_rev;
+    uint64_t mod = (uint64_t)kv->mod_rev;
+    uint64_t version = (uint64_t)kv->version;
+    size_t size = index_kv_size(kv, lease);
+    uint8_t *at = buf_reserve(out, size + 16);
+
+    at = pb_put_len(at, RANGE_KVS, size);
+    at = pb_put_bytes(at, KV_KEY, kv->key);
+    at = pb_put_u64(at, KV_CREATE, create);
+    at = pb_put_u64(at, KV_MOD, mod);
+    at = pb_put_u64(at, KV_VERSION, version);
+    at = pb_put_u64(at, KV_LEASE, (uint64_t)lease);
+    out->len = (size_t)(at - out->data);
+}
+
+void range_put_kv(struct buf *out, const struct mvcc_kv *kv)
+{
+    if (kv->record.len > 0)
+        encode_bytes(out, RANGE_KVS, kv->record);
+    else
+        range_put_bare(out, kv, 0);
+}
+
+size_t range_kv_size(const struct mvcc_kv *kv)
+{
+    size_t len = kv->record.len > 0 ? kv->record.len : index_kv_size(kv, 0);
+
+    return len + pb_len_size(RANGE_KVS, len);
+}
+
+void range_put_tail(struct buf *out, bool more, int64_t count)
+{
+    encode_u64(out, RANGE_MORE, more);
+    encode_u64(out, RANGE_COUNT, (uint64_t)count);
+}
+
+/* ---- in key order ---- */
+
+struct emit {
+    struct buf *out;
+    struct apply_header header;
+    struct mvcc_range_result result;
+    bool started;
+    struct apply_rest *rest; /* what doesn't fit; NULL: everything goes out */
+};
+
+/* Once one kv has been left to the rest, those behind it are, too. Its place in
+ * the answer is behind them, and what is left is made in key order. */
+static bool leave_to_rest(struct emit *emit, const struct mvcc_kv *kv)
+{
+    struct apply_rest *rest = emit->rest;
+    size_t size = range_kv_size(kv);
+
+    if (rest == NULL || (rest->keys == 0 && emit->out->len + size <= rest->max))
+        return false;
+    if (rest->keys == 0)
+        buf_append(&rest->from, kv->key.data, kv->key.len);
+    rest->keys++;
+    rest->len += size;
+    return true;
+}
+
+/* The revision is known when the first key comes. */
+static void begin_kvs(struct emit *emit)
+{
+    emit->header.revision = emit->result.rev;
+    apply_put_header(emit->out, &emit->header);
+    emit->started = true;
+}
+
+static int visit_emit(void *arg, const struct mvcc_kv *kv)
+{
+    struct emit *emit = arg;
+
+    if (!emit->started)
+        begin_kvs(emit);
+    if (!leave_to_rest(emit, kv))
+        range_put_kv(emit->out, kv);
+    return 0;
+}
+
+static int respond_in_order(const struct view *view,
+                            const Etcdserverpb__RangeRequest *req,
+                            const struct mvcc_range *range, struct emit *emit)
+{
+    struct apply_rest *rest = emit->rest;
+    struct mvcc_range asked = *range;
+    bool more;
+    int err;
+
+    /* What is left to the rest is read when that is made. Here it has to be
+     * known only how long it is. */
+    if (rest != NULL && range->want == MVCC_RECORDS) {
+        asked.want = MVCC_MEASURE;
+        asked.bytes = rest->max;
+    }
+    err = view->range(view->source, &asked, visit_emit, emit, &emit->result);
+    if (err < 0)
+        return err;
+    /* No key came, but the answer has a header in any case. */
+    if (!emit->started)
+        begin_kvs(emit);
+    more =
+        !req->count_only && req->limit > 0 && emit->result.count > req->limit;
+    /* Everything has gone out. */
+    if (rest == NULL || rest->keys == 0) {
+        range_put_tail(emit->out, more, emit->result.count);
+        return 0;
+    }
+    range_put_tail(&rest->tail, more, emit->result.count);
+    rest->len += rest->tail.len;
+    /* What is made later is made of the same revision, whatever is written
+     * meanwhile. */
+    rest->rev = range->rev > 0 ? range->rev : emit->result.rev;
+    rest->want = range->want;
+    buf_append(&rest->end, range->end.data, range->end.len);
+    return 0;
+}
+
+/* ---- what is asked for ---- */
+
+bool range_has_filters(const Etcdserverpb__RangeRequest *req)
+{
+    return req->min_mod_revision != 0 || req->max_mod_revision != 0 ||
+           req->min_create_revision != 0 || req->max_create_revision != 0;
+}
+
+bool range_in_key_order(const Etcdserverpb__RangeRequest *req)
+{
+    bool by_key =
+        req->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__KEY;
+
+    /* The limit counts what the filters let through, so all of it is looked at
+     * first. */
+    if (range_has_filters(req))
+        return false;
+    /* Another target without an order means ascending. */
+    return by_key &&
+           req->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+}
+
+/* Keys alone come from the index, which doesn't know their leases: etcd 3.7
+ * leaves these out as well. */
+static enum mvcc_want what_to_read(const Etcdserverpb__RangeRequest *req)
+{
+    bool by_value =
+        req->sort_target == ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+
+    if (req->count_only)
+        return MVCC_COUNT;
+    return req->keys_only && !by_value ? MVCC_KEYS : MVCC_RECORDS;
+}
+
+struct mvcc_range range_of(const Etcdserverpb__RangeRequest *req)
+{
+    return (struct mvcc_range){
+        .key = request_bytes(req->key),
+        .end = request_bytes(req->range_end),
+        .rev = req->revision,
+        .limit = req->limit,
+        .want = what_to_read(req),
+    };
+}
+
+/* With `rest` as apply_range_begin. */
+static int respond_range(const struct view *view,
+                         const Etcdserverpb__RangeRequest *req,
+                         struct apply_header header, struct buf *out,
+                         struct apply_rest *rest)
+{
+    struct mvcc_range range = range_of(req);
+    struct emit emit = {.out = out, .header = header, .rest = rest};
+    struct arena arena = {0}; /* copies, until they are sorted */
+    struct sorted_kvs kvs;
+    int err;
+
+    if (req->count_only || range_in_key_order(req))
+        return respond_in_order(view, req, &range, &emit);
+    kvs = (struct sorted_kvs){.arena = &arena, .req = req};
+    err = range_respond_sorted(view, range, &kvs, header, out);
+    free(kvs.items);
+    arena_close(&arena);
+    return err;
+}
+
+int range_respond(const struct view *view,
+                  const Etcdserverpb__RangeRequest *req,
+                  struct apply_header header, struct buf *out)
+{
+    return respond_range(view, req, header, out, NULL);
+}
+
+bool range_may_begin_anew(uint64_t *until_ns)
+{
+    uint64_t now_ns = clock_mono_ns();
+
+    if (*until_ns == 0)
+        *until_ns = now_ns + ANEW_NS;
+    return now_ns < *until_ns;
+}
+
+int apply_range(struct mvcc_reader *reader,
+                const Etcdserverpb__RangeRequest *req,
+                struct apply_header header, struct buf *out)
+{
+    return apply_range_begin(reader, req, header, out, NULL);
+}
+
+int apply_range_begin(struct mvcc_reader *reader,
+                      const Etcdserverpb__RangeRequest *req,
+                      struct apply_header header, struct buf *out,
+                      struct apply_rest *rest)
+{
+    struct view view = view_of_reader(reader);
+    size_t before = out->len;
+    uint64_t until_ns = 0;
+    int err;
+
+    for (;;) {
+        err = respond_range(&view, req, header, out, rest);
+        /* Nobody has asked for the revision that was current as a long range
+         * began, and has been compacted since: there is a newer one. */
+        if (err != ERR_COMPACTED || req->revision > 0 ||
+            !range_may_begin_anew(&until_ns))
+            return err;
+        out->len = before;
+        if (rest != NULL)
+            apply_rest_reset(rest);
+    }
+}

@@ -1,0 +1,63 @@
+/* Ranges: what their files share. */
+#ifndef CHORAD_APPLY_RANGE_H
+#define CHORAD_APPLY_RANGE_H
+
+#include "view.h"
+
+/* ---- range.c ---- */
+
+/* RangeResponse's field of the keys. */
+#define RANGE_KVS 2
+
+/* Append a key as one of the kvs: with its record, or with what the index knows
+ * of it and the lease. */
+void range_put_kv(struct buf *out, const struct mvcc_kv *kv);
+void range_put_bare(struct buf *out, const struct mvcc_kv *kv, int64_t lease);
+/* How much range_put_kv appends. */
+size_t range_kv_size(const struct mvcc_kv *kv);
+
+/* The fields behind the kvs. */
+void range_put_tail(struct buf *out, bool more, int64_t count);
+
+/* What the request wants of mvcc. */
+struct mvcc_range range_of(const Etcdserverpb__RangeRequest *req);
+bool range_has_filters(const Etcdserverpb__RangeRequest *req);
+/* The kvs can be answered as they come. */
+bool range_in_key_order(const Etcdserverpb__RangeRequest *req);
+
+/* ---- range_slices.c ---- */
+
+/* As it was before apply_range_begin. */
+void apply_rest_reset(struct apply_rest *rest);
+
+/* ---- range_sorted.c ---- */
+
+struct sorted_kv {
+    struct mvcc_kv kv;
+    struct bytes value;
+    int64_t lease;
+    size_t position; /* in key order: decides ties */
+};
+
+/* Keys that are to be sorted as the request says. The array is the caller's to
+ * free, what it points to lies in the arena. */
+struct sorted_kvs {
+    struct arena *arena;
+    const Etcdserverpb__RangeRequest *req;
+    struct sorted_kv *items;
+    size_t len;
+    size_t cap;
+    size_t seen; /* that no filter left out, kept here or not */
+};
+
+/* An mvcc_visit_cb on struct sorted_kvs: adds what no filter leaves out. */
+int sorted_kvs_add(void *arg, const struct mvcc_kv *kv);
+/* Sorts them and appends the first `n`. */
+void sorted_kvs_put(struct sorted_kvs *kvs, size_t n, struct buf *out);
+
+/* As range_respond. `range` is what range_of gave. */
+int range_respond_sorted(const struct view *view, struct mvcc_range range,
+                         struct sorted_kvs *kvs, struct apply_header header,
+                         struct buf *out);
+
+#endif
