@@ -45,7 +45,7 @@ void client_close(struct client *client);
 struct client_call {
     const char *method; /* "/etcdserverpb.KV/Range" */
     const ProtobufCMessage *request;
-    const ProtobufCMessageDescriptor *answer_type;
+    const ProtobufCMessageDescriptor *response_type;
     int64_t timeout_ns;
     struct arena *arena; /* of the answer */
 };
@@ -57,7 +57,7 @@ struct client_call {
  * else ERR_IO. ERR_DEADLINE: nobody could answer; the text has the cause.
  * ERR_AUTH_FAILED: of whichever call, the name or the password is wrong. */
 int client_call(struct client *client, const struct client_call *call,
-                ProtobufCMessage **answer, struct errmsg *msg);
+                ProtobufCMessage **response, struct errmsg *msg);
 
 /* Begins a stream by one request, at the server that answered last. The time is
  * for a log-in, if there is one to make. */
@@ -67,7 +67,7 @@ int client_stream_open(struct client *client, const struct client_call *call,
  * other error is its end. */
 int client_stream_next(struct client_stream *stream,
                        const struct client_call *call,
-                       ProtobufCMessage **answer, struct errmsg *msg);
+                       ProtobufCMessage **response, struct errmsg *msg);
 void client_stream_close(struct client_stream *stream);
 
 #endif

@@ -2,7 +2,7 @@
  * body if the handler wants one, and an answer, whole or as a stream, also while
  * the body still comes.
  *
- *     on_head -> on_body* -> on_request -> http_answer ------------> on_closed
+ *     on_head -> on_body* -> on_request -> http_respond ------------> on_closed
  *         \          \            `-> http_begin, http_send*, http_end -^
  *          `----------`---- may answer as well
  *
@@ -120,7 +120,7 @@ struct http_field {
 void http_add_field(struct http_exchange *x, const char *name,
                     const char *value);
 
-struct http_answer {
+struct http_response {
     unsigned status;
     const struct http_field *fields; /* without length and date */
     size_t fields_n;
@@ -129,13 +129,14 @@ struct http_answer {
 };
 
 /* The whole answer, once; also before the request's body has come. */
-void http_answer(struct http_exchange *x, const struct http_answer *answer);
+void http_respond(struct http_exchange *x,
+                  const struct http_response *response);
 
 #define HTTP_LOW_BYTES HTTP2_LOW_BYTES
 
-/* Instead of http_answer: a body of unknown length follows, in parts, until
- * http_end. `answer` has none. */
-void http_begin(struct http_exchange *x, const struct http_answer *answer);
+/* Instead of http_respond: a body of unknown length follows, in parts, until
+ * http_end. `response` has none. */
+void http_begin(struct http_exchange *x, const struct http_response *response);
 /* Copied, and sent in this turn where the client takes it. Who has much to send
  * stops while http_queued is HTTP_LOW_BYTES or more, and goes on when
  * on_drained is called. A client of HTTP/1.1 that takes nothing of what waits is
@@ -155,11 +156,11 @@ void http_abort(struct http_exchange *x);
 /* The client asks to go on with another protocol on this connection, by its
  * fields "connection" and "upgrade"; HTTP/1.1 alone lets it. */
 bool http_wants_upgrade(const struct http_exchange *x);
-/* Answers a request that wants it, instead of http_answer, with a status of 101
+/* Answers a request that wants it, instead of http_respond, with a status of 101
  * and no body; from on_head, on_request or later. Behind that, and after
  * on_closed, the connection speaks `protocol`, which is opened with `arg` in any
  * case: should the client have gone it is closed at once. */
-void http_upgrade(struct http_exchange *x, const struct http_answer *answer,
+void http_upgrade(struct http_exchange *x, const struct http_response *response,
                   const struct connection_protocol *protocol, void *arg);
 
 #endif

@@ -86,15 +86,17 @@ void node_put_version(const struct node *node, struct buf *out);
 
 /* ---- how the members are: the loop ---- */
 
-void node_survey(struct node *node, struct node_survey *survey);
+void node_status_poll(struct node *node, struct node_status_poll *poll);
 /* Appends what this one would answer: role, term, revision, sizes as JSON. */
 void node_put_status(const struct node *node, struct buf *out);
 
 /* ---- what another member is to do: the loop ---- */
 
-void node_send_errand(struct node *node, struct node_errand *errand);
+void node_send_admin_request(struct node *node,
+                             struct node_admin_request *admin);
 /* `done` is called with ERR_CANCELED, from inside. */
-void node_cancel_errand(struct node *node, struct node_errand *errand);
+void node_cancel_admin_request(struct node *node,
+                               struct node_admin_request *admin);
 
 /* ---- leases: the loop ---- */
 

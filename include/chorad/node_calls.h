@@ -40,13 +40,13 @@ struct node_change {
 };
 
 /* What the other members say of themselves, within a second. */
-struct node_survey {
+struct node_status_poll {
     /* One has answered after that time, with a JSON object: members of chorad
      * what GET /chorad/status answers, and all of them what GET /version does,
      * in any order. "" for what it doesn't know. `json` is lent. */
-    void (*told)(struct node_survey *survey, uint64_t id, uint64_t after_ns,
-                 struct bytes json);
-    void (*done)(struct node_survey *survey);
+    void (*on_status)(struct node_status_poll *poll, uint64_t id,
+                      uint64_t after_ns, struct bytes json);
+    void (*done)(struct node_status_poll *poll);
 };
 
 /* Something that another member is to do, for a client who asked this one:
@@ -56,21 +56,21 @@ struct node_survey {
  *
  * The client's rights are checked there, by its token, or by a new one where simple
  * tokens are given out: those that other members know may have ended. */
-struct node_errand {
+struct node_admin_request {
     /* Set by the caller; lent until `done`. */
     uint64_t to;
     const char *path;
     const char *authorization; /* or NULL */
     const char *user;          /* whose token that is, or NULL */
     uint64_t timeout_ms;
-    void (*done)(struct node_errand *errand);
+    void (*done)(struct node_admin_request *admin);
 
     /* Set when `done` is called: what it has answered; ERR_UNSUPPORTED: it is
      * one of etcd's, or older; ERR_MEMBER_NOT_FOUND, ERR_DEADLINE, ERR_IO. */
     int err;
     struct errmsg text;
 
-    struct errand *inner; /* the node's own */
+    struct admin_request *inner; /* the node's own */
 };
 
 enum node_downgrade_action {

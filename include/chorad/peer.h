@@ -45,7 +45,7 @@ struct peers_query {
     struct bytes body;
 };
 
-/* Answers exactly once, at once or later, by peers_answer. `arg` is the
+/* Answers exactly once, at once or later, by peers_respond. `arg` is the
  * configuration's. */
 typedef void (*peers_route_cb)(void *arg, struct peers_request *request,
                                const struct peers_query *query);
@@ -59,8 +59,8 @@ struct peers_route {
 /* Copies what it is given. The request stays valid until it is answered, even
  * when whoever asked is gone, or the transport is. Every answer carries
  * X-Etcd-Cluster-ID. */
-void peers_answer(struct peers_request *request, unsigned status,
-                  const char *content_type, struct bytes body);
+void peers_respond(struct peers_request *request, unsigned status,
+                   const char *content_type, struct bytes body);
 
 /* ---- the transport ------------------------------------------------------- */
 
@@ -99,7 +99,7 @@ struct peers_config {
                                       const struct raft_message *message);
     /* The same with its image at `path`, a file that is the callee's from now
      * on. Its sender waits for the answer to `request`: 204, or an error with
-     * its text, by peers_answer. */
+     * its text, by peers_respond. */
     void (*snapshot_received)(void *arg, struct peers_request *request,
                               const struct raft_message *message,
                               const char *path);
@@ -175,7 +175,7 @@ struct peers_call {
     const char *content_type;  /* NULL: none */
     const char *authorization; /* NULL: none */
     struct bytes body;
-    size_t answer_max; /* longer answers are ERR_TOOBIG */
+    size_t response_max; /* longer answers are ERR_TOOBIG */
     uint64_t timeout_ms;
     /* err: 0 with a status and a body, ERR_DEADLINE, ERR_IO, ERR_NOTFOUND (no
      * such member), ERR_CANCELED, ERR_STOPPED. `body` is lent. */
@@ -198,7 +198,7 @@ struct peer_fetch {
     const char *path;
     struct bytes request; /* JSON that goes with it, or nothing */
     uint64_t timeout_ms;
-    size_t answer_max;
+    size_t response_max;
     /* The answer. */
     unsigned status;
     uint64_t cluster_id; /* its X-Etcd-Cluster-ID; 0: none */

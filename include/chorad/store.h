@@ -108,7 +108,7 @@ uint64_t store_pending_bytes(const struct store *store);
  * and sleeps as base/backoff.h says; not where so much is queued that the work has
  * to end. To be called often. *since_ns is the caller's to keep, 0 at first; what
  * it waits for others it adds. */
-void store_rest(const struct store *store, uint64_t *since_ns);
+void store_throttle(const struct store *store, uint64_t *since_ns);
 
 /* Calls done(arg, err) on the flush thread once everything queued before is
  * on disk, without waiting for the interval; what isn't marked yet counts as

@@ -13,7 +13,7 @@
  * A handler that answers messages pauses while the queue is full; what the
  * client goes on to send then fills its own socket.
  *
- * Time. A client that has been silent for `patience_ms` is sent a ping. The
+ * Time. A client that has been silent for `timeout_ms` is sent a ping. The
  * connection ends when no byte has come for as long again, and when a message
  * takes that long to come in, or nothing is taken out for that long, or a close
  * isn't answered by then. */
@@ -56,14 +56,14 @@ struct websocket_config {
     const struct websocket_handler *handler;
     size_t message_max; /* a client whose message is longer is closed (1009) */
     size_t queue_max;   /* bytes, a little for each message included */
-    uint64_t patience_ms;
+    uint64_t timeout_ms;
 };
 
 /* Whether the request asks for a websocket, well or badly: one path may serve
  * those that do and those that don't. */
 bool websocket_is_asked(struct http_exchange *x);
 
-/* Answers the request, instead of http_answer. With 101 the connection speaks
+/* Answers the request, instead of http_respond. With 101 the connection speaks
  * WebSocket as soon as that is on its way: the exchange ends, then on_open is
  * called, never from inside this. `protocol` is one of those that the client
  * offers by Sec-WebSocket-Protocol, or NULL. ERR_INVALID: the handshake is none

@@ -40,7 +40,7 @@ bool backoff_others_write(uint64_t now_ns)
     return !is_gone_by(synced_at_ns, now_ns);
 }
 
-uint64_t backoff_rest_ns(uint64_t worked_ns, uint64_t now_ns)
+uint64_t backoff_throttle_ns(uint64_t worked_ns, uint64_t now_ns)
 {
     uint64_t recent = recent_ns;
     uint64_t usual = usual_ns;

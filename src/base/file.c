@@ -250,23 +250,23 @@ int file_remove_tree(const char *path, struct errmsg *msg)
 
 /* Where the file system tells the disk of blocks that are free (`discard`), a sync
  * waits for that: 0.3 ms a megabyte, measured on ext4. */
-#define DISSOLVE_BYTES ((off_t)1 << 20)
-#define DISSOLVE_PAUSE_NS 2000000
+#define TRUNCATE_STEP_BYTES ((off_t)1 << 20)
+#define TRUNCATE_PAUSE_NS 2000000
 
 /* Removing a large file at once keeps the file system's journal busy, and the
  * log's syncs wait for that. */
-void file_dissolve(int fd, const atomic_bool *stop)
+void file_truncate_gradually(int fd, const atomic_bool *stop)
 {
-    struct timespec pause = {0, DISSOLVE_PAUSE_NS};
+    struct timespec pause = {0, TRUNCATE_PAUSE_NS};
     struct stat st;
 
     /* Another name is somebody's backup. */
     if (fstat(fd, &st) != 0 || st.st_nlink > 0)
         return;
-    for (off_t size = st.st_size; size > DISSOLVE_BYTES;) {
+    for (off_t size = st.st_size; size > TRUNCATE_STEP_BYTES;) {
         if (stop != NULL && atomic_load(stop))
             return;
-        size -= DISSOLVE_BYTES;
+        size -= TRUNCATE_STEP_BYTES;
         if (ftruncate(fd, size) != 0)
             return;
         (void)nanosleep(&pause, NULL);
@@ -285,7 +285,7 @@ int file_remove_slowly(const char *path, const atomic_bool *stop,
     if (err == 0)
         err = sync_parent_dir(path, msg);
     if (err == 0)
-        file_dissolve(fd, stop);
+        file_truncate_gradually(fd, stop);
     (void)close(fd);
     return err;
 }

@@ -135,7 +135,7 @@ static const char *short_path(const char *file)
 }
 
 /* Once a minute at most, so that it can't feed itself. */
-static void tell_trouble(const struct log_trouble *trouble)
+static void log_trouble(const struct log_trouble *trouble)
 {
     if (trouble->lost > 0)
         log_warn("log lines could not be written and are lost",
@@ -157,7 +157,7 @@ static void write_line(const struct log_text *text)
         log_file_write(&outputs[i], text->data, text->len, &trouble);
     pthread_mutex_unlock(&lock);
     /* Without the lock, as it writes a line itself. */
-    tell_trouble(&trouble);
+    log_trouble(&trouble);
 }
 
 void log_write(enum log_level level, const char *file, int line,

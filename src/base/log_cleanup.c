@@ -30,7 +30,7 @@ static char *wanted; /* a path, or NULL */
 static struct log_rotation wanted_rotation;
 static uint64_t next_word_ns; /* the thread's own */
 
-static void tell_mill_trouble(const char *msg, const char *path, int err)
+static void log_mill_trouble(const char *msg, const char *path, int err)
 {
     uint64_t now = clock_mono_ns();
 
@@ -130,7 +130,7 @@ static void compress_backup(const char *path)
     if (err == 0)
         err = remove_backup(path);
     if (err < 0)
-        tell_mill_trouble("a full log file could not be compressed", path, err);
+        log_mill_trouble("a full log file could not be compressed", path, err);
     free(gz);
 }
 
@@ -154,8 +154,8 @@ static void care_for_backups(const char *path,
     int err = log_backups_list(path, rotation->local_time, &backups, &n);
 
     if (err < 0)
-        tell_mill_trouble("the full files of the log could not be listed", path,
-                          err);
+        log_mill_trouble("the full files of the log could not be listed", path,
+                         err);
     for (size_t i = 0; i < n; i++) {
         const struct log_backup *b = &backups[i];
 
@@ -166,8 +166,8 @@ static void care_for_backups(const char *path,
             is_too_old(b, rotation)) {
             err = remove_backup(b->path);
             if (err < 0)
-                tell_mill_trouble("a full log file could not be removed",
-                                  b->path, err);
+                log_mill_trouble("a full log file could not be removed",
+                                 b->path, err);
         } else if (rotation->compress && !b->compressed) {
             compress_backup(b->path);
         }
@@ -180,7 +180,7 @@ static void care_for_backups(const char *path,
 static void *run_mill(void *arg)
 {
     (void)arg;
-    thread_stand_back();
+    thread_set_background();
     pthread_mutex_lock(&lock);
     while (wanted != NULL) {
         char *path = wanted;

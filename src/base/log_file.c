@@ -23,8 +23,8 @@
 /* Other backups of the same millisecond, at most. */
 #define NAME_TRIES 1000
 /* So long a second, in all, is waited for a reader that is only slow. */
-#define PATIENCE_NS (20 * NS_PER_MS)
-#define PATIENCE_EVERY_NS NS_PER_S
+#define TIMEOUT_NS (20 * NS_PER_MS)
+#define TIMEOUT_EVERY_NS NS_PER_S
 
 static int open_append(const char *path, mode_t mode)
 {
@@ -230,16 +230,16 @@ static bool wait_for_reader(struct log_file *file, bool refused)
     uint64_t began_ns = clock_mono_ns();
     int ready;
 
-    if (began_ns >= file->patience_ns) {
-        file->patience_ns = began_ns + PATIENCE_EVERY_NS;
+    if (began_ns >= file->timeout_ns) {
+        file->timeout_ns = began_ns + TIMEOUT_EVERY_NS;
         file->waited_ns = 0;
     }
-    if (file->waited_ns >= PATIENCE_NS)
+    if (file->waited_ns >= TIMEOUT_NS)
         return false;
     ready = refused
                 ? poll(NULL, 0, 1)
                 : poll(&p, 1,
-                       (int)((PATIENCE_NS - file->waited_ns) / NS_PER_MS) + 1);
+                       (int)((TIMEOUT_NS - file->waited_ns) / NS_PER_MS) + 1);
     file->waited_ns += clock_mono_ns() - began_ns;
     return refused || ready > 0;
 }
@@ -291,8 +291,8 @@ static const char *file_name(const struct log_file *file)
     return file->fd == STDOUT_FILENO ? "stdout" : "stderr";
 }
 
-static void tell_file_trouble(struct log_file *file, int unrotated,
-                              struct log_trouble *trouble)
+static void log_file_trouble(struct log_file *file, int unrotated,
+                             struct log_trouble *trouble)
 {
     uint64_t now;
 
@@ -323,5 +323,5 @@ void log_file_write(struct log_file *file, const char *data, size_t len,
         file->torn = file->torn || done > 0;
         return; /* nor could more be said here */
     }
-    tell_file_trouble(file, unrotated, trouble);
+    log_file_trouble(file, unrotated, trouble);
 }

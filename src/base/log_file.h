@@ -25,7 +25,7 @@ struct log_file {
     uint64_t lost;         /* lines that could not be written */
     bool torn;             /* the last one was written in part */
     uint64_t next_word_ns; /* not to speak of troubles before */
-    uint64_t patience_ns;  /* when it is whole again */
+    uint64_t timeout_ns;   /* when it is whole again */
     uint64_t waited_ns;    /* for a reader, of it */
 };
 

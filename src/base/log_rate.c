@@ -12,11 +12,11 @@ bool log_rate_allows(struct log_rate *rate, uint64_t now_ns, uint64_t *others)
      * matter. */
     if (before != second &&
         atomic_compare_exchange_strong(&rate->second, &before, second))
-        atomic_store(&rate->said, 0);
-    if (atomic_fetch_add(&rate->said, 1) >= LOG_RATE_MAX) {
-        atomic_fetch_add(&rate->untold, 1);
+        atomic_store(&rate->reported, 0);
+    if (atomic_fetch_add(&rate->reported, 1) >= LOG_RATE_MAX) {
+        atomic_fetch_add(&rate->suppressed, 1);
         return false;
     }
-    *others = atomic_exchange(&rate->untold, 0);
+    *others = atomic_exchange(&rate->suppressed, 0);
     return true;
 }

@@ -12,7 +12,7 @@
 #include <sys/resource.h>
 
 #define LONG_NS (50 * NS_PER_MS)
-#define TELL_EVERY_NS NS_PER_S
+#define LOG_EVERY_NS NS_PER_S
 /* The kernel is asked that often: what a turn has used is exact to as much. */
 #define USAGE_EVERY_NS (5 * NS_PER_MS)
 
@@ -28,14 +28,14 @@ struct usage {
  * its own. */
 static _Thread_local struct {
     bool open;
-    enum turn_part part;
+    enum loop_timer_part part;
     uint64_t began_ns; /* 0: nothing has been done since the last poll */
     uint64_t marked_ns;
     uint64_t spent_ns[TURN_PARTS_N];
     struct usage usage; /* read before, or when it began */
     double longest_s;
-    uint64_t told_ns;
-    uint64_t untold;
+    uint64_t logged_at_ns;
+    uint64_t suppressed;
     struct metric_histogram *seconds;
     struct metric *longest;
     struct metric *longs[TURN_PARTS_N];
@@ -63,7 +63,7 @@ static struct usage usage_at(uint64_t now_ns)
                           .blocked = (uint64_t)r.ru_nvcsw};
 }
 
-void turn_open(void)
+void loop_timer_open(void)
 {
     memset(&turn, 0, sizeof(turn));
     turn.seconds = metric_histogram_exp(
@@ -96,9 +96,9 @@ static void begin_turn(uint64_t now_ns)
         turn.usage = usage_at(now_ns);
 }
 
-enum turn_part turn_part(enum turn_part part)
+enum loop_timer_part loop_timer_part(enum loop_timer_part part)
 {
-    enum turn_part before = turn.part;
+    enum loop_timer_part before = turn.part;
     uint64_t now_ns;
 
     /* Parts call each other and themselves: only a change costs a look at the
@@ -116,7 +116,7 @@ enum turn_part turn_part(enum turn_part part)
     return before;
 }
 
-void turn_polled(uint64_t polled_ns)
+void loop_timer_polled(uint64_t polled_ns)
 {
     if (!turn.open)
         return;
@@ -136,26 +136,26 @@ void turn_polled(uint64_t polled_ns)
 
 /* Parts within parts: the time of the inner one isn't the outer one's as well.
  */
-static enum turn_part longest_part(void)
+static enum loop_timer_part longest_part(void)
 {
-    enum turn_part longest = TURN_OTHER;
+    enum loop_timer_part longest = TURN_OTHER;
 
     for (int i = 0; i < TURN_PARTS_N; i++)
         if (turn.spent_ns[i] > turn.spent_ns[longest])
-            longest = (enum turn_part)i;
+            longest = (enum loop_timer_part)i;
     return longest;
 }
 
 /* A part that had the processor all the time has too much to do; one that was
  * preempted had to share it; one that was blocked waited for a lock or for the
  * disk. What was before the first part isn't in these. */
-static void tell_long_turn(uint64_t now_ns, uint64_t took_ns,
-                           enum turn_part part)
+static void log_long_turn(uint64_t now_ns, uint64_t took_ns,
+                          enum loop_timer_part part)
 {
     struct usage usage;
 
-    if (turn.told_ns != 0 && now_ns - turn.told_ns < TELL_EVERY_NS) {
-        turn.untold++;
+    if (turn.logged_at_ns != 0 && now_ns - turn.logged_at_ns < LOG_EVERY_NS) {
+        turn.suppressed++;
         return;
     }
     usage = usage_at(now_ns);
@@ -165,12 +165,12 @@ static void tell_long_turn(uint64_t now_ns, uint64_t took_ns,
              LOG_NS("processor-time", usage.cpu_ns - turn.usage.cpu_ns),
              LOG_U64("preempted", usage.preempted - turn.usage.preempted),
              LOG_U64("blocked", usage.blocked - turn.usage.blocked),
-             LOG_U64("others-since-last-told", turn.untold));
-    turn.told_ns = now_ns;
-    turn.untold = 0;
+             LOG_U64("others-since-last-told", turn.suppressed));
+    turn.logged_at_ns = now_ns;
+    turn.suppressed = 0;
 }
 
-void turn_end(void)
+void loop_timer_end(void)
 {
     uint64_t now_ns;
     uint64_t took_ns;
@@ -188,9 +188,9 @@ void turn_end(void)
         metric_set(turn.longest, took_s);
     }
     if (took_ns >= LONG_NS) {
-        enum turn_part part = longest_part();
+        enum loop_timer_part part = longest_part();
         metric_inc(turn.longs[part]);
-        tell_long_turn(now_ns, took_ns, part);
+        log_long_turn(now_ns, took_ns, part);
     }
     turn.began_ns = 0;
     turn.part = TURN_OTHER;

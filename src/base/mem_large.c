@@ -21,7 +21,7 @@ static void *free_in_pieces(void *ptr)
     for (size_t at = PIECE_BYTES - (uintptr_t)ptr % PIECE_BYTES;
          at + PIECE_BYTES <= size; at += PIECE_BYTES) {
         (void)madvise((uint8_t *)ptr + at, PIECE_BYTES, MADV_DONTNEED);
-        thread_give_way();
+        thread_yield();
     }
     free(ptr);
     return NULL;

@@ -14,19 +14,21 @@
 #define LINE_EVERY_NS UINT64_C(5000000000)
 #define BAR_COLUMNS 30
 
-enum headway_way headway_way(enum headway_way otherwise)
+enum progress_meter_style progress_meter_style(
+    enum progress_meter_style otherwise)
 {
-    return isatty(STDERR_FILENO) ? HEADWAY_BAR : otherwise;
+    return isatty(STDERR_FILENO) ? PROGRESS_METER_BAR : otherwise;
 }
 
-void headway_begin(struct headway *p, enum headway_way way, const char *what)
+void progress_meter_begin(struct progress_meter *p,
+                          enum progress_meter_style style, const char *what)
 {
     uint64_t now = clock_mono_ns();
 
-    *p = (struct headway){way, what, now, now, 0};
+    *p = (struct progress_meter){style, what, now, now, 0};
 }
 
-unsigned headway_percent(uint64_t done, uint64_t total)
+unsigned progress_meter_percent(uint64_t done, uint64_t total)
 {
     if (done >= total)
         return 100;
@@ -50,18 +52,18 @@ static uint64_t per_second(uint64_t records, uint64_t took_ns)
                         : (uint64_t)((double)records * 1e9 / (double)took_ns);
 }
 
-void headway_text(char *out, size_t size, uint64_t done, uint64_t total,
-                  uint64_t records, uint64_t took_ns)
+void progress_meter_text(char *out, size_t size, uint64_t done, uint64_t total,
+                         uint64_t records, uint64_t took_ns)
 {
     (void)snprintf(
         out, size,
         "%u %%, %" PRIu64 " records, %" PRIu64 "/s, %" PRIu64 " s left",
-        headway_percent(done, total), records, per_second(records, took_ns),
-        seconds_left(done, total, took_ns));
+        progress_meter_percent(done, total), records,
+        per_second(records, took_ns), seconds_left(done, total, took_ns));
 }
 
 /* Drawn over the one before, which may have been longer. */
-static void draw_line(struct headway *p, const char *line)
+static void draw_line(struct progress_meter *p, const char *line)
 {
     size_t len = strlen(line);
     int pad = p->drawn > len ? (int)(p->drawn - len) : 0;
@@ -71,7 +73,8 @@ static void draw_line(struct headway *p, const char *line)
     p->drawn = len;
 }
 
-static void draw_bar(struct headway *p, unsigned percent, const char *text)
+static void draw_bar(struct progress_meter *p, unsigned percent,
+                     const char *text)
 {
     char bar[BAR_COLUMNS + 1];
     char line[256];
@@ -83,34 +86,36 @@ static void draw_bar(struct headway *p, unsigned percent, const char *text)
     draw_line(p, line);
 }
 
-void headway_at(struct headway *p, uint64_t done, uint64_t total,
-                uint64_t records)
+void progress_meter_at(struct progress_meter *p, uint64_t done, uint64_t total,
+                       uint64_t records)
 {
-    uint64_t every = p->way == HEADWAY_BAR ? BAR_EVERY_NS : LINE_EVERY_NS;
-    uint64_t now = p->way == HEADWAY_SILENT ? 0 : clock_mono_ns();
+    uint64_t every =
+        p->style == PROGRESS_METER_BAR ? BAR_EVERY_NS : LINE_EVERY_NS;
+    uint64_t now = p->style == PROGRESS_METER_SILENT ? 0 : clock_mono_ns();
     uint64_t took = now - p->began_ns;
     char text[128];
 
     /* Callers say it for every thousandth record, and a terminal is slow. */
-    if (p->way == HEADWAY_SILENT || now - p->told_ns < every)
+    if (p->style == PROGRESS_METER_SILENT || now - p->logged_at_ns < every)
         return;
-    p->told_ns = now;
-    headway_text(text, sizeof(text), done, total, records, took);
-    if (p->way == HEADWAY_BAR)
-        draw_bar(p, headway_percent(done, total), text);
-    else if (p->way == HEADWAY_LINES)
+    p->logged_at_ns = now;
+    progress_meter_text(text, sizeof(text), done, total, records, took);
+    if (p->style == PROGRESS_METER_BAR)
+        draw_bar(p, progress_meter_percent(done, total), text);
+    else if (p->style == PROGRESS_METER_LINES)
         (void)fprintf(stderr, "%s: %s\n", p->what, text);
     else
-        log_info(p->what, LOG_U64("percent", headway_percent(done, total)),
+        log_info(p->what,
+                 LOG_U64("percent", progress_meter_percent(done, total)),
                  LOG_U64("records", records),
                  LOG_U64("records-per-second", per_second(records, took)),
                  LOG_NS("took", took),
                  LOG_NS("left", seconds_left(done, total, took) * NS_PER_S));
 }
 
-void headway_end(struct headway *p)
+void progress_meter_end(struct progress_meter *p)
 {
-    if (p->way != HEADWAY_BAR || p->drawn == 0)
+    if (p->style != PROGRESS_METER_BAR || p->drawn == 0)
         return;
     draw_line(p, "");
     (void)fputc('\r', stderr);

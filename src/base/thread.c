@@ -13,7 +13,7 @@
 #define NICE 5
 /* On two processors others get 1.4 ms at a time. Still shorter slices cost
  * processor time under load, for switches, and gain nothing. */
-#define PROMPT_SLICE_NS (NS_PER_MS / 2)
+#define LOW_LATENCY_SLICE_NS (NS_PER_MS / 2)
 /* Nobody has more than 3 ms unasked. */
 #define PATIENT_SLICE_NS (10 * NS_PER_MS)
 
@@ -43,12 +43,12 @@ static void set_slices(uint32_t policy, uint64_t ns)
     (void)syscall(SYS_sched_setattr, 0, &s, 0);
 }
 
-void thread_be_prompt(void)
+void thread_set_low_latency(void)
 {
-    set_slices(SCHED_OTHER, PROMPT_SLICE_NS);
+    set_slices(SCHED_OTHER, LOW_LATENCY_SLICE_NS);
 }
 
-void thread_stand_back(void)
+void thread_set_background(void)
 {
     /* SCHED_BATCH keeps it from preempting the loop when it wakes up, the nice
      * value gives it less where both want the processor. */

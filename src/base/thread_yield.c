@@ -7,7 +7,7 @@
 #include <sched.h>
 
 /* A put has seven threads wake up, one after the other. */
-#define GIVE_WAY_EVERY_NS (NS_PER_MS / 10)
+#define YIELD_EVERY_NS (NS_PER_MS / 10)
 /* Who keeps the processor for longer has no small request to answer. */
 #define BRIEF_NS NS_PER_MS
 /* A busy program takes a whole slice each time: beside it this thread would get a
@@ -17,7 +17,7 @@
  * one now and then. */
 #define FORGIVEN_NS (STAY_TIMES * 25 * NS_PER_MS)
 
-void thread_give_way(void)
+void thread_yield(void)
 {
     static _Thread_local uint64_t next_ns;
     static _Thread_local uint64_t
@@ -29,7 +29,7 @@ void thread_give_way(void)
         return;
     (void)sched_yield();
     now_ns = clock_mono_ns();
-    next_ns = now_ns + GIVE_WAY_EVERY_NS;
+    next_ns = now_ns + YIELD_EVERY_NS;
     if (even_ns < before_ns)
         even_ns = before_ns;
     if (now_ns - before_ns > BRIEF_NS)

@@ -77,9 +77,9 @@ void node_put_version(const struct node *node, struct buf *out)
     members_put_version(&node->members, out);
 }
 
-void node_survey(struct node *node, struct node_survey *survey)
+void node_status_poll(struct node *node, struct node_status_poll *poll)
 {
-    members_survey(&node->members, survey);
+    members_status_poll(&node->members, poll);
 }
 
 void node_put_status(const struct node *node, struct buf *out)
@@ -87,14 +87,16 @@ void node_put_status(const struct node *node, struct buf *out)
     members_put_status(&node->members, out);
 }
 
-void node_send_errand(struct node *node, struct node_errand *errand)
+void node_send_admin_request(struct node *node,
+                             struct node_admin_request *admin)
 {
-    members_send_errand(&node->members, errand);
+    members_send_admin_request(&node->members, admin);
 }
 
-void node_cancel_errand(struct node *node, struct node_errand *errand)
+void node_cancel_admin_request(struct node *node,
+                               struct node_admin_request *admin)
 {
-    members_cancel_errand(&node->members, errand);
+    members_cancel_admin_request(&node->members, admin);
 }
 
 void node_renew(struct node *node, struct node_renewal *renewal)
@@ -127,7 +129,7 @@ struct node_status node_status(const struct node *node)
         .applied_index = atomic_load(&status->applied),
         .is_leader = atomic_load(&status->is_leader),
         .is_learner = atomic_load(&node->members.is_learner),
-        .is_ready = atomic_load(&node->upkeep.published),
+        .is_ready = atomic_load(&node->maintenance.published),
         .quota_bytes = node->domain.quota_bytes,
     };
 }

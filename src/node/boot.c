@@ -269,7 +269,7 @@ static int open_all(struct node *node, struct cluster_start *start,
         err = open_log(node, start, msg);
     if (err == 0 && config->initial_check && start->self == 0 &&
         !config->force_new_cluster)
-        err = upkeep_check_initially(&node->upkeep, msg);
+        err = maintenance_check_initially(&node->maintenance, msg);
     if (err < 0)
         return err;
     domain_start(&node->domain);

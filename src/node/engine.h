@@ -39,7 +39,7 @@ struct engine_hooks {
     /* Raft's messages for other members, which are taken over. */
     void (*send)(void *arg, struct raft_message *messages, size_t n);
     /* An entry is committed, and is applied before this returns. Whoever waits
-     * for it is found by engine_waiting, and answered by engine_answer. */
+     * for it is found by engine_waiting, and answered by engine_respond. */
     void (*apply)(void *arg, const struct raft_entry *entry, uint64_t now_ns);
     /* All that one update of Raft's has committed is applied. */
     void (*applied)(void *arg);
@@ -145,7 +145,7 @@ struct leadership {
 };
 
 /* fast_failover.c */
-struct succession {
+struct fast_failover {
     uv_timer_t timer;
     uint64_t term; /* that of the leader that has died */
     unsigned tries;
@@ -222,7 +222,7 @@ struct engine {
     struct reads reads;
     struct freshness freshness;
     struct leadership leadership;
-    struct succession succession;
+    struct fast_failover fast_failover;
     struct engine_status status;
     struct engine_metrics metrics;
 };
@@ -298,11 +298,11 @@ struct node_request *engine_waiting(const struct engine *engine,
 struct node_request *engine_waiting_for(const struct engine *engine,
                                         uint64_t id);
 /* It is applied, with that answer, whose bytes are taken. */
-void engine_answer(struct engine *engine, struct node_request *request, int err,
-                   struct buf *body);
-/* As engine_answer, but it is the caller who calls `done`, later. */
-void engine_answer_later(struct engine *engine, struct node_request *request,
-                         struct buf *body);
+void engine_respond(struct engine *engine, struct node_request *request,
+                    int err, struct buf *body);
+/* As engine_respond, but it is the caller who calls `done`, later. */
+void engine_respond_later(struct engine *engine, struct node_request *request,
+                          struct buf *body);
 
 /* ---- internal_request.c: what the member itself proposes ---- */
 

@@ -18,7 +18,7 @@ struct compacted {
     int err;
 };
 
-static void answer_compacted(struct node_task *task)
+static void respond_compacted(struct node_task *task)
 {
     struct compacted *c = container_of(task, struct compacted, task);
 
@@ -45,7 +45,7 @@ static struct compacted *await_compaction(struct node *node,
         return NULL;
     c = mem_alloc(sizeof(*c));
     *c = (struct compacted){
-        .task.run = answer_compacted, .node = node, .request = request};
+        .task.run = respond_compacted, .node = node, .request = request};
     return c;
 }
 
@@ -75,13 +75,13 @@ static void apply_normal(struct node *node, const struct raft_entry *entry,
     if (!result.deferred)
         free(c);
     if (result.over_quota)
-        upkeep_raise_alarm(&node->upkeep, ALARM_NOSPACE);
+        maintenance_raise_alarm(&node->maintenance, ALARM_NOSPACE);
     if (result.membership)
         members_changed(&node->members);
     if (request != NULL && result.deferred)
-        engine_answer_later(engine, request, &result.body);
+        engine_respond_later(engine, request, &result.body);
     else if (request != NULL)
-        engine_answer(engine, request, result.err, &result.body);
+        engine_respond(engine, request, result.err, &result.body);
     buf_close(&result.body);
 }
 
@@ -154,11 +154,11 @@ static void hook_tick(void *arg, uint64_t now_ns)
     members_check_forwards(&node->members, now_ns);
     members_check_removed(&node->members, now_ns);
     members_check_versions(&node->members, now_ns);
-    upkeep_check(&node->upkeep, now_ns);
-    turn_part(TURN_LEASES);
+    maintenance_check(&node->maintenance, now_ns);
+    loop_timer_part(TURN_LEASES);
     if (node->engine.role == RAFT_LEADER)
         leases_check_expiry(&node->leases, now_ns);
-    turn_part(TURN_DUTIES);
+    loop_timer_part(TURN_DUTIES);
 }
 
 /* ---- the other members ---- */
@@ -251,7 +251,7 @@ static void hook_corrupt(void *arg)
 
     /* While the member is being opened there is no log yet to say it in. */
     if (node->domain.apply != NULL)
-        upkeep_raise_alarm(&node->upkeep, ALARM_CORRUPT);
+        maintenance_raise_alarm(&node->maintenance, ALARM_CORRUPT);
 }
 
 const struct domain_hooks node_domain_hooks = {

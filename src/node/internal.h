@@ -31,7 +31,7 @@ struct node {
     struct members members;
     struct leases leases;
     struct snapshots snapshots;
-    struct upkeep upkeep;
+    struct maintenance maintenance;
     struct peer_api peer_api;
 
     void (*closed)(void *arg);

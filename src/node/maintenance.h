@@ -1,14 +1,14 @@
 /* What a member does by itself: publishes its name, raises alarms, compacts,
  * and compares what it stores with the others. */
-#ifndef CHORAD_NODE_UPKEEP_H
-#define CHORAD_NODE_UPKEEP_H
+#ifndef CHORAD_NODE_MAINTENANCE_H
+#define CHORAD_NODE_MAINTENANCE_H
 
 #include "node/members.h"
 
 struct compactor;
 struct corrupt_check;
 
-struct upkeep {
+struct maintenance {
     const struct node_config *config;
     struct engine *engine;
     struct domain *domain;
@@ -29,27 +29,29 @@ struct upkeep {
 
 /* ---- maintenance.c ---- */
 
-void upkeep_open(struct upkeep *upkeep, uint64_t now_ns);
-void upkeep_close(struct upkeep *upkeep);
+void maintenance_open(struct maintenance *maintenance, uint64_t now_ns);
+void maintenance_close(struct maintenance *maintenance);
 /* Whatever of it is due. */
-void upkeep_check(struct upkeep *upkeep, uint64_t now_ns);
+void maintenance_check(struct maintenance *maintenance, uint64_t now_ns);
 
 /* ---- publish.c ---- */
 
 /* Proposes this member's name and URLs until that is through; the config's
  * `ready` follows. */
-void upkeep_publish(struct upkeep *upkeep);
+void maintenance_publish(struct maintenance *maintenance);
 
 /* ---- raise_alarm.c ---- */
 
 /* An alarm of this member, through the log, unless it is raised already. Any
  * thread. */
-void upkeep_raise_alarm(struct upkeep *upkeep, enum alarm_type type);
+void maintenance_raise_alarm(struct maintenance *maintenance,
+                             enum alarm_type type);
 
 /* ---- corrupt.c ---- */
 
 /* Before a start: blocks; ERR_CORRUPT: another member's hash differs from this
  * one's. */
-int upkeep_check_initially(struct upkeep *upkeep, struct errmsg *msg);
+int maintenance_check_initially(struct maintenance *maintenance,
+                                struct errmsg *msg);
 
 #endif

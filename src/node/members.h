@@ -32,7 +32,7 @@ struct members {
     uint64_t conf_index;    /* of the newest configuration change */
     atomic_bool is_learner; /* this member */
     bool removed;           /* from the cluster: about to stop */
-    bool removed_told;
+    bool removed_notified;
     uint64_t removed_ns;
 
     struct version_poll *version_poll; /* under way, or NULL */
@@ -75,13 +75,13 @@ struct forward {
     const char *content_type;
     const char *authorization; /* or NULL */
     struct buf body;           /* goes with the forward */
-    size_t answer_max;
+    size_t response_max;
     void *arg;
     /* This member leads itself: true ends it, false waits on. */
     bool (*local)(struct forward *forward);
     /* The leader has answered: true ends it, false tries again. */
-    bool (*answered)(struct forward *forward, unsigned status,
-                     struct bytes body);
+    bool (*responded)(struct forward *forward, unsigned status,
+                      struct bytes body);
     /* Ends it: ERR_TIMEOUT, ERR_NO_LEADER, ERR_STOPPED. */
     void (*failed)(struct forward *forward, int err);
 
@@ -112,11 +112,11 @@ struct ask_all {
     const char *path;
     const char *content_type; /* or NULL */
     struct bytes body;
-    size_t answer_max;
+    size_t response_max;
     uint64_t timeout_ms; /* 0: that of requests */
     /* Once for each of them. */
-    void (*answered)(struct ask_all *ask, uint64_t id, int err, unsigned status,
-                     struct bytes body);
+    void (*responded)(struct ask_all *ask, uint64_t id, int err,
+                      unsigned status, struct bytes body);
     /* All have answered, or can't; maybe from inside. May free it. */
     void (*ended)(struct ask_all *ask);
 
@@ -128,14 +128,17 @@ void members_ask_all(struct members *members, struct ask_all *ask);
 
 /* ---- status_poll.c: how they are ---- */
 
-void members_survey(struct members *members, struct node_survey *survey);
+void members_status_poll(struct members *members,
+                         struct node_status_poll *poll);
 /* What answers GET /chorad/status. */
 void members_put_status(const struct members *members, struct buf *out);
 
-/* ---- errand.c: what another member is to do ---- */
+/* ---- admin_request.c: what another member is to do ---- */
 
-void members_send_errand(struct members *members, struct node_errand *errand);
-void members_cancel_errand(struct members *members, struct node_errand *errand);
+void members_send_admin_request(struct members *members,
+                                struct node_admin_request *admin);
+void members_cancel_admin_request(struct members *members,
+                                  struct node_admin_request *admin);
 
 /* ---- version.c, downgrade.c: the cluster's version ---- */
 

@@ -22,10 +22,10 @@ static void tie_parts(struct node *node)
                                          .engine = engine,
                                          .domain = domain,
                                          .members = members};
-    node->upkeep = (struct upkeep){.config = config,
-                                   .engine = engine,
-                                   .domain = domain,
-                                   .members = members};
+    node->maintenance = (struct maintenance){.config = config,
+                                             .engine = engine,
+                                             .domain = domain,
+                                             .members = members};
     node->peer_api = (struct peer_api){.engine = engine,
                                        .domain = domain,
                                        .members = members,
@@ -48,7 +48,7 @@ static void set_engine_config(struct node *node)
 
 static void free_node(struct node *node)
 {
-    upkeep_close(&node->upkeep);
+    maintenance_close(&node->maintenance);
     engine_free(&node->engine);
     free(node);
 }
@@ -72,13 +72,13 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
         free_node(node);
         return err;
     }
-    upkeep_open(&node->upkeep, clock_mono_ns());
+    maintenance_open(&node->maintenance, clock_mono_ns());
     members_metrics_open(&node->members);
     leases_open(&node->leases);
     engine_start(&node->engine);
     members_changed(&node->members);
     /* Its answer says that the member has caught up: `ready` waits for it. */
-    upkeep_publish(&node->upkeep);
+    maintenance_publish(&node->maintenance);
     *out = node;
     return 0;
 }

@@ -54,10 +54,10 @@ static void on_snapshot(void *arg, struct peers_request *request,
     (void)snprintf(end, sizeof(end), "%s/snap", dir);
     if (rename(path, place) != 0 || file_sync_dir(end, NULL) != 0) {
         (void)unlink(path);
-        peers_answer(request, 500, NULL, bytes_of(NULL, 0));
+        peers_respond(request, 500, NULL, bytes_of(NULL, 0));
         return;
     }
-    peers_answer(request, 204, NULL, bytes_of(NULL, 0));
+    peers_respond(request, 204, NULL, bytes_of(NULL, 0));
     told = true;
     (void)dprintf(1, "told\n");
     (void)snprintf(end, sizeof(end), "%s/end", dir);

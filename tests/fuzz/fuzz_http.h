@@ -48,8 +48,8 @@ static void fuzz_answer(struct fuzz_exchange *e)
         http_send(e->x, bytes_of(much, sizeof(much)));
         http_end(e->x);
     } else {
-        http_answer(e->x, &(struct http_answer){.status = 200,
-                                                .body = bytes_of(much, 9)});
+        http_respond(e->x, &(struct http_response){.status = 200,
+                                                   .body = bytes_of(much, 9)});
     }
 }
 
@@ -71,7 +71,7 @@ static void fuzz_head(struct http_exchange *x)
         http_take_body(x, fuzz_says(x, 'e') ? HTTP_ENDLESS : 100);
     e->begun = fuzz_says(x, 'b');
     if (e->begun)
-        http_begin(x, &(struct http_answer){.status = 200});
+        http_begin(x, &(struct http_response){.status = 200});
     e->paused = e->taken && fuzz_says(x, 'p');
     if (e->paused)
         http_pause_body(x);

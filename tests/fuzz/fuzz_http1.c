@@ -203,7 +203,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     for (int i = 0; i < 4 && !list_is_empty(&fake.shard.all); i++)
         uv_run(&fake.shard.loop, UV_RUN_NOWAIT);
     shard_abort_connections(&fake.shard);
-    connection_bury(&fake.shard, UINT64_MAX);
+    connection_destroy(&fake.shard, UINT64_MAX);
     CHECK(list_is_empty(&fake.shard.all) && list_is_empty(&fuzz_exchanges));
     uv_run(&fake.shard.loop, UV_RUN_NOWAIT);
     return 0;

@@ -10,14 +10,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
 
 static void read_store(struct bytes json)
 {
-    struct roster m = {0};
+    struct membership m = {0};
     struct errmsg msg = {""};
     int err = v2_store_read(json, &m, &msg);
 
     CHECK(err == 0 || msg.text[0] != '\0');
     for (size_t i = 0; i < m.n; i++)
         free(cluster_member_json(&m.members[i]));
-    roster_close(&m);
+    membership_close(&m);
 }
 
 static void read_file(struct bytes file)
@@ -43,7 +43,7 @@ static void read_inner(struct bytes inner)
 
 static void apply_entries(struct bytes in)
 {
-    struct roster m = {0};
+    struct membership m = {0};
 
     while (in.len >= 2) {
         struct raft_entry entry = {
@@ -51,10 +51,10 @@ static void apply_entries(struct bytes in)
 
         if (entry.len > in.len - 2)
             entry.len = (uint32_t)(in.len - 2);
-        (void)roster_apply(&m, &entry);
+        (void)membership_apply(&m, &entry);
         in = bytes_of(in.data + 2 + entry.len, in.len - 2 - entry.len);
     }
-    roster_close(&m);
+    membership_close(&m);
 }
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)

@@ -36,7 +36,7 @@ static void on_snapshot(void *arg, struct peers_request *request,
     (void)arg;
     CHECK(m->type == RAFT_MSG_SNAP && m->snapshot);
     CHECK(unlink(path) == 0);
-    peers_answer(request, 204, NULL, bytes_of(NULL, 0));
+    peers_respond(request, 204, NULL, bytes_of(NULL, 0));
 }
 
 static void on_peer(void *arg, uint64_t id)
@@ -67,7 +67,7 @@ static void on_route(void *arg, struct peers_request *request,
                      const struct peers_query *query)
 {
     (void)arg;
-    peers_answer(request, 200, "text/plain", query->body);
+    peers_respond(request, 200, "text/plain", query->body);
 }
 
 static const struct peers_route routes[] = {

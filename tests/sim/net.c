@@ -28,7 +28,7 @@ struct peers {
     struct known known[PEERS_MAX];
     size_t known_count;
     bool closed;
-    bool told_removed;
+    bool notified_removed;
 };
 
 struct net_faults net_faults;
@@ -293,10 +293,10 @@ void net_reset(unsigned slot, uint64_t id, unsigned other, uint64_t other_id)
 /* Who was removed for good hears of it from those who know. */
 static void check_removed(struct peers *from, const struct peers *to)
 {
-    if (from->told_removed ||
+    if (from->notified_removed ||
         !to->config.is_removed(to->config.arg, from->config.member_id))
         return;
-    from->told_removed = true;
+    from->notified_removed = true;
     sim_at(2 * net_faults.delay_ns + SIM_MS, from->life, tell_removed, from);
 }
 
@@ -650,8 +650,8 @@ static void call_arrives(void *arg)
     found->handle(r->to->config.arg, r, &query);
 }
 
-void peers_answer(struct peers_request *request, unsigned status,
-                  const char *content_type, struct bytes body)
+void peers_respond(struct peers_request *request, unsigned status,
+                   const char *content_type, struct bytes body)
 {
     (void)content_type;
     if (request->arriving != NULL) {

@@ -215,7 +215,7 @@ WRAP(void, core_leader_read_index, struct raft *r, const struct raft_message *m)
         asks->read_round = r->reads.round + 1;
     if (chosen == READ_LATE && readonly_is_due(&r->reads)) {
         r->reads.items[r->reads.count - 1].round = r->reads.round;
-        core_answer_reads(r);
+        core_respond_to_reads(r);
     }
 }
 

@@ -231,7 +231,7 @@ void store_hurry(struct store *store)
     (void)store;
 }
 
-void store_rest(const struct store *store, uint64_t *since_ns)
+void store_throttle(const struct store *store, uint64_t *since_ns)
 {
     (void)store;
     (void)since_ns;

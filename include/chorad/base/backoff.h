@@ -18,6 +18,6 @@ void backoff_note_sync(uint64_t took_ns, uint64_t now_ns);
 bool backoff_others_write(uint64_t now_ns);
 
 /* How long to rest after that much work; 0 where nobody writes. Any thread. */
-uint64_t backoff_rest_ns(uint64_t worked_ns, uint64_t now_ns);
+uint64_t backoff_throttle_ns(uint64_t worked_ns, uint64_t now_ns);
 
 #endif

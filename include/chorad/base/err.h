@@ -129,7 +129,7 @@
     XX(PASSWORD_ZERO, -220, 3, "chorad: a password can't contain a zero byte") \
     XX(NAME_TOO_LONG, -221, 3,                                                 \
        "chorad: the name of a user or role is longer than 511 bytes")          \
-    XX(ANSWER_TOO_LONG, -222, 8,                                               \
+    XX(RESPONSE_TOO_LONG, -222, 8,                                             \
        "chorad: done, but what was to be read for the answer is too much")
 
 enum chorad_err {

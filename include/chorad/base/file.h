@@ -50,7 +50,7 @@ int file_remove_tree(const char *path, struct errmsg *msg);
  * and with pauses: the removal of a large file in one go holds up all else that
  * is written to the file system. Leaves the rest to the close when `stop`,
  * unless NULL, becomes true. Blocks. */
-void file_dissolve(int fd, const atomic_bool *stop);
+void file_truncate_gradually(int fd, const atomic_bool *stop);
 
 /* Removes a file in that way. Fine if there is none. */
 int file_remove_slowly(const char *path, const atomic_bool *stop,

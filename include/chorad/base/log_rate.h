@@ -14,8 +14,8 @@
 /* Of one kind of line, for all threads; zeroed. */
 struct log_rate {
     _Atomic uint64_t second;
-    _Atomic uint64_t said;
-    _Atomic uint64_t untold;
+    _Atomic uint64_t reported;
+    _Atomic uint64_t suppressed;
 };
 
 /* Whether this one may be written now; then *others is how many weren't since

@@ -2,15 +2,15 @@
  * Nothing else of the loop's goes on meanwhile: heartbeats, above all.
  *
  *    poll | part | part | ... | part | poll
- *         ^ the first turn_part      ^ turn_end
+ *         ^ the first loop_timer_part      ^ loop_timer_end
  *
  * A turn of 50 ms is one too many: the log says so, once a second at most, and
  * names the part that took most of it.
  *
- * All of it is of the calling thread; on one that turn_open wasn't called on
+ * All of it is of the calling thread; on one that loop_timer_open wasn't called on
  * the rest does nothing. */
-#ifndef CHORAD_BASE_TURN_H
-#define CHORAD_BASE_TURN_H
+#ifndef CHORAD_BASE_LOOP_TIMER_H
+#define CHORAD_BASE_LOOP_TIMER_H
 
 #include <stdint.h>
 
@@ -31,7 +31,7 @@
     X(LEASES, "leases")                                                        \
     X(CONNECTIONS, "connections")
 
-enum turn_part {
+enum loop_timer_part {
 #define X(name, text) TURN_##name,
     TURN_PARTS(X)
 #undef X
@@ -41,13 +41,13 @@ enum turn_part {
 /* The calling thread's turns are measured from now on, on the metrics page:
  * chorad_loop_turn_seconds, chorad_loop_longest_turn_seconds and
  * chorad_loop_long_turns_total. */
-void turn_open(void);
+void loop_timer_open(void);
 /* This part has its turn; returns the one that had it, to be given back to. */
-enum turn_part turn_part(enum turn_part part);
+enum loop_timer_part loop_timer_part(enum loop_timer_part part);
 /* The loop has polled, and did something since that time at the latest: for
  * what no part was named. In ns, as clock_mono_ns. */
-void turn_polled(uint64_t polled_ns);
+void loop_timer_polled(uint64_t polled_ns);
 /* The loop is about to poll. */
-void turn_end(void);
+void loop_timer_end(void);
 
 #endif

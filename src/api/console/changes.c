@@ -54,7 +54,7 @@ static int add_side_key(void *arg, const struct mvcc_kv *kv)
     side->page[side->n++] =
         (struct side_key){side->keys.len, kv->key.len, kv->mod_rev};
     buf_append(&side->keys, kv->key.data, kv->key.len);
-    return side->n == PAGE_KEYS || side->keys.len > ANSWER_KEY_BYTES
+    return side->n == PAGE_KEYS || side->keys.len > RESPONSE_KEY_BYTES
                ? MVCC_ENOUGH
                : 0;
 }
@@ -103,7 +103,7 @@ struct stored {
     int64_t lease;
 };
 
-static int say_moment(void *arg, const struct mvcc_kv *kv)
+static int json_out_moment(void *arg, const struct mvcc_kv *kv)
 {
     struct stored *stored = arg;
     struct mvcc_fields fields;
@@ -111,7 +111,7 @@ static int say_moment(void *arg, const struct mvcc_kv *kv)
 
     if (err < 0)
         return err;
-    say_version(stored->row, kv);
+    json_out_version(stored->row, kv);
     stored->lease = fields.lease;
     buf_append(stored->value, fields.value.data, fields.value.len);
     return 0;
@@ -123,32 +123,32 @@ static int read_moment(struct job *job, struct bytes key, int64_t rev,
     struct mvcc_range range = {.key = key, .rev = rev, .want = MVCC_RECORDS};
     struct mvcc_range_result result;
 
-    return mvcc_range(job->reader, &range, say_moment, stored, &result);
+    return mvcc_range(job->reader, &range, json_out_moment, stored, &result);
 }
 
 /* The key is there at either moment, or at both. */
-static int say_difference(struct job *job, struct changes *changes,
-                          struct bytes key, bool was, bool is)
+static int json_out_difference(struct job *job, struct changes *changes,
+                               struct bytes key, bool was, bool is)
 {
-    struct json_object *row = say_item(changes->items);
+    struct json_object *row = json_out_item(changes->items);
     struct buf values[2] = {{0}};
     struct stored before = {.value = &values[0]};
     struct stored after = {.value = &values[1]};
     int err = 0;
 
-    say_bytes(row, "k", "k64", key);
+    json_out_bytes(row, "k", "k64", key);
     if (was) {
-        before.row = say_object(row, "was");
+        before.row = json_out_object(row, "was");
         err = read_moment(job, key, changes->was.rev, &before);
     }
     if (is && err == 0) {
-        after.row = say_object(row, "is");
+        after.row = json_out_object(row, "is");
         err = read_moment(job, key, changes->is.rev, &after);
     }
     if (was && is && before.lease == after.lease &&
         bytes_cmp(bytes_of(values[0].data, values[0].len),
                   bytes_of(values[1].data, values[1].len)) == 0)
-        say_true(row, "same", true);
+        json_out_true(row, "same", true);
     buf_close(&values[0]);
     buf_close(&values[1]);
     changes->left--;
@@ -168,7 +168,7 @@ static int compare_next(struct job *job, struct changes *changes)
     int err = 0;
 
     if (order != 0 || was->page[was->i].mod != is->page[is->i].mod)
-        err = say_difference(job, changes, key, order <= 0, order >= 0);
+        err = json_out_difference(job, changes, key, order <= 0, order >= 0);
     changes->last.len = 0;
     buf_append(&changes->last, key.data, key.len);
     was->i += order <= 0;
@@ -218,15 +218,15 @@ static int begin_changes(struct job *job)
         (uint64_t)ask_number(job, "budget_ms", budget) * NS_PER_MS;
     if (job->err < 0)
         return job->err;
-    say_int(job->answer, "from", changes->was.rev);
-    say_int(job->answer, "to", changes->is.rev);
-    changes->items = say_list(job->answer, "items");
+    json_out_int(job->response, "from", changes->was.rev);
+    json_out_int(job->response, "to", changes->is.rev);
+    changes->items = json_out_list(job->response, "items");
     return 0;
 }
 
 static bool has_room(const struct changes *changes)
 {
-    return changes->left > 0 && changes->bytes <= ANSWER_KEY_BYTES;
+    return changes->left > 0 && changes->bytes <= RESPONSE_KEY_BYTES;
 }
 
 int changes_run(struct job *job)
@@ -256,10 +256,10 @@ int changes_run(struct job *job)
         !ended && has_room(changes) && clock_mono_ns() < changes->end_ns;
     if (err < 0 || job->goes_on)
         return err;
-    say_int(job->answer, "scanned", changes->scanned);
+    json_out_int(job->response, "scanned", changes->scanned);
     if (!ended)
-        say_bytes(job->answer, "next", "next64",
-                  bytes_of(changes->last.data, changes->last.len));
+        json_out_bytes(job->response, "next", "next64",
+                       bytes_of(changes->last.data, changes->last.len));
     return 0;
 }
 

@@ -20,12 +20,12 @@ int samples_run(struct job *job)
         return job->err;
     span = samples_since(samples, (unsigned)step, after);
     points = arena_alloc(&job->arena, span.n * sizeof(*points));
-    say_int(job->answer, "step", step);
-    say_int(job->answer, "end", span.end_ms);
-    series = say_object(job->answer, "series");
+    json_out_int(job->response, "step", step);
+    json_out_int(job->response, "end", span.end_ms);
+    series = json_out_object(job->response, "series");
     for (size_t i = 0; i < FIGURES_N; i++) {
         samples_copy(samples, &span, (enum figure)i, points);
-        say_numbers(series, figure_name((enum figure)i), points, span.n);
+        json_out_numbers(series, figure_name((enum figure)i), points, span.n);
     }
     return 0;
 }

@@ -10,7 +10,7 @@
 #define CONSOLE_URLS_MAX 8
 
 /* What one has answered. */
-struct told {
+struct member_status {
     bool reachable;
     uint64_t after_ns;
     struct bytes status; /* of chorad's; empty: none */
@@ -18,10 +18,10 @@ struct told {
 };
 
 struct census {
-    struct node_survey survey;
+    struct node_status_poll poll;
     struct job *job;
-    struct cluster_member *members; /* copies */
-    struct told *told;              /* of each of them */
+    struct cluster_member *members;      /* copies */
+    struct member_status *member_status; /* of each of them */
     size_t n;
     struct alarm alarms[ALARMS_MAX];
     size_t n_alarms;
@@ -34,33 +34,33 @@ static struct bytes keep_bytes(struct job *job, struct bytes b)
     return bytes_of(arena_dup(&job->arena, b.data, b.len), b.len);
 }
 
-static void on_told(struct node_survey *survey, uint64_t id, uint64_t after_ns,
-                    struct bytes json)
+static void on_status(struct node_status_poll *poll, uint64_t id,
+                      uint64_t after_ns, struct bytes json)
 {
-    struct census *census = container_of(survey, struct census, survey);
+    struct census *census = container_of(poll, struct census, poll);
     static const char own[] = "{\"server\"";
 
     for (size_t i = 0; i < census->n; i++) {
-        struct told *told = &census->told[i];
+        struct member_status *member_status = &census->member_status[i];
 
         if (census->members[i].id != id)
             continue;
-        if (!told->reachable || after_ns < told->after_ns)
-            told->after_ns = after_ns;
-        told->reachable = true;
+        if (!member_status->reachable || after_ns < member_status->after_ns)
+            member_status->after_ns = after_ns;
+        member_status->reachable = true;
         if (json.len >= strlen(own) && memcmp(json.data, own, strlen(own)) == 0)
-            told->status = keep_bytes(census->job, json);
+            member_status->status = keep_bytes(census->job, json);
         else if (json.len > 0)
-            told->version = keep_bytes(census->job, json);
+            member_status->version = keep_bytes(census->job, json);
     }
 }
 
-static void on_survey_done(struct node_survey *survey)
+static void on_status_poll_done(struct node_status_poll *poll)
 {
-    job_resume(container_of(survey, struct census, survey)->job);
+    job_resume(container_of(poll, struct census, poll)->job);
 }
 
-static void look_at_self(struct job *job, struct census *census)
+static void inspect_self(struct job *job, struct census *census)
 {
     uint64_t self = node_status(job->console->config.node).member_id;
     struct buf status = {0};
@@ -68,13 +68,13 @@ static void look_at_self(struct job *job, struct census *census)
     node_put_status(job->console->config.node, &status);
     for (size_t i = 0; i < census->n; i++)
         if (census->members[i].id == self)
-            census->told[i] = (struct told){
+            census->member_status[i] = (struct member_status){
                 .reachable = true,
                 .status = keep_bytes(job, bytes_of(status.data, status.len))};
     buf_close(&status);
 }
 
-static void look_at_members(struct job *job)
+static void inspect_members(struct job *job)
 {
     struct node *node = job->console->config.node;
     struct census *census = job->state;
@@ -83,36 +83,38 @@ static void look_at_members(struct job *job)
 
     census->members =
         arena_zalloc(&job->arena, census->n * sizeof(*census->members));
-    census->told = arena_zalloc(&job->arena, census->n * sizeof(*census->told));
+    census->member_status =
+        arena_zalloc(&job->arena, census->n * sizeof(*census->member_status));
     for (size_t i = 0; i < census->n; i++)
         census->members[i] = cluster_member_copy(&members[i]);
     census->n_alarms =
         alarms_list(node_alarms(node), ALARM_NONE, census->alarms, ALARMS_MAX);
     if (census->n_alarms > ALARMS_MAX)
         census->n_alarms = ALARMS_MAX;
-    look_at_self(job, census);
-    census->survey.told = on_told;
-    census->survey.done = on_survey_done;
-    node_survey(node, &census->survey);
+    inspect_self(job, census);
+    census->poll.on_status = on_status;
+    census->poll.done = on_status_poll_done;
+    node_status_poll(node, &census->poll);
 }
 
 /* ---- the answer ----------------------------------------------------------- */
 
-static void say_urls(struct json_object *row, const char *name, char **urls)
+static void json_out_urls(struct json_object *row, const char *name,
+                          char **urls)
 {
-    struct json_object *list = say_list(row, name);
+    struct json_object *list = json_out_list(row, name);
 
     for (; urls != NULL && *urls != NULL; urls++)
         json_object_array_add(list, json_object_new_string(*urls));
 }
 
 /* They become links: only what a browser can't take for a script. */
-static void say_console_urls(struct json_object *row,
-                             const struct json_object *status)
+static void json_out_console_urls(struct json_object *row,
+                                  const struct json_object *status)
 {
     const struct json_object *urls =
         json_member(status, "console_urls", json_type_array);
-    struct json_object *list = say_list(row, "console_urls");
+    struct json_object *list = json_out_list(row, "console_urls");
 
     for (size_t i = 0; urls != NULL && i < json_object_array_length(urls) &&
                        json_object_array_length(list) < CONSOLE_URLS_MAX;
@@ -131,7 +133,7 @@ static void say_console_urls(struct json_object *row,
 }
 
 /* Another member's words: what isn't known or of another type is left out. */
-static void say_status(struct json_object *row, struct bytes json)
+static void json_out_status(struct json_object *row, struct bytes json)
 {
     static const char *const texts[] = {"server", "version", "role"};
     static const char *const numbers[] = {"term",  "index",   "applied",
@@ -144,39 +146,39 @@ static void say_status(struct json_object *row, struct bytes json)
             json_member(status, texts[i], json_type_string);
 
         if (text != NULL)
-            say_text(row, texts[i], json_object_get_string(text));
+            json_out_text(row, texts[i], json_object_get_string(text));
     }
     for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
         if (json_member(status, numbers[i], json_type_int) != NULL)
-            say_int(row, numbers[i], json_int64(status, numbers[i]));
-    say_console_urls(row, status);
+            json_out_int(row, numbers[i], json_int64(status, numbers[i]));
+    json_out_console_urls(row, status);
     json_object_put(status);
 }
 
 /* It tells no more; who leads is known here. */
-static void say_etcd(struct json_object *row, struct bytes json,
-                     const struct cluster_member *member, uint64_t leader)
+static void json_out_etcd(struct json_object *row, struct bytes json,
+                          const struct cluster_member *member, uint64_t leader)
 {
     struct json_object *version = json_read(json, json_type_object);
     struct json_object *text =
         json_member(version, "etcdserver", json_type_string);
 
     if (text != NULL) {
-        say_text(row, "server", "etcd");
-        say_text(row, "version", json_object_get_string(text));
+        json_out_text(row, "server", "etcd");
+        json_out_text(row, "version", json_object_get_string(text));
         if (leader != 0)
-            say_text(row, "role",
-                     member->is_learner     ? "learner"
-                     : member->id == leader ? "leader"
-                                            : "follower");
+            json_out_text(row, "role",
+                          member->is_learner     ? "learner"
+                          : member->id == leader ? "leader"
+                                                 : "follower");
     }
     json_object_put(version);
 }
 
-static void say_alarms(struct json_object *row, const struct census *census,
-                       uint64_t id)
+static void json_out_alarms(struct json_object *row,
+                            const struct census *census, uint64_t id)
 {
-    struct json_object *list = say_list(row, "alarms");
+    struct json_object *list = json_out_list(row, "alarms");
 
     for (size_t i = 0; i < census->n_alarms; i++)
         if (census->alarms[i].member_id == id)
@@ -186,27 +188,28 @@ static void say_alarms(struct json_object *row, const struct census *census,
                                                                   : "CORRUPT"));
 }
 
-static void say_member(struct json_object *row, const struct census *census,
-                       size_t i, const struct node_status *status)
+static void json_out_member(struct json_object *row,
+                            const struct census *census, size_t i,
+                            const struct node_status *status)
 {
     uint64_t self = status->member_id;
     const struct cluster_member *member = &census->members[i];
-    const struct told *told = &census->told[i];
+    const struct member_status *member_status = &census->member_status[i];
 
-    say_id(row, "id", member->id);
-    say_text(row, "name", member->name != NULL ? member->name : "");
-    say_true(row, "self", member->id == self);
-    say_true(row, "learner", member->is_learner);
-    say_urls(row, "peer_urls", member->peer_urls);
-    say_urls(row, "client_urls", member->client_urls);
-    say_alarms(row, census, member->id);
-    say_true(row, "reachable", told->reachable);
-    if (told->reachable && member->id != self)
-        say_int(row, "rtt_us", (int64_t)(told->after_ns / 1000));
-    if (told->status.len > 0)
-        say_status(row, told->status);
-    else if (told->version.len > 0)
-        say_etcd(row, told->version, member, status->leader);
+    json_out_id(row, "id", member->id);
+    json_out_text(row, "name", member->name != NULL ? member->name : "");
+    json_out_true(row, "self", member->id == self);
+    json_out_true(row, "learner", member->is_learner);
+    json_out_urls(row, "peer_urls", member->peer_urls);
+    json_out_urls(row, "client_urls", member->client_urls);
+    json_out_alarms(row, census, member->id);
+    json_out_true(row, "reachable", member_status->reachable);
+    if (member_status->reachable && member->id != self)
+        json_out_int(row, "rtt_us", (int64_t)(member_status->after_ns / 1000));
+    if (member_status->status.len > 0)
+        json_out_status(row, member_status->status);
+    else if (member_status->version.len > 0)
+        json_out_etcd(row, member_status->version, member, status->leader);
 }
 
 /* The second turn finds all of it there. */
@@ -220,15 +223,15 @@ int cluster_run(struct job *job)
         census = arena_zalloc(&job->arena, sizeof(*census));
         census->job = job;
         job->state = census;
-        job->on_loop = look_at_members;
+        job->on_loop = inspect_members;
         return 0;
     }
-    say_id(job->answer, "cluster", status.cluster_id);
-    say_int(job->answer, "now", (int64_t)(clock_wall_ns() / NS_PER_MS));
-    say_true(job->answer, "quorum", status.leader != 0);
-    list = say_list(job->answer, "members");
+    json_out_id(job->response, "cluster", status.cluster_id);
+    json_out_int(job->response, "now", (int64_t)(clock_wall_ns() / NS_PER_MS));
+    json_out_true(job->response, "quorum", status.leader != 0);
+    list = json_out_list(job->response, "members");
     for (size_t i = 0; i < census->n; i++)
-        say_member(say_item(list), census, i, &status);
+        json_out_member(json_out_item(list), census, i, &status);
     return 0;
 }
 

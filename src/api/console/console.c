@@ -44,8 +44,8 @@ static const struct endpoint *find_endpoint(const char *path)
 
 /* ---- requests ------------------------------------------------------------- */
 
-static struct guard_refusal look_at(struct http_exchange *x,
-                                    const struct console *console)
+static struct guard_refusal inspect_request(struct http_exchange *x,
+                                            const struct console *console)
 {
     struct guard_request request = {
         .method = http_method(x),
@@ -74,7 +74,7 @@ static void pass_to_gateway(struct http_exchange *x,
 static void on_console_head(struct http_exchange *x)
 {
     struct console *console = http_arg(x);
-    struct guard_refusal refusal = look_at(x, console);
+    struct guard_refusal refusal = inspect_request(x, console);
     const char *path = http_path(x);
     const struct endpoint *endpoint = find_endpoint(path);
     bool gateway = strncmp(path, GATEWAY, strlen(GATEWAY)) == 0;
@@ -100,7 +100,7 @@ static void on_console_head(struct http_exchange *x)
     } else if (strncmp(path, OWN, strlen(OWN)) == 0) {
         respond_error(x, 404, GRPC_NOT_FOUND, "Not Found");
     } else {
-        page_answer(x);
+        page_respond(x);
     }
 }
 
@@ -166,7 +166,7 @@ struct console *console_open(const struct console_config *config)
     open_memory(console);
     console->attempts = attempts_new();
     jobs_open(console);
-    pulse_open(console);
+    ticker_open(console);
     return console;
 }
 
@@ -181,7 +181,7 @@ void console_stop(struct console *console)
         return;
     jobs_stop(console);
     /* Behind the jobs: one of them may have begun a stream. */
-    pulse_stop(console);
+    ticker_stop(console);
 }
 
 void console_close(struct console *console)

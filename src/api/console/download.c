@@ -59,7 +59,7 @@ static int keep_ticket(struct job *job, const char *text, bool of_keys)
         ticket->end_ns = clock_mono_ns() + TICKET_NS;
         buf_append(&ticket->owner, job->owner.data, job->owner.len);
         buf_append(&ticket->token, token.data, token.len);
-        say_json(&ticket->request, job->request);
+        json_out_json(&ticket->request, job->request);
         ticket->of_keys = of_keys;
         memcpy(ticket->text, text, sizeof(ticket->text));
     }
@@ -94,7 +94,7 @@ int ticket_run(struct job *job)
     (void)snprintf(text, sizeof(text), "%016llx%016llx",
                    (unsigned long long)random[0],
                    (unsigned long long)random[1]);
-    say_text(job->answer, "ticket", text);
+    json_out_text(job->response, "ticket", text);
     return keep_ticket(job, text, of_keys);
 }
 
@@ -142,9 +142,9 @@ static void begin_file(struct download *download)
     };
 
     if (!download->begun)
-        http_begin(download->x, &(struct http_answer){.status = 200,
-                                                      .fields = fields,
-                                                      .fields_n = 3});
+        http_begin(download->x, &(struct http_response){.status = 200,
+                                                        .fields = fields,
+                                                        .fields_n = 3});
     download->begun = true;
 }
 

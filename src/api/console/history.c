@@ -17,7 +17,7 @@ struct history {
     struct json_object *items;
 };
 
-static int say_stored(void *arg, const struct mvcc_kv *kv)
+static int json_out_stored(void *arg, const struct mvcc_kv *kv)
 {
     struct job *job = arg;
     struct history *history = job->state;
@@ -28,15 +28,16 @@ static int say_stored(void *arg, const struct mvcc_kv *kv)
 
     if (err < 0)
         return err;
-    say_version(row, kv);
+    json_out_version(row, kv);
     if (fields.value.len <= VALUE_MAX) {
-        say_bytes(row, "v", "v64", fields.value);
+        json_out_bytes(row, "v", "v64", fields.value);
         history->bytes += fields.value.len;
     }
     return 0;
 }
 
-static int say_put(struct job *job, const struct mvcc_kv *kv, int64_t compacted)
+static int json_out_put(struct job *job, const struct mvcc_kv *kv,
+                        int64_t compacted)
 {
     /* What a compaction has left of the time before it is read at its
      * revision. */
@@ -46,11 +47,11 @@ static int say_put(struct job *job, const struct mvcc_kv *kv, int64_t compacted)
                                .want = MVCC_RECORDS};
     struct mvcc_range_result result;
 
-    return mvcc_range(job->reader, &range, say_stored, job, &result);
+    return mvcc_range(job->reader, &range, json_out_stored, job, &result);
 }
 
 /* False: there is no older one. */
-static bool say_change(struct job *job, struct history *history)
+static bool json_out_change(struct job *job, struct history *history)
 {
     int64_t compacted = view_compacted(job);
     struct mvcc_kv kv;
@@ -63,14 +64,14 @@ static bool say_change(struct job *job, struct history *history)
     /* A deletion before the compaction is on its way out. */
     if (kv.version == 0 && kv.mod_rev < compacted)
         return false;
-    row = say_item(history->items);
+    row = json_out_item(history->items);
     if (times_of_rev(job->console->times, kv.mod_rev, &time_ms))
-        say_int(row, "time", time_ms);
+        json_out_int(row, "time", time_ms);
     if (kv.version == 0) {
-        say_int(row, "mod", kv.mod_rev);
-        say_true(row, "deleted", true);
+        json_out_int(row, "mod", kv.mod_rev);
+        json_out_true(row, "deleted", true);
     } else {
-        job->err = say_put(job, &kv, compacted);
+        job->err = json_out_put(job, &kv, compacted);
     }
     history->before = kv.mod_rev;
     history->left--;
@@ -92,9 +93,9 @@ static int begin_history(struct job *job)
     if (job->err < 0)
         return job->err;
     job->state = history;
-    say_int(job->answer, "rev", current);
-    say_int(job->answer, "compacted", view_compacted(job));
-    history->items = say_list(job->answer, "items");
+    json_out_int(job->response, "rev", current);
+    json_out_int(job->response, "compacted", view_compacted(job));
+    history->items = json_out_list(job->response, "items");
     return 0;
 }
 
@@ -112,11 +113,11 @@ int history_run(struct job *job)
         return ERR_PERMISSION_DENIED;
     while (more && history->left > 0 && history->bytes < VALUES_MAX &&
            !job_is_due(job))
-        more = say_change(job, history);
+        more = json_out_change(job, history);
     if (job->err < 0 || !more)
         return job->err;
     job->goes_on = history->left > 0 && history->bytes < VALUES_MAX;
     if (!job->goes_on)
-        say_int(job->answer, "next", history->before);
+        json_out_int(job->response, "next", history->before);
     return 0;
 }

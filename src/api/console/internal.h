@@ -17,7 +17,7 @@
 #define CONSOLE_THREADS 2
 /* Keys may be as long as requests: an answer ends behind so many bytes of them,
  * however few they are. */
-#define ANSWER_KEY_BYTES ((size_t)1024 * 1024)
+#define RESPONSE_KEY_BYTES ((size_t)1024 * 1024)
 
 struct job;
 
@@ -60,8 +60,8 @@ struct console {
     struct live *live;
     struct attempts *attempts;
 
-    struct list errands; /* the loop's, with other members */
-    size_t n_errands;
+    struct list admin_requests; /* the loop's, with other members */
+    size_t n_admin_requests;
 
     pthread_mutex_t lock; /* of what follows */
     pthread_cond_t changed;
@@ -70,9 +70,9 @@ struct console {
     bool stopping;
     struct ticket tickets[TICKETS_MAX];
     struct console_thread threads[CONSOLE_THREADS];
-    pthread_t pulse;
-    pthread_cond_t pulse_stops;
-    bool pulse_over;
+    pthread_t ticker;
+    pthread_cond_t ticker_stopping;
+    bool ticker_done;
 };
 
 /* ---- job.c: a request that is answered by the console's threads --------- */
@@ -108,7 +108,7 @@ struct job {
     /* `text` is a piece of the answer: `reply` sends it, and `run` is called anew
      * when the client takes more. Meanwhile the job is the exchange's alone. */
     bool in_pieces;
-    struct json_object *answer;
+    struct json_object *response;
     struct errmsg msg; /* "": the table has the error's text */
 
     int err;
@@ -128,7 +128,7 @@ struct job {
 
 struct endpoint {
     const char *name; /* behind /console/v1/, or a whole path */
-    /* A turn: fills `answer`, an empty object at first, or sets `goes_on`. */
+    /* A turn: fills `response`, an empty object at first, or sets `goes_on`. */
     int (*run)(struct job *job);
     /* Frees what `state` holds beside the arena; may be NULL. */
     void (*end)(struct job *job);
@@ -222,7 +222,7 @@ void cluster_end(struct job *job);
 int member_defrag_run(struct job *job);
 int member_lead_run(struct job *job);
 /* Nobody waits for other members any more. Any thread, once no new ones begin. */
-void errands_stop(struct console *console);
+void admin_requests_stop(struct console *console);
 int space_run(struct job *job);
 void space_end(struct job *job);
 int permit_run(struct job *job);
@@ -248,12 +248,12 @@ void downloads_close(struct console *console);
 
 /* ---- ticker.c -------------------------------------------------------------- */
 
-void pulse_open(struct console *console);
-void pulse_stop(struct console *console);
+void ticker_open(struct console *console);
+void ticker_stop(struct console *console);
 
 /* ---- page.c: files ---------------------------------------------------- */
 
-void page_answer(struct http_exchange *x);
+void page_respond(struct http_exchange *x);
 
 /* ---- respond.c: fields that all answers have ------------------------------ */
 

@@ -48,7 +48,7 @@ void job_free(struct job *job)
     if (job->state != NULL && job->endpoint->end != NULL)
         job->endpoint->end(job);
     json_object_put(job->request);
-    json_object_put(job->answer);
+    json_object_put(job->response);
     buf_close(&job->text);
     caller_close(&job->caller);
     buf_close(&job->body);
@@ -65,7 +65,7 @@ static void fail_job(struct job *job, int err)
         respond_failure(job->x, err, &job->msg);
 }
 
-static void answer_job(struct job *job)
+static void respond_job(struct job *job)
 {
     http_set_user(job->x, NULL);
     if (job->err < 0)
@@ -107,7 +107,7 @@ static void on_job_back(struct shard_task *back)
 
     /* Else the client has hung up, and its exchange is gone. */
     if (job->x != NULL)
-        answer_job(job);
+        respond_job(job);
     if (job->x != NULL && job->err == 0 && job->in_pieces)
         await_client(job);
     else
@@ -123,7 +123,7 @@ static void end_job(struct job *job, int err)
 {
     job->err = err;
     if (err == 0 && job->endpoint->reply == NULL)
-        say_json(&job->text, job->answer);
+        json_out_json(&job->text, job->response);
 }
 
 /* ---- turns ---------------------------------------------------------------- */
@@ -140,7 +140,7 @@ static int read_job(struct job *job)
         return err_set(&job->msg, ERR_INVALID,
                        "chorad: the request is no JSON object");
     job->asked = job->request;
-    job->answer = json_object_new_object();
+    job->response = json_object_new_object();
     return 0;
 }
 
@@ -353,7 +353,7 @@ void jobs_open(struct console *console)
     CHECK(pthread_mutex_init(&console->lock, NULL) == 0);
     CHECK(pthread_cond_init(&console->changed, NULL) == 0);
     list_init(&console->waiting);
-    list_init(&console->errands);
+    list_init(&console->admin_requests);
     for (size_t i = 0; i < CONSOLE_THREADS; i++) {
         struct console_thread *thread = &console->threads[i];
 
@@ -373,7 +373,7 @@ void jobs_stop(struct console *console)
         CHECK(pthread_join(console->threads[i].id, NULL) == 0);
         mvcc_reader_close(console->threads[i].reader);
     }
-    errands_stop(console);
+    admin_requests_stop(console);
     pthread_mutex_lock(&console->lock);
     LIST_FOR_EACH (at, &console->waiting) {
         struct job *job = container_of(at, struct job, link);

@@ -17,27 +17,28 @@ static void add_member(struct json_object *object, const char *name,
                                   JSON_C_OBJECT_ADD_CONSTANT_KEY);
 }
 
-void say_int(struct json_object *object, const char *name, int64_t value)
+void json_out_int(struct json_object *object, const char *name, int64_t value)
 {
     add_member(object, name, json_object_new_int64(value));
 }
 
-void say_true(struct json_object *object, const char *name, bool value)
+void json_out_true(struct json_object *object, const char *name, bool value)
 {
     add_member(object, name, json_object_new_boolean(value));
 }
 
-void say_text(struct json_object *object, const char *name, const char *text)
+void json_out_text(struct json_object *object, const char *name,
+                   const char *text)
 {
     add_member(object, name, json_object_new_string(text));
 }
 
-void say_id(struct json_object *object, const char *name, uint64_t id)
+void json_out_id(struct json_object *object, const char *name, uint64_t id)
 {
     char text[24];
 
     (void)snprintf(text, sizeof(text), "%" PRIu64, id);
-    say_text(object, name, text);
+    json_out_text(object, name, text);
 }
 
 /* Lengths are those of requests, far below INT_MAX. */
@@ -46,8 +47,8 @@ static struct json_object *new_text(struct bytes b)
     return json_object_new_string_len((const char *)b.data, (int)b.len);
 }
 
-void say_bytes(struct json_object *object, const char *name, const char *name64,
-               struct bytes b)
+void json_out_bytes(struct json_object *object, const char *name,
+                    const char *name64, struct bytes b)
 {
     struct buf text = {0};
 
@@ -60,7 +61,7 @@ void say_bytes(struct json_object *object, const char *name, const char *name64,
     buf_close(&text);
 }
 
-void say_piece(struct json_object *row, struct bytes value, size_t max)
+void json_out_piece(struct json_object *row, struct bytes value, size_t max)
 {
     if (value.len > max) {
         value.len = max;
@@ -71,10 +72,10 @@ void say_piece(struct json_object *row, struct bytes value, size_t max)
                 break;
             }
     }
-    say_bytes(row, "v", "v64", value);
+    json_out_bytes(row, "v", "v64", value);
 }
 
-struct json_object *say_list(struct json_object *object, const char *name)
+struct json_object *json_out_list(struct json_object *object, const char *name)
 {
     struct json_object *list = json_object_new_array();
 
@@ -82,7 +83,8 @@ struct json_object *say_list(struct json_object *object, const char *name)
     return list;
 }
 
-struct json_object *say_object(struct json_object *object, const char *name)
+struct json_object *json_out_object(struct json_object *object,
+                                    const char *name)
 {
     struct json_object *value = json_object_new_object();
 
@@ -90,7 +92,7 @@ struct json_object *say_object(struct json_object *object, const char *name)
     return value;
 }
 
-struct json_object *say_item(struct json_object *list)
+struct json_object *json_out_item(struct json_object *list)
 {
     struct json_object *value = json_object_new_object();
 
@@ -111,8 +113,8 @@ static void put_number(struct buf *text, double number)
                    thousandths % 1000);
 }
 
-void say_numbers(struct json_object *object, const char *name,
-                 const float *numbers, size_t n)
+void json_out_numbers(struct json_object *object, const char *name,
+                      const float *numbers, size_t n)
 {
     struct json_object *list = json_object_new_array();
     struct buf text = {0};
@@ -129,32 +131,32 @@ void say_numbers(struct json_object *object, const char *name,
 }
 
 /* As in etcd's requests: no end for a key alone, "\0" for all behind `k`. */
-void say_span(struct json_object *range, struct span span)
+void json_out_span(struct json_object *range, struct span span)
 {
     struct bytes next = bytes_of(span.end.data, span.end.len - 1);
 
-    say_bytes(range, "k", "k64", span.begin);
+    json_out_bytes(range, "k", "k64", span.begin);
     if (span.end.len == 0)
-        say_bytes(range, "end", "end64", bytes_of("", 1));
+        json_out_bytes(range, "end", "end64", bytes_of("", 1));
     else if (span.end.data[next.len] != 0 || bytes_cmp(next, span.begin) != 0)
-        say_bytes(range, "end", "end64", span.end);
+        json_out_bytes(range, "end", "end64", span.end);
 }
 
-void say_version(struct json_object *row, const struct mvcc_kv *kv)
+void json_out_version(struct json_object *row, const struct mvcc_kv *kv)
 {
     struct mvcc_fields fields;
 
-    say_int(row, "mod", kv->mod_rev);
-    say_int(row, "created", kv->create_rev);
-    say_int(row, "version", kv->version);
+    json_out_int(row, "mod", kv->mod_rev);
+    json_out_int(row, "created", kv->create_rev);
+    json_out_int(row, "version", kv->version);
     if (kv->record.data == NULL || mvcc_decode(kv->record, &fields) < 0)
         return;
-    say_int(row, "size", (int64_t)fields.value.len);
+    json_out_int(row, "size", (int64_t)fields.value.len);
     if (fields.lease != 0)
-        say_id(row, "lease", (uint64_t)fields.lease);
+        json_out_id(row, "lease", (uint64_t)fields.lease);
 }
 
-void say_json(struct buf *out, struct json_object *object)
+void json_out_json(struct buf *out, struct json_object *object)
 {
     size_t len;
     const char *text = json_object_to_json_string_length(

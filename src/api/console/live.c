@@ -175,7 +175,7 @@ void live_reply(struct job *job)
     }
     job->state = NULL;
     http_set_user(job->x, &stream->asker);
-    http_begin(job->x, &(struct http_answer){
+    http_begin(job->x, &(struct http_response){
                            .status = 200, .fields = fields, .fields_n = 2});
 }
 

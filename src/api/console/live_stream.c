@@ -12,7 +12,7 @@
 /* Changes of a watch that are told one by one: so many at once, and so many a
  * pulse, which comes ten times a second. */
 #define CREDIT_MAX 50
-#define CREDIT_PULSE 5
+#define CREDIT_PER_TICK 5
 #define SUM_NS (500 * NS_PER_MS)
 /* A sum of no more than that is the last: half of what may be told singly. */
 #define FEW (CREDIT_MAX / 4)
@@ -29,13 +29,13 @@ static struct json_object *begin_line(const char *type)
 {
     struct json_object *line = json_object_new_object();
 
-    say_text(line, "type", type);
+    json_out_text(line, "type", type);
     return line;
 }
 
 static void end_line(struct live_stream *stream, struct json_object *line)
 {
-    say_json(&stream->lines, line);
+    json_out_json(&stream->lines, line);
     buf_append(&stream->lines, "\n", 1);
     json_object_put(line);
     stream->written_ns = clock_mono_ns();
@@ -45,7 +45,7 @@ static void write_rev(struct live_stream *stream, const char *type, int64_t rev)
 {
     struct json_object *line = begin_line(type);
 
-    say_int(line, "rev", rev);
+    json_out_int(line, "rev", rev);
     end_line(stream, line);
 }
 
@@ -55,19 +55,19 @@ static void write_change(struct live_stream *stream, size_t watch,
     struct json_object *line = begin_line(change->tombstone ? "delete" : "put");
     struct mvcc_fields fields;
 
-    say_int(line, "watch", (int64_t)watch);
-    say_bytes(line, "k", "k64", change->key);
+    json_out_int(line, "watch", (int64_t)watch);
+    json_out_bytes(line, "k", "k64", change->key);
     if (change->tombstone || mvcc_decode(change->record, &fields) < 0) {
-        say_int(line, "mod", change->rev.main);
+        json_out_int(line, "mod", change->rev.main);
     } else {
         struct mvcc_kv kv = {.mod_rev = fields.mod_rev,
                              .create_rev = fields.create_rev,
                              .version = fields.version,
                              .record = change->record};
 
-        say_version(line, &kv);
+        json_out_version(line, &kv);
         if (stream->values > 0)
-            say_piece(line, fields.value, stream->values);
+            json_out_piece(line, fields.value, stream->values);
     }
     end_line(stream, line);
 }
@@ -80,11 +80,11 @@ static void write_sum(struct live_stream *stream, size_t i, uint64_t now_ns)
 
     if (n > 0) {
         line = begin_line("sum");
-        say_int(line, "watch", (int64_t)i);
-        sum_say(watch->sum, line);
+        json_out_int(line, "watch", (int64_t)i);
+        sum_json_out(watch->sum, line);
         end_line(stream, line);
     }
-    watch->told_ns = now_ns;
+    watch->logged_at_ns = now_ns;
     if (n > FEW)
         return;
     free(watch->sum);
@@ -96,8 +96,8 @@ void live_stream_end(struct live_stream *stream, int err)
 {
     struct json_object *line = begin_line("end");
 
-    say_int(line, "code", err_grpc_status(err));
-    say_text(line, "message", err_text(err));
+    json_out_int(line, "code", err_grpc_status(err));
+    json_out_text(line, "message", err_text(err));
     end_line(stream, line);
     stream->over = true;
 }
@@ -112,14 +112,14 @@ static bool is_watched(const struct live_watch *watch,
 }
 
 /* 16 watches may have the same key, which may be as long as a request. */
-static bool is_told_singly(const struct live_stream *stream,
+static bool is_sent_singly(const struct live_stream *stream,
                            const struct live_watch *watch, struct bytes key)
 {
     return watch->sum == NULL && watch->credit > 0 && key.len <= SUM_KEY_MAX &&
            stream->lines.len < LINES_MAX;
 }
 
-static int look_at_change(void *arg, const struct mvcc_change *change)
+static int inspect_change(void *arg, const struct mvcc_change *change)
 {
     struct live_stream *stream = arg;
 
@@ -130,7 +130,7 @@ static int look_at_change(void *arg, const struct mvcc_change *change)
 
         if (!is_watched(watch, change))
             continue;
-        if (is_told_singly(stream, watch, change->key)) {
+        if (is_sent_singly(stream, watch, change->key)) {
             watch->credit--;
             write_change(stream, i, change);
             continue;
@@ -153,8 +153,8 @@ static void skip_compacted(struct live_stream *stream)
         if (stream->watches[i].from > compacted)
             continue;
         line = begin_line("compacted");
-        say_int(line, "watch", (int64_t)i);
-        say_int(line, "rev", compacted);
+        json_out_int(line, "watch", (int64_t)i);
+        json_out_int(line, "rev", compacted);
         end_line(stream, line);
     }
     stream->next = compacted + 1;
@@ -173,7 +173,7 @@ static void write_changes(struct live_stream *stream,
                                  .max_revs = REVS_AT_ONCE};
 
         err =
-            mvcc_changes(reader, &past, look_at_change, stream, &stream->next);
+            mvcc_changes(reader, &past, inspect_change, stream, &stream->next);
     }
     if (err == ERR_COMPACTED)
         skip_compacted(stream);
@@ -209,11 +209,11 @@ void live_stream_write(struct live_stream *stream, struct mvcc_reader *reader)
         write_rev(stream, "open", stream->next - 1);
     for (size_t i = 0; i < stream->n; i++)
         if (stream->watches[i].credit < CREDIT_MAX)
-            stream->watches[i].credit += CREDIT_PULSE;
+            stream->watches[i].credit += CREDIT_PER_TICK;
     write_changes(stream, reader, now_ns);
     for (size_t i = 0; i < stream->n; i++)
         if (stream->watches[i].sum != NULL &&
-            now_ns - stream->watches[i].told_ns >= SUM_NS)
+            now_ns - stream->watches[i].logged_at_ns >= SUM_NS)
             write_sum(stream, i, now_ns);
     if (!stream->over && now_ns - stream->written_ns >= ALIVE_NS &&
         now_ns > stream->written_ns)

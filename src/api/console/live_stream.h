@@ -10,10 +10,10 @@
 
 struct live_watch {
     struct span span;
-    int64_t from;     /* the first revision that is wanted */
-    unsigned credit;  /* changes that may still be told one by one */
-    uint64_t told_ns; /* when the last sum was */
-    struct sum *sum;  /* NULL: they are told one by one */
+    int64_t from;          /* the first revision that is wanted */
+    unsigned credit;       /* changes that may still be told one by one */
+    uint64_t logged_at_ns; /* when the last sum was */
+    struct sum *sum;       /* NULL: they are told one by one */
 };
 
 struct live_stream {

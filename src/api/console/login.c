@@ -28,7 +28,7 @@ struct login {
     const char *address;
     struct bytes user;
     struct bytes request;
-    struct json_object *answer;
+    struct json_object *response;
 };
 
 static void end_try(struct login *login, enum attempt_end end)
@@ -42,24 +42,24 @@ static void end_try(struct login *login, enum attempt_end end)
 static void free_login(struct login *login)
 {
     end_try(login, ATTEMPT_LEFT);
-    json_object_put(login->answer);
+    json_object_put(login->response);
     arena_close(&login->arena);
     free(login);
 }
 
 /* ---- the answer ----------------------------------------------------------- */
 
-static void say_header(struct json_object *answer, struct bytes header)
+static void json_out_header(struct json_object *response, struct bytes header)
 {
     static const char *const names[HEADER_IDS + 1] = {
         NULL, "cluster_id", "member_id", "revision", "raft_term"};
-    struct json_object *object = say_object(answer, "header");
+    struct json_object *object = json_out_object(response, "header");
     struct pb_reader r = pb_over(header);
     struct pb_field field;
 
     while (pb_next(&r, &field) == PB_FIELD)
         if (field.number <= HEADER_IDS && field.wire == PB_VARINT)
-            say_id(object, names[field.number], field.value);
+            json_out_id(object, names[field.number], field.value);
 }
 
 static void on_login_message(void *user, struct bytes message)
@@ -70,9 +70,9 @@ static void on_login_message(void *user, struct bytes message)
 
     while (pb_next(&r, &field) == PB_FIELD) {
         if (field.number == RESPONSE_HEADER && field.wire == PB_LEN)
-            say_header(login->answer, field.bytes);
+            json_out_header(login->response, field.bytes);
         if (field.number == RESPONSE_TOKEN && field.wire == PB_LEN)
-            say_bytes(login->answer, "token", "token64", field.bytes);
+            json_out_bytes(login->response, "token", "token64", field.bytes);
     }
 }
 
@@ -90,7 +90,7 @@ static void on_login_end(void *user, int code, const char *text)
         respond_error(login->x, rpc_http_status(code), code, text);
         return;
     }
-    say_json(&json, login->answer);
+    json_out_json(&json, login->response);
     respond_json(login->x, bytes_of(json.data, json.len));
     buf_close(&json);
 }
@@ -153,7 +153,7 @@ static int login_run(struct job *job)
         bytes_of(arena_dup(&login->arena, user.data, user.len), user.len);
     login->tries = true;
     login->request = write_request(&login->arena, name, password);
-    login->answer = json_object_new_object();
+    login->response = json_object_new_object();
     job->state = login;
     return 0;
 }

@@ -11,42 +11,42 @@
 
 /* A file of many gigabytes takes minutes. */
 #define TIMEOUT_MS ((uint64_t)600 * 1000)
-#define ERRANDS_MAX 16
+#define ADMIN_REQUESTS_MAX 16
 #define PATH_BYTES 64
 
-struct member_errand {
-    struct node_errand node;
+struct member_admin_request {
+    struct node_admin_request node;
     struct job *job;
     struct list link; /* console->errands */
     char path[PATH_BYTES];
 };
 
-static void errand_done(struct node_errand *node)
+static void admin_request_done(struct node_admin_request *node)
 {
-    struct member_errand *errand =
-        container_of(node, struct member_errand, node);
-    struct job *job = errand->job;
+    struct member_admin_request *admin =
+        container_of(node, struct member_admin_request, node);
+    struct job *job = admin->job;
 
-    list_remove(&errand->link);
-    job->console->n_errands--;
+    list_remove(&admin->link);
+    job->console->n_admin_requests--;
     job->err = node->err;
     job->msg = node->text;
     job_resume(job);
 }
 
-static void send_errand(struct job *job)
+static void send_admin_request(struct job *job)
 {
-    struct member_errand *errand = job->state;
+    struct member_admin_request *admin = job->state;
     struct console *console = job->console;
 
-    if (console->n_errands >= ERRANDS_MAX) {
+    if (console->n_admin_requests >= ADMIN_REQUESTS_MAX) {
         job->err = ERR_TOO_MANY_REQUESTS;
         job_resume(job);
         return;
     }
-    console->n_errands++;
-    list_add(&console->errands, &errand->link);
-    node_send_errand(console->config.node, &errand->node);
+    console->n_admin_requests++;
+    list_add(&console->admin_requests, &admin->link);
+    node_send_admin_request(console->config.node, &admin->node);
 }
 
 static uint64_t ask_id(struct job *job)
@@ -64,7 +64,7 @@ static uint64_t ask_id(struct job *job)
     return id;
 }
 
-static const char *errand_text(struct job *job, struct bytes b)
+static const char *admin_request_text(struct job *job, struct bytes b)
 {
     char *text = arena_zalloc(&job->arena, b.len + 1);
 
@@ -74,26 +74,27 @@ static const char *errand_text(struct job *job, struct bytes b)
 }
 
 /* That member looks at the rights again, and has the last word. */
-static int begin_errand(struct job *job, uint64_t to, const char *path)
+static int begin_admin_request(struct job *job, uint64_t to, const char *path)
 {
     struct auth *auth = job->console->auth;
-    struct member_errand *errand = arena_zalloc(&job->arena, sizeof(*errand));
+    struct member_admin_request *admin =
+        arena_zalloc(&job->arena, sizeof(*admin));
     struct bytes token = job->caller.token;
 
     if (auth_enabled(auth) && auth_may_manage(auth, &job->caller.who) < 0)
         return ERR_PERMISSION_DENIED;
-    errand->job = job;
-    (void)snprintf(errand->path, sizeof(errand->path), "%s", path);
-    errand->node.to = to;
-    errand->node.path = errand->path;
-    errand->node.timeout_ms = TIMEOUT_MS;
-    errand->node.done = errand_done;
+    admin->job = job;
+    (void)snprintf(admin->path, sizeof(admin->path), "%s", path);
+    admin->node.to = to;
+    admin->node.path = admin->path;
+    admin->node.timeout_ms = TIMEOUT_MS;
+    admin->node.done = admin_request_done;
     if (token.len > 0) {
-        errand->node.authorization = errand_text(job, token);
-        errand->node.user = errand_text(job, auth_name(&job->caller.who));
+        admin->node.authorization = admin_request_text(job, token);
+        admin->node.user = admin_request_text(job, auth_name(&job->caller.who));
     }
-    job->state = errand;
-    job->on_loop = send_errand;
+    job->state = admin;
+    job->on_loop = send_admin_request;
     return 0;
 }
 
@@ -104,7 +105,7 @@ int member_defrag_run(struct job *job)
 
     if (job->state != NULL || job->err < 0)
         return job->err;
-    return begin_errand(job, id, "/chorad/defragment");
+    return begin_admin_request(job, id, "/chorad/defragment");
 }
 
 /* Only the leader gives its lead away. */
@@ -119,7 +120,7 @@ int member_lead_run(struct job *job)
     if (status.leader == 0)
         return ERR_NO_LEADER;
     (void)snprintf(path, sizeof(path), "/chorad/lead/%" PRIu64, id);
-    return begin_errand(job, status.leader, path);
+    return begin_admin_request(job, status.leader, path);
 }
 
 /* ---- the end -------------------------------------------------------------- */
@@ -142,25 +143,27 @@ static void count_recall(struct console *console, bool begins)
     pthread_mutex_unlock(&console->lock);
 }
 
-static void recall_errands(struct node_task *task)
+static void recall_admin_requests(struct node_task *task)
 {
     struct recall *recall = container_of(task, struct recall, task);
     struct console *console = recall->console;
 
-    while (!list_is_empty(&console->errands))
-        node_cancel_errand(console->config.node,
-                           &container_of(list_first(&console->errands),
-                                         struct member_errand, link)
-                                ->node);
+    while (!list_is_empty(&console->admin_requests))
+        node_cancel_admin_request(
+            console->config.node,
+            &container_of(list_first(&console->admin_requests),
+                          struct member_admin_request, link)
+                 ->node);
     free(recall);
     count_recall(console, false);
 }
 
-void errands_stop(struct console *console)
+void admin_requests_stop(struct console *console)
 {
     struct recall *recall = mem_zalloc(sizeof(*recall));
 
-    *recall = (struct recall){.task.run = recall_errands, .console = console};
+    *recall =
+        (struct recall){.task.run = recall_admin_requests, .console = console};
     count_recall(console, true);
     node_run(console->config.node, &recall->task);
 }

@@ -50,8 +50,8 @@ static const char *cache_of(const struct console_file *file)
                : "public, max-age=31536000, immutable";
 }
 
-static void answer_file(struct http_exchange *x,
-                        const struct console_file *file)
+static void respond_file(struct http_exchange *x,
+                         const struct console_file *file)
 {
     bool packed = takes_gzip(x);
     struct http_field fields[] = {
@@ -59,7 +59,7 @@ static void answer_file(struct http_exchange *x,
         {"vary", "accept-encoding"},  {"content-type", file->type},
         {"content-encoding", "gzip"},
     };
-    struct http_answer answer = {
+    struct http_response response = {
         .status = 200,
         .fields = fields,
         .fields_n = packed ? 5 : 4,
@@ -67,17 +67,17 @@ static void answer_file(struct http_exchange *x,
     };
 
     if (strstr(http_value(x, "if-none-match"), file->etag) != NULL) {
-        answer = (struct http_answer){
+        response = (struct http_response){
             .status = 304, .fields = fields, .fields_n = 3};
     } else if (!packed) {
-        answer.shared = unpack_file(file);
-        answer.body = bytes_of(answer.shared->data, answer.shared->len);
+        response.shared = unpack_file(file);
+        response.body = bytes_of(response.shared->data, response.shared->len);
     }
-    http_answer(x, &answer);
-    shared_unref(answer.shared);
+    http_respond(x, &response);
+    shared_unref(response.shared);
 }
 
-void page_answer(struct http_exchange *x)
+void page_respond(struct http_exchange *x)
 {
     const struct console_file *file = find_file(http_path(x));
 
@@ -88,7 +88,7 @@ void page_answer(struct http_exchange *x)
     if (file == NULL && strcmp(http_path(x), "/") == 0)
         file = find_file(INDEX);
     if (file != NULL)
-        answer_file(x, file);
+        respond_file(x, file);
     else
         respond_error(x, 404, GRPC_NOT_FOUND, "Not Found");
 }

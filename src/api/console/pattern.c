@@ -67,7 +67,7 @@ static int begin_item(pcre2_callout_block *item, void *arg)
 
 /* ---- compiling ------------------------------------------------------------ */
 
-static int tell_why(struct errmsg *msg, int code)
+static int report_why(struct errmsg *msg, int code)
 {
     char text[256] = "";
 
@@ -84,7 +84,7 @@ static int compile_text(struct bytes text, uint32_t options, pcre2_code **out,
 
     *out = pcre2_compile(text.data, text.len, options | PCRE2_USE_OFFSET_LIMIT,
                          &code, &at, NULL);
-    return *out == NULL ? tell_why(msg, code) : 0;
+    return *out == NULL ? report_why(msg, code) : 0;
 }
 
 static int compile_both(struct pattern *pattern, struct bytes text,
@@ -108,7 +108,7 @@ static int compile_glob(struct pattern *pattern, struct bytes text,
     int code = pcre2_pattern_convert(text.data, text.len,
                                      PCRE2_CONVERT_GLOB_NO_WILD_SEPARATOR,
                                      &expression, &len, NULL);
-    int err = code != 0 ? tell_why(msg, code)
+    int err = code != 0 ? report_why(msg, code)
                         : compile_both(pattern, bytes_of(expression, len),
                                        options, msg);
 

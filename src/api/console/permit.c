@@ -27,7 +27,7 @@ static struct span span_of_permission(struct arena *arena,
                                      : p->end};
 }
 
-static void say_permission(void *arg, const struct auth_permission *p)
+static void json_out_permission(void *arg, const struct auth_permission *p)
 {
     struct job *job = arg;
     struct permit *permit = job->state;
@@ -40,16 +40,16 @@ static void say_permission(void *arg, const struct auth_permission *p)
         permit->more = true;
         return;
     }
-    row = say_item(permit->ranges);
-    say_bytes(row, "role", "role64", permit->role);
-    say_span(row, span);
-    say_true(row, "read", read);
-    say_true(row, "write", write);
+    row = json_out_item(permit->ranges);
+    json_out_bytes(row, "role", "role64", permit->role);
+    json_out_span(row, span);
+    json_out_true(row, "read", read);
+    json_out_true(row, "write", write);
     if (permit->asks && (permit->write ? write : read))
-        say_true(row, "covers", span_covers(span, permit->asked));
+        json_out_true(row, "covers", span_covers(span, permit->asked));
 }
 
-static void say_role(void *arg, struct bytes role)
+static void json_out_role(void *arg, struct bytes role)
 {
     struct job *job = arg;
     struct permit *permit = job->state;
@@ -59,15 +59,16 @@ static void say_role(void *arg, struct bytes role)
         json_object_new_string_len((const char *)role.data, (int)role.len));
     permit->role = role;
     /* One that was deleted has none. */
-    (void)auth_role_permissions(job->console->auth, role, say_permission, job);
+    (void)auth_role_permissions(job->console->auth, role, json_out_permission,
+                                job);
 }
 
-static void look_at_roles(struct job *job)
+static void inspect_roles(struct job *job)
 {
     const struct permit *permit = job->state;
 
     job->err = auth_user_roles(job->console->auth, auth_name(&permit->who),
-                               say_role, job);
+                               json_out_role, job);
     job_resume(job);
 }
 
@@ -104,15 +105,15 @@ static int begin_permit(struct job *job)
         return err;
     job->state = permit;
     if (permit->asks)
-        say_true(job->answer, "allowed",
-                 (permit->write ? auth_may_write : auth_may_read)(
-                     auth, &permit->who, key, end) == 0);
+        json_out_true(job->response, "allowed",
+                      (permit->write ? auth_may_write : auth_may_read)(
+                          auth, &permit->who, key, end) == 0);
     if (permit->who.len == 0)
         return 0;
-    say_bytes(job->answer, "user", "user64", auth_name(&permit->who));
-    permit->roles = say_list(job->answer, "roles");
-    permit->ranges = say_list(job->answer, "ranges");
-    job->on_loop = look_at_roles;
+    json_out_bytes(job->response, "user", "user64", auth_name(&permit->who));
+    permit->roles = json_out_list(job->response, "roles");
+    permit->ranges = json_out_list(job->response, "ranges");
+    job->on_loop = inspect_roles;
     return 0;
 }
 
@@ -124,6 +125,6 @@ int permit_run(struct job *job)
     if (permit == NULL)
         return begin_permit(job);
     if (permit->more)
-        say_true(job->answer, "at_least", true);
+        json_out_true(job->response, "at_least", true);
     return job->err;
 }

@@ -29,18 +29,18 @@ static const struct http_field data_fields[] = {
     {"cache-control", "no-store"},
 };
 
-static void answer_data(struct http_exchange *x, unsigned status,
-                        struct bytes json)
+static void respond_data(struct http_exchange *x, unsigned status,
+                         struct bytes json)
 {
-    http_answer(x, &(struct http_answer){.status = status,
-                                         .fields = data_fields,
-                                         .fields_n = 2,
-                                         .body = json});
+    http_respond(x, &(struct http_response){.status = status,
+                                            .fields = data_fields,
+                                            .fields_n = 2,
+                                            .body = json});
 }
 
 void respond_json(struct http_exchange *x, struct bytes json)
 {
-    answer_data(x, 200, json);
+    respond_data(x, 200, json);
 }
 
 void respond_error(struct http_exchange *x, unsigned status, int grpc_code,
@@ -49,10 +49,10 @@ void respond_error(struct http_exchange *x, unsigned status, int grpc_code,
     struct json_object *object = json_object_new_object();
     struct buf json = {0};
 
-    say_int(object, "code", grpc_code);
-    say_text(object, "message", text);
-    say_json(&json, object);
-    answer_data(x, status, bytes_of(json.data, json.len));
+    json_out_int(object, "code", grpc_code);
+    json_out_text(object, "message", text);
+    json_out_json(&json, object);
+    respond_data(x, status, bytes_of(json.data, json.len));
     buf_close(&json);
     json_object_put(object);
 }

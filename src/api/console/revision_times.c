@@ -14,12 +14,12 @@ static struct json_object *ask_list(struct job *job, const char *name)
     return list;
 }
 
-static void say_each(struct job *job, const char *name,
-                     const struct json_object *asked,
-                     bool (*find)(struct times *times, int64_t of,
-                                  int64_t *out))
+static void json_out_each(struct job *job, const char *name,
+                          const struct json_object *asked,
+                          bool (*find)(struct times *times, int64_t of,
+                                       int64_t *out))
 {
-    struct json_object *list = say_list(job->answer, name);
+    struct json_object *list = json_out_list(job->response, name);
 
     for (size_t i = 0; i < json_object_array_length(asked); i++) {
         int64_t of = json_object_get_int64(json_object_array_get_idx(asked, i));
@@ -42,12 +42,12 @@ int times_run(struct job *job)
     if (job->err < 0)
         return job->err;
     times_oldest(job->console->times, &ms, &rev);
-    since = say_object(job->answer, "since");
-    say_int(since, "rev", rev);
-    say_int(since, "time", ms);
+    since = json_out_object(job->response, "since");
+    json_out_int(since, "rev", rev);
+    json_out_int(since, "time", ms);
     if (revs != NULL)
-        say_each(job, "times", revs, times_of_rev);
+        json_out_each(job, "times", revs, times_of_rev);
     if (moments != NULL)
-        say_each(job, "revs", moments, times_rev_at);
+        json_out_each(job, "revs", moments, times_rev_at);
     return 0;
 }

@@ -50,7 +50,7 @@ struct hit {
     struct pattern_place place;
 };
 
-static bool look_into(struct search *search, struct pattern *pattern,
+static bool search_in(struct search *search, struct pattern *pattern,
                       struct bytes in, struct pattern_place *place)
 {
     enum pattern_found found =
@@ -68,9 +68,9 @@ static struct hit find_hit(struct search *search, struct bytes key,
     bool both = search->key != NULL && search->value != NULL && !search->either;
     struct hit hit = {false};
 
-    hit.there = look_into(search, search->key, key, &hit.place);
+    hit.there = search_in(search, search->key, key, &hit.place);
     if (both ? hit.there : !hit.there) {
-        hit.there = look_into(search, search->value, value, &hit.place);
+        hit.there = search_in(search, search->value, value, &hit.place);
         hit.in_value = hit.there;
     }
     return hit;
@@ -85,8 +85,8 @@ static size_t character_at(struct bytes in, size_t at)
     return at;
 }
 
-static void say_place(struct json_object *row, const struct hit *hit,
-                      struct bytes in)
+static void json_out_place(struct json_object *row, const struct hit *hit,
+                           struct bytes in)
 {
     size_t from = hit->place.at > BEFORE_BYTES
                       ? character_at(in, hit->place.at - BEFORE_BYTES)
@@ -95,16 +95,16 @@ static void say_place(struct json_object *row, const struct hit *hit,
                     ? character_at(in, from + AROUND_BYTES)
                     : in.len;
 
-    say_text(row, "in", hit->in_value ? "value" : "key");
-    say_int(row, "at", (int64_t)hit->place.at);
-    say_int(row, "len", (int64_t)hit->place.len);
-    say_int(row, "text_at", (int64_t)from);
-    say_bytes(row, "text", "text64", bytes_of(in.data + from, to - from));
+    json_out_text(row, "in", hit->in_value ? "value" : "key");
+    json_out_int(row, "at", (int64_t)hit->place.at);
+    json_out_int(row, "len", (int64_t)hit->place.len);
+    json_out_int(row, "text_at", (int64_t)from);
+    json_out_bytes(row, "text", "text64", bytes_of(in.data + from, to - from));
 }
 
 static bool is_full(const struct search *search)
 {
-    return search->hits == search->limit || search->bytes > ANSWER_KEY_BYTES;
+    return search->hits == search->limit || search->bytes > RESPONSE_KEY_BYTES;
 }
 
 static int search_key(void *arg, const struct mvcc_kv *kv)
@@ -120,12 +120,12 @@ static int search_key(void *arg, const struct mvcc_kv *kv)
     hit = find_hit(search, kv->key, fields.value);
     search->scanned++;
     if (hit.there) {
-        struct json_object *row = say_item(search->items);
+        struct json_object *row = json_out_item(search->items);
 
-        say_bytes(row, "k", "k64", kv->key);
-        say_place(row, &hit, hit.in_value ? fields.value : kv->key);
+        json_out_bytes(row, "k", "k64", kv->key);
+        json_out_place(row, &hit, hit.in_value ? fields.value : kv->key);
         if (search->bare == NULL)
-            say_version(row, kv);
+            json_out_version(row, kv);
         else
             search->bare[search->n_bare++] = (struct bare_row){
                 bytes_of(arena_dup(&job->arena, kv->key.data, kv->key.len),
@@ -192,16 +192,16 @@ static int begin_search(struct job *job)
         search->bare = arena_alloc(&job->arena, (size_t)search->limit *
                                                     sizeof(*search->bare));
     search->span = span_of_prefix(&job->arena, prefix);
-    say_int(job->answer, "rev", job->rev);
-    search->items = say_list(job->answer, "items");
+    json_out_int(job->response, "rev", job->rev);
+    search->items = json_out_list(job->response, "items");
     if (after.len > 0) {
         search->span.begin = span_of_key(&job->arena, after).end;
         return 0;
     }
     job->err = view_count(job, search->span, COUNTED_MAX, &total);
-    say_int(job->answer, "total", total);
+    json_out_int(job->response, "total", total);
     if (total >= COUNTED_MAX)
-        say_true(job->answer, "at_least", true);
+        json_out_true(job->response, "at_least", true);
     return job->err;
 }
 
@@ -239,14 +239,14 @@ int search_run(struct job *job)
             search->span.begin =
                 bytes_of(search->begin.data, search->begin.len);
         else
-            say_bytes(job->answer, "next", "next64",
-                      bytes_of(search->begin.data, search->begin.len - 1));
+            json_out_bytes(job->response, "next", "next64",
+                           bytes_of(search->begin.data, search->begin.len - 1));
     }
     if (job->goes_on)
         return 0;
-    say_int(job->answer, "scanned", search->scanned);
+    json_out_int(job->response, "scanned", search->scanned);
     if (search->skipped > 0)
-        say_int(job->answer, "skipped", search->skipped);
+        json_out_int(job->response, "skipped", search->skipped);
     return 0;
 }
 

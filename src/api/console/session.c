@@ -9,9 +9,9 @@ static void add_range(void *arg, struct bytes begin, struct bytes end)
     spans_add(arg, begin, end);
 }
 
-static void say_ranges(struct job *job, const char *name, bool write)
+static void json_out_ranges(struct job *job, const char *name, bool write)
 {
-    struct json_object *list = say_list(job->answer, name);
+    struct json_object *list = json_out_list(job->response, name);
     struct spans spans = {0};
 
     /* Who is nobody has none. */
@@ -19,43 +19,46 @@ static void say_ranges(struct job *job, const char *name, bool write)
                       &spans);
     spans_settle(&spans);
     for (size_t i = 0; i < spans.n; i++)
-        say_span(say_item(list), spans.items[i]);
+        json_out_span(json_out_item(list), spans.items[i]);
     spans_close(&spans);
 }
 
-static void say_caller(struct job *job)
+static void json_out_caller(struct job *job)
 {
     struct auth *auth = job->console->auth;
     bool on = auth_enabled(auth);
 
-    say_true(job->answer, "auth", on);
+    json_out_true(job->response, "auth", on);
     if (on && job->caller.who.len > 0)
-        say_bytes(job->answer, "user", "user64", auth_name(&job->caller.who));
-    say_true(job->answer, "root", auth_may_manage(auth, &job->caller.who) == 0);
-    say_ranges(job, "read", false);
-    say_ranges(job, "write", true);
+        json_out_bytes(job->response, "user", "user64",
+                       auth_name(&job->caller.who));
+    json_out_true(job->response, "root",
+                  auth_may_manage(auth, &job->caller.who) == 0);
+    json_out_ranges(job, "read", false);
+    json_out_ranges(job, "write", true);
 }
 
 int session_run(struct job *job)
 {
     const struct console_config *config = &job->console->config;
     struct node_status status = node_status(config->node);
-    struct json_object *answer = job->answer;
+    struct json_object *response = job->response;
 
-    say_text(answer, "server", "chorad");
-    say_text(answer, "version", config->etcd_version);
-    say_text(answer, "chorad", CHORAD_VERSION);
-    say_id(answer, "cluster", status.cluster_id);
-    say_id(answer, "member", status.member_id);
-    say_text(answer, "name", config->name);
-    say_id(answer, "leader", status.leader);
-    say_int(answer, "rev", mvcc_revision(job->console->mvcc));
-    say_int(answer, "compacted", view_compacted(job));
-    say_int(answer, "now", (int64_t)(clock_wall_ns() / NS_PER_MS));
-    say_true(answer, "read_only", config->read_only);
-    say_int(answer, "max_txn_ops", (int64_t)config->max_txn_ops);
-    say_int(answer, "max_request_bytes", (int64_t)config->max_request_bytes);
-    say_int(answer, "quota", (int64_t)status.quota_bytes);
-    say_caller(job);
+    json_out_text(response, "server", "chorad");
+    json_out_text(response, "version", config->etcd_version);
+    json_out_text(response, "chorad", CHORAD_VERSION);
+    json_out_id(response, "cluster", status.cluster_id);
+    json_out_id(response, "member", status.member_id);
+    json_out_text(response, "name", config->name);
+    json_out_id(response, "leader", status.leader);
+    json_out_int(response, "rev", mvcc_revision(job->console->mvcc));
+    json_out_int(response, "compacted", view_compacted(job));
+    json_out_int(response, "now", (int64_t)(clock_wall_ns() / NS_PER_MS));
+    json_out_true(response, "read_only", config->read_only);
+    json_out_int(response, "max_txn_ops", (int64_t)config->max_txn_ops);
+    json_out_int(response, "max_request_bytes",
+                 (int64_t)config->max_request_bytes);
+    json_out_int(response, "quota", (int64_t)status.quota_bytes);
+    json_out_caller(job);
     return 0;
 }

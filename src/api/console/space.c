@@ -199,18 +199,19 @@ static int begin_space(struct job *job)
     return job->err;
 }
 
-static void say_share(struct json_object *answer, const struct space *space)
+static void json_out_share(struct json_object *response,
+                           const struct space *space)
 {
     char text[16];
     double share =
         space->keys > 0 ? (double)space->read / (double)space->keys : 1;
 
     (void)snprintf(text, sizeof(text), "%.3f", share);
-    json_object_object_add(answer, "sampled",
+    json_object_object_add(response, "sampled",
                            json_object_new_double_s(share, text));
 }
 
-static void say_space(struct job *job, struct space *space)
+static void json_out_space(struct job *job, struct space *space)
 {
     struct node *node = job->console->config.node;
     struct store_size size = store_size(node_store(node));
@@ -219,23 +220,24 @@ static void say_space(struct job *job, struct space *space)
 
     end_folder(space);
     qsort(space->rows, space->n, sizeof(space->rows[0]), compare_folders);
-    say_int(job->answer, "rev", job->rev);
-    say_int(job->answer, "db_size", (int64_t)size.total);
-    say_int(job->answer, "db_in_use", (int64_t)size.in_use);
-    say_int(job->answer, "quota", (int64_t)node_status(node).quota_bytes);
-    say_share(job->answer, space);
+    json_out_int(job->response, "rev", job->rev);
+    json_out_int(job->response, "db_size", (int64_t)size.total);
+    json_out_int(job->response, "db_in_use", (int64_t)size.in_use);
+    json_out_int(job->response, "quota",
+                 (int64_t)node_status(node).quota_bytes);
+    json_out_share(job->response, space);
     if (space->paused)
-        say_true(job->answer, "at_least", true);
-    list = say_list(job->answer, "items");
-    for (size_t i = 0; i < space->n && bytes <= ANSWER_KEY_BYTES; i++) {
+        json_out_true(job->response, "at_least", true);
+    list = json_out_list(job->response, "items");
+    for (size_t i = 0; i < space->n && bytes <= RESPONSE_KEY_BYTES; i++) {
         const struct folder *folder = &space->rows[i];
-        struct json_object *row = say_item(list);
+        struct json_object *row = json_out_item(list);
 
         bytes += folder->len;
-        say_bytes(row, "k", "k64", bytes_of(folder->key, folder->len));
-        say_int(row, "keys", folder->keys);
-        say_int(row, "bytes", folder->bytes);
-        say_int(row, "past_bytes", folder->past_bytes);
+        json_out_bytes(row, "k", "k64", bytes_of(folder->key, folder->len));
+        json_out_int(row, "keys", folder->keys);
+        json_out_int(row, "bytes", folder->bytes);
+        json_out_int(row, "past_bytes", folder->past_bytes);
     }
 }
 
@@ -257,7 +259,7 @@ int space_run(struct job *job)
     } while (space->paused && !job_is_due(job));
     job->goes_on = space->paused && clock_mono_ns() < space->end_ns;
     if (!job->goes_on)
-        say_space(job, space);
+        json_out_space(job, space);
     return 0;
 }
 

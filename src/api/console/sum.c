@@ -66,24 +66,24 @@ static int compare_mods(const void *a, const void *b)
     return (x > y) - (x < y);
 }
 
-void sum_say(struct sum *sum, struct json_object *line)
+void sum_json_out(struct sum *sum, struct json_object *line)
 {
     struct json_object *keys;
 
-    say_int(line, "from", sum->from);
-    say_int(line, "to", sum->to);
-    say_int(line, "puts", sum->puts);
-    say_int(line, "deletes", sum->deletes);
-    keys = say_list(line, "keys");
+    json_out_int(line, "from", sum->from);
+    json_out_int(line, "to", sum->to);
+    json_out_int(line, "puts", sum->puts);
+    json_out_int(line, "deletes", sum->deletes);
+    keys = json_out_list(line, "keys");
     qsort(sum->keys, sum->n, sizeof(sum->keys[0]), compare_mods);
     for (size_t i = 0; i < sum->n; i++) {
         const struct sum_key *key = &sum->keys[i];
-        struct json_object *row = say_item(keys);
+        struct json_object *row = json_out_item(keys);
 
-        say_bytes(row, "k", "k64", bytes_of(key->data, key->len));
-        say_int(row, "mod", key->mod);
+        json_out_bytes(row, "k", "k64", bytes_of(key->data, key->len));
+        json_out_int(row, "mod", key->mod);
         if (key->deleted)
-            say_true(row, "deleted", true);
+            json_out_true(row, "deleted", true);
     }
     sum_clear(sum);
 }

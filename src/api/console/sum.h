@@ -35,7 +35,7 @@ struct sum {
 
 void sum_add(struct sum *sum, struct bytes key, int64_t rev, bool deleted);
 /* "from", "to", "puts", "deletes", "keys"; the sum is empty then. */
-void sum_say(struct sum *sum, struct json_object *line);
+void sum_json_out(struct sum *sum, struct json_object *line);
 void sum_clear(struct sum *sum);
 
 #endif

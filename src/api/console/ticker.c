@@ -10,20 +10,21 @@
 #include "samples.h"
 #include "times.h"
 
-#define PULSE_NS (100 * NS_PER_MS)
+#define TICK_NS (100 * NS_PER_MS)
 
-static void wait_for_pulse(struct console *console)
+static void wait_for_tick(struct console *console)
 {
     struct timespec until;
 
     (void)clock_gettime(CLOCK_MONOTONIC, &until);
-    until.tv_nsec += (long)PULSE_NS;
+    until.tv_nsec += (long)TICK_NS;
     if (until.tv_nsec >= (long)NS_PER_S) {
         until.tv_nsec -= (long)NS_PER_S;
         until.tv_sec++;
     }
     /* One that comes early does no harm. */
-    (void)pthread_cond_timedwait(&console->pulse_stops, &console->lock, &until);
+    (void)pthread_cond_timedwait(&console->ticker_stopping, &console->lock,
+                                 &until);
 }
 
 static void note_second(struct console *console, uint64_t elapsed_ms)
@@ -35,7 +36,7 @@ static void note_second(struct console *console, uint64_t elapsed_ms)
     samples_add(console->samples, elapsed_ms, totals);
 }
 
-static void *run_pulse(void *arg)
+static void *run_ticker(void *arg)
 {
     struct console *console = arg;
     uint64_t start_ns = clock_boot_ns();
@@ -43,7 +44,7 @@ static void *run_pulse(void *arg)
 
     (void)pthread_setname_np(pthread_self(), "console-pulse");
     pthread_mutex_lock(&console->lock);
-    while (!console->pulse_over) {
+    while (!console->ticker_done) {
         uint64_t elapsed_ms = (clock_boot_ns() - start_ns) / NS_PER_MS;
 
         pthread_mutex_unlock(&console->lock);
@@ -52,31 +53,31 @@ static void *run_pulse(void *arg)
         seconds = elapsed_ms / 1000;
         live_tick(console->live);
         pthread_mutex_lock(&console->lock);
-        wait_for_pulse(console);
+        wait_for_tick(console);
     }
     pthread_mutex_unlock(&console->lock);
     live_stop(console->live);
     return NULL;
 }
 
-void pulse_open(struct console *console)
+void ticker_open(struct console *console)
 {
     pthread_condattr_t attr;
 
     CHECK(pthread_condattr_init(&attr) == 0);
     CHECK(pthread_condattr_setclock(&attr, CLOCK_MONOTONIC) == 0);
-    CHECK(pthread_cond_init(&console->pulse_stops, &attr) == 0);
+    CHECK(pthread_cond_init(&console->ticker_stopping, &attr) == 0);
     (void)pthread_condattr_destroy(&attr);
     console->live = live_open(console);
-    CHECK(pthread_create(&console->pulse, NULL, run_pulse, console) == 0);
+    CHECK(pthread_create(&console->ticker, NULL, run_ticker, console) == 0);
 }
 
-void pulse_stop(struct console *console)
+void ticker_stop(struct console *console)
 {
     pthread_mutex_lock(&console->lock);
-    console->pulse_over = true;
-    pthread_cond_signal(&console->pulse_stops);
+    console->ticker_done = true;
+    pthread_cond_signal(&console->ticker_stopping);
     pthread_mutex_unlock(&console->lock);
-    CHECK(pthread_join(console->pulse, NULL) == 0);
-    (void)pthread_cond_destroy(&console->pulse_stops);
+    CHECK(pthread_join(console->ticker, NULL) == 0);
+    (void)pthread_cond_destroy(&console->ticker_stopping);
 }

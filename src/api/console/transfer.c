@@ -13,7 +13,7 @@ struct transfer {
 };
 
 /* {"k": .., "v": .., "mod": ..} */
-static int tell_key(void *arg, const struct mvcc_kv *kv)
+static int write_exported_key(void *arg, const struct mvcc_kv *kv)
 {
     struct job *job = arg;
     struct transfer *transfer = job->state;
@@ -24,10 +24,10 @@ static int tell_key(void *arg, const struct mvcc_kv *kv)
     if (err < 0)
         return err;
     row = json_object_new_object();
-    say_bytes(row, "k", "k64", kv->key);
-    say_bytes(row, "v", "v64", fields.value);
-    say_version(row, kv);
-    say_json(&job->text, row);
+    json_out_bytes(row, "k", "k64", kv->key);
+    json_out_bytes(row, "v", "v64", fields.value);
+    json_out_version(row, kv);
+    json_out_json(&job->text, row);
     json_object_put(row);
     buf_append(&job->text, "\n", 1);
     transfer->keys++;
@@ -61,7 +61,8 @@ int transfer_run(struct job *job)
     if (err == 0 && transfer->auth_rev != job->caller.who.rev)
         err = ERR_AUTH_OLD_REVISION;
     if (err == 0)
-        err = view_range(job, transfer->span, MVCC_RECORDS, tell_key, job);
+        err = view_range(job, transfer->span, MVCC_RECORDS, write_exported_key,
+                         job);
     if (err < 0)
         return err;
     if (job->in_pieces) {
@@ -69,9 +70,9 @@ int transfer_run(struct job *job)
             bytes_of(transfer->begin.data, transfer->begin.len);
         return 0;
     }
-    say_int(job->answer, "keys", transfer->keys);
-    say_int(job->answer, "rev", job->rev);
-    say_json(&job->text, job->answer);
+    json_out_int(job->response, "keys", transfer->keys);
+    json_out_int(job->response, "rev", job->rev);
+    json_out_json(&job->text, job->response);
     buf_append(&job->text, "\n", 1);
     return 0;
 }
@@ -92,7 +93,7 @@ void transfer_reply(struct job *job)
     };
 
     if (!job->begun)
-        http_begin(job->x, &(struct http_answer){
+        http_begin(job->x, &(struct http_response){
                                .status = 200, .fields = fields, .fields_n = 3});
     http_send(job->x, bytes_of(job->text.data, job->text.len));
     if (!job->in_pieces)

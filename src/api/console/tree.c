@@ -35,7 +35,7 @@ struct tree {
     bool more;
     bool listed;
     struct json_object *list;
-    size_t told;    /* items that have a row */
+    size_t sent;    /* items that have a row */
     size_t counted; /* and a count */
     int64_t left;   /* to be counted */
 };
@@ -60,7 +60,7 @@ static int visit_child(void *arg, const struct mvcc_kv *kv)
 
     if (is_folder && is_last_folder(tree, folder))
         return ++tree->passed >= PASSED_MAX ? MVCC_ENOUGH : 0;
-    if (tree->n == tree->limit || tree->bytes > ANSWER_KEY_BYTES) {
+    if (tree->n == tree->limit || tree->bytes > RESPONSE_KEY_BYTES) {
         tree->more = true;
         return MVCC_ENOUGH;
     }
@@ -105,11 +105,11 @@ static int step_back(struct job *job, struct tree *tree)
         folder = view_folder(tree->prefix, tree->sep, child);
         tree->end = folder.data != NULL ? folder : child;
         tree->bytes += key.len;
-        if (--tree->back > 0 && tree->bytes <= ANSWER_KEY_BYTES)
+        if (--tree->back > 0 && tree->bytes <= RESPONSE_KEY_BYTES)
             continue;
         tree->back = 0;
         tree->bytes = 0;
-        say_bytes(job->answer, "after", "after64", tree->end);
+        json_out_bytes(job->response, "after", "after64", tree->end);
         seek_behind(job, tree, tree->end);
     }
     buf_close(&key);
@@ -132,17 +132,17 @@ static int list_children(struct job *job, struct tree *tree)
 
 /* ---- what they are -------------------------------------------------------- */
 
-static int tell_rows(struct job *job, struct tree *tree)
+static int json_out_rows(struct job *job, struct tree *tree)
 {
     int err = 0;
 
-    for (; tree->told < tree->n && !job_is_due(job) && err == 0; tree->told++) {
-        struct tree_item *item = &tree->items[tree->told];
+    for (; tree->sent < tree->n && !job_is_due(job) && err == 0; tree->sent++) {
+        struct tree_item *item = &tree->items[tree->sent];
 
-        item->row = say_item(tree->list);
-        say_bytes(item->row, "k", "k64", item->key);
+        item->row = json_out_item(tree->list);
+        json_out_bytes(item->row, "k", "k64", item->key);
         if (item->folder)
-            say_true(item->row, "folder", true);
+            json_out_true(item->row, "folder", true);
         else
             err = view_row(job, item->key, item->row, tree->values);
     }
@@ -157,9 +157,9 @@ static int count_folder(struct job *job, struct tree *tree,
     if (tree->left > 0)
         err = view_count(job, span_of_prefix(&job->arena, item->key),
                          tree->left, &item->keys);
-    say_int(item->row, "keys", item->keys > 0 ? item->keys : 1);
+    json_out_int(item->row, "keys", item->keys > 0 ? item->keys : 1);
     if (item->keys >= tree->left)
-        say_true(item->row, "at_least", true);
+        json_out_true(item->row, "at_least", true);
     tree->left -= item->keys;
     return err;
 }
@@ -191,9 +191,9 @@ static int count_all(struct job *job, struct tree *tree)
                          tree->left, &n);
         exact = n < tree->left;
     }
-    say_int(job->answer, "keys", n > sum ? n : sum);
+    json_out_int(job->response, "keys", n > sum ? n : sum);
     if (!exact)
-        say_true(job->answer, "at_least", true);
+        json_out_true(job->response, "at_least", true);
     return err;
 }
 
@@ -239,8 +239,8 @@ static int begin_tree(struct job *job)
         seek_behind(job, tree, after);
     tree->items = arena_alloc(&job->arena, tree->limit * sizeof(*tree->items));
     job->state = tree;
-    say_int(job->answer, "rev", job->rev);
-    tree->list = say_list(job->answer, "items");
+    json_out_int(job->response, "rev", job->rev);
+    tree->list = json_out_list(job->response, "items");
     return 0;
 }
 
@@ -257,14 +257,15 @@ int tree_run(struct job *job)
     if (err == 0 && tree->back == 0)
         err = list_children(job, tree);
     if (err == 0 && tree->listed)
-        err = tell_rows(job, tree);
-    if (err == 0 && tree->listed && tree->told == tree->n)
+        err = json_out_rows(job, tree);
+    if (err == 0 && tree->listed && tree->sent == tree->n)
         err = count_folders(job, tree);
     job->goes_on =
-        !tree->listed || tree->told < tree->n || tree->counted < tree->n;
+        !tree->listed || tree->sent < tree->n || tree->counted < tree->n;
     if (err < 0 || job->goes_on)
         return err;
     if (tree->more)
-        say_bytes(job->answer, "next", "next64", tree->items[tree->n - 1].key);
+        json_out_bytes(job->response, "next", "next64",
+                       tree->items[tree->n - 1].key);
     return tree->paged ? 0 : count_all(job, tree);
 }

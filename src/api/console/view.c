@@ -125,14 +125,14 @@ struct row {
     size_t piece;
 };
 
-static int say_row(void *arg, const struct mvcc_kv *kv)
+static int json_out_row(void *arg, const struct mvcc_kv *kv)
 {
     const struct row *row = arg;
     struct mvcc_fields fields;
 
-    say_version(row->object, kv);
+    json_out_version(row->object, kv);
     if (row->piece > 0 && mvcc_decode(kv->record, &fields) == 0)
-        say_piece(row->object, fields.value, row->piece);
+        json_out_piece(row->object, fields.value, row->piece);
     return 0;
 }
 
@@ -143,7 +143,7 @@ int view_row(struct job *job, struct bytes key, struct json_object *row,
         .key = key, .rev = job->rev, .want = MVCC_RECORDS};
     struct mvcc_range_result result;
 
-    return view_has(job, key) ? mvcc_range(job->reader, &range, say_row,
+    return view_has(job, key) ? mvcc_range(job->reader, &range, json_out_row,
                                            &(struct row){row, piece}, &result)
                               : 0;
 }

@@ -10,21 +10,21 @@
  * etcd has no such bound: it keeps what comes, and refuses the message then. */
 #define JSON_FACTOR 2
 
-static void answer_openapi(struct http_exchange *x)
+static void respond_openapi(struct http_exchange *x)
 {
     static const struct http_field fields[] = {
         {"content-type", "application/json"}};
 
-    http_answer(x, &(struct http_answer){.status = 200,
-                                         .fields = fields,
-                                         .fields_n = 1,
-                                         .body = openapi_json()});
+    http_respond(x, &(struct http_response){.status = 200,
+                                            .fields = fields,
+                                            .fields_n = 1,
+                                            .body = openapi_json()});
 }
 
-static void answer_text_error(struct http_exchange *x, int code,
-                              const char *text)
+static void respond_text_error(struct http_exchange *x, int code,
+                               const char *text)
 {
-    answer_error(x, FAILED_HEAD, code, bytes_of(text, strlen(text)));
+    gateway_respond_error(x, FAILED_HEAD, code, bytes_of(text, strlen(text)));
 }
 
 /* A form may say that it stands for another method, none of which is served. */
@@ -44,13 +44,13 @@ static void begin_request(struct http_exchange *x)
     const struct gateway_path *path = head_path(x);
 
     if (strcmp(http_path(x), OPENAPI_PATH) == 0)
-        answer_openapi(x);
+        respond_openapi(x);
     else if (websocket_is_asked(x))
         socket_accept(x);
     else if (path == NULL)
-        answer_text_error(x, GRPC_NOT_FOUND, "Not Found");
+        respond_text_error(x, GRPC_NOT_FOUND, "Not Found");
     else if (!is_post(x))
-        answer_text_error(x, GRPC_UNIMPLEMENTED, "Method Not Allowed");
+        respond_text_error(x, GRPC_UNIMPLEMENTED, "Method Not Allowed");
     else
         http_hand_over(x, path->kind == PATH_UNARY ? &gateway->unary
                                                    : &gateway->stream);

@@ -39,15 +39,15 @@ bool head_metadata(struct http_exchange *x, struct rpc_metadata *metadata,
 /* ---- response.c: whole answers ----------------------------------------- */
 
 /* JSON that a method has answered with. */
-void answer_json(struct http_exchange *x, struct bytes json);
+void gateway_respond_json(struct http_exchange *x, struct bytes json);
 /* The head of a longer one, or of lines. */
-enum answer_fields {
-    ANSWER_BARE,        /* a stream without a line */
-    ANSWER_TYPE,        /* JSON */
-    ANSWER_FROM_METHOD, /* and gRPC's own type */
+enum response_fields {
+    RESPONSE_BARE,        /* a stream without a line */
+    RESPONSE_TYPE,        /* JSON */
+    RESPONSE_FROM_METHOD, /* and gRPC's own type */
 };
-void answer_begin(struct http_exchange *x, unsigned status,
-                  enum answer_fields fields);
+void response_begin(struct http_exchange *x, unsigned status,
+                    enum response_fields fields);
 /* How far a request had come when it failed, which etcd's answers show to clients
  * that take fields behind the body. */
 enum failed_at {
@@ -55,8 +55,8 @@ enum failed_at {
     FAILED_BODY,
     FAILED_METHOD,
 };
-void answer_error(struct http_exchange *x, enum failed_at at, int grpc_code,
-                  struct bytes text);
+void gateway_respond_error(struct http_exchange *x, enum failed_at at,
+                           int grpc_code, struct bytes text);
 
 /* ---- the services ---------------------------------------------------- */
 

@@ -18,10 +18,10 @@ static struct lines *lines_of(struct json_stream *stream)
 /* ---- the answer ------------------------------------------------------ */
 
 static void begin_lines(struct lines *lines, unsigned status,
-                        enum answer_fields fields)
+                        enum response_fields fields)
 {
     if (!lines->begun)
-        answer_begin(lines->x, status, fields);
+        response_begin(lines->x, status, fields);
     lines->begun = true;
 }
 
@@ -31,7 +31,7 @@ static void put_line(struct json_stream *stream, int code, struct bytes json)
     struct buf line = {0};
 
     begin_lines(lines, rpc_http_status(code),
-                code == GRPC_OK ? ANSWER_FROM_METHOD : ANSWER_TYPE);
+                code == GRPC_OK ? RESPONSE_FROM_METHOD : RESPONSE_TYPE);
     buf_append(&line, json.data, json.len);
     buf_append(&line, "\n", 1);
     http_send(lines->x, bytes_of(line.data, line.len));
@@ -43,14 +43,14 @@ static void put_line(struct json_stream *stream, int code, struct bytes json)
 static void refuse_lines(struct json_stream *stream, int code,
                          struct bytes text)
 {
-    answer_error(lines_of(stream)->x, FAILED_BODY, code, text);
+    gateway_respond_error(lines_of(stream)->x, FAILED_BODY, code, text);
 }
 
 static void end_lines(struct json_stream *stream)
 {
     struct lines *lines = lines_of(stream);
 
-    begin_lines(lines, 200, ANSWER_BARE);
+    begin_lines(lines, 200, RESPONSE_BARE);
     http_end(lines->x);
 }
 
@@ -95,7 +95,8 @@ static void begin_request(struct http_exchange *x)
         json_stream_open(stream);
     } else {
         stream->shut = true;
-        answer_error(x, FAILED_HEAD, code, bytes_of(error.data, error.len));
+        gateway_respond_error(x, FAILED_HEAD, code,
+                              bytes_of(error.data, error.len));
     }
     buf_close(&error);
 }

@@ -17,78 +17,79 @@ static bool takes_trailers(struct http_exchange *x)
     return strcasestr(http_value(x, "te"), "trailers") != NULL;
 }
 
-static void answer_in_chunks(struct http_exchange *x,
-                             struct http_answer *answer, const char *trailer)
+static void respond_in_chunks(struct http_exchange *x,
+                              struct http_response *response,
+                              const char *trailer)
 {
-    struct bytes body = answer->body;
+    struct bytes body = response->body;
 
-    answer->body = (struct bytes){0};
-    http_begin(x, answer);
+    response->body = (struct bytes){0};
+    http_begin(x, response);
     http_send(x, body);
     if (trailer != NULL)
         http_add_field(x, trailer, "application/grpc");
     http_end(x);
 }
 
-void answer_json(struct http_exchange *x, struct bytes json)
+void gateway_respond_json(struct http_exchange *x, struct bytes json)
 {
-    struct http_answer answer = {
+    struct http_response response = {
         .status = 200, .fields = method_fields, .fields_n = 2, .body = json};
 
     if (json.len > LENGTH_MAX || takes_trailers(x))
-        answer_in_chunks(x, &answer, NULL);
+        respond_in_chunks(x, &response, NULL);
     else
-        http_answer(x, &answer);
+        http_respond(x, &response);
 }
 
-void answer_begin(struct http_exchange *x, unsigned status,
-                  enum answer_fields fields)
+void response_begin(struct http_exchange *x, unsigned status,
+                    enum response_fields fields)
 {
-    http_begin(x, &(struct http_answer){.status = status,
-                                        .fields = method_fields,
-                                        .fields_n = (size_t)fields});
+    http_begin(x, &(struct http_response){.status = status,
+                                          .fields = method_fields,
+                                          .fields_n = (size_t)fields});
 }
 
 /* Where a method has nothing but an error to say, gRPC's own fields come with it,
  * behind a message that isn't there. */
-static void answer_failure(struct http_exchange *x, enum failed_at at,
-                           struct http_answer *answer,
-                           struct http_field *trailer)
+static void respond_failure(struct http_exchange *x, enum failed_at at,
+                            struct http_response *response,
+                            struct http_field *trailer)
 {
     if (at == FAILED_HEAD || !takes_trailers(x)) {
-        if (answer->body.len > LENGTH_MAX)
-            answer_in_chunks(x, answer, NULL);
+        if (response->body.len > LENGTH_MAX)
+            respond_in_chunks(x, response, NULL);
         else
-            http_answer(x, answer);
+            http_respond(x, response);
         return;
     }
     if (at == FAILED_METHOD) {
         *trailer = (struct http_field){"trailer", "Grpc-Trailer-Content-Type"};
-        answer->fields_n++;
+        response->fields_n++;
     }
-    answer_in_chunks(x, answer,
-                     at == FAILED_METHOD ? "grpc-trailer-content-type" : NULL);
+    respond_in_chunks(x, response,
+                      at == FAILED_METHOD ? "grpc-trailer-content-type" : NULL);
 }
 
-void answer_error(struct http_exchange *x, enum failed_at at, int grpc_code,
-                  struct bytes text)
+void gateway_respond_error(struct http_exchange *x, enum failed_at at,
+                           int grpc_code, struct bytes text)
 {
     struct http_field fields[3] = {method_fields[0]};
-    struct http_answer answer = {.fields = fields, .fields_n = 1};
+    struct http_response response = {.fields = fields, .fields_n = 1};
     struct buf json = {0};
     struct buf reason = {0};
 
-    answer.status = rpc_http_status(grpc_code);
+    response.status = rpc_http_status(grpc_code);
     if (status_print(&json, grpc_code, text) < 0)
-        answer.status = 500;
+        response.status = 500;
     if (grpc_code == GRPC_UNAUTHENTICATED) {
         buf_append(&reason, text.data, text.len);
         buf_append(&reason, "", 1);
-        fields[answer.fields_n++] =
+        fields[response.fields_n++] =
             (struct http_field){"www-authenticate", (char *)reason.data};
     }
-    answer.body = bytes_of(json.data, json.len);
-    answer_failure(x, at, &answer, &fields[answer.fields_n]);
+    response.body = bytes_of(json.data, json.len);
+    respond_failure(x, at, &response, &fields[response.fields_n]);
     buf_close(&json);
     buf_close(&reason);
 }

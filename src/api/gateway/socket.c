@@ -8,7 +8,7 @@
 
 /* What waits for a client that doesn't read. */
 #define QUEUE_MAX ((size_t)256 * 1024)
-#define PATIENCE_MS 60000
+#define TIMEOUT_MS 60000
 
 struct socket {
     struct json_stream stream;
@@ -202,6 +202,6 @@ struct websocket_config socket_config(size_t message_max)
         .handler = &handler,
         .message_max = message_max,
         .queue_max = QUEUE_MAX,
-        .patience_ms = PATIENCE_MS,
+        .timeout_ms = TIMEOUT_MS,
     };
 }

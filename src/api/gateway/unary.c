@@ -41,8 +41,8 @@ static void fail_unary(struct unary *unary, int code, const char *text)
     if (unary->begun)
         http_abort(unary->x);
     else
-        answer_error(unary->x, FAILED_METHOD, code,
-                     bytes_of(text, strlen(text)));
+        gateway_respond_error(unary->x, FAILED_METHOD, code,
+                              bytes_of(text, strlen(text)));
 }
 
 static void on_unary_part(void *user, struct bytes part)
@@ -52,7 +52,7 @@ static void on_unary_part(void *user, struct bytes part)
 
     if (!unary->begun) {
         unary->begun = true;
-        answer_begin(unary->x, 200, ANSWER_FROM_METHOD);
+        response_begin(unary->x, 200, RESPONSE_FROM_METHOD);
         protojson_begin(&unary->writer, output_of(unary), &json);
     }
     if (protojson_write(&unary->writer, part, &json) < 0)
@@ -92,7 +92,7 @@ static void on_unary_message(void *user, struct bytes message)
         fail_unary(unary, GRPC_INTERNAL, err_text(ERR_MALFORMED));
     } else {
         unary->done = true;
-        answer_json(unary->x, bytes_of(json.data, json.len));
+        gateway_respond_json(unary->x, bytes_of(json.data, json.len));
     }
     buf_close(&json);
 }
@@ -126,7 +126,8 @@ static void begin_unary(struct http_exchange *x)
     if (head_metadata(x, &unary->metadata, &code, &error))
         http_take_body(x, gateway_of(x)->body_max);
     else
-        answer_error(x, FAILED_HEAD, code, bytes_of(error.data, error.len));
+        gateway_respond_error(x, FAILED_HEAD, code,
+                              bytes_of(error.data, error.len));
     buf_close(&error);
 }
 
@@ -163,8 +164,8 @@ static void take_unary_request(struct http_exchange *x)
     /* The call may wait long, for a lock. */
     buf_close(&unary->body);
     if (err < 0)
-        answer_error(x, FAILED_BODY, GRPC_INVALID_ARGUMENT,
-                     bytes_of(error.data, error.len));
+        gateway_respond_error(x, FAILED_BODY, GRPC_INVALID_ARGUMENT,
+                              bytes_of(error.data, error.len));
     else
         call_unary(unary, bytes_of(wire.data, wire.len));
     buf_close(&wire);

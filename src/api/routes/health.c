@@ -25,7 +25,7 @@ void health_metrics_open(void)
 /* request -> loop: [barrier] -> read -> conclude -> answered */
 
 struct inquiry {
-    struct errand errand;
+    struct route_job job;
     /* Fills the reply, given the read's result. */
     void (*conclude)(struct inquiry *inquiry, int err);
     /* Of /health. */
@@ -41,14 +41,14 @@ struct inquiry {
     char path[64]; /* for the log */
 };
 
-static struct inquiry *inquiry_of(struct errand *errand)
+static struct inquiry *inquiry_of(struct route_job *job)
 {
-    return container_of(errand, struct inquiry, errand);
+    return container_of(job, struct inquiry, job);
 }
 
 static struct node *node_of(const struct inquiry *inquiry)
 {
-    return inquiry->errand.routes->config.node;
+    return inquiry->job.routes->config.node;
 }
 
 static int visit_none(void *arg, const struct mvcc_kv *kv)
@@ -66,24 +66,24 @@ static int read_locally(const struct inquiry *inquiry)
         .key = {key, sizeof(key)}, .limit = 1, .want = MVCC_KEYS};
     struct mvcc_range_result result;
 
-    return mvcc_range(inquiry->errand.routes->reader, &range, visit_none, NULL,
+    return mvcc_range(inquiry->job.routes->reader, &range, visit_none, NULL,
                       &result);
 }
 
 static void on_barrier(struct node_barrier *barrier)
 {
     struct inquiry *inquiry =
-        container_of(barrier, struct inquiry, errand.barrier);
+        container_of(barrier, struct inquiry, job.barrier);
 
     inquiry->conclude(inquiry,
                       barrier->err < 0 ? barrier->err : read_locally(inquiry));
-    errand_done(&inquiry->errand);
+    route_job_done(&inquiry->job);
 }
 
 /* With `linearizable` the read sees what the cluster has agreed on. */
 static void start_read(struct inquiry *inquiry, bool linearizable)
 {
-    struct node_barrier *barrier = &inquiry->errand.barrier;
+    struct node_barrier *barrier = &inquiry->job.barrier;
 
     barrier->done = on_barrier;
     barrier->err = 0;
@@ -99,7 +99,7 @@ static void start_read(struct inquiry *inquiry, bool linearizable)
 static void put_health(struct inquiry *inquiry, const char *reason,
                        const char *detail)
 {
-    struct reply *reply = &inquiry->errand.reply;
+    struct reply *reply = &inquiry->job.reply;
     char *text;
 
     if (reason == NULL) {
@@ -170,9 +170,9 @@ static void conclude_health(struct inquiry *inquiry, int err)
 }
 
 /* In etcd's order, the cheapest first: alarms, the leader, a read. */
-static void run_health(struct errand *errand)
+static void run_health(struct route_job *job)
 {
-    struct inquiry *inquiry = inquiry_of(errand);
+    struct inquiry *inquiry = inquiry_of(job);
     const char *reason = alarm_reason(inquiry);
 
     if (reason == NULL && !inquiry->serializable)
@@ -182,17 +182,17 @@ static void run_health(struct errand *errand)
         return;
     }
     put_health(inquiry, reason, "");
-    errand_done(errand);
+    route_job_done(job);
 }
 
 void health_run(struct http_exchange *x)
 {
     struct inquiry *inquiry = mem_zalloc(sizeof(*inquiry));
 
-    inquiry->errand.run = run_health;
+    inquiry->job.run = run_health;
     inquiry->conclude = conclude_health;
     http_query(x, on_health_parameter, inquiry);
-    errand_start(&inquiry->errand, x);
+    route_job_start(&inquiry->job, x);
 }
 
 /* ---- /livez, /readyz ---- */
@@ -224,7 +224,7 @@ static void count_probes(const struct inquiry *inquiry)
 
 static void conclude_probes(struct inquiry *inquiry, int err)
 {
-    struct reply *reply = &inquiry->errand.reply;
+    struct reply *reply = &inquiry->job.reply;
     struct buf lines = {0};
 
     if (err < 0)
@@ -247,9 +247,9 @@ static void conclude_probes(struct inquiry *inquiry, int err)
 }
 
 /* Those that need no waiting, and then the one that does. */
-static void run_probes(struct errand *errand)
+static void run_probes(struct route_job *job)
 {
-    struct inquiry *inquiry = inquiry_of(errand);
+    struct inquiry *inquiry = inquiry_of(job);
     struct node *node = node_of(inquiry);
     int err = read_locally(inquiry);
 
@@ -282,7 +282,7 @@ void health_run_probes(struct http_exchange *x, enum probe_type type)
     struct inquiry *inquiry = mem_zalloc(sizeof(*inquiry));
     enum probe named;
 
-    inquiry->errand.run = run_probes;
+    inquiry->job.run = run_probes;
     inquiry->conclude = conclude_probes;
     inquiry->type = type;
     (void)snprintf(inquiry->path, sizeof(inquiry->path), "%s", http_path(x));
@@ -291,5 +291,5 @@ void health_run_probes(struct http_exchange *x, enum probe_type type)
         inquiry->results.ran = PROBE_BIT(named);
     else
         inquiry->results.ran = probe_all(type) & ~inquiry->excluded;
-    errand_start(&inquiry->errand, x);
+    route_job_start(&inquiry->job, x);
 }

@@ -8,20 +8,20 @@
 #include <string.h>
 
 /* On the loop, which knows the cluster's version. */
-static void put_version(struct errand *errand)
+static void put_version(struct route_job *job)
 {
-    node_put_version(errand->routes->config.node, &errand->reply.body);
-    errand_done(errand);
+    node_put_version(job->routes->config.node, &job->reply.body);
+    route_job_done(job);
 }
 
 void info_version(struct http_exchange *x)
 {
-    struct errand *errand = mem_zalloc(sizeof(*errand));
+    struct route_job *job = mem_zalloc(sizeof(*job));
 
-    errand->run = put_version;
-    errand->reply.status = 200;
-    errand->reply.content_type = "application/json";
-    errand_start(errand, x);
+    job->run = put_version;
+    job->reply.status = 200;
+    job->reply.content_type = "application/json";
+    route_job_start(job, x);
 }
 
 /* Arguments may hold anything but a zero byte. */

@@ -59,12 +59,12 @@ void reply_not_found(struct reply *reply);
 
 /* ---- loop_job.c: what is asked on the loop ----------------------------- */
 
-/*  shard: errand_start -> loop: run ... errand_done -> shard: answered
+/*  shard: route_job_start -> loop: run ... route_job_done -> shard: answered
  *
  * The request may end meanwhile; the errand comes back all the same. */
-struct errand {
-    /* Set by who starts it. On the loop; calls errand_done now or later. */
-    void (*run)(struct errand *errand);
+struct route_job {
+    /* Set by who starts it. On the loop; calls route_job_done now or later. */
+    void (*run)(struct route_job *job);
     struct reply reply;
     struct node_barrier barrier; /* for `run` to use */
 
@@ -77,10 +77,10 @@ struct errand {
 };
 
 /* Takes the errand over, which is from mem_alloc. */
-void errand_start(struct errand *errand, struct http_exchange *x);
-void errand_done(struct errand *errand);
+void route_job_start(struct route_job *job, struct http_exchange *x);
+void route_job_done(struct route_job *job);
 /* The request ends. */
-void errand_forget(struct http_exchange *x);
+void route_job_forget(struct http_exchange *x);
 
 /* ---- access.c -------------------------------------------------------- */
 

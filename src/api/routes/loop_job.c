@@ -28,56 +28,56 @@ static bool count_leaving(struct routes *routes)
 
 static void on_back(struct shard_task *back)
 {
-    struct errand *errand = container_of(back, struct errand, back);
-    struct routes *routes = errand->routes;
+    struct route_job *job = container_of(back, struct route_job, back);
+    struct routes *routes = job->routes;
 
     /* Else the request has ended meanwhile, and its exchange is gone. */
-    if (errand->x != NULL) {
-        http_set_user(errand->x, NULL);
-        reply_send(errand->x, &errand->reply);
+    if (job->x != NULL) {
+        http_set_user(job->x, NULL);
+        reply_send(job->x, &job->reply);
     }
-    reply_close(&errand->reply);
-    free(errand);
+    reply_close(&job->reply);
+    free(job);
     count_returned(routes);
 }
 
 static void on_loop(struct node_task *there)
 {
-    struct errand *errand = container_of(there, struct errand, there);
+    struct route_job *job = container_of(there, struct route_job, there);
 
-    errand->run(errand);
+    job->run(job);
 }
 
-void errand_start(struct errand *errand, struct http_exchange *x)
+void route_job_start(struct route_job *job, struct http_exchange *x)
 {
     struct surface *surface = surface_of(x);
 
-    errand->routes = surface->routes;
-    if (!count_leaving(errand->routes)) {
-        reply_error(&errand->reply, 503, "server stopped");
-        reply_send(x, &errand->reply);
-        free(errand);
+    job->routes = surface->routes;
+    if (!count_leaving(job->routes)) {
+        reply_error(&job->reply, 503, "server stopped");
+        reply_send(x, &job->reply);
+        free(job);
         return;
     }
-    errand->x = x;
-    errand->shard = http_shard(x);
-    errand->there.run = on_loop;
-    errand->back.run = on_back;
-    http_set_user(x, errand);
-    node_run(errand->routes->config.node, &errand->there);
+    job->x = x;
+    job->shard = http_shard(x);
+    job->there.run = on_loop;
+    job->back.run = on_back;
+    http_set_user(x, job);
+    node_run(job->routes->config.node, &job->there);
 }
 
 /* The loop doesn't touch the exchange: it is its shard's, and may have
  * ended. */
-void errand_done(struct errand *errand)
+void route_job_done(struct route_job *job)
 {
-    shard_post(errand->shard, &errand->back);
+    shard_post(job->shard, &job->back);
 }
 
-void errand_forget(struct http_exchange *x)
+void route_job_forget(struct http_exchange *x)
 {
-    struct errand *errand = http_user(x);
+    struct route_job *job = http_user(x);
 
-    if (errand != NULL)
-        errand->x = NULL;
+    if (job != NULL)
+        job->x = NULL;
 }

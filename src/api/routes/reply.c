@@ -30,7 +30,7 @@ void reply_send(struct http_exchange *x, struct reply *reply)
     struct shared *shared = reply->shared;
     /* A shared body, the page of metrics, goes out without a copy; the
      * others are short. */
-    struct http_answer answer = {
+    struct http_response response = {
         .status = reply->status,
         .fields = fields,
         .fields_n = fill_reply_fields(fields, reply),
@@ -43,7 +43,7 @@ void reply_send(struct http_exchange *x, struct reply *reply)
      * shows. */
     if (!reply->is_private && surface_of(x)->which == ROUTES_CLIENT)
         access_admit_origin(x);
-    http_answer(x, &answer);
+    http_respond(x, &response);
     reply_close(reply);
 }
 

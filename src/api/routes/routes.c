@@ -97,7 +97,7 @@ static void route_request(struct http_exchange *x)
 }
 
 static const struct http_handler handler = {.on_request = route_request,
-                                            .on_closed = errand_forget};
+                                            .on_closed = route_job_forget};
 
 /* ---- life ------------------------------------------------------------ */
 

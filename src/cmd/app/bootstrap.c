@@ -21,7 +21,7 @@
 /* For so long a member that was added isn't known to all of the others. */
 #define JOIN_TRIES 20
 #define JOIN_PAUSE_NS 100000000
-#define ANSWER_MAX ((size_t)4 << 20)
+#define RESPONSE_MAX ((size_t)4 << 20)
 
 /* ---- asking the others ---- */
 
@@ -32,14 +32,14 @@ struct question {
     uint64_t timeout_ms;
 };
 
-static int fetch_answer(const struct question *question, struct buf *body,
-                        uint64_t *cluster_id, struct errmsg *msg)
+static int fetch_response(const struct question *question, struct buf *body,
+                          uint64_t *cluster_id, struct errmsg *msg)
 {
     struct peer_fetch f = {.url = question->url,
                            .tls = question->tls,
                            .path = question->path,
                            .timeout_ms = question->timeout_ms,
-                           .answer_max = ANSWER_MAX};
+                           .response_max = RESPONSE_MAX};
     int err = peer_fetch(&f, msg);
 
     if (err == 0 && f.status != 200)
@@ -91,7 +91,7 @@ static int ask_member(struct tls *tls, const char *url, uint64_t timeout_ms,
     const struct question question = {tls, url, "/members", timeout_ms};
     struct buf body = {0};
     struct errmsg why = {"the answer makes no sense"};
-    int err = fetch_answer(&question, &body, cluster_id, &why);
+    int err = fetch_response(&question, &body, cluster_id, &why);
 
     if (err == 0)
         err = cluster_list_read(bytes_of(body.data, body.len), list);
@@ -147,7 +147,7 @@ static char *ask_cluster_version(struct tls *tls,
         const struct question question = {tls, *url, "/version",
                                           JOIN_TIMEOUT_MS};
 
-        if (fetch_answer(&question, &body, &id, NULL) < 0)
+        if (fetch_response(&question, &body, &id, NULL) < 0)
             continue;
         obj = json_read(bytes_of(body.data, body.len), json_type_object);
         buf_close(&body);
@@ -172,7 +172,7 @@ static bool downgrade_enabled(struct tls *tls,
         struct buf body = {0};
         uint64_t id;
 
-        err = fetch_answer(&question, &body, &id, NULL);
+        err = fetch_response(&question, &body, &id, NULL);
         enabled =
             err == 0 && body.len == 4 && memcmp(body.data, "true", 4) == 0;
         buf_close(&body);

@@ -12,7 +12,7 @@
 #include <string.h>
 #include <time.h>
 
-#define LOOK_MS 5000
+#define POLL_MS 5000
 /* With the look at the files that is well below a minute. */
 #define RECHECK_MS 30000
 #define DAY_S ((int64_t)24 * 3600)
@@ -25,7 +25,7 @@ struct expiry {
     enum tls_file file;
     const char *flag;
     const char *path;
-    enum nearness told;
+    enum nearness logged;
 };
 
 #define EXPIRIES 4
@@ -161,7 +161,7 @@ static void warn_of_expiry(struct expiry *e)
     char text[32] = "";
     struct tm tm;
 
-    if (near > e->told && gmtime_r(&at, &tm) != NULL) {
+    if (near > e->logged && gmtime_r(&at, &tm) != NULL) {
         (void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%SZ", &tm);
         if (near == OVER)
             log_error("certificate has expired", LOG_STR("flag", e->flag),
@@ -171,7 +171,7 @@ static void warn_of_expiry(struct expiry *e)
                      LOG_STR("file", e->path), LOG_STR("not-after", text),
                      LOG_I64("days-left", left_s / DAY_S));
     }
-    e->told = near;
+    e->logged = near;
 }
 
 static void warn_of_expiries(struct certificates *s)
@@ -222,7 +222,7 @@ static char *cipher_suites_text(const struct config_strs *suites)
     return (char *)out.data;
 }
 
-static void tell_start(const struct certificates *s)
+static void log_start(const struct certificates *s)
 {
     char *info = tls_settings_text(&s->settings);
     char *suites = cipher_suites_text(&s->config->cipher_suites);
@@ -270,7 +270,7 @@ int certificates_open(struct certificates *s, struct errmsg *msg)
 
     if (err < 0)
         return err;
-    tell_start(s);
+    log_start(s);
     open_expiries(s);
     return 0;
 }
@@ -297,7 +297,7 @@ void certificates_close(struct certificates *s)
 /* ---- while it runs -------------------------------------------------------- */
 
 /* On a worker, for the disk and the checks. */
-static void look_at_files(uv_work_t *work)
+static void inspect_files(uv_work_t *work)
 {
     struct certificates *s = work->data;
     struct errmsg msg = {""};
@@ -317,17 +317,17 @@ static void look_at_files(uv_work_t *work)
     warn_of_expiries(s);
 }
 
-static void on_looked(uv_work_t *work, int status)
+static void on_polled(uv_work_t *work, int status)
 {
     struct certificates *s = work->data;
 
     (void)status;
     s->busy = false;
     if (s->again && !s->over)
-        certificates_look(s);
+        certificates_poll(s);
 }
 
-void certificates_look(struct certificates *s)
+void certificates_poll(struct certificates *s)
 {
     if (s == NULL)
         return;
@@ -336,16 +336,16 @@ void certificates_look(struct certificates *s)
         return;
     s->busy = true;
     s->work.data = s;
-    CHECK(uv_queue_work(s->timer.loop, &s->work, look_at_files, on_looked) ==
+    CHECK(uv_queue_work(s->timer.loop, &s->work, inspect_files, on_polled) ==
           0);
 }
 
-static void on_look(uv_timer_t *timer)
+static void on_poll(uv_timer_t *timer)
 {
     struct certificates *s = timer->data;
 
     if (!s->busy)
-        certificates_look(s);
+        certificates_poll(s);
 }
 
 void certificates_watch(struct certificates *s, uv_loop_t *loop)
@@ -354,7 +354,7 @@ void certificates_watch(struct certificates *s, uv_loop_t *loop)
         return;
     CHECK(uv_timer_init(loop, &s->timer) == 0);
     s->timer.data = s;
-    CHECK(uv_timer_start(&s->timer, on_look, LOOK_MS, LOOK_MS) == 0);
+    CHECK(uv_timer_start(&s->timer, on_poll, POLL_MS, POLL_MS) == 0);
 }
 
 void certificates_unwatch(struct certificates *s)

@@ -48,7 +48,7 @@ struct tls *certificates_tls(struct certificates *certificates);
 /* Looks at the files every few seconds from now on, on a worker of the loop. */
 void certificates_watch(struct certificates *certificates, uv_loop_t *loop);
 /* Looks at them now. */
-void certificates_look(struct certificates *certificates);
+void certificates_poll(struct certificates *certificates);
 /* Stops looking. */
 void certificates_unwatch(struct certificates *certificates);
 

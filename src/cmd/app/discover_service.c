@@ -10,7 +10,7 @@
 
 /* systemd ends a start that takes too long. This one takes as long as the others
  * do, and tells each minute that it goes on. */
-static void tell_waiting(const char *status)
+static void log_waiting(const char *status)
 {
     char *text = mem_printf("STATUS=%s\nEXTEND_TIMEOUT_USEC=180000000", status);
 
@@ -23,7 +23,7 @@ int discover_by_service(const struct config *config, char **cluster,
 {
     const struct url_list *urls = &config->initial_advertise_peer_urls;
     const char **texts = mem_zalloc((urls->n + 1) * sizeof(*texts));
-    struct discovery discovery = {.config = config, .waiting = tell_waiting};
+    struct discovery discovery = {.config = config, .waiting = log_waiting};
 
     for (size_t i = 0; i < urls->n; i++)
         texts[i] = urls->items[i].text;

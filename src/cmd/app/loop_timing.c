@@ -8,18 +8,18 @@
 static void on_turn_over(uv_prepare_t *prepare)
 {
     (void)prepare;
-    turn_end();
+    loop_timer_end();
 }
 
 /* libuv has kept when the poll came back, in whole milliseconds. */
 static void on_after_poll(uv_check_t *check)
 {
-    turn_polled((uv_now(check->loop) + 1) * NS_PER_MS);
+    loop_timer_polled((uv_now(check->loop) + 1) * NS_PER_MS);
 }
 
 void app_turns_start(struct app_turns *turns, uv_loop_t *loop)
 {
-    turn_open();
+    loop_timer_open();
     CHECK(uv_prepare_init(loop, &turns->before_poll) == 0);
     CHECK(uv_prepare_start(&turns->before_poll, on_turn_over) == 0);
     CHECK(uv_check_init(loop, &turns->after_poll) == 0);

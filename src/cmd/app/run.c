@@ -422,8 +422,8 @@ static void on_reload(void *arg)
     if (app->stopping)
         return;
     log_info("received SIGHUP; looking at the certificates");
-    certificates_look(app->client_tls);
-    certificates_look(app->peer_tls);
+    certificates_poll(app->client_tls);
+    certificates_poll(app->peer_tls);
 }
 
 /* ---- the beginning ---- */

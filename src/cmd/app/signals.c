@@ -24,7 +24,7 @@
  * and ends an etcd is SIGHUP and SIGSTKFLT. */
 const struct signal_row signals_table[] = {
     /* With TLS its files are looked at. */
-    {SIGHUP, SIGHUP, SIGNAL_TOLD,
+    {SIGHUP, SIGHUP, SIGNAL_LOGGED,
      "settings aren't read again while the member runs, and there are no "
      "certificates"},
     {SIGINT, SIGINT, SIGNAL_STOP, "Ctrl-C"},
@@ -37,9 +37,9 @@ const struct signal_row signals_table[] = {
     {SIGBUS, SIGBUS, SIGNAL_DEFAULT, CRASH},
     {SIGFPE, SIGFPE, SIGNAL_DEFAULT, CRASH},
     {SIGKILL, SIGKILL, SIGNAL_DEFAULT, "can't be changed"},
-    {SIGUSR1, SIGUSR1, SIGNAL_TOLD, MEANINGLESS},
+    {SIGUSR1, SIGUSR1, SIGNAL_LOGGED, MEANINGLESS},
     {SIGSEGV, SIGSEGV, SIGNAL_DEFAULT, CRASH},
-    {SIGUSR2, SIGUSR2, SIGNAL_TOLD, MEANINGLESS},
+    {SIGUSR2, SIGUSR2, SIGNAL_LOGGED, MEANINGLESS},
     {SIGPIPE, SIGPIPE, SIGNAL_IGNORED, "the write says so with EPIPE"},
     {SIGALRM, SIGALRM, SIGNAL_IGNORED, TIMER},
     {SIGTERM, SIGTERM, SIGNAL_STOP, "what init systems and containers send"},
@@ -139,7 +139,7 @@ void signals_listen(struct signals *signals, uv_loop_t *loop,
     for (size_t i = 0; i < signals_rows; i++) {
         const struct signal_row *row = &signals_table[i];
 
-        if (row->rule != SIGNAL_STOP && row->rule != SIGNAL_TOLD)
+        if (row->rule != SIGNAL_STOP && row->rule != SIGNAL_LOGGED)
             continue;
         /* Rows of several signals are never listened to. */
         CHECK(n < SIGNALS_HEARD && row->first == row->last);

@@ -12,7 +12,7 @@
 
 enum signal_rule {
     SIGNAL_STOP,    /* the member stops in order */
-    SIGNAL_TOLD,    /* ignored, with a line in the log */
+    SIGNAL_LOGGED,  /* ignored, with a line in the log */
     SIGNAL_IGNORED, /* ignored in silence */
     SIGNAL_DEFAULT, /* the kernel's default stays */
 };

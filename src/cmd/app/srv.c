@@ -31,7 +31,7 @@ void srv_close(struct srv_targets *targets)
 }
 
 /* Others, such as a CNAME on the way, are passed over. */
-static int read_record(const ns_msg *answer, const ns_rr *record,
+static int read_record(const ns_msg *response, const ns_rr *record,
                        struct srv_targets *targets)
 {
     const unsigned char *data = ns_rr_rdata(*record);
@@ -40,21 +40,21 @@ static int read_record(const ns_msg *answer, const ns_rr *record,
     if (ns_rr_type(*record) != ns_t_srv)
         return 0;
     if (ns_rr_rdlen(*record) <= HOST_AT ||
-        dn_expand(ns_msg_base(*answer), ns_msg_end(*answer), data + HOST_AT,
+        dn_expand(ns_msg_base(*response), ns_msg_end(*response), data + HOST_AT,
                   host, sizeof(host)) < 0)
         return ERR_MALFORMED;
     srv_add(targets, host, (uint16_t)ns_get16(data + PORT_AT));
     return 0;
 }
 
-int srv_read(const unsigned char *answer, size_t len,
+int srv_read(const unsigned char *response, size_t len,
              struct srv_targets *targets)
 {
     ns_msg msg;
     int err = 0;
 
     /* The answer comes from the network, and may have been cut off. */
-    if (len > NS_MAXMSG || ns_initparse(answer, (int)len, &msg) < 0)
+    if (len > NS_MAXMSG || ns_initparse(response, (int)len, &msg) < 0)
         return ERR_MALFORMED;
     for (int i = 0; i < ns_msg_count(msg, ns_s_an) && err == 0; i++) {
         ns_rr record;
@@ -85,21 +85,21 @@ int srv_lookup(const char *name, struct srv_targets *targets,
     /* A state of its own: the resolver's global one isn't for several threads.
      */
     struct __res_state state = {0};
-    unsigned char *answer;
+    unsigned char *response;
     int len;
     int err = 0;
 
     if (res_ninit(&state) < 0)
         return err_set(msg, ERR_IO, "lookup %s: no resolver", name);
-    answer = mem_alloc(NS_MAXMSG);
-    len = res_nsearch(&state, name, ns_c_in, ns_t_srv, answer, NS_MAXMSG);
+    response = mem_alloc(NS_MAXMSG);
+    len = res_nsearch(&state, name, ns_c_in, ns_t_srv, response, NS_MAXMSG);
     if (len < 0)
         err = err_set(msg, ERR_NOTFOUND, "lookup %s: %s", name,
                       lookup_reason(state.res_h_errno));
-    else if (len > NS_MAXMSG || srv_read(answer, (size_t)len, targets) < 0)
+    else if (len > NS_MAXMSG || srv_read(response, (size_t)len, targets) < 0)
         err = err_set(msg, ERR_NOTFOUND, "lookup %s: %s", name,
                       lookup_reason(NO_RECOVERY));
-    free(answer);
+    free(response);
     res_nclose(&state);
     return err;
 }

@@ -23,7 +23,7 @@ void srv_close(struct srv_targets *targets);
 
 /* Adds what the SRV records of a name server's answer point to. Pure.
  * ERR_MALFORMED: that is no whole answer. */
-int srv_read(const unsigned char *answer, size_t len,
+int srv_read(const unsigned char *response, size_t len,
              struct srv_targets *targets);
 
 /* Asks the system's name servers; blocks. ERR_NOTFOUND with a text. */

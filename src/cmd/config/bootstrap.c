@@ -182,9 +182,9 @@ static char *missing_urls(const struct url_list *a, const struct url_list *b,
 
 /* etcd's texts, which name what is missing on which side: most of those who see
  * them have mistyped one URL. */
-static int tell_mismatch(const struct config *config,
-                         const struct url_list *initial, const char *why,
-                         struct errmsg *msg)
+static int report_mismatch(const struct config *config,
+                           const struct url_list *initial, const char *why,
+                           struct errmsg *msg)
 {
     const struct url_list *advertised = &config->initial_advertise_peer_urls;
     char *prefix = mem_printf("%s=", config->name);
@@ -274,7 +274,7 @@ static int check_initial_members(const struct config *config,
      * there. */
     if (!joining && !urls_match(&config->initial_advertise_peer_urls,
                                 &self->peer_urls, resolver, &why))
-        return tell_mismatch(config, &self->peer_urls, why.text, msg);
+        return report_mismatch(config, &self->peer_urls, why.text, msg);
     if (has_double(members, n)) {
         char *text = initial_text(members, n);
 

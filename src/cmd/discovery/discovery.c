@@ -21,7 +21,7 @@ struct join {
     const struct discovery *discovery;
     struct discovery_service service;
     time_t backoff_s; /* the last one; 0: the last try has succeeded */
-    bool looked;      /* once, before the registration */
+    bool checked;     /* once, before the registration */
 };
 
 /* ---- trying again ---- */
@@ -64,7 +64,7 @@ static int insist(struct join *join, step_cb step, const char *reason,
 
 /* ---- the steps ---- */
 
-static int look(struct join *join, struct errmsg *msg)
+static int poll_members(struct join *join, struct errmsg *msg)
 {
     const struct discovery_service *service = &join->service;
     bool registered = false;
@@ -75,16 +75,16 @@ static int look(struct join *join, struct errmsg *msg)
                              msg);
     if (err < 0)
         return err;
-    if (registered && !join->looked)
+    if (registered && !join->checked)
         log_warn("this member has registered before, and has no data: it was "
                  "stopped while it waited for the others, or has lost its data",
                  LOG_STR("memberKey", service->self.key),
                  SERVICE_FIELDS(service));
-    join->looked = true;
+    join->checked = true;
     return 0;
 }
 
-static void tell_waiting(void *arg)
+static void log_waiting(void *arg)
 {
     const struct join *join = arg;
     const struct discovery_service *service = &join->service;
@@ -108,7 +108,7 @@ static int wait_for_all(struct join *join, struct errmsg *msg)
     int err = 0;
 
     while (err == 0 && service->registry.n < service->registry.size) {
-        if (discovery_watch(service, tell_waiting, join, msg) == 0)
+        if (discovery_watch(service, log_waiting, join, msg) == 0)
             break;
         back_off(join, "waiting for peers", msg);
         err = insist(join, discovery_read_members, "waiting for peers", msg);
@@ -121,8 +121,8 @@ static int wait_for_all(struct join *join, struct errmsg *msg)
     return err;
 }
 
-static void tell_failure(const struct join *join, int err, const char *cluster,
-                         const struct errmsg *why)
+static void log_failure(const struct join *join, int err, const char *cluster,
+                        const struct errmsg *why)
 {
     log_error("discovery failed to join cluster",
               LOG_STR("cluster", cluster == NULL ? "" : cluster),
@@ -138,12 +138,12 @@ static void tell_failure(const struct join *join, int err, const char *cluster,
 
 static int take_part(struct join *join, char **cluster, struct errmsg *msg)
 {
-    int err = look(join, msg);
+    int err = poll_members(join, msg);
 
     if (err == 0)
         err = insist(join, discovery_register, "register member itself", msg);
     if (err == 0)
-        err = look(join, msg);
+        err = poll_members(join, msg);
     if (err == 0)
         err = wait_for_all(join, msg);
     if (err == 0)
@@ -187,7 +187,7 @@ int discovery_join(const struct discovery *discovery, char **cluster,
         log_info("discovery joined cluster successfully",
                  LOG_STR("cluster", *cluster), SERVICE_FIELDS(&join.service));
     } else {
-        tell_failure(&join, err, *cluster, msg);
+        log_failure(&join, err, *cluster, msg);
         free(*cluster);
         *cluster = NULL;
         err_set(msg, err, "failed to join discovery cluster (%s)", msg->text);

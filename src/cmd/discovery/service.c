@@ -83,15 +83,15 @@ static int range(struct discovery_service *service,
     const struct client_call call = {
         .method = "/etcdserverpb.KV/Range",
         .request = &request->base,
-        .answer_type = &etcdserverpb__range_response__descriptor,
+        .response_type = &etcdserverpb__range_response__descriptor,
         .timeout_ns = service->config->discovery.request_timeout_ns,
         .arena = arena};
-    ProtobufCMessage *answer;
-    int err = client_call(service->client, &call, &answer, msg);
+    ProtobufCMessage *response;
+    int err = client_call(service->client, &call, &response, msg);
 
     if (err < 0)
         return err;
-    *out = (const Etcdserverpb__RangeResponse *)answer;
+    *out = (const Etcdserverpb__RangeResponse *)response;
     return 0;
 }
 
@@ -99,20 +99,20 @@ static int read_size(struct discovery_service *service, size_t *size,
                      struct errmsg *msg)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    const Etcdserverpb__RangeResponse *answer = NULL;
+    const Etcdserverpb__RangeResponse *response = NULL;
     struct arena arena = {0};
     int err;
 
     request.key = binary(service->size_key);
-    err = range(service, &request, &arena, &answer, msg);
+    err = range(service, &request, &arena, &response, msg);
     if (err < 0)
         log_warn("failed to get cluster size from discovery service",
                  LOG_STR("clusterSizeKey", service->size_key),
                  LOG_STR("error", msg->text), SERVICE_FIELDS(service));
-    else if (answer->n_kvs == 0)
+    else if (response->n_kvs == 0)
         err = err_set(msg, ERR_NOTFOUND, "discovery: size key not found");
     else
-        err = registry_read_size(bytes_in(&answer->kvs[0]->value), size, msg);
+        err = registry_read_size(bytes_in(&response->kvs[0]->value), size, msg);
     arena_close(&arena);
     return err;
 }
@@ -147,7 +147,7 @@ int discovery_read_members(struct discovery_service *service,
                            struct errmsg *msg)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    const Etcdserverpb__RangeResponse *answer = NULL;
+    const Etcdserverpb__RangeResponse *response = NULL;
     char *end = prefix_end(service->members_key);
     struct arena arena = {0};
     int err;
@@ -157,15 +157,15 @@ int discovery_read_members(struct discovery_service *service,
     /* Who comes first is in, and all have to see the same order. */
     request.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
     request.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
-    err = range(service, &request, &arena, &answer, msg);
+    err = range(service, &request, &arena, &response, msg);
     if (err < 0)
         log_warn("failed to get cluster members from discovery service",
                  LOG_STR("membersKeyPrefix", service->members_key),
                  LOG_STR("error", msg->text), SERVICE_FIELDS(service));
-    for (size_t i = 0; err == 0 && i < answer->n_kvs; i++)
-        add_member(service, answer->kvs[i]);
-    if (err == 0 && answer->header != NULL)
-        service->revision = answer->header->revision;
+    for (size_t i = 0; err == 0 && i < response->n_kvs; i++)
+        add_member(service, response->kvs[i]);
+    if (err == 0 && response->header != NULL)
+        service->revision = response->header->revision;
     arena_close(&arena);
     free(end);
     return err;
@@ -191,15 +191,15 @@ int discovery_register(struct discovery_service *service, struct errmsg *msg)
     const struct client_call call = {
         .method = "/etcdserverpb.KV/Put",
         .request = &request.base,
-        .answer_type = &etcdserverpb__put_response__descriptor,
+        .response_type = &etcdserverpb__put_response__descriptor,
         .timeout_ns = service->config->discovery.request_timeout_ns,
         .arena = &arena};
-    ProtobufCMessage *answer;
+    ProtobufCMessage *response;
     int err;
 
     request.key = binary(self->key);
     request.value = binary(self->info);
-    err = client_call(service->client, &call, &answer, msg);
+    err = client_call(service->client, &call, &response, msg);
     arena_close(&arena);
     if (err < 0)
         log_warn("failed to register members itself to the discovery service",
@@ -239,15 +239,15 @@ static int follow(struct discovery_service *service,
 
     idle(arg);
     while (err == 0 && service->registry.n < service->registry.size) {
-        ProtobufCMessage *answer;
+        ProtobufCMessage *response;
 
-        err = client_stream_next(stream, call, &answer, msg);
+        err = client_stream_next(stream, call, &response, msg);
         if (err == ERR_AGAIN) {
             idle(arg);
             err = 0;
         } else if (err == 0) {
-            err = take_events(service,
-                              (const Etcdserverpb__WatchResponse *)answer, msg);
+            err = take_events(
+                service, (const Etcdserverpb__WatchResponse *)response, msg);
         }
         arena_reset(call->arena);
     }
@@ -264,7 +264,7 @@ int discovery_watch(struct discovery_service *service, void (*idle)(void *arg),
     struct client_call call = {
         .method = "/etcdserverpb.Watch/Watch",
         .request = &request.base,
-        .answer_type = &etcdserverpb__watch_response__descriptor,
+        .response_type = &etcdserverpb__watch_response__descriptor,
         .timeout_ns = service->config->discovery.request_timeout_ns,
         .arena = &arena};
     char *end = prefix_end(service->members_key);

@@ -21,7 +21,7 @@ void check_found(struct check *c, const char *fmt, ...)
     (void)vsnprintf(text, sizeof(text), fmt, args);
     va_end(args);
     /* One lost page may be thousands of records. */
-    if (c->n < CHECK_TOLD_MAX) {
+    if (c->n < CHECK_REPORTED_MAX) {
         c->problems =
             mem_realloc(c->problems, (c->n + 1) * sizeof(c->problems[0]));
         c->problems[c->n] = mem_strdup(text);
@@ -39,11 +39,11 @@ static int damaged_record(void *arg, const char *what)
     return 0;
 }
 
-static int tell_pages(void *arg, uint64_t done, uint64_t total)
+static int report_pages(void *arg, uint64_t done, uint64_t total)
 {
     struct check *c = arg;
 
-    headway_at(&c->headway, done, total, done);
+    progress_meter_at(&c->meter, done, total, done);
     return 0;
 }
 
@@ -52,14 +52,14 @@ static bool check_pages(struct check *c)
 {
     struct store_verify config = {.records = true,
                                   .damaged = damaged_record,
-                                  .progress = tell_pages,
+                                  .progress = report_pages,
                                   .arg = c};
     struct errmsg msg = {""};
     int err;
 
-    tool_headway(&c->headway, c->options, "checking pages");
+    tool_progress_meter(&c->meter, c->options, "checking pages");
     err = store_verify(c->place.kv_dir, &config, &msg);
-    headway_end(&c->headway);
+    progress_meter_end(&c->meter);
     if (err < 0)
         check_found(c, "%s", msg.text);
     return err == 0;
@@ -87,7 +87,7 @@ static void print_check_json(const struct check *c)
     json_object *out = json_object_new_object();
     json_object *problems = json_object_new_array();
 
-    for (uint64_t i = 0; i < c->n && i < CHECK_TOLD_MAX; i++)
+    for (uint64_t i = 0; i < c->n && i < CHECK_REPORTED_MAX; i++)
         json_object_array_add(problems, json_object_new_string(c->problems[i]));
     json_object_object_add(out, "sound", json_object_new_boolean(c->n == 0));
     json_object_object_add(out, "damages", json_object_new_uint64(c->n));
@@ -158,7 +158,7 @@ int check_run(const struct options *options)
         else
             print_check_text(&c);
     }
-    for (uint64_t i = 0; i < c.n && i < CHECK_TOLD_MAX; i++)
+    for (uint64_t i = 0; i < c.n && i < CHECK_REPORTED_MAX; i++)
         free(c.problems[i]);
     free(c.problems);
     place_close(&c.place);

@@ -5,15 +5,15 @@
 #include "internal.h"
 
 /* More problems than that are counted, not told. */
-#define CHECK_TOLD_MAX 100
+#define CHECK_REPORTED_MAX 100
 
 struct check {
     const struct options *options;
     bool quiet; /* as JSON at the end */
     struct place place;
-    char **problems; /* the first CHECK_TOLD_MAX */
+    char **problems; /* the first CHECK_REPORTED_MAX */
     uint64_t n;
-    struct headway headway;
+    struct progress_meter meter;
 
     /* What was found, for the result. */
     uint64_t records;

@@ -70,7 +70,7 @@ static int check_key_record(void *arg, struct bytes key, struct bytes value)
 
     /* The clock is asked at each call. */
     if (++c->records % 1024 == 0)
-        headway_at(&c->headway, c->records, s->check->keys, c->records);
+        progress_meter_at(&c->meter, c->records, s->check->keys, c->records);
     if (mvcc_decode_rev(key, &rev, &tombstone) < 0) {
         check_found(c,
                     "bucket key, behind revision %" PRId64
@@ -213,11 +213,11 @@ void check_keys(struct check *c)
     int err;
 
     keys_open(&s.keys);
-    tool_headway(&c->headway, c->options, "checking keys");
+    tool_progress_meter(&c->meter, c->options, "checking keys");
     err = store_load(c->place.store, STORE_KEY, check_key_record, &s);
     if (err == 0)
         err = store_load(c->place.store, STORE_LEASE, collect_lease, &s);
-    headway_end(&c->headway);
+    progress_meter_end(&c->meter);
     if (err < 0)
         check_found(c, "%s: reading: %s", c->place.kv_dir, err_text(err));
     check_attached(&s);

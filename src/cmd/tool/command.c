@@ -145,7 +145,7 @@ static int run_command(const struct command *command, int argc, char *argv[],
 }
 
 /* "chorad snapshot" alone, or with a second word that isn't known. */
-static int tell_commands(int argc, char *argv[])
+static int report_commands(int argc, char *argv[])
 {
     bool asked = argc > 2 &&
                  (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0);
@@ -176,5 +176,5 @@ int tool_main(int argc, char *argv[])
         if (words > 0)
             return run_command(&tool_commands[i], argc, argv, words);
     }
-    return tell_commands(argc, argv);
+    return report_commands(argc, argv);
 }

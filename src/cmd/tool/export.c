@@ -21,7 +21,7 @@ struct export
     struct place place;
     struct wal_contents log;
     char *dir; /* <to>/member.tmp */
-    struct headway headway;
+    struct progress_meter meter;
     /* The database's file. */
     char *path;
     int fd;
@@ -63,17 +63,17 @@ static int append_image(void *arg, struct bytes bytes)
     return 0;
 }
 
-static int tell_export(void *arg, const struct snapshot_progress *at)
+static int report_export(void *arg, const struct snapshot_progress *at)
 {
     struct export *e = arg;
 
-    return tool_tell(&e->headway, at);
+    return tool_report(&e->meter, at);
 }
 
 /* One transaction: keys, leases and users of one moment. */
 static int read_exported_store(struct export *e)
 {
-    struct snapshot_sink sink = {NULL, append_image, tell_export, e};
+    struct snapshot_sink sink = {NULL, append_image, report_export, e};
     struct store_reader *reader;
     int err = store_reader_open(e->place.store, &reader);
 
@@ -100,11 +100,11 @@ static int write_database(struct export *e)
     if (e->fd < 0)
         return err_errno(e->msg, errno, "%s", e->path);
     e->buffer = mem_alloc(BUFFER_BYTES);
-    tool_headway(&e->headway, e->options, "exporting");
+    tool_progress_meter(&e->meter, e->options, "exporting");
     err = read_exported_store(e);
     if (err == 0)
         err = flush_image(e);
-    headway_end(&e->headway);
+    progress_meter_end(&e->meter);
     if (err == 0 && fsync(e->fd) != 0)
         err = err_errno(e->msg, errno, "%s", e->path);
     if (close(e->fd) != 0 && err == 0)

@@ -69,7 +69,7 @@ static int hash_file(const struct options *options, struct mvcc_hash *out,
     const char *tmp = getenv("TMPDIR");
     char *dir = mem_printf("%s/chorad-hashkv-XXXXXX",
                            tmp != NULL && tmp[0] != '\0' ? tmp : "/tmp");
-    struct headway headway;
+    struct progress_meter meter;
     struct snapshot_info info;
     struct bbolt_file image;
     int err = bbolt_file_open(&image, options->args[0], msg);
@@ -77,11 +77,11 @@ static int hash_file(const struct options *options, struct mvcc_hash *out,
     if (err == 0 && mkdtemp(dir) == NULL)
         err = err_errno(msg, errno, "%s", dir);
     if (err == 0) {
-        struct snapshot_build build = {image.file, dir, tool_tell, &headway};
+        struct snapshot_build build = {image.file, dir, tool_report, &meter};
 
-        tool_headway(&headway, options, "reading");
+        tool_progress_meter(&meter, options, "reading");
         err = snapshot_build(&build, &info, msg);
-        headway_end(&headway);
+        progress_meter_end(&meter);
         if (err == 0)
             err = hash_built(dir, options, out, msg);
         (void)file_remove_tree(dir, NULL);

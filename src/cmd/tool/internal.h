@@ -126,10 +126,10 @@ int print_fields(const char *format, const struct print_field *fields,
 int tool_fail(const struct errmsg *msg);
 
 /* The bar on a terminal, else lines if --progress was given. */
-void tool_headway(struct headway *headway, const struct options *options,
-                  const char *what);
+void tool_progress_meter(struct progress_meter *meter,
+                         const struct options *options, const char *what);
 /* A snapshot_progress_cb with that as its argument. */
-int tool_tell(void *headway, const struct snapshot_progress *at);
+int tool_report(void *meter, const struct snapshot_progress *at);
 
 /* ---- a member's directory ---- */
 

@@ -107,17 +107,19 @@ int print_fields(const char *format, const struct print_field *fields, size_t n)
     return EXIT_OK;
 }
 
-void tool_headway(struct headway *headway, const struct options *options,
-                  const char *what)
+void tool_progress_meter(struct progress_meter *meter,
+                         const struct options *options, const char *what)
 {
-    headway_begin(
-        headway,
-        headway_way(options->progress ? HEADWAY_LINES : HEADWAY_SILENT), what);
+    progress_meter_begin(meter,
+                         progress_meter_style(options->progress
+                                                  ? PROGRESS_METER_LINES
+                                                  : PROGRESS_METER_SILENT),
+                         what);
 }
 
-int tool_tell(void *headway, const struct snapshot_progress *at)
+int tool_report(void *meter, const struct snapshot_progress *at)
 {
-    headway_at(headway, at->done, at->total, at->records);
+    progress_meter_at(meter, at->done, at->total, at->records);
     return 0;
 }
 

@@ -36,7 +36,7 @@ struct restore {
     char *data_dir;
     char *tmp;
     struct bbolt_file image;
-    struct headway headway;
+    struct progress_meter meter;
     struct errmsg *msg;
 };
 
@@ -227,15 +227,15 @@ static int edit_store(const struct restore *r, struct store *store)
 static int build_restored_store(struct restore *r)
 {
     char *dir = mem_printf("%s/kv", r->tmp);
-    struct snapshot_build build = {r->image.file, dir, tool_tell, &r->headway};
+    struct snapshot_build build = {r->image.file, dir, tool_report, &r->meter};
     struct store_config config = {.dir = dir};
     struct snapshot_info info;
     struct store *store;
     int err;
 
-    tool_headway(&r->headway, r->options, "restoring");
+    tool_progress_meter(&r->meter, r->options, "restoring");
     err = snapshot_build(&build, &info, r->msg);
-    headway_end(&r->headway);
+    progress_meter_end(&r->meter);
     if (err == 0)
         err = store_open(&config, &store, r->msg);
     if (err == 0) {

@@ -20,7 +20,7 @@ struct status {
     uint64_t records;
     uint64_t read;
     struct snapshot_info info;
-    struct headway headway;
+    struct progress_meter meter;
     struct errmsg *msg;
 };
 
@@ -66,7 +66,7 @@ static int on_record(void *arg, struct bytes key, struct bytes value)
     s->hash = crc32c(s->hash, value.data, value.len);
     s->records++;
     if (s->records % 1024 == 0)
-        headway_at(&s->headway, s->read, s->info.bytes, s->records);
+        progress_meter_at(&s->meter, s->read, s->info.bytes, s->records);
     return s->in_keys ? count_key(s, key, value) : 0;
 }
 
@@ -140,11 +140,11 @@ int status_run(const struct options *options)
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
     keys_open(&s.keys);
-    tool_headway(&s.headway, options, "checking");
+    tool_progress_meter(&s.meter, options, "checking");
     err = bbolt_file_open(&image, options->args[0], &msg);
     if (err == 0)
         err = read_records(&s, &msg);
-    headway_end(&s.headway);
+    progress_meter_end(&s.meter);
     code = err == 0 ? print_status(&s, options->write_out) : tool_fail(&msg);
     keys_close(&s.keys);
     bbolt_file_close(&image);

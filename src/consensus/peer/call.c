@@ -20,8 +20,8 @@ struct call {
     struct net_timer end;
 };
 
-static void answer_call(struct call *c, int err, unsigned status,
-                        struct bytes body)
+static void respond_to_call(struct call *c, int err, unsigned status,
+                            struct bytes body)
 {
     struct peers_call *call = c->call;
 
@@ -38,7 +38,7 @@ static void on_call_over(struct net_timer *timer)
     struct call **at = &c->peers->calls;
 
     if (c->call != NULL)
-        answer_call(c, c->refused, 0, bytes_of(NULL, 0));
+        respond_to_call(c, c->refused, 0, bytes_of(NULL, 0));
     while (*at != c)
         at = &(*at)->next;
     *at = c->next;
@@ -50,7 +50,8 @@ static void on_call_done(struct exchange *x, int err)
 {
     struct call *c = container_of(x, struct call, x);
 
-    answer_call(c, err, x->status, err == 0 ? x->answer : bytes_of(NULL, 0));
+    respond_to_call(c, err, x->status,
+                    err == 0 ? x->response : bytes_of(NULL, 0));
     /* Made for this call alone; others go over the member's connections. */
     if (c->own_pool)
         pool_close(&c->pool, ERR_CANCELED);
@@ -108,7 +109,7 @@ void peers_call(struct peers *peers, struct peers_call *call)
                              .content_type = call->content_type,
                              .authorization = call->authorization,
                              .body = call->body,
-                             .answer_max = call->answer_max,
+                             .response_max = call->response_max,
                              .timeout_ms = call->timeout_ms,
                              .done = on_call_done};
     exchange_start(pool, &c->x);
@@ -120,7 +121,7 @@ void peers_call_cancel(struct peers *peers, struct peers_call *call)
 
     CHECK(c && c->peers == peers);
     if (c->refused)
-        answer_call(c, ERR_CANCELED, 0, bytes_of(NULL, 0));
+        respond_to_call(c, ERR_CANCELED, 0, bytes_of(NULL, 0));
     else
         exchange_cancel(&c->x, ERR_CANCELED);
 }

@@ -148,7 +148,7 @@ static void on_conn_alloc(uv_handle_t *handle, size_t suggested, uv_buf_t *buf)
 static void on_conn_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 {
     struct conn *conn = stream->data;
-    enum turn_part before = turn_part(TURN_PEERS_READ);
+    enum loop_timer_part before = loop_timer_part(TURN_PEERS_READ);
 
     if (n > 0) {
         if (conn->read_ms != 0) {
@@ -167,7 +167,7 @@ static void on_conn_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
         conn_end(conn, conn->tls != NULL ? conn_tls_ended(conn, why) : why);
     }
-    turn_part(before);
+    loop_timer_part(before);
 }
 
 static void start_reading(struct conn *conn)

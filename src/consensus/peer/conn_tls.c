@@ -19,7 +19,7 @@
 #define PLAIN_MAX (NET_SCRATCH + TLS_RECORD_MAX)
 /* Answers to requests for new keys are put whether the socket takes them or
  * not. */
-#define ANSWERS_MAX ((size_t)64 << 10)
+#define RESPONSES_MAX ((size_t)64 << 10)
 /* More than that isn't kept for the next time. */
 #define CIPHERTEXT_KEPT ((size_t)4 << 20)
 
@@ -56,7 +56,7 @@ static void read_session(struct conn *conn, struct bytes in)
         size_t before = t->out.len;
 
         (void)tls_read(t->session, &in, plain, PLAIN_MAX, &len);
-        t->answers += t->out.len - before;
+        t->responses += t->out.len - before;
         if (len > 0)
             conn->events->data(conn->arg, bytes_of(plain, len));
     } while (len > 0 && !conn->ended);
@@ -73,7 +73,7 @@ void conn_tls_input(struct conn *conn, struct bytes in)
     read_session(conn, in);
     if (conn->ended)
         return;
-    if (conn_tls_push(conn) < 0 || t->answers > ANSWERS_MAX)
+    if (conn_tls_push(conn) < 0 || t->responses > RESPONSES_MAX)
         conn_end(conn, "takes no answers");
     else if (tls_reason(t->session) != NULL)
         conn_end(conn, tls_reason(t->session));
@@ -139,7 +139,7 @@ int conn_tls_push(struct conn *conn)
         t->flying = all;
     } else {
         empty_ciphertext(&t->out);
-        t->answers = 0;
+        t->responses = 0;
     }
     return 0;
 }

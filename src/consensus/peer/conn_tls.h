@@ -24,9 +24,9 @@ struct net_tls {
     struct list waiting; /* handshakes, for a worker */
     unsigned working;
     struct lookups lookups;
-    uint64_t told_ms; /* since when refusals are logged */
-    unsigned told;    /* and how many were */
-    uint64_t untold;
+    uint64_t logged_at_ms; /* since when refusals are logged */
+    unsigned logged;       /* and how many were */
+    uint64_t suppressed;
 };
 
 /* `tls` is the caller's and outlives it. */
@@ -36,7 +36,7 @@ void net_tls_free(struct net_tls *all);
 
 enum conn_tls_state {
     CONN_TLS_SHAKING,
-    CONN_TLS_LOOKING_UP, /* the names of the other side's address */
+    CONN_TLS_RESOLVING, /* the names of the other side's address */
     CONN_TLS_OPEN,
     CONN_TLS_REFUSED, /* open for a moment, for the other side to read why */
 };
@@ -52,7 +52,7 @@ struct conn_tls {
     struct buf in;     /* ciphertext of the handshake */
     struct buf out;    /* ciphertext that isn't being written yet */
     struct buf flying; /* that is */
-    size_t answers;    /* bytes put while the socket took none */
+    size_t responses;  /* bytes put while the socket took none */
     int failed;        /* an error of a write, to be told by the reader */
     bool lent;         /* conn_write's bytes are still on their way */
     bool finishing;    /* our direction ends behind them */

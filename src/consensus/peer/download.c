@@ -147,7 +147,7 @@ static void free_download(struct download *d)
     net_handle_closed(&peers->net);
 }
 
-static void tell_saved(const struct download *d)
+static void log_saved(const struct download *d)
 {
     char *size = size_text(d->bytes);
     struct metric_histogram *sync =
@@ -180,7 +180,7 @@ static void finish_download(struct download *d)
     /* Nothing of the owner is used after `done`: it may be gone with it. */
     d->events = NULL;
     if (d->err == 0) {
-        tell_saved(d);
+        log_saved(d);
     } else {
         metric_inc(d->metrics.failures);
         log_warn("failed to save incoming database snapshot",

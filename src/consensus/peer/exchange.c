@@ -30,9 +30,9 @@ struct slot {
     size_t picked;   /* the URL it was dialed by */
     char *authority; /* and its host and port */
     struct buf head;
-    struct buf answer;
+    struct buf response;
     bool reused;
-    bool answered; /* a byte of the answer has come */
+    bool responded; /* a byte of the answer has come */
     bool closed;
     bool ending; /* its exchange's `done` is being called */
     int refused; /* the answer can't be taken */
@@ -54,7 +54,7 @@ static void slot_free(void *arg)
     http1_reader_close(&slot->reader);
     free(slot->authority);
     buf_close(&slot->head);
-    buf_close(&slot->answer);
+    buf_close(&slot->response);
     free(slot);
 }
 
@@ -109,7 +109,7 @@ static void fail_exchange(struct slot *slot, int err, const char *why)
 
 /* ---- the answer ---------------------------------------------------------- */
 
-static int on_answer_head(void *arg)
+static int on_response_head(void *arg)
 {
     struct slot *slot = arg;
     struct exchange *x = slot->x;
@@ -121,34 +121,34 @@ static int on_answer_head(void *arg)
     return 0;
 }
 
-static int on_answer_body(void *arg, struct bytes part)
+static int on_response_body(void *arg, struct bytes part)
 {
     struct slot *slot = arg;
 
     /* Bounded, as its length is the other member's choice. */
-    if (part.len > slot->x->answer_max - slot->answer.len) {
+    if (part.len > slot->x->response_max - slot->response.len) {
         slot->refused = ERR_TOOBIG;
         return ERR_TOOBIG;
     }
-    buf_append(&slot->answer, part.data, part.len);
+    buf_append(&slot->response, part.data, part.len);
     return 0;
 }
 
-static int on_answer_whole(void *arg)
+static int on_response_whole(void *arg)
 {
     (void)arg;
     return 0;
 }
 
-static const struct http1_events wire_events = {on_answer_head, on_answer_body,
-                                                on_answer_whole};
+static const struct http1_events wire_events = {
+    on_response_head, on_response_body, on_response_whole};
 
 static void finish_exchange(struct slot *slot, bool keep)
 {
     struct pool *pool = slot->pool;
     struct exchange *x = detach_exchange(slot);
 
-    x->answer = bytes_of(slot->answer.data, slot->answer.len);
+    x->response = bytes_of(slot->response.data, slot->response.len);
     /* It must not be taken for an idle one before the answer has been seen. */
     slot->ending = true;
     x->done(x, 0);
@@ -159,7 +159,7 @@ static void finish_exchange(struct slot *slot, bool keep)
      * while a request is on its way. */
     if (keep) {
         http1_next(&slot->reader);
-        slot->answer.len = 0;
+        slot->response.len = 0;
         conn_limit(slot->conn, pool->idle_ms, pool->idle_ms);
     } else {
         slot_close(slot);
@@ -178,7 +178,7 @@ static void on_slot_data(void *arg, struct bytes in)
         slot_close(slot);
         return;
     }
-    slot->answered = true;
+    slot->responded = true;
     err = http1_read(&slot->reader, in, &used);
     /* The connection can't be used again: there is no telling where the next
      * answer begins. */
@@ -209,7 +209,7 @@ static void send_request(struct slot *slot)
     int err;
 
     slot->head.len = 0;
-    slot->answered = false;
+    slot->responded = false;
     wire_put_request(&slot->head, slot->pool->self, &request);
     pieces[0] = uv_buf_init((char *)slot->head.data, (unsigned)slot->head.len);
     /* libuv only reads from what it writes. */
@@ -300,7 +300,7 @@ static void start_on_idle(struct slot *slot, struct exchange *x)
 
 static bool may_repeat(const struct slot *slot)
 {
-    return slot->reused && !slot->answered &&
+    return slot->reused && !slot->responded &&
            strcmp(slot->x->method, "POST") != 0;
 }
 

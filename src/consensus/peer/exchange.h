@@ -20,7 +20,7 @@ struct exchange {
     const char *content_type;
     const char *authorization;
     struct bytes body;
-    size_t answer_max;
+    size_t response_max;
     uint64_t timeout_ms;
     /* err: 0, ERR_DEADLINE, ERR_IO, ERR_TOOBIG, ERR_MALFORMED (an answer that
      * isn't HTTP), ERR_NOTFOUND (no URL to try), or what exchange_cancel or
@@ -30,7 +30,7 @@ struct exchange {
     /* The answer, valid during `done`. */
     unsigned status;
     uint64_t cluster_id; /* 0: it didn't say */
-    struct bytes answer;
+    struct bytes response;
     char why[256];    /* with an error */
     uint64_t sent_ns; /* monotonic, when the request left */
 

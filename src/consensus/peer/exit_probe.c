@@ -87,15 +87,15 @@ void death_close(struct death *death)
     stop_asking(death);
 }
 
-static unsigned stream_bit(bool inlet, enum frame_kind kind)
+static unsigned stream_bit(bool reader, enum frame_kind kind)
 {
-    return 1U << ((unsigned)kind * 2 + (inlet ? 1 : 0));
+    return 1U << ((unsigned)kind * 2 + (reader ? 1 : 0));
 }
 
-void death_stream_up(struct peer *peer, bool inlet, enum frame_kind kind)
+void death_stream_up(struct peer *peer, bool reader, enum frame_kind kind)
 {
     stop_asking(&peer->death);
-    peer->death.seen |= stream_bit(inlet, kind);
+    peer->death.seen |= stream_bit(reader, kind);
 }
 
 void death_stream_ended(struct peer *peer)
@@ -104,7 +104,8 @@ void death_stream_ended(struct peer *peer)
     bool all_seen = death->seen == ALL_STREAMS;
 
     for (int kind = FRAME_MSGAPP; kind <= FRAME_MESSAGE; kind++)
-        if (peer->inlets[kind].streaming || outlet_is_up(&peer->outlets[kind]))
+        if (peer->readers[kind].streaming ||
+            stream_writer_is_up(&peer->writers[kind]))
             return;
     death->seen = 0;
     if (!all_seen || peer->gone || peer->peers->config.died == NULL)

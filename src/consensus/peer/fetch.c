@@ -38,7 +38,7 @@ static void on_fetched(struct exchange *x, int err)
 
     f->err = err == ERR_MALFORMED ? ERR_IO : err;
     if (err == 0)
-        buf_append(&f->fetch->body, x->answer.data, x->answer.len);
+        buf_append(&f->fetch->body, x->response.data, x->response.len);
     else
         (void)err_set(f->msg, f->err, "GET %s%s: %s", f->urls.all.items[0].text,
                       x->path, x->why[0] ? x->why : err_text(err));
@@ -72,7 +72,7 @@ int peer_fetch(struct peer_fetch *fetch, struct errmsg *msg)
         .path = fetch->path,
         .content_type = fetch->request.len > 0 ? "application/json" : NULL,
         .body = fetch->request,
-        .answer_max = fetch->answer_max,
+        .response_max = fetch->response_max,
         .timeout_ms = fetch->timeout_ms,
         .done = on_fetched};
     exchange_start(&f.pool, &f.x);

@@ -251,9 +251,9 @@ static size_t hold_bytes(struct frame_reader *r, struct bytes in)
     if (n > in.len)
         n = in.len;
     if (r->held_len + n > cap) {
-        size_t said =
+        size_t reported =
             r->scan.need < HELD_TRUST ? (size_t)r->scan.need : HELD_TRUST;
-        cap = cap * 2 > said ? cap * 2 : said;
+        cap = cap * 2 > reported ? cap * 2 : reported;
         if (r->scan.whole && cap > r->scan.need)
             cap = (size_t)r->scan.need;
         if (cap < r->held_len + n)

@@ -34,20 +34,20 @@
 /* ---- refusals ------------------------------------------------------------ */
 
 /* False: there have been too many of them in this second. */
-static bool may_tell_refusal(struct net *net)
+static bool may_log_refusal(struct net *net)
 {
     struct net_tls *all = net->tls;
     uint64_t now = net_now_ms(net);
 
-    if (now - all->told_ms >= 1000) {
-        all->told_ms = now;
-        all->told = 0;
+    if (now - all->logged_at_ms >= 1000) {
+        all->logged_at_ms = now;
+        all->logged = 0;
     }
-    if (all->told < LINES_PER_S) {
-        all->told++;
+    if (all->logged < LINES_PER_S) {
+        all->logged++;
         return true;
     }
-    all->untold++;
+    all->suppressed++;
     return false;
 }
 
@@ -57,8 +57,8 @@ static struct log_field names_field(const char *key, const struct tls_list *l)
 }
 
 /* With etcd's text and fields. */
-static void tell_refusal(struct conn_tls *t, enum log_level level,
-                         const char *why)
+static void log_refusal(struct conn_tls *t, enum log_level level,
+                        const char *why)
 {
     struct tls_session *session = t->working ? NULL : t->session;
     const struct tls_identity *identity =
@@ -68,7 +68,7 @@ static void tell_refusal(struct conn_tls *t, enum log_level level,
     struct log_field fields[FIELDS_MAX];
     size_t n = 0;
 
-    if (level < log_level() || !may_tell_refusal(t->net))
+    if (level < log_level() || !may_log_refusal(t->net))
         return;
     fields[n++] = LOG_STR("remote-addr", conn_remote(t->conn));
     fields[n++] = LOG_STR("server-name", name != NULL ? name : "");
@@ -77,9 +77,9 @@ static void tell_refusal(struct conn_tls *t, enum log_level level,
         fields[n++] = names_field("dns-names", &identity->dns_names);
     }
     fields[n++] = LOG_STR("error", why);
-    if (all->untold > 0)
-        fields[n++] = LOG_U64("others-since-last-line", all->untold);
-    all->untold = 0;
+    if (all->suppressed > 0)
+        fields[n++] = LOG_U64("others-since-last-line", all->suppressed);
+    all->suppressed = 0;
     log_write(level, __FILE__, __LINE__, "rejected connection on peer endpoint",
               fields, n);
 }
@@ -93,7 +93,7 @@ static void refuse_member(struct conn_tls *t, const char *why)
         conn_end(conn, why);
         return;
     }
-    tell_refusal(t, LOG_WARN, why);
+    log_refusal(t, LOG_WARN, why);
     t->state = CONN_TLS_REFUSED;
     conn_tls_finish(conn);
     conn_hold(conn, false);
@@ -174,7 +174,7 @@ static void check_remote(struct conn_tls *t, const struct tls_lookups *found)
     if (err == 0) {
         open_session(t);
     } else if (err == ERR_AGAIN) {
-        t->state = CONN_TLS_LOOKING_UP;
+        t->state = CONN_TLS_RESOLVING;
         lookup_start(&all->lookups, &t->lookup, ip,
                      &tls_identity(t->session)->dns_names);
     } else {
@@ -252,7 +252,7 @@ static void on_step(uv_work_t *work, int status)
 {
     struct conn_tls *t = container_of(work, struct conn_tls, work);
     struct net *net = t->net;
-    enum turn_part before = turn_part(TURN_PEERS_READ);
+    enum loop_timer_part before = loop_timer_part(TURN_PEERS_READ);
 
     (void)status;
     net->tls->working--;
@@ -262,7 +262,7 @@ static void on_step(uv_work_t *work, int status)
     else
         conn_tls_free(t);
     start_steps(net);
-    turn_part(before);
+    loop_timer_part(before);
     net_handle_closed(net);
 }
 
@@ -306,10 +306,10 @@ void handshake_ended(struct conn_tls *t, const char *why)
 
     /* One that just leaves isn't worth a line. */
     if (t->state == CONN_TLS_SHAKING && t->host == NULL)
-        tell_refusal(t, orderly ? LOG_DEBUG : LOG_WARN, orderly ? "EOF" : why);
+        log_refusal(t, orderly ? LOG_DEBUG : LOG_WARN, orderly ? "EOF" : why);
 }
 
-static void tell_timeout(struct conn_tls *t)
+static void log_timeout(struct conn_tls *t)
 {
     struct sockaddr_storage address = {0};
     int len = sizeof(address);
@@ -320,7 +320,7 @@ static void tell_timeout(struct conn_tls *t)
     (void)snprintf(why, sizeof(why), "read tcp %s->%s: i/o timeout",
                    address_text(&address, local, sizeof(local)),
                    conn_remote(t->conn));
-    tell_refusal(t, LOG_WARN, why);
+    log_refusal(t, LOG_WARN, why);
 }
 
 static void on_late(struct net_timer *timer)
@@ -332,13 +332,13 @@ static void on_late(struct net_timer *timer)
         recheck_member(t);
         return;
     }
-    if (t->state == CONN_TLS_LOOKING_UP) {
+    if (t->state == CONN_TLS_RESOLVING) {
         lookup_cancel(&t->lookup);
         check_remote(t, &too_slow);
         return;
     }
     if (t->state == CONN_TLS_SHAKING && t->host == NULL)
-        tell_timeout(t);
+        log_timeout(t);
     conn_end(t->conn, "TLS handshake timeout");
 }
 

@@ -57,7 +57,7 @@ static void free_inbound(void *arg)
     http1_reader_close(&inbound->reader);
     buf_close(&inbound->path);
     buf_close(&inbound->body);
-    buf_close(&inbound->answer);
+    buf_close(&inbound->response);
     buf_close(&inbound->rest);
     free(inbound);
 }
@@ -244,7 +244,7 @@ static void begin_request(struct inbound *inbound)
         buf_close(&inbound->body);
     inbound->refused = 0;
     inbound->sender = RAFT_NONE;
-    inbound->outlet = NULL;
+    inbound->writer = NULL;
     inbound->route = NULL;
     inbound->reader.events = &wire_events;
     http1_next(&inbound->reader);
@@ -265,7 +265,7 @@ static void cancel_download(struct inbound *inbound)
     inbound->download = NULL;
 }
 
-static void answer_refused(struct inbound *inbound)
+static void respond_refused(struct inbound *inbound)
 {
     struct buf body = {0};
 
@@ -273,12 +273,12 @@ static void answer_refused(struct inbound *inbound)
     /* Its sender looks for this one in JSON. */
     if (inbound->refused == 403) {
         buf_printf(&body, "{\"message\":\"%s\"}", inbound->refused_text);
-        inbound_answer(inbound, 403, "application/json",
-                       bytes_of(body.data, body.len));
+        inbound_respond(inbound, 403, "application/json",
+                        bytes_of(body.data, body.len));
     } else {
         buf_printf(&body, "%s\n", inbound->refused_text);
-        inbound_answer(inbound, inbound->refused, "text/plain; charset=utf-8",
-                       bytes_of(body.data, body.len));
+        inbound_respond(inbound, inbound->refused, "text/plain; charset=utf-8",
+                        bytes_of(body.data, body.len));
     }
     buf_close(&body);
 }
@@ -288,11 +288,11 @@ static void answer_refused(struct inbound *inbound)
 static void read_kept(struct inbound *inbound);
 
 /* The answer is out: the next request, or the end. */
-static void after_answer(struct inbound *inbound)
+static void after_response(struct inbound *inbound)
 {
     struct peers *peers = inbound->peers;
 
-    buf_close(&inbound->answer);
+    buf_close(&inbound->response);
     /* Otherwise the sender reads the answer's end and closes; what it still
      * sends is thrown away. */
     if (inbound->keep_alive) {
@@ -306,11 +306,11 @@ static void after_answer(struct inbound *inbound)
     conn_pause(inbound->conn, false);
 }
 
-/* What is in `answer`. */
-static void send_answer(struct inbound *inbound)
+/* What is in `response`. */
+static void send_response(struct inbound *inbound)
 {
-    uv_buf_t piece = uv_buf_init((char *)inbound->answer.data,
-                                 (unsigned)inbound->answer.len);
+    uv_buf_t piece = uv_buf_init((char *)inbound->response.data,
+                                 (unsigned)inbound->response.len);
     int err = conn_is_writing(inbound->conn)
                   ? UV_EBUSY
                   : conn_write(inbound->conn, &piece, 1);
@@ -318,19 +318,19 @@ static void send_answer(struct inbound *inbound)
     if (err < 0)
         close_inbound(inbound);
     else if (!conn_is_writing(inbound->conn))
-        after_answer(inbound);
+        after_response(inbound);
     if (!inbound->driving)
         read_kept(inbound);
 }
 
 /* It can't be read: there is no telling where the next one would begin. */
-static void answer_fault(struct inbound *inbound)
+static void respond_fault(struct inbound *inbound)
 {
     cancel_download(inbound);
     inbound->keep_alive = false;
-    inbound->state = INBOUND_ANSWERING;
-    http1_put_fault(&inbound->answer, inbound->reader.fault);
-    send_answer(inbound);
+    inbound->state = INBOUND_RESPONDING;
+    http1_put_fault(&inbound->response, inbound->reader.fault);
+    send_response(inbound);
 }
 
 /* Who says to Raft what can't be doesn't go on on that connection. */
@@ -340,10 +340,10 @@ static bool is_refusal(const struct inbound *inbound, unsigned status)
                              inbound->purpose == INBOUND_SNAPSHOT);
 }
 
-void inbound_answer(struct inbound *inbound, unsigned status,
-                    const char *content_type, struct bytes body)
+void inbound_respond(struct inbound *inbound, unsigned status,
+                     const char *content_type, struct bytes body)
 {
-    struct wire_answer answer = {
+    struct wire_response response = {
         .status = status,
         .content_type = content_type,
         .allow = inbound->refused == 405 ? inbound->allow : NULL,
@@ -358,10 +358,10 @@ void inbound_answer(struct inbound *inbound, unsigned status,
      * one. */
     inbound->keep_alive = inbound->reader.whole && inbound->reader.keep_alive &&
                           !is_refusal(inbound, status);
-    inbound->state = INBOUND_ANSWERING;
-    answer.keep_alive = inbound->keep_alive;
-    wire_put_answer(&inbound->answer, &inbound->peers->self, &answer);
-    send_answer(inbound);
+    inbound->state = INBOUND_RESPONDING;
+    response.keep_alive = inbound->keep_alive;
+    wire_put_response(&inbound->response, &inbound->peers->self, &response);
+    send_response(inbound);
 }
 
 static void on_inbound_written(void *arg)
@@ -369,9 +369,9 @@ static void on_inbound_written(void *arg)
     struct inbound *inbound = arg;
 
     /* Or was it "100 Continue"? */
-    if (inbound->state != INBOUND_ANSWERING)
+    if (inbound->state != INBOUND_RESPONDING)
         return;
-    after_answer(inbound);
+    after_response(inbound);
     read_kept(inbound);
 }
 
@@ -395,9 +395,9 @@ static size_t read_one_request(struct inbound *inbound, struct bytes in)
         link_inbound(inbound);
     }
     if (inbound->refused && (err < 0 || inbound->reader.whole)) {
-        answer_refused(inbound);
+        respond_refused(inbound);
     } else if (err < 0) {
-        answer_fault(inbound);
+        respond_fault(inbound);
     } else if (inbound->reader.whole) {
         /* Served at once: Raft's messages must not wait for another turn. */
         inbound->state = INBOUND_WAITING;
@@ -405,7 +405,7 @@ static size_t read_one_request(struct inbound *inbound, struct bytes in)
         conn_limit(inbound->conn, 0, inbound->peers->limits.write_ms);
         inbound_serve(inbound);
         if (!inbound->closed && inbound->refused)
-            answer_refused(inbound);
+            respond_refused(inbound);
     } else if (inbound->state == INBOUND_HEAD &&
                now - inbound->begun_ms > inbound->peers->limits.head_ms) {
         close_inbound(inbound);

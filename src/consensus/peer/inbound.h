@@ -26,7 +26,7 @@ enum inbound_state {
     INBOUND_HEAD,
     INBOUND_BODY,
     INBOUND_WAITING,
-    INBOUND_ANSWERING,
+    INBOUND_RESPONDING,
     INBOUND_LINGERING,
 };
 
@@ -51,10 +51,10 @@ struct inbound {
     struct buf path;   /* decoded, without the query, ended by a zero */
     struct buf body;
     size_t body_max;
-    size_t bodies_max;     /* of all connections together */
-    size_t counted;        /* of peers->body_bytes */
-    uint64_t sender;       /* who it says that it is; RAFT_NONE: it doesn't */
-    struct outlet *outlet; /* INBOUND_STREAM */
+    size_t bodies_max; /* of all connections together */
+    size_t counted;    /* of peers->body_bytes */
+    uint64_t sender;   /* who it says that it is; RAFT_NONE: it doesn't */
+    struct stream_writer *writer; /* INBOUND_STREAM */
     struct download *download;
     const struct peers_route *route; /* NULL: there is none */
     struct peers_request *request;   /* being answered by its route */
@@ -63,7 +63,7 @@ struct inbound {
     const char *refused_text;
     const char *allow; /* the method of a 405 */
 
-    struct buf answer;
+    struct buf response;
     bool keep_alive;
     struct buf rest; /* came behind the request */
     size_t lingered; /* bytes that nobody wanted */
@@ -85,8 +85,8 @@ void inbound_judge(struct inbound *inbound);
 bool inbound_may_complain(struct inbound *inbound);
 void inbound_refuse(struct inbound *inbound, unsigned status, const char *text);
 /* The answer, from any state in which the request is whole or refused. */
-void inbound_answer(struct inbound *inbound, unsigned status,
-                    const char *content_type, struct bytes body);
+void inbound_respond(struct inbound *inbound, unsigned status,
+                     const char *content_type, struct bytes body);
 
 /* It ends; its connection is the caller's. */
 struct conn *inbound_hand_over(struct inbound *inbound);

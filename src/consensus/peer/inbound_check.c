@@ -203,8 +203,8 @@ static void judge_stream(struct inbound *inbound)
     }
     /* The path names the sender, as in etcd. */
     inbound->sender = from;
-    inbound->outlet =
-        &peer->outlets[msgapp != NULL ? FRAME_MSGAPP : FRAME_MESSAGE];
+    inbound->writer =
+        &peer->writers[msgapp != NULL ? FRAME_MSGAPP : FRAME_MESSAGE];
 }
 
 /* An exact path, or the longest prefix that ends with '/'. */

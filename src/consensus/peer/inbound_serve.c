@@ -9,16 +9,16 @@
 
 /* ---- a message ----------------------------------------------------------- */
 
-static void answer_plain(struct inbound *inbound, unsigned status,
-                         const char *text)
+static void respond_plain(struct inbound *inbound, unsigned status,
+                          const char *text)
 {
-    inbound_answer(inbound, status, "text/plain; charset=utf-8",
-                   bytes_of(text, strlen(text)));
+    inbound_respond(inbound, status, "text/plain; charset=utf-8",
+                    bytes_of(text, strlen(text)));
 }
 
-static void answer_empty(struct inbound *inbound)
+static void respond_empty(struct inbound *inbound)
 {
-    inbound_answer(inbound, 204, NULL, bytes_of(NULL, 0));
+    inbound_respond(inbound, 204, NULL, bytes_of(NULL, 0));
 }
 
 static void deliver_posted(struct inbound *inbound, struct raft_message *m)
@@ -42,7 +42,7 @@ static void deliver_posted(struct inbound *inbound, struct raft_message *m)
             log_warn("rejected Raft message to mismatch member",
                      LOG_HEX("mismatch-member-id", m->to));
         /* To etcd a 403 says that it has been removed, and it ends. */
-        answer_plain(inbound, 500, "error processing raft message\n");
+        respond_plain(inbound, 500, "error processing raft message\n");
         return;
     }
     if (peer != NULL)
@@ -57,9 +57,9 @@ static void deliver_posted(struct inbound *inbound, struct raft_message *m)
     if (inbound->closed)
         return;
     if (why != NULL)
-        answer_plain(inbound, 400, "no member sends such a message\n");
+        respond_plain(inbound, 400, "no member sends such a message\n");
     else
-        answer_empty(inbound);
+        respond_empty(inbound);
 }
 
 static void serve_message(struct inbound *inbound)
@@ -70,13 +70,13 @@ static void serve_message(struct inbound *inbound)
 
     if (err == ERR_UNSUPPORTED) {
         /* A type of a version to come: nothing that we know how to use. */
-        answer_empty(inbound);
+        respond_empty(inbound);
         return;
     }
     if (err < 0) {
         peers_refused(inbound->peers, "no-message", inbound->sender, NULL,
                       conn_remote(inbound->conn));
-        answer_plain(inbound, 400, "error unmarshalling raft message\n");
+        respond_plain(inbound, 400, "error unmarshalling raft message\n");
         return;
     }
     deliver_posted(inbound, &m);
@@ -115,8 +115,8 @@ static void on_saved(void *arg, int err, const char *why,
     if (err < 0) {
         struct buf text = {0};
         buf_printf(&text, "failed to save KV snapshot (%s)\n", why);
-        inbound_answer(inbound, 500, "text/plain; charset=utf-8",
-                       bytes_of(text.data, text.len));
+        inbound_respond(inbound, 500, "text/plain; charset=utf-8",
+                        bytes_of(text.data, text.len));
         buf_close(&text);
         return;
     }
@@ -144,10 +144,10 @@ static void serve_snapshot(struct inbound *inbound)
 
 static void serve_stream(struct inbound *inbound)
 {
-    struct outlet *outlet = inbound->outlet;
+    struct stream_writer *writer = inbound->writer;
 
     /* The answer is the stream itself. */
-    outlet_attach(outlet, inbound_hand_over(inbound));
+    stream_writer_attach(writer, inbound_hand_over(inbound));
 }
 
 static void serve_probing(struct inbound *inbound)
@@ -155,8 +155,8 @@ static void serve_probing(struct inbound *inbound)
     struct buf json = {0};
 
     rtt_put_health(&json, clock_wall_ns());
-    inbound_answer(inbound, 200, "text/plain; charset=utf-8",
-                   bytes_of(json.data, json.len));
+    inbound_respond(inbound, 200, "text/plain; charset=utf-8",
+                    bytes_of(json.data, json.len));
     buf_close(&json);
 }
 
@@ -174,8 +174,8 @@ static void serve_route(struct inbound *inbound)
     inbound->route->handle(peers->config.arg, new_request(inbound), &query);
 }
 
-void peers_answer(struct peers_request *request, unsigned status,
-                  const char *content_type, struct bytes body)
+void peers_respond(struct peers_request *request, unsigned status,
+                   const char *content_type, struct bytes body)
 {
     struct inbound *inbound = request->inbound;
 
@@ -185,7 +185,7 @@ void peers_answer(struct peers_request *request, unsigned status,
     if (inbound == NULL)
         return;
     inbound->request = NULL;
-    inbound_answer(inbound, status, content_type, body);
+    inbound_respond(inbound, status, content_type, body);
 }
 
 void inbound_forget_request(struct inbound *inbound)

@@ -40,7 +40,7 @@ struct peers_limits {
     uint64_t head_ms;      /* a request's head, from its first byte */
     uint64_t linger_ms;
     uint64_t upload_stall_ms;
-    uint64_t upload_answer_ms;
+    uint64_t upload_response_ms;
     size_t queue_messages; /* that wait for one outlet */
     size_t queue_bytes;
     size_t pipeline_messages;
@@ -51,9 +51,9 @@ struct peers_limits {
 };
 
 /* What a batch for one write(2) holds, about. */
-#define OUTLET_BATCH ((size_t)1 << 20)
+#define STREAM_WRITER_BATCH ((size_t)1 << 20)
 /* Bytes that one outlet writes before others have their turn. */
-#define OUTLET_TURN ((size_t)4 << 20)
+#define STREAM_WRITER_TURN ((size_t)4 << 20)
 #define PIPELINE_WORKERS 4
 
 /* ---- messages that wait -------------------------------------------------- */
@@ -76,7 +76,7 @@ void mqueue_close(struct mqueue *q);
 
 /* ---- channels of a member ------------------------------------------------ */
 
-struct inlet {
+struct stream_reader {
     struct peer *peer;
     enum frame_kind kind;
     struct dial *dial;
@@ -87,13 +87,13 @@ struct inlet {
     struct net_timer redial;
     size_t picked; /* the URL that it was dialed by */
     bool streaming;
-    bool delivered;   /* something that received_all hasn't been told of */
-    uint64_t counted; /* of frames.message_bytes */
-    uint64_t told_ms; /* of the last line about a failure */
-    char told[256];   /* and its text */
+    bool delivered;        /* something that received_all hasn't been told of */
+    uint64_t counted;      /* of frames.message_bytes */
+    uint64_t logged_at_ms; /* of the last line about a failure */
+    char logged[256];      /* and its text */
 };
 
-struct outlet {
+struct stream_writer {
     struct peer *peer;
     enum frame_kind kind;
     struct conn *conn;
@@ -123,8 +123,8 @@ struct rtt {
     bool healthy;
     bool probed;
     uint64_t smoothed_ns;
-    uint64_t told_ms;       /* of the last line about its health */
-    uint64_t drift_told_ms; /* and about its clock */
+    uint64_t logged_at_ms;       /* of the last line about its health */
+    uint64_t drift_logged_at_ms; /* and about its clock */
 };
 
 struct death {
@@ -160,8 +160,8 @@ struct peer {
     size_t requests; /* its requests that are under way */
     struct peer_urls urls;
     struct pool pool;
-    struct inlet inlets[2];   /* by enum frame_kind */
-    struct outlet outlets[2]; /* by enum frame_kind */
+    struct stream_reader readers[2]; /* by enum frame_kind */
+    struct stream_writer writers[2]; /* by enum frame_kind */
     struct pipeline pipeline;
     struct rtt rtt;
     struct death death;
@@ -177,9 +177,9 @@ struct peer {
 struct refusal {
     const char *why; /* a literal */
     struct metric *count;
-    bool told;
-    uint64_t told_ms;  /* when it was last logged */
-    uint64_t unlogged; /* how many since */
+    bool logged;
+    uint64_t logged_at_ms; /* when it was last logged */
+    uint64_t unlogged;     /* how many since */
 };
 
 /* ---- the transport ------------------------------------------------------- */
@@ -208,7 +208,7 @@ struct peers {
     void (*flush)(uv_idle_t *soon); /* writes what has queued up */
     bool flush_due;
     bool closing;
-    bool told_removed;
+    bool notified_removed;
     void (*closed)(void *arg);
     void *closed_arg;
     uv_buf_t pieces[OUT_BUFS_MAX];
@@ -243,7 +243,7 @@ void peers_refused(struct peers *peers, const char *why, uint64_t sender,
 /* The sender of a request wasn't known: remembers how to answer it. */
 void peers_note_remote(struct peers *peers, uint64_t id, const char *urls);
 /* A peer says that we have been removed. */
-void peers_tell_removed(struct peers *peers, uint64_t by);
+void peers_notify_removed(struct peers *peers, uint64_t by);
 
 /* ---- member.c ------------------------------------------------------------ */
 
@@ -259,27 +259,29 @@ void peer_free(struct peer *peer);
 
 /* ---- stream_reader.c ------------------------------------------------------------- */
 
-void inlet_open(struct inlet *inlet, struct peer *peer, enum frame_kind kind);
-/* Its memory may be on the stack still; freed by inlet_free. */
-void inlet_close(struct inlet *inlet);
-void inlet_free(struct inlet *inlet);
+void stream_reader_open(struct stream_reader *reader, struct peer *peer,
+                        enum frame_kind kind);
+/* Its memory may be on the stack still; freed by stream_reader_free. */
+void stream_reader_close(struct stream_reader *reader);
+void stream_reader_free(struct stream_reader *reader);
 
 /* ---- stream_writer.c ------------------------------------------------------------ */
 
-void outlet_init(struct outlet *outlet, struct peer *peer,
-                 enum frame_kind kind);
-void outlet_close(struct outlet *outlet);
-static inline bool outlet_is_up(const struct outlet *outlet)
+void stream_writer_init(struct stream_writer *writer, struct peer *peer,
+                        enum frame_kind kind);
+void stream_writer_close(struct stream_writer *writer);
+static inline bool stream_writer_is_up(const struct stream_writer *writer)
 {
-    return outlet->conn != NULL;
+    return writer->conn != NULL;
 }
 /* Sends on this connection from now on, in place of the one before. */
-void outlet_attach(struct outlet *outlet, struct conn *conn);
+void stream_writer_attach(struct stream_writer *writer, struct conn *conn);
 /* False, and the message closed, if too much waits already. */
-bool outlet_push(struct outlet *outlet, struct raft_message *message);
-void outlet_flush(struct outlet *outlet);
+bool stream_writer_push(struct stream_writer *writer,
+                        struct raft_message *message);
+void stream_writer_flush(struct stream_writer *writer);
 /* Nothing has been sent for a while. */
-void outlet_show_alive(struct outlet *outlet);
+void stream_writer_show_alive(struct stream_writer *writer);
 
 /* ---- pipeline.c ---------------------------------------------------------- */
 
@@ -289,8 +291,8 @@ bool pipeline_push(struct pipeline *pipeline, struct raft_message *message);
 void pipeline_flush(struct pipeline *pipeline);
 /* A POST of Raft's has been answered: 0 or ERR_IO with a text; tells the node
  * if the answer is that we have been removed. */
-int pipeline_check_answer(struct peers *peers, uint64_t id, unsigned status,
-                          struct bytes answer, struct errmsg *msg);
+int pipeline_check_response(struct peers *peers, uint64_t id, unsigned status,
+                            struct bytes response, struct errmsg *msg);
 
 /* ---- rtt.c --------------------------------------------------------------- */
 
@@ -305,7 +307,7 @@ bool rtt_parse_health(struct bytes json, uint64_t *wall_ns);
 
 void death_init(struct death *death, struct peer *peer);
 void death_close(struct death *death);
-void death_stream_up(struct peer *peer, bool inlet, enum frame_kind kind);
+void death_stream_up(struct peer *peer, bool reader, enum frame_kind kind);
 /* After the stream has been let go of. */
 void death_stream_ended(struct peer *peer);
 

@@ -129,7 +129,7 @@ static void ask_resolver(uv_work_t *work)
 /* ---- entries ------------------------------------------------------------- */
 
 /* It is asked for again. */
-static void forget_answer(struct lookup_entry *e)
+static void forget_response(struct lookup_entry *e)
 {
     free_texts(&e->found.names);
     free_texts(&e->found.addresses);
@@ -142,7 +142,7 @@ static void free_entry(struct lookup_entry *e)
 {
     list_remove(&e->link);
     e->all->count--;
-    forget_answer(e);
+    forget_response(e);
     free(e->ip);
     free_texts(&e->names);
     free(e);
@@ -210,7 +210,7 @@ static struct lookup_entry *find_entry(struct lookups *all, const char *ip,
         if (strcmp(e->ip, ip) != 0 || !same_texts(&e->names, names))
             continue;
         if (e->until_ms != 0 && e->until_ms <= now)
-            forget_answer(e);
+            forget_response(e);
         return e;
     }
     if (!make_entry_room(all))

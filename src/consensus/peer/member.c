@@ -31,8 +31,8 @@ static struct peer *new_peer(struct peers *peers, uint64_t id, bool remote)
     if (remote)
         peer->pool.slots_max = REMOTE_SLOTS_MAX;
     pipeline_init(&peer->pipeline, peer);
-    outlet_init(&peer->outlets[FRAME_MSGAPP], peer, FRAME_MSGAPP);
-    outlet_init(&peer->outlets[FRAME_MESSAGE], peer, FRAME_MESSAGE);
+    stream_writer_init(&peer->writers[FRAME_MSGAPP], peer, FRAME_MSGAPP);
+    stream_writer_init(&peer->writers[FRAME_MESSAGE], peer, FRAME_MESSAGE);
     death_init(&peer->death, peer);
     peer->next = peers->list;
     peers->list = peer;
@@ -56,8 +56,8 @@ void peer_close(struct peer *peer, int err)
     peer->active_since_ns = 0;
     for (int kind = FRAME_MSGAPP; kind <= FRAME_MESSAGE; kind++) {
         if (!peer->remote)
-            inlet_close(&peer->inlets[kind]);
-        outlet_close(&peer->outlets[kind]);
+            stream_reader_close(&peer->readers[kind]);
+        stream_writer_close(&peer->writers[kind]);
     }
     death_close(&peer->death);
     if (!peer->remote)
@@ -73,8 +73,8 @@ void peer_close(struct peer *peer, int err)
 void peer_free(struct peer *peer)
 {
     if (!peer->remote) {
-        inlet_free(&peer->inlets[FRAME_MSGAPP]);
-        inlet_free(&peer->inlets[FRAME_MESSAGE]);
+        stream_reader_free(&peer->readers[FRAME_MSGAPP]);
+        stream_reader_free(&peer->readers[FRAME_MESSAGE]);
     }
     peer_urls_close(&peer->urls);
     free(peer);
@@ -125,8 +125,8 @@ void peers_add(struct peers *peers, uint64_t id, const char *const *urls)
         peer_close(peer, ERR_CANCELED);
     peer = new_peer(peers, id, false);
     peer_urls_init(&peer->urls, urls);
-    inlet_open(&peer->inlets[FRAME_MSGAPP], peer, FRAME_MSGAPP);
-    inlet_open(&peer->inlets[FRAME_MESSAGE], peer, FRAME_MESSAGE);
+    stream_reader_open(&peer->readers[FRAME_MSGAPP], peer, FRAME_MSGAPP);
+    stream_reader_open(&peer->readers[FRAME_MESSAGE], peer, FRAME_MESSAGE);
     rtt_open(&peer->rtt, peer);
     log_info("added remote peer", LOG_HEX("remote-peer-id", id),
              LOG_STRS("remote-peer-urls", urls, n));
@@ -139,8 +139,8 @@ void peers_remove(struct peers *peers, uint64_t id)
     if (peer == NULL)
         return;
     /* What was said to it before it was removed should reach it. */
-    outlet_flush(&peer->outlets[FRAME_MSGAPP]);
-    outlet_flush(&peer->outlets[FRAME_MESSAGE]);
+    stream_writer_flush(&peer->writers[FRAME_MSGAPP]);
+    stream_writer_flush(&peer->writers[FRAME_MESSAGE]);
     peer_close(peer, ERR_NOTFOUND);
     log_info("removed remote peer", LOG_HEX("removed-remote-peer-id", id));
 }

@@ -45,23 +45,23 @@ static void report_unreachable(struct peers *peers)
 
 static void flush_peers(struct peers *peers)
 {
-    enum turn_part before;
+    enum loop_timer_part before;
 
     if (!peers->flush_due || peers->closing)
         return;
-    before = turn_part(TURN_PEERS_WRITE);
+    before = loop_timer_part(TURN_PEERS_WRITE);
     peers->flush_due = false;
     (void)uv_idle_stop(&peers->soon);
     /* None of them can be on the stack here. */
     free_gone(peers);
     for (struct peer *peer = peers->list; peer != NULL; peer = peer->next) {
         /* Votes and heartbeats before appends, which can be large. */
-        outlet_flush(&peer->outlets[FRAME_MESSAGE]);
-        outlet_flush(&peer->outlets[FRAME_MSGAPP]);
+        stream_writer_flush(&peer->writers[FRAME_MESSAGE]);
+        stream_writer_flush(&peer->writers[FRAME_MSGAPP]);
         pipeline_flush(&peer->pipeline);
     }
     report_unreachable(peers);
-    turn_part(before);
+    loop_timer_part(before);
 }
 
 static void on_peers_before_poll(uv_prepare_t *prepare)
@@ -80,13 +80,13 @@ static void on_peers_soon(uv_idle_t *idle)
  * one. etcd expects them there. */
 static bool push_message(struct peer *peer, struct raft_message *message)
 {
-    struct outlet *msgapp = &peer->outlets[FRAME_MSGAPP];
-    struct outlet *other = &peer->outlets[FRAME_MESSAGE];
+    struct stream_writer *msgapp = &peer->writers[FRAME_MSGAPP];
+    struct stream_writer *other = &peer->writers[FRAME_MESSAGE];
 
-    if (message->type == RAFT_MSG_APP && outlet_is_up(msgapp))
-        return outlet_push(msgapp, message);
-    if (outlet_is_up(other))
-        return outlet_push(other, message);
+    if (message->type == RAFT_MSG_APP && stream_writer_is_up(msgapp))
+        return stream_writer_push(msgapp, message);
+    if (stream_writer_is_up(other))
+        return stream_writer_push(other, message);
     return pipeline_push(&peer->pipeline, message);
 }
 
@@ -127,8 +127,8 @@ static void on_alive(struct net_timer *timer)
     struct peers *peers = container_of(timer, struct peers, alive);
 
     for (struct peer *peer = peers->list; peer != NULL; peer = peer->next) {
-        outlet_show_alive(&peer->outlets[FRAME_MSGAPP]);
-        outlet_show_alive(&peer->outlets[FRAME_MESSAGE]);
+        stream_writer_show_alive(&peer->writers[FRAME_MSGAPP]);
+        stream_writer_show_alive(&peer->writers[FRAME_MESSAGE]);
     }
     net_timer_set(&peers->net, &peers->alive, peers->limits.alive_ms);
 }
@@ -173,7 +173,7 @@ static void set_limits(struct peers *peers)
         .head_ms = 10000,
         .linger_ms = 1000,
         .upload_stall_ms = 60000,
-        .upload_answer_ms = UINT64_C(60) * 60 * 1000,
+        .upload_response_ms = UINT64_C(60) * 60 * 1000,
         .queue_messages = 4096,
         .queue_bytes = (size_t)256 << 20,
         .pipeline_messages = 64,
@@ -260,8 +260,8 @@ void peers_close(struct peers *peers, void (*closed)(void *arg), void *arg)
     CHECK(!peers->closing);
     /* The last words, e.g. to whom leadership is handed on. */
     for (struct peer *peer = peers->list; peer != NULL; peer = peer->next) {
-        outlet_flush(&peer->outlets[FRAME_MESSAGE]);
-        outlet_flush(&peer->outlets[FRAME_MSGAPP]);
+        stream_writer_flush(&peer->writers[FRAME_MESSAGE]);
+        stream_writer_flush(&peer->writers[FRAME_MSGAPP]);
     }
     peers->closing = true;
     peers->closed = closed;

@@ -12,7 +12,7 @@
 
 /* A receiver may have to work at a large message before it answers. */
 #define TIMEOUT_MS 10000
-#define ANSWER_MAX ((size_t)4096)
+#define RESPONSE_MAX ((size_t)4096)
 
 static void on_posted(struct exchange *x, int err);
 
@@ -26,7 +26,7 @@ void pipeline_init(struct pipeline *pipeline, struct peer *peer)
             .method = "POST",
             .path = "/raft",
             .content_type = "application/protobuf",
-            .answer_max = ANSWER_MAX,
+            .response_max = RESPONSE_MAX,
             .timeout_ms = TIMEOUT_MS,
             .done = on_posted,
         };
@@ -81,31 +81,31 @@ void pipeline_flush(struct pipeline *pipeline)
 
 /* ---- answers ------------------------------------------------------------- */
 
-static bool says(struct bytes answer, const char *text)
+static bool contains_text(struct bytes response, const char *text)
 {
-    return memmem(answer.data, answer.len, text, strlen(text)) != NULL;
+    return memmem(response.data, response.len, text, strlen(text)) != NULL;
 }
 
-int pipeline_check_answer(struct peers *peers, uint64_t id, unsigned status,
-                          struct bytes answer, struct errmsg *msg)
+int pipeline_check_response(struct peers *peers, uint64_t id, unsigned status,
+                            struct bytes response, struct errmsg *msg)
 {
     /* The only answer that says that Raft has it. */
     if (status == 204)
         return 0;
-    if (status == 412 && says(answer, WIRE_INCOMPATIBLE))
+    if (status == 412 && contains_text(response, WIRE_INCOMPATIBLE))
         return err_set(msg, ERR_IO, WIRE_INCOMPATIBLE);
-    if (status == 412 && says(answer, WIRE_CLUSTER_MISMATCH))
+    if (status == 412 && contains_text(response, WIRE_CLUSTER_MISMATCH))
         return err_set(msg, ERR_IO, WIRE_CLUSTER_MISMATCH);
     /* A message that reached the wrong member is answered 403 as well. */
-    if (status == 403 && says(answer, "removed member")) {
-        peers_tell_removed(peers, id);
+    if (status == 403 && contains_text(response, "removed member")) {
+        peers_notify_removed(peers, id);
         return err_set(msg, ERR_IO,
                        "the member has been permanently removed from the "
                        "cluster");
     }
     return err_set(msg, ERR_IO, "unexpected http status %u (%.*s)", status,
-                   (int)(answer.len < 100 ? answer.len : 100),
-                   (const char *)answer.data);
+                   (int)(response.len < 100 ? response.len : 100),
+                   (const char *)response.data);
 }
 
 static void fail_post(struct peer *peer, const char *why)
@@ -127,8 +127,8 @@ static void on_posted(struct exchange *x, int err)
         return;
     if (err < 0) {
         fail_post(peer, x->why[0] ? x->why : err_text(err));
-    } else if (pipeline_check_answer(peer->peers, peer->id, x->status,
-                                     x->answer, &msg) < 0) {
+    } else if (pipeline_check_response(peer->peers, peer->id, x->status,
+                                       x->response, &msg) < 0) {
         if (peer->gone)
             return;
         fail_post(peer, msg.text);
@@ -137,7 +137,7 @@ static void on_posted(struct exchange *x, int err)
         metric_add(peer->metrics.sent_bytes, (double)worker->body.len);
     }
     /* A large message was an exception: its memory isn't kept for the next. */
-    if (worker->body.cap > OUTLET_BATCH)
+    if (worker->body.cap > STREAM_WRITER_BATCH)
         buf_close(&worker->body);
     pipeline_flush(worker->pipeline);
 }

@@ -48,11 +48,11 @@ const char *peers_receive(struct peers *peers, uint64_t sender,
     return why;
 }
 
-void peers_tell_removed(struct peers *peers, uint64_t by)
+void peers_notify_removed(struct peers *peers, uint64_t by)
 {
-    if (peers->told_removed || peers->closing)
+    if (peers->notified_removed || peers->closing)
         return;
-    peers->told_removed = true;
+    peers->notified_removed = true;
     log_warn("the member has been permanently removed from the cluster",
              LOG_HEX("local-member-id", peers->self.member_id),
              LOG_HEX("remote-peer-id", by));

@@ -7,7 +7,7 @@
 #include <string.h>
 
 /* Lines of one reason are so far apart. */
-#define TELL_AGAIN_MS 10000
+#define LOG_AGAIN_MS 10000
 
 static struct refusal *refusal_of(struct peers *peers, const char *why)
 {
@@ -27,18 +27,18 @@ static struct refusal *refusal_of(struct peers *peers, const char *why)
     return refusal;
 }
 
-static bool may_tell(const struct peers *peers, struct refusal *refusal)
+static bool may_log(const struct peers *peers, struct refusal *refusal)
 {
     uint64_t now = net_now_ms(&peers->net);
 
     /* Each reason has lines of its own: a frequent one must not hide a rare
      * one. */
-    if (refusal->told && now - refusal->told_ms < TELL_AGAIN_MS) {
+    if (refusal->logged && now - refusal->logged_at_ms < LOG_AGAIN_MS) {
         refusal->unlogged++;
         return false;
     }
-    refusal->told = true;
-    refusal->told_ms = now;
+    refusal->logged = true;
+    refusal->logged_at_ms = now;
     return true;
 }
 
@@ -53,7 +53,7 @@ void peers_refused(struct peers *peers, const char *why, uint64_t sender,
     metric_inc(refusal->count);
     if (peer != NULL)
         metric_inc(peer->metrics.received_failures);
-    if (!may_tell(peers, refusal))
+    if (!may_log(peers, refusal))
         return;
     if (m == NULL)
         m = &none;

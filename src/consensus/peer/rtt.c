@@ -9,10 +9,10 @@
 #include <string.h>
 #include <time.h>
 
-#define ANSWER_MAX ((size_t)1024)
+#define RESPONSE_MAX ((size_t)1024)
 /* Clocks further apart than that are worth a line. */
 #define DRIFT_MAX_NS INT64_C(1000000000)
-#define TELL_AGAIN_MS 30000
+#define LOG_AGAIN_MS 30000
 #define NS_PER_S INT64_C(1000000000)
 
 /* ---- the text: {"OK":true,"Now":"2026-11-25T08:10:21.123456789Z"} -------- */
@@ -96,15 +96,15 @@ bool rtt_parse_health(struct bytes json, uint64_t *wall_ns)
 
 /* ---- the probes ---------------------------------------------------------- */
 
-static void tell_unhealthy(struct rtt *rtt, const char *why)
+static void log_unhealthy(struct rtt *rtt, const char *why)
 {
     struct peer *peer = rtt->peer;
     uint64_t now = net_now_ms(&peer->peers->net);
 
     /* Repeated while it lasts, but not with each probe. */
-    if (rtt->probed && !rtt->healthy && now - rtt->told_ms < TELL_AGAIN_MS)
+    if (rtt->probed && !rtt->healthy && now - rtt->logged_at_ms < LOG_AGAIN_MS)
         return;
-    rtt->told_ms = now;
+    rtt->logged_at_ms = now;
     /* etcd has a prober for each of two. */
     log_warn("prober detected unhealthy status",
              LOG_STR("round-tripper-name", "ROUND_TRIPPER_RAFT_MESSAGE"),
@@ -121,9 +121,10 @@ static void check_clock(struct rtt *rtt, uint64_t its_ns)
         (int64_t)(clock_wall_ns() - its_ns) - (int64_t)(rtt->smoothed_ns / 2);
 
     if (llabs(drift) <= DRIFT_MAX_NS ||
-        (rtt->drift_told_ms != 0 && now - rtt->drift_told_ms < TELL_AGAIN_MS))
+        (rtt->drift_logged_at_ms != 0 &&
+         now - rtt->drift_logged_at_ms < LOG_AGAIN_MS))
         return;
-    rtt->drift_told_ms = now;
+    rtt->drift_logged_at_ms = now;
     log_warn("prober found high clock drift",
              LOG_HEX("remote-peer-id", peer->id), LOG_NS("clock-drift", drift),
              LOG_NS("rtt", rtt->smoothed_ns));
@@ -139,7 +140,8 @@ static void on_probe_done(struct exchange *x, int err)
     rtt->busy = false;
     if (rtt->peer->gone)
         return;
-    if (err == 0 && x->status == 200 && rtt_parse_health(x->answer, &its_ns)) {
+    if (err == 0 && x->status == 200 &&
+        rtt_parse_health(x->response, &its_ns)) {
         /* As TCP does it, RFC 6298. */
         rtt->smoothed_ns =
             rtt->smoothed_ns == 0 ? took : (rtt->smoothed_ns * 7 + took) / 8;
@@ -147,7 +149,7 @@ static void on_probe_done(struct exchange *x, int err)
         rtt->healthy = true;
         check_clock(rtt, its_ns);
     } else {
-        tell_unhealthy(rtt, err < 0 ? x->why : "unexpected answer");
+        log_unhealthy(rtt, err < 0 ? x->why : "unexpected answer");
         rtt->healthy = false;
     }
     rtt->probed = true;
@@ -161,7 +163,7 @@ static void on_probe_due(struct net_timer *timer)
     rtt->busy = true;
     rtt->x = (struct exchange){.method = "GET",
                                .path = "/raft/probing",
-                               .answer_max = ANSWER_MAX,
+                               .response_max = RESPONSE_MAX,
                                .timeout_ms = rtt->peer->peers->limits.read_ms,
                                .done = on_probe_done};
     exchange_start(&rtt->peer->pool, &rtt->x);

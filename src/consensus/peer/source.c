@@ -7,7 +7,7 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-static void tell_freed(struct source *source)
+static void notify_freed(struct source *source)
 {
     struct net *net = source->net;
 
@@ -59,7 +59,7 @@ static void on_pipe_read(uv_stream_t *stream, ssize_t n, const uv_buf_t *buf)
 
 static void on_pipe_closed(uv_handle_t *handle)
 {
-    tell_freed(handle->data);
+    notify_freed(handle->data);
 }
 
 /* ---- files --------------------------------------------------------------- */
@@ -69,7 +69,7 @@ static void on_file_closed(uv_fs_t *close)
     struct source *source = container_of(close, struct source, read);
 
     uv_fs_req_cleanup(close);
-    tell_freed(source);
+    notify_freed(source);
 }
 
 static void close_file(struct source *source)

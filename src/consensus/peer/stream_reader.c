@@ -18,137 +18,142 @@
 /* The text of a refusal. */
 #define TEXT_MAX ((size_t)512)
 /* The same failure is told again after that long. */
-#define TELL_AGAIN_MS 30000
+#define LOG_AGAIN_MS 30000
 
-static void on_inlet_data(void *arg, struct bytes in);
-static void on_inlet_ended(void *arg, const char *why);
+static void on_stream_reader_data(void *arg, struct bytes in);
+static void on_stream_reader_ended(void *arg, const char *why);
 
-static const struct conn_events conn_events = {on_inlet_data, on_inlet_ended,
-                                               NULL};
+static const struct conn_events conn_events = {on_stream_reader_data,
+                                               on_stream_reader_ended, NULL};
 
-static struct peers *peers_of(const struct inlet *inlet)
+static struct peers *peers_of(const struct stream_reader *reader)
 {
-    return inlet->peer->peers;
+    return reader->peer->peers;
 }
 
 /* ---- ending -------------------------------------------------------------- */
 
-static void drop_inlet(struct inlet *inlet)
+static void drop_stream_reader(struct stream_reader *reader)
 {
-    struct peers *peers = peers_of(inlet);
+    struct peers *peers = peers_of(reader);
 
-    net_timer_stop(&peers->net, &inlet->redial);
-    if (inlet->dial != NULL)
-        dial_cancel(inlet->dial);
-    if (inlet->conn != NULL)
-        conn_close(inlet->conn, NULL, NULL);
-    inlet->dial = NULL;
-    inlet->conn = NULL;
-    inlet->streaming = false;
+    net_timer_stop(&peers->net, &reader->redial);
+    if (reader->dial != NULL)
+        dial_cancel(reader->dial);
+    if (reader->conn != NULL)
+        conn_close(reader->conn, NULL, NULL);
+    reader->dial = NULL;
+    reader->conn = NULL;
+    reader->streaming = false;
 }
 
 /* Frees what a connection needed. Nothing of it may be on the stack. */
-static void clear_inlet(struct inlet *inlet)
+static void clear_stream_reader(struct stream_reader *reader)
 {
-    http1_reader_close(&inlet->reader);
-    frame_reader_close(&inlet->frames);
-    inlet->text.len = 0;
+    http1_reader_close(&reader->reader);
+    frame_reader_close(&reader->frames);
+    reader->text.len = 0;
 }
 
-static void log_inlet_failure(struct inlet *inlet, const char *why)
+static void log_stream_reader_failure(struct stream_reader *reader,
+                                      const char *why)
 {
-    uint64_t now = net_now_ms(&peers_of(inlet)->net);
+    uint64_t now = net_now_ms(&peers_of(reader)->net);
 
-    if (strncmp(inlet->told, why, sizeof(inlet->told) - 1) == 0 &&
-        now - inlet->told_ms < TELL_AGAIN_MS)
+    if (strncmp(reader->logged, why, sizeof(reader->logged) - 1) == 0 &&
+        now - reader->logged_at_ms < LOG_AGAIN_MS)
         return;
-    inlet->told_ms = now;
-    (void)snprintf(inlet->told, sizeof(inlet->told), "%s", why);
+    reader->logged_at_ms = now;
+    (void)snprintf(reader->logged, sizeof(reader->logged), "%s", why);
     log_warn("could not open a TCP stream from remote peer",
-             LOG_STR("stream-reader-type", frame_kind_name(inlet->kind)),
-             LOG_HEX("remote-peer-id", inlet->peer->id), LOG_STR("error", why));
+             LOG_STR("stream-reader-type", frame_kind_name(reader->kind)),
+             LOG_HEX("remote-peer-id", reader->peer->id),
+             LOG_STR("error", why));
 }
 
-static void dial_later(struct inlet *inlet)
+static void dial_later(struct stream_reader *reader)
 {
-    struct peers *peers = peers_of(inlet);
+    struct peers *peers = peers_of(reader);
 
-    net_timer_set(&peers->net, &inlet->redial, peers->limits.redial_ms);
+    net_timer_set(&peers->net, &reader->redial, peers->limits.redial_ms);
 }
 
 /* Whoever says what no member says would say it again at once. */
-static void dial_much_later(struct inlet *inlet)
+static void dial_much_later(struct stream_reader *reader)
 {
-    struct peers *peers = peers_of(inlet);
+    struct peers *peers = peers_of(reader);
 
-    net_timer_set(&peers->net, &inlet->redial, peers->limits.refused_ms);
+    net_timer_set(&peers->net, &reader->redial, peers->limits.refused_ms);
 }
 
 /* It couldn't be opened: another URL's turn. */
-static void fail_inlet(struct inlet *inlet, const char *why)
+static void fail_stream_reader(struct stream_reader *reader, const char *why)
 {
-    log_inlet_failure(inlet, why);
-    drop_inlet(inlet);
+    log_stream_reader_failure(reader, why);
+    drop_stream_reader(reader);
     /* Unless the other stream has tried this one in vain before. */
-    peer_urls_rotate(&inlet->peer->urls, inlet->picked);
-    peer_inactive(inlet->peer, "dial", frame_kind_name(inlet->kind), why);
-    dial_later(inlet);
+    peer_urls_rotate(&reader->peer->urls, reader->picked);
+    peer_inactive(reader->peer, "dial", frame_kind_name(reader->kind), why);
+    dial_later(reader);
 }
 
 /* It was open. An orderly end says nothing yet: the redial will. */
-static void lose_inlet(struct inlet *inlet, const char *why, bool orderly)
+static void lose_stream_reader(struct stream_reader *reader, const char *why,
+                               bool orderly)
 {
     log_warn("lost TCP streaming connection with remote peer",
-             LOG_STR("stream-reader-type", frame_kind_name(inlet->kind)),
-             LOG_HEX("remote-peer-id", inlet->peer->id), LOG_STR("error", why));
-    drop_inlet(inlet);
+             LOG_STR("stream-reader-type", frame_kind_name(reader->kind)),
+             LOG_HEX("remote-peer-id", reader->peer->id),
+             LOG_STR("error", why));
+    drop_stream_reader(reader);
     if (!orderly)
-        peer_inactive(inlet->peer, "read", frame_kind_name(inlet->kind), why);
-    death_stream_ended(inlet->peer);
-    dial_later(inlet);
+        peer_inactive(reader->peer, "read", frame_kind_name(reader->kind), why);
+    death_stream_ended(reader->peer);
+    dial_later(reader);
 }
 
 /* ---- the answer ---------------------------------------------------------- */
 
 static int on_stream_head(void *arg)
 {
-    struct inlet *inlet = arg;
-    struct peer *peer = inlet->peer;
+    struct stream_reader *reader = arg;
+    struct peer *peer = reader->peer;
 
-    inlet->text.len = 0;
-    if (inlet->reader.parser.status_code != 200)
+    reader->text.len = 0;
+    if (reader->reader.parser.status_code != 200)
         return 0;
     /* The body of this answer never ends: frames follow. */
-    inlet->streaming = true;
-    inlet->told[0] = '\0';
+    reader->streaming = true;
+    reader->logged[0] = '\0';
     peer_active(peer);
-    death_stream_up(peer, true, inlet->kind);
+    death_stream_up(peer, true, reader->kind);
     log_info("established TCP streaming connection with remote peer",
-             LOG_STR("stream-reader-type", frame_kind_name(inlet->kind)),
+             LOG_STR("stream-reader-type", frame_kind_name(reader->kind)),
              LOG_HEX("remote-peer-id", peer->id));
     return 0;
 }
 
 static int on_stream_message(void *arg, const struct raft_message *message)
 {
-    struct inlet *inlet = arg;
+    struct stream_reader *reader = arg;
 
-    inlet->delivered = true;
-    if (peers_receive(peers_of(inlet), inlet->peer->id, message) != NULL)
+    reader->delivered = true;
+    if (peers_receive(peers_of(reader), reader->peer->id, message) != NULL)
         return ERR_INVALID;
     /* The node may have removed the peer meanwhile. */
-    return inlet->conn != NULL ? 0 : ERR_CANCELED;
+    return reader->conn != NULL ? 0 : ERR_CANCELED;
 }
 
 static int on_stream_body(void *arg, struct bytes part)
 {
-    struct inlet *inlet = arg;
+    struct stream_reader *reader = arg;
 
-    if (inlet->streaming)
-        return frame_read(&inlet->frames, part, NULL, on_stream_message, inlet);
-    if (part.len > TEXT_MAX - inlet->text.len)
-        part.len = TEXT_MAX - inlet->text.len;
-    buf_append(&inlet->text, part.data, part.len);
+    if (reader->streaming)
+        return frame_read(&reader->frames, part, NULL, on_stream_message,
+                          reader);
+    if (part.len > TEXT_MAX - reader->text.len)
+        part.len = TEXT_MAX - reader->text.len;
+    buf_append(&reader->text, part.data, part.len);
     return 0;
 }
 
@@ -162,14 +167,14 @@ static const struct http1_events wire_events = {on_stream_head, on_stream_body,
                                                 on_stream_whole};
 
 /* The member has answered with something else than a stream. */
-static void end_without_stream(struct inlet *inlet)
+static void end_without_stream(struct stream_reader *reader)
 {
-    struct peer *peer = inlet->peer;
-    unsigned status = inlet->reader.parser.status_code;
+    struct peer *peer = reader->peer;
+    unsigned status = reader->reader.parser.status_code;
     char why[160];
-    int len = (int)inlet->text.len;
+    int len = (int)reader->text.len;
 
-    while (len > 0 && inlet->text.data[len - 1] == '\n')
+    while (len > 0 && reader->text.data[len - 1] == '\n')
         len--;
     /* It doesn't know us yet: that passes when it has applied that we are a
      * member. */
@@ -178,36 +183,36 @@ static void end_without_stream(struct inlet *inlet)
                        "peer %" PRIx64 " failed to find local node %" PRIx64,
                        peer->id, peer->peers->self.member_id);
     else
-        (void)snprintf(why, sizeof(why), "http status %u: %.*s", status,
-                       len < 80 ? len : 80,
-                       inlet->text.data != NULL ? (const char *)inlet->text.data
-                                                : "");
-    fail_inlet(inlet, why);
+        (void)snprintf(
+            why, sizeof(why), "http status %u: %.*s", status,
+            len < 80 ? len : 80,
+            reader->text.data != NULL ? (const char *)reader->text.data : "");
+    fail_stream_reader(reader, why);
     if (status == 410)
-        peers_tell_removed(peer->peers, peer->id);
+        peers_notify_removed(peer->peers, peer->id);
 }
 
 /* ---- the connection ------------------------------------------------------ */
 
-static void tell_node(struct inlet *inlet)
+static void notify_node(struct stream_reader *reader)
 {
-    struct peers *peers = peers_of(inlet);
-    uint64_t bytes = inlet->frames.message_bytes;
+    struct peers *peers = peers_of(reader);
+    uint64_t bytes = reader->frames.message_bytes;
 
     /* Once for each read, not for each message. */
-    if (bytes != inlet->counted)
-        metric_add(inlet->peer->metrics.received_bytes,
-                   (double)(bytes - inlet->counted));
-    inlet->counted = bytes;
-    if (!inlet->delivered)
+    if (bytes != reader->counted)
+        metric_add(reader->peer->metrics.received_bytes,
+                   (double)(bytes - reader->counted));
+    reader->counted = bytes;
+    if (!reader->delivered)
         return;
-    inlet->delivered = false;
+    reader->delivered = false;
     if (!peers->closing)
         peers->config.received_all(peers->config.arg);
 }
 
 /* What came is no message, or none that a member sends. */
-static void end_refused(struct inlet *inlet, int err)
+static void end_refused(struct stream_reader *reader, int err)
 {
     const char *why = err == ERR_INVALID  ? "a message was refused"
                       : err == ERR_TOOBIG ? "a message is too large"
@@ -215,64 +220,65 @@ static void end_refused(struct inlet *inlet, int err)
 
     /* Refused ones have been noted. */
     if (err != ERR_INVALID)
-        peers_refused(peers_of(inlet), "no-message", inlet->peer->id, NULL,
+        peers_refused(peers_of(reader), "no-message", reader->peer->id, NULL,
                       why);
-    lose_inlet(inlet, why, false);
-    dial_much_later(inlet);
+    lose_stream_reader(reader, why, false);
+    dial_much_later(reader);
 }
 
-static void on_inlet_data(void *arg, struct bytes in)
+static void on_stream_reader_data(void *arg, struct bytes in)
 {
-    struct inlet *inlet = arg;
-    const struct conn *conn = inlet->conn;
+    struct stream_reader *reader = arg;
+    const struct conn *conn = reader->conn;
     size_t used;
-    int err = http1_read(&inlet->reader, in, &used);
+    int err = http1_read(&reader->reader, in, &used);
 
-    tell_node(inlet);
+    notify_node(reader);
     /* Closed by what the node did. */
-    if (inlet->conn != conn)
+    if (reader->conn != conn)
         return;
-    if (err < 0 && inlet->streaming)
-        end_refused(inlet, err);
+    if (err < 0 && reader->streaming)
+        end_refused(reader, err);
     else if (err < 0)
-        fail_inlet(inlet, "malformed answer");
-    else if (inlet->reader.whole && inlet->streaming)
-        lose_inlet(inlet, "the other side has ended the stream", true);
-    else if (inlet->reader.whole)
-        end_without_stream(inlet);
+        fail_stream_reader(reader, "malformed answer");
+    else if (reader->reader.whole && reader->streaming)
+        lose_stream_reader(reader, "the other side has ended the stream", true);
+    else if (reader->reader.whole)
+        end_without_stream(reader);
 }
 
-static void on_inlet_ended(void *arg, const char *why)
+static void on_stream_reader_ended(void *arg, const char *why)
 {
-    struct inlet *inlet = arg;
+    struct stream_reader *reader = arg;
 
     /* Before that the URL may be wrong; after that it was right. */
-    if (inlet->streaming)
-        lose_inlet(inlet, why, strcmp(why, CONN_EOF) == 0);
+    if (reader->streaming)
+        lose_stream_reader(reader, why, strcmp(why, CONN_EOF) == 0);
     else
-        fail_inlet(inlet, why);
+        fail_stream_reader(reader, why);
 }
 
-static void on_inlet_dialed(void *arg, struct conn *conn, const char *why)
+static void on_stream_reader_dialed(void *arg, struct conn *conn,
+                                    const char *why)
 {
-    struct inlet *inlet = arg;
-    struct peers *peers = peers_of(inlet);
-    struct peer *peer = inlet->peer;
+    struct stream_reader *reader = arg;
+    struct peers *peers = peers_of(reader);
+    struct peer *peer = reader->peer;
     const struct url *url = peer_urls_pick(&peer->urls);
     char path[64];
     char *host;
     int err;
 
-    inlet->dial = NULL;
+    reader->dial = NULL;
     /* The member's URLs may have been taken away while it was dialed. */
     if (conn == NULL || url == NULL) {
         if (conn != NULL)
             conn_close(conn, NULL, NULL);
-        fail_inlet(inlet, conn != NULL ? "no URL" : why);
+        fail_stream_reader(reader, conn != NULL ? "no URL" : why);
         return;
     }
     (void)snprintf(path, sizeof(path), "/raft/stream/%s/%" PRIx64,
-                   inlet->kind == FRAME_MSGAPP ? "msgapp" : "message",
+                   reader->kind == FRAME_MSGAPP ? "msgapp" : "message",
                    peers->self.member_id);
     host = url_authority(url);
     struct wire_request request = {.method = "GET",
@@ -280,54 +286,56 @@ static void on_inlet_dialed(void *arg, struct conn *conn, const char *why)
                                    .path = path,
                                    .raft_to = peer->id,
                                    .body_len = WIRE_NO_BODY};
-    inlet->conn = conn;
-    http1_reader_init(&inlet->reader, HTTP_RESPONSE, &wire_events, inlet);
-    frame_reader_init(&inlet->frames, inlet->kind, peers->self.member_id,
+    reader->conn = conn;
+    http1_reader_init(&reader->reader, HTTP_RESPONSE, &wire_events, reader);
+    frame_reader_init(&reader->frames, reader->kind, peers->self.member_id,
                       peer->id);
-    inlet->counted = 0;
-    conn_use(conn, &conn_events, inlet);
+    reader->counted = 0;
+    conn_use(conn, &conn_events, reader);
     conn_limit(conn, peers->limits.read_ms, peers->limits.write_ms);
-    wire_put_request(&inlet->text, &peers->self, &request);
+    wire_put_request(&reader->text, &peers->self, &request);
     free(host);
     uv_buf_t piece =
-        uv_buf_init((char *)inlet->text.data, (unsigned)inlet->text.len);
+        uv_buf_init((char *)reader->text.data, (unsigned)reader->text.len);
     err = conn_write(conn, &piece, 1);
     if (err < 0)
-        fail_inlet(inlet, uv_strerror(err));
+        fail_stream_reader(reader, uv_strerror(err));
 }
 
 static void on_redial(struct net_timer *timer)
 {
-    struct inlet *inlet = container_of(timer, struct inlet, redial);
-    struct peers *peers = peers_of(inlet);
-    const struct url *url = peer_urls_pick(&inlet->peer->urls);
+    struct stream_reader *reader =
+        container_of(timer, struct stream_reader, redial);
+    struct peers *peers = peers_of(reader);
+    const struct url *url = peer_urls_pick(&reader->peer->urls);
 
     /* Only here nothing of the connection before can be on the stack. */
-    clear_inlet(inlet);
+    clear_stream_reader(reader);
     if (url == NULL) {
-        dial_later(inlet);
+        dial_later(reader);
         return;
     }
-    inlet->picked = inlet->peer->urls.picked;
-    inlet->dial = dial_start(&peers->net, url, peers->limits.dial_ms,
-                             on_inlet_dialed, inlet);
+    reader->picked = reader->peer->urls.picked;
+    reader->dial = dial_start(&peers->net, url, peers->limits.dial_ms,
+                              on_stream_reader_dialed, reader);
 }
 
-void inlet_open(struct inlet *inlet, struct peer *peer, enum frame_kind kind)
+void stream_reader_open(struct stream_reader *reader, struct peer *peer,
+                        enum frame_kind kind)
 {
-    inlet->peer = peer;
-    inlet->kind = kind;
-    inlet->redial.due = on_redial;
-    net_timer_set(&peer->peers->net, &inlet->redial, 0);
+    reader->peer = peer;
+    reader->kind = kind;
+    reader->redial.due = on_redial;
+    net_timer_set(&peer->peers->net, &reader->redial, 0);
 }
 
-void inlet_close(struct inlet *inlet)
+void stream_reader_close(struct stream_reader *reader)
 {
-    drop_inlet(inlet);
+    drop_stream_reader(reader);
 }
 
-void inlet_free(struct inlet *inlet)
+void stream_reader_free(struct stream_reader *reader)
 {
-    clear_inlet(inlet);
-    buf_close(&inlet->text);
+    clear_stream_reader(reader);
+    buf_close(&reader->text);
 }

@@ -4,95 +4,96 @@
 
 #include "chorad/base/log.h"
 
-static void on_outlet_data(void *arg, struct bytes in);
-static void on_outlet_ended(void *arg, const char *why);
-static void on_outlet_written(void *arg);
+static void on_stream_writer_data(void *arg, struct bytes in);
+static void on_stream_writer_ended(void *arg, const char *why);
+static void on_stream_writer_written(void *arg);
 
-static const struct conn_events events = {on_outlet_data, on_outlet_ended,
-                                          on_outlet_written};
+static const struct conn_events events = {
+    on_stream_writer_data, on_stream_writer_ended, on_stream_writer_written};
 
-void outlet_init(struct outlet *outlet, struct peer *peer, enum frame_kind kind)
+void stream_writer_init(struct stream_writer *writer, struct peer *peer,
+                        enum frame_kind kind)
 {
-    outlet->peer = peer;
-    outlet->kind = kind;
+    writer->peer = peer;
+    writer->kind = kind;
 }
 
-static void count_sent(struct outlet *outlet)
+static void count_sent(struct stream_writer *writer)
 {
-    uint64_t bytes = outlet->writer.message_bytes;
+    uint64_t bytes = writer->writer.message_bytes;
 
-    if (bytes == outlet->counted)
+    if (bytes == writer->counted)
         return;
-    metric_add(outlet->peer->metrics.sent_bytes,
-               (double)(bytes - outlet->counted));
-    outlet->counted = bytes;
+    metric_add(writer->peer->metrics.sent_bytes,
+               (double)(bytes - writer->counted));
+    writer->counted = bytes;
 }
 
 /* Lets go of the connection and of all that waited for it. */
-static bool drop_outlet(struct outlet *outlet)
+static bool drop_stream_writer(struct stream_writer *writer)
 {
-    bool lost = outlet->busy || outlet->queue.count > 0;
+    bool lost = writer->busy || writer->queue.count > 0;
 
-    if (outlet->conn == NULL)
+    if (writer->conn == NULL)
         return false;
     /* Raft hears that what waited is lost, and sends what is still needed. */
-    conn_close(outlet->conn, NULL, NULL);
-    outlet->conn = NULL;
-    outlet->busy = false;
-    out_reset(&outlet->out);
-    mqueue_clear(&outlet->queue);
+    conn_close(writer->conn, NULL, NULL);
+    writer->conn = NULL;
+    writer->busy = false;
+    out_reset(&writer->out);
+    mqueue_clear(&writer->queue);
     return lost;
 }
 
-void outlet_close(struct outlet *outlet)
+void stream_writer_close(struct stream_writer *writer)
 {
-    (void)drop_outlet(outlet);
-    out_close(&outlet->out);
-    mqueue_close(&outlet->queue);
+    (void)drop_stream_writer(writer);
+    out_close(&writer->out);
+    mqueue_close(&writer->queue);
 }
 
-static void lose_outlet(struct outlet *outlet, const char *why)
+static void lose_stream_writer(struct stream_writer *writer, const char *why)
 {
-    struct peer *peer = outlet->peer;
+    struct peer *peer = writer->peer;
 
     log_warn("lost TCP streaming connection with remote peer",
-             LOG_STR("stream-writer-type", frame_kind_name(outlet->kind)),
+             LOG_STR("stream-writer-type", frame_kind_name(writer->kind)),
              LOG_HEX("remote-peer-id", peer->id), LOG_STR("error", why));
-    if (drop_outlet(outlet)) {
+    if (drop_stream_writer(writer)) {
         metric_inc(peer->metrics.sent_failures);
-        peer_inactive(peer, "write", frame_kind_name(outlet->kind), why);
+        peer_inactive(peer, "write", frame_kind_name(writer->kind), why);
         peer_unreachable(peer);
     }
     death_stream_ended(peer);
 }
 
-static void on_outlet_data(void *arg, struct bytes in)
+static void on_stream_writer_data(void *arg, struct bytes in)
 {
     (void)arg;
     /* There is nothing to be said on this side of a stream. */
     (void)in;
 }
 
-static void on_outlet_ended(void *arg, const char *why)
+static void on_stream_writer_ended(void *arg, const char *why)
 {
-    lose_outlet(arg, why);
+    lose_stream_writer(arg, why);
 }
 
 /* ---- writing ------------------------------------------------------------- */
 
 /* Its length is written when it is known. */
-static void begin_chunk(struct outlet *outlet)
+static void begin_chunk(struct stream_writer *writer)
 {
-    uint8_t *p = out_reserve(&outlet->out, WIRE_CHUNK_HEAD);
+    uint8_t *p = out_reserve(&writer->out, WIRE_CHUNK_HEAD);
 
-    out_added(&outlet->out, p + WIRE_CHUNK_HEAD);
+    out_added(&writer->out, p + WIRE_CHUNK_HEAD);
 }
 
 /* False when the connection is busy or gone. */
-static bool write_chunk(struct outlet *outlet)
+static bool write_chunk(struct stream_writer *writer)
 {
-    struct peers *peers = outlet->peer->peers;
-    struct out *out = &outlet->out;
+    struct peers *peers = writer->peer->peers;
+    struct out *out = &writer->out;
     size_t n;
     int err;
 
@@ -100,105 +101,106 @@ static bool write_chunk(struct outlet *outlet)
     wire_put_chunk_head(out->copied.data, out->len - WIRE_CHUNK_HEAD);
     out_append(out, WIRE_CHUNK_END, sizeof(WIRE_CHUNK_END) - 1);
     n = out_pieces(out, peers->pieces);
-    count_sent(outlet);
-    err = conn_write(outlet->conn, peers->pieces, n);
-    if (err == 0 && !conn_is_writing(outlet->conn)) {
+    count_sent(writer);
+    err = conn_write(writer->conn, peers->pieces, n);
+    if (err == 0 && !conn_is_writing(writer->conn)) {
         out_reset(out);
         return true;
     }
-    outlet->busy = true;
+    writer->busy = true;
     if (err < 0)
-        lose_outlet(outlet, uv_strerror(err));
+        lose_stream_writer(writer, uv_strerror(err));
     return false;
 }
 
-void outlet_flush(struct outlet *outlet)
+void stream_writer_flush(struct stream_writer *writer)
 {
     size_t written = 0;
 
-    while (outlet->conn != NULL && !outlet->busy && outlet->queue.count > 0) {
+    while (writer->conn != NULL && !writer->busy && writer->queue.count > 0) {
         /* The loop has others to serve. The rest goes out with the next
          * turn. */
-        if (written >= OUTLET_TURN) {
-            peers_flush_soon(outlet->peer->peers);
+        if (written >= STREAM_WRITER_TURN) {
+            peers_flush_soon(writer->peer->peers);
             return;
         }
-        begin_chunk(outlet);
-        while (outlet->queue.count > 0 &&
-               !out_is_full(&outlet->out, OUTLET_BATCH)) {
+        begin_chunk(writer);
+        while (writer->queue.count > 0 &&
+               !out_is_full(&writer->out, STREAM_WRITER_BATCH)) {
             struct raft_message message;
-            mqueue_pop(&outlet->queue, &message);
-            frame_write(&outlet->writer, &outlet->out, &message);
+            mqueue_pop(&writer->queue, &message);
+            frame_write(&writer->writer, &writer->out, &message);
             raft_message_close(&message);
         }
-        written += outlet->out.len;
-        if (!write_chunk(outlet))
+        written += writer->out.len;
+        if (!write_chunk(writer))
             return;
     }
 }
 
-static void on_outlet_written(void *arg)
+static void on_stream_writer_written(void *arg)
 {
-    struct outlet *outlet = arg;
+    struct stream_writer *writer = arg;
 
-    outlet->busy = false;
-    out_reset(&outlet->out);
-    outlet_flush(outlet);
+    writer->busy = false;
+    out_reset(&writer->out);
+    stream_writer_flush(writer);
 }
 
-void outlet_show_alive(struct outlet *outlet)
+void stream_writer_show_alive(struct stream_writer *writer)
 {
     /* What is on its way shows it as well. */
-    if (outlet->conn == NULL || outlet->busy || outlet->queue.count > 0)
+    if (writer->conn == NULL || writer->busy || writer->queue.count > 0)
         return;
     /* The reader ends a stream that is silent for too long. */
-    begin_chunk(outlet);
-    frame_write_alive(&outlet->writer, &outlet->out);
-    (void)write_chunk(outlet);
+    begin_chunk(writer);
+    frame_write_alive(&writer->writer, &writer->out);
+    (void)write_chunk(writer);
 }
 
-bool outlet_push(struct outlet *outlet, struct raft_message *message)
+bool stream_writer_push(struct stream_writer *writer,
+                        struct raft_message *message)
 {
-    const struct peers_limits *limits = &outlet->peer->peers->limits;
+    const struct peers_limits *limits = &writer->peer->peers->limits;
 
     /* Raft sends again what is dropped. A queue without a bound would take all
      * memory while a member can't keep up. */
-    if (outlet->queue.count >= limits->queue_messages ||
-        outlet->queue.bytes >= limits->queue_bytes) {
+    if (writer->queue.count >= limits->queue_messages ||
+        writer->queue.bytes >= limits->queue_bytes) {
         raft_message_close(message);
         return false;
     }
-    mqueue_push(&outlet->queue, message);
+    mqueue_push(&writer->queue, message);
     return true;
 }
 
-void outlet_attach(struct outlet *outlet, struct conn *conn)
+void stream_writer_attach(struct stream_writer *writer, struct conn *conn)
 {
-    struct peer *peer = outlet->peer;
+    struct peer *peer = writer->peer;
     const struct peers_limits *limits = &peer->peers->limits;
-    struct out *out = &outlet->out;
+    struct out *out = &writer->out;
 
     /* The member dials again when it has lost a stream that still looks alive
      * from here. */
-    if (outlet->conn != NULL) {
+    if (writer->conn != NULL) {
         log_warn("closed TCP streaming connection with remote peer",
-                 LOG_STR("stream-writer-type", frame_kind_name(outlet->kind)),
+                 LOG_STR("stream-writer-type", frame_kind_name(writer->kind)),
                  LOG_HEX("remote-peer-id", peer->id));
-        if (drop_outlet(outlet))
+        if (drop_stream_writer(writer))
             peer_unreachable(peer);
     }
-    outlet->conn = conn;
-    outlet->counted = 0;
-    frame_writer_init(&outlet->writer, outlet->kind);
-    conn_use(conn, &events, outlet);
+    writer->conn = conn;
+    writer->counted = 0;
+    frame_writer_init(&writer->writer, writer->kind);
+    conn_use(conn, &events, writer);
     conn_limit(conn, 0, limits->write_ms);
     conn_user_timeout(conn, (unsigned)limits->write_ms);
     wire_put_stream_head(&out->copied, &peer->peers->self);
     out->len = out->copied.len;
     peer_active(peer);
-    death_stream_up(peer, false, outlet->kind);
+    death_stream_up(peer, false, writer->kind);
     log_info("established TCP streaming connection with remote peer",
-             LOG_STR("stream-writer-type", frame_kind_name(outlet->kind)),
+             LOG_STR("stream-writer-type", frame_kind_name(writer->kind)),
              LOG_HEX("remote-peer-id", peer->id));
     /* The head, before there is anything to send. */
     uv_buf_t piece =
@@ -207,7 +209,7 @@ void outlet_attach(struct outlet *outlet, struct conn *conn)
     if (err == 0 && !conn_is_writing(conn))
         out_reset(out);
     else
-        outlet->busy = true;
+        writer->busy = true;
     if (err < 0)
-        lose_outlet(outlet, uv_strerror(err));
+        lose_stream_writer(writer, uv_strerror(err));
 }

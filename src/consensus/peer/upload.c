@@ -13,7 +13,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ANSWER_MAX ((size_t)4096)
+#define RESPONSE_MAX ((size_t)4096)
 
 struct upload {
     struct peers *peers;
@@ -35,7 +35,7 @@ struct upload {
     struct conn *conn;
     struct http1_reader reader;
     struct buf head; /* of the request, and the message */
-    struct buf answer;
+    struct buf response;
     struct net_timer timer; /* the answer's */
     bool sent_all;
     bool ended;
@@ -64,7 +64,7 @@ static void free_upload(struct upload *u)
     *at = u->next;
     http1_reader_close(&u->reader);
     buf_close(&u->head);
-    buf_close(&u->answer);
+    buf_close(&u->response);
     free(u->room);
     free(u);
 }
@@ -172,9 +172,9 @@ static int on_upload_body(void *arg, struct bytes part)
     struct upload *u = arg;
 
     /* A line of text is expected. */
-    if (part.len > ANSWER_MAX - u->answer.len)
+    if (part.len > RESPONSE_MAX - u->response.len)
         return ERR_TOOBIG;
-    buf_append(&u->answer, part.data, part.len);
+    buf_append(&u->response, part.data, part.len);
     return 0;
 }
 
@@ -197,9 +197,9 @@ static void after_upload(struct upload *u)
         fail_upload(u, "answered before all was sent");
         return;
     }
-    if (pipeline_check_answer(u->peers, u->to, status,
-                              bytes_of(u->answer.data, u->answer.len),
-                              &msg) < 0)
+    if (pipeline_check_response(u->peers, u->to, status,
+                                bytes_of(u->response.data, u->response.len),
+                                &msg) < 0)
         fail_upload(u, msg.text);
     else
         end_upload(u, 0, NULL);
@@ -222,7 +222,7 @@ static void on_upload_ended(void *arg, const char *why)
     fail_upload(arg, why);
 }
 
-static void on_no_answer(struct net_timer *timer)
+static void on_no_response(struct net_timer *timer)
 {
     struct upload *u = container_of(timer, struct upload, timer);
 
@@ -243,7 +243,7 @@ static void on_upload_written(void *arg)
      * minutes. */
     if (u->sent_all) {
         conn_limit(u->conn, 0, 0);
-        net_timer_set(&peers->net, &u->timer, peers->limits.upload_answer_ms);
+        net_timer_set(&peers->net, &u->timer, peers->limits.upload_response_ms);
         return;
     }
     /* The first piece has been waiting while the head was sent. */
@@ -385,7 +385,7 @@ static void on_upload_start(struct net_timer *timer)
 {
     struct upload *u = container_of(timer, struct upload, timer);
 
-    timer->due = on_no_answer;
+    timer->due = on_no_response;
     source_read(&u->source);
 }
 

@@ -59,7 +59,7 @@ struct wire_request {
 void wire_put_request(struct buf *out, const struct wire_identity *self,
                       const struct wire_request *request);
 
-struct wire_answer {
+struct wire_response {
     unsigned status;
     const char *content_type; /* NULL: none */
     const char *allow;        /* of a 405; NULL: none */
@@ -70,8 +70,8 @@ struct wire_answer {
 };
 
 /* A whole answer. Plain text of an error says that it is nothing else. */
-void wire_put_answer(struct buf *out, const struct wire_identity *self,
-                     const struct wire_answer *answer);
+void wire_put_response(struct buf *out, const struct wire_identity *self,
+                       const struct wire_response *response);
 /* The head of a stream; chunks follow. */
 void wire_put_stream_head(struct buf *out, const struct wire_identity *self);
 

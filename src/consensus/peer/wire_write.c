@@ -69,27 +69,27 @@ static void put_status_line(struct buf *out, const struct wire_identity *self,
                self->cluster_id);
 }
 
-void wire_put_answer(struct buf *out, const struct wire_identity *self,
-                     const struct wire_answer *answer)
+void wire_put_response(struct buf *out, const struct wire_identity *self,
+                       const struct wire_response *response)
 {
-    const char *type = answer->content_type;
+    const char *type = response->content_type;
 
-    put_status_line(out, self, answer->status);
-    if (answer->with_version)
+    put_status_line(out, self, response->status);
+    if (response->with_version)
         put_header(out, "X-Server-Version", self->version);
     put_header(out, "Content-Type", type);
-    put_header(out, "Allow", answer->allow);
-    if (type != NULL && answer->status >= 400 &&
+    put_header(out, "Allow", response->allow);
+    if (type != NULL && response->status >= 400 &&
         strncmp(type, "text/plain", 10) == 0)
         buf_printf(out, "X-Content-Type-Options: nosniff\r\n");
-    if (!answer->keep_alive)
+    if (!response->keep_alive)
         buf_printf(out, "Connection: close\r\n");
-    if (answer->status != 204)
-        buf_printf(out, "Content-Length: %zu\r\n", answer->body.len);
+    if (response->status != 204)
+        buf_printf(out, "Content-Length: %zu\r\n", response->body.len);
     buf_printf(out, "\r\n");
     /* RFC 9110: no content after a 204 or to a HEAD. */
-    if (answer->status != 204 && !answer->head_only)
-        buf_append(out, answer->body.data, answer->body.len);
+    if (response->status != 204 && !response->head_only)
+        buf_append(out, response->body.data, response->body.len);
 }
 
 /* In chunks, as a stream has no length. */

@@ -107,7 +107,7 @@ void raft_pre_campaign(struct raft *r)
     core_hup(r, CAMPAIGN_PRE);
 }
 
-static void say_vote(struct raft *r, const struct raft_message *m,
+static void log_vote(struct raft *r, const struct raft_message *m,
                      const char *what, const char *preposition)
 {
     struct entry_id last = rlog_last_id(&r->log);
@@ -132,7 +132,7 @@ void core_handle_vote(struct raft *r, const struct raft_message *m)
     /* A log that is behind may lack what is committed: no vote for it
      * (dissertation, 3.6.1). */
     if (!can_vote || !rlog_up_to_date(&r->log, theirs)) {
-        say_vote(r, m, "rejected", "from");
+        log_vote(r, m, "rejected", "from");
         /* In term 0, where nothing has happened, there is nothing to tell. */
         if (r->term == 0)
             return;
@@ -142,7 +142,7 @@ void core_handle_vote(struct raft *r, const struct raft_message *m)
                                            .reject = true});
         return;
     }
-    say_vote(r, m, "cast", "for");
+    log_vote(r, m, "cast", "for");
     /* The answer carries the term that was asked for: a pre-candidate whose
      * term is ahead would drop anything older. */
     core_send(r, (struct raft_message){.type = response_to(m->type),

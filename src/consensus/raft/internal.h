@@ -59,12 +59,12 @@ struct raft {
     struct raft_snapshot *snapshot;
     struct prng random;
     struct raft_config config;
-    struct sayer sayer;
+    struct logger logger;
 };
 
-#define DEBUG(r, ...) SAY(&(r)->sayer, RAFT_LOG_DEBUG, __VA_ARGS__)
-#define INFO(r, ...) SAY(&(r)->sayer, RAFT_LOG_INFO, __VA_ARGS__)
-#define WARN(r, ...) SAY(&(r)->sayer, RAFT_LOG_WARN, __VA_ARGS__)
+#define DEBUG(r, ...) RAFT_LOG(&(r)->logger, RAFT_LOG_DEBUG, __VA_ARGS__)
+#define INFO(r, ...) RAFT_LOG(&(r)->logger, RAFT_LOG_INFO, __VA_ARGS__)
+#define WARN(r, ...) RAFT_LOG(&(r)->logger, RAFT_LOG_WARN, __VA_ARGS__)
 
 enum campaign { CAMPAIGN_PRE, CAMPAIGN_ELECTION, CAMPAIGN_TRANSFER };
 /* The context of a vote request that a leader asked for: it is granted even
@@ -127,7 +127,7 @@ void core_read_acked(struct raft *r, struct progress *pr,
 /* The first entry of the term is committed: answer who waited for it. */
 void core_release_reads(struct raft *r);
 /* Those that are proven now: a quorum may have become smaller, too. */
-void core_answer_reads(struct raft *r);
+void core_respond_to_reads(struct raft *r);
 /* The request's context came back with an index. */
 void core_push_read(struct raft *r, uint64_t index, const struct raft_entry *e);
 

@@ -56,8 +56,8 @@ void raft_forget_leader(struct raft *r)
     /* The leader's lease relies on members that refuse their vote while they
      * hear of it. */
     if (r->config.read_option == RAFT_READ_LEASE) {
-        SAY(&r->sayer, RAFT_LOG_ERROR,
-            "ignoring MsgForgetLeader due to ReadOnlyLeaseBased");
+        RAFT_LOG(&r->logger, RAFT_LOG_ERROR,
+                 "ignoring MsgForgetLeader due to ReadOnlyLeaseBased");
         return;
     }
     if (r->leader != RAFT_NONE) {
@@ -68,7 +68,7 @@ void raft_forget_leader(struct raft *r)
 }
 
 /* These only mean something to a leader. */
-static void tell_leader(struct raft *r, const struct raft_message *m)
+static void notify_leader(struct raft *r, const struct raft_message *m)
 {
     if (r->role == RAFT_LEADER)
         core_step_leader(r, m);
@@ -78,7 +78,7 @@ static void tell_leader(struct raft *r, const struct raft_message *m)
  * probing. */
 void raft_report_unreachable(struct raft *r, uint64_t id)
 {
-    tell_leader(
+    notify_leader(
         r, &(struct raft_message){.type = RAFT_MSG_UNREACHABLE, .from = id});
 }
 
@@ -86,9 +86,9 @@ void raft_report_unreachable(struct raft *r, uint64_t id)
  * it. */
 void raft_report_snapshot(struct raft *r, uint64_t id, bool ok)
 {
-    tell_leader(r, &(struct raft_message){.type = RAFT_MSG_SNAP_STATUS,
-                                          .from = id,
-                                          .reject = !ok});
+    notify_leader(r, &(struct raft_message){.type = RAFT_MSG_SNAP_STATUS,
+                                            .from = id,
+                                            .reject = !ok});
 }
 
 void raft_transfer_leader(struct raft *r, uint64_t to)

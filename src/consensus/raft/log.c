@@ -9,7 +9,7 @@
 #define MIN_CAP 64
 
 void rlog_init(struct rlog *log, const struct raft_init *init,
-               uint64_t max_applying_size, const struct sayer *sayer)
+               uint64_t max_applying_size, const struct logger *logger)
 {
     *log = (struct rlog){
         .base = init->base_index,
@@ -20,7 +20,7 @@ void rlog_init(struct rlog *log, const struct raft_init *init,
         .offset = init->base_index + 1,
         .in_progress = init->base_index + 1,
         .max_applying_size = max_applying_size,
-        .sayer = sayer,
+        .logger = logger,
     };
     for (size_t i = 0; i < init->entry_count; i++)
         raft_entry_ref(&init->entries[i]);
@@ -158,13 +158,13 @@ static void make_log_room(struct rlog *log, size_t extra)
 static void truncate_from(struct rlog *log, uint64_t index)
 {
     if (index <= log->offset) {
-        SAY(log->sayer, RAFT_LOG_INFO,
-            "replace the unstable entries from index %" PRIu64, index);
+        RAFT_LOG(log->logger, RAFT_LOG_INFO,
+                 "replace the unstable entries from index %" PRIu64, index);
         log->offset = index;
         log->in_progress = index;
     } else {
-        SAY(log->sayer, RAFT_LOG_INFO,
-            "truncate the unstable entries before index %" PRIu64, index);
+        RAFT_LOG(log->logger, RAFT_LOG_INFO,
+                 "truncate the unstable entries before index %" PRIu64, index);
         if (log->in_progress > index)
             log->in_progress = index;
     }
@@ -183,9 +183,10 @@ void rlog_append(struct rlog *log, const struct raft_entry *entries,
     /* What is committed stays (dissertation, 3.6). A member that went on here
      * would lose acknowledged writes. */
     if (first <= log->committed)
-        say_fatal(log->sayer,
-                  "after(%" PRIu64 ") is out of range [committed(%" PRIu64 ")]",
-                  first - 1, log->committed);
+        logger_fatal(log->logger,
+                     "after(%" PRIu64 ") is out of range [committed(%" PRIu64
+                     ")]",
+                     first - 1, log->committed);
     if (first <= rlog_last(log))
         truncate_from(log, first);
     make_log_room(log, count);
@@ -205,10 +206,11 @@ static size_t find_conflict(const struct rlog *log,
         if (rlog_matches(log, id))
             continue;
         if (id.index <= rlog_last(log))
-            SAY(log->sayer, RAFT_LOG_INFO,
-                "found conflict at index %" PRIu64 " [existing term: %" PRIu64
-                ", conflicting term: %" PRIu64 "]",
-                id.index, rlog_term_or_zero(log, id.index), id.term);
+            RAFT_LOG(log->logger, RAFT_LOG_INFO,
+                     "found conflict at index %" PRIu64
+                     " [existing term: %" PRIu64 ", conflicting term: %" PRIu64
+                     "]",
+                     id.index, rlog_term_or_zero(log, id.index), id.term);
         return i;
     }
     return count;
@@ -226,10 +228,11 @@ bool rlog_try_append(struct rlog *log, struct entry_id prev,
     size_t at = find_conflict(log, entries, count);
     if (at < count) {
         if (entries[at].index <= log->committed)
-            say_fatal(log->sayer,
-                      "entry %" PRIu64
-                      " conflict with committed entry [committed(%" PRIu64 ")]",
-                      entries[at].index, log->committed);
+            logger_fatal(log->logger,
+                         "entry %" PRIu64
+                         " conflict with committed entry [committed(%" PRIu64
+                         ")]",
+                         entries[at].index, log->committed);
         for (size_t i = at; i < count; i++)
             raft_entry_ref(&entries[i]);
         rlog_append(log, entries + at, count - at);
@@ -258,10 +261,10 @@ void rlog_commit_to(struct rlog *log, uint64_t index)
     if (index <= log->committed)
         return;
     if (index > rlog_last(log))
-        say_fatal(log->sayer,
-                  "tocommit(%" PRIu64 ") is out of range [lastIndex(%" PRIu64
-                  ")]. Was the raft log corrupted, truncated, or lost?",
-                  index, rlog_last(log));
+        logger_fatal(log->logger,
+                     "tocommit(%" PRIu64 ") is out of range [lastIndex(%" PRIu64
+                     ")]. Was the raft log corrupted, truncated, or lost?",
+                     index, rlog_last(log));
     log->committed = index;
 }
 
@@ -277,14 +280,15 @@ bool rlog_try_commit(struct rlog *log, struct entry_id at)
 
 void rlog_restore(struct rlog *log, struct raft_snapshot *snapshot)
 {
-    SAY(log->sayer, RAFT_LOG_INFO,
-        "log [committed=%" PRIu64 ", applied=%" PRIu64 ", applying=%" PRIu64
-        ", unstable.offset=%" PRIu64 ", unstable.offsetInProgress=%" PRIu64
-        ", len(unstable.Entries)=%" PRIu64 "] starts to restore snapshot "
-        "[index: %" PRIu64 ", term: %" PRIu64 "]",
-        log->committed, log->applied, log->applying, log->offset,
-        log->in_progress, rlog_last(log) + 1 - log->offset, snapshot->index,
-        snapshot->term);
+    RAFT_LOG(log->logger, RAFT_LOG_INFO,
+             "log [committed=%" PRIu64 ", applied=%" PRIu64
+             ", applying=%" PRIu64 ", unstable.offset=%" PRIu64
+             ", unstable.offsetInProgress=%" PRIu64
+             ", len(unstable.Entries)=%" PRIu64 "] starts to restore snapshot "
+             "[index: %" PRIu64 ", term: %" PRIu64 "]",
+             log->committed, log->applied, log->applying, log->offset,
+             log->in_progress, rlog_last(log) + 1 - log->offset,
+             snapshot->index, snapshot->term);
     /* What the log held is in the snapshot, or was never committed. */
     drop_range(log, log->start, log->start + log->count);
     log->start = 0;

@@ -52,7 +52,7 @@ struct rlog {
     size_t batch_count;
     size_t batch_cap;
 
-    const struct sayer *sayer;
+    const struct logger *logger;
 };
 
 struct entry_id {
@@ -68,7 +68,7 @@ struct entry_span {
 
 /* Entries are copied with a reference each; all of them count as written. */
 void rlog_init(struct rlog *log, const struct raft_init *init,
-               uint64_t max_applying_size, const struct sayer *sayer);
+               uint64_t max_applying_size, const struct logger *logger);
 void rlog_close(struct rlog *log);
 
 static inline uint64_t rlog_first(const struct rlog *log)

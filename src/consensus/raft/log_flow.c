@@ -38,20 +38,20 @@ void rlog_stable_to(struct rlog *log, struct entry_id id)
     if (id.index < log->offset || id.index > rlog_last(log)) {
         bool snapshot =
             log->snapshot != NULL && log->snapshot->index == id.index;
-        SAY(log->sayer, RAFT_LOG_INFO,
-            "entry at index %" PRIu64 " %s; ignoring", id.index,
-            snapshot ? "matched unstable snapshot"
-                     : "missing from unstable log");
+        RAFT_LOG(log->logger, RAFT_LOG_INFO,
+                 "entry at index %" PRIu64 " %s; ignoring", id.index,
+                 snapshot ? "matched unstable snapshot"
+                          : "missing from unstable log");
         return;
     }
     uint64_t term = rlog_at(log, id.index)->term;
     if (term != id.term) {
         /* It was replaced between being handed out and being on disk. */
-        SAY(log->sayer, RAFT_LOG_INFO,
-            "entry at (index,term)=(%" PRIu64 ",%" PRIu64
-            ") mismatched with entry at (%" PRIu64 ",%" PRIu64
-            ") in unstable log; ignoring",
-            id.index, id.term, id.index, term);
+        RAFT_LOG(log->logger, RAFT_LOG_INFO,
+                 "entry at (index,term)=(%" PRIu64 ",%" PRIu64
+                 ") mismatched with entry at (%" PRIu64 ",%" PRIu64
+                 ") in unstable log; ignoring",
+                 id.index, id.term, id.index, term);
         return;
     }
     log->offset = id.index + 1;
@@ -166,10 +166,11 @@ bool rlog_pop_batch(struct rlog *log, uint64_t index, struct apply_batch *out)
 void rlog_applied_to(struct rlog *log, uint64_t index, uint64_t size)
 {
     if (index > log->committed || index < log->applied)
-        say_fatal(log->sayer,
-                  "applied(%" PRIu64 ") is out of range [prevApplied(%" PRIu64
-                  "), committed(%" PRIu64 ")]",
-                  index, log->applied, log->committed);
+        logger_fatal(log->logger,
+                     "applied(%" PRIu64
+                     ") is out of range [prevApplied(%" PRIu64
+                     "), committed(%" PRIu64 ")]",
+                     index, log->applied, log->committed);
     log->applied = index;
     /* At a start, and after a snapshot, more is applied than was handed out. */
     if (log->applying < index)

@@ -25,12 +25,12 @@ static void react_as_leader(struct raft *r)
     if (r->lead_transferee != RAFT_NONE &&
         !tracker_is_voter(&r->trk, r->lead_transferee))
         r->lead_transferee = RAFT_NONE;
-    core_answer_reads(r);
+    core_respond_to_reads(r);
 }
 
 void core_config_changed(struct raft *r)
 {
-    if (say_enabled(&r->sayer, RAFT_LOG_INFO)) {
+    if (logger_enabled(&r->logger, RAFT_LOG_INFO)) {
         struct buf text = {0};
         INFO(r, "%" PRIx64 " switched to configuration %s", r->id,
              conf_text(&r->trk.conf, &text));
@@ -56,9 +56,9 @@ int raft_apply_conf_change(struct raft *r, const struct raft_conf_change *cc,
     /* Worked out beside the active configuration, which stays on an error. */
     int err = confchange_apply(&r->trk, rlog_last(&r->log), cc, &next, &why);
     if (err < 0) {
-        SAY(&r->sayer, RAFT_LOG_ERROR,
-            "%" PRIx64 " can't apply configuration change: %s", r->id,
-            why.text);
+        RAFT_LOG(&r->logger, RAFT_LOG_ERROR,
+                 "%" PRIx64 " can't apply configuration change: %s", r->id,
+                 why.text);
         return err;
     }
     confchange_switch(&r->trk, &next);
@@ -76,15 +76,15 @@ static void leave_joint(struct raft *r)
     struct raft_entry empty = {.type = RAFT_ENTRY_CONF_CHANGE_V2};
     int err = core_propose(r, &empty, 1);
     enum raft_log_level level = err < 0 ? RAFT_LOG_DEBUG : RAFT_LOG_INFO;
-    if (!say_enabled(&r->sayer, level))
+    if (!logger_enabled(&r->logger, level))
         return;
     struct buf text = {0};
     conf_text(&r->trk.conf, &text);
-    say_line(&r->sayer, level,
-             "%sinitiating automatic transition out of joint configuration "
-             "%s%s",
-             err < 0 ? "not " : "", (const char *)text.data,
-             err < 0 ? ": raft proposal dropped" : "");
+    logger_line(&r->logger, level,
+                "%sinitiating automatic transition out of joint configuration "
+                "%s%s",
+                err < 0 ? "not " : "", (const char *)text.data,
+                err < 0 ? ": raft proposal dropped" : "");
     buf_close(&text);
 }
 

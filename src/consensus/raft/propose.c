@@ -77,10 +77,10 @@ static const char *why_not_now(const struct raft *r,
     return NULL;
 }
 
-static void say_refused(struct raft *r, const struct raft_conf_change *cc,
+static void log_refused(struct raft *r, const struct raft_conf_change *cc,
                         const char *why)
 {
-    if (!say_enabled(&r->sayer, RAFT_LOG_INFO))
+    if (!logger_enabled(&r->logger, RAFT_LOG_INFO))
         return;
     struct buf change = {0};
     struct buf conf = {0};
@@ -103,7 +103,7 @@ static bool review_conf_change(struct raft *r, struct raft_entry *entry,
         r->pending_conf_index = index;
         return true;
     }
-    say_refused(r, &cc, why);
+    log_refused(r, &cc, why);
     /* Keeps its place, so that the proposer sees it come to nothing. Its
      * owner stays: the reference goes with the entry. */
     entry->type = RAFT_ENTRY_NORMAL;

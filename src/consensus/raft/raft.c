@@ -100,9 +100,9 @@ static int check_init(const struct raft_init *init, struct errmsg *msg)
     return 0;
 }
 
-static void say_started(struct raft *r)
+static void log_started(struct raft *r)
 {
-    if (!say_enabled(&r->sayer, RAFT_LOG_INFO))
+    if (!logger_enabled(&r->logger, RAFT_LOG_INFO))
         return;
     struct buf peers = {0};
     for (size_t i = 0; i < r->trk.count; i++)
@@ -130,8 +130,9 @@ static struct raft *make_raft(const struct raft_config *config,
     if (r->config.max_committed_size == 0)
         r->config.max_committed_size = config->max_size_per_msg;
     r->random.state = config->seed;
-    r->sayer = (struct sayer){config->log, config->log_arg, config->log_level};
-    rlog_init(&r->log, init, r->config.max_committed_size, &r->sayer);
+    r->logger =
+        (struct logger){config->log, config->log_arg, config->log_level};
+    rlog_init(&r->log, init, r->config.max_committed_size, &r->logger);
     tracker_init(&r->trk, config->max_inflight_msgs,
                  config->max_inflight_bytes);
     if (init->snapshot != NULL)
@@ -170,7 +171,7 @@ int raft_new(struct raft **out, const struct raft_config *config,
     /* Whatever it was before the crash. The vote that it has given in this term
      * still binds it. */
     core_become_follower(r, r->term, RAFT_NONE);
-    say_started(r);
+    log_started(r);
     r->prev_soft = (struct raft_soft_state){r->leader, r->role};
     r->prev_hard = (struct raft_hard_state){r->term, r->vote, r->log.committed};
     *out = r;

@@ -38,7 +38,7 @@ void core_push_read(struct raft *r, uint64_t index, const struct raft_entry *e)
         (struct raft_read){.index = index, .context = own_context(e)};
 }
 
-static void answer_read(struct raft *r, const struct read_request *request)
+static void respond_read(struct raft *r, const struct read_request *request)
 {
     const struct raft_message *asked = &request->message;
     /* Asked here. Other members have asked by a message and are answered by
@@ -91,7 +91,7 @@ static void serve_read(struct raft *r, const struct raft_message *m)
     struct read_request request = {
         .message = *m, .index = r->log.committed, .round = r->reads.round + 1};
     if (r->config.read_option == RAFT_READ_LEASE || is_proven(r, &request)) {
-        answer_read(r, &request);
+        respond_read(r, &request);
         return;
     }
     struct raft_message message = raft_message_copy(m);
@@ -126,7 +126,7 @@ void core_release_reads(struct raft *r)
     r->reads.early_count = 0;
 }
 
-void core_answer_reads(struct raft *r)
+void core_respond_to_reads(struct raft *r)
 {
     struct readonly *reads = &r->reads;
     size_t waiting = 0;
@@ -136,7 +136,7 @@ void core_answer_reads(struct raft *r)
             reads->items[waiting++] = *request;
             continue;
         }
-        answer_read(r, request);
+        respond_read(r, request);
         raft_message_close(&request->message);
     }
     reads->count = waiting;
@@ -170,5 +170,5 @@ void core_read_acked(struct raft *r, struct progress *pr,
     if (round <= pr->read_round || round > r->reads.round)
         return;
     pr->read_round = round;
-    core_answer_reads(r);
+    core_respond_to_reads(r);
 }

@@ -1,7 +1,7 @@
 /* What no member says that keeps to the rules, whatever may have happened to it
  * and to the network: lost, late, doubled, reordered and old messages are all
  * ordinary. A check here stands in front of what the core holds for certain
- * (CHECK, say_fatal), and needs a reason why it can't be true of a healthy
+ * (CHECK, logger_fatal), and needs a reason why it can't be true of a healthy
  * member. */
 #include "internal.h"
 

@@ -44,7 +44,7 @@ static void append_state(struct wal *wal)
     uint8_t data[RAFTPB_HARD_STATE_MAX];
     uint8_t *end = raftpb_hard_state_put(data, &wal->hard_state);
     put_wal_record(wal, WAL_STATE, bytes_of(data, (size_t)(end - data)));
-    wal->told = wal->hard_state;
+    wal->recorded = wal->hard_state;
 }
 
 void wal_put_snapshot(struct wal *wal, uint64_t index, uint64_t term,
@@ -136,12 +136,12 @@ static int cut_segment(struct wal *wal, struct errmsg *msg)
 /* ---- batches ------------------------------------------------------------- */
 
 /* The newest state in the log is the same. */
-static bool is_told(const struct wal *wal)
+static bool is_recorded(const struct wal *wal)
 {
     const struct raft_hard_state *now = &wal->hard_state;
 
-    return now->term == wal->told.term && now->vote == wal->told.vote &&
-           now->commit == wal->told.commit;
+    return now->term == wal->recorded.term && now->vote == wal->recorded.vote &&
+           now->commit == wal->recorded.commit;
 }
 
 /* In front of an entry. A torn end mustn't keep it without the term that it
@@ -152,7 +152,7 @@ static void append_state_before(struct wal *wal, const struct raft_entry *entry)
 
     if (commit >= entry->index)
         wal->hard_state.commit = entry->index - 1;
-    if (!is_told(wal))
+    if (!is_recorded(wal))
         append_state(wal);
     wal->hard_state.commit = commit;
 }

@@ -94,7 +94,8 @@ struct wal {
     /* Repeated at the head of each segment. */
     struct buf metadata;
     struct raft_hard_state hard_state;
-    struct raft_hard_state told; /* in the newest record; zero after an open */
+    struct raft_hard_state
+        recorded; /* in the newest record; zero after an open */
     uint64_t last_index;
 
     struct wal_prealloc prealloc;

@@ -50,7 +50,8 @@ static int unlink_segment(const struct wal *wal, struct wal_name name, int *fd,
 }
 
 /* A name that might come back must not do so without its content. */
-static void dissolve(const struct wal *wal, const int *fds, size_t count)
+static void truncate_segment(const struct wal *wal, const int *fds,
+                             size_t count)
 {
     bool gone = wal_fd_sync_dir(wal->dir_fd, wal->dir, NULL) == 0;
 
@@ -58,7 +59,7 @@ static void dissolve(const struct wal *wal, const int *fds, size_t count)
         if (fds[i] < 0)
             continue;
         if (gone)
-            file_dissolve(fds[i], NULL);
+            file_truncate_gradually(fds[i], NULL);
         (void)close(fds[i]);
     }
 }
@@ -86,7 +87,7 @@ int wal_purge(struct wal *wal, size_t max_segments, struct errmsg *msg)
         n += err == 0;
     }
     if (n > 0)
-        dissolve(wal, fds, n);
+        truncate_segment(wal, fds, n);
     free(fds);
     free(names);
     return err;

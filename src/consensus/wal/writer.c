@@ -120,7 +120,7 @@ static void *writer_run(void *arg)
 
     /* Woken up three times for a write: for the job, when the disk has written
      * and when it has synced. */
-    thread_be_prompt();
+    thread_set_low_latency();
     while ((jobs = wait_for_jobs(w)) != NULL) {
         struct errmsg msg = {0};
         atomic_store(&w->busy_since_ns, clock_mono_ns());

@@ -120,20 +120,20 @@ static ProtobufCMessage *unpacked(const grpc_byte_buffer *message,
                                   const struct client_call *call)
 {
     const grpc_slice_buffer *slices = &message->data.raw.slice_buffer;
-    ProtobufCMessage *answer;
+    ProtobufCMessage *response;
     struct buf bytes = {0};
 
     for (size_t i = 0; i < slices->count; i++)
         buf_append(&bytes, GRPC_SLICE_START_PTR(slices->slices[i]),
                    GRPC_SLICE_LENGTH(slices->slices[i]));
-    answer = codec_unpack(call->answer_type, call->arena,
-                          bytes_of(bytes.data, bytes.len));
+    response = codec_unpack(call->response_type, call->arena,
+                            bytes_of(bytes.data, bytes.len));
     buf_close(&bytes);
-    return answer;
+    return response;
 }
 
 int attempt_receive(struct attempt *attempt, const struct client_call *call,
-                    uint64_t deadline_ns, ProtobufCMessage **answer)
+                    uint64_t deadline_ns, ProtobufCMessage **response)
 {
     grpc_op op = {.op = GRPC_OP_RECV_MESSAGE};
 
@@ -144,10 +144,10 @@ int attempt_receive(struct attempt *attempt, const struct client_call *call,
         return ERR_AGAIN;
     if (attempt->message == NULL)
         return ERR_NOTFOUND;
-    *answer = unpacked(attempt->message, call);
+    *response = unpacked(attempt->message, call);
     core.grpc_byte_buffer_destroy(attempt->message);
     attempt->message = NULL;
-    return *answer == NULL ? ERR_MALFORMED : 0;
+    return *response == NULL ? ERR_MALFORMED : 0;
 }
 
 /* etcd's clients branch on its texts, and so do ours. */

@@ -57,7 +57,7 @@ static void leave_server(struct client *client)
 /* ---- calls ---- */
 
 static int ask_once(struct client *client, const struct client_call *call,
-                    uint64_t deadline_ns, ProtobufCMessage **answer,
+                    uint64_t deadline_ns, ProtobufCMessage **response,
                     struct errmsg *msg)
 {
     struct attempt attempt;
@@ -68,7 +68,7 @@ static int ask_once(struct client *client, const struct client_call *call,
     free(channel_error());
     attempt_open(&attempt, channel_of(client), call->method, deadline_ns);
     attempt_send(&attempt, call->request, client->token, true);
-    received = attempt_receive(&attempt, call, NO_DEADLINE, answer);
+    received = attempt_receive(&attempt, call, NO_DEADLINE, response);
     err = attempt_end(&attempt, msg);
     attempt_close(&attempt);
     if (err == 0 && received < 0)
@@ -83,7 +83,7 @@ static int ask_once(struct client *client, const struct client_call *call,
 
 /* Until somebody answers, or the time is up. */
 static int ask(struct client *client, const struct client_call *call,
-               ProtobufCMessage **answer, struct errmsg *msg)
+               ProtobufCMessage **response, struct errmsg *msg)
 {
     struct timespec pause = {.tv_nsec = PAUSE_MIN_NS};
     /* One that doesn't answer at all leaves time for the others. */
@@ -98,7 +98,7 @@ static int ask(struct client *client, const struct client_call *call,
         struct errmsg why = {""};
         int err = ask_once(client, call,
                            now_ns + (left_ns < share_ns ? left_ns : share_ns),
-                           answer, &why);
+                           response, &why);
 
         if (err == 0)
             return 0;
@@ -150,21 +150,21 @@ static int log_in(struct client *client, const struct client_call *for_call,
     const struct client_call call = {
         .method = "/etcdserverpb.Auth/Authenticate",
         .request = &request.base,
-        .answer_type = &etcdserverpb__authenticate_response__descriptor,
+        .response_type = &etcdserverpb__authenticate_response__descriptor,
         .timeout_ns = for_call->timeout_ns,
         .arena = &arena};
-    ProtobufCMessage *answer;
+    ProtobufCMessage *response;
     int err;
 
     if (!has_user(client) || client->token != NULL)
         return 0;
     request.name = (char *)(uintptr_t)client->config->user;
     request.password = (char *)(uintptr_t)client->config->password;
-    err = ask(client, &call, &answer, msg);
+    err = ask(client, &call, &response, msg);
     if (err == 0)
         err = take_token(
-            client, ((const Etcdserverpb__AuthenticateResponse *)answer)->token,
-            msg);
+            client,
+            ((const Etcdserverpb__AuthenticateResponse *)response)->token, msg);
     /* Nobody needs a token then. */
     if (err == ERR_AUTH_NOT_ENABLED) {
         client->token = mem_strdup("");
@@ -182,18 +182,18 @@ static bool is_token_refused(int err)
 }
 
 int client_call(struct client *client, const struct client_call *call,
-                ProtobufCMessage **answer, struct errmsg *msg)
+                ProtobufCMessage **response, struct errmsg *msg)
 {
     int err = log_in(client, call, msg);
 
     if (err == 0)
-        err = ask(client, call, answer, msg);
+        err = ask(client, call, response, msg);
     if (!is_token_refused(err) || client->token == NULL)
         return err;
     free(client->token);
     client->token = NULL;
     err = log_in(client, call, msg);
-    return err < 0 ? err : ask(client, call, answer, msg);
+    return err < 0 ? err : ask(client, call, response, msg);
 }
 
 /* ---- streams ---- */
@@ -217,10 +217,10 @@ int client_stream_open(struct client *client, const struct client_call *call,
 
 int client_stream_next(struct client_stream *stream,
                        const struct client_call *call,
-                       ProtobufCMessage **answer, struct errmsg *msg)
+                       ProtobufCMessage **response, struct errmsg *msg)
 {
     uint64_t deadline_ns = clock_mono_ns() + (uint64_t)call->timeout_ns;
-    int err = attempt_receive(&stream->attempt, call, deadline_ns, answer);
+    int err = attempt_receive(&stream->attempt, call, deadline_ns, response);
 
     if (err != ERR_NOTFOUND)
         return err_set(msg, err, "%s", err_text(err));

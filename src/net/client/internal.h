@@ -67,7 +67,7 @@ void attempt_close(struct attempt *attempt);
 /* Waits for the next message. ERR_AGAIN: none in time; to be called again.
  * ERR_MALFORMED. ERR_NOTFOUND: there are no more, see attempt_end. */
 int attempt_receive(struct attempt *attempt, const struct client_call *call,
-                    uint64_t deadline_ns, ProtobufCMessage **answer);
+                    uint64_t deadline_ns, ProtobufCMessage **response);
 /* Waits for the end. 0, or the error that it is, with its text. */
 int attempt_end(struct attempt *attempt, struct errmsg *msg);
 

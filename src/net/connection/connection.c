@@ -21,7 +21,7 @@
 #define LINGER_NS NS_PER_S
 /* Bytes thrown away while lingering. */
 #define LINGER_READS 16
-#define EVICT_LOOKS 256
+#define EVICT_CANDIDATES 256
 
 static void on_events(uv_poll_t *poll, int status, int events);
 
@@ -38,7 +38,7 @@ static void set_events(struct connection *c)
     else
         /* A reset may follow its end, and only who waits for something hears of
          * it. */
-        events |= c->end_told ? UV_PRIORITIZED : UV_DISCONNECT;
+        events |= c->end_notified ? UV_PRIORITIZED : UV_DISCONNECT;
     if (c->blocked)
         events |= UV_WRITABLE;
     if (events == c->events)
@@ -111,7 +111,7 @@ static void on_poll_closed(uv_handle_t *handle)
     free(c);
 }
 
-static void bury_connection(struct connection *c)
+static void destroy_connection(struct connection *c)
 {
     shard_timer_clear(c->shard, &c->linger);
     if (c->state != NULL)
@@ -131,7 +131,7 @@ static void bury_connection(struct connection *c)
 
 /* `closed` may abort others. None of them may be in the list of the dirty any
  * more when its memory goes. */
-void connection_bury(struct shard *shard, uint64_t until_ns)
+void connection_destroy(struct shard *shard, uint64_t until_ns)
 {
     struct connection **at = &shard->dying;
 
@@ -144,7 +144,7 @@ void connection_bury(struct shard *shard, uint64_t until_ns)
             continue;
         }
         *at = c->next_dying;
-        bury_connection(c);
+        destroy_connection(c);
         if (clock_mono_ns() > until_ns)
             return;
     }
@@ -157,7 +157,7 @@ bool connection_evict(struct shard *shard)
 {
     const struct list *link = shard->all.prev;
 
-    for (unsigned i = 0; i < EVICT_LOOKS && link != &shard->all;
+    for (unsigned i = 0; i < EVICT_CANDIDATES && link != &shard->all;
          i++, link = link->prev) {
         struct connection *c = container_of(link, struct connection, link);
 
@@ -196,12 +196,12 @@ void connection_finish(struct connection *c)
 
 /* At the last byte, and once before, when the peer is seen to have left while it
  * is paused. */
-static void tell_end(struct connection *c)
+static void notify_end(struct connection *c)
 {
     if (c->protocol->end == NULL || c->finishing) {
         connection_abort(c);
-    } else if (!c->end_told) {
-        c->end_told = true;
+    } else if (!c->end_notified) {
+        c->end_notified = true;
         c->protocol->end(c->state);
     }
     set_events(c);
@@ -210,8 +210,8 @@ static void tell_end(struct connection *c)
 void connection_peer_ended(struct connection *c)
 {
     c->peer_ended = true;
-    c->end_told = false;
-    tell_end(c);
+    c->end_notified = false;
+    notify_end(c);
 }
 
 /* What comes now isn't looked at. */
@@ -265,7 +265,7 @@ static void on_events(uv_poll_t *poll, int status, int events)
         connection_want_output(c);
     }
     if ((events & UV_DISCONNECT) != 0 && (c->events & UV_READABLE) == 0) {
-        tell_end(c);
+        notify_end(c);
         return;
     }
     if ((events & UV_READABLE) == 0)

@@ -17,7 +17,7 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-#define BURY_NS (NS_PER_MS / 4)
+#define DESTROY_NS (NS_PER_MS / 4)
 
 /* ---- posting --------------------------------------------------------- */
 
@@ -184,11 +184,11 @@ static void keep_awake(struct shard *shard)
 
 /* Each may have thousands of watchers to end, and they go together when a
  * proxy does. They get as long as all else has taken, so as not to pile up. */
-static void bury_some(struct shard *shard)
+static void destroy_some(struct shard *shard)
 {
     uint64_t now_ns = clock_mono_ns();
 
-    connection_bury(shard, now_ns + (now_ns - shard->turn_ns) + BURY_NS);
+    connection_destroy(shard, now_ns + (now_ns - shard->turn_ns) + DESTROY_NS);
 }
 
 static void do_turn_work(struct shard *shard)
@@ -196,7 +196,7 @@ static void do_turn_work(struct shard *shard)
     run_posted_tasks(shard);
     flush_dirty(shard);
     if (shard->dying != NULL)
-        bury_some(shard);
+        destroy_some(shard);
 }
 
 static void on_check(uv_check_t *check)
@@ -228,7 +228,7 @@ static void on_prepare(uv_prepare_t *prepare)
     observe_turn(shard);
     /* With a long answer under way it never sleeps. */
     if (shard->shared_out && shard->dirty != NULL)
-        thread_give_way();
+        thread_yield();
     shard->slept = true;
     atomic_store(&shard->asleep, true);
     if (shard->dirty != NULL || shard->dying != NULL ||
@@ -290,7 +290,7 @@ void shard_loop_stop(struct shard *shard)
     /* No newcomers from here on; they are closed as they arrive. */
     shard->draining = true;
     shard_abort_connections(shard);
-    connection_bury(shard, UINT64_MAX);
+    connection_destroy(shard, UINT64_MAX);
     shard->stopping = true;
     uv_close((uv_handle_t *)&shard->wake, NULL);
     uv_close((uv_handle_t *)&shard->prepare, NULL);

@@ -186,7 +186,7 @@ static void job_done(struct shard_task *task)
     connection_want_output(c);
     h->out.len = 0;
     /* An end that was seen meanwhile comes again, behind what is unread. */
-    c->end_told = false;
+    c->end_notified = false;
     connection_resume(c);
     if (h->err == 0)
         complete_handshake(h);

@@ -85,15 +85,15 @@ struct connection {
     struct shard_timer linger;
     uint64_t input_ns;
     char *peer;
-    bool dirty;      /* in the list of those that want output */
-    bool paused;     /* by the protocol */
-    bool blocked;    /* the socket takes no more for now */
-    bool sated;      /* it has had its share of this turn */
-    bool finishing;  /* closes when the output is empty */
-    bool lingering;  /* the socket is shut for sending */
-    bool aborted;    /* in the list of the dying */
-    bool peer_ended; /* all has been read */
-    bool end_told;   /* the protocol knows that the peer leaves */
+    bool dirty;        /* in the list of those that want output */
+    bool paused;       /* by the protocol */
+    bool blocked;      /* the socket takes no more for now */
+    bool sated;        /* it has had its share of this turn */
+    bool finishing;    /* closes when the output is empty */
+    bool lingering;    /* the socket is shut for sending */
+    bool aborted;      /* in the list of the dying */
+    bool peer_ended;   /* all has been read */
+    bool end_notified; /* the protocol knows that the peer leaves */
 };
 
 struct shard {
@@ -172,7 +172,7 @@ bool connection_evict(struct shard *shard);
 void connection_peer_ended(struct connection *connection);
 /* Ends those that were aborted: one at least, and more until it is later than
  * until_ns. */
-void connection_bury(struct shard *shard, uint64_t until_ns);
+void connection_destroy(struct shard *shard, uint64_t until_ns);
 
 /* ---- output.c -------------------------------------------------------- */
 

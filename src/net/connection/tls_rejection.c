@@ -21,7 +21,7 @@ static struct {
     uint64_t second;
     unsigned lines;
     uint64_t unlogged;
-} told = {.lock = PTHREAD_MUTEX_INITIALIZER};
+} logged = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
 /* Whether there is room for another line, and how many had none before it. */
 static bool take_line(uint64_t now_ns, uint64_t *unlogged)
@@ -29,19 +29,19 @@ static bool take_line(uint64_t now_ns, uint64_t *unlogged)
     uint64_t second = now_ns / NS_PER_S;
     bool taken;
 
-    CHECK(pthread_mutex_lock(&told.lock) == 0);
-    if (second != told.second)
-        told.lines = 0;
-    told.second = second;
-    taken = told.lines < LINES_PER_S;
+    CHECK(pthread_mutex_lock(&logged.lock) == 0);
+    if (second != logged.second)
+        logged.lines = 0;
+    logged.second = second;
+    taken = logged.lines < LINES_PER_S;
     if (taken) {
-        told.lines++;
-        *unlogged = told.unlogged;
-        told.unlogged = 0;
+        logged.lines++;
+        *unlogged = logged.unlogged;
+        logged.unlogged = 0;
     } else {
-        told.unlogged++;
+        logged.unlogged++;
     }
-    CHECK(pthread_mutex_unlock(&told.lock) == 0);
+    CHECK(pthread_mutex_unlock(&logged.lock) == 0);
     return taken;
 }
 

@@ -116,7 +116,7 @@ static void open_unlink(struct call *call)
 }
 
 struct call *rpc_call_new(struct rpc_shard *shard, struct slot *slot,
-                          const struct carrier *carrier)
+                          const struct transport *transport)
 {
     struct call *call = pool_take(shard);
 
@@ -126,7 +126,7 @@ struct call *rpc_call_new(struct rpc_shard *shard, struct slot *slot,
     call->pub.deadline_ns = UINT64_MAX;
     call->pub.start_ns = shard_now_ns(shard->shard);
     call->slot = slot;
-    call->carrier = carrier;
+    call->transport = transport;
     call->holds = 1;
     shard_timer_init(&call->due, deadline_over);
     open_link(call);
@@ -202,14 +202,14 @@ void rpc_call_drain(struct call *call)
 {
     const struct rpc_method *method = call->pub.method;
 
-    if (call->started && !call->answered && !call->ended &&
+    if (call->started && !call->completed && !call->ended &&
         method->on_drain != NULL)
         method->on_drain(&call->pub);
 }
 
 void rpc_call_cancel(struct call *call)
 {
-    if (call->answered || call->cancelled)
+    if (call->completed || call->cancelled)
         return;
     call->cancelled = true;
     if (call->started && call->pub.method->on_cancel != NULL)
@@ -220,7 +220,7 @@ void rpc_call_cancel(struct call *call)
  * middle of something that it has promised to answer. */
 void rpc_call_closed(struct call *call, bool clean)
 {
-    call->carrier = &carrier_gone;
+    call->transport = &transport_gone;
     if (call->pub.method->kind != RPC_UNARY) {
         stream_closed(call, clean);
     } else if (call->has_request) {
@@ -291,6 +291,6 @@ const char *rpc_peer(struct rpc_call *pub)
 
     if (call->peer != NULL)
         return call->peer;
-    call->peer = mem_strdup(call->carrier->peer(call));
+    call->peer = mem_strdup(call->transport->peer(call));
     return call->peer;
 }

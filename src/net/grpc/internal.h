@@ -77,7 +77,7 @@ struct backlog {
 
 /* What a call goes over: a stream of HTTP/2, a caller inside the server or, once
  * its client has gone, nobody. */
-struct carrier {
+struct transport {
     /* A message of `len` bytes is coming and will be kept until it is whole; 0:
      * it is there, or isn't wanted any more. */
     void (*expect)(struct call *call, size_t len);
@@ -98,15 +98,15 @@ struct carrier {
     const char *(*peer)(const struct call *call);
 };
 
-extern const struct carrier carrier_http2;
-extern const struct carrier carrier_gone;
+extern const struct transport transport_http2;
+extern const struct transport transport_gone;
 
 enum encoding { ENCODING_NONE, ENCODING_GZIP };
 
 struct call {
     struct rpc_call pub; /* first: the seam casts */
     struct slot *slot;
-    const struct carrier *carrier;
+    const struct transport *transport;
     union { /* the carrier's */
         struct http2_stream *stream;
         struct rpc_local *local;
@@ -121,7 +121,7 @@ struct call {
     bool has_request;           /* unary, server stream: the message is there */
     bool cancelled;
     bool ended;     /* its life is over, somebody holds it */
-    bool answered;  /* unary */
+    bool completed; /* unary */
     bool responded; /* HTTP/2: the fields of the answer have been sent */
     bool malformed; /* HTTP/2: the request's fields are */
     bool finishing; /* stream: rpc_finish has been called */
@@ -239,7 +239,7 @@ void message_close(struct call *call);
 /* ---- call.c ---------------------------------------------------------- */
 
 struct call *rpc_call_new(struct rpc_shard *shard, struct slot *slot,
-                          const struct carrier *carrier);
+                          const struct transport *transport);
 /* To a method that nobody serves. */
 void rpc_call_unserved(struct call *call);
 /* The request, or for bidi the stream, is there: checks it and calls the
@@ -282,15 +282,15 @@ struct bytes metadata_find(const struct http2_field *fields, const char *name);
 
 /* A status and nothing else. `http_status` is a literal, `type` the request's
  * content type. */
-void answer_only(struct http2_stream *stream, const char *http_status,
-                 struct bytes type, int code, const char *text);
+void respond_only(struct http2_stream *stream, const char *http_status,
+                  struct bytes type, int code, const char *text);
 
 /* ---- stream.c -------------------------------------------------------- */
 
 /* Neither ended nor about to. */
 bool stream_is_open(const struct call *call);
 /* What waited to be sent has fallen below the marks of on_drained. */
-void stream_tell_drained(struct call *call);
+void stream_notify_drained(struct call *call);
 /* As rpc_call_closed. */
 void stream_closed(struct call *call, bool clean);
 

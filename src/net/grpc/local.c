@@ -34,7 +34,7 @@ static void close_local_call(struct rpc_local *local, bool clean)
         rpc_call_closed(call, clean);
 }
 
-static void tell_end(struct rpc_local *local)
+static void notify_end(struct rpc_local *local)
 {
     local->over = true;
     close_local_call(local, true);
@@ -48,7 +48,7 @@ static struct local_message *first_message(struct rpc_local *local)
                         link);
 }
 
-static void tell_message(struct rpc_local *local)
+static void notify_message(struct rpc_local *local)
 {
     struct buf body = local_take(local, first_message(local));
 
@@ -59,7 +59,7 @@ static void tell_message(struct rpc_local *local)
         local->messages_n >= RPC_DRAIN_MESSAGES)
         return;
     local->above = false;
-    stream_tell_drained(local->call);
+    stream_notify_drained(local->call);
 }
 
 /* How many of the bytes are whole fields: a slice ends anywhere. */
@@ -76,7 +76,7 @@ static size_t whole_fields(struct bytes message)
 
 /* Makes more of a long answer, and gives away what can be decoded. The rest
  * stays, and is given by on_message once the source is at its end. */
-static void tell_part(struct rpc_local *local)
+static void notify_part(struct rpc_local *local)
 {
     struct buf *body = &first_message(local)->body;
     size_t before = body->len;
@@ -103,18 +103,18 @@ static void tell_part(struct rpc_local *local)
     local->bytes -= whole;
 }
 
-static void tell_next(struct rpc_local *local)
+static void notify_next(struct rpc_local *local)
 {
     if (local->ready) {
         local->ready = false;
         if (local->handler->on_ready != NULL)
             local->handler->on_ready(local->user);
     } else if (list_is_empty(&local->messages)) {
-        tell_end(local);
+        notify_end(local);
     } else if (local->source != NULL) {
-        tell_part(local);
+        notify_part(local);
     } else {
-        tell_message(local);
+        notify_message(local);
     }
 }
 
@@ -135,14 +135,14 @@ static void run_local(struct shard_task *task)
 {
     struct rpc_local *local = container_of(task, struct rpc_local, task);
 
-    for (unsigned n = 0; n < TURN_STEPS && local_has_news(local); n++)
-        tell_next(local);
+    for (unsigned n = 0; n < TURN_STEPS && local_has_events(local); n++)
+        notify_next(local);
     if (local->over) {
         free_local(local);
         return;
     }
     local->posted = false;
-    local_post_news(local);
+    local_post_events(local);
 }
 
 /* ---- the caller's side ----------------------------------------------- */
@@ -167,7 +167,7 @@ static struct bytes copy_value(struct call *call, struct bytes value)
 static void open_local_call(struct rpc_local *local, struct slot *slot,
                             const struct rpc_metadata *metadata)
 {
-    struct call *call = rpc_call_new(local->shard, slot, &carrier_local);
+    struct call *call = rpc_call_new(local->shard, slot, &transport_local);
 
     call->local = local;
     local->call = call;
@@ -221,7 +221,7 @@ bool rpc_local_send(struct rpc_local *local, struct bytes message)
         message_whole(local->call, message);
     if (++local->sent % BREAK_MESSAGES == 0 && !local->held) {
         local->ready = true;
-        local_post_news(local);
+        local_post_events(local);
         return false;
     }
     return !local->held;
@@ -241,7 +241,7 @@ void rpc_local_pause(struct rpc_local *local)
 void rpc_local_resume(struct rpc_local *local)
 {
     local->paused = false;
-    local_post_news(local);
+    local_post_events(local);
 }
 
 void rpc_local_cancel(struct rpc_local *local)

@@ -34,13 +34,13 @@ struct rpc_local {
     bool over; /* nothing is called any more */
 };
 
-extern const struct carrier carrier_local;
+extern const struct transport transport_local;
 
 /* There is something to tell, and the caller listens. */
-bool local_has_news(const struct rpc_local *local);
+bool local_has_events(const struct rpc_local *local);
 /* Has the task run in the shard's next turn. */
 void local_post(struct rpc_local *local);
-void local_post_news(struct rpc_local *local);
+void local_post_events(struct rpc_local *local);
 
 /* Takes it out of the queue; the body is the caller's to close. */
 struct buf local_take(struct rpc_local *local, struct local_message *message);

@@ -88,7 +88,7 @@ static void deliver_message(struct call *call, struct bytes message)
 /* The message is complete; `ours`: it lies in the call's own buffer. */
 static void deliver(struct call *call, struct bytes message, bool ours)
 {
-    call->carrier->expect(call, 0);
+    call->transport->expect(call, 0);
     call->in.expected = false;
     call->in.prefix_n = 0;
     if (call->pub.method->kind == RPC_BIDI) {
@@ -111,7 +111,7 @@ static bool is_reading(const struct call *call)
         return false;
     if (call->pub.method->kind == RPC_BIDI)
         return call->started && stream_is_open(call);
-    return !call->has_request && !call->answered && !call->finishing;
+    return !call->has_request && !call->completed && !call->finishing;
 }
 
 /* What the prefix says. False: the call has been answered. */
@@ -167,7 +167,7 @@ static size_t take_body(struct call *call, struct bytes data)
     }
     if (!in->expected && in->len > EXPECT_BYTES) {
         in->expected = true;
-        call->carrier->expect(call, in->len);
+        call->transport->expect(call, in->len);
     }
     if (missing > data.len) {
         buf_append(&in->body, data.data, data.len);
@@ -219,7 +219,7 @@ static void half_close(struct call *call)
  * kind. */
 static void end_without_request(struct call *call)
 {
-    if (call->has_request || call->answered || call->finishing)
+    if (call->has_request || call->completed || call->finishing)
         return;
     if (call->in.prefix_n == PREFIX_BYTES)
         rpc_fail_text(&call->pub, GRPC_UNKNOWN, "unexpected EOF");
@@ -272,7 +272,7 @@ void message_input(struct call *call, struct bytes data)
     /* While something waits here the window stays shut, so that a client that
      * is not read from holds one window's worth of memory. */
     if (bidi)
-        call->carrier->hold(call, call->in.backlog.len > 0);
+        call->transport->hold(call, call->in.backlog.len > 0);
     rpc_release(&call->pub);
 }
 

@@ -25,8 +25,8 @@ static bool refuse(struct http2_stream *stream,
 
     if (metadata_find(fields, ":authority").data == NULL &&
         metadata_find(fields, "host").data == NULL) {
-        answer_only(stream, "400", (struct bytes){0}, GRPC_INTERNAL,
-                    "no host or :authority header present");
+        respond_only(stream, "400", (struct bytes){0}, GRPC_INTERNAL,
+                     "no host or :authority header present");
         return true;
     }
     if (!metadata_is_grpc(type)) {
@@ -34,8 +34,8 @@ static bool refuse(struct http2_stream *stream,
                        "invalid gRPC request content-type \"%.*s\"",
                        (int)(type.len < 128 ? type.len : 128),
                        type.len > 0 ? (const char *)type.data : "");
-        answer_only(stream, "415", (struct bytes){0}, GRPC_INVALID_ARGUMENT,
-                    text);
+        respond_only(stream, "415", (struct bytes){0}, GRPC_INVALID_ARGUMENT,
+                     text);
         return true;
     }
     if (method.len != 4 || memcmp(method.data, "POST", 4) != 0) {
@@ -44,7 +44,7 @@ static bool refuse(struct http2_stream *stream,
                        "should be POST",
                        (int)(method.len < 64 ? method.len : 64),
                        method.len > 0 ? (const char *)method.data : "");
-        answer_only(stream, "405", (struct bytes){0}, GRPC_INTERNAL, text);
+        respond_only(stream, "405", (struct bytes){0}, GRPC_INTERNAL, text);
         return true;
     }
     return false;
@@ -58,7 +58,7 @@ static void refuse_path(struct rpc_shard *shard, struct http2_stream *stream,
     char text[TEXT_BYTES];
 
     path_describe(shard->server, path, text, sizeof(text));
-    answer_only(stream, "200", type, GRPC_UNIMPLEMENTED, text);
+    respond_only(stream, "200", type, GRPC_UNIMPLEMENTED, text);
 }
 
 /* False: the call has been answered. */
@@ -98,7 +98,7 @@ static struct bytes user_of_certificate(struct call *call)
 static void open_call(struct rpc_shard *shard, struct slot *slot,
                       struct http2_stream *stream, struct bytes type)
 {
-    struct call *call = rpc_call_new(shard, slot, &carrier_http2);
+    struct call *call = rpc_call_new(shard, slot, &transport_http2);
     char text[TEXT_BYTES];
 
     call->stream = stream;
@@ -173,7 +173,7 @@ static void grpc_on_drained(struct http2_stream *stream)
     struct call *call = http2_user(stream);
 
     if (call != NULL)
-        stream_tell_drained(call);
+        stream_notify_drained(call);
 }
 
 static void on_closed(struct http2_stream *stream, bool clean)

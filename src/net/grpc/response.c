@@ -13,19 +13,19 @@
 
 /* Counted before it leaves: a client that has its answer finds it in the
  * metrics. An error counts as a message too, as etcd's interceptor has it. */
-static void begin_answer(struct call *call, int code)
+static void begin_response(struct call *call, int code)
 {
-    CHECK(!call->answered);
-    call->answered = true;
+    CHECK(!call->completed);
+    call->completed = true;
     count(&call->slot->sent, 1);
     rpc_call_handled(call, code);
 }
 
 /* The answer is the carrier's from here on, and the call over. */
-static void end_answer(struct call *call, int code, const char *text)
+static void end_response(struct call *call, int code, const char *text)
 {
-    call->carrier->end(call, code, text);
-    call->carrier = &carrier_gone;
+    call->transport->end(call, code, text);
+    call->transport = &transport_gone;
     rpc_call_end(call);
 }
 
@@ -33,8 +33,8 @@ static void end_answer(struct call *call, int code, const char *text)
  * able to rely on that, and the metrics count it. */
 static void fail_unary(struct call *call, int code, const char *text)
 {
-    begin_answer(call, code);
-    end_answer(call, code, text);
+    begin_response(call, code);
+    end_response(call, code, text);
 }
 
 static void fail_too_long(struct call *call, size_t len)
@@ -55,14 +55,14 @@ static void reply_taken(struct call *call, struct buf taken,
     size_t len = taken.len + (source != NULL ? source->left : 0);
 
     if (len > RPC_MESSAGE_MAX) {
-        carrier_gone.send_taken(call, taken, source);
+        transport_gone.send_taken(call, taken, source);
         fail_too_long(call, len);
         return;
     }
-    begin_answer(call, GRPC_OK);
+    begin_response(call, GRPC_OK);
     count(&call->pub.shard->bytes_out, len);
-    call->carrier->send_taken(call, taken, source);
-    end_answer(call, GRPC_OK, NULL);
+    call->transport->send_taken(call, taken, source);
+    end_response(call, GRPC_OK, NULL);
 }
 
 void rpc_reply(struct rpc_call *pub, struct buf *buf)
@@ -96,10 +96,10 @@ void rpc_reply_copy(struct rpc_call *pub, struct bytes message)
     struct call *call = call_of(pub);
 
     CHECK(pub->method->kind == RPC_UNARY);
-    begin_answer(call, GRPC_OK);
+    begin_response(call, GRPC_OK);
     count(&pub->shard->bytes_out, message.len);
-    call->carrier->send(call, &piece, 1, message.len);
-    end_answer(call, GRPC_OK, NULL);
+    call->transport->send(call, &piece, 1, message.len);
+    end_response(call, GRPC_OK, NULL);
 }
 
 void rpc_fail_text(struct rpc_call *pub, int grpc_code, const char *text)
@@ -133,7 +133,7 @@ void rpc_send(struct rpc_call *pub, const struct rpc_piece *pieces, size_t n)
     }
     count(&call->slot->sent, 1);
     count(&pub->shard->bytes_out, len);
-    call->carrier->send(call, pieces, n, len);
+    call->transport->send(call, pieces, n, len);
 }
 
 void rpc_send_copy(struct rpc_call *pub, struct bytes message)

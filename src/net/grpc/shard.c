@@ -28,7 +28,7 @@ void rpc_post_next(struct rpc_shard *shard, struct rpc_task *task)
 #define TURN_NS (2 * NS_PER_MS)
 
 /* Most tasks are short. */
-#define TASKS_PER_LOOK 4
+#define TASKS_PER_CLOCK_CHECK 4
 
 static bool is_task_due(struct rpc_shard *shard)
 {
@@ -48,7 +48,7 @@ static void run_due(struct rpc_shard *shard, uint64_t until_ns)
 
         shard->due = node->next;
         task->run(task);
-        if (n % TASKS_PER_LOOK == 0 && clock_mono_ns() > until_ns)
+        if (n % TASKS_PER_CLOCK_CHECK == 0 && clock_mono_ns() > until_ns)
             return;
     }
 }

@@ -13,7 +13,7 @@ bool stream_is_open(const struct call *call)
     return !call->cancelled && !call->finishing;
 }
 
-void stream_tell_drained(struct call *call)
+void stream_notify_drained(struct call *call)
 {
     if (stream_is_open(call) && call->pub.method->on_drained != NULL)
         call->pub.method->on_drained(&call->pub);
@@ -27,7 +27,7 @@ void rpc_finish_text(struct rpc_call *pub, int grpc_code, const char *text)
         return;
     call->finishing = true;
     rpc_call_handled(call, grpc_code);
-    call->carrier->end(call, grpc_code, text);
+    call->transport->end(call, grpc_code, text);
 }
 
 void rpc_finish(struct rpc_call *pub, int err)
@@ -42,21 +42,21 @@ size_t rpc_backlog(const struct rpc_call *pub)
 {
     const struct call *call = container_of(pub, const struct call, pub);
 
-    return call->carrier->backlog(call).connection_bytes;
+    return call->transport->backlog(call).connection_bytes;
 }
 
 size_t rpc_queued_bytes(const struct rpc_call *pub)
 {
     const struct call *call = container_of(pub, const struct call, pub);
 
-    return call->carrier->backlog(call).bytes;
+    return call->transport->backlog(call).bytes;
 }
 
 size_t rpc_queued_messages(const struct rpc_call *pub)
 {
     const struct call *call = container_of(pub, const struct call, pub);
 
-    return call->carrier->backlog(call).messages;
+    return call->transport->backlog(call).messages;
 }
 
 void stream_closed(struct call *call, bool clean)

@@ -52,7 +52,7 @@ static const char *gone_peer(const struct call *call)
     return "unknown";
 }
 
-const struct carrier carrier_gone = {
+const struct transport transport_gone = {
     .expect = gone_expect,
     .hold = gone_hold,
     .send = gone_send,

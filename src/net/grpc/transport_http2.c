@@ -83,8 +83,8 @@ static void put_status(struct http2_header *fields, int code,
     fields[1] = (struct http2_header){LITERAL("grpc-message"), message, false};
 }
 
-void answer_only(struct http2_stream *stream, const char *http_status,
-                 struct bytes type, int code, const char *text)
+void respond_only(struct http2_stream *stream, const char *http_status,
+                  struct bytes type, int code, const char *text)
 {
     char escaped[ESCAPED_MAX];
     char copy[TYPE_MAX];
@@ -195,8 +195,8 @@ static void carry_end(struct call *call, int code, const char *text)
     if (call->responded)
         put_trailers(call->stream, code, text);
     else
-        answer_only(call->stream, call->malformed ? "400" : "200",
-                    call->content_type, code, text);
+        respond_only(call->stream, call->malformed ? "400" : "200",
+                     call->content_type, code, text);
     if (call->pub.method->kind == RPC_UNARY)
         http2_set_user(call->stream, NULL);
 }
@@ -213,7 +213,7 @@ static const char *carry_peer(const struct call *call)
     return connection_peer(http2_connection(call->stream));
 }
 
-const struct carrier carrier_http2 = {
+const struct transport transport_http2 = {
     .expect = carry_expect,
     .hold = carry_hold,
     .send = carry_send,

@@ -8,7 +8,7 @@
 
 /* ---- what waits ------------------------------------------------------ */
 
-bool local_has_news(const struct rpc_local *local)
+bool local_has_events(const struct rpc_local *local)
 {
     return !local->over && !local->paused &&
            (local->ready || local->ended || !list_is_empty(&local->messages));
@@ -22,9 +22,9 @@ void local_post(struct rpc_local *local)
     shard_post(local->shard->shard, &local->task);
 }
 
-void local_post_news(struct rpc_local *local)
+void local_post_events(struct rpc_local *local)
 {
-    if (local_has_news(local))
+    if (local_has_events(local))
         local_post(local);
 }
 
@@ -40,7 +40,7 @@ static void queue_message(struct rpc_local *local, struct buf body)
     if (local->bytes >= RPC_DRAIN_BYTES ||
         local->messages_n >= RPC_DRAIN_MESSAGES)
         local->above = true;
-    local_post_news(local);
+    local_post_events(local);
 }
 
 struct buf local_take(struct rpc_local *local, struct local_message *message)
@@ -80,7 +80,7 @@ static void set_status(struct rpc_local *local, int code, const char *text)
     local->text = text != NULL ? mem_strdup(text) : NULL;
     local->code = code;
     local->ended = true;
-    local_post_news(local);
+    local_post_events(local);
 }
 
 void local_fail(struct rpc_local *local, int err)
@@ -104,7 +104,7 @@ static void local_hold(struct call *call, bool hold)
 
     local->ready = !hold && (local->ready || local->held);
     local->held = hold;
-    local_post_news(local);
+    local_post_events(local);
 }
 
 static void local_send(struct call *call, const struct rpc_piece *pieces,
@@ -151,7 +151,7 @@ static const char *local_peer(const struct call *call)
     return call->local->peer != NULL ? call->local->peer : "unknown";
 }
 
-const struct carrier carrier_local = {
+const struct transport transport_local = {
     .expect = local_expect,
     .hold = local_hold,
     .send = local_send,

@@ -48,7 +48,7 @@ static char *percent_decode(struct arena *arena, const char *text, size_t len,
 
 /* Whoever wants no body doesn't wait for it, and hears of the request at once.
  * Called again for the same exchange it does nothing. */
-static void tell_request(struct http_exchange *x)
+static void notify_request(struct http_exchange *x)
 {
     if (x->requested || x->done || (x->taken && !x->whole))
         return;
@@ -65,14 +65,14 @@ static void refuse_long_body(struct http_exchange *x)
     if (x->begun)
         http_abort(x);
     else
-        http_answer(
-            x, &(struct http_answer){.status = 413,
-                                     .fields = &type,
-                                     .fields_n = 1,
-                                     .body = bytes_of(text, sizeof(text) - 1)});
+        http_respond(x, &(struct http_response){
+                            .status = 413,
+                            .fields = &type,
+                            .fields_n = 1,
+                            .body = bytes_of(text, sizeof(text) - 1)});
 }
 
-static void tell_head(struct http_exchange *x)
+static void notify_head(struct http_exchange *x)
 {
     if (x->service->handler->on_head != NULL)
         x->service->handler->on_head(x);
@@ -80,7 +80,7 @@ static void tell_head(struct http_exchange *x)
     if (x->taken && !x->done && x->length != UINT64_MAX &&
         x->length > x->body_max)
         refuse_long_body(x);
-    tell_request(x);
+    notify_request(x);
 }
 
 /* Copies: the version's own memory may go on to the next request. */
@@ -100,7 +100,7 @@ bool exchange_begin(struct http_exchange *x, const char *method,
         *query != '\0' ? arena_dup(&x->arena, query, strlen(query) + 1) : "";
     x->length = length;
     x->bodiless = strcmp(method, "HEAD") == 0;
-    tell_head(x);
+    notify_head(x);
     return true;
 }
 
@@ -110,7 +110,7 @@ void http_hand_over(struct http_exchange *x, const struct http_service *service)
     x->service = service;
     x->user = NULL;
     x->requested = false;
-    tell_head(x);
+    notify_head(x);
 }
 
 void exchange_close(struct http_exchange *x)
@@ -156,7 +156,7 @@ void exchange_whole(struct http_exchange *x)
     if (x->method == NULL)
         return;
     x->whole = true;
-    tell_request(x);
+    notify_request(x);
 }
 
 bool exchange_cut(struct http_exchange *x, const char *why)
@@ -199,25 +199,25 @@ static bool is_bodiless(const struct http_exchange *x, unsigned status)
 
 /* An exchange that was aborted lives on until on_closed: what its handler still
  * says is dropped. */
-void http_answer(struct http_exchange *x, const struct http_answer *answer)
+void http_respond(struct http_exchange *x, const struct http_response *response)
 {
     if (x->aborted)
         return;
     CHECK(!x->begun && !x->done);
-    x->bodiless = is_bodiless(x, answer->status);
+    x->bodiless = is_bodiless(x, response->status);
     x->done = true;
-    x->version->answer(x, answer);
+    x->version->response(x, response);
 }
 
-void http_begin(struct http_exchange *x, const struct http_answer *answer)
+void http_begin(struct http_exchange *x, const struct http_response *response)
 {
     if (x->aborted)
         return;
-    CHECK(!x->begun && !x->done && answer->body.len == 0);
-    x->bodiless = is_bodiless(x, answer->status);
+    CHECK(!x->begun && !x->done && response->body.len == 0);
+    x->bodiless = is_bodiless(x, response->status);
     x->begun = true;
     x->head_n = x->added_n;
-    x->version->begin(x, answer);
+    x->version->begin(x, response);
 }
 
 void http_send(struct http_exchange *x, struct bytes part)
@@ -273,12 +273,12 @@ bool http_wants_upgrade(const struct http_exchange *x)
     return x->version->wants_upgrade != NULL && x->version->wants_upgrade(x);
 }
 
-void http_upgrade(struct http_exchange *x, const struct http_answer *answer,
+void http_upgrade(struct http_exchange *x, const struct http_response *response,
                   const struct connection_protocol *protocol, void *arg)
 {
-    CHECK(http_wants_upgrade(x) && answer->status == 101);
+    CHECK(http_wants_upgrade(x) && response->status == 101);
     x->version->upgrade(x, protocol, arg);
-    http_answer(x, answer);
+    http_respond(x, response);
 }
 
 /* Made once a second. */

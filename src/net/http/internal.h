@@ -36,8 +36,10 @@ struct http_exchange {
 
 struct http_version {
     const char *(*value)(struct http_exchange *x, const char *name);
-    void (*answer)(struct http_exchange *x, const struct http_answer *answer);
-    void (*begin)(struct http_exchange *x, const struct http_answer *answer);
+    void (*response)(struct http_exchange *x,
+                     const struct http_response *response);
+    void (*begin)(struct http_exchange *x,
+                  const struct http_response *response);
     void (*send)(struct http_exchange *x, struct bytes part);
     void (*end)(struct http_exchange *x);
     size_t (*queued)(const struct http_exchange *x);
@@ -130,7 +132,7 @@ extern const struct http_version version1;
 
 struct head1 {
     const struct http_exchange *x;
-    const struct http_answer *answer;
+    const struct http_response *response;
     unsigned minor; /* of the request's version */
     bool closes;    /* the connection ends behind the answer */
     bool streams;   /* the length isn't known */

@@ -52,7 +52,7 @@ static void add_field(struct head_text *h, const char *name, const char *value)
 
 static void add_status(struct head_text *h, const struct head1 *head)
 {
-    unsigned status = head->answer->status;
+    unsigned status = head->response->status;
     const char *reason = http_status_str((enum http_status)status);
     char unknown[32];
     char number[] = {(char)('0' + status / 100), (char)('0' + status / 10 % 10),
@@ -73,7 +73,7 @@ static void add_status(struct head_text *h, const struct head1 *head)
 static void add_length(struct head_text *h, const struct head1 *head)
 {
     const struct http_exchange *x = head->x;
-    size_t len = head->answer->body.len;
+    size_t len = head->response->body.len;
     char text[24];
 
     /* Of the body that isn't sent, where HEAD asks for it (RFC 9110, 9.3.2);
@@ -86,7 +86,7 @@ static void add_length(struct head_text *h, const struct head1 *head)
 
 void head1_put(struct connection *connection, const struct head1 *head)
 {
-    const struct http_answer *answer = head->answer;
+    const struct http_response *response = head->response;
     struct head_text h;
 
     /* The rest isn't zeroed for each answer. */
@@ -95,8 +95,8 @@ void head1_put(struct connection *connection, const struct head1 *head)
     add_status(&h, head);
     for (unsigned i = 0; i < head->x->added_n; i++)
         add_field(&h, head->x->added[i].name, head->x->added[i].value);
-    for (size_t i = 0; i < answer->fields_n; i++)
-        add_field(&h, answer->fields[i].name, answer->fields[i].value);
+    for (size_t i = 0; i < response->fields_n; i++)
+        add_field(&h, response->fields[i].name, response->fields[i].value);
     add_field(&h, "date", http_date());
     add_length(&h, head);
     /* Clients of HTTP/1.0 take silence for the end (RFC 9112, appendix C.2.2).

@@ -23,7 +23,7 @@ bool talk_reads_on(const struct talk *t)
 }
 
 /* Clients wait for this before they send the body, curl for a second. */
-static void tell_to_go_on(struct talk *t)
+static void send_continue(struct talk *t)
 {
     static const char text[] = "HTTP/1.1 100 Continue\r\n\r\n";
 
@@ -42,7 +42,7 @@ void talk_pause(struct http_exchange *x)
     talk_wait_for_body(t);
     if (x->paused)
         return;
-    tell_to_go_on(t);
+    send_continue(t);
     /* The rest is read from there, never from inside the handler's call. */
     connection_want_output(t->connection);
 }
@@ -69,7 +69,7 @@ static int on_talk_head(void *arg)
         t->reader.fault = &bad_target;
         return ERR_MALFORMED;
     }
-    tell_to_go_on(t);
+    send_continue(t);
     talk_wait_for_body(t);
     if (!talk_reads_on(t))
         http1_pause(&t->reader);

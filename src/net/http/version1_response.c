@@ -29,12 +29,12 @@ static bool talk_closes(const struct talk *t)
            (!chunked && t->reader.parser.content_length > UNWANTED_MAX);
 }
 
-static void put_talk_head(struct talk *t, const struct http_answer *answer,
+static void put_talk_head(struct talk *t, const struct http_response *response,
                           bool streams)
 {
     struct head1 head = {
         .x = &t->x,
-        .answer = answer,
+        .response = response,
         .minor = t->reader.parser.http_minor,
         .streams = streams,
         .upgrades = t->next != NULL,
@@ -49,7 +49,7 @@ static void put_talk_head(struct talk *t, const struct http_answer *answer,
 }
 
 /* What is left of the body is read away, but not for ever. */
-static void answer_is_whole(struct talk *t)
+static void response_is_whole(struct talk *t)
 {
     t->state = t->next != NULL ? UPGRADING : SENDING;
     talk_wait_for_body(t);
@@ -60,26 +60,26 @@ static void unref_http1_body(void *owner)
     shared_unref(owner);
 }
 
-static void put_http1_answer(struct http_exchange *x,
-                             const struct http_answer *answer)
+static void put_http1_response(struct http_exchange *x,
+                               const struct http_response *response)
 {
     struct talk *t = talk_of(x);
 
-    put_talk_head(t, answer, false);
-    answer_is_whole(t);
+    put_talk_head(t, response, false);
+    response_is_whole(t);
     if (x->bodiless)
         return;
-    if (answer->shared != NULL)
-        connection_put_ref(t->connection, answer->body, unref_http1_body,
-                           shared_ref(answer->shared));
+    if (response->shared != NULL)
+        connection_put_ref(t->connection, response->body, unref_http1_body,
+                           shared_ref(response->shared));
     else
-        connection_put(t->connection, answer->body.data, answer->body.len);
+        connection_put(t->connection, response->body.data, response->body.len);
 }
 
 static void begin_http1_stream(struct http_exchange *x,
-                               const struct http_answer *answer)
+                               const struct http_response *response)
 {
-    put_talk_head(talk_of(x), answer, true);
+    put_talk_head(talk_of(x), response, true);
 }
 
 static void send_http1_part(struct http_exchange *x, struct bytes part)
@@ -105,7 +105,7 @@ static void end_http1_stream(struct http_exchange *x)
     talk_begin_output(t);
     if (!x->bodiless && t->reader.parser.http_minor > 0)
         head1_put_end(t->connection, x);
-    answer_is_whole(t);
+    response_is_whole(t);
 }
 
 static size_t http1_queued(const struct http_exchange *x)
@@ -144,7 +144,7 @@ static void set_next_protocol(struct http_exchange *x,
 
 const struct http_version version1 = {
     .value = http1_field_value,
-    .answer = put_http1_answer,
+    .response = put_http1_response,
     .begin = begin_http1_stream,
     .send = send_http1_part,
     .end = end_http1_stream,

@@ -68,31 +68,32 @@ static struct http2_header http2_header_of(const char *name, const char *value)
 
 /* `length`: NULL where it isn't known, or has no meaning. */
 static void put_http2_head(struct http_exchange *x,
-                           const struct http_answer *answer, const char *length)
+                           const struct http_response *response,
+                           const char *length)
 {
     struct http2_header headers[HTTP_FIELDS_MAX + 3];
     char status[12];
     size_t n = 0;
 
-    CHECK(x->added_n + answer->fields_n <= HTTP_FIELDS_MAX);
-    (void)snprintf(status, sizeof(status), "%u", answer->status);
+    CHECK(x->added_n + response->fields_n <= HTTP_FIELDS_MAX);
+    (void)snprintf(status, sizeof(status), "%u", response->status);
     headers[n++] = http2_header_of(":status", status);
     for (unsigned i = 0; i < x->added_n; i++)
         headers[n++] = http2_header_of(x->added[i].name, x->added[i].value);
-    for (size_t i = 0; i < answer->fields_n; i++)
-        headers[n++] =
-            http2_header_of(answer->fields[i].name, answer->fields[i].value);
+    for (size_t i = 0; i < response->fields_n; i++)
+        headers[n++] = http2_header_of(response->fields[i].name,
+                                       response->fields[i].value);
     if (length != NULL)
         headers[n++] = http2_header_of("content-length", length);
     headers[n++] = http2_header_of("date", http_date());
-    if (x->bodiless || (length != NULL && answer->body.len == 0))
+    if (x->bodiless || (length != NULL && response->body.len == 0))
         http2_respond_only(exchange_of(x)->stream, headers, n);
     else
         http2_respond(exchange_of(x)->stream, headers, n);
 }
 
 /* What of the request is still to come isn't wanted: a window of it at most. */
-static void answer_stream_whole(struct http2_exchange *t)
+static void respond_stream_whole(struct http2_exchange *t)
 {
     if (!t->x.taken)
         return;
@@ -110,33 +111,33 @@ static bool refuse_unread(struct http_exchange *x)
     return true;
 }
 
-static void put_http2_answer(struct http_exchange *x,
-                             const struct http_answer *answer)
+static void put_http2_response(struct http_exchange *x,
+                               const struct http_response *response)
 {
     struct http2_stream *stream = exchange_of(x)->stream;
-    bool has_length = !x->bodiless || answer->body.len > 0;
+    bool has_length = !x->bodiless || response->body.len > 0;
     char length[24];
 
     if (refuse_unread(x))
         return;
-    (void)snprintf(length, sizeof(length), "%zu", answer->body.len);
-    put_http2_head(x, answer, has_length ? length : NULL);
-    answer_stream_whole(exchange_of(x));
-    if (answer->body.len == 0 || x->bodiless)
+    (void)snprintf(length, sizeof(length), "%zu", response->body.len);
+    put_http2_head(x, response, has_length ? length : NULL);
+    respond_stream_whole(exchange_of(x));
+    if (response->body.len == 0 || x->bodiless)
         return;
-    if (answer->shared != NULL)
-        http2_put_ref(stream, answer->body, unref_http2_body,
-                      shared_ref(answer->shared));
+    if (response->shared != NULL)
+        http2_put_ref(stream, response->body, unref_http2_body,
+                      shared_ref(response->shared));
     else
-        http2_put(stream, answer->body.data, answer->body.len);
+        http2_put(stream, response->body.data, response->body.len);
     http2_finish(stream, NULL, 0);
 }
 
 static void begin_http2_stream(struct http_exchange *x,
-                               const struct http_answer *answer)
+                               const struct http_response *response)
 {
     if (!refuse_unread(x))
-        put_http2_head(x, answer, NULL);
+        put_http2_head(x, response, NULL);
 }
 
 static void send_http2_part(struct http_exchange *x, struct bytes part)
@@ -152,7 +153,7 @@ static void end_http2_stream(struct http_exchange *x)
 
     for (unsigned i = x->head_n; i < x->added_n; i++)
         trailers[n++] = http2_header_of(x->added[i].name, x->added[i].value);
-    answer_stream_whole(exchange_of(x));
+    respond_stream_whole(exchange_of(x));
     if (!x->bodiless)
         http2_finish(exchange_of(x)->stream, trailers, n);
 }
@@ -214,7 +215,7 @@ static void go_on_with_body(struct shard_timer *timer)
 
 static const struct http_version version2 = {
     .value = http2_field_value,
-    .answer = put_http2_answer,
+    .response = put_http2_response,
     .begin = begin_http2_stream,
     .send = send_http2_part,
     .end = end_http2_stream,
@@ -256,7 +257,7 @@ static void on_stream_request(struct http2_stream *stream)
     if (!exchange_begin(&t->x, http2_field_value(&t->x, ":method"),
                         http2_field_value(&t->x, ":path"),
                         http2_length(stream)))
-        http_answer(&t->x, &(struct http_answer){.status = 400});
+        http_respond(&t->x, &(struct http_response){.status = 400});
     if (t->x.taken && !t->x.done) {
         wait_for_stream_body(t);
         return;

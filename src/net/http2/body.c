@@ -283,7 +283,8 @@ static void end_burst(struct pace *pace)
         worked_ns = BURST_WORK_MAX_NS;
     if (pace->even_ns < pace->burst_ns)
         pace->even_ns = pace->burst_ns;
-    pace->even_ns += worked_ns + backoff_rest_ns(worked_ns, clock_mono_ns());
+    pace->even_ns +=
+        worked_ns + backoff_throttle_ns(worked_ns, clock_mono_ns());
 }
 
 static void end_body_rest(struct shard_timer *timer)
@@ -377,7 +378,7 @@ static void put_piece_part(struct http2_stream *s, struct piece *piece,
         drop_head(s);
 }
 
-static void tell_drained(struct http2_stream *s)
+static void notify_drained(struct http2_stream *s)
 {
     const struct http2_handler *handler = s->handler;
 
@@ -413,7 +414,7 @@ int body_send(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *head,
         len -= part;
     }
     guard_sent(&session->guard);
-    tell_drained(s);
+    notify_drained(s);
     /* The library goes on with frames that it doesn't copy until all windows
      * are shut: a turn's share would be as much as a client cares to open them.
      * The pause comes behind a whole frame, as the buffer that the frame's head

@@ -138,8 +138,8 @@ static bool has_to_wait(const struct order *order)
            (type == NGHTTP2_DATA || type == NGHTTP2_HEADERS);
 }
 
-size_t order_look(struct order *order, nghttp2_session *ng, const uint8_t *data,
-                  size_t len, uint32_t *error)
+size_t frame_order_check(struct order *order, nghttp2_session *ng,
+                         const uint8_t *data, size_t len, uint32_t *error)
 {
     size_t at = 0;
 

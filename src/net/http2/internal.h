@@ -93,8 +93,8 @@ void order_drain(struct order *order);
 /* Looks at the frames' heads: how many of the bytes the library may be given
  * now; order_read when it has had them. `error` ends the connection, or is
  * NGHTTP2_NO_ERROR. */
-size_t order_look(struct order *order, nghttp2_session *ng, const uint8_t *data,
-                  size_t len, uint32_t *error);
+size_t frame_order_check(struct order *order, nghttp2_session *ng,
+                         const uint8_t *data, size_t len, uint32_t *error);
 void order_read(struct order *order);
 
 /* ---- the session ----------------------------------------------------- */

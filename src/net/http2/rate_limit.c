@@ -9,7 +9,7 @@
 
 #include <stdatomic.h>
 
-#define TELL_NS (10 * NS_PER_S)
+#define LOG_EVERY_NS (10 * NS_PER_S)
 
 static const struct {
     const char *name;
@@ -28,8 +28,8 @@ static const struct {
 };
 
 static struct metric *ended[GUARD_KINDS];
-static _Atomic uint64_t told_ns;
-static _Atomic uint64_t untold;
+static _Atomic uint64_t logged_at_ns;
+static _Atomic uint64_t suppressed;
 
 void http2_metrics_open(void)
 {
@@ -83,19 +83,20 @@ void guard_sent(struct guard *guard)
 void guard_ended(struct connection *connection, enum guard_kind kind)
 {
     uint64_t now_ns = shard_now_ns(connection_shard(connection));
-    uint64_t last_ns = atomic_load(&told_ns);
+    uint64_t last_ns = atomic_load(&logged_at_ns);
 
     if (ended[kind] != NULL)
         metric_inc(ended[kind]);
-    if (last_ns != 0 && now_ns - last_ns < TELL_NS) {
-        atomic_fetch_add(&untold, 1);
+    if (last_ns != 0 && now_ns - last_ns < LOG_EVERY_NS) {
+        atomic_fetch_add(&suppressed, 1);
         return;
     }
     /* Another shard says it just now. */
-    if (!atomic_compare_exchange_strong(&told_ns, &last_ns, now_ns))
+    if (!atomic_compare_exchange_strong(&logged_at_ns, &last_ns, now_ns))
         return;
-    log_warn("ended a client's connection: too much of something",
-             LOG_STR("what", bounds[kind].name),
-             LOG_STR("remote-addr", connection_peer(connection)),
-             LOG_U64("others-since-last-line", atomic_exchange(&untold, 0)));
+    log_warn(
+        "ended a client's connection: too much of something",
+        LOG_STR("what", bounds[kind].name),
+        LOG_STR("remote-addr", connection_peer(connection)),
+        LOG_U64("others-since-last-line", atomic_exchange(&suppressed, 0)));
 }

@@ -416,7 +416,8 @@ static void session_input(void *state, const uint8_t *data, size_t len)
      * done. */
     while (len > 0 && !session->ending) {
         uint32_t error;
-        size_t n = order_look(&session->order, session->ng, data, len, &error);
+        size_t n =
+            frame_order_check(&session->order, session->ng, data, len, &error);
 
         if (error != NGHTTP2_NO_ERROR) {
             session_end(session, error, "a frame out of order");

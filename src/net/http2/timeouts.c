@@ -4,7 +4,7 @@
 
 #include "chorad/base/units.h"
 
-#define LOOK_NS (10 * NS_PER_S)
+#define CHECK_INTERVAL_NS (10 * NS_PER_S)
 /* From the first byte to the client's settings; a header block. */
 #define GREETING_NS (30 * NS_PER_S)
 #define BLOCK_NS (30 * NS_PER_S)
@@ -15,7 +15,7 @@
 #define PING_IDLE_NS (7200 * NS_PER_S)
 #define STRIKES_MAX 2
 
-static void look_after_session(struct shard_timer *timer);
+static void check_session(struct shard_timer *timer);
 
 /* False: the connection has been ended. */
 static bool check_silence(struct http2_session *session, uint64_t now_ns)
@@ -63,10 +63,10 @@ static void end_idle_streams(struct http2_session *session, uint64_t now_ns)
 
 /* When to look again, so that our own pings are about as punctual as asked
  * for. */
-static uint64_t next_look(const struct http2_session *session, uint64_t now_ns)
+static uint64_t next_check(const struct http2_session *session, uint64_t now_ns)
 {
     const struct http2_config *config = session->config;
-    uint64_t wait_ns = LOOK_NS;
+    uint64_t wait_ns = CHECK_INTERVAL_NS;
 
     if (config->keepalive_interval_ms > 0) {
         uint64_t ns = session->own_ping_ns != 0
@@ -79,7 +79,7 @@ static uint64_t next_look(const struct http2_session *session, uint64_t now_ns)
     return now_ns + wait_ns;
 }
 
-static void look_after_session(struct shard_timer *timer)
+static void check_session(struct shard_timer *timer)
 {
     struct http2_session *session =
         container_of(timer, struct http2_session, timer);
@@ -94,16 +94,16 @@ static void look_after_session(struct shard_timer *timer)
     if (!check_silence(session, now_ns))
         return;
     end_idle_streams(session, now_ns);
-    shard_timer_set(shard, timer, next_look(session, now_ns));
+    shard_timer_set(shard, timer, next_check(session, now_ns));
 }
 
 void session_watch(struct http2_session *session)
 {
     struct shard *shard = connection_shard(session->connection);
 
-    shard_timer_init(&session->timer, look_after_session);
+    shard_timer_init(&session->timer, check_session);
     shard_timer_set(shard, &session->timer,
-                    next_look(session, shard_now_ns(shard)));
+                    next_check(session, shard_now_ns(shard)));
 }
 
 /* source: grpc's keepalive document, and its server in Go: three pings that

@@ -13,7 +13,7 @@
  * loop from its other work. */
 #define ACCEPT_TURN 64
 #define PAUSE_MS 100
-#define TELL_MS 10000
+#define LOG_EVERY_MS 10000
 
 static void on_readable(uv_poll_t *poll, int status, int events);
 
@@ -42,8 +42,9 @@ static void pause_accepting(struct listeners *listeners, int error)
     int err;
 
     /* It comes ten times a second for as long as it lasts. */
-    if (listeners->told_ms == 0 || now_ms - listeners->told_ms >= TELL_MS) {
-        listeners->told_ms = now_ms;
+    if (listeners->logged_at_ms == 0 ||
+        now_ms - listeners->logged_at_ms >= LOG_EVERY_MS) {
+        listeners->logged_at_ms = now_ms;
         log_warn("failed to accept, pausing",
                  LOG_STR("error", strerror(error)));
     }
@@ -65,10 +66,10 @@ static void on_readable(uv_poll_t *poll, int status, int events)
             accept4(listener->fd, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
 
         if (fd >= 0) {
-            enum turn_part before = turn_part(TURN_CONNECTIONS);
+            enum loop_timer_part before = loop_timer_part(TURN_CONNECTIONS);
 
             listener->target.take(listener->target.arg, fd);
-            turn_part(before);
+            loop_timer_part(before);
             continue;
         }
         /* All that waited have been taken. */

@@ -38,8 +38,8 @@ struct listeners {
     size_t listeners_n;
     uv_timer_t pause; /* listening goes on */
     bool paused;
-    uint64_t told_ms; /* of the last line about having to pause */
-    unsigned handles; /* libuv handles that are still open */
+    uint64_t logged_at_ms; /* of the last line about having to pause */
+    unsigned handles;      /* libuv handles that are still open */
     void (*closed)(void *arg);
     void *closed_arg;
 };

@@ -45,7 +45,7 @@ static int check_present(const struct place *place, int64_t now_s, bool *good,
     return 0;
 }
 
-static void tell_until(int64_t until_s)
+static void log_until(int64_t until_s)
 {
     time_t time = (time_t)until_s;
     char text[40] = "";
@@ -90,7 +90,7 @@ static int make_files(const struct place *place, const struct tls_list *hosts,
     };
     int err;
 
-    tell_until(request.until_s);
+    log_until(request.until_s);
     err = issue_on_curve(&request, NULL, "P-521", &pair, msg);
     if (err == 0)
         err = write_files(place, &pair, msg);

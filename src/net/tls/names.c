@@ -8,7 +8,7 @@
 #include <strings.h>
 
 /* From so many names on their number is reported, as in Go. */
-#define NAMES_TOLD 100
+#define NAMES_REPORTED 100
 
 /* ---- addresses ----------------------------------------------------------- */
 
@@ -121,7 +121,7 @@ static int refuse_host(const struct tls_list *names, const char *what,
     struct buf text = {0};
     int err;
 
-    if (names->n >= NAMES_TOLD)
+    if (names->n >= NAMES_REPORTED)
         return err_set(
             msg, ERR_INVALID,
             "x509: certificate is valid for %zu %s, but none matched %s",

@@ -12,7 +12,7 @@ struct tls {
     struct context *context;
     uint8_t used[DIGEST_BYTES];   /* of the files that `context` is made of */
     uint8_t broken[DIGEST_BYTES]; /* of files that couldn't be used */
-    bool broken_told;
+    bool broken_logged;
 };
 
 static int make_first(struct tls *tls, int64_t now_s, struct errmsg *msg)
@@ -84,16 +84,16 @@ int64_t tls_expires_s(struct tls *tls, enum tls_file file)
 
 /* Certificate and key are two files, and the first look may come between the
  * two writes: an error is reported if the second look finds the same. */
-static int tell_broken(struct tls *tls, const struct files *files, int err)
+static int log_broken(struct tls *tls, const struct files *files, int err)
 {
     if (memcmp(tls->broken, files->digest, DIGEST_BYTES) != 0) {
         memcpy(tls->broken, files->digest, DIGEST_BYTES);
-        tls->broken_told = false;
+        tls->broken_logged = false;
         return 0;
     }
-    if (tls->broken_told)
+    if (tls->broken_logged)
         return 0;
-    tls->broken_told = true;
+    tls->broken_logged = true;
     return err;
 }
 
@@ -141,7 +141,7 @@ int tls_reload(struct tls *tls, int64_t now_s, bool *changed,
             err = use_files(tls, &files, now_s, msg);
         *changed = err == 0 && !same;
         if (err < 0)
-            err = tell_broken(tls, &files, err);
+            err = log_broken(tls, &files, err);
     }
     files_close(&files);
     return err;

@@ -83,7 +83,8 @@ static int refuse_handshake(struct http_exchange *x, unsigned status,
         {"sec-websocket-version", VERSION},
     };
 
-    http_answer(x, &(struct http_answer){.status = status,
+    http_respond(x,
+                 &(struct http_response){.status = status,
                                          .fields = fields,
                                          .fields_n = status == 426 ? 4 : 1,
                                          .body = bytes_of(text, strlen(text))});
@@ -126,7 +127,7 @@ int websocket_accept(struct http_exchange *x,
     ws->user = user;
     put_accept(&accept, trimmed_value(http_value(x, "sec-websocket-key")));
     http_upgrade(x,
-                 &(struct http_answer){
+                 &(struct http_response){
                      .status = 101,
                      .fields =
                          (const struct http_field[]){

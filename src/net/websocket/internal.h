@@ -22,7 +22,7 @@ struct websocket {
         WS_CLOSING, /* we close: the client's answer is awaited */
         WS_OVER,    /* the handler has been told, or will never be */
     } state;
-    struct shard_timer look;
+    struct shard_timer check;
 
     /* ---- in ---- */
     struct buf held;          /* read and not looked at yet, */

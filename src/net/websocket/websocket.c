@@ -19,23 +19,23 @@
 /* In a close. */
 #define REASON_MAX 123
 /* A look at the time is so many times as often as it says something. */
-#define LOOKS 4
+#define CHECKS 4
 
 static uint64_t ws_now_ns(const struct websocket *ws)
 {
     return shard_now_ns(connection_shard(ws->connection));
 }
 
-static void set_look(struct websocket *ws)
+static void schedule_check(struct websocket *ws)
 {
-    shard_timer_set(connection_shard(ws->connection), &ws->look,
+    shard_timer_set(connection_shard(ws->connection), &ws->check,
                     ws_now_ns(ws) +
-                        ws->config->patience_ms * NS_PER_MS / LOOKS);
+                        ws->config->timeout_ms * NS_PER_MS / CHECKS);
 }
 
 /* ---- the end --------------------------------------------------------- */
 
-static void tell_closed(struct websocket *ws)
+static void notify_closed(struct websocket *ws)
 {
     if (ws->state == WS_OVER)
         return;
@@ -170,7 +170,7 @@ void websocket_resume(struct websocket *ws)
 static void settle_socket(struct websocket *ws)
 {
     if (!wslay_event_want_read(ws->library)) {
-        tell_closed(ws);
+        notify_closed(ws);
         if (!wslay_event_want_write(ws->library))
             connection_finish(ws->connection);
     }
@@ -182,19 +182,18 @@ static void settle_socket(struct websocket *ws)
 
 /* ---- who takes too long ---------------------------------------------- */
 
-static bool is_patience_over(const struct websocket *ws, uint64_t since_ns)
+static bool has_timed_out(const struct websocket *ws, uint64_t since_ns)
 {
-    return ws_now_ns(ws) - since_ns >= ws->config->patience_ms * NS_PER_MS;
+    return ws_now_ns(ws) - since_ns >= ws->config->timeout_ms * NS_PER_MS;
 }
 
 /* The client isn't heard while it is held back, so that its silence means
  * nothing. */
 static bool is_too_late(struct websocket *ws)
 {
-    if (ws->state != WS_OPEN && is_patience_over(ws, ws->closing_ns))
+    if (ws->state != WS_OPEN && has_timed_out(ws, ws->closing_ns))
         return true;
-    if (!connection_is_sent(ws->connection) &&
-        is_patience_over(ws, ws->output_ns))
+    if (!connection_is_sent(ws->connection) && has_timed_out(ws, ws->output_ns))
         return true;
     if (!receive_is_open(ws)) {
         if (ws->begun_ns != 0)
@@ -203,13 +202,13 @@ static bool is_too_late(struct websocket *ws)
         ws->pinged_ns = 0;
         return false;
     }
-    return (ws->begun_ns != 0 && is_patience_over(ws, ws->begun_ns)) ||
-           (ws->pinged_ns != 0 && is_patience_over(ws, ws->pinged_ns));
+    return (ws->begun_ns != 0 && has_timed_out(ws, ws->begun_ns)) ||
+           (ws->pinged_ns != 0 && has_timed_out(ws, ws->pinged_ns));
 }
 
-static void look_at_client(struct shard_timer *timer)
+static void inspect_client(struct shard_timer *timer)
 {
-    struct websocket *ws = container_of(timer, struct websocket, look);
+    struct websocket *ws = container_of(timer, struct websocket, check);
     const struct wslay_event_msg ping = {.opcode = WSLAY_PING};
 
     if (is_too_late(ws)) {
@@ -217,12 +216,12 @@ static void look_at_client(struct shard_timer *timer)
         return;
     }
     if (ws->state == WS_OPEN && ws->pinged_ns == 0 && receive_is_open(ws) &&
-        is_patience_over(ws, ws->heard_ns)) {
+        has_timed_out(ws, ws->heard_ns)) {
         ws->pinged_ns = ws_now_ns(ws);
         (void)wslay_event_queue_msg(ws->library, &ping);
         connection_want_output(ws->connection);
     }
-    set_look(ws);
+    schedule_check(ws);
 }
 
 /* ---- the connection's protocol --------------------------------------- */
@@ -242,8 +241,8 @@ static void *socket_open(struct connection *connection, void *arg)
     wslay_event_config_set_no_buffering(ws->library, 1);
     wslay_event_config_set_max_recv_msg_length(ws->library,
                                                ws->config->message_max);
-    shard_timer_init(&ws->look, look_at_client);
-    set_look(ws);
+    shard_timer_init(&ws->check, inspect_client);
+    schedule_check(ws);
     ws->config->handler->on_open(ws);
     return ws;
 }
@@ -282,8 +281,8 @@ static void socket_closed(void *state)
 {
     struct websocket *ws = state;
 
-    tell_closed(ws);
-    shard_timer_clear(connection_shard(ws->connection), &ws->look);
+    notify_closed(ws);
+    shard_timer_clear(connection_shard(ws->connection), &ws->check);
     wslay_event_context_free(ws->library);
     buf_close(&ws->held);
     buf_close(&ws->message);

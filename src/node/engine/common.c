@@ -96,9 +96,9 @@ static void back_from_pool(uv_work_t *uv, int status)
     engine->works--;
     if (work->slow)
         start_next_slow(engine);
-    turn_part(TURN_TASKS);
+    loop_timer_part(TURN_TASKS);
     work->done(work);
-    turn_part(TURN_OTHER);
+    loop_timer_part(TURN_OTHER);
 }
 
 void engine_work(struct engine *engine, struct node_work *work)

@@ -23,22 +23,22 @@
 static void engine_turn(void *arg)
 {
     struct engine *engine = arg;
-    enum turn_part before = turn_part(TURN_LOG);
+    enum loop_timer_part before = loop_timer_part(TURN_LOG);
     /* What was committed together is still being applied, piece by piece. With
      * more requests it would be ever more. */
     bool behind = engine->raft != NULL && raft_has_committed(engine->raft);
     bool more;
 
     engine_take_appended(engine);
-    turn_part(TURN_REQUESTS);
+    loop_timer_part(TURN_REQUESTS);
     if (!behind)
         engine_take_requests(engine);
-    turn_part(TURN_READS);
+    loop_timer_part(TURN_READS);
     engine_take_barriers(engine);
     engine_pump(engine);
-    turn_part(TURN_TASKS);
+    loop_timer_part(TURN_TASKS);
     more = engine_run_tasks(engine, TASKS_NS);
-    turn_part(before);
+    loop_timer_part(before);
     if (behind || more)
         wake_again(&engine->wake);
 }
@@ -149,7 +149,7 @@ static void engine_tick(uv_timer_t *timer)
     struct engine *engine = timer->data;
     uint64_t now_ns;
 
-    turn_part(TURN_DUTIES);
+    loop_timer_part(TURN_DUTIES);
     engine_check_sleep(engine);
     if (engine_may_tick(engine))
         raft_tick(engine->raft);
@@ -160,7 +160,7 @@ static void engine_tick(uv_timer_t *timer)
     check_by_clock(engine, now_ns);
     engine->hooks->tick(engine->arg, now_ns);
     engine_pump(engine);
-    turn_part(TURN_OTHER);
+    loop_timer_part(TURN_OTHER);
 }
 
 /* Member id, milliseconds, a counter: unique for as long as no member hands
@@ -185,7 +185,7 @@ void engine_start(struct engine *engine)
     CHECK(uv_timer_init(engine->loop, &engine->tick) == 0);
     engine->tick.data = engine;
     CHECK(uv_timer_start(&engine->tick, engine_tick, every_ms, every_ms) == 0);
-    engine_succession_open(engine);
+    engine_fast_failover_open(engine);
     engine->freshness.last_tick_ns = clock_mono_ns();
     engine->leadership.opened_ns = engine->freshness.last_tick_ns;
     engine_metrics_open(engine);
@@ -200,7 +200,7 @@ void engine_stop(struct engine *engine)
     atomic_store(&engine->stop_works, true);
     atomic_store(&engine->reads.free, false);
     uv_timer_stop(&engine->tick);
-    uv_timer_stop(&engine->succession.timer);
+    uv_timer_stop(&engine->fast_failover.timer);
     /* Those that are queued are refused, then those that wait. */
     engine_take_requests(engine);
     engine_take_barriers(engine);
@@ -262,7 +262,7 @@ void engine_close_handles(struct engine *engine, void (*ended)(void *arg))
     uv_handle_t *handles[] = {(uv_handle_t *)&engine->wake.poll,
                               (uv_handle_t *)&engine->wake.before_poll,
                               (uv_handle_t *)&engine->tick,
-                              (uv_handle_t *)&engine->succession.timer};
+                              (uv_handle_t *)&engine->fast_failover.timer};
 
     engine->ended = ended;
     engine->handles = sizeof(handles) / sizeof(handles[0]);

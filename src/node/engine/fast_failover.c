@@ -31,7 +31,7 @@ static uint64_t first_turn_ms(const struct engine *engine, uint64_t died)
 }
 
 /* Another one stands already, or leads; or the disk couldn't keep up. */
-static bool is_succession_over(const struct engine *engine)
+static bool is_fast_failover_over(const struct engine *engine)
 {
     struct raft_status status;
 
@@ -39,16 +39,17 @@ static bool is_succession_over(const struct engine *engine)
         return true;
     raft_status(engine->raft, &status);
     return status.leader != RAFT_NONE || status.role == RAFT_CANDIDATE ||
-           status.term != engine->succession.term || !engine_may_tick(engine);
+           status.term != engine->fast_failover.term ||
+           !engine_may_tick(engine);
 }
 
 static void on_turn_to_ask(uv_timer_t *timer)
 {
     struct engine *engine = timer->data;
 
-    if (is_succession_over(engine))
+    if (is_fast_failover_over(engine))
         return;
-    if (++engine->succession.tries < TRIES_MAX)
+    if (++engine->fast_failover.tries < TRIES_MAX)
         CHECK(uv_timer_start(timer, on_turn_to_ask,
                              (engine->conf.voters.count - 1) * turn_ms(engine),
                              0) == 0);
@@ -58,7 +59,7 @@ static void on_turn_to_ask(uv_timer_t *timer)
 
 void engine_died(struct engine *engine, uint64_t id)
 {
-    struct succession *s = &engine->succession;
+    struct fast_failover *s = &engine->fast_failover;
 
     if (engine_ends(engine) || engine->detached || engine->raft == NULL ||
         engine->role != RAFT_FOLLOWER || engine->leader != id)
@@ -76,8 +77,8 @@ void engine_died(struct engine *engine, uint64_t id)
     engine_pump(engine);
 }
 
-void engine_succession_open(struct engine *engine)
+void engine_fast_failover_open(struct engine *engine)
 {
-    CHECK(uv_timer_init(engine->loop, &engine->succession.timer) == 0);
-    engine->succession.timer.data = engine;
+    CHECK(uv_timer_init(engine->loop, &engine->fast_failover.timer) == 0);
+    engine->fast_failover.timer.data = engine;
 }

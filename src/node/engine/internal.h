@@ -108,7 +108,7 @@ bool engine_campaign_alone(struct engine *engine);
 
 /* ---- fast_failover.c ---- */
 
-void engine_succession_open(struct engine *engine);
+void engine_fast_failover_open(struct engine *engine);
 
 /* ---- metrics.c ---- */
 

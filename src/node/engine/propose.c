@@ -75,7 +75,7 @@ static void drop_entry(struct node_request *request)
     request->entry = NULL;
 }
 
-static void answer_request(struct node_request *request, int err)
+static void respond_to_request(struct node_request *request, int err)
 {
     drop_entry(request);
     request->err = err;
@@ -150,7 +150,7 @@ static struct node_request *take_proposals(struct engine *engine,
         struct node_request *next = request->next;
         if (request->only_term != 0 && (engine->role != RAFT_LEADER ||
                                         engine->term != request->only_term)) {
-            answer_request(request, ERR_NOT_LEADER);
+            respond_to_request(request, ERR_NOT_LEADER);
         } else {
             **last = request;
             *last = &request->next;
@@ -307,7 +307,7 @@ void engine_take_requests(struct engine *engine)
         int refuse = why_refused(engine, request, behind);
         queued = queued->next;
         if (refuse) {
-            answer_request(request, refuse);
+            respond_to_request(request, refuse);
             continue;
         }
         request->next = NULL;
@@ -329,7 +329,7 @@ void engine_propose_now(struct engine *engine, struct node_request *request)
     request->next = NULL;
     request->queued_ns = clock_mono_ns();
     if (engine_ends(engine))
-        answer_request(request, ERR_STOPPED);
+        respond_to_request(request, ERR_STOPPED);
     else if (engine->proposals.held != NULL || !may_propose(engine))
         hold_behind(engine, request, &request->next);
     else
@@ -427,7 +427,7 @@ static void expire_held(struct engine *engine, uint64_t now_ns)
         if (engine->proposals.held == NULL)
             engine->proposals.held_tail = &engine->proposals.held;
         metric_inc(engine->metrics.failed);
-        answer_request(request, ERR_DEADLINE);
+        respond_to_request(request, ERR_DEADLINE);
     }
 }
 
@@ -440,7 +440,7 @@ void engine_expire_requests(struct engine *engine, uint64_t now_ns)
         struct node_request *request = engine->proposals.waiting.first;
         waiting_remove(&engine->proposals.waiting, request);
         metric_inc(engine->metrics.failed);
-        answer_request(request, timeout_error(engine, request));
+        respond_to_request(request, timeout_error(engine, request));
     }
     expire_held(engine, now_ns);
 }
@@ -450,12 +450,12 @@ void engine_fail_requests(struct engine *engine, int err)
     while (engine->proposals.waiting.first != NULL) {
         struct node_request *request = engine->proposals.waiting.first;
         waiting_remove(&engine->proposals.waiting, request);
-        answer_request(request, err);
+        respond_to_request(request, err);
     }
     while (engine->proposals.held != NULL) {
         struct node_request *request = engine->proposals.held;
         engine->proposals.held = request->next;
-        answer_request(request, err);
+        respond_to_request(request, err);
     }
     engine->proposals.held_tail = &engine->proposals.held;
 }
@@ -475,8 +475,8 @@ struct node_request *engine_waiting(const struct engine *engine,
                : NULL;
 }
 
-void engine_answer_later(struct engine *engine, struct node_request *request,
-                         struct buf *body)
+void engine_respond_later(struct engine *engine, struct node_request *request,
+                          struct buf *body)
 {
     waiting_remove(&engine->proposals.waiting, request);
     drop_entry(request);
@@ -485,9 +485,9 @@ void engine_answer_later(struct engine *engine, struct node_request *request,
     *body = (struct buf){0};
 }
 
-void engine_answer(struct engine *engine, struct node_request *request, int err,
-                   struct buf *body)
+void engine_respond(struct engine *engine, struct node_request *request,
+                    int err, struct buf *body)
 {
-    engine_answer_later(engine, request, body);
-    answer_request(request, err);
+    engine_respond_later(engine, request, body);
+    respond_to_request(request, err);
 }

@@ -26,9 +26,9 @@ struct append {
     struct engine *engine;
     struct raft_append *asked; /* Raft's, and given back to it */
     bool failed;
-    struct append *riders;
-    struct append *next_rider;
-    struct append *last_rider; /* kept by the first */
+    struct append *coalesced;
+    struct append *next_coalesced;
+    struct append *last_coalesced; /* kept by the first */
 };
 
 /* ---- the log ---- */
@@ -55,13 +55,14 @@ static bool only_commit(const struct raft_append *append)
 }
 
 /* Thousands may come while one sync is slow. */
-static void add_rider(struct append **first, struct append *rider)
+static void add_coalesced_append(struct append **first,
+                                 struct append *coalesced)
 {
     if (*first == NULL)
-        *first = rider;
+        *first = coalesced;
     else
-        (*first)->last_rider->next_rider = rider;
-    (*first)->last_rider = rider;
+        (*first)->last_coalesced->next_coalesced = coalesced;
+    (*first)->last_coalesced = coalesced;
 }
 
 static void submit_append(struct engine *engine, struct raft_append *asked)
@@ -72,9 +73,10 @@ static void submit_append(struct engine *engine, struct raft_append *asked)
     append->engine = engine;
     append->asked = asked;
     if (only_commit(asked)) {
-        add_rider(engine->appends.last != NULL ? &engine->appends.last->riders
-                                               : &engine->appends.idle,
-                  append);
+        add_coalesced_append(engine->appends.last != NULL
+                                 ? &engine->appends.last->coalesced
+                                 : &engine->appends.idle,
+                             append);
         return;
     }
     batch->snapshot = asked->snapshot;
@@ -108,35 +110,35 @@ static void give_append_back(struct engine *engine, struct append *append,
     free(append);
 }
 
-static void finish_riders(struct engine *engine, struct append *rider,
-                          bool failed)
+static void finish_coalesced_appends(struct engine *engine,
+                                     struct append *coalesced, bool failed)
 {
-    while (rider != NULL) {
-        struct append *next = rider->next_rider;
-        give_append_back(engine, rider, failed);
-        rider = next;
+    while (coalesced != NULL) {
+        struct append *next = coalesced->next_coalesced;
+        give_append_back(engine, coalesced, failed);
+        coalesced = next;
     }
 }
 
 static void finish_append(struct engine *engine, struct append *append,
                           bool failed)
 {
-    struct append *riders = append->riders;
+    struct append *coalesced = append->coalesced;
 
     if (engine->appends.last == append)
         engine->appends.last = NULL;
     give_append_back(engine, append, failed);
     /* After the append they waited for: their responses may name its
      * entries. */
-    finish_riders(engine, riders, failed);
+    finish_coalesced_appends(engine, coalesced, failed);
 }
 
 static void finish_idle_appends(struct engine *engine)
 {
-    struct append *riders = engine->appends.idle;
+    struct append *coalesced = engine->appends.idle;
 
     engine->appends.idle = NULL;
-    finish_riders(engine, riders, false);
+    finish_coalesced_appends(engine, coalesced, false);
 }
 
 /* Appends are given back in order: those behind a snapshot that is being
@@ -150,9 +152,9 @@ static void take_back(struct engine *engine, struct append *append)
                 engine->raft == NULL;
 
     if (engine->appends.installed != NULL) {
-        append->next_rider = NULL;
+        append->next_coalesced = NULL;
         *engine->appends.behind_install_tail = append;
-        engine->appends.behind_install_tail = &append->next_rider;
+        engine->appends.behind_install_tail = &append->next_coalesced;
     } else if (append->asked->snapshot != NULL && !lost) {
         engine->appends.installed = append;
         engine->hooks->install(engine->arg, append->asked->snapshot);
@@ -184,7 +186,7 @@ void engine_installed(struct engine *engine, bool failed)
     engine->appends.behind_install = NULL;
     engine->appends.behind_install_tail = &engine->appends.behind_install;
     while (behind != NULL) {
-        struct append *next = behind->next_rider;
+        struct append *next = behind->next_coalesced;
         take_back(engine, behind);
         behind = next;
     }
@@ -295,7 +297,7 @@ static void carry_out_update(struct engine *engine, struct raft_update *update)
     if (update->message_count > 0)
         engine->hooks->send(engine->arg, update->messages,
                             update->message_count);
-    turn_part(TURN_LOG);
+    loop_timer_part(TURN_LOG);
     if (update->append != NULL)
         submit_append(engine, update->append);
 }
@@ -305,9 +307,9 @@ static void carry_out_update(struct engine *engine, struct raft_update *update)
 static void follow_committed(struct engine *engine,
                              const struct raft_update *update, uint64_t upto)
 {
-    turn_part(TURN_WATCH_FEED);
+    loop_timer_part(TURN_WATCH_FEED);
     engine->hooks->applied(engine->arg);
-    turn_part(TURN_READS);
+    loop_timer_part(TURN_READS);
     engine_reads_ready(engine, update->reads, update->read_count);
     raft_give_back(engine->raft, upto);
     raft_applied(engine->raft, upto);
@@ -318,7 +320,7 @@ static void follow_committed(struct engine *engine,
 void engine_pump(struct engine *engine)
 {
     struct raft_update update;
-    enum turn_part before;
+    enum loop_timer_part before;
     uint64_t upto;
     bool more = false;
 
@@ -330,12 +332,12 @@ void engine_pump(struct engine *engine)
         engine->detached)
         return;
     engine->pumping = true;
-    before = turn_part(TURN_RAFT);
+    before = loop_timer_part(TURN_RAFT);
     while (!engine->failed && !more && raft_has_update(engine->raft)) {
-        turn_part(TURN_RAFT);
+        loop_timer_part(TURN_RAFT);
         carry_out_update(engine, &update);
         if (update.committed_count > 0) {
-            turn_part(TURN_APPLY);
+            loop_timer_part(TURN_APPLY);
             upto = apply_committed(engine, &update);
             if (engine->failed)
                 break;
@@ -349,11 +351,11 @@ void engine_pump(struct engine *engine)
             engine_follow_leader(engine);
     }
     publish_status(engine);
-    turn_part(TURN_READS);
+    loop_timer_part(TURN_READS);
     engine_release_barriers(engine);
-    turn_part(TURN_SNAPSHOT);
+    loop_timer_part(TURN_SNAPSHOT);
     engine->hooks->idle(engine->arg);
-    turn_part(before);
+    loop_timer_part(before);
     engine->pumping = false;
     /* Thousands may be committed together. Heartbeats, votes and other clients'
      * requests come in between. */

@@ -48,8 +48,8 @@ void engine_await_index(struct engine *engine, struct node_barrier *barrier,
     queue_barrier(engine, barrier);
 }
 
-static void answer_list(struct engine *engine, struct node_barrier *barrier,
-                        int err)
+static void respond_list(struct engine *engine, struct node_barrier *barrier,
+                         int err)
 {
     while (barrier != NULL) {
         struct node_barrier *next = barrier->next;
@@ -117,7 +117,7 @@ void engine_take_barriers(struct engine *engine)
         refuse = refuse_barrier(engine, barrier);
         if (refuse) {
             barrier->next = NULL;
-            answer_list(engine, barrier, refuse);
+            respond_list(engine, barrier, refuse);
             continue;
         }
         barrier->timeout_ns = barrier->awaits ? now_ns + AWAIT_NS : timeout_ns;
@@ -170,7 +170,7 @@ void engine_release_barriers(struct engine *engine)
         barrier->next = ready;
         ready = barrier;
     }
-    answer_list(engine, ready, 0);
+    respond_list(engine, ready, 0);
 }
 
 static struct node_barrier *take_expired(struct node_barrier **list,
@@ -200,7 +200,7 @@ void engine_expire_barriers(struct engine *engine, uint64_t now_ns)
     for (struct node_barrier *b = expired; b != NULL; b = b->next)
         if (!b->awaits)
             metric_inc(engine->metrics.read_failed);
-    answer_list(engine, expired, ERR_TIMEOUT);
+    respond_list(engine, expired, ERR_TIMEOUT);
     /* Under the same id, so that a late answer to the first message counts. */
     if (engine->reads.round != NULL &&
         now_ns - engine->reads.round_started_ns > ROUND_RETRY_NS)
@@ -217,5 +217,5 @@ void engine_fail_barriers(struct engine *engine, int err)
     engine->reads.next = NULL;
     engine->reads.index = NULL;
     for (size_t i = 0; i < 3; i++)
-        answer_list(engine, lists[i], err);
+        respond_list(engine, lists[i], err);
 }

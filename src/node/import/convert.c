@@ -12,12 +12,12 @@
 struct conversion {
     struct store *store;
     const struct wal_contents *log;
-    const struct roster *history;
+    const struct membership *history;
 };
 
-static int tell_progress(void *arg, const struct snapshot_progress *at)
+static int report_progress(void *arg, const struct snapshot_progress *at)
 {
-    headway_at(arg, at->done, at->total, at->records);
+    progress_meter_at(arg, at->done, at->total, at->records);
     return 0;
 }
 
@@ -42,7 +42,7 @@ static int delete_removed(void *arg, struct bytes key, struct bytes value)
 
 /* In the form that etcd has them in: the cluster reads them from there as if
  * they had always been ours. */
-static void store_members(struct store *store, const struct roster *m)
+static void store_members(struct store *store, const struct membership *m)
 {
     char key[17];
 
@@ -79,7 +79,7 @@ static int replace_members(struct conversion *c)
     return err;
 }
 
-static int compare_roster(const void *a, const void *b)
+static int compare_membership(const void *a, const void *b)
 {
     const struct cluster_member *x = a;
     const struct cluster_member *y = b;
@@ -110,7 +110,7 @@ static void save_conf_state(struct cluster *cluster,
  * doesn't read its own record of it). */
 static int put_conf_state(struct conversion *c, struct errmsg *msg)
 {
-    const struct roster *history = c->history;
+    const struct membership *history = c->history;
     const struct cluster_member *members;
     struct cluster *cluster;
     size_t n;
@@ -125,7 +125,7 @@ static int put_conf_state(struct conversion *c, struct errmsg *msg)
         members = history->members;
         n = history->n;
         if (n > 1)
-            qsort(history->members, n, sizeof(members[0]), compare_roster);
+            qsort(history->members, n, sizeof(members[0]), compare_membership);
     }
     save_conf_state(cluster, members, n);
     cluster_close(cluster);
@@ -168,23 +168,23 @@ static int finish_conversion(struct conversion *c, const char *dir,
 }
 
 int import_convert(const struct database *db, const char *dir,
-                   const struct wal_contents *log, const struct roster *history,
-                   struct errmsg *msg)
+                   const struct wal_contents *log,
+                   const struct membership *history, struct errmsg *msg)
 {
     struct conversion c = {.log = log, .history = history};
-    struct headway headway;
+    struct progress_meter meter;
     struct snapshot_build build = {
         .file = {db->fd, db->path},
         .dir = dir,
-        .progress = tell_progress,
-        .arg = &headway,
+        .progress = report_progress,
+        .arg = &meter,
     };
     struct snapshot_info info;
     int err;
 
-    headway_begin(&headway, headway_way(HEADWAY_LOG),
-                  "taking over the database");
+    progress_meter_begin(&meter, progress_meter_style(PROGRESS_METER_LOG),
+                         "taking over the database");
     err = snapshot_build(&build, &info, msg);
-    headway_end(&headway);
+    progress_meter_end(&meter);
     return err == 0 ? finish_conversion(&c, dir, info.index, msg) : err;
 }

@@ -60,7 +60,7 @@ static bool find_name(const char *dir, uint64_t before, struct snap_name *best)
 }
 
 static int read_snap_file(const char *dir, const struct snap_name *name,
-                          struct roster *m, struct errmsg *msg)
+                          struct membership *m, struct errmsg *msg)
 {
     char *path = mem_printf("%s/%016" PRIx64 "-%016" PRIx64 ".snap", dir,
                             name->term, name->index);
@@ -90,12 +90,12 @@ static int read_snap_file(const char *dir, const struct snap_name *name,
 }
 
 static int replay_changes(const struct wal_contents *log, uint64_t index,
-                          struct roster *m, struct errmsg *msg)
+                          struct membership *m, struct errmsg *msg)
 {
     for (size_t i = 0; i < log->entry_count; i++) {
         if (log->entries[i].index > index)
             break;
-        if (roster_apply(m, &log->entries[i]) < 0)
+        if (membership_apply(m, &log->entries[i]) < 0)
             return err_set(msg, ERR_CORRUPT,
                            "entry %" PRIu64 " of the log can't be read",
                            log->entries[i].index);
@@ -108,7 +108,7 @@ static int replay_changes(const struct wal_contents *log, uint64_t index,
 static int apply_from(const struct import_config *config,
                       const struct snap_name *name,
                       const struct wal_contents *log, uint64_t index,
-                      struct roster *m, struct errmsg *msg)
+                      struct membership *m, struct errmsg *msg)
 {
     struct wal_options options = {.snapshot_limit = name->index};
     struct wal_contents longer;
@@ -128,7 +128,7 @@ static int apply_from(const struct import_config *config,
 
 int import_history(const struct import_config *config,
                    const struct wal_contents *log, uint64_t index, bool older,
-                   struct roster *m, struct errmsg *msg)
+                   struct membership *m, struct errmsg *msg)
 {
     char *dir = mem_printf("%s/member/snap", config->data_dir);
     uint64_t before = log->snapshot.index + 1;
@@ -141,7 +141,7 @@ int import_history(const struct import_config *config,
     /* From the newest on: each one damaged costs some more of the log. */
     while (err < 0 && err != ERR_UNSUPPORTED && find_name(dir, before, &name) &&
            (older || name.index == log->snapshot.index)) {
-        roster_close(m);
+        membership_close(m);
         err = read_snap_file(dir, &name, m, msg);
         if (err == 0)
             err = apply_from(config, &name, log, index, m, msg);

@@ -62,8 +62,8 @@ static int read_log(struct import *t, struct errmsg *msg)
 
 /* NULL in *found where the database's own members are the best that is known.
  * From 3.6 on they are right, but in what an older version has restored. */
-static int find_history(struct import *t, struct roster *m,
-                        const struct roster **found, struct errmsg *msg)
+static int find_history(struct import *t, struct membership *m,
+                        const struct membership **found, struct errmsg *msg)
 {
     bool old = t->db.info.version[0] == '\0';
     /* An older version wrote the members nowhere else, so that any of its files
@@ -102,8 +102,8 @@ static int move_in(struct import *t, struct errmsg *msg)
 static int import_database(struct import *t, struct errmsg *msg)
 {
     const struct snapshot_info *info = &t->db.info;
-    struct roster members = {0};
-    const struct roster *history = NULL;
+    struct membership members = {0};
+    const struct membership *history = NULL;
     uint64_t began = clock_mono_ns();
     /* What a crash has left half built. Not before the database is locked: else
      * it may be what another start is building. */
@@ -121,7 +121,7 @@ static int import_database(struct import *t, struct errmsg *msg)
         err = import_convert(&t->db, t->tmp, &t->log, history, msg);
     if (err == 0)
         err = move_in(t, msg);
-    roster_close(&members);
+    membership_close(&members);
     if (err < 0)
         (void)file_remove_tree(t->tmp, NULL);
     else
@@ -160,8 +160,9 @@ static int begins_anew(const struct import_config *config, bool *anew,
 
 /* With a store of ours etcd's database is the past, unless etcd has gone on with
  * it: then it has applied more. */
-static int look_around(const struct import_config *config, const char *own,
-                       struct found *found, struct errmsg *msg)
+static int inspect_directory(const struct import_config *config,
+                             const char *own, struct found *found,
+                             struct errmsg *msg)
 {
     bool anew = false;
     int err = 0;
@@ -183,7 +184,7 @@ static int import_if_needed(struct import *t, struct errmsg *msg)
 {
     char *own = import_db_path(t->config);
     struct found found = {.store = false};
-    int err = look_around(t->config, own, &found, msg);
+    int err = inspect_directory(t->config, own, &found, msg);
 
     if (err == 0 && (found.own || found.received))
         err = take_if_newer(t, &found, msg);

@@ -50,7 +50,7 @@ bool import_db_received(const struct import_config *config);
 
 /* ---- membership.c ---- */
 
-struct roster {
+struct membership {
     struct cluster_member *members;
     size_t n;
     uint64_t *removed;
@@ -58,22 +58,22 @@ struct roster {
     char *version; /* the cluster's; NULL: not known */
 };
 
-void roster_close(struct roster *m);
-struct cluster_member *roster_find(const struct roster *m, uint64_t id);
+void membership_close(struct membership *m);
+struct cluster_member *membership_find(const struct membership *m, uint64_t id);
 /* A member of that id, made if there is none. */
-struct cluster_member *roster_make(struct roster *m, uint64_t id);
-void roster_remove(struct roster *m, uint64_t id);
-void roster_set_version(struct roster *m, struct bytes version);
+struct cluster_member *membership_make(struct membership *m, uint64_t id);
+void membership_remove(struct membership *m, uint64_t id);
+void membership_set_version(struct membership *m, struct bytes version);
 
 /* Changes it as etcd does when it applies the entry; what etcd refuses is
  * passed over. ERR_CORRUPT. */
-int roster_apply(struct roster *m, const struct raft_entry *entry);
+int membership_apply(struct membership *m, const struct raft_entry *entry);
 
 /* ---- v2_store.c ---- */
 
 /* Reads the members out of the JSON of a v2 store. ERR_CORRUPT;
  * ERR_UNSUPPORTED: it holds keys of the v2 API. */
-int v2_store_read(struct bytes json, struct roster *m, struct errmsg *msg);
+int v2_store_read(struct bytes json, struct membership *m, struct errmsg *msg);
 
 /* ---- snap_file.c ---- */
 
@@ -90,15 +90,15 @@ int snap_file_read(struct bytes file, uint64_t *index, uint64_t *term,
  * API. */
 int import_history(const struct import_config *config,
                    const struct wal_contents *log, uint64_t index, bool older,
-                   struct roster *m, struct errmsg *msg);
+                   struct membership *m, struct errmsg *msg);
 
 /* ---- convert.c ---- */
 
 /* Builds the store in `dir`. `history` replaces the members that the database
  * has, if it isn't NULL. */
 int import_convert(const struct database *db, const char *dir,
-                   const struct wal_contents *log, const struct roster *history,
-                   struct errmsg *msg);
+                   const struct wal_contents *log,
+                   const struct membership *history, struct errmsg *msg);
 
 /* ---- note.c ---- */
 

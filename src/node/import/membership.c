@@ -17,17 +17,17 @@ enum {
     FIELDS_URLS = 2,
 };
 
-void roster_close(struct roster *m)
+void membership_close(struct membership *m)
 {
     for (size_t i = 0; i < m->n; i++)
         cluster_member_close(&m->members[i]);
     free(m->members);
     free(m->removed);
     free(m->version);
-    *m = (struct roster){0};
+    *m = (struct membership){0};
 }
 
-struct cluster_member *roster_find(const struct roster *m, uint64_t id)
+struct cluster_member *membership_find(const struct membership *m, uint64_t id)
 {
     for (size_t i = 0; i < m->n; i++)
         if (m->members[i].id == id)
@@ -35,9 +35,9 @@ struct cluster_member *roster_find(const struct roster *m, uint64_t id)
     return NULL;
 }
 
-struct cluster_member *roster_make(struct roster *m, uint64_t id)
+struct cluster_member *membership_make(struct membership *m, uint64_t id)
 {
-    struct cluster_member *member = roster_find(m, id);
+    struct cluster_member *member = membership_find(m, id);
 
     if (member != NULL)
         return member;
@@ -47,9 +47,9 @@ struct cluster_member *roster_make(struct roster *m, uint64_t id)
     return member;
 }
 
-static void roster_drop(struct roster *m, uint64_t id)
+static void membership_drop(struct membership *m, uint64_t id)
 {
-    struct cluster_member *member = roster_find(m, id);
+    struct cluster_member *member = membership_find(m, id);
 
     if (member == NULL)
         return;
@@ -58,7 +58,7 @@ static void roster_drop(struct roster *m, uint64_t id)
     *member = m->members[--m->n];
 }
 
-static bool was_removed(const struct roster *m, uint64_t id)
+static bool was_removed(const struct membership *m, uint64_t id)
 {
     for (size_t i = 0; i < m->n_removed; i++)
         if (m->removed[i] == id)
@@ -68,9 +68,9 @@ static bool was_removed(const struct roster *m, uint64_t id)
 
 /* Also one that isn't there: the v2 store lists the ids of those that left
  * long ago, which must not come back. */
-void roster_remove(struct roster *m, uint64_t id)
+void membership_remove(struct membership *m, uint64_t id)
 {
-    roster_drop(m, id);
+    membership_drop(m, id);
     if (was_removed(m, id))
         return;
     m->removed =
@@ -83,7 +83,7 @@ static char *copy_text(struct bytes b)
     return mem_printf("%.*s", (int)b.len, (const char *)b.data);
 }
 
-void roster_set_version(struct roster *m, struct bytes version)
+void membership_set_version(struct membership *m, struct bytes version)
 {
     free(m->version);
     m->version = copy_text(version);
@@ -102,7 +102,7 @@ static bool has_url(const struct cluster_member *member, const char *url)
 
 /* etcd refuses such a change when it is applied, so that it stands in the log
  * and has changed nothing. */
-static bool shares_url(const struct roster *m,
+static bool shares_url(const struct membership *m,
                        const struct cluster_member *changed)
 {
     for (size_t i = 0; i < m->n; i++) {
@@ -117,19 +117,20 @@ static bool shares_url(const struct roster *m,
 }
 
 /* Takes over `member`, or closes it. */
-static void roster_add(struct roster *m, struct cluster_member *member)
+static void membership_add(struct membership *m, struct cluster_member *member)
 {
-    if (roster_find(m, member->id) != NULL || shares_url(m, member)) {
+    if (membership_find(m, member->id) != NULL || shares_url(m, member)) {
         cluster_member_close(member);
         return;
     }
     /* The strings go with it. */
-    *roster_make(m, member->id) = *member;
+    *membership_make(m, member->id) = *member;
 }
 
-static void roster_update(struct roster *m, struct cluster_member *member)
+static void membership_update(struct membership *m,
+                              struct cluster_member *member)
 {
-    struct cluster_member *there = roster_find(m, member->id);
+    struct cluster_member *there = membership_find(m, member->id);
 
     if (there != NULL && !shares_url(m, member)) {
         char **urls = there->peer_urls;
@@ -150,37 +151,38 @@ static bool promotes(const struct raft_conf_change *cc)
                                          mark, sizeof(mark) - 1) != NULL;
 }
 
-static int roster_change(struct roster *m, const struct raft_conf_change *cc)
+static int membership_change(struct membership *m,
+                             const struct raft_conf_change *cc)
 {
     uint64_t id = cc->changes[0].node_id;
     struct cluster_member member = {0};
-    struct cluster_member *there = roster_find(m, id);
+    struct cluster_member *there = membership_find(m, id);
 
     /* An id is never used again. */
     if (was_removed(m, id))
         return 0;
     if (cc->changes[0].type == RAFT_CONF_REMOVE_NODE) {
         if (there != NULL)
-            roster_remove(m, id);
+            membership_remove(m, id);
         return 0;
     }
     if (cluster_member_read(cc->context, &member) < 0)
         return ERR_CORRUPT;
     member.id = id;
     if (cc->changes[0].type == RAFT_CONF_UPDATE_NODE) {
-        roster_update(m, &member);
+        membership_update(m, &member);
     } else if (promotes(cc)) {
         if (there != NULL)
             there->is_learner = false;
         cluster_member_close(&member);
     } else {
         member.is_learner = cc->changes[0].type == RAFT_CONF_ADD_LEARNER;
-        roster_add(m, &member);
+        membership_add(m, &member);
     }
     return 0;
 }
 
-static int apply_change(struct roster *m, const struct raft_entry *entry)
+static int apply_change(struct membership *m, const struct raft_entry *entry)
 {
     struct raft_conf_change cc;
     int err =
@@ -189,16 +191,16 @@ static int apply_change(struct roster *m, const struct raft_entry *entry)
     if (err < 0)
         return ERR_CORRUPT;
     /* etcd's server makes no others. */
-    return cc.change_count == 1 ? roster_change(m, &cc) : 0;
+    return cc.change_count == 1 ? membership_change(m, &cc) : 0;
 }
 
 /* ---- requests ---- */
 
 /* The fields that it has replace both, as in etcd. */
-static void set_attributes(struct roster *m, uint64_t id,
+static void set_attributes(struct membership *m, uint64_t id,
                            struct cluster_member *attributes)
 {
-    struct cluster_member *there = roster_find(m, id);
+    struct cluster_member *there = membership_find(m, id);
 
     if (there != NULL) {
         struct cluster_member old = *there;
@@ -211,12 +213,13 @@ static void set_attributes(struct roster *m, uint64_t id,
     cluster_member_close(attributes);
 }
 
-static int roster_apply_v2(struct roster *m, const struct cluster_v2 *v2)
+static int membership_apply_v2(struct membership *m,
+                               const struct cluster_v2 *v2)
 {
     struct cluster_member attributes = {0};
 
     if (v2->kind == CLUSTER_V2_VERSION)
-        roster_set_version(m, v2->value);
+        membership_set_version(m, v2->value);
     if (v2->kind != CLUSTER_V2_ATTRIBUTES)
         return 0;
     if (cluster_member_read(v2->value, &attributes) < 0)
@@ -254,7 +257,7 @@ static void read_fields(struct cluster_member *member, struct bytes data)
     }
 }
 
-static void apply_attributes(struct roster *m, struct bytes data)
+static void apply_attributes(struct membership *m, struct bytes data)
 {
     struct pb_reader r = {data.data, data.data + data.len};
     struct cluster_member attributes = {0};
@@ -270,17 +273,17 @@ static void apply_attributes(struct roster *m, struct bytes data)
     set_attributes(m, id, &attributes);
 }
 
-static void apply_version(struct roster *m, struct bytes data)
+static void apply_version(struct membership *m, struct bytes data)
 {
     struct pb_reader r = {data.data, data.data + data.len};
     struct pb_field f;
 
     while (pb_next(&r, &f) > 0)
         if (f.number == VERSION_TEXT && f.wire == PB_LEN)
-            roster_set_version(m, f.bytes);
+            membership_set_version(m, f.bytes);
 }
 
-int roster_apply(struct roster *m, const struct raft_entry *entry)
+int membership_apply(struct membership *m, const struct raft_entry *entry)
 {
     struct bytes payload = bytes_of(entry->data, entry->len);
     struct pb_reader r = {entry->data, entry->data + entry->len};
@@ -293,7 +296,7 @@ int roster_apply(struct roster *m, const struct raft_entry *entry)
     /* Up to 3.5 the same came as requests of the v2 API. */
     v2 = cluster_v2_read(payload);
     if (v2.kind != CLUSTER_V2_NONE)
-        return roster_apply_v2(m, &v2);
+        return membership_apply_v2(m, &v2);
     while ((err = pb_next(&r, &f)) > 0) {
         if (f.number == REQUEST_VERSION && f.wire == PB_LEN)
             apply_version(m, f.bytes);

@@ -43,7 +43,7 @@ static bool read_member_id(const char *text, uint64_t *id)
     return *text != '\0' && *end == '\0';
 }
 
-static int read_member(struct roster *m, uint64_t id, json_object *node)
+static int read_member(struct membership *m, uint64_t id, json_object *node)
 {
     struct cluster_member member = {0};
     struct bytes raft = value_of(child(node, "raftAttributes"));
@@ -58,11 +58,11 @@ static int read_member(struct roster *m, uint64_t id, json_object *node)
         return ERR_CORRUPT;
     }
     member.id = id;
-    *roster_make(m, id) = member;
+    *membership_make(m, id) = member;
     return 0;
 }
 
-static int read_members(struct roster *m, json_object *members)
+static int read_members(struct membership *m, json_object *members)
 {
     uint64_t id;
 
@@ -70,14 +70,14 @@ static int read_members(struct roster *m, json_object *members)
         return 0;
     json_object_object_foreach(members, name, node)
     {
-        if (!read_member_id(name, &id) || roster_find(m, id) != NULL ||
+        if (!read_member_id(name, &id) || membership_find(m, id) != NULL ||
             read_member(m, id, node) < 0)
             return ERR_CORRUPT;
     }
     return 0;
 }
 
-static int read_removed(struct roster *m, json_object *removed)
+static int read_removed(struct membership *m, json_object *removed)
 {
     uint64_t id;
 
@@ -88,12 +88,13 @@ static int read_removed(struct roster *m, json_object *removed)
         (void)node;
         if (!read_member_id(name, &id))
             return ERR_CORRUPT;
-        roster_remove(m, id);
+        membership_remove(m, id);
     }
     return 0;
 }
 
-static int read_tree(json_object *root, struct roster *m, struct errmsg *msg)
+static int read_tree(json_object *root, struct membership *m,
+                     struct errmsg *msg)
 {
     json_object *cluster = child(root, "0");
     json_object *keys = children_of(child(root, "1"));
@@ -114,11 +115,11 @@ static int read_tree(json_object *root, struct roster *m, struct errmsg *msg)
         return err_set(msg, err, "the members in the v2 store are damaged");
     version = value_of(child(cluster, "version"));
     if (version.len > 0)
-        roster_set_version(m, version);
+        membership_set_version(m, version);
     return 0;
 }
 
-int v2_store_read(struct bytes json, struct roster *m, struct errmsg *msg)
+int v2_store_read(struct bytes json, struct membership *m, struct errmsg *msg)
 {
     json_object *store = json_read_deep(json, json_type_object, DEPTH_MAX);
     json_object *root = json_member(store, "Root", json_type_object);

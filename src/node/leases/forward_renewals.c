@@ -17,7 +17,7 @@
 /* etcdserverpb.LeaseKeepAliveRequest and Response (proto/rpc_lease.proto). */
 enum { KEEP_ALIVE_ID = 1, ALIVE_ID = 2, ALIVE_TTL = 3 };
 #define KEEP_ALIVE_MAX 11
-#define ALIVE_ANSWER_MAX ((size_t)64 << 10)
+#define ALIVE_RESPONSE_MAX ((size_t)64 << 10)
 
 /* ---- one lease a message ---- */
 
@@ -59,8 +59,8 @@ static int read_alive(struct bytes body, struct node_kept *kept)
     return err == 0 && got == kept->id ? 0 : ERR_MALFORMED;
 }
 
-static bool one_answered(struct forward *forward, unsigned status,
-                         struct bytes body)
+static bool one_responded(struct forward *forward, unsigned status,
+                          struct bytes body)
 {
     struct node_renewal *renewal = forward->arg;
     struct node_kept *kept = &renewal->kept[renewal->renewed];
@@ -89,10 +89,10 @@ static void pass_on_one(struct node_renewal *renewal)
 
     forward->body.len = (size_t)(end - at);
     forward->content_type = "application/protobuf";
-    forward->answer_max = ALIVE_ANSWER_MAX;
+    forward->response_max = ALIVE_RESPONSE_MAX;
     forward->arg = renewal;
     forward->local = renew_local;
-    forward->answered = one_answered;
+    forward->responded = one_responded;
     forward->failed = one_failed;
     renewal->forward = forward;
     forward_start(forward);
@@ -161,7 +161,7 @@ static bool many_local(struct forward *forward)
     return true;
 }
 
-static void read_answers(struct node_renewal *renewal, struct bytes body)
+static void read_responses(struct node_renewal *renewal, struct bytes body)
 {
     const uint8_t *at = body.data + renewal->place;
 
@@ -170,8 +170,8 @@ static void read_answers(struct node_renewal *renewal, struct bytes body)
     pass_on_next(renewal);
 }
 
-static bool many_answered(struct forward *forward, unsigned status,
-                          struct bytes body)
+static bool many_responded(struct forward *forward, unsigned status,
+                           struct bytes body)
 {
     struct leases *leases = forward->arg;
 
@@ -186,7 +186,7 @@ static bool many_answered(struct forward *forward, unsigned status,
         if (status == 404)
             take_one_by_one(renewal);
         else
-            read_answers(renewal, body);
+            read_responses(renewal, body);
     }
     leases->asking = false;
     send_message(leases);
@@ -241,10 +241,10 @@ static void send_message(struct leases *leases)
     forward = forward_new(leases->members, "POST", "/chorad/leases");
     fill_message(leases, forward);
     forward->content_type = "application/octet-stream";
-    forward->answer_max = LEASES_MESSAGE_MAX;
+    forward->response_max = LEASES_MESSAGE_MAX;
     forward->arg = leases;
     forward->local = many_local;
-    forward->answered = many_answered;
+    forward->responded = many_responded;
     forward->failed = many_failed;
     forward_start(forward);
 }

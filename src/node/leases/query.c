@@ -6,7 +6,7 @@
 #include "lease.pb-c.h"
 
 /* It may name every key of the lease (source: etcd). */
-#define INFO_ANSWER_MAX ((size_t)100 << 20)
+#define INFO_RESPONSE_MAX ((size_t)100 << 20)
 
 static int ask_lessor_info(const struct leases *leases,
                            struct node_lease_query *query)
@@ -35,7 +35,7 @@ static void finish_query(struct node_lease_query *query, int err)
     query->done(query);
 }
 
-static void look_confirmed(struct node_barrier *barrier)
+static void query_confirmed(struct node_barrier *barrier)
 {
     struct node_lease_query *query =
         container_of(barrier, struct node_lease_query, barrier);
@@ -52,7 +52,7 @@ static void look_confirmed(struct node_barrier *barrier)
 void leases_query_here(struct leases *leases, struct node_lease_query *query)
 {
     query->leases = leases;
-    query->barrier.done = look_confirmed;
+    query->barrier.done = query_confirmed;
     engine_barrier(leases->engine, &query->barrier);
 }
 
@@ -77,10 +77,10 @@ static bool query_local(struct forward *forward)
 
 static int read_lease_info(struct node_lease_query *query, struct bytes body)
 {
-    const Leasepb__LeaseInternalResponse *answer = (const void *)codec_unpack(
+    const Leasepb__LeaseInternalResponse *response = (const void *)codec_unpack(
         &leasepb__lease_internal_response__descriptor, query->arena, body);
     const Etcdserverpb__LeaseTimeToLiveResponse *info =
-        answer != NULL ? answer->leasetimetoliveresponse : NULL;
+        response != NULL ? response->leasetimetoliveresponse : NULL;
 
     if (info == NULL || info->id != query->id)
         return ERR_MALFORMED;
@@ -97,8 +97,8 @@ static int read_lease_info(struct node_lease_query *query, struct bytes body)
     return 0;
 }
 
-static bool query_answered(struct forward *forward, unsigned status,
-                           struct bytes body)
+static bool query_responded(struct forward *forward, unsigned status,
+                            struct bytes body)
 {
     struct node_lease_query *query = forward->arg;
 
@@ -130,10 +130,10 @@ static void forward_query(struct node_lease_query *query)
     request.leasetimetoliverequest = &inner;
     codec_pack(&forward->body, &request.base);
     forward->content_type = "application/protobuf";
-    forward->answer_max = INFO_ANSWER_MAX;
+    forward->response_max = INFO_RESPONSE_MAX;
     forward->arg = query;
     forward->local = query_local;
-    forward->answered = query_answered;
+    forward->responded = query_responded;
     forward->failed = query_failed;
     query->forward = forward;
     forward_start(forward);

@@ -6,7 +6,7 @@
 
 struct compaction {
     struct internal_request own;
-    struct upkeep *upkeep;
+    struct maintenance *maintenance;
 };
 
 static void auto_compacted(struct node_request *request)
@@ -15,7 +15,7 @@ static void auto_compacted(struct node_request *request)
         container_of(internal_request_done(request), struct compaction, own);
     bool ok = request->err == 0 || request->err == ERR_COMPACTED;
 
-    compactor_done(c->upkeep->compactor, ok);
+    compactor_done(c->maintenance->compactor, ok);
     if (ok)
         log_info("completed auto compaction");
     else if (request->err != ERR_STOPPED)
@@ -24,20 +24,20 @@ static void auto_compacted(struct node_request *request)
     free(c);
 }
 
-void upkeep_auto_compact(struct upkeep *upkeep, uint64_t now_ns)
+void maintenance_auto_compact(struct maintenance *maintenance, uint64_t now_ns)
 {
     Etcdserverpb__CompactionRequest req =
         ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     struct compaction *c;
 
-    req.revision = compactor_due(upkeep->compactor, now_ns,
-                                 mvcc_revision(upkeep->domain->mvcc));
+    req.revision = compactor_due(maintenance->compactor, now_ns,
+                                 mvcc_revision(maintenance->domain->mvcc));
     /* Followers note revisions as well, to go on with when they lead. */
-    if (req.revision <= 0 || upkeep->engine->role != RAFT_LEADER)
+    if (req.revision <= 0 || maintenance->engine->role != RAFT_LEADER)
         return;
     log_info("starting auto compaction", LOG_I64("revision", req.revision));
     c = mem_zalloc(sizeof(*c));
-    c->upkeep = upkeep;
-    engine_propose_awaited(upkeep->engine, &c->own, REQUEST_COMPACTION,
+    c->maintenance = maintenance;
+    engine_propose_awaited(maintenance->engine, &c->own, REQUEST_COMPACTION,
                            &req.base, auto_compacted);
 }

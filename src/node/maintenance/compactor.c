@@ -7,7 +7,7 @@
 #define HOUR_NS UINT64_C(3600000000000)
 #define REVISION_EVERY_NS UINT64_C(300000000000)
 /* A periodic compactor looks ten times an interval. */
-#define LOOKS 10
+#define CHECKS 10
 
 /* Periodic: revisions are noted LOOKS times an interval (the retention, or an
  * hour if that is shorter), and the one that is as old as the retention is
@@ -46,7 +46,7 @@ struct compactor *compactor_new(enum node_compact_mode mode, int64_t retention,
     if (mode == NODE_COMPACT_PERIODIC) {
         c->interval_ns = period < HOUR_NS ? period : HOUR_NS;
         c->first_ns = period;
-        c->every_ns = c->interval_ns / LOOKS ? c->interval_ns / LOOKS : 1;
+        c->every_ns = c->interval_ns / CHECKS ? c->interval_ns / CHECKS : 1;
         c->cap = (size_t)(period / c->every_ns) + 1;
         c->revs = mem_alloc((c->cap + 1) * sizeof(int64_t));
         c->next_ns = now_ns; /* the first revision is noted at once */

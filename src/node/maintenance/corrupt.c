@@ -14,11 +14,11 @@
 #include <stdlib.h>
 
 #define HASHES_MAX 10
-#define ANSWER_MAX ((size_t)4096)
+#define RESPONSE_MAX ((size_t)4096)
 #define PATH "/members/hashkv"
 
 struct corrupt_check {
-    struct upkeep *upkeep;
+    struct maintenance *maintenance;
     bool compacted; /* of stored hashes */
     struct node_work work;
     struct node_barrier barrier;
@@ -32,75 +32,76 @@ struct corrupt_check {
 
     struct ask_all ask;
     struct buf body; /* the question */
-    struct corrupt_answer *answers;
+    struct corrupt_response *responses;
     size_t n;
 };
 
 static void end_check(struct corrupt_check *c)
 {
-    struct upkeep *upkeep = c->upkeep;
+    struct maintenance *maintenance = c->maintenance;
 
     if (c->compacted)
-        upkeep->compact_check = NULL;
+        maintenance->compact_check = NULL;
     else
-        upkeep->corrupt_check = NULL;
+        maintenance->corrupt_check = NULL;
     buf_close(&c->body);
-    free(c->answers);
+    free(c->responses);
     free(c);
 }
 
 static bool check_goes_on(const struct corrupt_check *c)
 {
-    const struct upkeep *upkeep = c->upkeep;
+    const struct maintenance *maintenance = c->maintenance;
 
-    return upkeep->engine->role == RAFT_LEADER && !engine_ends(upkeep->engine);
+    return maintenance->engine->role == RAFT_LEADER &&
+           !engine_ends(maintenance->engine);
 }
 
-static void raise_corrupt_alarm(struct upkeep *upkeep, uint64_t id)
+static void raise_corrupt_alarm(struct maintenance *maintenance, uint64_t id)
 {
     Etcdserverpb__AlarmRequest req = ETCDSERVERPB__ALARM_REQUEST__INIT;
 
     req.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
     req.memberid = id;
     req.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
-    engine_propose_internal(upkeep->engine, REQUEST_ALARM, &req.base, 0);
+    engine_propose_internal(maintenance->engine, REQUEST_ALARM, &req.base, 0);
 }
 
 /* ---- asking the others ---- */
 
-static void hash_answered(struct ask_all *ask, uint64_t id, int err,
-                          unsigned status, struct bytes body)
+static void hash_responded(struct ask_all *ask, uint64_t id, int err,
+                           unsigned status, struct bytes body)
 {
     struct corrupt_check *c = container_of(ask, struct corrupt_check, ask);
-    struct corrupt_answer *answer = c->answers;
+    struct corrupt_response *response = c->responses;
 
-    while (answer->id != id)
-        answer++;
-    if (err < 0 || status != 200 || corrupt_read_answer(body, answer) < 0)
+    while (response->id != id)
+        response++;
+    if (err < 0 || status != 200 || corrupt_read_response(body, response) < 0)
         log_warn("failed hash kv request",
-                 LOG_HEX("local-member-id", c->upkeep->domain->member_id),
+                 LOG_HEX("local-member-id", c->maintenance->domain->member_id),
                  LOG_HEX("remote-peer-id", id),
                  LOG_I64("requested-revision", c->before.hash_rev),
                  LOG_U64("status", err < 0 ? 0 : status),
                  LOG_STR("error", err < 0 ? err_text(err) : ""));
 }
 
-static void all_answered(struct ask_all *ask);
+static void all_responded(struct ask_all *ask);
 
 static void ask_for_hashes(struct corrupt_check *c)
 {
-    struct members *members = c->upkeep->members;
+    struct members *members = c->maintenance->members;
     size_t n;
     const struct cluster_member *m =
         cluster_members(members->domain->cluster, &n);
 
     /* In the members' order, whichever answers first: of several that differ
      * the first is named. */
-    c->answers = mem_realloc(c->answers, (n + 1) * sizeof(*c->answers));
+    c->responses = mem_realloc(c->responses, (n + 1) * sizeof(*c->responses));
     c->n = 0;
     for (size_t i = 0; i < n; i++)
         if (m[i].id != members->domain->member_id)
-            c->answers[c->n++] = (struct corrupt_answer){.id = m[i].id};
+            c->responses[c->n++] = (struct corrupt_response){.id = m[i].id};
     c->body.len = 0;
     corrupt_put_request(&c->body, c->before.hash_rev);
     c->ask = (struct ask_all){
@@ -108,9 +109,9 @@ static void ask_for_hashes(struct corrupt_check *c)
         .path = PATH,
         .content_type = "application/json",
         .body = bytes_of(c->body.data, c->body.len),
-        .answer_max = ANSWER_MAX,
-        .answered = hash_answered,
-        .ended = all_answered,
+        .response_max = RESPONSE_MAX,
+        .responded = hash_responded,
+        .ended = all_responded,
     };
     members_ask_all(members, &c->ask);
 }
@@ -121,15 +122,15 @@ static void hash_before(struct node_work *work)
 {
     struct corrupt_check *c = container_of(work, struct corrupt_check, work);
 
-    c->err = mvcc_hash_kv(c->upkeep->domain->mvcc, 0, &c->before);
+    c->err = mvcc_hash_kv(c->maintenance->domain->mvcc, 0, &c->before);
 }
 
 static void hash_after(struct node_work *work)
 {
     struct corrupt_check *c = container_of(work, struct corrupt_check, work);
 
-    c->err = mvcc_hash_kv(c->upkeep->domain->mvcc, 0, &c->after);
-    c->revision = mvcc_revision(c->upkeep->domain->mvcc);
+    c->err = mvcc_hash_kv(c->maintenance->domain->mvcc, 0, &c->after);
+    c->revision = mvcc_revision(c->maintenance->domain->mvcc);
 }
 
 static void hashed_before(struct node_work *work)
@@ -145,7 +146,7 @@ static void hashed_before(struct node_work *work)
 static void hashed_after(struct node_work *work)
 {
     struct corrupt_check *c = container_of(work, struct corrupt_check, work);
-    struct upkeep *upkeep = c->upkeep;
+    struct maintenance *maintenance = c->maintenance;
     struct corrupt_view own;
     uint64_t id;
 
@@ -153,15 +154,15 @@ static void hashed_after(struct node_work *work)
         end_check(c);
         return;
     }
-    own = (struct corrupt_view){upkeep->domain->member_id, c->before, c->after,
-                                c->revision};
-    if (corrupt_find(&own, c->answers, c->n, &id)) {
+    own = (struct corrupt_view){maintenance->domain->member_id, c->before,
+                                c->after, c->revision};
+    if (corrupt_find(&own, c->responses, c->n, &id)) {
         log_error("found hash mismatch between members",
                   LOG_HEX("member-id", id),
                   LOG_I64("revision", c->before.hash_rev),
                   LOG_I64("compact-revision", c->before.compact_rev),
                   LOG_U64("leader-hash", c->before.hash));
-        raise_corrupt_alarm(upkeep, id);
+        raise_corrupt_alarm(maintenance, id);
     }
     log_info("finished peer corruption check",
              LOG_U64("number-of-peers-checked", c->n));
@@ -183,19 +184,19 @@ static void hash_again(struct node_barrier *barrier)
     c->work.run = hash_after;
     c->work.done = hashed_after;
     c->work.slow = true;
-    engine_work(c->upkeep->engine, &c->work);
+    engine_work(c->maintenance->engine, &c->work);
 }
 
-static void start_full(struct upkeep *upkeep)
+static void start_full(struct maintenance *maintenance)
 {
     struct corrupt_check *c = mem_zalloc(sizeof(*c));
 
-    c->upkeep = upkeep;
-    upkeep->corrupt_check = c;
+    c->maintenance = maintenance;
+    maintenance->corrupt_check = c;
     c->work.run = hash_before;
     c->work.done = hashed_before;
     c->work.slow = true;
-    engine_work(upkeep->engine, &c->work);
+    engine_work(maintenance->engine, &c->work);
 }
 
 /* ---- what is stored with compactions ---- */
@@ -203,8 +204,8 @@ static void start_full(struct upkeep *upkeep)
 /* The newest that has not been compared yet. */
 static void next_stored(struct corrupt_check *c)
 {
-    if (c->n_stored == 0 ||
-        c->stored[c->n_stored - 1].hash_rev <= c->upkeep->compact_checked_rev) {
+    if (c->n_stored == 0 || c->stored[c->n_stored - 1].hash_rev <=
+                                c->maintenance->compact_checked_rev) {
         log_info("finished compaction hash check");
         end_check(c);
         return;
@@ -215,14 +216,15 @@ static void next_stored(struct corrupt_check *c)
 
 static void judge_stored(struct corrupt_check *c)
 {
-    struct upkeep *upkeep = c->upkeep;
+    struct maintenance *maintenance = c->maintenance;
     uint64_t *ids = mem_alloc((c->n + 1) * sizeof(*ids));
     size_t n;
-    enum corrupt_verdict verdict = corrupt_compare(
-        upkeep->domain->member_id, &c->before, c->answers, c->n, ids, &n);
+    enum corrupt_verdict verdict =
+        corrupt_compare(maintenance->domain->member_id, &c->before,
+                        c->responses, c->n, ids, &n);
 
     if (verdict == CORRUPT_ALL_EQUAL)
-        upkeep->compact_checked_rev = c->before.hash_rev;
+        maintenance->compact_checked_rev = c->before.hash_rev;
     if (verdict == CORRUPT_ANY) {
         ids[0] = 0;
         n = 1;
@@ -233,7 +235,7 @@ static void judge_stored(struct corrupt_check *c)
                   LOG_I64("leader-revision", c->before.hash_rev),
                   LOG_I64("leader-compact-revision", c->before.compact_rev),
                   LOG_U64("leader-hash", c->before.hash));
-        raise_corrupt_alarm(upkeep, ids[i]);
+        raise_corrupt_alarm(maintenance, ids[i]);
     }
     free(ids);
     /* Some have compacted elsewhere or not at all: an older hash may be one
@@ -246,18 +248,18 @@ static void judge_stored(struct corrupt_check *c)
     end_check(c);
 }
 
-static void start_stored(struct upkeep *upkeep)
+static void start_stored(struct maintenance *maintenance)
 {
     struct corrupt_check *c = mem_zalloc(sizeof(*c));
 
-    c->upkeep = upkeep;
+    c->maintenance = maintenance;
     c->compacted = true;
-    upkeep->compact_check = c;
-    c->n_stored = mvcc_hashes(upkeep->domain->mvcc, c->stored, HASHES_MAX);
+    maintenance->compact_check = c;
+    c->n_stored = mvcc_hashes(maintenance->domain->mvcc, c->stored, HASHES_MAX);
     next_stored(c);
 }
 
-static void all_answered(struct ask_all *ask)
+static void all_responded(struct ask_all *ask)
 {
     struct corrupt_check *c = container_of(ask, struct corrupt_check, ask);
 
@@ -267,7 +269,7 @@ static void all_answered(struct ask_all *ask)
         judge_stored(c);
     } else {
         c->barrier.done = hash_again;
-        engine_barrier(c->upkeep->engine, &c->barrier);
+        engine_barrier(c->maintenance->engine, &c->barrier);
     }
 }
 
@@ -284,42 +286,48 @@ static bool is_due(uint64_t *due_ns, uint64_t every_ns, uint64_t now_ns)
     return due;
 }
 
-void upkeep_check_corruption(struct upkeep *upkeep, uint64_t now_ns)
+void maintenance_check_corruption(struct maintenance *maintenance,
+                                  uint64_t now_ns)
 {
-    const struct node_config *config = upkeep->config;
+    const struct node_config *config = maintenance->config;
 
     if (config->corrupt_check_ns > 0 &&
-        is_due(&upkeep->corrupt_due_ns, config->corrupt_check_ns, now_ns) &&
-        upkeep->engine->role == RAFT_LEADER && upkeep->corrupt_check == NULL)
-        start_full(upkeep);
+        is_due(&maintenance->corrupt_due_ns, config->corrupt_check_ns,
+               now_ns) &&
+        maintenance->engine->role == RAFT_LEADER &&
+        maintenance->corrupt_check == NULL)
+        start_full(maintenance);
     if (config->compact_check_ns > 0 &&
-        is_due(&upkeep->compact_due_ns, config->compact_check_ns, now_ns) &&
-        upkeep->engine->role == RAFT_LEADER && upkeep->compact_check == NULL)
-        start_stored(upkeep);
+        is_due(&maintenance->compact_due_ns, config->compact_check_ns,
+               now_ns) &&
+        maintenance->engine->role == RAFT_LEADER &&
+        maintenance->compact_check == NULL)
+        start_stored(maintenance);
 }
 
 /* ---- before a start ---- */
 
-static void ask_peer(const struct upkeep *upkeep,
+static void ask_peer(const struct maintenance *maintenance,
                      const struct cluster_member *member, struct bytes request,
-                     struct corrupt_answer *answer)
+                     struct corrupt_response *response)
 {
-    uint64_t timeout_ms = engine_timeout_ns(upkeep->engine) / 1000000;
+    uint64_t timeout_ms = engine_timeout_ns(maintenance->engine) / 1000000;
 
-    for (char **url = member->peer_urls; *url != NULL && !answer->known;
+    for (char **url = member->peer_urls; *url != NULL && !response->known;
          url++) {
         struct errmsg why = {""};
         struct peer_fetch f = {.url = *url,
-                               .tls = upkeep->config->peer_tls,
+                               .tls = maintenance->config->peer_tls,
                                .path = PATH,
                                .request = request,
                                .timeout_ms = timeout_ms,
-                               .answer_max = ANSWER_MAX};
+                               .response_max = RESPONSE_MAX};
         int err = peer_fetch(&f, &why);
 
         if (err < 0 || f.status != 200 ||
-            f.cluster_id != upkeep->domain->cluster_id ||
-            corrupt_read_answer(bytes_of(f.body.data, f.body.len), answer) < 0)
+            f.cluster_id != maintenance->domain->cluster_id ||
+            corrupt_read_response(bytes_of(f.body.data, f.body.len), response) <
+                0)
             log_warn("cannot fetch hash from remote peer",
                      LOG_HEX("remote-peer-id", member->id),
                      LOG_STR("remote-peer-endpoint", *url),
@@ -328,42 +336,44 @@ static void ask_peer(const struct upkeep *upkeep,
     }
 }
 
-int upkeep_check_initially(struct upkeep *upkeep, struct errmsg *msg)
+int maintenance_check_initially(struct maintenance *maintenance,
+                                struct errmsg *msg)
 {
     struct mvcc_hash own;
     struct buf request = {0};
     size_t differing = 0;
     size_t n;
     const struct cluster_member *m =
-        cluster_members(upkeep->domain->cluster, &n);
-    int err = mvcc_hash_kv(upkeep->domain->mvcc, 0, &own);
+        cluster_members(maintenance->domain->cluster, &n);
+    int err = mvcc_hash_kv(maintenance->domain->mvcc, 0, &own);
 
     if (err < 0)
         return err_set(msg, err, "hashing what is stored: %s", err_text(err));
     log_info("starting initial corruption check",
-             LOG_HEX("local-member-id", upkeep->domain->member_id));
+             LOG_HEX("local-member-id", maintenance->domain->member_id));
     corrupt_put_request(&request, own.hash_rev);
     for (size_t i = 0; i < n; i++) {
-        struct corrupt_answer answer = {.id = m[i].id};
+        struct corrupt_response response = {.id = m[i].id};
 
-        if (m[i].id == upkeep->domain->member_id)
+        if (m[i].id == maintenance->domain->member_id)
             continue;
-        ask_peer(upkeep, &m[i], bytes_of(request.data, request.len), &answer);
-        if (!corrupt_differs(&own, &answer))
+        ask_peer(maintenance, &m[i], bytes_of(request.data, request.len),
+                 &response);
+        if (!corrupt_differs(&own, &response))
             continue;
         log_warn("found different hash values from remote peer",
                  LOG_HEX("remote-peer-id", m[i].id),
                  LOG_I64("revision", own.hash_rev),
                  LOG_U64("local-member-hash", own.hash),
-                 LOG_U64("remote-peer-hash", answer.hash.hash));
+                 LOG_U64("remote-peer-hash", response.hash.hash));
         differing++;
     }
     buf_close(&request);
     if (differing > 0)
         return err_set(msg, ERR_CORRUPT,
                        "%" PRIx64 " found data inconsistency with peers",
-                       upkeep->domain->member_id);
+                       maintenance->domain->member_id);
     log_info("initial corruption checking passed; no corruption",
-             LOG_HEX("local-member-id", upkeep->domain->member_id));
+             LOG_HEX("local-member-id", maintenance->domain->member_id));
     return 0;
 }

@@ -15,17 +15,17 @@ void corrupt_put_request(struct buf *out, int64_t revision)
         buf_printf(out, "{\"revision\":%" PRId64 "}", revision);
 }
 
-int corrupt_read_answer(struct bytes body, struct corrupt_answer *answer)
+int corrupt_read_response(struct bytes body, struct corrupt_response *response)
 {
     json_object *obj = json_read(body, json_type_object);
     json_object *header = json_member(obj, "header", json_type_object);
 
     if (header != NULL) {
-        answer->revision = json_int64(header, "revision");
-        answer->hash.hash = (uint32_t)json_int64(obj, "hash");
-        answer->hash.compact_rev = json_int64(obj, "compact_revision");
-        answer->hash.hash_rev = json_int64(obj, "hash_revision");
-        answer->known = true;
+        response->revision = json_int64(header, "revision");
+        response->hash.hash = (uint32_t)json_int64(obj, "hash");
+        response->hash.compact_rev = json_int64(obj, "compact_revision");
+        response->hash.hash_rev = json_int64(obj, "hash_revision");
+        response->known = true;
     }
     json_object_put(obj);
     return header != NULL ? 0 : ERR_INVALID;
@@ -34,14 +34,15 @@ int corrupt_read_answer(struct bytes body, struct corrupt_answer *answer)
 /* ---- judging ---- */
 
 bool corrupt_differs(const struct mvcc_hash *own,
-                     const struct corrupt_answer *answer)
+                     const struct corrupt_response *response)
 {
-    return answer->known && answer->hash.compact_rev == own->compact_rev &&
-           answer->hash.hash != own->hash;
+    return response->known && response->hash.compact_rev == own->compact_rev &&
+           response->hash.hash != own->hash;
 }
 
 bool corrupt_find(const struct corrupt_view *own,
-                  const struct corrupt_answer *answers, size_t n, uint64_t *id)
+                  const struct corrupt_response *responses, size_t n,
+                  uint64_t *id)
 {
     const struct mvcc_hash *before = &own->before;
     const struct mvcc_hash *after = &own->after;
@@ -52,7 +53,7 @@ bool corrupt_find(const struct corrupt_view *own,
         after->compact_rev == before->compact_rev)
         return true;
     for (size_t i = 0; i < n; i++) {
-        const struct corrupt_answer *a = &answers[i];
+        const struct corrupt_response *a = &responses[i];
 
         *id = a->id;
         /* A follower has nothing that the leader hasn't. */
@@ -67,20 +68,20 @@ bool corrupt_find(const struct corrupt_view *own,
 
 /* Those with a hash, the member itself included. */
 static size_t count_equal(const struct mvcc_hash *own,
-                          const struct corrupt_answer *answers, size_t n,
+                          const struct corrupt_response *responses, size_t n,
                           uint32_t hash)
 {
     size_t found = own->hash == hash;
 
     for (size_t i = 0; i < n; i++)
-        found += answers[i].known &&
-                 answers[i].hash.compact_rev == own->compact_rev &&
-                 answers[i].hash.hash == hash;
+        found += responses[i].known &&
+                 responses[i].hash.compact_rev == own->compact_rev &&
+                 responses[i].hash.hash == hash;
     return found;
 }
 
 enum corrupt_verdict corrupt_compare(uint64_t self, const struct mvcc_hash *own,
-                                     const struct corrupt_answer *answers,
+                                     const struct corrupt_response *responses,
                                      size_t n, uint64_t *ids, size_t *n_ids)
 {
     size_t quorum = (n + 1) / 2 + 1;
@@ -90,25 +91,25 @@ enum corrupt_verdict corrupt_compare(uint64_t self, const struct mvcc_hash *own,
 
     *n_ids = 0;
     for (size_t i = 0; i < n; i++) {
-        const struct corrupt_answer *a = &answers[i];
+        const struct corrupt_response *a = &responses[i];
 
         if (!a->known || a->hash.compact_rev != own->compact_rev)
             continue;
         compared++;
         differ |= a->hash.hash != own->hash;
-        if (count_equal(own, answers, n, a->hash.hash) >= quorum)
+        if (count_equal(own, responses, n, a->hash.hash) >= quorum)
             most = a->hash.hash;
     }
     if (!differ)
         return compared == n ? CORRUPT_ALL_EQUAL : CORRUPT_UNDECIDED;
-    if (count_equal(own, answers, n, most) < quorum)
+    if (count_equal(own, responses, n, most) < quorum)
         return CORRUPT_ANY;
     if (own->hash != most)
         ids[(*n_ids)++] = self;
     for (size_t i = 0; i < n; i++)
-        if (answers[i].known &&
-            answers[i].hash.compact_rev == own->compact_rev &&
-            answers[i].hash.hash != most)
-            ids[(*n_ids)++] = answers[i].id;
+        if (responses[i].known &&
+            responses[i].hash.compact_rev == own->compact_rev &&
+            responses[i].hash.hash != most)
+            ids[(*n_ids)++] = responses[i].id;
     return CORRUPT_SOME;
 }

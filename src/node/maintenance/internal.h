@@ -1,12 +1,12 @@
 /* Between the files of the upkeep's folder. */
-#ifndef CHORAD_NODE_UPKEEP_INTERNAL_H
-#define CHORAD_NODE_UPKEEP_INTERNAL_H
+#ifndef CHORAD_NODE_MAINTENANCE_INTERNAL_H
+#define CHORAD_NODE_MAINTENANCE_INTERNAL_H
 
 #include "node/maintenance.h"
 
 /* ---- auto_compact.c ---- */
 
-void upkeep_auto_compact(struct upkeep *upkeep, uint64_t now_ns);
+void maintenance_auto_compact(struct maintenance *maintenance, uint64_t now_ns);
 
 /* ---- compactor.c: pure ---- */
 
@@ -22,10 +22,11 @@ void compactor_done(struct compactor *compactor, bool ok);
 
 /* ---- corrupt.c: do all members store the same? ---- */
 
-void upkeep_check_corruption(struct upkeep *upkeep, uint64_t now_ns);
+void maintenance_check_corruption(struct maintenance *maintenance,
+                                  uint64_t now_ns);
 
 /* What a member has answered. */
-struct corrupt_answer {
+struct corrupt_response {
     uint64_t id;
     bool known; /* else it didn't answer, or doesn't have that revision */
     int64_t revision;
@@ -37,12 +38,12 @@ struct corrupt_answer {
 /* The body of a request for the hash at a revision. */
 void corrupt_put_request(struct buf *out, int64_t revision);
 /* ERR_INVALID: it isn't one. */
-int corrupt_read_answer(struct bytes body, struct corrupt_answer *answer);
+int corrupt_read_response(struct bytes body, struct corrupt_response *response);
 
 /* Does the answer contradict the hash of the same revision? Hashes of members
  * that have been compacted differently can't be compared. */
 bool corrupt_differs(const struct mvcc_hash *own,
-                     const struct corrupt_answer *answer);
+                     const struct corrupt_response *response);
 
 /* The leader's own: its hash before the others were asked, and its hash and
  * revision after a read barrier. */
@@ -54,7 +55,8 @@ struct corrupt_view {
 };
 /* True: `*id` is corrupt. */
 bool corrupt_find(const struct corrupt_view *own,
-                  const struct corrupt_answer *answers, size_t n, uint64_t *id);
+                  const struct corrupt_response *responses, size_t n,
+                  uint64_t *id);
 
 enum corrupt_verdict {
     CORRUPT_UNDECIDED, /* not all could be compared: an older one may do */
@@ -65,7 +67,7 @@ enum corrupt_verdict {
 
 /* The hashes stored with one compaction: `ids` has room for n + 1. */
 enum corrupt_verdict corrupt_compare(uint64_t self, const struct mvcc_hash *own,
-                                     const struct corrupt_answer *answers,
+                                     const struct corrupt_response *responses,
                                      size_t n, uint64_t *ids, size_t *n_ids);
 
 #endif

@@ -3,34 +3,34 @@
 
 #define TOKENS_EVERY_NS UINT64_C(1000000000)
 
-void upkeep_open(struct upkeep *upkeep, uint64_t now_ns)
+void maintenance_open(struct maintenance *maintenance, uint64_t now_ns)
 {
-    const struct node_config *config = upkeep->config;
+    const struct node_config *config = maintenance->config;
 
-    upkeep->compactor =
+    maintenance->compactor =
         compactor_new(config->compact_mode, config->compact_retention, now_ns);
 }
 
-void upkeep_close(struct upkeep *upkeep)
+void maintenance_close(struct maintenance *maintenance)
 {
-    compactor_free(upkeep->compactor);
+    compactor_free(maintenance->compactor);
 }
 
 /* Simple tokens that nobody has used for long. */
-static void expire_tokens(struct upkeep *upkeep, uint64_t now_ns)
+static void expire_tokens(struct maintenance *maintenance, uint64_t now_ns)
 {
-    if (!auth_enabled(upkeep->domain->auth) ||
-        now_ns - upkeep->last_tokens_ns < TOKENS_EVERY_NS)
+    if (!auth_enabled(maintenance->domain->auth) ||
+        now_ns - maintenance->last_tokens_ns < TOKENS_EVERY_NS)
         return;
-    upkeep->last_tokens_ns = now_ns;
-    auth_expire_tokens(upkeep->domain->auth, now_ns);
+    maintenance->last_tokens_ns = now_ns;
+    auth_expire_tokens(maintenance->domain->auth, now_ns);
 }
 
-void upkeep_check(struct upkeep *upkeep, uint64_t now_ns)
+void maintenance_check(struct maintenance *maintenance, uint64_t now_ns)
 {
-    if (upkeep->publish_due)
-        upkeep_publish(upkeep);
-    expire_tokens(upkeep, now_ns);
-    upkeep_check_corruption(upkeep, now_ns);
-    upkeep_auto_compact(upkeep, now_ns);
+    if (maintenance->publish_due)
+        maintenance_publish(maintenance);
+    expire_tokens(maintenance, now_ns);
+    maintenance_check_corruption(maintenance, now_ns);
+    maintenance_auto_compact(maintenance, now_ns);
 }

@@ -7,7 +7,7 @@
 
 struct raising {
     struct internal_request own;
-    struct upkeep *upkeep;
+    struct maintenance *maintenance;
     unsigned bit;
 };
 
@@ -17,11 +17,12 @@ static void alarm_raised(struct node_request *request)
     struct raising *r =
         container_of(internal_request_done(request), struct raising, own);
 
-    atomic_fetch_and(&r->upkeep->alarm_raising, ~r->bit);
+    atomic_fetch_and(&r->maintenance->alarm_raising, ~r->bit);
     free(r);
 }
 
-void upkeep_raise_alarm(struct upkeep *upkeep, enum alarm_type type)
+void maintenance_raise_alarm(struct maintenance *maintenance,
+                             enum alarm_type type)
 {
     Etcdserverpb__AlarmRequest req = ETCDSERVERPB__ALARM_REQUEST__INIT;
     unsigned bit = 1u << type;
@@ -29,18 +30,18 @@ void upkeep_raise_alarm(struct upkeep *upkeep, enum alarm_type type)
 
     /* Every request that finds the store full asks for it, on every thread:
      * one of them proposes. */
-    if (alarms_active(upkeep->domain->alarms, type) ||
-        (atomic_fetch_or(&upkeep->alarm_raising, bit) & bit))
+    if (alarms_active(maintenance->domain->alarms, type) ||
+        (atomic_fetch_or(&maintenance->alarm_raising, bit) & bit))
         return;
     log_warn("raising an alarm",
              LOG_STR("alarm", type == ALARM_NOSPACE ? "NOSPACE" : "CORRUPT"),
-             LOG_HEX("member-id", upkeep->domain->member_id));
+             LOG_HEX("member-id", maintenance->domain->member_id));
     req.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
-    req.memberid = upkeep->domain->member_id;
+    req.memberid = maintenance->domain->member_id;
     req.alarm = (Etcdserverpb__AlarmType)type;
     r = mem_zalloc(sizeof(*r));
-    r->upkeep = upkeep;
+    r->maintenance = maintenance;
     r->bit = bit;
-    engine_propose_awaited(upkeep->engine, &r->own, REQUEST_ALARM, &req.base,
-                           alarm_raised);
+    engine_propose_awaited(maintenance->engine, &r->own, REQUEST_ALARM,
+                           &req.base, alarm_raised);
 }

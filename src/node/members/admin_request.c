@@ -8,18 +8,18 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define ANSWER_MAX ((size_t)4 << 10)
+#define RESPONSE_MAX ((size_t)4 << 10)
 
-struct errand {
+struct admin_request {
     struct peers_call call;
     struct members *members;
-    struct node_errand *errand; /* NULL: called back before it was sent */
+    struct node_admin_request *admin; /* NULL: called back before it was sent */
     struct internal_request own;
     bool asks; /* for a token */
     char *token;
 };
 
-static void free_errand(struct errand *inner)
+static void free_admin_request(struct admin_request *inner)
 {
     free(inner->token);
     free(inner);
@@ -44,45 +44,46 @@ static int read_refusal(struct errmsg *text, struct bytes body)
     return err_set(text, (int)err, "%s", words + strspn(words, " "));
 }
 
-static int read_answer(struct node_errand *errand, int err, unsigned status,
-                       struct bytes body)
+static int read_response(struct node_admin_request *admin, int err,
+                         unsigned status, struct bytes body)
 {
     if (err == ERR_NOTFOUND)
         return ERR_MEMBER_NOT_FOUND;
     if (err < 0)
-        return err_set(&errand->text, err,
+        return err_set(&admin->text, err,
                        "chorad: no answer from that member: %s", err_text(err));
     if (status == 404)
-        return err_set(&errand->text, ERR_UNSUPPORTED,
+        return err_set(&admin->text, ERR_UNSUPPORTED,
                        "chorad: the member that does this has to be asked "
                        "itself: it is one of etcd's, or older");
-    return status == 200 ? 0 : read_refusal(&errand->text, body);
+    return status == 200 ? 0 : read_refusal(&admin->text, body);
 }
 
-static void on_errand_done(struct peers_call *call, int err, unsigned status,
-                           struct bytes body)
+static void on_admin_request_done(struct peers_call *call, int err,
+                                  unsigned status, struct bytes body)
 {
-    struct errand *inner = container_of(call, struct errand, call);
-    struct node_errand *errand = inner->errand;
+    struct admin_request *inner =
+        container_of(call, struct admin_request, call);
+    struct node_admin_request *admin = inner->admin;
 
-    errand->err = read_answer(errand, err, status, body);
-    free_errand(inner);
-    errand->done(errand);
+    admin->err = read_response(admin, err, status, body);
+    free_admin_request(inner);
+    admin->done(admin);
 }
 
-static void start_errand(struct errand *inner)
+static void start_admin_request(struct admin_request *inner)
 {
-    const struct node_errand *errand = inner->errand;
+    const struct node_admin_request *admin = inner->admin;
 
     inner->call = (struct peers_call){
-        .to = errand->to,
+        .to = admin->to,
         .method = "POST",
-        .path = errand->path,
+        .path = admin->path,
         .authorization =
-            inner->token != NULL ? inner->token : errand->authorization,
-        .answer_max = ANSWER_MAX,
-        .timeout_ms = errand->timeout_ms,
-        .done = on_errand_done};
+            inner->token != NULL ? inner->token : admin->authorization,
+        .response_max = RESPONSE_MAX,
+        .timeout_ms = admin->timeout_ms,
+        .done = on_admin_request_done};
     peers_call(inner->members->peers, &inner->call);
 }
 
@@ -91,11 +92,11 @@ static void start_errand(struct errand *inner)
 /* A simple token lives on where it is used, and ends everywhere else. So the
  * errand takes a new one along: the user has shown the old one here. */
 static bool needs_token(const struct members *members,
-                        const struct node_errand *errand)
+                        const struct node_admin_request *admin)
 {
     const struct auth *auth = members->domain->auth;
 
-    return errand->user != NULL && auth_enabled(auth) && !auth_signs(auth);
+    return admin->user != NULL && auth_enabled(auth) && !auth_signs(auth);
 }
 
 /* etcdserverpb.AuthenticateResponse (proto/rpc_auth.proto). */
@@ -115,10 +116,10 @@ static char *read_token(struct bytes body)
 
 static void got_token(struct node_request *request)
 {
-    struct errand *inner =
+    struct admin_request *inner =
         container_of(container_of(request, struct internal_request, request),
-                     struct errand, own);
-    struct node_errand *errand = inner->errand;
+                     struct admin_request, own);
+    struct node_admin_request *admin = inner->admin;
     int err = request->err;
 
     if (err == 0)
@@ -127,53 +128,55 @@ static void got_token(struct node_request *request)
     (void)internal_request_done(request);
     inner->asks = false;
     /* Without a majority the old one may still do. */
-    if (errand != NULL && err != ERR_STOPPED) {
-        start_errand(inner);
+    if (admin != NULL && err != ERR_STOPPED) {
+        start_admin_request(inner);
         return;
     }
-    free_errand(inner);
-    if (errand != NULL) {
-        errand->err = err;
-        errand->done(errand);
+    free_admin_request(inner);
+    if (admin != NULL) {
+        admin->err = err;
+        admin->done(admin);
     }
 }
 
-static void ask_for_token(struct errand *inner)
+static void ask_for_token(struct admin_request *inner)
 {
     Etcdserverpb__InternalAuthenticateRequest req =
         ETCDSERVERPB__INTERNAL_AUTHENTICATE_REQUEST__INIT;
     char prefix[AUTH_PREFIX_LEN + 1] = "";
 
     (void)auth_new_prefix(inner->members->domain->auth, prefix);
-    req.name = (char *)(uintptr_t)inner->errand->user;
+    req.name = (char *)(uintptr_t)inner->admin->user;
     req.simple_token = prefix;
     inner->asks = true;
     engine_propose_awaited(inner->members->engine, &inner->own,
                            REQUEST_AUTHENTICATE, &req.base, got_token);
 }
 
-void members_send_errand(struct members *members, struct node_errand *errand)
+void members_send_admin_request(struct members *members,
+                                struct node_admin_request *admin)
 {
-    struct errand *inner = mem_zalloc(sizeof(*inner));
+    struct admin_request *inner = mem_zalloc(sizeof(*inner));
 
     inner->members = members;
-    inner->errand = errand;
-    errand->inner = inner;
-    if (needs_token(members, errand))
+    inner->admin = admin;
+    admin->inner = inner;
+    if (needs_token(members, admin))
         ask_for_token(inner);
     else
-        start_errand(inner);
+        start_admin_request(inner);
 }
 
-void members_cancel_errand(struct members *members, struct node_errand *errand)
+void members_cancel_admin_request(struct members *members,
+                                  struct node_admin_request *admin)
 {
-    struct errand *inner = errand->inner;
+    struct admin_request *inner = admin->inner;
 
     if (!inner->asks) {
         peers_call_cancel(members->peers, &inner->call);
         return;
     }
-    inner->errand = NULL;
-    errand->err = ERR_CANCELED;
-    errand->done(errand);
+    inner->admin = NULL;
+    admin->err = ERR_CANCELED;
+    admin->done(admin);
 }

@@ -8,23 +8,23 @@ struct asked_member {
     struct ask_all *ask;
 };
 
-static void all_have_answered(struct ask_all *ask)
+static void all_have_responded(struct ask_all *ask)
 {
     free(ask->asked);
     ask->asked = NULL;
     ask->ended(ask);
 }
 
-static void on_answer(struct peers_call *call, int err, unsigned status,
-                      struct bytes body)
+static void on_response(struct peers_call *call, int err, unsigned status,
+                        struct bytes body)
 {
     const struct asked_member *asked =
         container_of(call, struct asked_member, call);
     struct ask_all *ask = asked->ask;
 
-    ask->answered(ask, call->to, err, status, body);
+    ask->responded(ask, call->to, err, status, body);
     if (--ask->waiting == 0)
-        all_have_answered(ask);
+        all_have_responded(ask);
 }
 
 void members_ask_all(struct members *members, struct ask_all *ask)
@@ -48,12 +48,12 @@ void members_ask_all(struct members *members, struct ask_all *ask)
                          .path = ask->path,
                          .content_type = ask->content_type,
                          .body = ask->body,
-                         .answer_max = ask->answer_max,
+                         .response_max = ask->response_max,
                          .timeout_ms = timeout_ms,
-                         .done = on_answer}};
+                         .done = on_response}};
     ask->waiting = n;
     for (size_t i = 0; i < n; i++)
         peers_call(members->peers, &ask->asked[i].call);
     if (n == 0)
-        all_have_answered(ask);
+        all_have_responded(ask);
 }

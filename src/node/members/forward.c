@@ -53,7 +53,7 @@ static void on_called(struct peers_call *call, int err, unsigned status,
     if (forward->canceled || err < 0)
         return;
     unlist_forward(forward);
-    if (!forward->answered(forward, status, body))
+    if (!forward->responded(forward, status, body))
         list_forward(forward);
 }
 
@@ -69,7 +69,7 @@ static void call_leader(struct forward *forward, uint64_t now_ns)
         .content_type = forward->content_type,
         .authorization = forward->authorization,
         .body = bytes_of(forward->body.data, forward->body.len),
-        .answer_max = forward->answer_max,
+        .response_max = forward->response_max,
         /* What is left of it: another leader may be asked afterwards. */
         .timeout_ms = (forward->timeout_ns - now_ns) / 1000000 + 1,
         .done = on_called,

@@ -259,7 +259,7 @@ void members_apply(struct members *members, const struct raft_entry *entry)
 
     request = engine_waiting_for(engine, cc.id);
     if (request != NULL)
-        engine_answer(engine, request, err, &nothing);
+        engine_respond(engine, request, err, &nothing);
 }
 
 void members_changed(struct members *members)
@@ -288,10 +288,10 @@ void members_removed_self(struct members *members)
 
 void members_check_removed(struct members *members, uint64_t now_ns)
 {
-    if (!members->removed || members->removed_told ||
+    if (!members->removed || members->removed_notified ||
         now_ns - members->removed_ns < REMOVED_DELAY_NS)
         return;
-    members->removed_told = true;
+    members->removed_notified = true;
     if (members->config->removed != NULL)
         members->config->removed(members->config->arg);
 }

@@ -10,7 +10,7 @@
 /* A learner has to have so much of the leader's log (source: etcd's
  * readyPercentThreshold). */
 #define READY_PERCENT 90
-#define ANSWER_MAX ((size_t)1 << 20)
+#define RESPONSE_MAX ((size_t)1 << 20)
 
 static int check_ready(const struct members *members, uint64_t id)
 {
@@ -103,15 +103,15 @@ static bool promote_local(struct forward *forward)
 #define NOT_READY "can only promote a learner member which is in sync"
 #define NOT_LEARNER "can only promote a learner member"
 
-static bool answer_has(struct bytes body, const char *text)
+static bool response_has(struct bytes body, const char *text)
 {
     return body.len >= strlen(text) &&
            memmem(body.data, body.len, text, strlen(text)) != NULL;
 }
 
 /* Other answers than these may come from a leader that is none any more. */
-static bool promotion_answered(struct forward *forward, unsigned status,
-                               struct bytes body)
+static bool promotion_responded(struct forward *forward, unsigned status,
+                                struct bytes body)
 {
     struct node_change *change = forward->arg;
     int err;
@@ -120,9 +120,9 @@ static bool promotion_answered(struct forward *forward, unsigned status,
         err = 0;
     else if (status == 404)
         err = ERR_MEMBER_NOT_FOUND;
-    else if (status == 412 && answer_has(body, NOT_READY))
+    else if (status == 412 && response_has(body, NOT_READY))
         err = ERR_LEARNER_NOT_READY;
-    else if (status == 412 && answer_has(body, NOT_LEARNER))
+    else if (status == 412 && response_has(body, NOT_LEARNER))
         err = ERR_NOT_LEARNER;
     else
         return false;
@@ -148,10 +148,10 @@ void members_promote(struct members *members, struct node_change *change)
     snprintf(path, sizeof(path), "/members/promote/%" PRIu64, change->id);
     forward = forward_new(members, "POST", path);
     forward->authorization = change->authorization;
-    forward->answer_max = ANSWER_MAX;
+    forward->response_max = RESPONSE_MAX;
     forward->arg = change;
     forward->local = promote_local;
-    forward->answered = promotion_answered;
+    forward->responded = promotion_responded;
     forward->failed = promotion_failed;
     change->forward = forward;
     forward_start(forward);

@@ -9,84 +9,85 @@
 #include <string.h>
 
 #define TIMEOUT_MS 1000
-#define ANSWER_MAX ((size_t)16 << 10)
+#define RESPONSE_MAX ((size_t)16 << 10)
 
 /* A member of etcd knows the second path only. Both are asked for at once, so
  * that none waits for two answers. */
-struct survey {
+struct status_poll {
     struct ask_all status;
     struct ask_all version;
-    struct node_survey *asked;
+    struct node_status_poll *asked;
     uint64_t began_ns;
     unsigned under_way;
 };
 
-static void tell_answer(struct survey *survey, uint64_t id, int err,
-                        unsigned status, struct bytes body)
+static void report_response(struct status_poll *poll, uint64_t id, int err,
+                            unsigned status, struct bytes body)
 {
     if (err == 0)
-        survey->asked->told(survey->asked, id,
-                            clock_mono_ns() - survey->began_ns,
-                            status == 200 ? body : bytes_of("", 0));
+        poll->asked->on_status(poll->asked, id,
+                               clock_mono_ns() - poll->began_ns,
+                               status == 200 ? body : bytes_of("", 0));
 }
 
-static void end_part(struct survey *survey)
+static void end_part(struct status_poll *poll)
 {
-    struct node_survey *asked = survey->asked;
+    struct node_status_poll *asked = poll->asked;
 
-    if (--survey->under_way > 0)
+    if (--poll->under_way > 0)
         return;
-    free(survey);
+    free(poll);
     asked->done(asked);
 }
 
-static void status_answered(struct ask_all *ask, uint64_t id, int err,
-                            unsigned status, struct bytes body)
+static void status_responded(struct ask_all *ask, uint64_t id, int err,
+                             unsigned status, struct bytes body)
 {
-    tell_answer(container_of(ask, struct survey, status), id, err, status,
-                body);
+    report_response(container_of(ask, struct status_poll, status), id, err,
+                    status, body);
 }
 
 static void status_ended(struct ask_all *ask)
 {
-    end_part(container_of(ask, struct survey, status));
+    end_part(container_of(ask, struct status_poll, status));
 }
 
-static void version_answered(struct ask_all *ask, uint64_t id, int err,
-                             unsigned status, struct bytes body)
+static void version_responded(struct ask_all *ask, uint64_t id, int err,
+                              unsigned status, struct bytes body)
 {
-    tell_answer(container_of(ask, struct survey, version), id, err, status,
-                body);
+    report_response(container_of(ask, struct status_poll, version), id, err,
+                    status, body);
 }
 
 static void version_ended(struct ask_all *ask)
 {
-    end_part(container_of(ask, struct survey, version));
+    end_part(container_of(ask, struct status_poll, version));
 }
 
-void members_survey(struct members *members, struct node_survey *asked)
+void members_status_poll(struct members *members,
+                         struct node_status_poll *asked)
 {
-    struct survey *survey = mem_zalloc(sizeof(*survey));
+    struct status_poll *poll = mem_zalloc(sizeof(*poll));
 
-    *survey = (struct survey){
+    *poll = (struct status_poll){
         .status = {.method = "GET",
                    .path = "/chorad/status",
-                   .answer_max = ANSWER_MAX,
+                   .response_max = RESPONSE_MAX,
                    .timeout_ms = TIMEOUT_MS,
-                   .answered = status_answered,
+                   .responded = status_responded,
                    .ended = status_ended},
         .version = {.method = "GET",
                     .path = "/version",
-                    .answer_max = ANSWER_MAX,
+                    .response_max = RESPONSE_MAX,
                     .timeout_ms = TIMEOUT_MS,
-                    .answered = version_answered,
+                    .responded = version_responded,
                     .ended = version_ended},
         .asked = asked,
         .began_ns = clock_mono_ns(),
         .under_way = 2,
     };
-    members_ask_all(members, &survey->status);
-    members_ask_all(members, &survey->version);
+    members_ask_all(members, &poll->status);
+    members_ask_all(members, &poll->version);
 }
 
 static const char *role_of(const struct members *members)

@@ -12,7 +12,7 @@
 #include <string.h>
 
 #define EVERY_NS UINT64_C(4000000000)
-#define ANSWER_MAX ((size_t)64 << 10)
+#define RESPONSE_MAX ((size_t)64 << 10)
 
 struct version_poll {
     struct ask_all ask;
@@ -100,18 +100,18 @@ static void note_version(struct version_poll *poll,
 
 static int read_server_version(struct bytes body, struct cluster_semver *out)
 {
-    json_object *answer = json_read(body, json_type_object);
-    json_object *field = json_member(answer, "etcdserver", json_type_string);
+    json_object *response = json_read(body, json_type_object);
+    json_object *field = json_member(response, "etcdserver", json_type_string);
     int err = ERR_INVALID;
 
     if (field != NULL)
         err = cluster_semver_read(json_object_get_string(field), out);
-    json_object_put(answer);
+    json_object_put(response);
     return err;
 }
 
-static void version_answered(struct ask_all *ask, uint64_t id, int err,
-                             unsigned status, struct bytes body)
+static void version_responded(struct ask_all *ask, uint64_t id, int err,
+                              unsigned status, struct bytes body)
 {
     struct version_poll *poll = container_of(ask, struct version_poll, ask);
     struct cluster_semver version;
@@ -135,8 +135,8 @@ static void start_poll(struct members *members)
     poll->ask = (struct ask_all){
         .method = "GET",
         .path = "/version",
-        .answer_max = ANSWER_MAX,
-        .answered = version_answered,
+        .response_max = RESPONSE_MAX,
+        .responded = version_responded,
         .ended = conclude_poll,
     };
     members->version_poll = poll;

@@ -1,5 +1,5 @@
 /* POST /chorad/defragment and /chorad/lead/<id>: what clients of other members
- * have this one do (struct node_errand). Answers are empty, or an error's number and text. */
+ * have this one do (struct node_admin_request). Answers are empty, or an error's number and text. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -10,13 +10,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void answer_errand(struct peers_request *request, int err,
+static void respond_admin(struct peers_request *request, int err,
                           const char *text)
 {
     char *line;
 
     if (err == 0) {
-        peers_answer(request, 200, "text/plain", bytes_of("", 0));
+        peers_respond(request, 200, "text/plain", bytes_of("", 0));
         return;
     }
     line = mem_printf("%d %s", err, text[0] != '\0' ? text : err_text(err));
@@ -24,7 +24,7 @@ static void answer_errand(struct peers_request *request, int err,
     free(line);
 }
 
-struct early_errand {
+struct early_admin_request {
     struct node_barrier barrier;
     void *api;
     struct peers_request *request;
@@ -32,7 +32,7 @@ struct early_errand {
     peers_route_cb route;
 };
 
-static void free_early(struct early_errand *early)
+static void free_early(struct early_admin_request *early)
 {
     free((char *)(uintptr_t)early->query.path);
     free((char *)(uintptr_t)early->query.authorization);
@@ -41,11 +41,11 @@ static void free_early(struct early_errand *early)
 
 static void token_applied(struct node_barrier *barrier)
 {
-    struct early_errand *early =
-        container_of(barrier, struct early_errand, barrier);
+    struct early_admin_request *early =
+        container_of(barrier, struct early_admin_request, barrier);
 
     if (barrier->err < 0)
-        answer_errand(early->request, barrier->err, "");
+        respond_admin(early->request, barrier->err, "");
     else
         early->route(early->api, early->request, &early->query);
     free_early(early);
@@ -58,7 +58,7 @@ static bool awaits_token(void *arg, struct peers_request *request,
 {
     const struct peer_api *api = arg;
     const char *token = query->authorization;
-    struct early_errand *early;
+    struct early_admin_request *early;
     uint64_t index;
 
     if (!auth_enabled(api->domain->auth) ||
@@ -67,14 +67,15 @@ static bool awaits_token(void *arg, struct peers_request *request,
                             api->engine->applied, clock_mono_ns(), &index))
         return false;
     early = mem_zalloc(sizeof(*early));
-    *early = (struct early_errand){.barrier.done = token_applied,
-                                   .api = arg,
-                                   .request = request,
-                                   .query = {.method = "POST",
-                                             .path = mem_strdup(query->path),
-                                             .authorization = mem_strdup(token),
-                                             .cluster_id = ""},
-                                   .route = route};
+    *early = (struct early_admin_request){
+        .barrier.done = token_applied,
+        .api = arg,
+        .request = request,
+        .query = {.method = "POST",
+                  .path = mem_strdup(query->path),
+                  .authorization = mem_strdup(token),
+                  .cluster_id = ""},
+        .route = route};
     engine_await_index(api->engine, &early->barrier, index);
     return true;
 }
@@ -90,7 +91,7 @@ static bool may_ask(void *arg, struct peers_request *request,
         return false;
     err = route_may_manage(arg, query->authorization);
     if (err < 0)
-        answer_errand(request, err, "");
+        respond_admin(request, err, "");
     return err == 0;
 }
 
@@ -119,7 +120,7 @@ static void defragmented(struct node_work *work)
         log_warn("failed to defragment", LOG_STR("error", d->msg.text));
     else
         log_info("finished defragment");
-    answer_errand(d->request, d->err, d->msg.text);
+    respond_admin(d->request, d->err, d->msg.text);
     free(d);
 }
 
@@ -153,7 +154,7 @@ static void handed_over(struct node_transfer *transfer)
     struct handing_over *h =
         container_of(transfer, struct handing_over, transfer);
 
-    answer_errand(h->request, transfer->err, "");
+    respond_admin(h->request, transfer->err, "");
     free(h);
 }
 

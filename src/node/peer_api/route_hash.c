@@ -33,7 +33,7 @@ static void put_unless_zero(struct buf *out, const char *name, int64_t n)
         buf_printf(out, ",\"%s\":%" PRId64, name, n);
 }
 
-static void answer_hash(const struct hashing *h)
+static void respond_hash(const struct hashing *h)
 {
     struct buf out = {0};
 
@@ -42,8 +42,8 @@ static void answer_hash(const struct hashing *h)
     put_unless_zero(&out, "compact_revision", h->hash.compact_rev);
     put_unless_zero(&out, "hash_revision", h->hash.hash_rev);
     buf_printf(&out, "}");
-    peers_answer(h->request, 200, "application/json",
-                 bytes_of(out.data, out.len));
+    peers_respond(h->request, 200, "application/json",
+                  bytes_of(out.data, out.len));
     buf_close(&out);
 }
 
@@ -52,7 +52,7 @@ static void hash_ready(struct node_work *work)
     struct hashing *h = container_of(work, struct hashing, work);
 
     if (h->err == 0) {
-        answer_hash(h);
+        respond_hash(h);
     } else {
         log_warn("failed to get hashKV", LOG_I64("requested-revision", h->rev),
                  LOG_STR("error", err_text(h->err)));

@@ -35,35 +35,35 @@ struct inbound_renewal {
     struct node_kept kept[];
 };
 
-static void answer_one(struct peers_request *request,
-                       const struct node_kept *kept)
+static void respond_one(struct peers_request *request,
+                        const struct node_kept *kept)
 {
-    uint8_t answer[32];
+    uint8_t response[32];
     uint8_t *end;
 
     if (kept->ttl_s == 0) {
         route_error(request, 404, "lease not found");
         return;
     }
-    end = pb_put_u64(answer, RESPONSE_ID, (uint64_t)kept->id);
+    end = pb_put_u64(response, RESPONSE_ID, (uint64_t)kept->id);
     end = pb_put_u64(end, RESPONSE_TTL, (uint64_t)kept->ttl_s);
-    peers_answer(request, 200, PROTOBUF,
-                 bytes_of(answer, (size_t)(end - answer)));
+    peers_respond(request, 200, PROTOBUF,
+                  bytes_of(response, (size_t)(end - response)));
 }
 
-static void answer_many(struct peers_request *request,
-                        const struct node_kept *kept, size_t n)
+static void respond_many(struct peers_request *request,
+                         const struct node_kept *kept, size_t n)
 {
     struct buf out = {0};
     uint8_t *at = buf_reserve(&out, 8 * n);
 
     for (size_t i = 0; i < n; i++)
         be_put_u64(at + 8 * i, (uint64_t)kept[i].ttl_s);
-    peers_answer(request, 200, BYTES, bytes_of(at, 8 * n));
+    peers_respond(request, 200, BYTES, bytes_of(at, 8 * n));
     buf_close(&out);
 }
 
-static void answer_renewal(struct node_renewal *renewal)
+static void respond_renewal(struct node_renewal *renewal)
 {
     struct inbound_renewal *inbound =
         container_of(renewal, struct inbound_renewal, renewal);
@@ -73,9 +73,9 @@ static void answer_renewal(struct node_renewal *renewal)
     else if (renewal->err < 0)
         route_error(inbound->request, 400, err_text(ERR_NOT_PRIMARY));
     else if (renewal->at_once)
-        answer_many(inbound->request, inbound->kept, renewal->n);
+        respond_many(inbound->request, inbound->kept, renewal->n);
     else
-        answer_one(inbound->request, inbound->kept);
+        respond_one(inbound->request, inbound->kept);
     free(inbound);
 }
 
@@ -91,7 +91,7 @@ static struct inbound_renewal *new_renewal(struct peers_request *request,
     inbound->renewal = (struct node_renewal){.kept = inbound->kept,
                                              .n = n,
                                              .here_only = true,
-                                             .done = answer_renewal};
+                                             .done = respond_renewal};
     return inbound;
 }
 
@@ -148,8 +148,8 @@ void route_renew_many(void *arg, struct peers_request *request,
 
 /* ---- looking ---- */
 
-static void answer_info(struct peers_request *request,
-                        const struct node_lease_query *query)
+static void respond_info(struct peers_request *request,
+                         const struct node_lease_query *query)
 {
     Leasepb__LeaseInternalResponse out = LEASEPB__LEASE_INTERNAL_RESPONSE__INIT;
     Etcdserverpb__LeaseTimeToLiveResponse info =
@@ -170,31 +170,32 @@ static void answer_info(struct peers_request *request,
             (uint8_t *)(uintptr_t)query->key_list[i].data};
     out.leasetimetoliveresponse = &info;
     codec_pack(&body, &out.base);
-    peers_answer(request, 200, PROTOBUF, bytes_of(body.data, body.len));
+    peers_respond(request, 200, PROTOBUF, bytes_of(body.data, body.len));
     buf_close(&body);
 }
 
-struct look {
+struct inspection {
     struct node_lease_query query;
     struct peers_request *request;
     struct arena arena;
 };
 
-static void answer_query(struct node_lease_query *query)
+static void respond_query(struct node_lease_query *query)
 {
-    struct look *look = container_of(query, struct look, query);
+    struct inspection *inspection =
+        container_of(query, struct inspection, query);
     int err = query->err;
 
     if (err == ERR_LEASE_NOT_FOUND)
-        route_error(look->request, 404, "lease not found");
+        route_error(inspection->request, 404, "lease not found");
     else if (err == ERR_TIMEOUT_APPLIED)
-        route_error(look->request, 408, BEHIND);
+        route_error(inspection->request, 408, BEHIND);
     else if (err < 0)
-        route_error(look->request, 500, err_text(ERR_NOT_PRIMARY));
+        route_error(inspection->request, 500, err_text(ERR_NOT_PRIMARY));
     else
-        answer_info(look->request, query);
-    arena_close(&look->arena);
-    free(look);
+        respond_info(inspection->request, query);
+    arena_close(&inspection->arena);
+    free(inspection);
 }
 
 void route_lease_info(void *arg, struct peers_request *request,
@@ -202,24 +203,24 @@ void route_lease_info(void *arg, struct peers_request *request,
 {
     const struct peer_api *api = arg;
     const Leasepb__LeaseInternalRequest *asked;
-    struct look *look;
+    struct inspection *inspection;
 
     if (!acceptable(request, query))
         return;
-    look = mem_zalloc(sizeof(*look));
+    inspection = mem_zalloc(sizeof(*inspection));
     asked =
         (const void *)codec_unpack(&leasepb__lease_internal_request__descriptor,
-                                   &look->arena, query->body);
+                                   &inspection->arena, query->body);
     if (asked == NULL || asked->leasetimetoliverequest == NULL) {
         route_error(request, 400, "error unmarshalling request");
-        arena_close(&look->arena);
-        free(look);
+        arena_close(&inspection->arena);
+        free(inspection);
         return;
     }
-    look->request = request;
-    look->query.arena = &look->arena;
-    look->query.id = asked->leasetimetoliverequest->id;
-    look->query.keys = asked->leasetimetoliverequest->keys;
-    look->query.done = answer_query;
-    leases_query_here(api->leases, &look->query);
+    inspection->request = request;
+    inspection->query.arena = &inspection->arena;
+    inspection->query.id = asked->leasetimetoliverequest->id;
+    inspection->query.keys = asked->leasetimetoliverequest->keys;
+    inspection->query.done = respond_query;
+    leases_query_here(api->leases, &inspection->query);
 }

@@ -17,7 +17,7 @@ void route_error(struct peers_request *request, unsigned status,
 {
     char *line = mem_printf("%s\n", text);
 
-    peers_answer(request, status, TEXT, bytes_of(line, strlen(line)));
+    peers_respond(request, status, TEXT, bytes_of(line, strlen(line)));
     free(line);
 }
 
@@ -30,10 +30,10 @@ bool route_method(struct peers_request *request,
     return false;
 }
 
-static void answer_owned_text(struct peers_request *request, const char *type,
-                              char *text)
+static void respond_owned_text(struct peers_request *request, const char *type,
+                               char *text)
 {
-    peers_answer(request, 200, type, bytes_of(text, strlen(text)));
+    peers_respond(request, 200, type, bytes_of(text, strlen(text)));
     free(text);
 }
 
@@ -45,7 +45,7 @@ static void on_members(void *arg, struct peers_request *request,
     const struct cluster_member *m = cluster_members(api->domain->cluster, &n);
 
     if (route_method(request, query, "GET"))
-        answer_owned_text(request, JSON, cluster_list_json(m, n));
+        respond_owned_text(request, JSON, cluster_list_json(m, n));
 }
 
 static void on_version(void *arg, struct peers_request *request,
@@ -57,7 +57,7 @@ static void on_version(void *arg, struct peers_request *request,
     if (!route_method(request, query, "GET"))
         return;
     members_put_version(api->members, &out);
-    peers_answer(request, 200, JSON, bytes_of(out.data, out.len));
+    peers_respond(request, 200, JSON, bytes_of(out.data, out.len));
     buf_close(&out);
 }
 
@@ -70,7 +70,7 @@ static void on_status(void *arg, struct peers_request *request,
     if (!route_method(request, query, "GET"))
         return;
     members_put_status(api->members, &out);
-    peers_answer(request, 200, JSON, bytes_of(out.data, out.len));
+    peers_respond(request, 200, JSON, bytes_of(out.data, out.len));
     buf_close(&out);
 }
 
@@ -82,13 +82,13 @@ struct promotion {
     char *authorization;
 };
 
-static void answer_promotion(const struct promotion *p)
+static void respond_promotion(const struct promotion *p)
 {
     static const char failed[] = "{\"message\":\"Internal Server Error\"}";
     int err = p->change.err;
 
     if (err == 0)
-        answer_owned_text(
+        respond_owned_text(
             p->request, JSON,
             cluster_list_json(p->change.members.members, p->change.members.n));
     else if (err == ERR_MEMBER_NOT_FOUND)
@@ -99,8 +99,8 @@ static void answer_promotion(const struct promotion *p)
     else if (err == ERR_LEARNER_NOT_READY)
         route_error(p->request, 412, err_text(err));
     else
-        peers_answer(p->request, 500, JSON,
-                     bytes_of(failed, sizeof(failed) - 1));
+        peers_respond(p->request, 500, JSON,
+                      bytes_of(failed, sizeof(failed) - 1));
 }
 
 static void promotion_done(struct node_change *change)
@@ -110,7 +110,7 @@ static void promotion_done(struct node_change *change)
     if (change->err < 0)
         log_warn("failed to promote a member", LOG_HEX("member-id", change->id),
                  LOG_STR("error", err_text(change->err)));
-    answer_promotion(p);
+    respond_promotion(p);
     cluster_list_close(&change->members);
     free(p->authorization);
     free(p);
@@ -172,7 +172,7 @@ struct inquiry {
     struct peers_request *request;
 };
 
-static void answer_downgrade(struct node_barrier *barrier)
+static void respond_downgrade(struct node_barrier *barrier)
 {
     struct inquiry *inquiry = container_of(barrier, struct inquiry, barrier);
     const char *enabled =
@@ -185,8 +185,8 @@ static void answer_downgrade(struct node_barrier *barrier)
         route_error(inquiry->request, 500, why);
         free(why);
     } else {
-        peers_answer(inquiry->request, 200, "text/plain",
-                     bytes_of(enabled, strlen(enabled)));
+        peers_respond(inquiry->request, 200, "text/plain",
+                      bytes_of(enabled, strlen(enabled)));
     }
     free(inquiry);
 }
@@ -201,7 +201,7 @@ static void on_downgrade(void *arg, struct peers_request *request,
     inquiry = mem_zalloc(sizeof(*inquiry));
     inquiry->api = arg;
     inquiry->request = request;
-    inquiry->barrier.done = answer_downgrade;
+    inquiry->barrier.done = respond_downgrade;
     engine_barrier(inquiry->api->engine, &inquiry->barrier);
 }
 

@@ -178,11 +178,12 @@ static void clean_up_install(struct install *in)
 
 /* ---- the loop: is it one? ---- */
 
-static void answer_sender(struct install *in, unsigned status, const char *text)
+static void respond_to_sender(struct install *in, unsigned status,
+                              const char *text)
 {
-    peers_answer(in->request, status,
-                 text[0] != '\0' ? "text/plain; charset=utf-8" : NULL,
-                 bytes_of(text, strlen(text)));
+    peers_respond(in->request, status,
+                  text[0] != '\0' ? "text/plain; charset=utf-8" : NULL,
+                  bytes_of(text, strlen(text)));
     in->request = NULL;
 }
 
@@ -201,8 +202,8 @@ static void refuse_image(struct install *in)
                            "bad-database", in->msg.text);
     else if (in->err != ERR_CANCELED)
         log_warn("failed to take a snapshot", LOG_STR("error", in->msg.text));
-    answer_sender(in, is_own_fault(in->err) ? 500 : 400,
-                  "failed to take snapshot\n");
+    respond_to_sender(in, is_own_fault(in->err) ? 500 : 400,
+                      "failed to take snapshot\n");
 }
 
 static void install_prepared(struct node_work *work)
@@ -222,13 +223,13 @@ static void install_prepared(struct node_work *work)
     }
     /* Meanwhile the log may have come as far. */
     in->wanted = snapshots->engine->replacing;
-    answer_sender(in, 204, "");
+    respond_to_sender(in, 204, "");
     if (!in->wanted)
         clean_up_install(in);
 }
 
-static bool is_news(const struct snapshots *snapshots,
-                    const struct raft_snapshot *snap)
+static bool is_newer(const struct snapshots *snapshots,
+                     const struct raft_snapshot *snap)
 {
     struct raft_status status;
 
@@ -277,13 +278,13 @@ void snapshots_take(struct snapshots *snapshots, struct peers_request *request,
         snapshots->install != NULL ||
         cluster_is_removed(snapshots->domain->cluster, message->from)) {
         drop_image(snapshots, path);
-        peers_answer(request, 503, "text/plain; charset=utf-8",
-                     bytes_of(busy, sizeof(busy) - 1));
+        peers_respond(request, 503, "text/plain; charset=utf-8",
+                      bytes_of(busy, sizeof(busy) - 1));
         return;
     }
-    if (is_news(snapshots, message->snapshot))
+    if (is_newer(snapshots, message->snapshot))
         why = engine_refusal(snapshots->engine, message);
-    if (why == NULL && is_news(snapshots, message->snapshot)) {
+    if (why == NULL && is_newer(snapshots, message->snapshot)) {
         start_install(snapshots, request, message, path);
         return;
     }
@@ -293,7 +294,7 @@ void snapshots_take(struct snapshots *snapshots, struct peers_request *request,
         why = engine_hear(snapshots->engine, message);
     if (why != NULL)
         peers_note_refusal(snapshots->members->peers, message, why, "");
-    peers_answer(request, why == NULL ? 204 : 400, NULL, bytes_of(NULL, 0));
+    peers_respond(request, why == NULL ? 204 : 400, NULL, bytes_of(NULL, 0));
     engine_pump(snapshots->engine);
 }
 

@@ -10,7 +10,7 @@
 enum { RESPONSE_ALARMS = 2, ALARM_MEMBER_ID = 1, ALARM_TYPE = 2 };
 
 /* Far more than a cluster has members: the list lies on the stack. */
-#define ALARMS_ANSWERED 1024
+#define ALARMS_REPORTED 1024
 
 static void put_alarm(struct buf *out, struct alarm alarm)
 {
@@ -51,10 +51,10 @@ static void note_alarm(struct alarm alarm)
 
 static void list_alarms(struct alarms *alarms, int32_t type, struct buf *out)
 {
-    struct alarm list[ALARMS_ANSWERED];
-    size_t n = alarms_list(alarms, type, list, ALARMS_ANSWERED);
+    struct alarm list[ALARMS_REPORTED];
+    size_t n = alarms_list(alarms, type, list, ALARMS_REPORTED);
 
-    for (size_t i = 0; i < n && i < ALARMS_ANSWERED; i++)
+    for (size_t i = 0; i < n && i < ALARMS_REPORTED; i++)
         put_alarm(out, list[i]);
 }
 

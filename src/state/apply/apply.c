@@ -206,7 +206,7 @@ static int apply_request(struct apply_context *ctx)
         return 0;
     }
     /* Only the member that was asked has somebody to answer. */
-    if (!ctx->job->wanted && apply_only_looks(found.number))
+    if (!ctx->job->wanted && apply_is_read_only(found.number))
         return 0;
     req = request_unpack(type, found.bytes, &apply->arena);
     if (req == NULL)

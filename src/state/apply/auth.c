@@ -31,7 +31,7 @@ bool apply_needs_root(uint32_t kind)
     }
 }
 
-bool apply_only_looks(uint32_t kind)
+bool apply_is_read_only(uint32_t kind)
 {
     return kind == REQUEST_USER_GET || kind == REQUEST_ROLE_GET ||
            kind == REQUEST_AUTH_STATUS;

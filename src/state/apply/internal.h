@@ -44,7 +44,7 @@ int put_check(const struct lessor *lessor, const struct view *view,
 struct txn_run;
 int put_execute(struct txn_run *run, const Etcdserverpb__PutRequest *req,
                 struct buf *out);
-int delete_execute(struct apply *apply, const struct view *answers,
+int delete_execute(struct apply *apply, const struct view *responses,
                    const Etcdserverpb__DeleteRangeRequest *req,
                    const struct apply_header *header, struct buf *out);
 
@@ -69,7 +69,7 @@ int apply_compaction(struct apply_context *ctx,
 /* Only root may, whatever else is the case. */
 bool apply_needs_root(uint32_t kind);
 /* Nothing is changed: done only for who waits. */
-bool apply_only_looks(uint32_t kind);
+bool apply_is_read_only(uint32_t kind);
 int apply_auth(struct apply_context *ctx, uint32_t kind,
                const struct request_auth *req);
 

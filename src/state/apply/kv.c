@@ -78,9 +78,9 @@ static int put_with_prev(struct apply *apply,
  * put may depend on it. */
 static const struct view *view_of_put(const Etcdserverpb__PutRequest *req,
                                       const struct view *view,
-                                      const struct view *answers)
+                                      const struct view *responses)
 {
-    return req->ignore_value || req->ignore_lease ? view : answers;
+    return req->ignore_value || req->ignore_lease ? view : responses;
 }
 
 int put_execute(struct txn_run *run, const Etcdserverpb__PutRequest *req,
@@ -89,7 +89,7 @@ int put_execute(struct txn_run *run, const Etcdserverpb__PutRequest *req,
     const struct apply_header bare = {0};
     struct bytes prev;
     /* Its lease has been looked for before the first write. */
-    int err = put_check(NULL, view_of_put(req, run->view, run->answers), req,
+    int err = put_check(NULL, view_of_put(req, run->view, run->responses), req,
                         run->arena, &prev);
 
     return err < 0 ? err : put_with_prev(run->apply, req, prev, &bare, out);
@@ -101,7 +101,7 @@ static int visit_prev(void *arg, const struct mvcc_kv *kv)
     return 0;
 }
 
-int delete_execute(struct apply *apply, const struct view *answers,
+int delete_execute(struct apply *apply, const struct view *responses,
                    const Etcdserverpb__DeleteRangeRequest *req,
                    const struct apply_header *header, struct buf *out)
 {
@@ -118,8 +118,8 @@ int delete_execute(struct apply *apply, const struct view *answers,
 
     /* Before they are gone. */
     if (req->prev_kv) {
-        int err =
-            answers->range(answers->source, &range, visit_prev, out, &result);
+        int err = responses->range(responses->source, &range, visit_prev, out,
+                                   &result);
         if (err < 0 && err != ERR_TOOBIG)
             return err;
     }
@@ -168,13 +168,13 @@ static int after_write(struct apply_context *ctx, uint64_t cost)
 }
 
 /* The same where more was to be read for the answer than others can wait for. */
-static int after_answer(struct apply_context *ctx,
-                        const struct view_answer *answer)
+static int after_response(struct apply_context *ctx,
+                          const struct view_response *response)
 {
-    if (!ctx->job->wanted || !view_answer_spent(answer))
+    if (!ctx->job->wanted || !view_response_spent(response))
         return 0;
     buf_close(&ctx->result->body);
-    return ERR_ANSWER_TOO_LONG;
+    return ERR_RESPONSE_TOO_LONG;
 }
 
 int apply_put_request(struct apply_context *ctx,
@@ -182,11 +182,11 @@ int apply_put_request(struct apply_context *ctx,
 {
     struct apply *apply = ctx->apply;
     struct mvcc *mvcc = apply->config.mvcc;
-    struct view_answer unwanted = view_answer_new(mvcc, false);
-    struct view nothing = view_of_answer(&unwanted);
+    struct view_response unwanted = view_response_new(mvcc, false);
+    struct view nothing = view_of_response(&unwanted);
     struct view view = view_of_txn(mvcc);
     /* One record isn't too much to read, whatever its length. */
-    const struct view *answers = ctx->job->wanted ? &view : &nothing;
+    const struct view *responses = ctx->job->wanted ? &view : &nothing;
     struct bytes prev;
     int quota;
     int err;
@@ -195,8 +195,8 @@ int apply_put_request(struct apply_context *ctx,
     quota = after_write(ctx, request_put_cost(req));
     mvcc_txn_begin(mvcc);
     /* The transaction ends in any case, and is an empty one after an error. */
-    err = put_check(apply->config.lessor, view_of_put(req, &view, answers), req,
-                    &apply->arena, &prev);
+    err = put_check(apply->config.lessor, view_of_put(req, &view, responses),
+                    req, &apply->arena, &prev);
     if (err == 0)
         err =
             put_with_prev(apply, req, prev, &apply->header, &ctx->result->body);
@@ -209,15 +209,15 @@ int apply_delete_request(struct apply_context *ctx,
 {
     struct apply *apply = ctx->apply;
     struct mvcc *mvcc = apply->config.mvcc;
-    struct view_answer answer = view_answer_new(mvcc, ctx->job->wanted);
-    struct view answers = view_of_answer(&answer);
+    struct view_response response = view_response_new(mvcc, ctx->job->wanted);
+    struct view responses = view_of_response(&response);
     int err;
 
     mvcc_txn_begin(mvcc);
-    err = delete_execute(apply, &answers, req, &apply->header,
+    err = delete_execute(apply, &responses, req, &apply->header,
                          &ctx->result->body);
     apply_commit(apply);
-    return err < 0 ? err : after_answer(ctx, &answer);
+    return err < 0 ? err : after_response(ctx, &response);
 }
 
 int apply_txn_request(struct apply_context *ctx,
@@ -225,11 +225,11 @@ int apply_txn_request(struct apply_context *ctx,
 {
     struct apply *apply = ctx->apply;
     struct mvcc *mvcc = apply->config.mvcc;
-    struct view_answer answer = view_answer_new(mvcc, ctx->job->wanted);
-    struct view answers = view_of_answer(&answer);
+    struct view_response response = view_response_new(mvcc, ctx->job->wanted);
+    struct view responses = view_of_response(&response);
     struct view view = view_of_txn(mvcc);
     struct txn_run run = {.view = &view,
-                          .answers = &answers,
+                          .responses = &responses,
                           .apply = apply,
                           .rev = mvcc_revision(mvcc),
                           .compacted = mvcc_compacted(mvcc),
@@ -248,7 +248,7 @@ int apply_txn_request(struct apply_context *ctx,
         err = txn_execute(&run, req, apply->header, &ctx->result->body);
     apply_commit(apply);
     if (err == 0)
-        err = after_answer(ctx, &answer);
+        err = after_response(ctx, &response);
     return err < 0 ? err : quota;
 }
 

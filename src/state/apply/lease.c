@@ -6,7 +6,7 @@
 /* etcdserverpb.LeaseGrantResponse (proto/rpc_lease.proto). */
 enum { GRANT_ID = 2, GRANT_TTL = 3 };
 
-static void answer_header(struct apply_context *ctx)
+static void response_header(struct apply_context *ctx)
 {
     struct apply_header header = apply_header_now(ctx->apply);
 
@@ -29,7 +29,7 @@ int apply_lease_grant(struct apply_context *ctx,
         ctx->result->over_quota = true;
         return ERR_NO_SPACE;
     }
-    answer_header(ctx);
+    response_header(ctx);
     encode_u64(&ctx->result->body, GRANT_ID, (uint64_t)req->id);
     encode_u64(&ctx->result->body, GRANT_TTL, (uint64_t)granted);
     return 0;
@@ -54,7 +54,7 @@ int apply_lease_revoke(struct apply_context *ctx,
      * crash leaves a key whose lease is gone. */
     err = lessor_revoke(apply->config.lessor, req->id);
     apply_commit(apply);
-    answer_header(ctx);
+    response_header(ctx);
     return err;
 }
 
@@ -79,6 +79,6 @@ int apply_lease_checkpoint(struct apply_context *ctx,
         lessor_checkpoint(ctx->apply->config.lessor, req->checkpoints[i]->id,
                           req->checkpoints[i]->remaining_ttl, persist,
                           ctx->job->now_ns);
-    answer_header(ctx);
+    response_header(ctx);
     return 0;
 }

@@ -270,7 +270,7 @@ static int execute_op(struct txn_run *run, const Etcdserverpb__RequestOp *op,
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
         /* It sees what the operations before it have written. */
         mark = encode_begin(out, OP_RANGE);
-        err = range_respond(run->answers, op->request_range, bare, out);
+        err = range_respond(run->responses, op->request_range, bare, out);
         /* The writes behind it are to be done, whatever can be answered. */
         if (err == ERR_TOOBIG && run->apply != NULL)
             err = 0;
@@ -281,8 +281,8 @@ static int execute_op(struct txn_run *run, const Etcdserverpb__RequestOp *op,
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         mark = encode_begin(out, OP_DELETE);
-        err = delete_execute(run->apply, run->answers, op->request_delete_range,
-                             &bare, out);
+        err = delete_execute(run->apply, run->responses,
+                             op->request_delete_range, &bare, out);
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         mark = encode_begin(out, OP_TXN);
@@ -343,7 +343,7 @@ static int read_pinned(struct mvcc *mvcc, struct view_pinned *pinned,
 {
     struct view view = view_of_pinned(pinned);
     struct txn_run run = {
-        .view = &view, .answers = &view, .rev = pinned->rev, .arena = arena};
+        .view = &view, .responses = &view, .rev = pinned->rev, .arena = arena};
     int err;
 
     err = txn_decide(&run, req);

@@ -14,9 +14,9 @@
  * through the tree in the same order. */
 struct txn_run {
     const struct view *view;
-    const struct view *answers; /* the same, for what is only answered */
-    struct apply *apply;        /* what writes; NULL: there are only ranges */
-    int64_t rev;                /* the current revision as it began */
+    const struct view *responses; /* the same, for what is only answered */
+    struct apply *apply;          /* what writes; NULL: there are only ranges */
+    int64_t rev;                  /* the current revision as it began */
     int64_t compacted;
     struct arena *arena;
 

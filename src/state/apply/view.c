@@ -26,40 +26,40 @@ struct view view_of_txn(struct mvcc *mvcc)
 }
 
 /* A tenth of a second or two: heartbeats can wait as long. */
-#define ANSWER_KEYS 1000000
-#define ANSWER_BYTES (32 * 1024 * 1024)
+#define RESPONSE_KEYS 1000000
+#define RESPONSE_BYTES (32 * 1024 * 1024)
 
-struct view_answer view_answer_new(struct mvcc *mvcc, bool wanted)
+struct view_response view_response_new(struct mvcc *mvcc, bool wanted)
 {
-    struct mvcc_budget all = {.keys = ANSWER_KEYS, .bytes = ANSWER_BYTES};
+    struct mvcc_budget all = {.keys = RESPONSE_KEYS, .bytes = RESPONSE_BYTES};
     struct mvcc_budget none = {.keys = -1, .bytes = -1};
 
-    return (struct view_answer){mvcc, wanted ? all : none};
+    return (struct view_response){mvcc, wanted ? all : none};
 }
 
-bool view_answer_spent(const struct view_answer *answer)
+bool view_response_spent(const struct view_response *response)
 {
-    return answer->budget.keys < 0 || answer->budget.bytes < 0;
+    return response->budget.keys < 0 || response->budget.bytes < 0;
 }
 
-static int range_for_answer(void *source, const struct mvcc_range *range,
-                            mvcc_visit_cb visit, void *arg,
-                            struct mvcc_range_result *result)
+static int range_for_response(void *source, const struct mvcc_range *range,
+                              mvcc_visit_cb visit, void *arg,
+                              struct mvcc_range_result *result)
 {
-    struct view_answer *answer = source;
+    struct view_response *response = source;
     int err;
 
-    if (view_answer_spent(answer))
+    if (view_response_spent(response))
         return ERR_TOOBIG;
-    mvcc_txn_bound(answer->mvcc, &answer->budget);
-    err = mvcc_txn_range(answer->mvcc, range, visit, arg, result);
-    mvcc_txn_bound(answer->mvcc, NULL);
+    mvcc_txn_bound(response->mvcc, &response->budget);
+    err = mvcc_txn_range(response->mvcc, range, visit, arg, result);
+    mvcc_txn_bound(response->mvcc, NULL);
     return err;
 }
 
-struct view view_of_answer(struct view_answer *answer)
+struct view view_of_response(struct view_response *response)
 {
-    return (struct view){range_for_answer, answer};
+    return (struct view){range_for_response, response};
 }
 
 static int range_pinned(void *source, const struct mvcc_range *range,

@@ -22,13 +22,13 @@ struct view view_of_txn(struct mvcc *mvcc);
  * beyond the budget ends with ERR_TOOBIG, and so do all behind it. Everything
  * else waits for the loop meanwhile, on each member and again after a restart;
  * so where nobody waits for the answer nothing is read. */
-struct view_answer {
+struct view_response {
     struct mvcc *mvcc;
     struct mvcc_budget budget;
 };
-struct view_answer view_answer_new(struct mvcc *mvcc, bool wanted);
-bool view_answer_spent(const struct view_answer *answer);
-struct view view_of_answer(struct view_answer *answer);
+struct view_response view_response_new(struct mvcc *mvcc, bool wanted);
+bool view_response_spent(const struct view_response *response);
+struct view view_of_response(struct view_response *response);
 
 /* A reader held at one revision. */
 struct view_pinned {

@@ -18,7 +18,7 @@ struct token {
     struct token *prev;
     uint32_t hash;
     _Atomic uint64_t expiry_ns;
-    uint64_t look_ns;
+    uint64_t check_ns;
     size_t text_len;
     size_t user_len;
     uint8_t bytes[]; /* the text, then the user's name */
@@ -172,8 +172,8 @@ void simple_tokens_give(struct simple_tokens *tokens, struct bytes text,
     struct token *token = new_token(text, user);
     struct token **at;
 
-    token->look_ns = now_ns + tokens->ttl_ns;
-    atomic_store(&token->expiry_ns, token->look_ns);
+    token->check_ns = now_ns + tokens->ttl_ns;
+    atomic_store(&token->expiry_ns, token->check_ns);
     lock_tokens(tokens);
     /* The index in it makes a text unique. */
     at = token_place(tokens, text, token->hash);
@@ -225,7 +225,7 @@ void simple_tokens_expire(struct simple_tokens *tokens, uint64_t now_ns)
     struct token *next;
 
     lock_tokens(tokens);
-    for (struct token *t = tokens->first; t != NULL && t->look_ns <= now_ns;
+    for (struct token *t = tokens->first; t != NULL && t->check_ns <= now_ns;
          t = next) {
         uint64_t expiry_ns = atomic_load(&t->expiry_ns);
 
@@ -235,7 +235,7 @@ void simple_tokens_expire(struct simple_tokens *tokens, uint64_t now_ns)
             continue;
         }
         take_out_token(tokens, t);
-        t->look_ns = expiry_ns;
+        t->check_ns = expiry_ns;
         append_token(tokens, t);
     }
     unlock_tokens(tokens);

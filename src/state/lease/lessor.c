@@ -189,7 +189,7 @@ int lessor_grant(struct lessor *lessor, int64_t id, int64_t ttl_s,
     return 0;
 }
 
-static void answer_waiters(struct lease *lease, int err)
+static void notify_waiters(struct lease *lease, int err)
 {
     while (lease->waiters != NULL) {
         struct lease_waiter *waiter = lease->waiters;
@@ -210,7 +210,7 @@ int lessor_revoke(struct lessor *lessor, int64_t id)
     be_put_u64(key, (uint64_t)id);
     store_delete(lessor->store, STORE_LEASE, bytes_of(key, sizeof(key)));
     /* Those who renewed it too late: its end has come true. */
-    answer_waiters(lease, ERR_LEASE_NOT_FOUND);
+    notify_waiters(lease, ERR_LEASE_NOT_FOUND);
     free_lease(lessor, lease);
     metric_inc(lessor->revoked);
     return 0;
@@ -325,7 +325,7 @@ void lessor_demote(struct lessor *lessor)
         heap_remove(&lessor->due, &l->due);
         heap_remove(&lessor->checkpoints, &l->checkpoint);
         /* Such a renewal is asked for again, at the new leader. */
-        answer_waiters(l, ERR_NOT_LEADER);
+        notify_waiters(l, ERR_NOT_LEADER);
     }
 }
 

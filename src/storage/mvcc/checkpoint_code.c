@@ -204,7 +204,7 @@ static int get_newer(struct checkpoint_keys *keys, struct item *item)
         (rev.tombstone && item->tombstone))
         return ERR_MALFORMED;
     if (rev.tombstone)
-        item_bury(item, rev.main, rev.sub);
+        item_tombstone(item, rev.main, rev.sub);
     else
         item_put(item, rev.main, rev.sub, rev.bytes);
     return 0;

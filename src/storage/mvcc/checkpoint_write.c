@@ -42,7 +42,7 @@ struct writing {
     struct buf last;   /* the newest key that was written */
     uint32_t done;     /* how many of its revisions are */
     uint32_t count;    /* of how many */
-    uint64_t since_ns; /* see store_rest */
+    uint64_t since_ns; /* see store_throttle */
 };
 
 /* ---- the file ---- */
@@ -191,7 +191,7 @@ static int rest(struct writing *w)
         compacted > w->head.revision)
         return ERR_CANCELED;
     if (!w->pace.hurry && compacted == w->head.compacted)
-        store_rest(w->mvcc->store, &w->since_ns);
+        store_throttle(w->mvcc->store, &w->since_ns);
     return 0;
 }
 

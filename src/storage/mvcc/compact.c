@@ -142,12 +142,12 @@ static int order_revs(const void *a, const void *b)
 }
 
 /* A million of them are sorted for a tenth of a second. */
-static int order_giving_way(const void *a, const void *b, void *arg)
+static int order_yielding(const void *a, const void *b, void *arg)
 {
     size_t *compared = arg;
 
     if (++*compared % 1024 == 0)
-        thread_give_way();
+        thread_yield();
     return order_revs(a, b);
 }
 
@@ -155,7 +155,7 @@ static void begin_records(struct compaction *c)
 {
     size_t compared = 0;
 
-    qsort_r(c->dropped, c->n_dropped, sizeof(c->dropped[0]), order_giving_way,
+    qsort_r(c->dropped, c->n_dropped, sizeof(c->dropped[0]), order_yielding,
             &compared);
     metric_observe(metrics_index_pause_ms(), (double)ms_since(c->began_ns));
     hasher_init(&c->hasher, c->request.prev, c->request.rev, c->any_kept);
@@ -188,7 +188,7 @@ static int64_t step_index(struct mvcc *mvcc, struct compaction *c)
         }
     }
     for (int i = 0; i < STEP_CHUNKS && c->n_dropped < enough; i++) {
-        thread_give_way();
+        thread_yield();
         if (!compact_chunk(mvcc, c, true)) {
             begin_records(c);
             break;

@@ -214,7 +214,7 @@ struct item *index_find(const struct index *index, struct bytes key,
     bool found;
     unsigned at = index_search(leaf, key, &found);
 
-    return found ? item_look(&leaf->refs[at], room) : NULL;
+    return found ? item_inspect(&leaf->refs[at], room) : NULL;
 }
 
 /* How many of the leaf's keys are below the range's end, which needn't have the

@@ -121,7 +121,7 @@ static inline const struct item *index_next(struct index_cursor *cursor)
     if (cursor->at + INDEX_AHEAD <= cursor->stop &&
         !item_is_once(ref + INDEX_AHEAD))
         __builtin_prefetch(ref[INDEX_AHEAD].item);
-    return item_look(ref, &cursor->room);
+    return item_inspect(ref, &cursor->room);
 }
 
 /* Of the newest item that index_next gave: appends its key. */

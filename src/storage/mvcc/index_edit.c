@@ -139,7 +139,7 @@ static void add_revision(struct item *item, const struct item_rev *rev,
                          int64_t lease)
 {
     if (rev->tombstone) {
-        item_bury(item, rev->main, rev->sub);
+        item_tombstone(item, rev->main, rev->sub);
     } else {
         item_put(item, rev->main, rev->sub, rev->bytes);
         item_set_lease(item, lease);
@@ -185,7 +185,7 @@ bool index_add(struct index *index, struct bytes key,
         add_key(index, &path, leaf, at, key, &room);
         return true;
     }
-    item = item_look(ref, &room);
+    item = item_inspect(ref, &room);
     was_live = !item->tombstone;
     if (rev->tombstone && !was_live)
         return false;
@@ -319,7 +319,7 @@ enum item_left index_compact(struct index *index,
 {
     const union item_ref *ref = &cursor->leaf->refs[cursor->at - 1];
     struct item room;
-    struct item *item = item_look(ref, &room);
+    struct item *item = item_inspect(ref, &room);
     enum item_left left;
     size_t before;
 

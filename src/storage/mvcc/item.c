@@ -141,7 +141,7 @@ void item_put(struct item *item, int64_t main, uint32_t sub, uint32_t bytes)
     item->version++;
 }
 
-void item_bury(struct item *item, int64_t main, uint32_t sub)
+void item_tombstone(struct item *item, int64_t main, uint32_t sub)
 {
     CHECK(!item->tombstone);
     push_revision(item, main, sub);

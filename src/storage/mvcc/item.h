@@ -74,8 +74,8 @@ static inline bool item_is_once(const union item_ref *ref)
 }
 
 /* In its own memory, or made in `room`. */
-static inline struct item *item_look(const union item_ref *ref,
-                                     struct item *room)
+static inline struct item *item_inspect(const union item_ref *ref,
+                                        struct item *room)
 {
     int64_t main = (int64_t)(ref->once >> (64 - ITEM_MAIN_BITS));
     uint32_t bytes = (uint32_t)ref->once >> 1;
@@ -91,7 +91,7 @@ static inline struct item *item_look(const union item_ref *ref,
     return room;
 }
 
-/* Takes over what `item_look` gave for it and somebody has changed; or, into a
+/* Takes over what `item_inspect` gave for it and somebody has changed; or, into a
  * `ref` that is empty, any item. */
 void item_keep(union item_ref *ref, const struct item *item);
 void item_drop(union item_ref *ref);
@@ -101,7 +101,7 @@ size_t item_memory(const union item_ref *ref);
 /* Appends a revision, newer than all others: a put, which has no lease yet, or,
  * on a live key, a tombstone. */
 void item_put(struct item *item, int64_t main, uint32_t sub, uint32_t bytes);
-void item_bury(struct item *item, int64_t main, uint32_t sub);
+void item_tombstone(struct item *item, int64_t main, uint32_t sub);
 
 /* The lease of the newest revision; 0: none. */
 void item_set_lease(struct item *item, int64_t lease);

@@ -369,7 +369,7 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
                              .version = hit->version,
                              .record = hit->record};
 
-        thread_give_way_at(i);
+        thread_yield_at(i);
         if (i < walk->n_whole && kv.record.data == NULL) {
             /* One transaction for all of the chunk that isn't in the tail. */
             if (!reading)
@@ -464,7 +464,7 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
         reader->hits = mem_alloc(CHUNK_HITS * sizeof(*reader->hits));
     while (err == 0 && !walk.done) {
         if (walk.resumed)
-            thread_give_way();
+            thread_yield();
         err = walk_chunk(&walk, visitor);
     }
     *count = walk.count;

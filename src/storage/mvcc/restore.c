@@ -48,7 +48,7 @@ static void take_record(struct restore *r, const struct record_head *head)
         r->met = true;
         return;
     }
-    thread_give_way_at(r->records++);
+    thread_yield_at(r->records++);
     index_record(r, head);
 }
 

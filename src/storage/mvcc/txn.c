@@ -159,7 +159,8 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
 }
 
 /* Buries live keys, which no other thread can take away meanwhile. */
-static void bury_keys(struct mvcc *mvcc, const struct bytes *keys, size_t n)
+static void tombstone_keys(struct mvcc *mvcc, const struct bytes *keys,
+                           size_t n)
 {
     /* Encoded before the lock is taken, for which readers wait. */
     struct tail_entry entries[CHUNK_DELETE];
@@ -193,7 +194,7 @@ static size_t delete_one(struct mvcc *mvcc, struct bytes key)
     live = item != NULL && !item->tombstone;
     pthread_rwlock_unlock(&mvcc->lock);
     if (live)
-        bury_keys(mvcc, &key, 1);
+        tombstone_keys(mvcc, &key, 1);
     return live;
 }
 
@@ -209,9 +210,9 @@ static bool find_live(struct mvcc *mvcc, struct index_cursor *cursor,
     *n = 0;
     /* Keys that were deleted and not compacted yet are passed over, but not any
      * number of them under one hold of the lock. */
-    for (size_t looks = 0; looks < 8 * CHUNK_DELETE && *n < CHUNK_DELETE &&
-                           keys->len < CHUNK_BYTES;
-         looks++) {
+    for (size_t visited = 0; visited < 8 * CHUNK_DELETE && *n < CHUNK_DELETE &&
+                             keys->len < CHUNK_BYTES;
+         visited++) {
         const struct item *item;
 
         if (dead == INDEX_DEAD_MAX) {
@@ -253,7 +254,7 @@ static bool delete_chunk(struct mvcc *mvcc, struct bytes key, bool after,
         start = ends[i];
     }
     if (n > 0)
-        bury_keys(mvcc, keys, n);
+        tombstone_keys(mvcc, keys, n);
     *deleted += (int64_t)n;
     return more;
 }

@@ -31,7 +31,7 @@ static int batch_cursor(struct batch *b, enum store_bucket bucket,
 }
 
 /* It isn't the last one, which LMDB may have in any case. */
-static int look_at_leaf(const struct batch *b, struct bytes key)
+static int inspect_leaf(const struct batch *b, struct bytes key)
 {
     struct store_direct *direct;
     struct bytes data;
@@ -65,7 +65,7 @@ static int batch_put(struct batch *b, enum store_bucket bucket,
         err = mdb_cursor_put(cursor, &k, &v, MDB_APPEND);
         if (err != MDB_KEYEXIST)
             return err;
-        err = look_at_leaf(b, key);
+        err = inspect_leaf(b, key);
         if (err != 0)
             return err;
     }

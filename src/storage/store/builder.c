@@ -182,7 +182,7 @@ int store_builder_put(struct store_builder *b, enum store_bucket bucket,
                       struct bytes key, struct bytes value, struct errmsg *msg)
 {
     CHECK(b->failed == 0 && bucket < STORE_BUCKETS);
-    thread_give_way_at(b->records++);
+    thread_yield_at(b->records++);
     b->failed = build_record(b, bucket, key, value, msg);
     return b->failed;
 }

@@ -19,9 +19,9 @@
 #include <sys/mman.h>
 #include <time.h>
 
-#define FIRST_REST_NS 50000000u
+#define FIRST_THROTTLE_NS 50000000u
 /* The start goes on meanwhile, and needs the disk and the processor first. */
-#define FIRST_RESTS 200
+#define FIRST_THROTTLES 200
 
 struct store_check {
     struct store *store;
@@ -33,7 +33,7 @@ struct store_check {
     char *path;
     pthread_t thread;
     atomic_bool stop;
-    uint64_t since_ns; /* see store_rest */
+    uint64_t since_ns; /* see store_throttle */
 };
 
 void store_hurry(struct store *store)
@@ -48,16 +48,16 @@ static int rest_from_check(void *arg, uint64_t done, uint64_t total)
     (void)done;
     (void)total;
     if (!atomic_load(&c->store->hurry_check))
-        store_rest(c->store, &c->since_ns);
+        store_throttle(c->store, &c->since_ns);
     return atomic_load(&c->stop) ? ERR_CANCELED : 0;
 }
 
 /* False: the check is to end before it has begun. */
 static bool await_start(const struct store_check *c)
 {
-    static const struct timespec ts = {.tv_nsec = FIRST_REST_NS};
+    static const struct timespec ts = {.tv_nsec = FIRST_THROTTLE_NS};
 
-    for (int i = 0; i < FIRST_RESTS && !atomic_load(&c->stop) &&
+    for (int i = 0; i < FIRST_THROTTLES && !atomic_load(&c->stop) &&
                     !atomic_load(&c->store->hurry_check);
          i++)
         (void)nanosleep(&ts, NULL);
@@ -72,7 +72,7 @@ static void *check_pages(void *arg)
     int err;
 
     (void)pthread_setname_np(pthread_self(), "check");
-    thread_stand_back();
+    thread_set_background();
     err = await_start(c) ? 0 : ERR_CANCELED;
     began = clock_mono_ns();
     if (err == 0)

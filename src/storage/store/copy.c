@@ -21,7 +21,7 @@
 
 /* Of records, between two rests. */
 #define PIECE_BYTES ((size_t)64 << 10)
-#define SAY_EVERY_NS ((uint64_t)5 * 1000000000u)
+#define LOG_EVERY_NS ((uint64_t)5 * 1000000000u)
 /* The log isn't written faster than that many times the copy's pace. */
 #define LOG_PACE 4
 
@@ -35,8 +35,8 @@ struct copy {
     size_t piece_bytes;
     uint64_t copied; /* records */
     uint64_t all;
-    uint64_t said_ns;
-    uint64_t since_ns; /* see store_rest */
+    uint64_t logged_at_ns;
+    uint64_t since_ns; /* see store_throttle */
     int err;
     struct errmsg *msg;
 };
@@ -105,13 +105,13 @@ static int free_unused(struct copy *c)
 
 static void log_progress(struct copy *c, uint64_t now_ns)
 {
-    if (now_ns - c->said_ns < SAY_EVERY_NS)
+    if (now_ns - c->logged_at_ns < LOG_EVERY_NS)
         return;
-    c->said_ns = now_ns;
+    c->logged_at_ns = now_ns;
     log_info("defragmenting", LOG_STR("path", c->store->dir),
              LOG_U64("copied-records", c->copied),
              LOG_U64("of-records", c->all),
-             LOG_U64("percent", headway_percent(c->copied, c->all)));
+             LOG_U64("percent", progress_meter_percent(c->copied, c->all)));
 }
 
 static int end_piece(struct copy *c)
@@ -119,7 +119,7 @@ static int end_piece(struct copy *c)
     c->piece_bytes = 0;
     if (store_ends_jobs(c->store))
         return err_set(c->msg, ERR_STOPPED, "the member stops");
-    store_rest(c->store, &c->since_ns);
+    store_throttle(c->store, &c->since_ns);
     log_progress(c, clock_mono_ns());
     return 0;
 }
@@ -153,7 +153,7 @@ static int copy_buckets(struct copy *c)
 }
 
 /* What the file has beside its buckets, and how many records they have. */
-static int look_at_file(struct copy *c, uint64_t stamps[STORE_STAMPS])
+static int inspect_file(struct copy *c, uint64_t stamps[STORE_STAMPS])
 {
     const struct store_env *env = c->store->env;
     size_t counts[STORE_BUCKETS];
@@ -174,7 +174,7 @@ static int look_at_file(struct copy *c, uint64_t stamps[STORE_STAMPS])
 static int build_copy(struct copy *c)
 {
     uint64_t stamps[STORE_STAMPS];
-    int err = look_at_file(c, stamps);
+    int err = inspect_file(c, stamps);
 
     if (err == 0)
         err =
@@ -196,7 +196,7 @@ static void *run_copy(void *arg)
     struct copy *c = arg;
 
     (void)pthread_setname_np(pthread_self(), "defrag");
-    thread_stand_back();
+    thread_set_background();
     c->err = build_copy(c);
     return NULL;
 }
@@ -221,7 +221,7 @@ int store_copy(struct store *store, uint64_t expected, struct errmsg *msg)
         .store = store,
         .path = mem_printf("%s/" STORE_FILE_TMP, store->dir),
         .expected = expected,
-        .said_ns = clock_mono_ns(),
+        .logged_at_ns = clock_mono_ns(),
         .msg = msg,
     };
     int err;

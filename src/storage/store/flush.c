@@ -11,8 +11,8 @@
 #define NS_PER_S 1000000000u
 /* Of what has piled up during a defragmentation: so much goes with each batch, and
  * more than the other doesn't wait. */
-#define ARREARS_STEP_BYTES ((uint64_t)256 << 10)
-#define ARREARS_MAX_BYTES ((uint64_t)32 << 20)
+#define BACKLOG_STEP_BYTES ((uint64_t)256 << 10)
+#define BACKLOG_MAX_BYTES ((uint64_t)32 << 20)
 
 static bool is_pending(const struct store *store)
 {
@@ -307,12 +307,12 @@ void store_cancel_jobs(struct store *store)
     pthread_mutex_unlock(&store->lock);
 }
 
-static void limit_arrears(struct store *store)
+static void limit_backlog(struct store *store)
 {
     uint64_t queued = store->published.bytes - store->flushed.bytes;
 
-    if (store->arrears > queued)
-        store->arrears = queued;
+    if (store->backlog > queued)
+        store->backlog = queued;
 }
 
 /* In one batch the arrears would keep the disk from the log for as long as a hundred
@@ -322,14 +322,14 @@ static struct batch_end end_of_batch(struct store *store)
 {
     bool awaited = store->stopping || store->wanted > store->flushed.entries;
 
-    limit_arrears(store);
-    if (awaited || store->arrears <= ARREARS_STEP_BYTES) {
-        store->arrears = 0;
+    limit_backlog(store);
+    if (awaited || store->backlog <= BACKLOG_STEP_BYTES) {
+        store->backlog = 0;
         return (struct batch_end){store->published_place, UINT64_MAX};
     }
-    store->arrears -= ARREARS_STEP_BYTES;
+    store->backlog -= BACKLOG_STEP_BYTES;
     return (struct batch_end){store->published_place,
-                              store->published.bytes - store->arrears};
+                              store->published.bytes - store->backlog};
 }
 
 static void flush_batch(struct store *store)
@@ -374,10 +374,11 @@ static void run_job_step(struct store *store, struct store_job *job)
     err = store_job_step(store, job, &pause_ns, &disk_failed, &msg);
     now = clock_mono_ns();
     if (pause_ns >= 0) {
-        uint64_t rest_ns = backoff_rest_ns(now - began, now);
+        uint64_t throttle_ns = backoff_throttle_ns(now - began, now);
 
         job->not_before_ns =
-            now + ((uint64_t)pause_ns > rest_ns ? (uint64_t)pause_ns : rest_ns);
+            now + ((uint64_t)pause_ns > throttle_ns ? (uint64_t)pause_ns
+                                                    : throttle_ns);
     }
     /* A job that has failed by itself ends alone; the disk takes the member
      * with it. */
@@ -476,8 +477,8 @@ static void park(struct store *store)
     while (store->park)
         pthread_cond_wait(&store->wake, &store->lock);
     store->state = FLUSH_RUNS;
-    store->arrears = ARREARS_MAX_BYTES;
-    limit_arrears(store);
+    store->backlog = BACKLOG_MAX_BYTES;
+    limit_backlog(store);
 }
 
 void *store_flush_main(void *arg)

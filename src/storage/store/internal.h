@@ -300,7 +300,7 @@ struct store {
     pthread_t thread;
     bool stopped;     /* the thread has ended */
     uint64_t due_ns;  /* the flush thread's own: the interval's end, or 0 */
-    uint64_t arrears; /* its own, too: bytes of the queue that may wait */
+    uint64_t backlog; /* its own, too: bytes of the queue that may wait */
 
     /* Under `size_lock`. */
     pthread_mutex_t size_lock;

@@ -102,7 +102,7 @@ int store_txn_scan(struct store_txn *txn, enum store_bucket bucket,
         return txn_fail(txn, err);
     err = move_scan(&scan, from.len == 0 ? MDB_FIRST : MDB_SET_RANGE);
     for (size_t i = 0; err == 0 && !scan.stop; i++) {
-        thread_give_way_at(i);
+        thread_yield_at(i);
         err = judge_record(&scan, judge, arg);
         /* Behind a deleted record this is the one that took its place. */
         if (err == 0 && !scan.stop)

@@ -118,7 +118,7 @@ static void shed_pages(struct store_shed *shed, const struct store_env *env)
         (void)madvise((void *)(env->map.data + shed->at),
                       left < SHED_PIECE_BYTES ? left : SHED_PIECE_BYTES,
                       MADV_DONTNEED);
-        thread_give_way();
+        thread_yield();
     }
     shed->at = 0;
     memset(shed->marks, false, sizeof(shed->marks));

@@ -330,7 +330,7 @@ static int visit_record(void *arg, struct bytes key, struct bytes data)
     struct scan *scan = arg;
     struct bytes value;
 
-    thread_give_way_at(scan->visited++);
+    thread_yield_at(scan->visited++);
     store_shed(&scan->shed, scan->reader->env, data);
     if (store_record_check(scan->bucket, key, data, &value))
         return scan->visit(scan->arg, key, value);

@@ -25,7 +25,7 @@ static void give_blocks_back(const struct retiree *r)
     int fd;
 
     CHECK(mdb_env_get_fd(r->env->mdb, &fd) == 0);
-    file_dissolve(fd, &r->store->stop_retiring);
+    file_truncate_gradually(fd, &r->store->stop_retiring);
     store_env_close(r->env);
 }
 
@@ -34,7 +34,7 @@ static void *run_retiree(void *arg)
     struct retiree *r = arg;
 
     (void)pthread_setname_np(pthread_self(), "retire");
-    thread_stand_back();
+    thread_set_background();
     while (sem_wait(&r->env->unused) != 0)
         CHECK(errno == EINTR);
     give_blocks_back(r);

@@ -23,7 +23,7 @@
  * much of it. */
 #define HURRY_BYTES ((uint64_t)64 << 20)
 #define WORK_MIN_NS 1000000u
-#define REST_MAX_NS 100000000u
+#define THROTTLE_MAX_NS 100000000u
 
 /* LMDB alone would let a second process in. Ours holds parts of the state in
  * memory, which the other's writes would make wrong. The lock goes with the
@@ -351,24 +351,24 @@ uint64_t store_pending_bytes(const struct store *store)
     return atomic_load(&store->queued_bytes) - flushed;
 }
 
-void store_rest(const struct store *store, uint64_t *since_ns)
+void store_throttle(const struct store *store, uint64_t *since_ns)
 {
     uint64_t now_ns = clock_mono_ns();
     uint64_t worked_ns = now_ns - *since_ns;
-    uint64_t rest_ns;
+    uint64_t throttle_ns;
 
     if (*since_ns == 0 || store_pending_bytes(store) >= HURRY_BYTES) {
         *since_ns = now_ns;
         return;
     }
-    thread_give_way();
+    thread_yield();
     if (worked_ns < WORK_MIN_NS)
         return;
-    rest_ns = backoff_rest_ns(worked_ns, now_ns);
-    if (rest_ns > REST_MAX_NS)
-        rest_ns = REST_MAX_NS;
-    if (rest_ns > 0)
-        (void)nanosleep(&(struct timespec){.tv_nsec = (long)rest_ns}, NULL);
+    throttle_ns = backoff_throttle_ns(worked_ns, now_ns);
+    if (throttle_ns > THROTTLE_MAX_NS)
+        throttle_ns = THROTTLE_MAX_NS;
+    if (throttle_ns > 0)
+        (void)nanosleep(&(struct timespec){.tv_nsec = (long)throttle_ns}, NULL);
     *since_ns = clock_mono_ns();
 }
 

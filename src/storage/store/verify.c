@@ -14,7 +14,7 @@
 
 /* ---- records ---- */
 
-int verify_tell(struct verify *v)
+int verify_report(struct verify *v)
 {
     const struct store_verify *c = v->config;
 
@@ -163,7 +163,7 @@ int verify_trees(struct verify *v)
     if (err == 0)
         err = verify_tree(&free_pages, &v->meta.free);
     free(v->seen);
-    return err == 0 ? verify_tell(v) : err;
+    return err == 0 ? verify_report(v) : err;
 }
 
 static int verify_fd(struct verify *v, int fd)

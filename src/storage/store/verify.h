@@ -84,7 +84,7 @@ void verify_blame(struct verify *v, const char *fmt, ...)
 #define verify_damaged(v, ...) (verify_blame((v), __VA_ARGS__), ERR_CORRUPT)
 
 /* How far it is; what the callback returned. */
-int verify_tell(struct verify *v);
+int verify_report(struct verify *v);
 
 /* verify_page.c: the metas; the tree's pages, every one in its place and
  * nowhere else, in order, as many as its record says. */

@@ -11,7 +11,7 @@
 
 #define MAGIC 0xBEEFC0DEu
 #define VERSION 1u
-#define TELL_PAGES 1024
+#define PROGRESS_PAGES 1024
 
 void verify_blame(struct verify *v, const char *fmt, ...)
 {
@@ -120,8 +120,8 @@ int verify_mark(struct verify *v, uint64_t page, const char *what)
                               "free",
                               page);
     v->seen[page / 8] |= bit;
-    thread_give_way_at(v->done);
-    return ++v->done % TELL_PAGES == 0 ? verify_tell(v) : 0;
+    thread_yield_at(v->done);
+    return ++v->done % PROGRESS_PAGES == 0 ? verify_report(v) : 0;
 }
 
 /* Marks the page and gives its bytes, which the file has to have. */

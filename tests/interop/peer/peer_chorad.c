@@ -168,7 +168,7 @@ static void on_snapshot(void *arg, struct peers_request *request,
         m->snapshot->data != NULL ? (int)m->snapshot->data->len : 0,
         m->snapshot->data != NULL ? (const char *)m->snapshot->data->data : "",
         path, stat(path, &st) == 0 ? (long long)st.st_size : -1);
-    peers_answer(request, 204, NULL, bytes_of(NULL, 0));
+    peers_respond(request, 204, NULL, bytes_of(NULL, 0));
 }
 
 static void on_unreachable(void *arg, uint64_t id)
@@ -199,7 +199,7 @@ static void on_echo(void *arg, struct peers_request *request,
                     const struct peers_query *query)
 {
     (void)arg;
-    peers_answer(request, 200, "application/protobuf", query->body);
+    peers_respond(request, 200, "application/protobuf", query->body);
 }
 
 static const struct peers_route routes[] = {{"/leases", on_echo}, {NULL, NULL}};
@@ -324,7 +324,7 @@ static void do_call(char **w)
                                   .method = a->method,
                                   .path = a->path,
                                   .body = bytes_of(a->body, strlen(a->body)),
-                                  .answer_max = 4096,
+                                  .response_max = 4096,
                                   .timeout_ms = 5000,
                                   .done = on_called,
                                   .arg = a};

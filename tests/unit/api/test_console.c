@@ -150,7 +150,7 @@ static void check_json(struct json_object *object, const char *want)
 {
     struct buf out = {0};
 
-    say_json(&out, object);
+    json_out_json(&out, object);
     buf_append(&out, "", 1);
     assert_string_equal((const char *)out.data, want);
     buf_close(&out);
@@ -162,18 +162,18 @@ static void test_say(void **state)
     struct json_object *object = json_object_new_object();
 
     (void)state;
-    say_bytes(object, "k", "k64", text("/a\"<\n"));
-    say_bytes(object, "l", "l64", text("\xff"));
-    say_id(object, "id", UINT64_MAX);
+    json_out_bytes(object, "k", "k64", text("/a\"<\n"));
+    json_out_bytes(object, "l", "l64", text("\xff"));
+    json_out_id(object, "id", UINT64_MAX);
     check_json(object, "{\"k\":\"/a\\\"<\\n\",\"l64\":\"/w==\","
                        "\"id\":\"18446744073709551615\"}");
 
     /* No character is cut, and bytes that are none don't matter. */
     object = json_object_new_object();
-    say_piece(object, text("a\xc3\xa9z"), 2);
+    json_out_piece(object, text("a\xc3\xa9z"), 2);
     check_json(object, "{\"v\":\"a\"}");
     object = json_object_new_object();
-    say_piece(object, text("\x80\x80\x80\x80\x80"), 4);
+    json_out_piece(object, text("\x80\x80\x80\x80\x80"), 4);
     check_json(object, "{\"v64\":\"gICAgA==\"}");
 }
 
@@ -183,8 +183,8 @@ static void test_say_numbers(void **state)
     struct json_object *object = json_object_new_object();
 
     (void)state;
-    say_numbers(object, "none", numbers, 0);
-    say_numbers(object, "some", numbers, 6);
+    json_out_numbers(object, "none", numbers, 0);
+    json_out_numbers(object, "some", numbers, 6);
     check_json(object, "{\"none\":[],\"some\":[0,1.500,0,100,null,1235]}");
 }
 
@@ -194,13 +194,13 @@ static void test_say_spans(void **state)
     struct json_object *object = json_object_new_object();
 
     (void)state;
-    say_span(object, (struct span){text("a"), bytes_of("a\0", 2)});
+    json_out_span(object, (struct span){text("a"), bytes_of("a\0", 2)});
     check_json(object, "{\"k\":\"a\"}");
     object = json_object_new_object();
-    say_span(object, (struct span){text("a"), text("b")});
+    json_out_span(object, (struct span){text("a"), text("b")});
     check_json(object, "{\"k\":\"a\",\"end\":\"b\"}");
     object = json_object_new_object();
-    say_span(object, (struct span){text("a"), text("")});
+    json_out_span(object, (struct span){text("a"), text("")});
     check_json(object, "{\"k\":\"a\",\"end\":\"\\u0000\"}");
 }
 
@@ -258,7 +258,7 @@ static void test_sums(void **state)
     sum_add(sum, text("a"), 3, false);
     sum_add(sum, text("b"), 4, false);
     sum_add(sum, text("a"), 5, true);
-    sum_say(sum, line);
+    sum_json_out(sum, line);
     check_json(line, "{\"from\":3,\"to\":5,\"puts\":2,\"deletes\":1,\"keys\":"
                      "[{\"k\":\"b\",\"mod\":4},"
                      "{\"k\":\"a\",\"mod\":5,\"deleted\":true}]}");

@@ -64,7 +64,7 @@ static struct job *new_job(struct rig *rig, const struct endpoint *endpoint,
     job->caller.token = bytes_of(rig->token.data, rig->token.len);
     job->reader = rig->kv->reader;
     job->request = job->asked = json_read_strict(text(asked));
-    job->answer = json_object_new_object();
+    job->response = json_object_new_object();
     assert_non_null(job->request);
     return job;
 }
@@ -81,7 +81,7 @@ static int run_turn(struct job *job, bool whole)
 static size_t count_items(const struct job *job)
 {
     return json_object_array_length(
-        json_member(job->answer, "items", json_type_array));
+        json_member(job->response, "items", json_type_array));
 }
 
 static void test_history(void **state)
@@ -209,7 +209,7 @@ static void test_ticket(void **state)
     assert_int_equal(run_turn(job, true), 0);
     (void)snprintf(query, sizeof(query), "a=b&ticket=%s",
                    json_object_get_string(
-                       json_member(job->answer, "ticket", json_type_string)));
+                       json_member(job->response, "ticket", json_type_string)));
     x.query = query;
     download_new(&x, &rig.console);
     assert_non_null(http_user(&x));

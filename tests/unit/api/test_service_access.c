@@ -197,7 +197,7 @@ static void weighing_asks_nobody(void **state)
 
 static unsigned told;
 
-static void on_news(struct waiter *waiter, const struct queue_news *news)
+static void on_news(struct waiter *waiter, const struct queue_update *news)
 {
     (void)waiter;
     assert_non_null(news);
@@ -214,7 +214,7 @@ static void on_failed(struct waiter *waiter, int err)
 static int join(struct world *w, struct waiter *waiter)
 {
     *waiter = (struct waiter){
-        .call = &w->call.pub, .news = on_news, .failed = on_failed};
+        .call = &w->call.pub, .update = on_news, .failed = on_failed};
     return wait_queue_join(waiter, text("k/"), text("k0"));
 }
 

@@ -271,7 +271,7 @@ static void leave(struct visitor *v)
     gone(v);
 }
 
-static void on_news(struct waiter *waiter, const struct queue_news *news)
+static void on_news(struct waiter *waiter, const struct queue_update *news)
 {
     struct visitor *v = visitor_of(waiter);
 
@@ -302,7 +302,7 @@ static void come_next_door(struct world *w)
 {
     w->neighbour.here = true;
     w->neighbour.waiter = (struct waiter){
-        .call = &w->neighbour.call.pub, .news = on_news, .failed = on_failed};
+        .call = &w->neighbour.call.pub, .update = on_news, .failed = on_failed};
     assert_int_equal(
         wait_queue_join(&w->neighbour.waiter, text("m/"), text("m0")), 0);
 }
@@ -318,7 +318,7 @@ static void come(struct world *w, struct visitor *v)
                          .rev = mvcc_revision(w->kv->mvcc),
                          .first = on_first,
                          .lost = on_lost,
-                         .news = on_news,
+                         .update = on_news,
                          .failed = on_failed};
     v->told = v->empty = false;
     v->brief = prng_below(&w->prng, 3) == 0;
@@ -496,7 +496,7 @@ static void join_onlooker(struct world *w, struct visitor *v, bool brief)
     v->brief = brief;
     v->waiter = (struct waiter){.call = &v->call.pub,
                                 .rev = mvcc_revision(w->kv->mvcc),
-                                .news = on_news,
+                                .update = on_news,
                                 .failed = on_failed};
     assert_int_equal(wait_queue_join(&v->waiter, text("l/"), text("l0")), 0);
 }

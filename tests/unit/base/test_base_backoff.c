@@ -28,7 +28,7 @@ static uint64_t sync_beside_work(uint64_t took_ms)
     uint64_t rest_ns = 0;
 
     for (int i = 0; i < 5000; i++) {
-        rest_ns = backoff_rest_ns(WORK_NS, now_ns);
+        rest_ns = backoff_throttle_ns(WORK_NS, now_ns);
         now_ns += took_ms * NS_PER_MS;
         backoff_note_sync(took_ms * NS_PER_MS, now_ns);
     }
@@ -38,11 +38,11 @@ static uint64_t sync_beside_work(uint64_t took_ms)
 static void test_no_rest_where_nobody_writes(void **state)
 {
     (void)state;
-    assert_int_equal(backoff_rest_ns(WORK_NS, now_ns), 0);
+    assert_int_equal(backoff_throttle_ns(WORK_NS, now_ns), 0);
     sync_alone(1);
-    assert_int_equal(backoff_rest_ns(WORK_NS, now_ns), WORK_NS);
+    assert_int_equal(backoff_throttle_ns(WORK_NS, now_ns), WORK_NS);
     now_ns += 1000 * NS_PER_MS;
-    assert_int_equal(backoff_rest_ns(WORK_NS, now_ns), 0);
+    assert_int_equal(backoff_throttle_ns(WORK_NS, now_ns), 0);
 }
 
 /* However long the work lasts: what it does to the syncs never becomes usual. */

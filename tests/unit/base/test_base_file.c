@@ -277,13 +277,13 @@ static void test_dissolve(void **state)
     assert_true(fd >= 0);
     assert_int_equal(ftruncate(fd, 50 << 20), 0);
     assert_int_equal(unlink(path), 0);
-    file_dissolve(fd, &stop);
+    file_truncate_gradually(fd, &stop);
     assert_int_equal(size_of(fd), 50 << 20);
     atomic_store(&stop, false);
-    file_dissolve(fd, &stop);
+    file_truncate_gradually(fd, &stop);
     assert_in_range(size_of(fd), 0, 4 << 20);
     assert_int_equal(ftruncate(fd, 20 << 20), 0);
-    file_dissolve(fd, NULL);
+    file_truncate_gradually(fd, NULL);
     assert_in_range(size_of(fd), 0, 4 << 20);
     assert_int_equal(close(fd), 0);
 }

@@ -68,7 +68,7 @@ static int setup(void **state)
     log_set_json(true);
     assert_int_equal(truncate(log_path, 0), 0);
     assert_int_equal(log_set_outputs(outputs, 1, &bad), 0);
-    turn_open();
+    loop_timer_open();
     return 0;
 }
 
@@ -84,17 +84,17 @@ static void test_turns_are_counted(void **state)
     double before = value_of(COUNT);
 
     (void)state;
-    turn_end();
+    loop_timer_end();
     assert_true(value_of(COUNT) == before);
-    assert_int_equal(turn_part(TURN_LOG), TURN_OTHER);
-    assert_int_equal(turn_part(TURN_RAFT), TURN_LOG);
-    turn_end();
+    assert_int_equal(loop_timer_part(TURN_LOG), TURN_OTHER);
+    assert_int_equal(loop_timer_part(TURN_RAFT), TURN_LOG);
+    loop_timer_end();
     assert_true(value_of(COUNT) == before + 1);
-    turn_end();
+    loop_timer_end();
     assert_true(value_of(COUNT) == before + 1);
     /* The next one begins with no part's. */
-    assert_int_equal(turn_part(TURN_CONNECTIONS), TURN_OTHER);
-    turn_end();
+    assert_int_equal(loop_timer_part(TURN_CONNECTIONS), TURN_OTHER);
+    loop_timer_end();
 }
 
 static void test_a_long_one_is_named(void **state)
@@ -102,12 +102,12 @@ static void test_a_long_one_is_named(void **state)
     double before = value_of(LONG_APPLY);
 
     (void)state;
-    turn_part(TURN_LOG);
+    loop_timer_part(TURN_LOG);
     sleep_ms(5);
-    turn_part(TURN_APPLY);
+    loop_timer_part(TURN_APPLY);
     sleep_ms(70);
-    turn_part(TURN_RAFT);
-    turn_end();
+    loop_timer_part(TURN_RAFT);
+    loop_timer_end();
     assert_true(value_of(LONG_APPLY) == before + 1);
     assert_true(value_of(LONGEST) >= 0.07);
     assert_int_equal(lines_with("the loop was held up"), 1);
@@ -122,9 +122,9 @@ static void test_the_log_is_spared(void **state)
 
     (void)state;
     for (int i = 0; i < 4; i++) {
-        turn_part(TURN_APPLY);
+        loop_timer_part(TURN_APPLY);
         sleep_ms(55);
-        turn_end();
+        loop_timer_end();
     }
     assert_true(value_of(LONG_APPLY) == before + 4);
     assert_in_range(lines_with("the loop was held up"), 1, 3);
@@ -138,22 +138,22 @@ static void test_time_of_no_part_counts(void **state)
 
     (void)state;
     sleep_ms(60);
-    turn_polled(polled_ns);
-    turn_end();
+    loop_timer_polled(polled_ns);
+    loop_timer_end();
     assert_true(value_of(LONG_OTHER) == before + 1);
     polled_ns = clock_mono_ns();
     sleep_ms(60);
-    turn_part(TURN_RAFT);
-    turn_polled(polled_ns);
-    turn_end();
+    loop_timer_part(TURN_RAFT);
+    loop_timer_polled(polled_ns);
+    loop_timer_end();
     assert_true(value_of(LONG_OTHER) == before + 2);
 }
 
 static void *on_another_thread(void *arg)
 {
-    turn_part(TURN_APPLY);
-    turn_polled(1);
-    turn_end();
+    loop_timer_part(TURN_APPLY);
+    loop_timer_polled(1);
+    loop_timer_end();
     return arg;
 }
 

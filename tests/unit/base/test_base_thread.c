@@ -36,7 +36,7 @@ static void test_prompt(void **state)
         skip();
     usual = slice_ns();
     assert_int_equal(setpriority(PRIO_PROCESS, (id_t)gettid(), 15), 0);
-    thread_be_prompt();
+    thread_set_low_latency();
     assert_int_equal(getpriority(PRIO_PROCESS, (id_t)gettid()), 15);
     if (usual != 0)
         assert_in_range(slice_ns(), 1, usual - 1);
@@ -66,7 +66,7 @@ static void work_a_second(uint64_t others_ns)
     yields = 0;
     for (size_t i = 0; i < 1000000; i++) {
         now_ns += 1000;
-        thread_give_way_at(i);
+        thread_yield_at(i);
     }
 }
 
@@ -83,9 +83,9 @@ static void test_goes_on_after_one_stall(void **state)
     now_ns += NS_PER_S;
     away_ns = 10 * NS_PER_MS;
     yields = 0;
-    thread_give_way();
+    thread_yield();
     now_ns += NS_PER_MS;
-    thread_give_way();
+    thread_yield();
     assert_int_equal(yields, 2);
 }
 

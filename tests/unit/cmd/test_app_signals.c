@@ -157,7 +157,7 @@ static void check_signal(int n, enum signal_rule rule)
         (!WIFEXITED(first) || WEXITSTATUS(first) != 0 || !WIFEXITED(later) ||
          WEXITSTATUS(later) != LIVED + 1))
         fail_msg("signal %d that stops: status %x and %x", n, first, later);
-    if ((rule == SIGNAL_TOLD || rule == SIGNAL_IGNORED) &&
+    if ((rule == SIGNAL_LOGGED || rule == SIGNAL_IGNORED) &&
         (!WIFEXITED(first) || WEXITSTATUS(first) != LIVED ||
          !WIFEXITED(later) || WEXITSTATUS(later) != LIVED))
         fail_msg("signal %d that is ignored: status %x and %x", n, first,

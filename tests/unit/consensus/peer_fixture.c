@@ -64,9 +64,9 @@ static void on_snapshot(void *arg, struct peers_request *request,
     if (m->refuses_databases)
         peers_note_refusal(m->peers, message, "bad-database", "its reason");
     if (m->refuses_databases)
-        peers_answer(request, 400, "text/plain", bytes_of("bad", 3));
+        peers_respond(request, 400, "text/plain", bytes_of("bad", 3));
     else
-        peers_answer(request, 204, NULL, bytes_of(NULL, 0));
+        peers_respond(request, 204, NULL, bytes_of(NULL, 0));
 }
 
 static void on_unreachable(void *arg, uint64_t id)
@@ -121,7 +121,7 @@ static void on_echo(void *arg, struct peers_request *request,
                                               : "");
 
     (void)arg;
-    peers_answer(request, 200, "text/plain", bytes_of(text, (size_t)n));
+    peers_respond(request, 200, "text/plain", bytes_of(text, (size_t)n));
 }
 
 static void on_later(void *arg, struct peers_request *request,

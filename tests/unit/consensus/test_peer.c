@@ -23,7 +23,8 @@ static bool streams_up(const struct member *m)
 
     for (const struct peer *p = m->peers->list; p != NULL; p = p->next) {
         for (int kind = FRAME_MSGAPP; kind <= FRAME_MESSAGE; kind++) {
-            up += outlet_is_up(&p->outlets[kind]) && p->inlets[kind].streaming;
+            up += stream_writer_is_up(&p->writers[kind]) &&
+                  p->readers[kind].streaming;
             all++;
         }
     }
@@ -123,12 +124,13 @@ static void misdirected_messages_are_refused(void **state)
     struct member *b = bed_member(bed, 2);
     struct raft_message m = message_of(RAFT_MSG_HEARTBEAT_RESP, 1, 9);
 
-    assert_true(outlet_push(&a->peers->list->outlets[FRAME_MESSAGE], &m));
+    assert_true(
+        stream_writer_push(&a->peers->list->writers[FRAME_MESSAGE], &m));
     m = message_of(RAFT_MSG_HEARTBEAT_RESP, 1, 2);
     peers_send(a->peers, &m, 1);
     bed_until(bed, series(counted) == 1 &&
-                       !b->peers->list->inlets[FRAME_MESSAGE].streaming);
-    bed_until(bed, b->peers->list->inlets[FRAME_MESSAGE].streaming);
+                       !b->peers->list->readers[FRAME_MESSAGE].streaming);
+    bed_until(bed, b->peers->list->readers[FRAME_MESSAGE].streaming);
     assert_int_equal(b->got_count, 0);
     m = message_of(RAFT_MSG_HEARTBEAT_RESP, 1, 2);
     peers_send(a->peers, &m, 1);
@@ -217,7 +219,7 @@ static void links_stay_alive(void **state)
     struct bed *bed = *state;
     struct member *a = bed_member(bed, 1);
     struct member *b = bed_member(bed, 2);
-    const struct conn *before = b->peers->list->inlets[0].conn;
+    const struct conn *before = b->peers->list->readers[0].conn;
 
     for (size_t i = 0; i < 2; i++) {
         struct peers *peers = bed->members[i].peers;
@@ -225,12 +227,12 @@ static void links_stay_alive(void **state)
         net_timer_stop(&peers->net, &peers->alive);
         net_timer_set(&peers->net, &peers->alive, 50);
         for (int kind = 0; kind < 2; kind++)
-            conn_limit(peers->list->inlets[kind].conn, 200, 200);
+            conn_limit(peers->list->readers[kind].conn, 200, 200);
     }
     bed_run(bed, 600);
     assert_true(streams_up(a));
     assert_true(streams_up(b));
-    assert_ptr_equal(before, b->peers->list->inlets[0].conn);
+    assert_ptr_equal(before, b->peers->list->readers[0].conn);
 }
 
 /* A member that takes nothing: what waits for it is bounded, and it is let go
@@ -240,15 +242,15 @@ static void slow_members_are_not_waited_for(void **state)
     struct bed *bed = *state;
     struct member *a = bed_member(bed, 1);
     struct member *b = bed_member(bed, 2);
-    struct outlet *outlet = &a->peers->list->outlets[FRAME_MSGAPP];
+    struct stream_writer *outlet = &a->peers->list->writers[FRAME_MSGAPP];
 
     a->peers->limits.queue_messages = 100;
     a->peers->limits.write_ms = 4000; /* far more than it takes to send */
     peers_remove(b->peers, 1);
-    bed_until(bed, !outlet_is_up(outlet));
+    bed_until(bed, !stream_writer_is_up(outlet));
     peers_add(b->peers, 1, a->urls);
     bed_until(bed, streams_up(a) && streams_up(b));
-    conn_pause(b->peers->list->inlets[FRAME_MSGAPP].conn, true);
+    conn_pause(b->peers->list->readers[FRAME_MSGAPP].conn, true);
     for (uint64_t i = 0; i < 300; i++) {
         struct raft_message m = append_of(1, 2, 5, i, 1, 200000);
         peers_send(a->peers, &m, 1);
@@ -273,7 +275,7 @@ static void silent_streams_are_dead(void **state)
 
     net_timer_stop(&a->peers->net, &a->peers->alive);
     b->peers->limits.read_ms = 100;
-    conn_limit(b->peers->list->inlets[0].conn, 100, 100);
+    conn_limit(b->peers->list->readers[0].conn, 100, 100);
     bed_until(bed, b->peers->list->active_since_ns == 0);
     /* And dialed again, and as dead. */
     bed_until(bed, b->peers->list->active_since_ns != 0);
@@ -286,13 +288,13 @@ static void a_loop_that_stood_still_blames_nobody(void **state)
     struct bed *bed = *state;
     struct member *a = bed_member(bed, 1);
     struct member *b = bed_member(bed, 2);
-    struct inlet *inlet = &b->peers->list->inlets[FRAME_MSGAPP];
+    struct stream_reader *inlet = &b->peers->list->readers[FRAME_MSGAPP];
     const struct conn *before = inlet->conn;
     struct raft_message m = append_of(1, 2, 5, 0, 1, 100);
 
     conn_limit(inlet->conn, 100, 100);
     peers_send(a->peers, &m, 1);
-    outlet_flush(&a->peers->list->outlets[FRAME_MSGAPP]);
+    stream_writer_flush(&a->peers->list->writers[FRAME_MSGAPP]);
     (void)usleep(200000);
     bed_until(bed, b->got_count == 1);
     assert_ptr_equal(inlet->conn, before);
@@ -432,7 +434,7 @@ static void strangers_are_answered_by_the_pipeline(void **state)
     /* b has just joined and knows nobody. */
     peers_add(a->peers, 2, b->urls);
     bed_run(bed, 50);
-    assert_false(outlet_is_up(&a->peers->list->outlets[0]));
+    assert_false(stream_writer_is_up(&a->peers->list->writers[0]));
     peers_send(a->peers, &m, 1);
     bed_until(bed, b->got_count == 1);
     struct raft_message want = append_of(1, 2, 5, 0, 2, 1000);
@@ -477,9 +479,9 @@ static void other_clusters_are_refused(void **state)
     b->config.cluster_id = 0xc2;
     member_start(b);
     bed_introduce(bed);
-    bed_until(bed, a->peers->list->inlets[0].told[0] &&
-                       b->peers->list->inlets[0].told[0]);
-    assert_string_equal(a->peers->list->inlets[0].told,
+    bed_until(bed, a->peers->list->readers[0].logged[0] &&
+                       b->peers->list->readers[0].logged[0]);
+    assert_string_equal(a->peers->list->readers[0].logged,
                         "http status 412: cluster ID mismatch");
     struct raft_message m = append_of(1, 2, 5, 0, 1, 100);
     peers_send(a->peers, &m, 1);
@@ -498,8 +500,8 @@ static void old_versions_are_refused(void **state)
     b->config.min_cluster_version = "2.1.0";
     member_start(b);
     bed_introduce(bed);
-    bed_until(bed, b->peers->list->inlets[0].told[0]);
-    assert_string_equal(b->peers->list->inlets[0].told,
+    bed_until(bed, b->peers->list->readers[0].logged[0]);
+    assert_string_equal(b->peers->list->readers[0].logged,
                         "http status 412: incompatible version");
     (void)a;
 }
@@ -537,7 +539,7 @@ static void call(struct member *m, struct called *c, uint64_t to,
                                   .path = path,
                                   .authorization = "token",
                                   .body = bytes_of("body", 4),
-                                  .answer_max = 500,
+                                  .response_max = 500,
                                   /* 64 handshakes come first. */
                                   .timeout_ms = beds_are_secure ? 10000 : 2000,
                                   .done = on_called,
@@ -593,7 +595,7 @@ static void answers_may_come_later(void **state)
     bed_run(bed, 200);
     assert_ptr_equal(b->waiting, first);
     assert_int_equal(c.done, 0);
-    peers_answer(b->waiting, 408, "text/plain", bytes_of("late", 4));
+    peers_respond(b->waiting, 408, "text/plain", bytes_of("late", 4));
     bed_until(bed, c.done == 1);
     assert_int_equal(c.status, 408);
     assert_string_equal(c.body, "late");
@@ -613,7 +615,7 @@ static void calls_fail_as_told(void **state)
     bed_until(bed, c.done == 1);
     assert_int_equal(c.err, ERR_IO);
 
-    c.call.answer_max = 5;
+    c.call.response_max = 5;
     c.call.to = 2;
     peers_call(a->peers, &c.call);
     bed_until(bed, c.done == 2);
@@ -625,7 +627,7 @@ static void calls_fail_as_told(void **state)
     bed_until(bed, c.done == 3);
     assert_int_equal(c.err, ERR_DEADLINE);
     assert_non_null(b->waiting);
-    peers_answer(b->waiting, 200, NULL, bytes_of(NULL, 0));
+    peers_respond(b->waiting, 200, NULL, bytes_of(NULL, 0));
     b->waiting = NULL;
 
     c.call.timeout_ms = 5000;
@@ -636,7 +638,7 @@ static void calls_fail_as_told(void **state)
     assert_int_equal(c.err, ERR_CANCELED);
     bed_run(bed, 30);
     /* Nobody waits for it any more; that is no reason not to answer. */
-    peers_answer(b->waiting, 200, NULL, bytes_of(NULL, 0));
+    peers_respond(b->waiting, 200, NULL, bytes_of(NULL, 0));
     b->waiting = NULL;
 }
 
@@ -650,7 +652,7 @@ static void calls_end_with_the_transport(void **state)
 
     call(a, &by_url, 0, b->url, "/later");
     bed_until(bed, b->waiting != NULL);
-    peers_answer(b->waiting, 200, NULL, bytes_of(NULL, 0));
+    peers_respond(b->waiting, 200, NULL, bytes_of(NULL, 0));
     bed_until(bed, by_url.done == 1);
     b->waiting = NULL;
     call(a, &by_url, 0, b->url, "/later");
@@ -664,9 +666,9 @@ static void calls_end_with_the_transport(void **state)
     assert_int_equal(c.err, ERR_STOPPED);
     assert_int_equal(by_url.done, 1);
     assert_int_equal(by_url.err, ERR_STOPPED);
-    peers_answer(first, 200, NULL, bytes_of(NULL, 0));
+    peers_respond(first, 200, NULL, bytes_of(NULL, 0));
     member_stop(b);
-    peers_answer(b->waiting, 200, NULL, bytes_of(NULL, 0));
+    peers_respond(b->waiting, 200, NULL, bytes_of(NULL, 0));
 }
 
 /* A server that answers one request on each connection and closes it when the
@@ -710,8 +712,8 @@ static void posts_that_met_the_end_are_not_repeated(void **state)
     peers_add(a->peers, 3, urls);
     /* The calls alone. */
     struct peer *peer = a->peers->list;
-    inlet_close(&peer->inlets[0]);
-    inlet_close(&peer->inlets[1]);
+    stream_reader_close(&peer->readers[0]);
+    stream_reader_close(&peer->readers[1]);
     net_timer_stop(&a->peers->net, &peer->rtt.timer);
     assert_int_equal(pthread_create(&thread, NULL, close_on_second, &fd), 0);
     call(a, &c, 3, NULL, "/x");

@@ -15,8 +15,9 @@ static bool streams_up(const struct member *m)
 {
     const struct peer *p = m->peers->list;
 
-    return outlet_is_up(&p->outlets[0]) && outlet_is_up(&p->outlets[1]) &&
-           p->inlets[0].streaming && p->inlets[1].streaming;
+    return stream_writer_is_up(&p->writers[0]) &&
+           stream_writer_is_up(&p->writers[1]) && p->readers[0].streaming &&
+           p->readers[1].streaming;
 }
 
 static int open_two(void **state)
@@ -85,12 +86,12 @@ static void one_channel_says_nothing(void **state)
 
     /* What a has dialed ends and can't come back; what b has dialed stays. */
     member_close_port(b);
-    conn_finish(b->peers->list->outlets[0].conn);
-    conn_finish(b->peers->list->outlets[1].conn);
-    bed_until(bed, !a->peers->list->inlets[0].streaming &&
-                       !a->peers->list->inlets[1].streaming);
+    conn_finish(b->peers->list->writers[0].conn);
+    conn_finish(b->peers->list->writers[1].conn);
+    bed_until(bed, !a->peers->list->readers[0].streaming &&
+                       !a->peers->list->readers[1].streaming);
     bed_run(bed, A_WHILE_MS);
-    assert_true(outlet_is_up(&a->peers->list->outlets[0]));
+    assert_true(stream_writer_is_up(&a->peers->list->writers[0]));
     assert_int_equal(a->died[2], 0);
 }
 

@@ -267,7 +267,7 @@ static void requests_wait_for_each_other(void **state)
     bed_run(bed, 10);
     client_read(&c);
     assert_int_equal(c.len, 0);
-    peers_answer(m->waiting, 200, "text/plain", bytes_of("first", 5));
+    peers_respond(m->waiting, 200, "text/plain", bytes_of("first", 5));
     client_until(&c, "first");
     client_until(&c, "GET /echo auth= cluster= body=");
     client_send(&c, "GET /echo/third HTTP/1.1\r\nHost: x\r\n\r\n", 37);

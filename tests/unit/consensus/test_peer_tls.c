@@ -188,8 +188,8 @@ static void a_name_of_the_address_is_fine(void **state)
     tls = member_secure(b, &settings);
     peers_add(b->peers, 1, a->urls);
     peers_add(a->peers, 2, b->urls);
-    bed_until(bed, b->peers->list->inlets[FRAME_MESSAGE].streaming &&
-                       b->peers->list->inlets[FRAME_MSGAPP].streaming);
+    bed_until(bed, b->peers->list->readers[FRAME_MESSAGE].streaming &&
+                       b->peers->list->readers[FRAME_MSGAPP].streaming);
     assert_int_equal(a->peers->net.tls->lookups.count, 1);
     member_stop(b);
     tls_close(tls);
@@ -213,7 +213,7 @@ static void who_is_no_longer_trusted_is_cut_off(void **state)
     settings.recheck_ms = 20;
     tls = member_secure(a, &settings);
     bed_introduce(bed);
-    bed_until(bed, b->peers->list->inlets[FRAME_MESSAGE].streaming);
+    bed_until(bed, b->peers->list->readers[FRAME_MESSAGE].streaming);
     bed_run(bed, 100);
     assert_int_equal(count_lines(bed, ended, ""), 0);
     ca.from_s = time(NULL) - 1000;
@@ -222,7 +222,7 @@ static void who_is_no_longer_trusted_is_cut_off(void **state)
     assert_int_equal(tls_reload(tls, time(NULL), &changed, NULL), 0);
     assert_true(changed);
     bed_until(bed, count_lines(bed, ended, "unknown authority") > 0);
-    bed_until(bed, !b->peers->list->inlets[FRAME_MESSAGE].streaming);
+    bed_until(bed, !b->peers->list->readers[FRAME_MESSAGE].streaming);
     member_stop(a);
     log_as_before();
     tls_close(tls);
@@ -391,7 +391,7 @@ static void assert_fetched(struct bed *bed, struct tls *tls, const char *why)
                                    .tls = tls,
                                    .path = "/echo",
                                    .timeout_ms = 10000,
-                                   .answer_max = 1000}};
+                                   .response_max = 1000}};
     pthread_t thread;
 
     assert_int_equal(pthread_create(&thread, NULL, ask_member, &q), 0);

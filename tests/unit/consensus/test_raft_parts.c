@@ -10,7 +10,7 @@
 
 #include <cmocka.h>
 
-static const struct sayer silent;
+static const struct logger silent;
 
 /* Entries from `first` on with the given terms, which end with 0. */
 static void append(struct rlog *log, uint64_t first, const uint64_t *terms)

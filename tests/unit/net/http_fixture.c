@@ -53,7 +53,7 @@ static bool is_path(const struct http_exchange *x, const char *path)
 
 static void answer_text(struct http_exchange *x, struct bytes body)
 {
-    http_answer(x, &(struct http_answer){.status = 200, .body = body});
+    http_respond(x, &(struct http_response){.status = 200, .body = body});
 }
 
 static void send_big(struct http_exchange *x)
@@ -89,7 +89,7 @@ static void on_head(struct http_exchange *x)
         is_path(x, "/late"))
         http_take_body(x, ECHO_MAX);
     if (is_path(x, "/stream") || is_path(x, "/wait-stream"))
-        http_begin(x, &(struct http_answer){.status = 200});
+        http_begin(x, &(struct http_response){.status = 200});
     if (f->pauses)
         http_pause_body(x);
 }
@@ -124,7 +124,7 @@ static void on_request(struct http_exchange *x)
     else if (is_path(x, "/stream"))
         http_end(x);
     else if (is_path(x, "/big")) {
-        http_begin(x, &(struct http_answer){.status = 200});
+        http_begin(x, &(struct http_response){.status = 200});
         send_big(x);
     }
 }

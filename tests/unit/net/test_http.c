@@ -244,7 +244,7 @@ static void test_hang_up(void **state)
             /* Who takes no body answers first. */
             if (f->x != NULL) {
                 assert_string_equal(paths[i], "/wait");
-                http_answer(f->x, &(struct http_answer){.status = 200});
+                http_respond(f->x, &(struct http_response){.status = 200});
                 http_pump(f);
             }
             assert_null(f->x);
@@ -261,7 +261,7 @@ static void test_fields(void **state)
     assert_string_equal(http_path(f->x), "/wait");
     assert_string_equal(http_method(f->x), "GET");
     assert_string_equal(http_value(f->x, "nothing"), "");
-    http_answer(f->x, &(struct http_answer){.status = 204});
+    http_respond(f->x, &(struct http_response){.status = 204});
     http_pump(f);
     http_expect_answer(f, 204, "");
 }

@@ -66,7 +66,7 @@ static void test_answered_beside_a_late_request(void **state)
     /* Its client hasn't heard of the GOAWAY yet. */
     http_post(f, "/echo");
     http_post_part(f, bytes_of("abc", 3));
-    http_answer(x, &(struct http_answer){.status = 204});
+    http_respond(x, &(struct http_response){.status = 204});
     f->reads = true;
     f->stream = stream;
     http_pump(f);

@@ -68,7 +68,7 @@ static void test_slow_body(void **state)
     http_dial(f);
     http_say(f, POST("/wait") "abc");
     http_wait(f, 1000);
-    http_answer(f->x, &(struct http_answer){.status = 204});
+    http_respond(f->x, &(struct http_response){.status = 204});
     http_pump(f);
     http_expect_answer(f, 204, "");
     http_wait(f, 61);

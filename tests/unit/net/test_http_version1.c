@@ -98,7 +98,7 @@ static void test_pipeline(void **state)
     http_say(f, GET("/wait") GET("/plain"));
     say_end(f);
     expect_raw(f, "");
-    http_answer(f->x, &(struct http_answer){.status = 204});
+    http_respond(f->x, &(struct http_response){.status = 204});
     http_pump(f);
     expect_raw(f, "HTTP/1.1 204 No Content\r\n\r\n" HELLO);
     assert_true(f->cut);
@@ -142,7 +142,7 @@ static void test_unwanted(void **state)
     http_dial(f);
     http_say(f, POST("/wait", "Transfer-Encoding: chunked\r\n") "493e0\r\n");
     http_say(f, body);
-    http_answer(f->x, &(struct http_answer){.status = 204});
+    http_respond(f->x, &(struct http_response){.status = 204});
     http_pump(f);
     expect_raw(f, "HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n");
     free(body);
@@ -156,7 +156,7 @@ static void test_half_close(void **state)
 
     http_say(f, GET("/wait"));
     say_end(f);
-    http_answer(f->x, &(struct http_answer){.status = 204});
+    http_respond(f->x, &(struct http_response){.status = 204});
     http_pump(f);
     expect_raw(f, "HTTP/1.1 204 No Content\r\n\r\n");
     assert_true(f->cut);
@@ -273,7 +273,7 @@ static void test_disputed_end(void **state)
 
     http_say(f, "CONNECT a:1 HTTP/1.1\r\nHost: a\r\n"
                 "Content-Length: 32\r\n\r\n" GET("/plain"));
-    http_answer(f->x, &(struct http_answer){.status = 204});
+    http_respond(f->x, &(struct http_response){.status = 204});
     http_pump(f);
     expect_raw(f, "HTTP/1.1 204 No Content\r\nConnection: close\r\n\r\n");
     assert_true(f->cut);
@@ -325,7 +325,7 @@ static const struct connection_protocol parrot_protocol = {
 static void upgrade(struct http_fixture *f)
 {
     assert_true(http_wants_upgrade(f->x));
-    http_upgrade(f->x, &(struct http_answer){.status = 101}, &parrot_protocol,
+    http_upgrade(f->x, &(struct http_response){.status = 101}, &parrot_protocol,
                  f);
     assert_int_equal(parrot.opened, 0);
 }
@@ -337,7 +337,7 @@ static void test_upgrade(void **state)
     memset(&parrot, 0, sizeof(parrot));
     http_say(f, GET("/wait"));
     assert_false(http_wants_upgrade(f->x));
-    http_answer(f->x, &(struct http_answer){.status = 204});
+    http_respond(f->x, &(struct http_response){.status = 204});
     http_pump(f);
     f->answer.len = f->heard.len = 0;
     /* Some time later, with what is said too early kept for it. */

@@ -21,7 +21,7 @@ static struct bytes text(const char *s)
 }
 
 /* "<id hex> <name> <peer urls> <client urls>[ learner]; ... -<removed>" */
-static char *describe(const struct roster *m)
+static char *describe(const struct membership *m)
 {
     struct buf out = {0};
 
@@ -43,7 +43,7 @@ static char *describe(const struct roster *m)
     return (char *)out.data;
 }
 
-static void assert_members(const struct roster *m, const char *expected)
+static void assert_members(const struct membership *m, const char *expected)
 {
     char *found = describe(m);
 
@@ -77,11 +77,11 @@ static char *v2_store(const char *members, const char *removed,
         members, removed, keys);
 }
 
-static int read_store(char *json, struct roster *m, struct errmsg *msg)
+static int read_store(char *json, struct membership *m, struct errmsg *msg)
 {
     int err;
 
-    *m = (struct roster){0};
+    *m = (struct membership){0};
     err = v2_store_read(text(json), m, msg);
     free(json);
     return err;
@@ -116,7 +116,7 @@ static int read_store(char *json, struct roster *m, struct errmsg *msg)
 
 static void the_v2_store_tells_the_members(void **state)
 {
-    struct roster m;
+    struct membership m;
     struct errmsg msg = {""};
 
     (void)state;
@@ -124,12 +124,12 @@ static void the_v2_store_tells_the_members(void **state)
         read_store(v2_store(TWO_MEMBERS, "\"ab\":{}", ""), &m, &msg), 0);
     assert_members(&m, "2e1259d415f2a040 m1 p:http://p1 c:http://c1; "
                        "8 ? p:http://p2 p:http://p3 learner; -ab v3.4.0");
-    roster_close(&m);
+    membership_close(&m);
 }
 
 static void a_restored_v2_store_is_small(void **state)
 {
-    struct roster m = {0};
+    struct membership m = {0};
     struct errmsg msg = {""};
 
     (void)state;
@@ -140,7 +140,7 @@ static void a_restored_v2_store_is_small(void **state)
 
 static void keys_of_the_v2_api_are_refused(void **state)
 {
-    struct roster m;
+    struct membership m;
     struct errmsg msg = {""};
 
     (void)state;
@@ -148,7 +148,7 @@ static void keys_of_the_v2_api_are_refused(void **state)
         read_store(v2_store("", "", "\"key\":{\"Value\":\"v\"}"), &m, &msg),
         ERR_UNSUPPORTED);
     assert_non_null(strstr(msg.text, "v2 API"));
-    roster_close(&m);
+    membership_close(&m);
 }
 
 static void damaged_v2_stores_are_refused(void **state)
@@ -170,12 +170,12 @@ static void damaged_v2_stores_are_refused(void **state)
 
     (void)state;
     for (size_t i = 0; i < sizeof(bad) / sizeof(bad[0]); i++) {
-        struct roster m = {0};
+        struct membership m = {0};
         struct errmsg msg = {""};
 
         assert_int_equal(v2_store_read(text(bad[i]), &m, &msg), ERR_CORRUPT);
         assert_true(msg.text[0] != '\0');
-        roster_close(&m);
+        membership_close(&m);
     }
 }
 
@@ -237,17 +237,17 @@ static void a_flipped_bit_in_a_snap_file_is_found(void **state)
 
 /* ---- entries of the log -------------------------------------------------- */
 
-static void apply_entry_of(struct roster *m, enum raft_entry_type type,
+static void apply_entry_of(struct membership *m, enum raft_entry_type type,
                            struct bytes payload, int expected)
 {
     struct raft_entry entry = {
         .type = type, .data = payload.data, .len = (uint32_t)payload.len};
 
-    assert_int_equal(roster_apply(m, &entry), expected);
+    assert_int_equal(membership_apply(m, &entry), expected);
 }
 
-static void conf(struct roster *m, enum raft_conf_change_type type, uint64_t id,
-                 const char *context)
+static void conf(struct membership *m, enum raft_conf_change_type type,
+                 uint64_t id, const char *context)
 {
     struct raft_conf_change cc = {.v1 = true,
                                   .change_count = 1,
@@ -255,13 +255,13 @@ static void conf(struct roster *m, enum raft_conf_change_type type, uint64_t id,
                                   .context = text(context)};
     struct raft_entry entry = raft_conf_change_entry(&cc);
 
-    assert_int_equal(roster_apply(m, &entry), 0);
+    assert_int_equal(membership_apply(m, &entry), 0);
     raft_entry_unref(&entry);
 }
 
 static void configuration_changes(void **state)
 {
-    struct roster m = {0};
+    struct membership m = {0};
 
     (void)state;
     conf(&m, RAFT_CONF_ADD_NODE, 1,
@@ -285,12 +285,12 @@ static void configuration_changes(void **state)
     conf(&m, RAFT_CONF_REMOVE_NODE, 7, "");
     conf(&m, RAFT_CONF_ADD_NODE, 2, "{\"id\":2,\"peerURLs\":[\"http://p2\"]}");
     assert_members(&m, "1 one p:http://p4; -2 v?");
-    roster_close(&m);
+    membership_close(&m);
 }
 
 static void damaged_changes(void **state)
 {
-    struct roster m = {0};
+    struct membership m = {0};
     struct raft_conf_change cc = {.v1 = true,
                                   .change_count = 1,
                                   .changes = {{RAFT_CONF_ADD_NODE, 1}},
@@ -298,11 +298,11 @@ static void damaged_changes(void **state)
     struct raft_entry entry = raft_conf_change_entry(&cc);
 
     (void)state;
-    assert_int_equal(roster_apply(&m, &entry), ERR_CORRUPT);
+    assert_int_equal(membership_apply(&m, &entry), ERR_CORRUPT);
     raft_entry_unref(&entry);
     apply_entry_of(&m, RAFT_ENTRY_CONF_CHANGE, text("\xff"), ERR_CORRUPT);
     apply_entry_of(&m, RAFT_ENTRY_NORMAL, text("\xff"), ERR_CORRUPT);
-    roster_close(&m);
+    membership_close(&m);
 }
 
 /* etcdserverpb.Request as etcd 3.4 writes it: all fields, zeros too. */
@@ -321,7 +321,7 @@ static size_t make_v2(uint8_t *out, const char *method, const char *path,
     return (size_t)(end + sizeof(rest) - out);
 }
 
-static void v2(struct roster *m, const char *method, const char *path,
+static void v2(struct membership *m, const char *method, const char *path,
                const char *value, int expected)
 {
     uint8_t bytes[512];
@@ -332,7 +332,7 @@ static void v2(struct roster *m, const char *method, const char *path,
 
 static void requests_of_the_v2_api(void **state)
 {
-    struct roster m = {0};
+    struct membership m = {0};
 
     (void)state;
     conf(&m, RAFT_CONF_ADD_NODE, UINT64_C(0x2e1259d415f2a040),
@@ -349,7 +349,7 @@ static void requests_of_the_v2_api(void **state)
     assert_members(&m, "2e1259d415f2a040 m1 p:http://p1 c:http://c1 "
                        "c:http://c2; v3.4.0");
     v2(&m, "PUT", "/0/members/2e1259d415f2a040/attributes", "{", ERR_CORRUPT);
-    roster_close(&m);
+    membership_close(&m);
 }
 
 static void requests_of_version_3_5(void **state)
@@ -359,7 +359,7 @@ static void requests_of_version_3_5(void **state)
         "\x0a\x02m9\x12\x0ehttp://c1:1234";
     static const uint8_t version[] = "\xa2\x06\x02\x08\x01\xa2\x51\x07\x0a\x05"
                                      "3.5.0";
-    struct roster m = {0};
+    struct membership m = {0};
 
     (void)state;
     conf(&m, RAFT_CONF_ADD_NODE, 1,
@@ -371,7 +371,7 @@ static void requests_of_version_3_5(void **state)
                    bytes_of(version, sizeof(version) - 1), 0);
     apply_entry_of(&m, RAFT_ENTRY_NORMAL, text(""), 0);
     assert_members(&m, "1 m9 p:http://p1 c:http://c1:1234; v3.5.0");
-    roster_close(&m);
+    membership_close(&m);
 }
 
 int main(void)

@@ -69,7 +69,7 @@ static void publishes_itself_again_a_tick_later(void **state)
     /* What it proposes for the cluster's version is through. */
     nodes_until(n->all, cluster_version(node_cluster(n->node)) != NULL &&
                             queue->head == NULL);
-    upkeep_publish(&n->node->upkeep);
+    maintenance_publish(&n->node->maintenance);
     request = container_of(queue_take_all(queue), struct node_request, node);
     shared_unref(request->entry);
     request->err = ERR_TOO_MANY_REQUESTS;
@@ -161,8 +161,8 @@ static void a_full_store_raises_its_alarm_once(void **state)
     nodes_until(nodes, alarms_active(node_alarms(n->node), ALARM_NOSPACE));
     assert_int_equal(nodes_put(n, "key", "value"), ERR_NO_SPACE);
     /* Nothing is proposed for it. */
-    upkeep_raise_alarm(&n->node->upkeep, ALARM_NOSPACE);
-    assert_int_equal(atomic_load(&n->node->upkeep.alarm_raising), 0);
+    maintenance_raise_alarm(&n->node->maintenance, ALARM_NOSPACE);
+    assert_int_equal(atomic_load(&n->node->maintenance.alarm_raising), 0);
 }
 
 /* ---- leases ---- */

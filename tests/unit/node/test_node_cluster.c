@@ -472,8 +472,8 @@ static void a_learner_is_left_and_goes_on_alone(void **state)
 
 static bool has_checked(const struct test_node *n)
 {
-    return n != NULL && n->node->upkeep.corrupt_due_ns != 0 &&
-           n->node->upkeep.compact_checked_rev > 0;
+    return n != NULL && n->node->maintenance.corrupt_due_ns != 0 &&
+           n->node->maintenance.compact_checked_rev > 0;
 }
 
 static void equal_members_find_nothing_wrong(void **state)

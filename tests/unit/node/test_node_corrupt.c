@@ -8,16 +8,17 @@
 
 #define SELF 1
 
-static struct corrupt_answer answer(uint64_t id, uint32_t hash, int64_t compact)
+static struct corrupt_response answer(uint64_t id, uint32_t hash,
+                                      int64_t compact)
 {
-    return (struct corrupt_answer){
+    return (struct corrupt_response){
         .id = id, .known = true, .revision = 9, .hash = {hash, compact, 9}};
 }
 
 static const struct mvcc_hash own = {77, 5, 9};
 
 static bool find(const struct mvcc_hash *after, int64_t revision,
-                 const struct corrupt_answer *answers, size_t n, uint64_t *id)
+                 const struct corrupt_response *answers, size_t n, uint64_t *id)
 {
     struct corrupt_view view = {SELF, own, *after, revision};
 
@@ -26,7 +27,7 @@ static bool find(const struct mvcc_hash *after, int64_t revision,
 
 static void finds_who_differs(void **state)
 {
-    struct corrupt_answer a[2] = {answer(2, 77, 5), answer(3, 77, 5)};
+    struct corrupt_response a[2] = {answer(2, 77, 5), answer(3, 77, 5)};
     struct mvcc_hash after = own;
     uint64_t id;
 
@@ -44,7 +45,7 @@ static void finds_who_differs(void **state)
 
 static void finds_who_is_ahead(void **state)
 {
-    struct corrupt_answer a[1] = {answer(2, 77, 5)};
+    struct corrupt_response a[1] = {answer(2, 77, 5)};
     struct mvcc_hash after = own;
     uint64_t id;
 
@@ -73,7 +74,7 @@ static void finds_itself(void **state)
 
 static void compares_compactions(void **state)
 {
-    struct corrupt_answer a[2] = {answer(2, 77, 5), answer(3, 77, 5)};
+    struct corrupt_response a[2] = {answer(2, 77, 5), answer(3, 77, 5)};
     uint64_t ids[3];
     size_t n;
 
@@ -98,15 +99,15 @@ static void compares_compactions(void **state)
     assert_int_equal(corrupt_compare(SELF, &own, a, 1, ids, &n), CORRUPT_ANY);
 }
 
-static int read_text(const char *text, struct corrupt_answer *a)
+static int read_text(const char *text, struct corrupt_response *a)
 {
-    *a = (struct corrupt_answer){0};
-    return corrupt_read_answer(bytes_of(text, strlen(text)), a);
+    *a = (struct corrupt_response){0};
+    return corrupt_read_response(bytes_of(text, strlen(text)), a);
 }
 
 static void reads_answers(void **state)
 {
-    struct corrupt_answer a;
+    struct corrupt_response a;
 
     (void)state;
     assert_int_equal(

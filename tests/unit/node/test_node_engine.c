@@ -66,7 +66,7 @@ static void on_apply(void *arg, const struct raft_entry *entry, uint64_t now_ns)
     if (request == NULL)
         return;
     buf_append(&body, "answer", 6);
-    engine_answer(&b->engine, request, 0, &body);
+    engine_respond(&b->engine, request, 0, &body);
 }
 
 static void on_applied(void *arg)

@@ -540,7 +540,7 @@ static void test_too_much_to_answer(void **state)
     outer.deletes[6].prev_kv = true;
     out = apply_message(env, REQUEST_TXN, &outer.txn);
     assert_int_equal(out.fatal, 0);
-    assert_int_equal(out.err, ERR_ANSWER_TOO_LONG);
+    assert_int_equal(out.err, ERR_RESPONSE_TOO_LONG);
     assert_int_equal(out.body.len, 0);
     assert_store(env, "k=v");
 }

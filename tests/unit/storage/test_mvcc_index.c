@@ -347,7 +347,7 @@ static void keep(struct kept *k)
 {
     item_keep(&k->ref, k->item);
     memset(&k->room, 0xa5, sizeof(k->room));
-    k->item = item_look(&k->ref, &k->room);
+    k->item = item_inspect(&k->ref, &k->room);
 }
 
 static void compact_at(struct kept *k, struct model_rev *model, size_t n,
@@ -395,7 +395,7 @@ static void append(struct prng *prng, struct kept *k, struct item_rev *last,
         k->room = item_of(last);
         k->item = &k->room;
     } else if (bury) {
-        item_bury(k->item, main, last->sub);
+        item_tombstone(k->item, main, last->sub);
     } else {
         item_put(k->item, main, last->sub, last->bytes);
     }

@@ -140,7 +140,7 @@ static void put_operation(const char *path)
     put("\",");
 }
 
-static void put_answer(const struct gateway_path *path)
+static void put_response(const struct gateway_path *path)
 {
     const ProtobufCMessageDescriptor *output =
         gateway_path_method(path)->output;
@@ -174,7 +174,7 @@ static void put_path(const struct gateway_path *path)
         path->kind == PATH_BIDI ? "\"description\":\"One or more\"," : "");
     put_message(gateway_path_method(path)->input);
     put("}}},");
-    put_answer(path);
+    put_response(path);
     put("}}");
 }
 

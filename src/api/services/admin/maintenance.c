@@ -109,14 +109,14 @@ static void open_alarm(struct rpc_call *call)
 {
     const Etcdserverpb__AlarmRequest *req =
         call_unpack(call, &etcdserverpb__alarm_request__descriptor);
-    bool looks;
+    bool is_query;
 
     if (req == NULL)
         return;
-    looks = req->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET;
+    is_query = req->action == ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET;
     /* Also a look goes through the log, so that it shows what all have agreed
      * on. */
-    if (looks ? call_require_user(call) : call_require_root(call))
+    if (is_query ? call_require_user(call) : call_require_root(call))
         call_propose(call, SERVICE_ALARM, REQUEST_ALARM, call->request);
 }
 

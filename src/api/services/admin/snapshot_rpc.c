@@ -100,7 +100,7 @@ static void *run_maker(void *arg)
     int err;
 
     (void)pthread_setname_np(pthread_self(), "snapshot");
-    thread_stand_back();
+    thread_set_background();
     err = backup_make(s);
     if (err < 0 && err != ERR_CANCELED)
         log_warn("failed to send database snapshot to client",

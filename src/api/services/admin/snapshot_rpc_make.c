@@ -21,7 +21,7 @@ struct maker {
     struct shared *blob; /* the piece that fills */
     size_t filled;
     uint64_t sent;
-    uint64_t since_ns; /* see store_rest */
+    uint64_t since_ns; /* see store_throttle */
     uint64_t file_max;
 };
 
@@ -36,7 +36,7 @@ static int give_blob(struct maker *m)
 
     if (store_size(store).file > m->file_max)
         return ERR_TIMEOUT;
-    store_rest(store, &m->since_ns);
+    store_throttle(store, &m->since_ns);
     m->blob = NULL;
     m->sent += blob->len;
     if (EVP_DigestUpdate(m->sum, blob->data, blob->len) != 1) {

@@ -63,7 +63,7 @@ static int sign_token(struct loop_job *job)
     return err;
 }
 
-static void answer_signed(struct authentication *a)
+static void respond_signed(struct authentication *a)
 {
     struct loop_job *job = loop_job_new(a->call);
 
@@ -92,7 +92,7 @@ static void given_out(struct rpc_task *task)
         look_up_user(a);
     } else if (auth_signs(services->auth)) {
         buf_close(&request->body);
-        answer_signed(a);
+        respond_signed(a);
     } else {
         call_log_slow(call, clock_mono_ns() - call->start_ns, request,
                       request->body.len);

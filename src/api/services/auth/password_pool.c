@@ -152,11 +152,11 @@ static void back_on_shard(struct rpc_task *task)
 }
 
 /* With the lock held. */
-static void tell_job(struct pool_job *job, int err)
+static void notify_job(struct pool_job *job, int err)
 {
-    if (job->told)
+    if (job->notified)
         return;
-    job->told = true;
+    job->notified = true;
     job->err = err;
     rpc_post(job->shard, &job->back);
 }
@@ -188,7 +188,7 @@ static void *run_thread(void *arg)
         job->run(job);
         lock_pool(pool);
         take_job(&pool->running, job);
-        tell_job(job, 0);
+        notify_job(job, 0);
         unlock_pool(pool);
         unref_job(job);
         lock_pool(pool);
@@ -228,7 +228,7 @@ static void give_up_job(struct password_pool *pool, struct pool_job *job,
     pool->waiting_n--;
     job->waiting = false;
     job->refs--;
-    tell_job(job, err);
+    notify_job(job, err);
 }
 
 static struct pool_job *last_waiting(const struct password_pool *pool)
@@ -253,7 +253,7 @@ void password_pool_start(struct password_pool *pool, struct pool_job *job)
     job->pool = pool;
     job->back.run = back_on_shard;
     job->refs = 2; /* who runs it and who is told */
-    job->told = false;
+    job->notified = false;
     lock_pool(pool);
     job->round = round_for(pool, job);
     job->waiting =
@@ -263,7 +263,7 @@ void password_pool_start(struct password_pool *pool, struct pool_job *job)
         pool->waiting_n++;
     } else {
         job->refs = 1;
-        tell_job(job, pool->stopped ? ERR_STOPPED : ERR_TOO_MANY_REQUESTS);
+        notify_job(job, pool->stopped ? ERR_STOPPED : ERR_TOO_MANY_REQUESTS);
     }
     unlock_pool(pool);
 }
@@ -286,6 +286,6 @@ void password_pool_stop(struct password_pool *pool)
         give_up_job(pool, pool->waiting.first, ERR_STOPPED);
     for (struct pool_job *job = pool->running.first; job != NULL;
          job = job->next)
-        tell_job(job, ERR_STOPPED);
+        notify_job(job, ERR_STOPPED);
     unlock_pool(pool);
 }

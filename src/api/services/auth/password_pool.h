@@ -34,7 +34,7 @@ struct pool_job {
     unsigned refs;
     int err;
     bool waiting;
-    bool told; /* `done` is on its way */
+    bool notified; /* `done` is on its way */
 };
 
 /* How many jobs run at once on a machine with so many cores. */

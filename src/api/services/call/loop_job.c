@@ -8,7 +8,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/err.h"
 
-static void answer_job(struct rpc_task *task)
+static void respond_job(struct rpc_task *task)
 {
     struct loop_job *job = container_of(task, struct loop_job, back);
     struct rpc_call *call = job->call;
@@ -92,7 +92,7 @@ struct loop_job *loop_job_new(struct rpc_call *call)
     struct loop_job *job = arena_zalloc(&call->arena, sizeof(*job));
 
     job->call = call;
-    job->back.run = answer_job;
+    job->back.run = respond_job;
     return job;
 }
 

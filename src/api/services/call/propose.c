@@ -84,7 +84,7 @@ void call_proposal_start(struct call_proposal *p, enum request_kind kind,
     node_propose(services->node, &p->request);
 }
 
-static void answer_proposal(struct call_proposal *p)
+static void respond_proposal(struct call_proposal *p)
 {
     struct node_request *request = &p->request;
     struct rpc_call *call = p->call;
@@ -106,7 +106,7 @@ void call_propose(struct rpc_call *call, enum service_type type,
     p->call = call;
     p->type = type;
     p->start_ns = call->start_ns;
-    p->done = answer_proposal;
+    p->done = respond_proposal;
     call_proposal_start(p, kind, payload);
 }
 
@@ -147,7 +147,7 @@ void call_raise_full(struct call_proposal *p)
 }
 
 /* What came of raising the alarm doesn't matter. */
-static void answer_full(struct call_proposal *p)
+static void respond_full(struct call_proposal *p)
 {
     buf_close(&p->request.body);
     rpc_fail(p->call, ERR_NO_SPACE);
@@ -161,7 +161,7 @@ bool call_within_quota(struct rpc_call *call, uint64_t cost)
         return true;
     p = arena_alloc(&call->arena, sizeof(*p));
     p->call = call;
-    p->done = answer_full;
+    p->done = respond_full;
     call_raise_full(p);
     return false;
 }

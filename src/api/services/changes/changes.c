@@ -6,7 +6,7 @@
 
 #include <stdlib.h>
 
-static void tell_gap(struct changes *changes, int64_t from)
+static void notify_gap(struct changes *changes, int64_t from)
 {
     struct changes_follower *next;
 
@@ -25,7 +25,7 @@ static void take_changes(struct changes *changes, struct feed_batch *batch)
         return;
     changes->seen = batch->last_rev;
     if (batch->first_rev > from) {
-        tell_gap(changes, from);
+        notify_gap(changes, from);
         return;
     }
     for (struct changes_follower *f = changes->followers; f != NULL; f = next) {
@@ -52,7 +52,7 @@ static void run_batch_task(struct rpc_task *task)
     if (atomic_exchange(&changes->subscriber.missed, false)) {
         int64_t from = changes->seen + 1;
         changes->seen = mvcc_revision(node_mvcc(changes->node));
-        tell_gap(changes, from);
+        notify_gap(changes, from);
     }
 }
 

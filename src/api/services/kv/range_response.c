@@ -21,31 +21,32 @@ struct rest {
     struct apply_rest rest;
 };
 
-void range_answer_begin(struct rpc_call *call, struct range_answer *answer,
-                        struct buf *out, bool owns_out)
+void range_response_begin(struct rpc_call *call,
+                          struct range_response *response, struct buf *out,
+                          bool owns_out)
 {
     size_t backlog = rpc_backlog(call);
 
-    *answer = (struct range_answer){.out = out, .owns_out = owns_out};
-    answer->rest.max = backlog < BACKLOG_BYTES ? WHOLE_BYTES : 0;
+    *response = (struct range_response){.out = out, .owns_out = owns_out};
+    response->rest.max = backlog < BACKLOG_BYTES ? WHOLE_BYTES : 0;
 }
 
-int range_answer_read(struct rpc_call *call, struct mvcc_reader *reader,
-                      const Etcdserverpb__RangeRequest *req,
-                      struct range_answer *answer)
+int range_response_read(struct rpc_call *call, struct mvcc_reader *reader,
+                        const Etcdserverpb__RangeRequest *req,
+                        struct range_response *response)
 {
     int err =
         apply_range_begin(reader, req, node_header(services_of(call)->node),
-                          answer->out, &answer->rest);
+                          response->out, &response->rest);
 
     if (err < 0)
-        apply_rest_close(&answer->rest);
+        apply_rest_close(&response->rest);
     return err;
 }
 
-size_t range_answer_len(const struct range_answer *answer)
+size_t range_response_len(const struct range_response *response)
 {
-    return answer->out->len + answer->rest.len;
+    return response->out->len + response->rest.len;
 }
 
 /* The shard's own reader will do: it is between two slices that others use
@@ -68,7 +69,7 @@ static void release(struct http2_source *source)
     free(rest);
 }
 
-void range_answer_whole(struct rpc_call *call, struct buf *out, bool owns_out)
+void range_response_whole(struct rpc_call *call, struct buf *out, bool owns_out)
 {
     if (rpc_backlog(call) > UNREAD_MAX) {
         if (owns_out)
@@ -81,20 +82,20 @@ void range_answer_whole(struct rpc_call *call, struct buf *out, bool owns_out)
     }
 }
 
-void range_answer_reply(struct rpc_call *call, const struct access *access,
-                        struct range_answer *answer)
+void range_response_reply(struct rpc_call *call, const struct access *access,
+                          struct range_response *response)
 {
     struct rest *rest;
 
-    if (answer->rest.len == 0) {
-        range_answer_whole(call, answer->out, answer->owns_out);
+    if (response->rest.len == 0) {
+        range_response_whole(call, response->out, response->owns_out);
         return;
     }
     rest = mem_alloc(sizeof(*rest));
     *rest = (struct rest){
-        .source = {read_slice, release, answer->rest.len},
+        .source = {read_slice, release, response->rest.len},
         .access = *access,
-        .rest = answer->rest,
+        .rest = response->rest,
     };
-    rpc_reply_source(call, answer->out, &rest->source);
+    rpc_reply_source(call, response->out, &rest->source);
 }

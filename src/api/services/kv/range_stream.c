@@ -159,7 +159,7 @@ static void advance_stream(struct range_stream *s)
         rpc_finish(s->call, err);
         return;
     }
-    thread_give_way();
+    thread_yield();
     err = next_piece(s, &last);
     if (err < 0 || last)
         finish_stream(s, err);

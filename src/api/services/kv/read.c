@@ -25,7 +25,7 @@ struct read {
         Etcdserverpb__TxnRequest *txn;
     } req;
     struct access access;
-    struct range_answer answer; /* of a Range */
+    struct range_response response; /* of a Range */
 };
 
 static void observe_read(struct rpc_call *call, enum service_type type,
@@ -54,8 +54,8 @@ static int read_range(struct read *read, struct mvcc_reader *reader,
                       uint64_t *now_ns)
 {
     uint64_t begin_ns = clock_mono_ns();
-    int err =
-        range_answer_read(read->call, reader, &read->req.range, &read->answer);
+    int err = range_response_read(read->call, reader, &read->req.range,
+                                  &read->response);
 
     *now_ns = clock_mono_ns();
     if (err == ERR_TOOBIG)
@@ -63,7 +63,7 @@ static int read_range(struct read *read, struct mvcc_reader *reader,
     call_observe_range(read->call, err == 0, *now_ns - begin_ns);
     if (err == 0 && access_ended(&read->access) < 0) {
         err = ERR_AUTH_OLD_REVISION;
-        apply_rest_close(&read->answer.rest);
+        apply_rest_close(&read->response.rest);
     }
     return err;
 }
@@ -122,7 +122,7 @@ static int read_wide(struct loop_job *job)
         err = read_range(read, reader, &now_ns);
         mvcc_reader_close(reader);
     }
-    job->behind = read->answer.rest.len;
+    job->behind = read->response.rest.len;
     call_observe(call, SERVICE_RANGE, err == 0, now_ns - call->start_ns);
     return err;
 }
@@ -131,7 +131,7 @@ static void reply_wide(struct loop_job *job)
 {
     struct read *read = job->state;
 
-    range_answer_reply(job->call, &read->access, &read->answer);
+    range_response_reply(job->call, &read->access, &read->response);
 }
 
 static void start_wide(struct read *read, bool linearizable)
@@ -141,7 +141,7 @@ static void start_wide(struct read *read, bool linearizable)
     job->worker = read_wide;
     job->reply = reply_wide;
     job->state = read;
-    range_answer_begin(read->call, &read->answer, &job->body, true);
+    range_response_begin(read->call, &read->response, &job->body, true);
     loop_job_start(job, linearizable);
 }
 
@@ -182,7 +182,7 @@ static int read_wide_txn(struct loop_job *job)
 
 static void reply_wide_txn(struct loop_job *job)
 {
-    range_answer_whole(job->call, &job->body, true);
+    range_response_whole(job->call, &job->body, true);
 }
 
 /* Behind the barrier. */
@@ -206,7 +206,8 @@ static void run_range(struct read *read)
     size_t len = 0;
     uint64_t now_ns;
 
-    range_answer_begin(call, &read->answer, rpc_scratch(call->shard), false);
+    range_response_begin(call, &read->response, rpc_scratch(call->shard),
+                         false);
     if (err == 0) {
         struct mvcc_reader *reader = bound_reader(&read->access, &budget);
 
@@ -221,10 +222,10 @@ static void run_range(struct read *read)
         return;
     }
     if (err == 0)
-        len = range_answer_len(&read->answer);
+        len = range_response_len(&read->response);
     observe_read(call, SERVICE_RANGE, len, err, now_ns);
     if (err == 0)
-        range_answer_reply(call, &read->access, &read->answer);
+        range_response_reply(call, &read->access, &read->response);
     else
         rpc_fail(call, err);
 }
@@ -248,7 +249,7 @@ static void run_txn(struct read *read)
     }
     observe_read(call, SERVICE_READONLY_TXN, out->len, err, clock_mono_ns());
     if (err == 0)
-        range_answer_whole(call, out, false);
+        range_response_whole(call, out, false);
     else
         rpc_fail(call, err);
 }

@@ -49,7 +49,7 @@ static void open_revoke(struct rpc_call *call)
 /* ---- looking ---- */
 
 /* Of a request to look at a lease, or at all of them. */
-struct look {
+struct inspection {
     struct auth_who who; /* rev 0: auth was off */
     uint64_t rev;        /* of auth when the request came, whatever who's is */
     struct lease_end *leases; /* NULL: to be listed yet */
@@ -62,34 +62,36 @@ struct look {
 };
 
 /* NULL: it has been answered. */
-static struct look *new_look(struct rpc_call *call)
+static struct inspection *new_inspection(struct rpc_call *call)
 {
-    struct look *look = arena_zalloc(&call->arena, sizeof(*look));
+    struct inspection *inspection =
+        arena_zalloc(&call->arena, sizeof(*inspection));
     int err = 0;
 
-    look->rev = auth_revision(services_of(call)->auth);
+    inspection->rev = auth_revision(services_of(call)->auth);
     if (call_auth_on(call)) {
-        err = call_identify(call, &look->who);
+        err = call_identify(call, &inspection->who);
         if (err == 0)
-            err = auth_is_somebody(services_of(call)->auth, &look->who);
+            err = auth_is_somebody(services_of(call)->auth, &inspection->who);
     }
     if (err == 0)
-        return look;
+        return inspection;
     rpc_fail(call, err);
     return NULL;
 }
 
 /* What was permitted may be so no longer. */
-static int recheck(const struct rpc_call *call, const struct look *look)
+static int recheck(const struct rpc_call *call,
+                   const struct inspection *inspection)
 {
-    return look->rev != auth_revision(services_of(call)->auth)
+    return inspection->rev != auth_revision(services_of(call)->auth)
                ? ERR_AUTH_OLD_REVISION
                : 0;
 }
 
 struct query {
     struct node_lease_query node;
-    struct look *look;
+    struct inspection *inspection;
     struct loop_job *job;
 };
 
@@ -125,11 +127,11 @@ static void pack_query(struct loop_job *job,
 static void queried(struct node_lease_query *node)
 {
     struct query *query = container_of(node, struct query, node);
-    const struct look *look = query->look;
+    const struct inspection *inspection = query->inspection;
     int err = node->err == ERR_LEASE_NOT_FOUND ? 0 : node->err;
 
-    if (err == 0 && look->who.rev != 0)
-        err = access_keys(query->job->call, &look->who, node->key_list,
+    if (err == 0 && inspection->who.rev != 0)
+        err = access_keys(query->job->call, &inspection->who, node->key_list,
                           node->key_count);
     if (err == 0)
         pack_query(query->job, node);
@@ -147,41 +149,41 @@ static void open_time_to_live(struct rpc_call *call)
 {
     const Etcdserverpb__LeaseTimeToLiveRequest *req = call_unpack(
         call, &etcdserverpb__lease_time_to_live_request__descriptor);
-    struct look *look = req == NULL ? NULL : new_look(call);
+    struct inspection *inspection = req == NULL ? NULL : new_inspection(call);
     struct query *query;
 
-    if (look == NULL)
+    if (inspection == NULL)
         return;
     query = arena_zalloc(&call->arena, sizeof(*query));
     query->node.id = req->id;
     query->node.keys = req->keys;
     query->node.arena = &call->arena;
     query->node.done = queried;
-    query->look = look;
+    query->inspection = inspection;
     query->job = loop_job_new(call);
     query->job->state = query;
     query->job->begin = begin_query;
     loop_job_start(query->job, false);
 }
 
-static void list_leases(struct look *look)
+static void list_leases(struct inspection *inspection)
 {
-    struct rpc_call *call = look->job->call;
+    struct rpc_call *call = inspection->job->call;
 
-    if (look->leases != NULL)
+    if (inspection->leases != NULL)
         return;
     lessor_list(node_lessor(services_of(call)->node), &call->arena,
-                &look->leases, &look->n);
-    look->header = call_header(call);
+                &inspection->leases, &inspection->n);
+    inspection->header = call_header(call);
 }
 
 static int take_leases(struct loop_job *job)
 {
-    struct look *look = job->state;
+    struct inspection *inspection = job->state;
 
-    if (look->err == 0)
-        list_leases(look);
-    return look->err;
+    if (inspection->err == 0)
+        list_leases(inspection);
+    return inspection->err;
 }
 
 /* etcdserverpb.LeaseLeasesResponse and LeaseStatus (proto/rpc_lease.proto). */
@@ -190,12 +192,12 @@ enum { RESPONSE_LEASES = 2, STATUS_ID = 1 };
 /* There may be a hundred thousand: on a worker. */
 static int pack_leases(struct loop_job *job)
 {
-    struct look *look = job->state;
+    struct inspection *inspection = job->state;
 
-    lease_sort(look->leases, look->n);
-    apply_put_header(&job->body, &look->header);
-    for (size_t i = 0; i < look->n; i++) {
-        uint64_t id = (uint64_t)look->leases[i].id;
+    lease_sort(inspection->leases, inspection->n);
+    apply_put_header(&job->body, &inspection->header);
+    for (size_t i = 0; i < inspection->n; i++) {
+        uint64_t id = (uint64_t)inspection->leases[i].id;
         size_t len = pb_u64_size(STATUS_ID, id);
         size_t size = pb_len_size(RESPONSE_LEASES, len) + len;
         uint8_t *at = buf_reserve(&job->body, size);
@@ -212,46 +214,48 @@ static int pack_leases(struct loop_job *job)
 /* Whoever is to see all leases must be permitted to read all their keys. */
 static void check_leases(struct node_task *task)
 {
-    struct look *look = container_of(task, struct look, more);
-    struct rpc_call *call = look->job->call;
+    struct inspection *inspection = container_of(task, struct inspection, more);
+    struct rpc_call *call = inspection->job->call;
     uint64_t began_ns = clock_mono_ns();
 
-    list_leases(look);
-    while (look->checked < look->n && look->err == 0 &&
+    list_leases(inspection);
+    while (inspection->checked < inspection->n && inspection->err == 0 &&
            clock_mono_ns() - began_ns < CHECK_NS)
-        look->err = access_lease(call, &look->who,
-                                 look->leases[look->checked++].id, false);
+        inspection->err =
+            access_lease(call, &inspection->who,
+                         inspection->leases[inspection->checked++].id, false);
     /* Behind what else waits for the loop, heartbeats among it. */
-    if (look->err == 0 && look->checked < look->n) {
-        node_run(services_of(call)->node, &look->more);
+    if (inspection->err == 0 && inspection->checked < inspection->n) {
+        node_run(services_of(call)->node, &inspection->more);
         return;
     }
     /* Permissions may have changed between two steps. */
-    if (look->err == 0)
-        look->err = recheck(call, look);
-    loop_job_start(look->job, false);
+    if (inspection->err == 0)
+        inspection->err = recheck(call, inspection);
+    loop_job_start(inspection->job, false);
 }
 
 static void open_leases(struct rpc_call *call)
 {
     struct services *services = services_of(call);
     struct loop_job *job;
-    struct look *look;
+    struct inspection *inspection;
 
     if (call_unpack(call, &etcdserverpb__lease_leases_request__descriptor) ==
         NULL)
         return;
-    look = new_look(call);
-    if (look == NULL)
+    inspection = new_inspection(call);
+    if (inspection == NULL)
         return;
     job = loop_job_new(call);
-    job->state = look;
+    job->state = inspection;
     job->run = take_leases;
     job->worker = pack_leases;
-    look->job = job;
-    look->more.run = check_leases;
-    if (look->who.rev != 0 && auth_may_manage(services->auth, &look->who) != 0)
-        node_run(services->node, &look->more);
+    inspection->job = job;
+    inspection->more.run = check_leases;
+    if (inspection->who.rev != 0 &&
+        auth_may_manage(services->auth, &inspection->who) != 0)
+        node_run(services->node, &inspection->more);
     else
         loop_job_start(job, false);
 }

@@ -35,13 +35,13 @@ static struct claim *claim_of_waiter(struct waiter *waiter)
 /* ---- giving it up ---- */
 
 static void claim_released(struct subrequest *request, int err,
-                           struct bytes answer)
+                           struct bytes response)
 {
     struct claim *claim = claim_of_request(request);
 
     /* Whatever came of it: the lease is the last to take the key away. */
     (void)err;
-    (void)answer;
+    (void)response;
     lock_fail(claim->call, claim->err);
 }
 
@@ -75,7 +75,7 @@ static int read_create_rev(void *arg, const struct mvcc_kv *kv)
 }
 
 /* May the caller look at all the claims, now? */
-static int may_look(const struct claim *claim, struct access *access)
+static int may_read(const struct claim *claim, struct access *access)
 {
     return access_range(claim->call, claim->prefix, claim->end, access);
 }
@@ -92,7 +92,7 @@ static void check_claim(struct claim *claim, int err)
     Etcdserverpb__ResponseHeader header = call_pb_header(call);
 
     if (err == 0)
-        err = may_look(claim, &access);
+        err = may_read(claim, &access);
     if (err == 0)
         err = mvcc_range(access_reader(&access), &range, read_create_rev,
                          &create_rev, &result);
@@ -180,26 +180,26 @@ static void wait_in_queue(struct claim *claim)
 /* ---- the key ---- */
 
 static void value_changed(struct subrequest *request, int err,
-                          struct bytes answer)
+                          struct bytes response)
 {
     struct claim *claim = claim_of_request(request);
 
     if (err < 0)
         release_claim(claim, err);
-    else if (!lock_txn_held(answer))
+    else if (!lock_txn_held(response))
         lock_fail(claim->call, claim->kind->lost);
     else
         wait_in_queue(claim);
 }
 
-static void claimed(struct subrequest *request, int err, struct bytes answer)
+static void claimed(struct subrequest *request, int err, struct bytes response)
 {
     struct claim *claim = claim_of_request(request);
     struct arena *arena = &claim->call->arena;
     struct lock_claimed what = {0};
 
     if (err == 0)
-        err = lock_read_claimed(arena, answer, &what);
+        err = lock_read_claimed(arena, response, &what);
     if (err < 0) {
         lock_fail(claim->call, err);
         return;
@@ -220,13 +220,13 @@ static void claimed(struct subrequest *request, int err, struct bytes answer)
                    value_changed);
 }
 
-/* With `looks_first` a caller that may put a key but not see the others is
+/* With `checks_first` a caller that may put a key but not see the others is
  * refused before it has one. */
 static void claim_key(struct claim *claim)
 {
     struct arena *arena = &claim->call->arena;
     struct access access;
-    int err = claim->kind->looks_first ? may_look(claim, &access) : 0;
+    int err = claim->kind->checks_first ? may_read(claim, &access) : 0;
 
     if (err < 0) {
         lock_fail(claim->call, err);
@@ -240,11 +240,11 @@ static void claim_key(struct claim *claim)
 }
 
 static void claim_granted(struct subrequest *request, int err,
-                          struct bytes answer)
+                          struct bytes response)
 {
     struct claim *claim = claim_of_request(request);
 
-    (void)answer;
+    (void)response;
     if (err < 0)
         lock_fail(claim->call, err);
     else

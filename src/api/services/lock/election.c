@@ -61,11 +61,11 @@ static struct step *step_of(struct subrequest *request)
 }
 
 static void step_granted(struct subrequest *request, int err,
-                         struct bytes answer)
+                         struct bytes response)
 {
     struct step *step = step_of(request);
 
-    (void)answer;
+    (void)response;
     if (err < 0)
         lock_fail(step->call, err);
     else
@@ -97,18 +97,19 @@ static void start_step(struct rpc_call *call,
 
 /* Where nothing was done the key is gone, or was created anew: the caller leads
  * no longer. */
-static void proclaimed(struct subrequest *request, int err, struct bytes answer)
+static void proclaimed(struct subrequest *request, int err,
+                       struct bytes response)
 {
     struct rpc_call *call = step_of(request)->call;
     V3electionpb__ProclaimResponse out = V3ELECTIONPB__PROCLAIM_RESPONSE__INIT;
 
-    if (err == 0 && !lock_txn_held(answer))
+    if (err == 0 && !lock_txn_held(response))
         err = ERR_ELECTION_NOT_LEADER;
     if (err < 0) {
         lock_fail(call, err);
         return;
     }
-    out.header = subrequest_header(call, answer);
+    out.header = subrequest_header(call, response);
     lock_reply(call, &out.base);
 }
 
@@ -131,7 +132,7 @@ static void open_proclaim(struct rpc_call *call)
 }
 
 /* Whether or not there was something to resign from. */
-static void resigned(struct subrequest *request, int err, struct bytes answer)
+static void resigned(struct subrequest *request, int err, struct bytes response)
 {
     struct rpc_call *call = step_of(request)->call;
     V3electionpb__ResignResponse out = V3ELECTIONPB__RESIGN_RESPONSE__INIT;
@@ -140,7 +141,7 @@ static void resigned(struct subrequest *request, int err, struct bytes answer)
         lock_fail(call, err);
         return;
     }
-    out.header = subrequest_header(call, answer);
+    out.header = subrequest_header(call, response);
     lock_reply(call, &out.base);
 }
 

@@ -29,7 +29,7 @@
 struct wait_queue;
 
 /* What the first key of a queue holds. */
-struct queue_news {
+struct queue_update {
     struct bytes key; /* lent */
     int64_t create_rev;
     int64_t mod_rev;
@@ -52,7 +52,7 @@ struct waiter {
     /* Observers: what the first key holds, once the queue is known and
      * whenever it may have changed; NULL: there is no key. The same may come
      * twice. The waiter may leave inside. */
-    void (*news)(struct waiter *waiter, const struct queue_news *news);
+    void (*update)(struct waiter *waiter, const struct queue_update *update);
     /* The store can't be read. The waiter has left by then. */
     void (*failed)(struct waiter *waiter, int err);
 
@@ -135,10 +135,10 @@ void wait_queue_keep_batch(struct wait_queue *queue, struct feed_batch *batch);
 /* ---- queue_update.c: what the first key holds ---- */
 
 /* Tells this observer, or all of them for NULL. */
-void wait_queue_tell(struct wait_queue *queue, struct waiter *only);
+void wait_queue_notify(struct wait_queue *queue, struct waiter *only);
 /* Tells all of an event that has put the first key. */
-void wait_queue_tell_event(struct wait_queue *queue,
-                           const struct feed_batch *batch,
-                           const struct feed_event *event);
+void wait_queue_notify_event(struct wait_queue *queue,
+                             const struct feed_batch *batch,
+                             const struct feed_event *event);
 
 #endif

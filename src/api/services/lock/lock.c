@@ -17,7 +17,7 @@ static void locked(struct claim *claim, Etcdserverpb__ResponseHeader *header)
 static void open_lock(struct rpc_call *call)
 {
     static const struct claim_kind kind = {
-        .lost = ERR_SESSION_EXPIRED, .looks_first = true, .won = locked};
+        .lost = ERR_SESSION_EXPIRED, .checks_first = true, .won = locked};
     const V3lockpb__LockRequest *req =
         call_unpack(call, &v3lockpb__lock_request__descriptor);
 
@@ -28,7 +28,7 @@ static void open_lock(struct rpc_call *call)
 
 /* ---- Unlock ---- */
 
-static void unlocked(struct subrequest *request, int err, struct bytes answer)
+static void unlocked(struct subrequest *request, int err, struct bytes response)
 {
     struct rpc_call *call = request->proposal.call;
     V3lockpb__UnlockResponse out = V3LOCKPB__UNLOCK_RESPONSE__INIT;
@@ -37,7 +37,7 @@ static void unlocked(struct subrequest *request, int err, struct bytes answer)
         lock_fail(call, err);
         return;
     }
-    out.header = subrequest_header(call, answer);
+    out.header = subrequest_header(call, response);
     lock_reply(call, &out.base);
 }
 

@@ -31,7 +31,7 @@ struct observer {
     bool stopping; /* the server */
     bool over;     /* the stream */
     bool behind;
-    enum { LOOKING, ALONE, FOLLOWING } state; /* Observe's, see below */
+    enum { CHECKING, ALONE, FOLLOWING } state; /* Observe's, see below */
     int64_t create_rev; /* of the key that was sent last */
     int64_t mod_rev;
     uint64_t key_hash;
@@ -70,7 +70,8 @@ static struct observer *new_observer(struct rpc_call *call)
 
 /* ---- Leader ---- */
 
-static void leader_news(struct waiter *waiter, const struct queue_news *news)
+static void leader_update(struct waiter *waiter,
+                          const struct queue_update *update)
 {
     struct rpc_call *call = waiter->call;
     int err = access_ended(&waiter->access);
@@ -78,8 +79,9 @@ static void leader_news(struct waiter *waiter, const struct queue_news *news)
     wait_queue_leave(waiter);
     if (err < 0)
         lock_fail(call, err);
-    else if (news != NULL)
-        rpc_reply_copy(call, bytes_of(news->message->data, news->message->len));
+    else if (update != NULL)
+        rpc_reply_copy(call,
+                       bytes_of(update->message->data, update->message->len));
     else
         lock_fail(call, ERR_ELECTION_NO_LEADER);
 }
@@ -100,7 +102,7 @@ void leader_open(struct rpc_call *call)
 
     if (o == NULL)
         return;
-    o->waiter.news = leader_news;
+    o->waiter.update = leader_update;
     o->barrier.then = leader_run;
     call_barrier(&o->barrier);
 }
@@ -136,17 +138,18 @@ static bool is_over_budget(const struct rpc_call *call)
 }
 
 /* Whoever leads next has been created later. */
-static bool is_new(const struct observer *o, const struct queue_news *news)
+static bool is_new(const struct observer *o, const struct queue_update *update)
 {
-    if (news->create_rev != o->create_rev)
-        return news->create_rev > o->create_rev;
-    return news->key_hash != o->key_hash || news->mod_rev > o->mod_rev;
+    if (update->create_rev != o->create_rev)
+        return update->create_rev > o->create_rev;
+    return update->key_hash != o->key_hash || update->mod_rev > o->mod_rev;
 }
 
-static bool is_followed(const struct observer *o, const struct queue_news *news)
+static bool is_followed(const struct observer *o,
+                        const struct queue_update *update)
 {
-    return o->state == FOLLOWING && news->create_rev == o->create_rev &&
-           news->key_hash == o->key_hash;
+    return o->state == FOLLOWING && update->create_rev == o->create_rev &&
+           update->key_hash == o->key_hash;
 }
 
 /* False: the stream has ended. */
@@ -161,15 +164,15 @@ static bool may_see(struct observer *o, struct bytes key, struct bytes end)
     return false;
 }
 
-static void send_news(struct observer *o, const struct queue_news *news)
+static void send_update(struct observer *o, const struct queue_update *update)
 {
     struct rpc_piece piece;
 
-    o->create_rev = news->create_rev;
-    o->mod_rev = news->mod_rev;
-    o->key_hash = news->key_hash;
+    o->create_rev = update->create_rev;
+    o->mod_rev = update->mod_rev;
+    o->key_hash = update->key_hash;
     piece = (struct rpc_piece){
-        bytes_of(news->message->data, news->message->len), news->message};
+        bytes_of(update->message->data, update->message->len), update->message};
     rpc_send(o->call, &piece, 1);
 }
 
@@ -179,27 +182,28 @@ static void observe_nobody(struct observer *o)
         o->state = ALONE;
 }
 
-static void observe_news(struct waiter *waiter, const struct queue_news *news)
+static void observe_update(struct waiter *waiter,
+                           const struct queue_update *update)
 {
     struct observer *o = container_of(waiter, struct observer, waiter);
     bool alone = o->state == ALONE;
 
-    if (news == NULL) {
+    if (update == NULL) {
         observe_nobody(o);
         return;
     }
-    if (!is_new(o, news))
+    if (!is_new(o, update))
         return;
     if (is_over_budget(o->call)) {
         o->behind = true;
         return;
     }
-    if (!alone && !is_followed(o, news) && !may_see(o, o->prefix, o->end))
+    if (!alone && !is_followed(o, update) && !may_see(o, o->prefix, o->end))
         return;
     o->state = FOLLOWING;
-    send_news(o, news);
+    send_update(o, update);
     if (alone)
-        (void)may_see(o, news->key, bytes_of(NULL, 0));
+        (void)may_see(o, update->key, bytes_of(NULL, 0));
 }
 
 /* The call is held meanwhile. */
@@ -223,7 +227,7 @@ void observe_open(struct rpc_call *call)
 
     if (o == NULL)
         return;
-    o->waiter.news = observe_news;
+    o->waiter.update = observe_update;
     o->barrier.then = observe_run;
     rpc_hold(call);
     call_barrier(&o->barrier);

@@ -276,7 +276,7 @@ static void take_put(struct wait_queue *queue, const struct feed_batch *batch,
     if (place == NULL)
         place = key_order_add(&queue->keys, key, fields.create_rev);
     if (place == queue->keys.first)
-        wait_queue_tell_event(queue, batch, event);
+        wait_queue_notify_event(queue, batch, event);
 }
 
 static void take_tombstone(struct wait_queue *queue, struct bytes key)

@@ -30,45 +30,45 @@ static struct shared *encode_leader(const struct wait_queue *queue, int64_t rev,
 }
 
 /* The next one is read first: an observer may leave when it is told. */
-static void tell_observers(struct wait_queue *queue, struct waiter *only,
-                           const struct queue_news *news)
+static void notify_observers(struct wait_queue *queue, struct waiter *only,
+                             const struct queue_update *update)
 {
     struct waiter_link *next;
 
     if (only != NULL) {
-        only->news(only, news);
+        only->update(only, update);
         return;
     }
     for (struct waiter_link *link = queue->observers; link != NULL;
          link = next) {
         struct waiter *waiter = waiter_of(link);
         next = link->next;
-        waiter->news(waiter, news);
+        waiter->update(waiter, update);
     }
 }
 
-void wait_queue_tell_event(struct wait_queue *queue,
-                           const struct feed_batch *batch,
-                           const struct feed_event *event)
+void wait_queue_notify_event(struct wait_queue *queue,
+                             const struct feed_batch *batch,
+                             const struct feed_event *event)
 {
     struct bytes record = feed_event_record(feed_event_bytes(batch, event));
-    struct queue_news news = {.key = feed_event_key(batch, event),
-                              .create_rev = queue->keys.first->rev,
-                              .mod_rev = event->rev,
-                              .key_hash = queue->keys.first->by_key.hash};
+    struct queue_update update = {.key = feed_event_key(batch, event),
+                                  .create_rev = queue->keys.first->rev,
+                                  .mod_rev = event->rev,
+                                  .key_hash = queue->keys.first->by_key.hash};
 
     queue->first_changed = false;
     if (queue->observers == NULL)
         return;
-    news.message = encode_leader(queue, event->rev, record);
-    tell_observers(queue, NULL, &news);
-    shared_unref(news.message);
+    update.message = encode_leader(queue, event->rev, record);
+    notify_observers(queue, NULL, &update);
+    shared_unref(update.message);
 }
 
 struct first_read {
     struct wait_queue *queue;
     struct mvcc_range_result result;
-    struct queue_news news;
+    struct queue_update update;
 };
 
 /* A key that was deleted and made again is another one, with another place. */
@@ -78,10 +78,10 @@ static int read_first(void *arg, const struct mvcc_kv *kv)
 
     if (kv->create_rev != read->queue->keys.first->rev)
         return 0;
-    read->news.create_rev = kv->create_rev;
-    read->news.mod_rev = kv->mod_rev;
-    read->news.key_hash = read->queue->keys.first->by_key.hash;
-    read->news.message =
+    read->update.create_rev = kv->create_rev;
+    read->update.mod_rev = kv->mod_rev;
+    read->update.key_hash = read->queue->keys.first->by_key.hash;
+    read->update.message =
         encode_leader(read->queue, read->result.rev, kv->record);
     return 0;
 }
@@ -101,7 +101,7 @@ static void fail_observers(struct wait_queue *queue, struct waiter *only,
 /* The store is ahead of what the queue knows. The key may be gone there: then
  * the change that tells so is on its way, and the next one will be told. While
  * it is there it is the first, since younger ones come behind it. */
-void wait_queue_tell(struct wait_queue *queue, struct waiter *only)
+void wait_queue_notify(struct wait_queue *queue, struct waiter *only)
 {
     const struct key_place *first = queue->keys.first;
     struct mvcc_range range = {.want = MVCC_RECORDS};
@@ -112,7 +112,7 @@ void wait_queue_tell(struct wait_queue *queue, struct waiter *only)
     if (queue->observers == NULL || queue->scan != NULL)
         return;
     if (first == NULL) {
-        tell_observers(queue, only, NULL);
+        notify_observers(queue, only, NULL);
         return;
     }
     range.key = bytes_of(first->key, first->key_len);
@@ -123,9 +123,9 @@ void wait_queue_tell(struct wait_queue *queue, struct waiter *only)
         fail_observers(queue, only, err);
         return;
     }
-    if (read.news.message == NULL)
+    if (read.update.message == NULL)
         return;
-    read.news.key = range.key;
-    tell_observers(queue, only, &read.news);
-    shared_unref(read.news.message);
+    read.update.key = range.key;
+    notify_observers(queue, only, &read.update);
+    shared_unref(read.update.message);
 }

@@ -9,7 +9,7 @@
  * alive (source: etcd's defaultSessionTTL). */
 #define SESSION_TTL_S 60
 
-enum { ANSWER_HEADER = 1 };
+enum { RESPONSE_HEADER = 1 };
 
 /* Taken out first: `then` may begin the next request in the same memory. */
 static void subrequest_back(struct call_proposal *proposal)
@@ -124,12 +124,12 @@ void subrequest_grant(struct subrequest *request, struct rpc_call *call,
 }
 
 Etcdserverpb__ResponseHeader *subrequest_header(struct rpc_call *call,
-                                                struct bytes answer)
+                                                struct bytes response)
 {
-    struct pb_reader reader = {answer.data, answer.data + answer.len};
+    struct pb_reader reader = {response.data, response.data + response.len};
     struct pb_field field;
 
-    if (pb_next(&reader, &field) != 1 || field.number != ANSWER_HEADER ||
+    if (pb_next(&reader, &field) != 1 || field.number != RESPONSE_HEADER ||
         field.wire != PB_LEN)
         return NULL;
     return (Etcdserverpb__ResponseHeader *)(void *)codec_unpack(

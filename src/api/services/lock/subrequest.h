@@ -13,8 +13,8 @@
 /* One at a time; in the call's arena. */
 struct subrequest {
     struct call_proposal proposal;
-    /* On the shard, once for each request; `answer` is lent. */
-    void (*then)(struct subrequest *request, int err, struct bytes answer);
+    /* On the shard, once for each request; `response` is lent. */
+    void (*then)(struct subrequest *request, int err, struct bytes response);
 };
 
 /* All of these may call `then` before they return. */
@@ -32,7 +32,7 @@ void subrequest_grant(struct subrequest *request, struct rpc_call *call,
 /* The answer's header, in the call's arena; NULL: it can't be read. Good for
  * every kind of answer, since the header is always the first field. */
 Etcdserverpb__ResponseHeader *subrequest_header(struct rpc_call *call,
-                                                struct bytes answer);
+                                                struct bytes response);
 
 /* ---- the end of the call itself ------------------------------------------ */
 

@@ -156,12 +156,12 @@ static const Mvccpb__KeyValue *only_kv(const Etcdserverpb__TxnResponse *txn)
 
 /* The answer is our own server's, but it is checked like any other: what isn't
  * as expected fails the call, and nothing else. */
-int lock_read_claimed(struct arena *arena, struct bytes answer,
+int lock_read_claimed(struct arena *arena, struct bytes response,
                       struct lock_claimed *claimed)
 {
     Etcdserverpb__TxnResponse *txn =
         (Etcdserverpb__TxnResponse *)(void *)codec_unpack(
-            &etcdserverpb__txn_response__descriptor, arena, answer);
+            &etcdserverpb__txn_response__descriptor, arena, response);
     const Mvccpb__KeyValue *kv;
 
     if (txn == NULL || txn->header == NULL)
@@ -183,9 +183,9 @@ int lock_read_claimed(struct arena *arena, struct bytes answer,
 enum { TXN_SUCCEEDED = 2 };
 
 /* Without unpacking the answer. Proto3 leaves out a false. */
-bool lock_txn_held(struct bytes answer)
+bool lock_txn_held(struct bytes response)
 {
-    struct pb_reader reader = {answer.data, answer.data + answer.len};
+    struct pb_reader reader = {response.data, response.data + response.len};
     struct pb_field field;
 
     while (pb_next(&reader, &field) > 0)

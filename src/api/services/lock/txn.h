@@ -51,10 +51,10 @@ struct lock_claimed {
     struct bytes value; /* its value, unless it was created */
 };
 /* From the answer to it; ERR_MALFORMED. */
-int lock_read_claimed(struct arena *arena, struct bytes answer,
+int lock_read_claimed(struct arena *arena, struct bytes response,
                       struct lock_claimed *claimed);
 
 /* Whether the comparison of a transaction held, from the answer to it. */
-bool lock_txn_held(struct bytes answer);
+bool lock_txn_held(struct bytes response);
 
 #endif

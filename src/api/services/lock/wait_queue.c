@@ -195,7 +195,7 @@ static void admit_waiter(struct wait_queue *queue, struct waiter *waiter)
     waiter->pending = false;
     if (!is_candidate(waiter)) {
         put_waiter(&queue->observers, &waiter->link);
-        wait_queue_tell(queue, waiter);
+        wait_queue_notify(queue, waiter);
     } else if (place != NULL && place->rev == waiter->rev) {
         waiter->waited = waiter->waited || place != queue->keys.first;
         put_waiter(&place->waiters, &waiter->link);
@@ -222,7 +222,7 @@ void wait_queue_settle(struct wait_queue *queue)
     queue->busy = true;
     if (queue->first_changed) {
         queue->first_changed = false;
-        wait_queue_tell(queue, NULL);
+        wait_queue_notify(queue, NULL);
     }
     if (queue->scan == NULL)
         admit_pending(queue);
@@ -381,5 +381,5 @@ void wait_queue_leave(struct waiter *waiter)
 void wait_queue_ask(struct waiter *waiter)
 {
     if (!waiter->pending)
-        wait_queue_tell(waiter->queue, waiter);
+        wait_queue_notify(waiter->queue, waiter);
 }

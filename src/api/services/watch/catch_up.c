@@ -64,12 +64,12 @@ void watch_schedule(struct watch_shard *shard)
  * the client may still cancel it. */
 static void end_watcher(struct watcher *watcher, int64_t compacted)
 {
-    struct watch_answer answer = {
+    struct watch_response response = {
         .id = watcher->id, .canceled = true, .compact_rev = compacted};
 
     watch_leave_behind(watcher);
     watcher->state = WATCHER_DEAD;
-    watch_answer(watcher->stream, &answer);
+    watch_response(watcher->stream, &response);
 }
 
 struct scan {
@@ -83,13 +83,13 @@ struct scan {
 
 /* Who may take part in a scan. */
 struct choice {
-    int64_t after; /* only watchers that have to go on behind it */
-    size_t looks;  /* at how many watchers */
+    int64_t after;  /* only watchers that have to go on behind it */
+    size_t visited; /* at how many watchers */
 };
 
 static bool goes_on(const struct scan *scan, const struct choice *choice)
 {
-    return scan->n_members < WATCH_CATCH_UP_MAX && choice->looks > 0;
+    return scan->n_members < WATCH_CATCH_UP_MAX && choice->visited > 0;
 }
 
 static void choose_of_stream(struct scan *scan, struct watch_stream *stream,
@@ -101,7 +101,7 @@ static void choose_of_stream(struct scan *scan, struct watch_stream *stream,
          w != NULL && goes_on(scan, choice) && !watch_over_budget(stream);
          w = next) {
         next = w->behind_next;
-        choice->looks--;
+        choice->visited--;
         if (w->next_rev < compacted) {
             end_watcher(w, compacted);
             continue;
@@ -214,7 +214,7 @@ static void finish_catch_up(struct scan *scan, int64_t current, int64_t next)
             w->state = WATCHER_LIVE;
         }
         if (w->stream->progress_rev != 0)
-            watch_answer_progress(w->stream);
+            watch_respond_progress(w->stream);
     }
 }
 

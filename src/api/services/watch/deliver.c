@@ -91,11 +91,11 @@ static void send_live(struct watch_round *round)
     }
 }
 
-static void answer_progress(struct watch_shard *shard)
+static void respond_progress(struct watch_shard *shard)
 {
     for (struct watch_stream *s = shard->streams; s != NULL; s = s->next)
         if (s->progress_rev != 0)
-            watch_answer_progress(s);
+            watch_respond_progress(s);
 }
 
 /* What was left out may have been for any live watcher: those that it may
@@ -116,7 +116,7 @@ void watch_gap(struct changes_follower *follower, int64_t from)
         }
     }
     watch_schedule(shard);
-    answer_progress(shard);
+    respond_progress(shard);
 }
 
 /* All events are matched before one is sent: so each watcher gets those of a
@@ -142,5 +142,5 @@ void watch_batch(struct changes_follower *follower, struct feed_batch *batch,
     if (round->n_touched > WATCH_ROUND_MAX)
         watch_schedule(shard);
     watch_round_end(round);
-    answer_progress(shard);
+    respond_progress(shard);
 }

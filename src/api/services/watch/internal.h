@@ -159,7 +159,7 @@ struct watch_shard *watch_shard_of(const struct rpc_call *call);
 /* The stream gets nothing new for now. */
 bool watch_over_budget(const struct watch_stream *stream);
 
-struct watch_answer {
+struct watch_response {
     int64_t id;
     int64_t revision; /* of the header */
     int64_t compact_rev;
@@ -168,8 +168,8 @@ struct watch_answer {
     bool fragment;
     const char *cancel_reason;
 };
-void watch_answer(struct watch_stream *stream,
-                  const struct watch_answer *answer);
+void watch_response(struct watch_stream *stream,
+                    const struct watch_response *response);
 
 /* The watcher's deliveries of the round, in order. `revision`: of the header,
  * or 0 for that of the events. */
@@ -192,7 +192,7 @@ void watch_gap(struct changes_follower *follower, int64_t from);
 /* ---- progress (progress.c) ---- */
 
 /* Answers the stream's progress request, if that can be done now. */
-void watch_answer_progress(struct watch_stream *stream);
+void watch_respond_progress(struct watch_stream *stream);
 /* Sends the progress notifications that are due. Any thread. */
 void watch_tick(struct watch_shard *shard);
 

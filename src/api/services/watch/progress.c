@@ -17,16 +17,16 @@ static bool all_synced(const struct watch_stream *stream)
     return stream->n_watchers > 0;
 }
 
-void watch_answer_progress(struct watch_stream *stream)
+void watch_respond_progress(struct watch_stream *stream)
 {
-    struct watch_answer answer = {.id = -1,
-                                  .revision = stream->shard->changes->seen};
+    struct watch_response response = {.id = -1,
+                                      .revision = stream->shard->changes->seen};
 
     if (stream->shard->changes->seen < stream->progress_rev)
         return;
     stream->progress_rev = 0;
     if (all_synced(stream))
-        watch_answer(stream, &answer);
+        watch_response(stream, &response);
 }
 
 /* A watcher that had events since the last time has had its progress with
@@ -37,11 +37,11 @@ static void notify_progress(struct watch_stream *stream)
 
     for (size_t i = 0; i < stream->n_buckets; i++) {
         for (struct watcher *w = stream->ids[i]; w != NULL; w = w->id_next) {
-            struct watch_answer answer = {.id = w->id, .revision = seen};
+            struct watch_response response = {.id = w->id, .revision = seen};
             if (!w->progress)
                 continue;
             if (w->quiet && w->state == WATCHER_LIVE && seen >= w->start_rev)
-                watch_answer(stream, &answer);
+                watch_response(stream, &response);
             w->quiet = true;
         }
     }

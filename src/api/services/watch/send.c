@@ -18,33 +18,34 @@ enum {
     FRAGMENT = 7,
 };
 
-static void encode_answer(struct watch_shard *shard, struct buf *out,
-                          const struct watch_answer *answer)
+static void encode_response(struct watch_shard *shard, struct buf *out,
+                            const struct watch_response *response)
 {
     struct apply_header header = node_header(shard->node);
     struct bytes reason = {NULL, 0};
     uint8_t *at;
 
-    if (answer->cancel_reason != NULL)
-        reason = bytes_of(answer->cancel_reason, strlen(answer->cancel_reason));
-    header.revision = answer->revision;
+    if (response->cancel_reason != NULL)
+        reason =
+            bytes_of(response->cancel_reason, strlen(response->cancel_reason));
+    header.revision = response->revision;
     apply_put_header(out, &header);
     at = buf_reserve(out, 64 + reason.len);
-    at = pb_put_u64(at, WATCH_ID, (uint64_t)answer->id);
-    at = pb_put_u64(at, CREATED, answer->created);
-    at = pb_put_u64(at, CANCELED, answer->canceled);
-    at = pb_put_u64(at, COMPACT_REVISION, (uint64_t)answer->compact_rev);
+    at = pb_put_u64(at, WATCH_ID, (uint64_t)response->id);
+    at = pb_put_u64(at, CREATED, response->created);
+    at = pb_put_u64(at, CANCELED, response->canceled);
+    at = pb_put_u64(at, COMPACT_REVISION, (uint64_t)response->compact_rev);
     at = pb_put_bytes(at, CANCEL_REASON, reason);
-    at = pb_put_u64(at, FRAGMENT, answer->fragment);
+    at = pb_put_u64(at, FRAGMENT, response->fragment);
     out->len = (size_t)(at - out->data);
 }
 
-void watch_answer(struct watch_stream *stream,
-                  const struct watch_answer *answer)
+void watch_response(struct watch_stream *stream,
+                    const struct watch_response *response)
 {
     struct buf *out = rpc_scratch(stream->call->shard);
 
-    encode_answer(stream->shard, out, answer);
+    encode_response(stream->shard, out, response);
     rpc_send_copy(stream->call, bytes_of(out->data, out->len));
 }
 
@@ -138,11 +139,11 @@ static void send_pieces(struct watcher *watcher, int64_t revision,
                         bool fragment, struct rpc_piece *pieces, size_t n)
 {
     struct watch_stream *stream = watcher->stream;
-    struct watch_answer answer = {
+    struct watch_response response = {
         .id = watcher->id, .revision = revision, .fragment = fragment};
     struct buf *out = rpc_scratch(stream->call->shard);
 
-    encode_answer(stream->shard, out, &answer);
+    encode_response(stream->shard, out, &response);
     pieces[0] = (struct rpc_piece){bytes_of(out->data, out->len), NULL};
     rpc_send(stream->call, pieces, n);
 }

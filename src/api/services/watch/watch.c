@@ -198,25 +198,25 @@ static void create_watcher(struct watch_stream *stream,
     struct bytes key = {req->key.data, req->key.len};
     struct bytes end = {req->range_end.data, req->range_end.len};
     int64_t current = mvcc_revision(node_mvcc(shard->node));
-    struct watch_answer answer = {.revision = current, .created = true};
+    struct watch_response response = {.revision = current, .created = true};
     struct watcher *watcher;
     struct access access;
 
     if (key.len == 0)
         key = bytes_of(zero, 1);
-    answer.cancel_reason = why_not_watched(stream, req, key, end, &access);
-    if (answer.cancel_reason != NULL) {
-        answer.id = -1;
-        answer.canceled = true;
-        watch_answer(stream, &answer);
+    response.cancel_reason = why_not_watched(stream, req, key, end, &access);
+    if (response.cancel_reason != NULL) {
+        response.id = -1;
+        response.canceled = true;
+        watch_response(stream, &response);
         return;
     }
     open_reader(shard, &access);
     watcher = new_watcher(stream, req);
     insert_watcher(stream, watcher);
     range_index_add(shard->index, key, end, &watcher->link);
-    answer.id = watcher->id;
-    watch_answer(stream, &answer);
+    response.id = watcher->id;
+    watch_response(stream, &response);
     /* Behind the answer, so that the client knows the id before the first
      * event. "From now on" is behind the revision that the answer names, even
      * where the shard has yet to see that one. */
@@ -233,7 +233,7 @@ static void create_watcher(struct watch_stream *stream,
 static void cancel_watcher(struct watch_stream *stream, int64_t id)
 {
     struct watcher *watcher = find_watcher(stream, id);
-    struct watch_answer answer = {
+    struct watch_response response = {
         .id = id,
         .revision = mvcc_revision(node_mvcc(stream->shard->node)),
         .canceled = true,
@@ -247,7 +247,7 @@ static void cancel_watcher(struct watch_stream *stream, int64_t id)
         at = &(*at)->id_next;
     *at = watcher->id_next;
     free_watcher(watcher);
-    watch_answer(stream, &answer);
+    watch_response(stream, &response);
 }
 
 /* Each request is answered: who doesn't read the answers is read from no more. */
@@ -281,7 +281,7 @@ static void on_message(struct rpc_call *call, struct bytes message)
         break;
     case ETCDSERVERPB__WATCH_REQUEST__REQUEST_UNION_PROGRESS_REQUEST:
         stream->progress_rev = mvcc_revision(node_mvcc(stream->shard->node));
-        watch_answer_progress(stream);
+        watch_respond_progress(stream);
         break;
     default:
         break; /* requests of newer clients are ignored, as etcd does */
