@@ -30,16 +30,16 @@ func TestAccess(t *testing.T) {
 	}
 	u := visit(t, m, "#/access")
 	u.expected = []string{"401 (Unauthorized)", "400 (Bad Request)", "403 (Forbidden)", "429 (Too Many Requests)"}
-	u.see("Everybody who reaches this cluster may do everything")
+	u.see("Authentication is disabled")
 	u.click("New user…")
 	u.write("Password", "r")
 	u.press(kb.Enter)
 	u.until(`document.querySelector(".steps li .ok")`)
 	u.click("css:.steps li:nth-child(2) button")
-	u.click("Turn on…")
-	u.click("Turn on")
+	u.click("Enable authentication…")
+	u.click("Enable authentication")
 	login(u, "root", "r")
-	u.see("You are root")
+	u.see("Logged in as root")
 	u.see("/hers/…")
 
 	// She sees what is hers, and nothing tells her of the rest.
@@ -79,7 +79,7 @@ func TestAccess(t *testing.T) {
 		t.Errorf("alice has exported %v", lines)
 	}
 	a.importFile(`{"k":"/hers/b","v":"new"}` + "\n" + `{"k":"/others/a","v":"new"}` + "\n" + `{"k":"/seen/a","v":"new"}`)
-	a.click("Look")
+	a.click("Preview")
 	a.see("2 not allowed by your roles")
 	a.click("Import")
 	a.see("1 key imported")
@@ -87,7 +87,7 @@ func TestAccess(t *testing.T) {
 	// Her role is taken away while she looks.
 	a.to("#/keys?in=/hers/&key=/hers/a")
 	a.see("hers: old")
-	u.click("Take dev from alice")
+	u.click("Revoke role dev from alice")
 	a.see("permission denied")
 	a.until(`!document.body.innerText.includes("hers: old")`)
 }
@@ -105,7 +105,7 @@ func TestTokenEnds(t *testing.T) {
 	u.edit("written for long")
 	m.kill()
 	m.again()
-	u.see("This cluster asks who you are")
+	u.see("Authentication is required")
 	u.until(`document.querySelector(".CodeMirror").innerText.includes("written for long")`)
 	login(u, "root", "root")
 	u.click("Review")
@@ -168,7 +168,7 @@ func TestSignedToken(t *testing.T) {
 	u.click("New role")
 	u.write("Name", "dev")
 	u.press(kb.Enter)
-	u.see("nothing yet")
+	u.see("No permissions")
 	u.to("#/keys?in=/signed/&key=/signed/a")
 	login(u, "root", "root")
 	u.see("seen")
@@ -176,7 +176,7 @@ func TestSignedToken(t *testing.T) {
 
 func login(u *user, name, password string) {
 	u.t.Helper()
-	u.see("This cluster asks who you are")
+	u.see("Authentication is required")
 	u.write("Name", name)
 	u.write("Password", password)
 	u.press(kb.Enter)
@@ -256,7 +256,7 @@ func TestAway(t *testing.T) {
 	u.expected = away
 	u.see("1 key")
 	m.kill()
-	u.see("This member doesn't answer")
+	u.see("This member is not responding")
 	m.again()
 	m.await()
 	m.put("/away/b", "2")

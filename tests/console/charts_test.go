@@ -37,7 +37,7 @@ func TestCharts(t *testing.T) {
 	u.to("#/keys?in=/charts/&key=/charts/a")
 	u.see("still there")
 	m.kill()
-	u.see("Go on at another member")
+	u.see("Switch to another member")
 	u.click("m2")
 	u.until(fmt.Sprintf(`location.href === %q`, members[1].console+"/#/keys?in=/charts/&key=/charts/a"))
 	u.see("still there")

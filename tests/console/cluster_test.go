@@ -106,8 +106,8 @@ func TestCluster(t *testing.T) {
 func clusterFull(t *testing.T, members []*member) []*member {
 	members[0].fillUp()
 	u := visit(t, members[1], "#/keys")
-	u.see("The store is full")
-	u.click("The way out")
+	u.see("Storage quota exceeded")
+	u.click("Free up space")
 	u.until(`document.querySelector(".scroll tbody")?.innerText.startsWith("/full/")`)
 	shoot(u, "full")
 	u.click("css:.steps li:nth-child(2) button")
@@ -119,7 +119,7 @@ func clusterFull(t *testing.T, members []*member) []*member {
 	u.see("Defragmented")
 	u.click("css:.steps li:nth-child(4) button")
 	u.click("Disarm")
-	u.until(`!document.body.innerText.includes("The store is full")`)
+	u.until(`!document.body.innerText.includes("Storage quota exceeded")`)
 	u.to("#/query")
 	u.write("Command", "put /full/b 'there is room'")
 	u.press(kb.Escape)
@@ -140,10 +140,10 @@ func clusterLead(t *testing.T, members []*member) []*member {
 	other := members[2].name()
 	u.chooseOf(other, "Make leader…")
 	u.click("Make leader")
-	u.see(other + " leads")
+	u.see(other + " is now the leader")
 	u.until(`document.querySelector(".card[aria-label=` + other + `] .lead")`)
 	u.chooseOf(other, "Remove…")
-	u.see("More may fail")
+	u.see("Failure tolerance")
 	u.click("Cancel")
 	return members
 }
@@ -153,10 +153,10 @@ func clusterLearner(t *testing.T, members []*member) []*member {
 	u := visit(t, members[1], "#/cluster")
 	// Members that have known each other for less than 5 s take nobody in, as etcd's.
 	u.expected = []string{"503 (Service Unavailable)"}
-	u.click("Add a member")
+	u.click("Add member")
 	u.write("css:dialog [name=name]", "m4")
 	u.write("css:dialog [name=url]", fmt.Sprintf("http://127.0.0.1:%d", freePort()))
-	u.insist("Add a member", "Added: start it now")
+	u.insist("Add member", "Member added: start it now")
 	line := ""
 	u.must(u.tab.Do(`document.querySelector("dialog pre").textContent`, &line))
 	u.click("css:dialog footer button")
@@ -170,7 +170,7 @@ func clusterLearner(t *testing.T, members []*member) []*member {
 	u.until(`document.querySelector(".card[aria-label=m4]")?.innerText.includes("up to date")`)
 	u.see("3 voters")
 	u.chooseOf("m4", "Promote…")
-	u.see("More may fail")
+	u.see("Failure tolerance")
 	u.click("Promote")
 	u.see("4 voters")
 	return append(members, &added)
@@ -249,7 +249,7 @@ func TestMixed(t *testing.T) {
 	u.until(card + `.includes("etcd 3.")`)
 	shoot(u, "mixed")
 	u.chooseOf(name, "Defragment…")
-	u.see("It is one of etcd's")
+	u.see("This member runs etcd")
 	u.see("etcdctl --endpoints=" + members[2].api + " defrag")
 	u.click("css:dialog footer button")
 	_, err := members[0].try("/console/v1/member/defrag", fmt.Sprintf(`{"id": "%s"}`, status["header"].(object)["member_id"]))

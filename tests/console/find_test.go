@@ -41,7 +41,7 @@ func TestLive(t *testing.T) {
 	m := shared(t)
 	m.put("/live/a", "1")
 	u := visit(t, m, "#/keys?in=/live/&key=/live/a")
-	u.see("size")
+	u.until(`document.querySelector(".facts")`)
 	m.put("/live/a", "changed")
 	m.put("/live/b", "2")
 	u.until(`document.querySelector(".value .text").textContent === "changed"`)
@@ -69,12 +69,12 @@ func TestLive(t *testing.T) {
 func TestLease(t *testing.T) {
 	m := shared(t)
 	u := visit(t, m, "#/keys?in=/lease/&key=/lease/health")
-	u.see("This key doesn't exist")
+	u.see("This key does not exist")
 	lease := m.call("/v3/lease/grant", object{"TTL": "10"})["ID"].(string)
 	m.call("/v3/kv/put", object{"key": encode("/lease/health"), "value": encode("up"), "lease": lease})
 	u.see("left")
 	u.until(`document.querySelector(".item.gone")`)
-	u.see("This key doesn't exist")
+	u.see("This key does not exist")
 }
 
 // A search tells what it looked at; each hit leads to its key.
@@ -83,8 +83,8 @@ func TestSearch(t *testing.T) {
 	m.fill("/search/", 300)
 	m.put("/search/x", "the needle in it")
 	u := visit(t, m, "#/search")
-	u.write("What to look for", "NEEDLE")
-	u.write("Below, as /app/", "/search/")
+	u.write("Search text", "NEEDLE")
+	u.write("Prefix, e.g. /app/", "/search/")
 	u.press(kb.Enter)
 	u.see("1 found in 301 of 301 keys")
 	u.click("css:.item")
@@ -96,13 +96,13 @@ func TestSearchStopped(t *testing.T) {
 	m := shared(t)
 	m.fill("/stopped/", 1500)
 	u := visit(t, m, "#/search")
-	u.see("All keys are looked at")
+	u.see("Search key names and values")
 	u.must(u.tab.Delay(700 * time.Millisecond))
 	u.to("#/search?v=value&in=/stopped/")
 	u.click("Stop")
-	u.until(`document.querySelector(".foot").innerText.includes("Go on") && !document.querySelector(".foot").innerText.includes("1,500 found")`)
+	u.until(`document.querySelector(".foot").innerText.includes("Continue") && !document.querySelector(".foot").innerText.includes("1,500 found")`)
 	u.must(u.tab.Delay(0))
-	u.click("Go on")
+	u.click("Continue")
 	u.see("1,500 found in 1,500 of 1,500 keys")
 }
 
@@ -115,7 +115,7 @@ func TestHostilePattern(t *testing.T) {
 	m.put("/hostile/last", "the needle")
 	u := visit(t, m, "#/search?v=(a%2B)%2Bb|needle&how=regex&in=/hostile/")
 	u.see("1 found in 21 of 21 keys")
-	u.see("20 values took too long and were skipped")
+	u.see("20 values timed out and were skipped")
 	u.click("css:.item")
 	u.see("the needle")
 }
@@ -134,7 +134,7 @@ func TestHistory(t *testing.T) {
 	u.click("css:.version:nth-child(4)")
 	u.see("first")
 	u.click("Restore")
-	u.see("now revision")
+	u.see("Restored the value")
 	if value, _ := m.get("/history/a"); value != "first\nline" {
 		t.Errorf("restored to %q", value)
 	}
@@ -158,7 +158,7 @@ func TestLongHistory(t *testing.T) {
 	u.click("css:.version:nth-child(2)")
 	u.see("long long")
 	u.click("Restore")
-	u.see("now revision")
+	u.see("Restored the value")
 	if value, _ := m.get("/history/a"); value != long {
 		t.Errorf("restored to %.20q, %d bytes", value, len(value))
 	}
@@ -188,10 +188,10 @@ func TestPutBack(t *testing.T) {
 	u := visit(t, m, fmt.Sprintf("#/changes?in=/back/&from=%s", rev))
 	u.see("3 keys changed")
 	u.see("before")
-	u.click("Put back…")
-	u.see("1 key that came later is deleted")
-	u.click("Put back")
-	u.see("3 keys put back")
+	u.click("Revert…")
+	u.see("1 key created later is deleted")
+	u.click("Revert")
+	u.see("3 keys reverted")
 	for key, wanted := range map[string]string{"changed": "before", "deleted": "there", "same": "x", "new": ""} {
 		if value, _ := m.get("/back/" + key); value != wanted {
 			t.Errorf("%s is %q", key, value)
@@ -199,7 +199,7 @@ func TestPutBack(t *testing.T) {
 	}
 	// So long ago the member wasn't running.
 	u.click("1 day")
-	u.see("knows the time of changes since")
+	u.see("has revision timestamps only since")
 }
 
 // The past can be looked at and not be changed; what has been compacted is said to be.
@@ -210,12 +210,12 @@ func TestPast(t *testing.T) {
 	m.call("/v3/kv/deleterange", object{"key": encode("/past/b")})
 	m.put("/past/a", "new")
 	u := visit(t, m, "#/keys?in=/past/&rev="+rev)
-	u.see("You look at revision " + rev)
+	u.see("Viewing revision " + rev)
 	u.until(`document.querySelectorAll(".item").length === 2`)
 	u.click("css:.item")
 	u.see("old")
 	u.until(`![...document.querySelectorAll("button")].some((one) => ["Edit", "New key"].includes(one.textContent.trim()))`)
-	u.click("Back to now")
+	u.click("Back to latest")
 	u.see("new")
 }
 
@@ -231,7 +231,7 @@ func TestPastCompacted(t *testing.T) {
 	m.put("/past/c", "")
 	m.call("/v3/kv/compaction", object{"revision": m.call("/v3/kv/range", object{"key": encode("x")})["header"].(object)["revision"]})
 	u.click("css:.item[href*=b]")
-	u.see("has been compacted. That revision is gone")
-	u.click("Back to now")
+	u.see("has been compacted. This revision is no longer available")
+	u.click("Back to latest")
 	u.see("newer")
 }

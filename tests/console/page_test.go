@@ -114,7 +114,7 @@ func TestLongValue(t *testing.T) {
 	text, _ := json.Marshal(rows)
 	m.put("/value/long", string(text))
 	u := visit(t, m, "#/keys?in=/value/&key=/value/long")
-	u.see("The first 256 KB of 313 KB")
+	u.see("Showing the first 256 KB of 313 KB")
 	u.click("Edit")
 	u.until(`document.querySelector(".CodeMirror")`)
 }

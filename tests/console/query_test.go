@@ -48,8 +48,8 @@ func TestQuery(t *testing.T) {
 		{"lease list", "leases"},
 		{"user list", ""},
 		{"user add jörg:größe", "User jörg created"},
-		{"get", "It is: get KEY [END]"},
-		{"put x", "It is: put KEY VALUE"},
+		{"get", "Usage: get KEY [END]"},
+		{"put x", "Usage: put KEY VALUE"},
 		{"get x --nothing", "unknown flag: --nothing"},
 		{"compact 99999999", "future revision"},
 		{"del /query/ --prefix", "2"},
@@ -80,7 +80,7 @@ func TestDocumentedLines(t *testing.T) {
 		{"etcdctl alarm list", ""},
 		{"etcdctl alarm disarm", ""},
 		{"etcdctl snapshot save /tmp/snapshot.db", "Snapshot saved as snapshot.db"},
-		{"etcdctl snapshot restore backup.db --name etcd1 --initial-cluster etcd1=http://etcd1:2380 --data-dir /etcd-data", "type it in a shell there"},
+		{"etcdctl snapshot restore backup.db --name etcd1 --initial-cluster etcd1=http://etcd1:2380 --data-dir /etcd-data", "Run it in a shell"},
 		{"etcdctl role add dev", "Role dev created"},
 		{"etcdctl role grant-permission dev readwrite /chora/ --prefix", "Role dev updated"},
 		{"etcdctl user add root", ""},
@@ -149,16 +149,16 @@ func TestBuildTransaction(t *testing.T) {
 	u.write("css:fieldset:nth-child(2) input[aria-label=Key]", "/build/b")
 	u.write("css:fieldset:nth-child(2) input[aria-label=Value]", `two "words"`)
 	u.click("Add: Then")
-	choose("What", "get")
-	u.until(`document.querySelectorAll("dialog select[aria-label='How far']").length === 2`)
-	choose("How far", "prefix")
+	choose("Type", "get")
+	u.until(`document.querySelectorAll("dialog select[aria-label='Range']").length === 2`)
+	choose("Range", "prefix")
 	u.write("css:fieldset:nth-child(2) .row:nth-child(3) input[aria-label=Key]", "/build/")
 	u.see(`value("/build/a") = "it's 1"`)
 	script, byHTTP := "", ""
 	u.must(u.tab.Do(`document.querySelector("dialog .command pre").innerText`, &script))
 	u.click("curl")
 	u.must(u.tab.Do(`document.querySelector("dialog .command pre").innerText`, &byHTTP))
-	u.click("Write the line")
+	u.click("Insert command")
 	u.press(kb.Enter)
 	u.see("SUCCESS")
 	answer := ""
@@ -192,8 +192,8 @@ func TestBuildRange(t *testing.T) {
 	u := visit(t, m, "#/query")
 	u.click("Range…")
 	u.write("css:dialog input[aria-label=Key]", "/range/")
-	u.write("At most", "2")
-	u.must(u.tab.Do(`for (const [label, value] of [["What comes", "keys"], ["Sorted by", "KEY"], ["Order", "DESCEND"]]) {
+	u.write("Limit", "2")
+	u.must(u.tab.Do(`for (const [label, value] of [["Return", "keys"], ["Sort by", "KEY"], ["Order", "DESCEND"]]) {
 		const select = document.querySelector("dialog select[aria-label='" + label + "']");
 		select.value = value;
 		select.dispatchEvent(new Event("change"));
@@ -201,7 +201,7 @@ func TestBuildRange(t *testing.T) {
 	u.see("--order=DESCEND --keys-only")
 	u.click("go")
 	u.see("clientv3.WithSort(clientv3.SortByKey, clientv3.SortDescend)")
-	u.click("Write the line")
+	u.click("Insert command")
 	u.press(kb.Enter)
 	u.see("/range/000004\n/range/000003\n… the first 2 of 5")
 }

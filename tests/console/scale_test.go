@@ -153,7 +153,7 @@ func TestAddress(t *testing.T) {
 	u := visit(t, m, "#/keys?in=/address/&key=/address/a:000001")
 	u.see("value 1")
 	u.press(kb.Escape)
-	u.write("Filter by beginning", "a:0002")
+	u.write("Filter by prefix", "a:0002")
 	u.until(`document.querySelectorAll(".item").length > 10 && !document.body.innerText.includes("a:000001")`)
 	u.click("css:.item[href$='a:000200']")
 	// The list has it, too: it is the value's own place that counts.

@@ -26,7 +26,7 @@ func TestTable(t *testing.T) {
 	u := visit(t, m, "#/keys?in=/table/")
 	u.see("121 rows")
 	u.click("css:.listing [aria-haspopup=menu]")
-	u.click("As a table")
+	u.click("Table view")
 	u.see("121 rows")
 	u.see("Service 3")
 	u.see("12345678901234567893")
@@ -41,7 +41,7 @@ func TestTable(t *testing.T) {
 	u.see("120 rows")
 	u.click("Columns…")
 	u.click("type")
-	u.click("Look there")
+	u.click("View")
 	u.until(`![...document.querySelectorAll(".heads a")].some((one) => one.textContent === "type")`)
 	// The same view by its URL alone.
 	place := ""

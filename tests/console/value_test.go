@@ -55,7 +55,7 @@ func TestPod(t *testing.T) {
 	m := shared(t)
 	m.put("/registry/pods/shop/web", file(t, "testdata/pod"))
 	u := visit(t, m, "#/keys?in=/registry/pods/shop/&key=/registry/pods/shop/web")
-	for _, line := range []string{"kind: Pod", "generateName: web-7d4b9c6f5-", `creationTimestamp: "2026-03-01T08:15:30Z"`, "Ask the shop's people", "Names beyond the metadata"} {
+	for _, line := range []string{"kind: Pod", "generateName: web-7d4b9c6f5-", `creationTimestamp: "2026-03-01T08:15:30Z"`, "Ask the shop's people", "Load descriptors to name"} {
 		u.see(line)
 	}
 	u.until(`!document.body.innerText.includes("containers:")`)
@@ -136,7 +136,7 @@ func TestLargeValue(t *testing.T) {
 	dir := t.TempDir()
 	u.must(u.tab.Downloads(dir))
 	u.to("#/keys?key=/large")
-	u.see("The first 256 KB of 4.0 MB")
+	u.see("Showing the first 256 KB of 4.0 MB")
 	u.until(`document.querySelector(".value .text").textContent.length < 256 * 1024`)
 	u.until(`[...document.querySelectorAll("button")].find((one) => one.textContent === "Edit").disabled`)
 	u.click("Download")

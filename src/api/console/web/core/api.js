@@ -68,7 +68,7 @@ export async function open(path, body, signal) {
   } catch (error) {
     if (signal?.aborted) throw error;
     link.onreach(false);
-    throw new Failure(14, "no answer from the server");
+    throw new Failure(14, "no response from the server");
   }
   link.onreach(true);
   if (answer.ok) return answer;

@@ -81,7 +81,7 @@ async function status({ flags }) {
       json: cluster.members.filter((/** @type {any} */ one) => one.term).map(statusOf(cluster)), head, rows: cluster.members.map((/** @type {any} */ one) => [one.client_urls?.[0] ?? "", id(one.id), one.version ?? "", size(one.db_size), size(one.db_in_use),
         one.role === undefined ? "" : String(one.role === "leader"), String(one.learner ?? false),
         String(one.term ?? ""), String(one.index ?? ""), String(one.applied ?? ""),
-        one.reachable ? (one.alarms ?? []).join(" ") : "no answer"]),
+        one.reachable ? (one.alarms ?? []).join(" ") : "no response"]),
     };
   }
   const answer = await call("/v3/maintenance/status");
@@ -101,7 +101,7 @@ async function health({ flags }) {
   const cluster = flags.cluster && await own("cluster");
   if (!cluster) return say(`${location.host} is healthy: successfully committed proposal: took = ${took}`);
   return say(...cluster.members.map((/** @type {any} */ one) => (
-    one.reachable ? `${one.client_urls?.[0]} is healthy` : `${one.client_urls?.[0] ?? one.name} is unhealthy: no answer`
+    one.reachable ? `${one.client_urls?.[0]} is healthy` : `${one.client_urls?.[0] ?? one.name} is unhealthy: no response`
   )));
 }
 
@@ -169,7 +169,7 @@ function permissions(answer, role) {
 /** @param {Arguments} given */
 async function grant(given) {
   const [role, type, ...values] = given.values;
-  if (!PERMISSIONS[type]) throw new Error("the permission is read, write or readwrite");
+  if (!PERMISSIONS[type]) throw new Error("invalid permission type: use read, write or readwrite");
   const { key, range_end } = rangeOf({ values, flags: given.flags });
   const answer = await call(
     "/v3/auth/role/grant", { name: role, perm: { permType: PERMISSIONS[type], key, range_end } },
@@ -204,29 +204,29 @@ const names = (/** @type {string} */ list) => (/** @type {any} */ answer) => ans
 
 /** @type {Record<string, Command>} */
 export const commands = {
-  get: { takes: "KEY [END]", about: "keys and values", least: 1, run: get, flags: FLAGS.get },
+  get: { takes: "KEY [END]", about: "get a key or a range of keys", least: 1, run: get, flags: FLAGS.get },
   put: { takes: "KEY VALUE", about: "write a key", least: 2, run: put, flags: FLAGS.put },
   del: { takes: "KEY [END]", about: "delete keys", least: 1, loss: true, run: del, flags: FLAGS.del },
   txn: {
-    takes: "<<< $'COMPARES\\n\\nTHEN\\n\\nELSE'", about: "all at once, if the compares hold", least: 1,
+    takes: "<<< $'COMPARES\\n\\nTHEN\\n\\nELSE'", about: "run a transaction", least: 1,
     loss: ({ values }) => /^\s*del\s/m.test(values.join("")), run: txn,
   },
   watch: {
-    takes: "KEY [END]", about: "changes as they come", least: 1, flags: [...RANGE, "rev=", "prev-kv"],
+    takes: "KEY [END]", about: "watch keys for changes", least: 1, flags: [...RANGE, "rev=", "prev-kv"],
     follow: watch,
   },
   "lease grant": {
-    takes: "SECONDS", about: "a new lease", least: 1,
+    takes: "SECONDS", about: "create a lease", least: 1,
     run: one(
       "lease/grant", ([ttl]) => ({ TTL: ttl }), (a) => [`lease ${id(a.ID)} granted with TTL(${a.TTL}s)`],
     ),
   },
   "lease revoke": {
-    takes: "ID", about: "end a lease, and delete its keys", least: 1, loss: true,
+    takes: "ID", about: "revoke a lease and delete its keys", least: 1, loss: true,
     run: one("lease/revoke", ([text]) => ({ ID: fromHex(text) }), (_, [text]) => [`lease ${text} revoked`]),
   },
   "lease timetolive": {
-    takes: "ID", about: "how long a lease has", least: 1, flags: ["keys"], run: timeToLive,
+    takes: "ID", about: "show the remaining TTL of a lease", least: 1, flags: ["keys"], run: timeToLive,
   },
   "lease keep-alive": {
     takes: "ID", about: "renew a lease once", least: 1, flags: ["once"],
@@ -235,83 +235,83 @@ export const commands = {
       (a, [text]) => [`lease ${text} keepalived with TTL(${a.result?.TTL ?? 0})`],
     ),
   },
-  "lease list": { takes: "", about: "all leases", run: leases },
-  "member list": { takes: "", about: "who belongs to the cluster", run: members },
+  "lease list": { takes: "", about: "list leases", run: leases },
+  "member list": { takes: "", about: "list members", run: members },
   "member add": {
-    takes: "NAME", about: "let a new member in", least: 1, loss: true, flags: ["peer-urls=", "learner"],
+    takes: "NAME", about: "add a member", least: 1, loss: true, flags: ["peer-urls=", "learner"],
     run: addMember,
   },
   "member remove": {
-    takes: "ID", about: "put a member out", least: 1, loss: true,
+    takes: "ID", about: "remove a member", least: 1, loss: true,
     run: one(
       "cluster/member/remove", ([text]) => ({ ID: fromHex(text) }),
       (a, [text]) => [`Member ${text} removed from cluster ${id(a.header.cluster_id)}`],
     ),
   },
   "member promote": {
-    takes: "ID", about: "let a learner vote", least: 1,
+    takes: "ID", about: "promote a learner to a voting member", least: 1,
     run: one(
       "cluster/member/promote", ([text]) => ({ ID: fromHex(text) }),
       (a, [text]) => [`Member ${text} promoted in cluster ${id(a.header.cluster_id)}`],
     ),
   },
-  "endpoint health": { takes: "", about: "does it answer", flags: ["cluster"], run: health },
-  "endpoint status": { takes: "", about: "size, leader, indexes", flags: ["cluster"], run: status },
-  "alarm list": { takes: "", about: "what is wrong", run: () => alarms("GET") },
-  "alarm disarm": { takes: "", about: "end all alarms", run: async () => alarms("DEACTIVATE") },
+  "endpoint health": { takes: "", about: "check endpoint health", flags: ["cluster"], run: health },
+  "endpoint status": { takes: "", about: "show database size, leader and Raft indexes", flags: ["cluster"], run: status },
+  "alarm list": { takes: "", about: "list active alarms", run: () => alarms("GET") },
+  "alarm disarm": { takes: "", about: "disarm all alarms", run: async () => alarms("DEACTIVATE") },
   compact: {
-    takes: "REVISION", about: "forget what was before", least: 1, loss: true, flags: ["physical"],
+    takes: "REVISION", about: "remove the history before a revision", least: 1, loss: true, flags: ["physical"],
     run: one(
       "kv/compaction", ([rev], { flags }) => ({ revision: rev, physical: flags.physical }),
       (_, [rev]) => [`compacted revision ${rev}`],
     ),
   },
-  defrag: { takes: "", about: "give free space back to the disk", flags: ["cluster"], run: defrag },
-  "snapshot save": { takes: "FILE", about: "download all of it", least: 1, run: snapshot },
+  defrag: { takes: "", about: "release unused database space", flags: ["cluster"], run: defrag },
+  "snapshot save": { takes: "FILE", about: "download a snapshot", least: 1, run: snapshot },
   "snapshot restore": {
-    takes: "FILE", about: "on a shell", flags: ["name=", "initial-cluster=", "initial-advertise-peer-urls=", "data-dir="],
+    takes: "FILE", about: "restore a snapshot (shell only)", flags: ["name=", "initial-cluster=", "initial-advertise-peer-urls=", "data-dir="],
     run: async () => { throw new Error(texts.query.restore); },
   },
   "check perf": {
-    takes: "", about: "writes for a minute, and says whether it was quick enough", loss: true,
+    takes: "", about: "run a 60-second write benchmark", loss: true,
     flags: ["auto-compact", "auto-defrag", "prefix="], follow: checkPerf,
   },
   "move-leader": {
-    takes: "ID", about: "another member leads", least: 1,
+    takes: "ID", about: "transfer leadership to another member", least: 1,
     run: one(
       "maintenance/transfer-leadership", ([text]) => ({ targetID: fromHex(text) }),
       (_, [text]) => [`Leadership transferred to ${text}`],
     ),
   },
   "auth status": {
-    takes: "", about: "are users asked for",
+    takes: "", about: "show whether authentication is enabled",
     run: one(
       "auth/status", () => ({}),
       (a) => [`Authentication Status: ${a.enabled ?? false}`, `AuthRevision: ${a.authRevision ?? 0}`],
     ),
   },
   "auth enable": {
-    takes: "", about: "from now on everybody logs in", loss: true,
+    takes: "", about: "enable authentication", loss: true,
     run: one("auth/enable", () => ({}), () => ["Authentication Enabled"]),
   },
   "auth disable": {
-    takes: "", about: "everybody may do everything", loss: true,
+    takes: "", about: "disable authentication", loss: true,
     run: one("auth/disable", () => ({}), () => ["Authentication Disabled"]),
   },
-  "user list": { takes: "", about: "all users", run: one("auth/user/list", () => ({}), names("users")) },
+  "user list": { takes: "", about: "list users", run: one("auth/user/list", () => ({}), names("users")) },
   "user get": {
-    takes: "NAME", about: "a user's roles", least: 1,
+    takes: "NAME", about: "show the roles of a user", least: 1,
     run: one(
       "auth/user/get", ([name]) => ({ name }),
       (a, [name]) => [`User: ${name}`, `Roles: ${(a.roles ?? []).join(" ")}`],
     ),
   },
   "user add": {
-    takes: "NAME[:PASSWORD]", about: "a new user", least: 1, flags: ["no-password"], run: addUser,
+    takes: "NAME[:PASSWORD]", about: "add a user", least: 1, flags: ["no-password"], run: addUser,
     secret: ({ values: [name], flags }) => (name.includes(":") || flags["no-password"] ? undefined : name),
   },
   "user passwd": {
-    takes: "NAME", about: "another password", least: 1, secret: ({ values: [name] }) => name,
+    takes: "NAME", about: "change a user's password", least: 1, secret: ({ values: [name] }) => name,
     run: one(
       "auth/user/changepw", ([text]) => ({ name: text.split(":")[0], password: text.slice(text.indexOf(":") + 1) }),
       () => ["Password updated"],
@@ -322,26 +322,26 @@ export const commands = {
     run: one("auth/user/delete", ([name]) => ({ name }), (_, [name]) => [`User ${name} deleted`]),
   },
   "user grant-role": {
-    takes: "USER ROLE", about: "give a role", least: 2,
+    takes: "USER ROLE", about: "grant a role to a user", least: 2,
     run: one(
       "auth/user/grant", ([user, role]) => ({ user, role }),
       (_, [user, role]) => [`Role ${role} is granted to user ${user}`],
     ),
   },
   "user revoke-role": {
-    takes: "USER ROLE", about: "take a role", least: 2,
+    takes: "USER ROLE", about: "revoke a role from a user", least: 2,
     run: one(
       "auth/user/revoke", ([name, role]) => ({ name, role }),
       (_, [user, role]) => [`Role ${role} is revoked from user ${user}`],
     ),
   },
-  "role list": { takes: "", about: "all roles", run: one("auth/role/list", () => ({}), names("roles")) },
+  "role list": { takes: "", about: "list roles", run: one("auth/role/list", () => ({}), names("roles")) },
   "role get": {
-    takes: "NAME", about: "a role's ranges", least: 1,
+    takes: "NAME", about: "show the permissions of a role", least: 1,
     run: async ({ values: [role] }) => permissions(await call("/v3/auth/role/get", { role }), role),
   },
   "role add": {
-    takes: "NAME", about: "a new role", least: 1,
+    takes: "NAME", about: "add a role", least: 1,
     run: one("auth/role/add", ([name]) => ({ name }), (_, [name]) => [`Role ${name} created`]),
   },
   "role delete": {
@@ -349,18 +349,18 @@ export const commands = {
     run: one("auth/role/delete", ([role]) => ({ role }), (_, [name]) => [`Role ${name} deleted`]),
   },
   "role grant-permission": {
-    takes: "ROLE read|write|readwrite KEY [END]", about: "a range for a role", least: 3, flags: RANGE,
+    takes: "ROLE read|write|readwrite KEY [END]", about: "grant a permission to a role", least: 3, flags: RANGE,
     run: grant,
   },
   "role revoke-permission": {
-    takes: "ROLE KEY [END]", about: "take a range", least: 2, flags: RANGE,
+    takes: "ROLE KEY [END]", about: "revoke a permission from a role", least: 2, flags: RANGE,
     run: one(
       "auth/role/revoke", ([role, ...values], { flags }) => ({ role, ...rangeOf({ values, flags }) }),
       (_, [role, key]) => [`Permission of key ${show(key)} is revoked from role ${role}`],
     ),
   },
   version: {
-    takes: "", about: "of the server",
+    takes: "", about: "show the server's etcd API version",
     run: one("maintenance/status", () => ({}), (a) => [`Server version: ${a.version}`]),
   },
 };

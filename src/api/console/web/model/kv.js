@@ -29,7 +29,7 @@ export const line = (bytes) => toText(bytes) ?? show(bytes);
  * @param {Bytes} text
  */
 export const fromHex = (text) => {
-  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw new Error(`bad ID "${show(text)}": it is a hexadecimal number`);
+  if (!/^[0-9a-f]{1,16}$/i.test(text)) throw new Error(`bad ID "${show(text)}": expected a hexadecimal number`);
   return String(BigInt("0x" + text));
 };
 

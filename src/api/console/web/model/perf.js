@@ -52,7 +52,7 @@ export async function checkPerf({ flags }, signal, onrows) {
   const prefix = String(flags.prefix ?? fromText("/etcdctl-check-perf/"));
   const range = { key: toBase64(prefix), range_end: toBase64(prefixEnd(prefix)) };
   if (Number((await call("/v3/kv/range", { ...range, count_only: true })).count ?? 0)) {
-    throw new Error(`prefix "${prefix}" has got keys: its keys would be deleted afterwards`);
+    throw new Error(`prefix "${prefix}" already has keys, which the check would delete: choose another with --prefix`);
   }
   let passed = true;
   const judge = (/** @type {boolean} */ good, /** @type {string} */ text) => {

@@ -39,7 +39,7 @@ export async function rights(signal) {
  */
 export function rangeWords({ key, end }) {
   if (!end) return show(key);
-  if (end === "\0") return key === "\0" || !key ? "all keys" : `${show(key)} and all behind`;
+  if (end === "\0") return key === "\0" || !key ? "all keys" : `${show(key)} and all later keys`;
   return prefixEnd(key) === end ? `${show(key)}…` : `${show(key)} to ${show(end)}`;
 }
 
