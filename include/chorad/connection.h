@@ -83,9 +83,6 @@ unsigned shard_index(const struct shard *shard);
 void *shard_alloc(struct shard *shard, size_t size);
 void *shard_realloc(struct shard *shard, void *ptr, size_t size);
 void shard_free(struct shard *shard, void *ptr);
-/* So much memory for whatever is over before the caller returns. */
-#define SHARD_SCRATCH_BYTES ((size_t)32 * 1024)
-uint8_t *shard_scratch(const struct shard *shard);
 
 /* Runs the task on the shard's thread, in the order of posting; from any
  * thread. Many posts cost one wake-up at most. */
@@ -199,9 +196,6 @@ uint64_t connection_last_input_ns(const struct connection *connection);
 void connection_want_output(struct connection *connection);
 /* How many more bytes `output` should put. */
 size_t connection_room(const struct connection *connection);
-/* From an `output` whose bytes can wait: where they are what makes the turn long,
- * there is no more room in it. */
-void connection_cut_share(struct connection *connection);
 /* Bytes that were put and that the socket hasn't taken. */
 size_t connection_queued(const struct connection *connection);
 /* Bytes that the socket has ever taken. */

@@ -104,12 +104,6 @@ uint64_t store_flushed_index(const struct store *store);
  * down by it. */
 uint64_t store_pending_bytes(const struct store *store);
 
-/* The pace of long work beside the store's clients: gives way on the processor,
- * and sleeps as base/backoff.h says; not where so much is queued that the work has
- * to end. To be called often. *since_ns is the caller's to keep, 0 at first; what
- * it waits for others it adds. */
-void store_throttle(const struct store *store, uint64_t *since_ns);
-
 /* Calls done(arg, err) on the flush thread once everything queued before is
  * on disk, without waiting for the interval; what isn't marked yet counts as
  * queued and is waited for. Any thread. */
@@ -179,14 +173,6 @@ void store_reader_close(struct store_reader *reader);
  * it short: pages freed meanwhile can't be used again. */
 int store_read_begin(struct store_reader *reader);
 void store_read_end(struct store_reader *reader);
-
-/* For a read that is part of a sweep over much of the file: until its end
- * store_get copies records of STORE_KEY from the file, and their bytes are valid
- * until the next one only. That is a system call or two for each. But pages that
- * were touched in the map count as the process's, and where the kernel ages
- * them, threads wait behind it, the longer the more there are
- * (docs/performance.md, Tails). */
-void store_read_copies(struct store_reader *reader);
 
 /* Inside begin/end; the bytes are valid until the end. ERR_NOTFOUND;
  * ERR_CORRUPT when the record's CRC doesn't match (the corrupt callback of

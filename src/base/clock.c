@@ -32,11 +32,6 @@ uint64_t clock_wall_ns(void)
     return read_clock(CLOCK_REALTIME);
 }
 
-uint64_t clock_thread_ns(void)
-{
-    return read_clock(CLOCK_THREAD_CPUTIME_ID);
-}
-
 void random_bytes(void *out, size_t len)
 {
     uint8_t *at = out;

@@ -231,12 +231,6 @@ void store_hurry(struct store *store)
     (void)store;
 }
 
-void store_throttle(const struct store *store, uint64_t *since_ns)
-{
-    (void)store;
-    (void)since_ns;
-}
-
 /* Its memory stays: events may be under way that look at it. */
 void store_close(struct store *store)
 {
@@ -476,11 +470,6 @@ int store_read_begin(struct store_reader *reader)
 {
     reader->db = reader->store->db;
     return 0;
-}
-
-void store_read_copies(struct store_reader *reader)
-{
-    (void)reader;
 }
 
 void store_read_end(struct store_reader *reader)

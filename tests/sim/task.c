@@ -242,11 +242,6 @@ long __wrap_syscall(long number, ...)
 {
     va_list args;
 
-    /* How soon a thread gets the processor is the simulation's to say. */
-    if (number == SYS_sched_getattr) {
-        errno = ENOSYS;
-        return -1;
-    }
     CHECK(number == SYS_futex);
     va_start(args, number);
     const atomic_uint *word = va_arg(args, const atomic_uint *);

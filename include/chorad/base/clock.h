@@ -11,8 +11,6 @@ uint64_t clock_mono_ns(void);
 uint64_t clock_boot_ns(void);
 /* Wall clock, nanoseconds since 1970. */
 uint64_t clock_wall_ns(void);
-/* Nanoseconds that the calling thread has had a processor for. A system call. */
-uint64_t clock_thread_ns(void);
 
 /* Fills with bytes from the kernel; aborts if it can't. */
 void random_bytes(void *out, size_t len);

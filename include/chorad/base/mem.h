@@ -30,6 +30,10 @@ void mem_tune(void);
  * kernel to take them back. */
 void mem_free_large(void *ptr);
 
+/* Asks for free heap pages to be returned to the kernel in a few seconds. The
+ * allocator itself only returns those at the end of a heap. */
+void mem_trim_soon(void);
+
 /* Small allocations of our own: never NULL, free with free(). */
 void *mem_alloc(size_t size);
 void *mem_zalloc(size_t size);

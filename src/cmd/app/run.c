@@ -5,6 +5,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/pacing.h"
 #include "chorad/base/units.h"
 #include "chorad/console.h"
 #include "chorad/gateway.h"
@@ -537,6 +538,7 @@ int app_run(const struct config *config)
              LOG_STR("name", config->name),
              LOG_STR("data-dir", config->data_dir),
              LOG_U64("max-open-files", app.fd_limit));
+    pacing_open(true);
     open_certificates(&app);
     app_check_dirs(config);
     CHECK(uv_loop_init(&app.loop) == 0);

@@ -1,13 +1,10 @@
 /* The thread that writes the log: everything queued, one write, one sync. */
 #include "chorad/wal.h"
 
-#include "chorad/base/backoff.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
-#include "chorad/base/thread.h"
-#include "streak.h"
+#include "chorad/base/pacing.h"
 #include <linux/futex.h>
-#include <sched.h>
 #include <stdatomic.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
@@ -23,7 +20,6 @@ struct wal_writer {
     atomic_bool stopping;
     /* When the writing now under way began; 0: none. */
     atomic_uint_least64_t busy_since_ns;
-    struct streak streak;
 };
 
 static void futex(atomic_uint *word, int op, unsigned value)
@@ -37,41 +33,10 @@ static void wake_writer(struct wal_writer *w)
         futex(&w->asleep, FUTEX_WAKE_PRIVATE, 1);
 }
 
-/* Everything queued, or NULL. Whoever else wants the processor has it. */
-static struct queue_node *poll_for_jobs(struct wal_writer *w, uint64_t began_ns)
-{
-    struct queue_node *jobs = queue_take_all(&w->queue);
-    uint64_t now_ns = began_ns;
-
-    while (jobs == NULL && streak_goes_on(&w->streak, now_ns) &&
-           now_ns - began_ns < STREAK_GAP_NS) {
-        uint64_t before_ns = now_ns;
-
-        (void)sched_yield();
-        now_ns = clock_mono_ns();
-        /* So coarse a clock couldn't tell when it is enough. */
-        if (now_ns == before_ns)
-            break;
-        streak_note_away(&w->streak, now_ns - before_ns, now_ns);
-        jobs = queue_take_all(&w->queue);
-    }
-    return jobs;
-}
-
-static size_t entries_of_jobs(const struct queue_node *jobs)
-{
-    size_t entries = 0;
-
-    for (; jobs != NULL; jobs = jobs->next)
-        entries += container_of(jobs, struct wal_job, node)->batch.entry_count;
-    return entries;
-}
-
 /* Everything queued; sleeps while there is nothing, NULL at the stop. */
 static struct queue_node *wait_for_jobs(struct wal_writer *w)
 {
-    uint64_t began_ns = clock_mono_ns();
-    struct queue_node *jobs = poll_for_jobs(w, began_ns);
+    struct queue_node *jobs = queue_take_all(&w->queue);
 
     while (jobs == NULL) {
         /* A job pushed before this line is seen by the look at the queue, one
@@ -86,7 +51,6 @@ static struct queue_node *wait_for_jobs(struct wal_writer *w)
     }
     /* Pushing costs a system call only while the thread sleeps. */
     atomic_store(&w->asleep, 0);
-    streak_note(&w->streak, entries_of_jobs(jobs), clock_mono_ns() - began_ns);
     return jobs;
 }
 
@@ -109,7 +73,7 @@ static int write_jobs(struct wal_writer *w, const struct queue_node *jobs,
         return wal_flush(w->wal, msg);
     err = wal_sync(w->wal, msg);
     uint64_t now_ns = clock_mono_ns();
-    backoff_note_sync(now_ns - atomic_load(&w->busy_since_ns), now_ns);
+    pacing_record_sync(now_ns - atomic_load(&w->busy_since_ns), now_ns);
     return err;
 }
 
@@ -118,9 +82,6 @@ static void *writer_run(void *arg)
     struct wal_writer *w = arg;
     struct queue_node *jobs;
 
-    /* Woken up three times for a write: for the job, when the disk has written
-     * and when it has synced. */
-    thread_set_low_latency();
     while ((jobs = wait_for_jobs(w)) != NULL) {
         struct errmsg msg = {0};
         atomic_store(&w->busy_since_ns, clock_mono_ns());

@@ -126,7 +126,7 @@ static void destroy_connection(struct connection *c)
     atomic_fetch_sub_explicit(&c->shard->shards->connections_n, 1,
                               memory_order_relaxed);
     uv_close((uv_handle_t *)&c->poll, on_poll_closed);
-    memory_trim_soon(c->shard);
+    mem_trim_soon();
 }
 
 /* `closed` may abort others. None of them may be in the list of the dirty any
@@ -329,7 +329,6 @@ bool connection_flush(struct connection *c)
         /* Filled before it is written: all answers of this turn go out
          * together. */
         more = c->protocol->output(c->state);
-    c->sated = false;
     if (c->aborted)
         return false;
     error = c->secure != NULL ? secure_write(c)

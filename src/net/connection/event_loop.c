@@ -10,7 +10,6 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
-#include "chorad/base/thread.h"
 #include "chorad/base/units.h"
 
 #include <stdlib.h>
@@ -226,9 +225,6 @@ static void on_prepare(uv_prepare_t *prepare)
         do_turn_work(shard);
     set_shard_clock(shard);
     observe_turn(shard);
-    /* With a long answer under way it never sleeps. */
-    if (shard->shared_out && shard->dirty != NULL)
-        thread_yield();
     shard->slept = true;
     atomic_store(&shard->asleep, true);
     if (shard->dirty != NULL || shard->dying != NULL ||
@@ -272,9 +268,7 @@ void shard_loop_open(struct shard *shard)
     list_init(&shard->all);
     shard->dirty_tail = &shard->dirty;
     shard->input = mem_alloc(INPUT_BYTES);
-    shard->scratch = mem_alloc(SHARD_SCRATCH_BYTES);
     queue_init(&shard->posted);
-    memory_open(shard);
 }
 
 void shard_loop_run(struct shard *shard)
@@ -311,5 +305,4 @@ void shard_loop_close(struct shard *shard)
     queue_close(&shard->posted);
     free(shard->input);
     free(shard->plain);
-    free(shard->scratch);
 }

@@ -88,7 +88,6 @@ struct connection {
     bool dirty;        /* in the list of those that want output */
     bool paused;       /* by the protocol */
     bool blocked;      /* the socket takes no more for now */
-    bool sated;        /* it has had its share of this turn */
     bool finishing;    /* closes when the output is empty */
     bool lingering;    /* the socket is shut for sending */
     bool aborted;      /* in the list of the dying */
@@ -125,10 +124,8 @@ struct shard {
     struct chunk *chunks; /* a few to use again */
     size_t chunks_n;
     struct free_list blocks[BLOCK_SIZES];
-    struct shard_timer trim; /* set after a connection's end */
-    uint8_t *input;          /* INPUT_BYTES to read into */
-    uint8_t *plain;          /* PLAIN_BYTES to decrypt into; NULL: no TLS yet */
-    uint8_t *scratch;
+    uint8_t *input; /* INPUT_BYTES to read into */
+    uint8_t *plain; /* PLAIN_BYTES to decrypt into; NULL: no TLS yet */
     struct shard_task stop;
     bool draining;
     bool stopping;
@@ -237,9 +234,6 @@ void refusal_log_timeout(struct connection *connection,
 
 /* ---- memory.c -------------------------------------------------------- */
 
-void memory_open(struct shard *shard);
-/* A connection has gone: soon what has become free goes back to the system. */
-void memory_trim_soon(struct shard *shard);
 /* Frees the blocks kept to use again. */
 void memory_close(struct shard *shard);
 

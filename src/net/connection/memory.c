@@ -3,19 +3,9 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
-#include "chorad/base/clock.h"
-#include "chorad/base/thread.h"
 
-#include <malloc.h>
 #include <stdlib.h>
 #include <string.h>
-
-/* Memory that is free is given back to the system so long after a connection's
- * end. */
-#define TRIM_NS UINT64_C(2000000000)
-/* Who allocates waits while its own arena is trimmed, the longer the more holes
- * there are: that may take a thousandth of the time. */
-#define TRIM_SHARE 1000
 
 /* Of each size, for what is under way at once. */
 #define KEPT_BYTES ((size_t)256 * 1024)
@@ -107,49 +97,6 @@ void *shard_realloc(struct shard *shard, void *ptr, size_t size)
     memcpy(copy, ptr, size < block->size ? size : block->size);
     shard_free(shard, ptr);
     return copy;
-}
-
-/* There is one heap for all shards. UINT64_MAX: it is being trimmed. */
-static _Atomic uint64_t next_trim_ns;
-
-/* The allocator gives back by itself what is free at the end of its heaps only:
- * one block that is kept there holds all the rest. */
-static void *trim_heap(void *arg)
-{
-    uint64_t began_ns = clock_mono_ns();
-    uint64_t now_ns;
-
-    (void)malloc_trim(0);
-    now_ns = clock_mono_ns();
-    atomic_store(&next_trim_ns,
-                 now_ns + TRIM_NS + TRIM_SHARE * (now_ns - began_ns));
-    return arg;
-}
-
-static void trim_when_due(struct shard_timer *timer)
-{
-    struct shard *shard = container_of(timer, struct shard, trim);
-    uint64_t due_ns = atomic_load(&next_trim_ns);
-
-    if (shard->now_ns >= due_ns &&
-        atomic_compare_exchange_strong(&next_trim_ns, &due_ns, UINT64_MAX))
-        thread_run_aside(trim_heap, NULL);
-    else
-        shard_timer_set(shard, timer,
-                        due_ns == UINT64_MAX ? shard->now_ns + TRIM_NS
-                                             : due_ns);
-}
-
-void memory_open(struct shard *shard)
-{
-    shard_timer_init(&shard->trim, trim_when_due);
-}
-
-void memory_trim_soon(struct shard *shard)
-{
-    /* Not moved once it is set: connections may end all the time. */
-    if (shard->trim.node.index == HEAP_NONE && !shard->stopping)
-        shard_timer_set(shard, &shard->trim, shard->now_ns + TRIM_NS);
 }
 
 void memory_close(struct shard *shard)

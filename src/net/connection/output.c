@@ -3,8 +3,6 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
-#include "chorad/base/clock.h"
-#include "chorad/base/units.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -12,10 +10,6 @@
 
 #define RING_FIRST 8
 #define CHUNKS_KEPT ((size_t)64)
-/* A shorter turn is mostly its system calls. In longer ones others wait for each
- * other anyway, and there are so few of them that an answer would hardly get on. */
-#define CUT_FROM_NS (50 * NS_PER_US)
-#define CUT_UPTO_NS (500 * NS_PER_US)
 
 static struct stretch *stretch_at(struct output *out, size_t i)
 {
@@ -176,15 +170,7 @@ size_t connection_room(const struct connection *c)
 {
     size_t waiting = connection_queued(c);
 
-    return c->sated || waiting >= OUTPUT_BYTES ? 0 : OUTPUT_BYTES - waiting;
-}
-
-void connection_cut_share(struct connection *c)
-{
-    uint64_t took_ns = clock_mono_ns() - c->shard->turn_ns;
-
-    if (took_ns > CUT_FROM_NS && took_ns < CUT_UPTO_NS)
-        c->sated = true;
+    return waiting >= OUTPUT_BYTES ? 0 : OUTPUT_BYTES - waiting;
 }
 
 bool connection_is_sent(const struct connection *c)

@@ -138,11 +138,6 @@ unsigned shard_index(const struct shard *shard)
     return shard->index;
 }
 
-uint8_t *shard_scratch(const struct shard *shard)
-{
-    return shard->scratch;
-}
-
 uint64_t shard_now_ns(const struct shard *shard)
 {
     return shard->now_ns;

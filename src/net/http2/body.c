@@ -2,10 +2,7 @@
  * body as the client's windows allow; it goes out from where it lies. */
 #include "internal.h"
 
-#include "chorad/base/backoff.h"
 #include "chorad/base/check.h"
-#include "chorad/base/clock.h"
-#include "chorad/base/units.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -18,8 +15,6 @@
 /* Of a source. */
 #define SLICE_MIN ((size_t)1024)
 #define SLICE_MAX ((size_t)32 * 1024)
-/* A connection's share of a turn. */
-#define LONG_BYTES ((uint64_t)64 << 10)
 
 static nghttp2_nv nv_of(const struct http2_header *h)
 {
@@ -151,14 +146,6 @@ void http2_put_source(struct http2_stream *s, struct http2_source *source)
     resume_body(s);
 }
 
-/* A long answer, which is to keep out of the way of others' writes. Whose client
- * still talks is none: a watch has to keep up. */
-static bool stands_back(const struct http2_stream *s)
-{
-    return s->sent >= LONG_BYTES && s->remote_ended &&
-           backoff_others_write(shard_now_ns(http2_shard(s)));
-}
-
 /* As much as the client lets go out now, where that is less than a frame: what
  * is made beyond may lie there for long. */
 static int read_source(struct http2_stream *s, size_t len)
@@ -167,7 +154,7 @@ static int read_source(struct http2_stream *s, size_t len)
     int err;
 
     if (len >= FRAME_BYTES)
-        len = stands_back(s) ? FRAME_BYTES : SLICE_MAX;
+        len = SLICE_MAX;
     else if (len < SLICE_MIN)
         len = SLICE_MIN;
     err = s->source->read(s->source, len, &slice);
@@ -234,8 +221,6 @@ static void drop_head(struct http2_stream *s)
 
 void body_close(struct http2_stream *s)
 {
-    if (s->resting)
-        shard_timer_clear(http2_shard(s), &s->rest);
     s->session->backlog -= s->bytes;
     s->bytes = 0;
     while (s->head != NULL)
@@ -259,70 +244,6 @@ size_t http2_queued_messages(const struct http2_stream *s)
     return s->messages;
 }
 
-/* ---- the pace of a long body ------------------------------------------ */
-
-/* Rests that may be owed: a few megabytes now and then have none. */
-#define OWED_MAX_NS (8 * NS_PER_MS)
-#define BURST_BYTES ((uint64_t)256 << 10)
-/* What the shard has worked beyond that during a burst was for others. */
-#define BURST_WORK_MAX_NS (2 * NS_PER_MS)
-
-static void begin_burst(struct pace *pace)
-{
-    pace->bytes = 0;
-    pace->burst_ns = clock_mono_ns();
-    pace->burst_thread_ns = clock_thread_ns();
-}
-
-/* From its beginning: to wait for the client or the maker was a rest. */
-static void end_burst(struct pace *pace)
-{
-    uint64_t worked_ns = clock_thread_ns() - pace->burst_thread_ns;
-
-    if (worked_ns > BURST_WORK_MAX_NS)
-        worked_ns = BURST_WORK_MAX_NS;
-    if (pace->even_ns < pace->burst_ns)
-        pace->even_ns = pace->burst_ns;
-    pace->even_ns +=
-        worked_ns + backoff_throttle_ns(worked_ns, clock_mono_ns());
-}
-
-static void end_body_rest(struct shard_timer *timer)
-{
-    struct http2_stream *s = container_of(timer, struct http2_stream, rest);
-
-    s->resting = false;
-    begin_burst(&s->session->pace);
-    resume_body(s);
-}
-
-/* A client that takes whatever comes would never let the shard sleep. The kernel
- * runs a thread at once that wakes up for a small request, and has one wait for its
- * turn that has been running all along. */
-static void pace_body(struct http2_stream *s, size_t len)
-{
-    struct pace *pace = &s->session->pace;
-    bool was_short = s->sent < LONG_BYTES;
-    bool is_last = s->finished && s->bytes == 0 && s->source == NULL;
-
-    s->sent += len;
-    if (!stands_back(s))
-        return;
-    connection_cut_share(s->session->connection);
-    if (was_short)
-        begin_burst(pace);
-    pace->bytes += len;
-    if (pace->bytes >= BURST_BYTES || is_last) {
-        end_burst(pace);
-        begin_burst(pace);
-    }
-    if (is_last || s->resting || pace->even_ns <= pace->burst_ns + OWED_MAX_NS)
-        return;
-    s->resting = true;
-    shard_timer_init(&s->rest, end_body_rest);
-    shard_timer_set(http2_shard(s), &s->rest, pace->even_ns - OWED_MAX_NS);
-}
-
 /* ---- what nghttp2 asks for ------------------------------------------- */
 
 /* The type is nghttp2's. NOLINTNEXTLINE(readability-non-const-parameter) */
@@ -339,7 +260,7 @@ static ssize_t body_read(nghttp2_session *ng, int32_t id, uint8_t *to,
     if (s->bytes == 0 && s->source != NULL && read_source(s, len) < 0)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     /* nghttp2 passes the stream over until resume_body. */
-    if (s->resting || (s->bytes == 0 && !s->finished)) {
+    if (s->bytes == 0 && !s->finished) {
         s->deferred = true;
         return NGHTTP2_ERR_DEFERRED;
     }
@@ -406,7 +327,6 @@ int body_send(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *head,
     connection_put(session->connection, head, 9);
     s->bytes -= len;
     session->backlog -= len;
-    pace_body(s, len);
     while (len > 0) {
         size_t part = s->head->len < len ? s->head->len : len;
 
@@ -416,8 +336,6 @@ int body_send(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *head,
     guard_sent(&session->guard);
     notify_drained(s);
     /* The library goes on with frames that it doesn't copy until all windows
-     * are shut: a turn's share would be as much as a client cares to open them.
-     * The pause comes behind a whole frame, as the buffer that the frame's head
-     * lies in is the shard's. */
+     * are shut: a turn's share would be as much as a client cares to open them. */
     return connection_room(session->connection) > 0 ? 0 : NGHTTP2_ERR_PAUSE;
 }

@@ -154,11 +154,6 @@ struct http2_stream {
     nghttp2_nv trailers[TRAILERS_MAX];
     size_t trailers_n;
 
-    /* The pace of a long body. */
-    uint64_t sent;
-    bool resting;
-    struct shard_timer rest; /* a timer while it is resting */
-
     /* The request's flow control. */
     size_t unconsumed; /* bytes that the client may not send again yet */
     size_t expected;   /* bytes of room asked for */
@@ -176,15 +171,6 @@ struct http2_stream {
     struct kept_field kept[FIELDS_KEPT]; /* last: not zeroed at the start */
 };
 
-/* Of a connection's long answers together: pages, one after the other, are as
- * much work as one answer with all of them. */
-struct pace {
-    uint64_t bytes;           /* of the present burst */
-    uint64_t burst_ns;        /* when it began */
-    uint64_t burst_thread_ns; /* the same by clock_thread_ns */
-    uint64_t even_ns;         /* when all bursts will have had their rests */
-};
-
 struct http2_session {
     nghttp2_session *ng;
     struct connection *connection;
@@ -199,7 +185,6 @@ struct http2_session {
     size_t unsettled_n;
     size_t streams_n;
     size_t room_taken;
-    struct pace pace;
     size_t backlog;      /* bytes of all streams' bodies that wait */
     struct list waiting; /* for room, first come */
     uint64_t opened_ns;
@@ -208,8 +193,6 @@ struct http2_session {
     uint64_t own_ping_ns; /* ours that isn't answered; 0: none */
     unsigned strikes;     /* pings that came too soon */
     bool sent_since_ping; /* fields or a body */
-    bool made;            /* the library's session is */
-    bool shares_buffer;   /* to send from, with the shard's other sessions */
     bool greeted;         /* the client's settings have come */
     bool draining;
     bool ending;

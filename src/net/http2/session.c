@@ -384,8 +384,6 @@ static void *session_open(struct connection *connection, void *arg)
     err = nghttp2_session_server_new3(&session->ng, callbacks, session, option,
                                       &memory);
     CHECK(err == 0);
-    /* From here on the library's allocations are ordinary ones (memory.c). */
-    session->made = true;
     greeting_send(session);
     session_watch(session);
     connection_want_output(connection);

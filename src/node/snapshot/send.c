@@ -17,7 +17,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
-#include "chorad/base/thread.h"
+#include "chorad/base/pacing.h"
 #include "chorad/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -66,7 +66,7 @@ struct image {
     struct snapshot_send *send;
     struct store_reader *reader;
     struct buf piece;
-    uint64_t since_ns; /* see store_throttle */
+    uint64_t since_ns; /* see pacing_pause */
     struct errmsg *msg;
 };
 
@@ -106,7 +106,7 @@ static int pipe_piece(struct image *image)
     uint64_t began_ns;
     int err;
 
-    store_throttle(image->send->snapshots->domain->store, &image->since_ns);
+    pacing_pause(&image->since_ns);
     began_ns = clock_mono_ns();
     err = file_write_all(image->send->pipe[1], image->piece.data,
                          image->piece.len, image->msg);
@@ -160,7 +160,7 @@ static void *send_thread(void *arg)
     struct errmsg msg = {""};
 
     (void)pthread_setname_np(pthread_self(), "snapshot");
-    thread_set_background();
+    pacing_mark_background();
     s->err = make_image(s, &msg);
     if (s->err < 0)
         log_warn("failed to make a snapshot for a member", LOG_HEX("to", s->to),

@@ -9,6 +9,7 @@
 #include "chorad/base/be.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
+#include "chorad/base/pacing.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
@@ -42,7 +43,7 @@ struct writing {
     struct buf last;   /* the newest key that was written */
     uint32_t done;     /* how many of its revisions are */
     uint32_t count;    /* of how many */
-    uint64_t since_ns; /* see store_throttle */
+    uint64_t since_ns; /* see pacing_pause */
 };
 
 /* ---- the file ---- */
@@ -183,7 +184,7 @@ static bool put_keys(struct writing *w)
 /* In between others have the processor, the disk and the lock. A compaction
  * waits for the end: one beyond this revision for nothing, as no start would take
  * the file after it, and others shall not wait for rests. */
-static int rest(struct writing *w)
+static int pause_writing(struct writing *w)
 {
     int64_t compacted = mvcc_compacted(w->mvcc);
 
@@ -191,7 +192,7 @@ static int rest(struct writing *w)
         compacted > w->head.revision)
         return ERR_CANCELED;
     if (!w->pace.hurry && compacted == w->head.compacted)
-        store_throttle(w->mvcc->store, &w->since_ns);
+        pacing_pause(&w->since_ns);
     return 0;
 }
 
@@ -214,7 +215,7 @@ static int write_keys(struct writing *w)
             err = end_block(w);
             begin_block(w, CHECKPOINT_KEYS);
             if (err == 0)
-                err = rest(w);
+                err = pause_writing(w);
         }
     }
     return err;

@@ -18,7 +18,6 @@
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/size.h"
-#include "chorad/base/thread.h"
 #include "record.h"
 #include <stdlib.h>
 
@@ -141,22 +140,10 @@ static int order_revs(const void *a, const void *b)
     return (l->sub > r->sub) - (l->sub < r->sub);
 }
 
-/* A million of them are sorted for a tenth of a second. */
-static int order_yielding(const void *a, const void *b, void *arg)
-{
-    size_t *compared = arg;
-
-    if (++*compared % 1024 == 0)
-        thread_yield();
-    return order_revs(a, b);
-}
-
 static void begin_records(struct compaction *c)
 {
-    size_t compared = 0;
-
-    qsort_r(c->dropped, c->n_dropped, sizeof(c->dropped[0]), order_yielding,
-            &compared);
+    if (c->n_dropped > 0)
+        qsort(c->dropped, c->n_dropped, sizeof(c->dropped[0]), order_revs);
     metric_observe(metrics_index_pause_ms(), (double)ms_since(c->began_ns));
     hasher_init(&c->hasher, c->request.prev, c->request.rev, c->any_kept);
     c->phase = PHASE_RECORDS;
@@ -188,7 +175,6 @@ static int64_t step_index(struct mvcc *mvcc, struct compaction *c)
         }
     }
     for (int i = 0; i < STEP_CHUNKS && c->n_dropped < enough; i++) {
-        thread_yield();
         if (!compact_chunk(mvcc, c, true)) {
             begin_records(c);
             break;

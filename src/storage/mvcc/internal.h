@@ -4,7 +4,6 @@
 
 #include "chorad/mvcc.h"
 #include "index.h"
-#include "sweep.h"
 #include "tail.h"
 #include <pthread.h>
 #include <stdatomic.h>
@@ -118,7 +117,6 @@ struct mvcc_reader {
     struct buf keys;
     struct buf resume; /* the last key of the chunk before */
     struct mvcc_budget *budget;
-    struct sweep sweep;
 };
 
 /* Between the two, tail records found under the lock stay valid, also after

@@ -2,10 +2,6 @@
  * the tail or the store without it. */
 #include "internal.h"
 
-#include "chorad/base/backoff.h"
-#include "chorad/base/clock.h"
-#include "chorad/base/thread.h"
-#include "chorad/base/units.h"
 #include "record.h"
 #include <stdlib.h>
 #include <string.h>
@@ -19,11 +15,6 @@
 #define NEWER_MAX 256
 /* So many bytes of a long key are copied in the time of one that is counted. */
 #define KEY_BYTES 512
-/* A record that is copied takes as long as so many keys that are counted. */
-#define COPY_KEYS 80
-/* A whole page is copied for each. With shorter records an answer would take many
- * times as long for that, and they have few pages in all. */
-#define COPY_RECORD_MIN 768
 
 bool range_bounds(struct bytes end_asked, struct bytes *end)
 {
@@ -197,13 +188,11 @@ struct walk {
     size_t whole; /* bytes of records that are still read whole */
     enum mvcc_want want;
     bool counted; /* all of the range: only what is visited is looked at */
-    bool sweeps;  /* and others write, who are to be spared */
     bool resumed;
     bool done;
     size_t n_hits;
-    size_t n_whole;     /* the first so many come with their records, */
-    size_t whole_bytes; /* which are that long together */
-    size_t n_seen;      /* keys looked at for all hits */
+    size_t n_whole; /* the first so many come with their records */
+    size_t n_seen;  /* keys looked at for all hits */
 };
 
 static void add_hit(struct walk *walk, const struct index_cursor *cursor,
@@ -225,7 +214,6 @@ static void add_hit(struct walk *walk, const struct index_cursor *cursor,
     if (take_whole(&walk->whole, rev->bytes)) {
         hit->record = from_tail(reader->mvcc, rev);
         walk->n_whole++;
-        walk->whole_bytes += rev->bytes;
     }
     hit->record.len = rev->bytes;
 }
@@ -300,7 +288,6 @@ static void collect(struct walk *walk)
 
     walk->n_hits = 0;
     walk->n_whole = 0;
-    walk->whole_bytes = 0;
     walk->n_seen = 0;
     reader->keys.len = 0;
     index_seek(&reader->mvcc->index, walk->key, walk->resumed, walk->end,
@@ -346,15 +333,6 @@ static struct bytes hit_key(const struct mvcc_reader *reader,
     return bytes_of(reader->keys.data + hit->key_at, hit->key_len);
 }
 
-static int begin_reading(const struct walk *walk)
-{
-    int err = store_read_begin(walk->reader->store);
-
-    if (err == 0 && walk->sweeps)
-        store_read_copies(walk->reader->store);
-    return err;
-}
-
 static int visit_hits(struct walk *walk, struct visitor visitor)
 {
     struct mvcc_reader *reader = walk->reader;
@@ -369,11 +347,10 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
                              .version = hit->version,
                              .record = hit->record};
 
-        thread_yield_at(i);
         if (i < walk->n_whole && kv.record.data == NULL) {
             /* One transaction for all of the chunk that isn't in the tail. */
             if (!reading)
-                err = begin_reading(walk);
+                err = store_read_begin(reader->store);
             reading = reading || err == 0;
             if (err == 0)
                 err = record_from_store(reader, hit->main, hit->sub, walk->rev,
@@ -389,26 +366,10 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
     return err;
 }
 
-/* Of the records that are read next. The loop is better done soon. */
-static bool is_in_sweep(const struct walk *walk)
-{
-    struct mvcc_reader *reader = walk->reader;
-    size_t n = walk->n_whole;
-    uint64_t now_ns;
-
-    if (n == 0 || reader == reader->mvcc->own)
-        return false;
-    now_ns = clock_mono_ns();
-    return sweep_note(&reader->sweep, hit_key(reader, &reader->hits[n - 1]), n,
-                      now_ns / NS_PER_MS) &&
-           walk->whole_bytes >= n * COPY_RECORD_MIN &&
-           backoff_others_write(now_ns);
-}
-
 /* In keys that are counted. */
 static size_t chunk_cost(const struct walk *walk)
 {
-    size_t cost = walk->n_seen + (walk->sweeps ? COPY_KEYS * walk->n_whole : 0);
+    size_t cost = walk->n_seen;
 
     for (size_t i = 0; i < walk->n_hits; i++)
         cost += walk->reader->hits[i].key_len / KEY_BYTES;
@@ -435,7 +396,6 @@ static int walk_chunk(struct walk *walk, struct visitor visitor)
         walk->counted = count_at_once(walk);
     collect(walk);
     pthread_rwlock_unlock(&mvcc->lock);
-    walk->sweeps = is_in_sweep(walk);
     err = spend_keys(reader, chunk_cost(walk));
     if (err == 0)
         err = visit_hits(walk, visitor);
@@ -462,11 +422,8 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
         walk.left = 0;
     if (reader->hits == NULL)
         reader->hits = mem_alloc(CHUNK_HITS * sizeof(*reader->hits));
-    while (err == 0 && !walk.done) {
-        if (walk.resumed)
-            thread_yield();
+    while (err == 0 && !walk.done)
         err = walk_chunk(&walk, visitor);
-    }
     *count = walk.count;
     return err;
 }

@@ -56,7 +56,6 @@ void mvcc_reader_close(struct mvcc_reader *reader)
     free(reader->entries);
     buf_close(&reader->keys);
     buf_close(&reader->resume);
-    sweep_close(&reader->sweep);
     free(reader);
 }
 

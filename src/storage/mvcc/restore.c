@@ -5,7 +5,6 @@
 #include "checkpoint.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
-#include "chorad/base/thread.h"
 #include "compact.h"
 #include "records.h"
 
@@ -48,7 +47,7 @@ static void take_record(struct restore *r, const struct record_head *head)
         r->met = true;
         return;
     }
-    thread_yield_at(r->records++);
+    r->records++;
     index_record(r, head);
 }
 

@@ -4,7 +4,6 @@
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
-#include "chorad/base/thread.h"
 #include <errno.h>
 #include <stdlib.h>
 
@@ -21,7 +20,6 @@ struct store_builder {
     MDB_cursor *cursor; /* of `bucket`, in `txn` */
     enum store_bucket bucket;
     uint64_t txn_bytes;
-    size_t records;
     uint8_t *value; /* a value with its CRC behind it */
     size_t value_cap;
     int failed;
@@ -182,7 +180,6 @@ int store_builder_put(struct store_builder *b, enum store_bucket bucket,
                       struct bytes key, struct bytes value, struct errmsg *msg)
 {
     CHECK(b->failed == 0 && bucket < STORE_BUCKETS);
-    thread_yield_at(b->records++);
     b->failed = build_record(b, bucket, key, value, msg);
     return b->failed;
 }

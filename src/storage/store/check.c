@@ -14,7 +14,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
-#include "chorad/base/thread.h"
+#include "chorad/base/pacing.h"
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <time.h>
@@ -33,7 +33,7 @@ struct store_check {
     char *path;
     pthread_t thread;
     atomic_bool stop;
-    uint64_t since_ns; /* see store_throttle */
+    uint64_t since_ns; /* see pacing_pause */
 };
 
 void store_hurry(struct store *store)
@@ -41,14 +41,14 @@ void store_hurry(struct store *store)
     atomic_store(&store->hurry_check, true);
 }
 
-static int rest_from_check(void *arg, uint64_t done, uint64_t total)
+static int pause_check(void *arg, uint64_t done, uint64_t total)
 {
     struct store_check *c = arg;
 
     (void)done;
     (void)total;
     if (!atomic_load(&c->store->hurry_check))
-        store_throttle(c->store, &c->since_ns);
+        pacing_pause(&c->since_ns);
     return atomic_load(&c->stop) ? ERR_CANCELED : 0;
 }
 
@@ -72,7 +72,7 @@ static void *check_pages(void *arg)
     int err;
 
     (void)pthread_setname_np(pthread_self(), "check");
-    thread_set_background();
+    pacing_mark_background();
     err = await_start(c) ? 0 : ERR_CANCELED;
     began = clock_mono_ns();
     if (err == 0)
@@ -120,7 +120,7 @@ int store_start_check(struct store *store, struct errmsg *msg)
     *c = (struct store_check){
         .store = store,
         .env = store->env,
-        .config = {.progress = rest_from_check, .arg = c},
+        .config = {.progress = pause_check, .arg = c},
         .path = mem_printf("%s/" STORE_FILE, store->dir),
     };
     c->v.config = &c->config;

@@ -9,9 +9,9 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/pacing.h"
 #include "chorad/base/progress_meter.h"
 #include "chorad/base/size.h"
-#include "chorad/base/thread.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -21,6 +21,8 @@
 
 /* Of records, between two rests. */
 #define PIECE_BYTES ((size_t)64 << 10)
+/* Writes queue up during the copy. Beyond this backlog, finish at full speed. */
+#define UNPACED_BACKLOG_BYTES ((uint64_t)64 << 20)
 #define LOG_EVERY_NS ((uint64_t)5 * 1000000000u)
 /* The log isn't written faster than that many times the copy's pace. */
 #define LOG_PACE 4
@@ -36,7 +38,7 @@ struct copy {
     uint64_t copied; /* records */
     uint64_t all;
     uint64_t logged_at_ns;
-    uint64_t since_ns; /* see store_throttle */
+    uint64_t since_ns; /* see pacing_pause */
     int err;
     struct errmsg *msg;
 };
@@ -119,7 +121,8 @@ static int end_piece(struct copy *c)
     c->piece_bytes = 0;
     if (store_ends_jobs(c->store))
         return err_set(c->msg, ERR_STOPPED, "the member stops");
-    store_throttle(c->store, &c->since_ns);
+    if (store_pending_bytes(c->store) < UNPACED_BACKLOG_BYTES)
+        pacing_pause(&c->since_ns);
     log_progress(c, clock_mono_ns());
     return 0;
 }
@@ -196,7 +199,7 @@ static void *run_copy(void *arg)
     struct copy *c = arg;
 
     (void)pthread_setname_np(pthread_self(), "defrag");
-    thread_set_background();
+    pacing_mark_background();
     c->err = build_copy(c);
     return NULL;
 }

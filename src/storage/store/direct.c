@@ -1,28 +1,18 @@
-/* The key bucket read without LMDB, inside one of its read transactions, which
- * keeps the pages as they are. Nothing on them is trusted. For two cases:
- *
- *   early    LMDB may not have the leaves yet, see check.c
- *   copied   they are not to be touched in a map, see store_read_copies */
+/* Reads the key bucket without LMDB while check.c has not yet verified its leaf
+ * pages. Every page is validated as it is read. The caller's read transaction keeps
+ * the pages from changing. */
 #include "verify.h"
 
-#include "chorad/base/check.h"
-#include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
-
-/* A longer value has few others beside it, and is read in the map. */
-#define COPIED_VALUE_MAX ((size_t)16 * 1024)
 
 struct store_direct {
     struct verify v;
     struct verify_tree tree;
     struct errmsg msg;
     uint64_t root;
-    int fd;
-    uint64_t leaf;    /* the page that `copies` begins with; 0: none */
-    uint8_t copies[]; /* a leaf, and a value that lies elsewhere */
 };
 
 int store_direct_open(const struct store_env *env, MDB_txn *txn,
@@ -38,7 +28,7 @@ int store_direct_open(const struct store_env *env, MDB_txn *txn,
     if (mdb_get(txn, env->main, &key, &value) != 0 || value.mv_size != DB_BYTES)
         return ERR_CORRUPT;
     db = verify_read_db(value.mv_data);
-    direct = mem_alloc(sizeof(*direct) + env->page_size + COPIED_VALUE_MAX);
+    direct = mem_alloc(sizeof(*direct));
     *direct = (struct store_direct){
         .v = {.map = env->map.data,
               .size = size,
@@ -52,7 +42,6 @@ int store_direct_open(const struct store_env *env, MDB_txn *txn,
                  .depth = db.depth},
         .root = db.root,
     };
-    CHECK(mdb_env_get_fd(env->mdb, &direct->fd) == 0);
     *out = direct;
     return 0;
 }
@@ -64,8 +53,6 @@ void store_direct_close(struct store_direct *direct)
                   LOG_STR("error", direct->msg.text));
     free(direct);
 }
-
-/* ---- early ---- */
 
 static int pass_node(struct verify_tree *t, uint64_t page, struct bytes key,
                      struct bytes data, uint16_t flags)
@@ -153,49 +140,4 @@ int store_early_get(struct store_direct *direct, struct bytes key,
     if (err == STORE_ENOUGH)
         return 0;
     return err == 0 ? ERR_NOTFOUND : err;
-}
-
-/* ---- copied ---- */
-
-static int copy_leaf(struct store_direct *direct, struct bytes key)
-{
-    struct verify *v = &direct->v;
-    struct verify_bounds bounds;
-    uint64_t leaf;
-    int err =
-        verify_find_leaf(&direct->tree, direct->root, key, &leaf, &bounds);
-
-    if (err == 0)
-        err = verify_mark(v, leaf, direct->tree.name);
-    /* Keys that were written in their order are neighbours here, too. */
-    if (err < 0 || leaf == direct->leaf)
-        return err;
-    err = file_read_at(direct->fd, leaf * v->page_bytes, direct->copies,
-                       v->page_bytes, v->msg);
-    direct->leaf = err == 0 ? leaf : 0;
-    return err;
-}
-
-int store_copied_get(struct store_direct *direct, struct bytes key,
-                     struct bytes *data)
-{
-    uint8_t *room = direct->copies + direct->v.page_bytes;
-    struct verify_place place = {0};
-    int err = direct->root == NO_ROOT ? ERR_NOTFOUND : copy_leaf(direct, key);
-
-    if (err == 0)
-        err = verify_find_value(&direct->tree, direct->leaf, direct->copies,
-                                key, &place);
-    if (err < 0)
-        return err;
-    *data = place.value;
-    if (data->data != NULL)
-        return 0;
-    if (data->len > COPIED_VALUE_MAX) {
-        data->data = direct->v.map + place.offset;
-        return 0;
-    }
-    data->data = room;
-    return file_read_at(direct->fd, place.offset, room, data->len,
-                        &direct->msg);
 }

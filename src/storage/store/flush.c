@@ -1,10 +1,10 @@
 /* The flush thread: batches, jobs, and those who wait for them. */
 #include "internal.h"
 
-#include "chorad/base/backoff.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/pacing.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -374,7 +374,7 @@ static void run_job_step(struct store *store, struct store_job *job)
     err = store_job_step(store, job, &pause_ns, &disk_failed, &msg);
     now = clock_mono_ns();
     if (pause_ns >= 0) {
-        uint64_t throttle_ns = backoff_throttle_ns(now - began, now);
+        uint64_t throttle_ns = pacing_delay_ns(now - began, now);
 
         job->not_before_ns =
             now + ((uint64_t)pause_ns > throttle_ns ? (uint64_t)pause_ns

@@ -137,25 +137,12 @@ struct store_env {
     atomic_bool unchecked;
     /* map.c: all of the file, read-only, and room for it to grow. */
     struct bytes map;
-    bool own_map;          /* it isn't LMDB's */
-    _Atomic uint64_t gets; /* by readers in LMDB's, about */
+    bool own_map; /* it isn't LMDB's */
 };
 
 /* map.c: for a file whose buckets are there. */
 int store_map_open(struct store_env *env, const char *path, struct errmsg *msg);
 void store_map_close(struct store_env *env);
-#define SHED_MARKS 1024
-/* Of one pass over the file. All zeros at first. */
-struct store_shed {
-    uint64_t bytes; /* since pages were last to be shed */
-    uint64_t gets;  /* the file's then */
-    uint64_t at;    /* where in the file that goes on */
-    /* Pieces of the file that it has been in. Those of a large one share marks. */
-    bool marks[SHED_MARKS];
-};
-/* The pass has read that, too. Takes milliseconds now and then. */
-void store_shed(struct store_shed *shed, const struct store_env *env,
-                struct bytes read);
 
 struct env_config {
     uint64_t map_bytes;
@@ -218,11 +205,9 @@ struct store_job {
     store_step_cb step;
     void (*finished)(void *arg, int err);
     void *arg;
-    struct store_shed shed;
 };
 
 struct store_txn {
-    struct store_shed *shed; /* its job's */
     struct store *store;
     MDB_txn *mdb;
     int err; /* the first one: the step does not commit */
@@ -399,9 +384,6 @@ int store_early_scan(struct store_direct *direct, struct bytes from,
                      store_disk_cb visit, void *arg);
 int store_early_get(struct store_direct *direct, struct bytes key,
                     struct bytes *data);
-/* Valid until the next one. */
-int store_copied_get(struct store_direct *direct, struct bytes key,
-                     struct bytes *data);
 
 /* job.c */
 /* One step of the job in a transaction of its own. `disk_failed` tells a

@@ -3,7 +3,6 @@
 
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
-#include "chorad/base/thread.h"
 #include <stdlib.h>
 
 /* A damaged record ends only the job: it has raised the alarm. Where the disk
@@ -16,7 +15,7 @@ static bool is_disk_error(int err)
 int store_job_step(struct store *store, struct store_job *job,
                    int64_t *pause_ns, bool *disk_failed, struct errmsg *msg)
 {
-    struct store_txn txn = {.store = store, .shed = &job->shed, .msg = msg};
+    struct store_txn txn = {.store = store, .msg = msg};
     int err = store_err(msg, mdb_txn_begin(store->env->mdb, NULL, 0, &txn.mdb),
                         "begin a transaction");
 
@@ -58,7 +57,6 @@ static int judge_record(struct txn_scan *scan, store_judge_cb judge, void *arg)
     struct bytes data = bytes_of(scan->data.mv_data, scan->data.mv_size);
     struct bytes value;
 
-    store_shed(txn->shed, txn->store->env, data);
     /* It isn't dropped: which key it belonged to can't be told. */
     if (!store_record_check(scan->bucket, key, data, &value)) {
         store_report_corrupt(txn->store, scan->bucket, key);
@@ -101,8 +99,7 @@ int store_txn_scan(struct store_txn *txn, enum store_bucket bucket,
     if (err < 0)
         return txn_fail(txn, err);
     err = move_scan(&scan, from.len == 0 ? MDB_FIRST : MDB_SET_RANGE);
-    for (size_t i = 0; err == 0 && !scan.stop; i++) {
-        thread_yield_at(i);
+    while (err == 0 && !scan.stop) {
         err = judge_record(&scan, judge, arg);
         /* Behind a deleted record this is the one that took its place. */
         if (err == 0 && !scan.stop)

@@ -1,33 +1,14 @@
-/* The file's map, for those who read there without LMDB; and work that passes over
- * all of it (a compaction, a snapshot, a hash, a defragmentation), which takes the
- * pages out again. They stay in the page cache. In the map they would count as the
- * process's memory, and make work for a kernel that ages them: see
- * store_read_copies.
- *
- * Readers' pages in the same pieces of the file go, too, and cost them a minor fault
- * each. Where readers are many, all stay. */
+/* Maps the store file for the readers that bypass LMDB: check.c and direct.c. */
 #include "internal.h"
 
-#include "chorad/base/backoff.h"
 #include "chorad/base/check.h"
-#include "chorad/base/clock.h"
-#include "chorad/base/thread.h"
-#include "chorad/base/units.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/mman.h>
 
-#define SHED_EVERY_BYTES ((uint64_t)8 << 20)
-/* By readers meanwhile: half as many as the work has had pages. */
-#define SHED_GETS_MAX 1024
-#define SHED_PIECE_BYTES ((size_t)8 << 20)
-/* Of a large file the rest goes the next time. */
-#define SHED_NS (10 * NS_PER_MS)
-
-/* The map of a file that this lies in, if it is shared and read-only: no other
- * can be emptied without a loss. */
+/* The map of a file that this lies in, if it is shared and read-only. */
 static struct bytes map_around(const uint8_t *inside)
 {
     FILE *maps = fopen("/proc/self/maps", "re");
@@ -93,52 +74,4 @@ void store_map_close(struct store_env *env)
 {
     if (env->own_map)
         (void)munmap((void *)env->map.data, env->map.len);
-}
-
-static bool *mark_of(struct store_shed *shed, uint64_t offset)
-{
-    return &shed->marks[offset / SHED_PIECE_BYTES % SHED_MARKS];
-}
-
-static void shed_pages(struct store_shed *shed, const struct store_env *env)
-{
-    uint64_t until_ns = clock_mono_ns() + SHED_NS;
-    uint64_t end = store_env_file_size(env);
-
-    if (end > env->map.len)
-        end = env->map.len;
-    for (; shed->at < end; shed->at += SHED_PIECE_BYTES) {
-        uint64_t left = end - shed->at;
-
-        if (!*mark_of(shed, shed->at))
-            continue;
-        if (clock_mono_ns() >= until_ns)
-            return;
-        /* Locked memory stays. */
-        (void)madvise((void *)(env->map.data + shed->at),
-                      left < SHED_PIECE_BYTES ? left : SHED_PIECE_BYTES,
-                      MADV_DONTNEED);
-        thread_yield();
-    }
-    shed->at = 0;
-    memset(shed->marks, false, sizeof(shed->marks));
-}
-
-void store_shed(struct store_shed *shed, const struct store_env *env,
-                struct bytes read)
-{
-    uintptr_t offset = (uintptr_t)read.data - (uintptr_t)env->map.data;
-
-    /* A page that a transaction has changed lies elsewhere. */
-    if (offset < env->map.len)
-        *mark_of(shed, offset) = true;
-    if (shed->bytes == 0)
-        shed->gets = atomic_load(&env->gets);
-    shed->bytes += read.len;
-    if (shed->bytes < SHED_EVERY_BYTES)
-        return;
-    shed->bytes = 0;
-    if (atomic_load(&env->gets) - shed->gets <= SHED_GETS_MAX &&
-        backoff_others_write(clock_mono_ns()))
-        shed_pages(shed, env);
 }

@@ -3,12 +3,8 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
-#include "chorad/base/thread.h"
 #include <sched.h>
 #include <stdlib.h>
-
-/* Readers share the count, and so add to it seldom. */
-#define GETS_AT_ONCE 64
 
 /*
  *            begin                end
@@ -28,8 +24,6 @@ struct store_reader {
     struct store_env *env;       /* NULL: none attached */
     MDB_txn *txn;                /* reset while idle */
     struct store_direct *direct; /* of this read, once it needs one */
-    bool copies;
-    unsigned gets;
     MDB_cursor *cursors[STORE_BUCKETS];
     struct store_reader *next;
     struct store_reader **link;
@@ -146,17 +140,11 @@ int store_read_begin(struct store_reader *reader)
     return err;
 }
 
-void store_read_copies(struct store_reader *reader)
-{
-    reader->copies = true;
-}
-
 void store_read_end(struct store_reader *reader)
 {
     if (reader->direct != NULL)
         store_direct_close(reader->direct);
     reader->direct = NULL;
-    reader->copies = false;
     /* The slot in LMDB's table stays ours, the pages are given free. Before the
      * state moves on: from then on a swap may close the transaction. */
     mdb_txn_reset(reader->txn);
@@ -260,10 +248,7 @@ static int get_directly(struct store_reader *reader, struct bytes key,
 {
     int err = need_direct(reader);
 
-    /* The check may just have ended: only who has asked for a copy gets one. */
-    if (err == 0 && reader->copies && !is_early(reader, STORE_KEY))
-        err = store_copied_get(reader->direct, key, data);
-    else if (err == 0)
+    if (err == 0)
         err = store_early_get(reader->direct, key, data);
     if (err == ERR_CORRUPT)
         report_damage(reader->store, key);
@@ -282,11 +267,9 @@ int store_get(struct store_reader *reader, enum store_bucket bucket,
     /* LMDB can't have it, and refuses to look for it. */
     if (key.len == 0 || key.len > STORE_MAX_KEY)
         return ERR_NOTFOUND;
-    if (is_early(reader, bucket) || (reader->copies && bucket == STORE_KEY)) {
+    if (is_early(reader, bucket)) {
         err = get_directly(reader, key, &data);
     } else {
-        if (++reader->gets % GETS_AT_ONCE == 0)
-            atomic_fetch_add(&reader->env->gets, GETS_AT_ONCE);
         err = store_err(NULL,
                         mdb_get(reader->txn, reader->env->dbi[bucket], &k, &v),
                         "read the store");
@@ -321,8 +304,6 @@ struct scan {
     enum store_bucket bucket;
     store_visit_cb visit;
     void *arg;
-    size_t visited;
-    struct store_shed shed;
 };
 
 static int visit_record(void *arg, struct bytes key, struct bytes data)
@@ -330,8 +311,6 @@ static int visit_record(void *arg, struct bytes key, struct bytes data)
     struct scan *scan = arg;
     struct bytes value;
 
-    thread_yield_at(scan->visited++);
-    store_shed(&scan->shed, scan->reader->env, data);
     if (store_record_check(scan->bucket, key, data, &value))
         return scan->visit(scan->arg, key, value);
     store_report_corrupt(scan->reader->store, scan->bucket, key);

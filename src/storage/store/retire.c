@@ -6,7 +6,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
-#include "chorad/base/thread.h"
+#include "chorad/base/pacing.h"
 #include <errno.h>
 #include <stdlib.h>
 
@@ -34,7 +34,7 @@ static void *run_retiree(void *arg)
     struct retiree *r = arg;
 
     (void)pthread_setname_np(pthread_self(), "retire");
-    thread_set_background();
+    pacing_mark_background();
     while (sem_wait(&r->env->unused) != 0)
         CHECK(errno == EINTR);
     give_blocks_back(r);

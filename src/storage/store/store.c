@@ -1,12 +1,10 @@
 /* Opening and closing the store, and what the loop queues. */
 #include "internal.h"
 
-#include "chorad/base/backoff.h"
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
-#include "chorad/base/thread.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -19,11 +17,6 @@
 /* As often as etcd commits to its backend, unless it is told otherwise. */
 #define DEFAULT_INTERVAL_NS 100000000u
 #define DEFAULT_FLUSH_OPS 10000
-/* What is queued is memory, and the node takes no proposals once there is very
- * much of it. */
-#define HURRY_BYTES ((uint64_t)64 << 20)
-#define WORK_MIN_NS 1000000u
-#define THROTTLE_MAX_NS 100000000u
 
 /* LMDB alone would let a second process in. Ours holds parts of the state in
  * memory, which the other's writes would make wrong. The lock goes with the
@@ -349,27 +342,6 @@ uint64_t store_pending_bytes(const struct store *store)
     uint64_t flushed = atomic_load(&store->flushed_bytes);
 
     return atomic_load(&store->queued_bytes) - flushed;
-}
-
-void store_throttle(const struct store *store, uint64_t *since_ns)
-{
-    uint64_t now_ns = clock_mono_ns();
-    uint64_t worked_ns = now_ns - *since_ns;
-    uint64_t throttle_ns;
-
-    if (*since_ns == 0 || store_pending_bytes(store) >= HURRY_BYTES) {
-        *since_ns = now_ns;
-        return;
-    }
-    thread_yield();
-    if (worked_ns < WORK_MIN_NS)
-        return;
-    throttle_ns = backoff_throttle_ns(worked_ns, now_ns);
-    if (throttle_ns > THROTTLE_MAX_NS)
-        throttle_ns = THROTTLE_MAX_NS;
-    if (throttle_ns > 0)
-        (void)nanosleep(&(struct timespec){.tv_nsec = (long)throttle_ns}, NULL);
-    *since_ns = clock_mono_ns();
 }
 
 /* What is queued counts by its estimate, so that no burst gets past the quota

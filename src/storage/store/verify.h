@@ -107,16 +107,6 @@ int verify_find_leaf(struct verify_tree *tree, uint64_t root, struct bytes key,
 int verify_one_leaf(struct verify_tree *tree, uint64_t leaf,
                     const struct verify_bounds *bounds);
 
-/* Where a value lies. */
-struct verify_place {
-    struct bytes value; /* no data: not in the leaf, but at `offset` */
-    uint64_t offset;    /* in the file */
-};
-/* Looks for a key in `page`, a copy of that leaf. ERR_NOTFOUND. */
-int verify_find_value(struct verify_tree *tree, uint64_t leaf,
-                      const uint8_t *page, struct bytes key,
-                      struct verify_place *place);
-
 /* Notes that the page is in use, or free. */
 int verify_mark(struct verify *v, uint64_t page, const char *what);
 

@@ -2,7 +2,6 @@
 #include "verify.h"
 
 #include "chorad/base/be.h"
-#include "chorad/base/thread.h"
 #include <inttypes.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -120,7 +119,6 @@ int verify_mark(struct verify *v, uint64_t page, const char *what)
                               "free",
                               page);
     v->seen[page / 8] |= bit;
-    thread_yield_at(v->done);
     return ++v->done % PROGRESS_PAGES == 0 ? verify_report(v) : 0;
 }
 
@@ -518,50 +516,4 @@ int verify_one_leaf(struct verify_tree *t, uint64_t leaf,
                     const struct verify_bounds *bounds)
 {
     return verify_page(t, leaf, bounds, t->depth);
-}
-
-static int place_value(struct verify_tree *t, uint64_t leaf,
-                       const struct node *node, struct verify_place *place)
-{
-    const struct verify *v = t->v;
-
-    *place = (struct verify_place){.value = {node->data, node->size}};
-    if (node->flags == 0 && node->size <= node->room)
-        return 0;
-    if (node->flags == NODE_BIG && node->room >= 8 &&
-        le_get_u64(node->data) <= v->meta.last_page) {
-        place->value.data = NULL;
-        place->offset = le_get_u64(node->data) * v->page_bytes + PAGE_HEAD;
-        if (place->offset + node->size <= v->size)
-            return 0;
-    }
-    return verify_damaged(t->v, "page %" PRIu64 ": a value lies outside", leaf);
-}
-
-int verify_find_value(struct verify_tree *t, uint64_t leaf, const uint8_t *page,
-                      struct bytes key, struct verify_place *place)
-{
-    unsigned lo = 0;
-    unsigned hi;
-    int err = count_nodes(t, leaf, page, &hi);
-
-    if (le_get_u64(page) != leaf || read_u16(page + 10) != PAGE_LEAF)
-        return verify_damaged(t->v, "page %" PRIu64 ": not that leaf", leaf);
-    while (err == 0 && lo < hi) {
-        unsigned mid = lo + (hi - lo) / 2;
-        struct node node;
-        int order;
-
-        err = get_node(t, leaf, page, mid, &node);
-        if (err < 0)
-            break;
-        order = bytes_cmp(node.key, key);
-        if (order == 0)
-            return place_value(t, leaf, &node, place);
-        if (order < 0)
-            lo = mid + 1;
-        else
-            hi = mid;
-    }
-    return err < 0 ? err : ERR_NOTFOUND;
 }

@@ -45,15 +45,6 @@ void http2_client_ask(struct http2_client *c, const char *path)
     CHECK(nghttp2_submit_request(c->ng, NULL, request, 3, NULL, NULL) > 0);
 }
 
-void http2_client_ask_open(struct http2_client *c, const char *path)
-{
-    nghttp2_nv request[] = {nv(":method", "POST"), nv(":scheme", "http"),
-                            nv(":path", path)};
-
-    CHECK(nghttp2_submit_headers(c->ng, NGHTTP2_FLAG_NONE, -1, NULL, request, 3,
-                                 NULL) > 0);
-}
-
 void http2_client_send(struct http2_client *c)
 {
     const uint8_t *data;

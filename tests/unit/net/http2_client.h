@@ -27,8 +27,6 @@ int http2_client_open(struct http2_client *client,
                       const nghttp2_settings_entry *settings, size_t n);
 /* One more GET, which leaves with the next sending. */
 void http2_client_ask(struct http2_client *client, const char *path);
-/* The same with a POST whose body never ends, as a watch's. */
-void http2_client_ask_open(struct http2_client *client, const char *path);
 /* Sends all that there is to send. */
 void http2_client_send(struct http2_client *client);
 /* Takes a part of what has come, and sends what that asks for: how many bytes;

@@ -3,7 +3,6 @@
  */
 #include "http2_client.h"
 
-#include "chorad/base/backoff.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
@@ -32,7 +31,6 @@ struct counted {
 };
 
 static atomic_size_t made;
-static atomic_size_t late_slice; /* the longest in the second half */
 static atomic_uint released;
 
 static int read_slice(struct http2_source *source, size_t max, struct buf *out)
@@ -42,8 +40,6 @@ static int read_slice(struct http2_source *source, size_t max, struct buf *out)
 
     if (source->left <= counted->fails_at)
         return -1;
-    if (source->left < LONG / 2 && len > atomic_load(&late_slice))
-        atomic_store(&late_slice, len);
     memset(buf_reserve(out, len), 's', len);
     out->len += len;
     source->left -= len;
@@ -265,32 +261,6 @@ static void test_failure(void **state)
     client_close(&c);
 }
 
-static size_t late_slice_of(void (*ask)(struct http2_client *, const char *))
-{
-    struct client c;
-
-    client_open(&c, INT32_MAX);
-    atomic_store(&late_slice, 0);
-    ask(&c.http2, "/");
-    http2_client_send(&c.http2);
-    while (c.trailers == 0)
-        assert_true(client_receive(&c, WAIT_MS));
-    client_close(&c);
-    return atomic_load(&late_slice);
-}
-
-static void test_stands_back_unless_the_client_talks(void **state)
-{
-    size_t alone = late_slice_of(http2_client_ask);
-
-    (void)state;
-    /* Others write from here on, however slow the machine is. */
-    backoff_note_sync(1, clock_mono_ns() + 3600 * NS_PER_S);
-    assert_in_range(late_slice_of(http2_client_ask), 1, alone / 2);
-    assert_int_equal(late_slice_of(http2_client_ask_open), alone);
-    backoff_note_sync(1, 0);
-}
-
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -298,7 +268,6 @@ int main(void)
         cmocka_unit_test(test_unread),
         cmocka_unit_test(test_small_window),
         cmocka_unit_test(test_failure),
-        cmocka_unit_test(test_stands_back_unless_the_client_talks),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,7 +1,5 @@
 /* Answers whose message is made while the client takes it, and those that are
  * too long to be sent. */
-#include "chorad/base/backoff.h"
-#include "chorad/base/clock.h"
 #include "chorad/grpc.h"
 #include "test_rpc_client.h"
 
@@ -17,8 +15,6 @@ static int read_slice(struct http2_source *source, size_t max, struct buf *out)
 {
     size_t len = source->left < max ? source->left : max;
 
-    /* As if others wrote meanwhile. */
-    backoff_note_sync(1, clock_mono_ns());
     memset(buf_reserve(out, len), 's', len);
     out->len += len;
     source->left -= len;
@@ -53,25 +49,6 @@ static void open_paced(struct rpc_call *call)
     reply_from(call, read_slice, PACED);
 }
 
-#define PAGE ((size_t)768 << 10)
-#define PAGES 40
-#define WORK_NS_PER_BYTE 6
-
-static int read_slowly(struct http2_source *source, size_t max, struct buf *out)
-{
-    uint64_t began_ns = clock_thread_ns();
-    int err = read_slice(source, max, out);
-
-    while (clock_thread_ns() - began_ns < out->len * WORK_NS_PER_BYTE)
-        continue;
-    return err;
-}
-
-static void open_page(struct rpc_call *call)
-{
-    reply_from(call, read_slowly, PAGE);
-}
-
 static void open_too_long(struct rpc_call *call)
 {
     reply_from(call, read_slice, (size_t)INT32_MAX + 1 - strlen(BEGINNING));
@@ -101,7 +78,6 @@ static void stream_done(struct rpc_call *call)
 static const struct rpc_method methods[] = {
     {.name = "Long", .kind = RPC_UNARY, .open = open_long},
     {.name = "Paced", .kind = RPC_UNARY, .open = open_paced},
-    {.name = "Page", .kind = RPC_UNARY, .open = open_page},
     {.name = "TooLong", .kind = RPC_UNARY, .open = open_too_long},
     {.name = "TooLongStream",
      .kind = RPC_SERVER_STREAM,
@@ -157,20 +133,9 @@ static void test_one_message(void **state)
     assert_whole(*state, "test.Service/Long", BEHIND);
 }
 
-static void test_goes_on_behind_its_rests(void **state)
+static void test_many_slices(void **state)
 {
     assert_whole(*state, "test.Service/Paced", PACED);
-}
-
-/* As long as they work, though none of them would alone. */
-static void test_pages_in_a_row_rest(void **state)
-{
-    uint64_t work_ns = PAGES * PAGE * WORK_NS_PER_BYTE;
-    uint64_t began_ns = clock_mono_ns();
-
-    for (int i = 0; i < PAGES; i++)
-        assert_whole(*state, "test.Service/Page", PAGE);
-    assert_in_range(clock_mono_ns() - began_ns, work_ns * 3 / 2, UINT64_MAX);
 }
 
 /* Nothing of it is made. */
@@ -195,10 +160,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_one_message, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_goes_on_behind_its_rests, setup,
-                                        teardown),
-        cmocka_unit_test_setup_teardown(test_pages_in_a_row_rest, setup,
-                                        teardown),
+        cmocka_unit_test_setup_teardown(test_many_slices, setup, teardown),
         cmocka_unit_test_setup_teardown(test_too_long, setup, teardown),
         cmocka_unit_test_setup_teardown(test_too_long_for_a_stream, setup,
                                         teardown),

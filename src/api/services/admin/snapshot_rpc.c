@@ -4,9 +4,9 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/pacing.h"
 #include "chorad/base/pb.h"
 #include "chorad/base/size.h"
-#include "chorad/base/thread.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -100,7 +100,7 @@ static void *run_maker(void *arg)
     int err;
 
     (void)pthread_setname_np(pthread_self(), "snapshot");
-    thread_set_background();
+    pacing_mark_background();
     err = backup_make(s);
     if (err < 0 && err != ERR_CANCELED)
         log_warn("failed to send database snapshot to client",

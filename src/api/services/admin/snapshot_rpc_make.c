@@ -4,6 +4,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/pacing.h"
 #include "chorad/base/size.h"
 
 #include <openssl/evp.h>
@@ -21,7 +22,7 @@ struct maker {
     struct shared *blob; /* the piece that fills */
     size_t filled;
     uint64_t sent;
-    uint64_t since_ns; /* see store_throttle */
+    uint64_t since_ns; /* see pacing_pause */
     uint64_t file_max;
 };
 
@@ -36,7 +37,7 @@ static int give_blob(struct maker *m)
 
     if (store_size(store).file > m->file_max)
         return ERR_TIMEOUT;
-    store_throttle(store, &m->since_ns);
+    pacing_pause(&m->since_ns);
     m->blob = NULL;
     m->sent += blob->len;
     if (EVP_DigestUpdate(m->sum, blob->data, blob->len) != 1) {

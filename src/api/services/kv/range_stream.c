@@ -10,7 +10,6 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/pb.h"
-#include "chorad/base/thread.h"
 
 #include <string.h>
 
@@ -159,7 +158,6 @@ static void advance_stream(struct range_stream *s)
         rpc_finish(s->call, err);
         return;
     }
-    thread_yield();
     err = next_piece(s, &last);
     if (err < 0 || last)
         finish_stream(s, err);
