@@ -23,7 +23,7 @@
 /* More than that isn't kept for the next time. */
 #define CIPHERTEXT_KEPT ((size_t)4 << 20)
 
-struct net_tls *net_tls_new(struct net *net, struct tls *tls)
+struct net_tls *net_tls_new(struct tls *tls)
 {
     struct net_tls *all = mem_zalloc(sizeof(*all));
 
@@ -31,7 +31,6 @@ struct net_tls *net_tls_new(struct net *net, struct tls *tls)
     all->handshake_ms = CONN_HANDSHAKE_MS;
     all->plain = mem_alloc(PLAIN_MAX);
     list_init(&all->waiting);
-    lookups_open(&all->lookups, net);
     return all;
 }
 
@@ -39,7 +38,6 @@ void net_tls_free(struct net_tls *all)
 {
     if (all == NULL)
         return;
-    lookups_close(&all->lookups);
     free(all->plain);
     free(all);
 }

@@ -14,6 +14,7 @@
 #include "chorad/tls.h"
 #include "conn.h"
 #include "lookup.h"
+#include "work.h"
 
 /* What all connections of one loop share. Zeroed memory but for `tls` and
  * handshake_ms before its first use. */
@@ -23,14 +24,13 @@ struct net_tls {
     uint8_t *plain;      /* what one read of a socket has become */
     struct list waiting; /* handshakes, for a worker */
     unsigned working;
-    struct lookups lookups;
     uint64_t logged_at_ms; /* since when refusals are logged */
     unsigned logged;       /* and how many were */
     uint64_t suppressed;
 };
 
 /* `tls` is the caller's and outlives it. */
-struct net_tls *net_tls_new(struct net *net, struct tls *tls);
+struct net_tls *net_tls_new(struct tls *tls);
 /* When the net is closed. NULL is fine. */
 void net_tls_free(struct net_tls *all);
 
@@ -58,7 +58,7 @@ struct conn_tls {
     bool finishing;    /* our direction ends behind them */
 
     /* The handshake's. */
-    uv_work_t work;
+    struct net_work work;
     struct list link;      /* while it waits for a worker */
     struct net_timer late; /* once it is open: for the next check */
     struct lookup lookup;

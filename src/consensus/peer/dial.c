@@ -17,10 +17,13 @@
 #include <unistd.h>
 
 #define ADDRESSES_MAX 8
+/* How long a dial waits for DNS before it uses the addresses found earlier. */
+#define REFRESH_WAIT_MS 50
 
 struct dial {
     struct net *net;
-    uv_getaddrinfo_t resolve;
+    struct resolver_wait resolve;
+    int port;
     uv_connect_t connect;
     struct conn *conn; /* being connected */
     char *tls_host;    /* whose certificate is expected; NULL: no TLS */
@@ -35,7 +38,6 @@ struct dial {
     size_t address_count;
     size_t next;
     /* A callback of libuv's is still to come. */
-    bool resolving;
     bool connecting;
     char why[256];
     dial_cb done; /* NULL: given up */
@@ -47,7 +49,8 @@ static void release_dial(struct dial *dial)
 {
     dial->done = NULL;
     net_timer_stop(dial->net, &dial->timer);
-    if (dial->resolving || dial->connecting)
+    resolver_cancel(&dial->resolve);
+    if (dial->connecting)
         return;
     free(dial->tls_host);
     free(dial);
@@ -187,30 +190,42 @@ static void try_next_address(struct dial *dial)
     finish_dial(dial, NULL);
 }
 
-static void on_resolved(uv_getaddrinfo_t *resolve, int status,
-                        struct addrinfo *info)
+/* False if the text is not a numeric address. */
+static bool add_address(struct dial *dial, const char *text)
 {
-    struct dial *dial = container_of(resolve, struct dial, resolve);
+    union address *address = &dial->addresses[dial->address_count];
+    bool numeric = uv_ip4_addr(text, dial->port, &address->in4) == 0 ||
+                   uv_ip6_addr(text, dial->port, &address->in6) == 0;
 
-    dial->resolving = false;
-    for (const struct addrinfo *at = info;
-         at != NULL && status == 0 && dial->address_count < ADDRESSES_MAX;
-         at = at->ai_next) {
-        if (at->ai_addrlen <= sizeof(dial->addresses[0]))
-            memcpy(&dial->addresses[dial->address_count++], at->ai_addr,
-                   at->ai_addrlen);
-    }
-    uv_freeaddrinfo(info);
-    if (dial->done == NULL) {
-        /* Given up long ago, and perhaps its net is gone. */
-        free(dial->tls_host);
-        free(dial);
-        return;
-    }
-    if (status != 0)
-        (void)snprintf(dial->why, sizeof(dial->why), "lookup: %s",
-                       uv_strerror(status));
+    dial->address_count += numeric;
+    return numeric;
+}
+
+static void set_addresses(struct dial *dial, const struct tls_list *records)
+{
+    dial->address_count = 0;
+    for (size_t i = 0; i < records->n && dial->address_count < ADDRESSES_MAX;
+         i++)
+        (void)add_address(dial, records->items[i]);
+}
+
+static void connect_to_addresses(struct dial *dial)
+{
+    resolver_cancel(&dial->resolve);
+    dial->timer.due = on_dial_timer;
     try_next_address(dial);
+}
+
+static void on_resolved(struct resolver_wait *wait,
+                        const struct resolved *result)
+{
+    struct dial *dial = container_of(wait, struct dial, resolve);
+
+    set_addresses(dial, &result->records);
+    if (dial->address_count == 0)
+        (void)snprintf(dial->why, sizeof(dial->why), "lookup: %s",
+                       resolver_error(result->status));
+    connect_to_addresses(dial);
 }
 
 /* Done at once, or not at all. */
@@ -241,10 +256,7 @@ static void on_start_unix(struct net_timer *timer)
 
 static void on_start_tcp(struct net_timer *timer)
 {
-    struct dial *dial = container_of(timer, struct dial, timer);
-
-    timer->due = on_dial_timer;
-    try_next_address(dial);
+    connect_to_addresses(container_of(timer, struct dial, timer));
 }
 
 /* From the loop: `done` must not be called from inside. */
@@ -254,35 +266,27 @@ static void start_soon(struct dial *dial, void (*start)(struct net_timer *))
     net_timer_set(dial->net, &dial->timer, 0);
 }
 
+/* Every dial queries the name, so that it follows a peer to a new address. While DNS
+ * is slow or down, the last known addresses keep the peer reachable. */
 static void resolve_address(struct dial *dial, const struct url *url,
                             uint64_t timeout_ms)
 {
-    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    union address *address = &dial->addresses[0];
-    char port[16];
-    int err;
+    struct resolver *resolver = &dial->net->dialed_names;
+    const struct resolved *last;
 
-    /* A number needs no thread of libuv's to look it up. */
-    if (uv_ip4_addr(url->host, url->port, &address->in4) == 0 ||
-        uv_ip6_addr(url->host, url->port, &address->in6) == 0) {
-        dial->address_count = 1;
+    dial->port = url->port;
+    if (add_address(dial, url->host)) {
         start_soon(dial, on_start_tcp);
         return;
     }
-    (void)snprintf(port, sizeof(port), "%d", url->port);
-    err = uv_getaddrinfo(dial->net->loop, &dial->resolve, on_resolved,
-                         url->host, port, &hints);
-    if (err < 0) {
-        (void)snprintf(dial->why, sizeof(dial->why), "lookup: %s",
-                       uv_strerror(err));
-        start_soon(dial, on_start_tcp);
-        return;
-    }
-    /* libuv can't always cancel a lookup, so the timer ends the waiting and not
-     * the lookup. */
-    dial->resolving = true;
-    dial->timer.due = on_dial_timer;
-    net_timer_set(dial->net, &dial->timer, timeout_ms);
+    last = resolver_cached(resolver, DNS_ADDRESSES, url->host);
+    if (last != NULL)
+        set_addresses(dial, &last->records);
+    dial->resolve.done = on_resolved;
+    resolver_ask(resolver, &dial->resolve, DNS_ADDRESSES, url->host);
+    dial->timer.due = dial->address_count > 0 ? on_start_tcp : on_dial_timer;
+    net_timer_set(dial->net, &dial->timer,
+                  dial->address_count > 0 ? REFRESH_WAIT_MS : timeout_ms);
 }
 
 /* Etcd's members have no certificates for the paths of sockets, but for their
@@ -333,8 +337,6 @@ void dial_cancel(struct dial *dial)
     struct conn *conn = dial->conn;
 
     dial->conn = NULL;
-    if (dial->resolving)
-        (void)uv_cancel((uv_req_t *)&dial->resolve);
     release_dial(dial);
     if (conn != NULL)
         conn_close(conn, NULL, NULL);

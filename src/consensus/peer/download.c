@@ -5,13 +5,13 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/queue.h"
 #include "chorad/base/size.h"
 #include "inbound.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
-#include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +40,7 @@ struct download {
     bool whole; /* the last byte has come */
 
     /* The job's, while it runs. */
-    uv_work_t work;
+    struct net_work work;
     bool working;
     bool syncing;
     struct buf writing;
@@ -50,9 +50,6 @@ struct download {
     int err;
     struct errmsg msg;
     uint64_t sync_ns;
-    /* Orders what the worker has written before what the loop reads, for
-     * tools that can't see into libuv. */
-    atomic_uint handed;
 };
 
 /* ---- the worker's part --------------------------------------------------- */
@@ -98,12 +95,11 @@ static void remove_tmp(struct download *d)
     d->tmp = NULL;
 }
 
-static void on_work(uv_work_t *work)
+static void on_work(struct net_work *work)
 {
-    struct download *d = work->data;
+    struct download *d = container_of(work, struct download, work);
     int err = 0;
 
-    (void)atomic_load_explicit(&d->handed, memory_order_acquire);
     if (d->fd < 0)
         err = open_tmp(d);
     if (err == 0 && d->writing.len > 0)
@@ -117,16 +113,13 @@ static void on_work(uv_work_t *work)
     if (err < 0 || d->syncing)
         remove_tmp(d);
     d->err = err;
-    atomic_fetch_add_explicit(&d->handed, 1, memory_order_release);
 }
 
-static void on_remove(uv_work_t *work)
+static void on_remove(struct net_work *work)
 {
-    struct download *d = work->data;
+    struct download *d = container_of(work, struct download, work);
 
-    (void)atomic_load_explicit(&d->handed, memory_order_acquire);
     remove_tmp(d);
-    atomic_fetch_add_explicit(&d->handed, 1, memory_order_release);
 }
 
 /* ---- the loop's part ----------------------------------------------------- */
@@ -192,19 +185,13 @@ static void finish_download(struct download *d)
     free_download(d);
 }
 
-static void on_worked(uv_work_t *work, int status);
+static void on_worked(struct net_work *work);
 
-static void queue_job(struct download *d, void (*job)(uv_work_t *work))
+static void queue_job(struct download *d, void (*job)(struct net_work *work))
 {
-    int err;
-
     d->working = true;
-    d->work.data = d;
-    /* libuv's queue orders this already; the thread sanitizer can't see
-     * that. */
-    atomic_fetch_add_explicit(&d->handed, 1, memory_order_release);
-    err = uv_queue_work(d->peers->net.loop, &d->work, job, on_worked);
-    CHECK(err == 0);
+    d->work = (struct net_work){.run = job, .done = on_worked};
+    net_work_start(&d->peers->net, &d->work);
 }
 
 /* Closing and removing a large file takes its time. */
@@ -218,12 +205,10 @@ static void discard_download(struct download *d)
 
 static void write_more(struct download *d);
 
-static void on_worked(uv_work_t *work, int status)
+static void on_worked(struct net_work *work)
 {
-    struct download *d = work->data;
+    struct download *d = container_of(work, struct download, work);
 
-    (void)status;
-    (void)atomic_load_explicit(&d->handed, memory_order_acquire);
     d->working = false;
     /* Cancelled meanwhile: even a whole one goes. */
     if (d->events == NULL) {

@@ -64,7 +64,7 @@ int peer_fetch(struct peer_fetch *fetch, struct errmsg *msg)
     f.urls = (struct peer_urls){.all = {.items = &parsed, .n = 1}};
     net_init(&f.net, &loop);
     if (fetch->tls != NULL)
-        f.net.tls = net_tls_new(&f.net, fetch->tls);
+        f.net.tls = net_tls_new(fetch->tls);
     pool_init(&f.pool, &f.net, &nobody, &f.urls, fetch->timeout_ms,
               fetch->timeout_ms);
     f.x = (struct exchange){

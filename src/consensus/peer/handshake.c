@@ -4,9 +4,8 @@
  *      |                      |
  *      `----- refused --------`--> REFUSED --a moment--> the end
  *
- * Steps are taken by libuv's workers, since each may be milliseconds of
- * public-key work. They are shared with the disk and the resolver, so that
- * only some of them are taken, and the socket isn't read meanwhile. */
+ * Each step runs on its own thread, because it may take milliseconds of public-key
+ * work. The socket is not read meanwhile. */
 #include "conn_tls.h"
 
 #include "chorad/base/address.h"
@@ -22,7 +21,7 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Of libuv's four. */
+/* Steps at a time, which bounds the CPU that a flood of handshakes can use. */
 #define WORKING_MAX 2
 /* How long one that was refused has to read why: closing a socket with unread
  * bytes in it takes back what was sent. */
@@ -162,36 +161,38 @@ static bool remote_ip(const struct conn *conn, char *out, size_t size)
     return true;
 }
 
-static void check_remote(struct conn_tls *t, const struct tls_lookups *found)
+static void check_remote(struct conn_tls *t)
 {
-    struct net_tls *all = t->net->tls;
     char ip[ADDRESS_TEXT_MAX];
     struct errmsg msg;
     int err = 0;
 
     if (t->host == NULL && remote_ip(t->conn, ip, sizeof(ip)))
-        err = tls_check_address(t->session, ip, found, &msg);
+        err = tls_check_address(t->session, ip, NULL, &msg);
     if (err == 0) {
         open_session(t);
     } else if (err == ERR_AGAIN) {
         t->state = CONN_TLS_RESOLVING;
-        lookup_start(&all->lookups, &t->lookup, ip,
-                     &tls_identity(t->session)->dns_names);
+        lookup_start(t->net, &t->lookup, t->session, ip);
     } else {
         refuse_member(t, msg.text);
     }
 }
 
-static void on_remote_found(struct lookup *lookup,
-                            const struct tls_lookups *found)
+static void on_remote_found(struct lookup *lookup, const char *refusal)
 {
-    check_remote(container_of(lookup, struct conn_tls, lookup), found);
+    struct conn_tls *t = container_of(lookup, struct conn_tls, lookup);
+
+    if (refusal == NULL)
+        open_session(t);
+    else
+        refuse_member(t, refusal);
 }
 
 /* ---- steps --------------------------------------------------------------- */
 
 /* On a worker. Who says nothing costs no session. */
-static void take_step(uv_work_t *work)
+static void take_step(struct net_work *work)
 {
     struct conn_tls *t = container_of(work, struct conn_tls, work);
     struct tls *tls = t->net->tls->tls;
@@ -221,14 +222,14 @@ static void after_step(struct conn_tls *t)
     if (err < 0)
         conn_end(conn, uv_strerror(err));
     else if (t->err == 0)
-        check_remote(t, NULL);
+        check_remote(t);
     else if (t->err == ERR_AGAIN)
         conn_hold(conn, false);
     else
         refuse_member(t, tls_reason(t->session));
 }
 
-static void on_step(uv_work_t *work, int status);
+static void on_step(struct net_work *work);
 
 static void start_steps(struct net *net)
 {
@@ -243,18 +244,17 @@ static void start_steps(struct net *net)
         t->waiting = false;
         t->working = true;
         all->working++;
-        net_handle_opened(net);
-        CHECK(uv_queue_work(net->loop, &t->work, take_step, on_step) == 0);
+        t->work = (struct net_work){.run = take_step, .done = on_step};
+        net_work_start(net, &t->work);
     }
 }
 
-static void on_step(uv_work_t *work, int status)
+static void on_step(struct net_work *work)
 {
     struct conn_tls *t = container_of(work, struct conn_tls, work);
     struct net *net = t->net;
     enum loop_timer_part before = loop_timer_part(TURN_PEERS_READ);
 
-    (void)status;
     net->tls->working--;
     t->working = false;
     if (t->conn != NULL)
@@ -263,7 +263,6 @@ static void on_step(uv_work_t *work, int status)
         conn_tls_free(t);
     start_steps(net);
     loop_timer_part(before);
-    net_handle_closed(net);
 }
 
 /* Those that we dial go first: strangers can't hold them up. */
@@ -325,7 +324,6 @@ static void log_timeout(struct conn_tls *t)
 
 static void on_late(struct net_timer *timer)
 {
-    static const struct tls_lookups too_slow = {.error = "i/o timeout"};
     struct conn_tls *t = container_of(timer, struct conn_tls, late);
 
     if (t->state == CONN_TLS_OPEN) {
@@ -333,8 +331,7 @@ static void on_late(struct net_timer *timer)
         return;
     }
     if (t->state == CONN_TLS_RESOLVING) {
-        lookup_cancel(&t->lookup);
-        check_remote(t, &too_slow);
+        lookup_time_out(&t->lookup);
         return;
     }
     if (t->state == CONN_TLS_SHAKING && t->host == NULL)

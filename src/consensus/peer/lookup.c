@@ -1,268 +1,144 @@
-/* Names and addresses of members, by the system's resolver. */
+/* Matches a peer's certificate against DNS records as they arrive. */
 #include "lookup.h"
 
-#include "chorad/base/check.h"
+#include "chorad/base/mem.h"
 #include "chorad/base/queue.h"
 
-#include <arpa/inet.h>
-#include <netdb.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <string.h>
 
-#define ENTRIES_MAX 64
-/* A member that was recognised stays so for a while, even without a resolver;
- * the name of one that wasn't is perhaps just being published. */
-#define KNOWN_MS 60000
-#define UNKNOWN_MS 2000
-#define HOST_BUFFER 8192
+/* Records that match admit a peer for this long without a new query. */
+#define MATCH_MS 60000
+/* A result that does not match is queried again after this long: the peer's name
+ * may just be getting published. */
+#define MISMATCH_MS 2000
 
-struct lookup_entry {
-    struct lookups *all;
-    struct list link;
-    struct list waiting; /* struct lookup */
-    char *ip;
-    struct tls_list names;
-    struct tls_lookups found;
-    char error[160];
-    bool known;        /* one of the names has the address */
-    uint64_t until_ms; /* 0: it isn't answered yet */
-    uv_work_t work;
+struct lookup_query {
+    struct resolver_wait wait;
+    struct lookup *lookup;
+    enum dns_kind kind;
+    const char *subject;
 };
 
-/* ---- lists --------------------------------------------------------------- */
-
-static void add_text(struct tls_list *list, const char *text)
+static bool records_match(const struct lookup_query *q,
+                          const struct resolved *result)
 {
-    list->items = mem_realloc(list->items, (list->n + 1) * sizeof(char *));
-    list->items[list->n++] = mem_strdup(text);
+    struct tls_lookups found = {0};
+    struct errmsg msg;
+
+    if (q->kind == DNS_NAMES)
+        found.names = result->records;
+    else
+        found.addresses = result->records;
+    return tls_check_address(q->lookup->session, q->lookup->ip, &found, &msg) ==
+           0;
 }
 
-static void free_texts(struct tls_list *list)
+/* A failure for one of the certificate's names explains more than a failure for the
+ * address, because many networks have no reverse records. */
+static void note_query_error(const struct lookup_query *q,
+                             enum dns_status status)
 {
-    for (size_t i = 0; i < list->n; i++)
-        free(list->items[i]);
-    free(list->items);
-    *list = (struct tls_list){0};
+    struct lookup *lookup = q->lookup;
+
+    if (status != DNS_FOUND &&
+        (q->kind == DNS_ADDRESSES || lookup->error[0] == '\0'))
+        (void)snprintf(lookup->error, sizeof(lookup->error), "lookup %s: %s",
+                       q->subject, resolver_error(status));
 }
 
-static bool same_texts(const struct tls_list *a, const struct tls_list *b)
+static void finish_lookup(struct lookup *lookup, bool matched)
 {
-    bool same = a->n == b->n;
+    struct tls_lookups none = {.error = lookup->error[0] != '\0' ? lookup->error
+                                                                 : NULL};
+    struct errmsg msg = {""};
 
-    for (size_t i = 0; i < a->n && same; i++)
-        same = strcmp(a->items[i], b->items[i]) == 0;
-    return same;
+    lookup_cancel(lookup);
+    if (!matched)
+        (void)tls_check_address(lookup->session, lookup->ip, &none, &msg);
+    lookup->done(lookup, matched ? NULL : msg.text);
 }
 
-/* ---- on a worker --------------------------------------------------------- */
-
-/* As Go has it. */
-static void note_error(struct lookup_entry *e, const char *name, bool unknown)
+static void on_query_result(struct resolver_wait *wait,
+                            const struct resolved *result)
 {
-    (void)snprintf(e->error, sizeof(e->error), "lookup %s: %s", name,
-                   unknown ? "no such host" : "server misbehaving");
-    e->found.error = e->error;
+    const struct lookup_query *q =
+        container_of(wait, struct lookup_query, wait);
+    bool matched = result->status == DNS_FOUND && records_match(q, result);
+
+    note_query_error(q, result->status);
+    if (--q->lookup->pending == 0 || matched)
+        finish_lookup(q->lookup, matched);
 }
 
-/* True when one of them is the address that is asked about. */
-static bool find_addresses(struct lookup_entry *e, const char *name)
+static void add_query(struct lookup *lookup, enum dns_kind kind,
+                      const char *subject)
 {
-    static const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *info = NULL;
-    bool same = false;
-    int code = getaddrinfo(name, NULL, &hints, &info);
+    lookup->queries[lookup->count++] =
+        (struct lookup_query){.wait.done = on_query_result,
+                              .lookup = lookup,
+                              .kind = kind,
+                              .subject = subject};
+}
 
-    if (code != 0) {
-        note_error(e, name, code == EAI_NONAME || code == EAI_NODATA);
-        return false;
+static bool cache_matches(const struct net *net, const struct lookup *lookup)
+{
+    for (size_t i = 0; i < lookup->count; i++) {
+        const struct lookup_query *q = &lookup->queries[i];
+        const struct resolved *last =
+            resolver_cached(&net->inbound_names, q->kind, q->subject);
+
+        if (last != NULL && net_now_ms(net) - last->records_ms < MATCH_MS &&
+            records_match(q, last))
+            return true;
     }
-    for (const struct addrinfo *at = info; at != NULL; at = at->ai_next) {
-        char text[NI_MAXHOST];
-
-        if (getnameinfo(at->ai_addr, at->ai_addrlen, text, sizeof(text), NULL,
-                        0, NI_NUMERICHOST) != 0)
-            continue;
-        add_text(&e->found.addresses, text);
-        same = same || strcmp(text, e->ip) == 0;
-    }
-    freeaddrinfo(info);
-    return same;
+    return false;
 }
 
-static void find_names(struct lookup_entry *e)
+static void ask_unless_recent(struct net *net, struct lookup_query *q)
 {
-    uint8_t address[sizeof(struct in6_addr)];
-    bool v4 = inet_pton(AF_INET, e->ip, address) == 1;
-    char buffer[HOST_BUFFER];
-    struct hostent host;
-    struct hostent *found = NULL;
-    int code = 0;
+    const struct resolved *last =
+        resolver_cached(&net->inbound_names, q->kind, q->subject);
 
-    if (!v4 && inet_pton(AF_INET6, e->ip, address) != 1)
+    if (last != NULL && net_now_ms(net) - last->status_ms < MISMATCH_MS) {
+        note_query_error(q, last->status);
         return;
-    (void)gethostbyaddr_r(address, v4 ? 4 : 16, v4 ? AF_INET : AF_INET6, &host,
-                          buffer, sizeof(buffer), &found, &code);
-    if (found == NULL) {
-        if (e->found.error == NULL)
-            note_error(e, e->ip, code == HOST_NOT_FOUND || code == NO_DATA);
-        return;
     }
-    add_text(&e->found.names, found->h_name);
-    for (char **alias = found->h_aliases; *alias != NULL; alias++)
-        add_text(&e->found.names, *alias);
+    q->lookup->pending++;
+    resolver_ask(&net->inbound_names, &q->wait, q->kind, q->subject);
 }
 
-/* Unlike etcd it asks for the certificate's names first: most members find
- * themselves among those, and many networks don't know names of addresses. */
-static void ask_resolver(uv_work_t *work)
+void lookup_start(struct net *net, struct lookup *lookup,
+                  const struct tls_session *session, const char *ip)
 {
-    struct lookup_entry *e = container_of(work, struct lookup_entry, work);
+    const struct tls_list *names = &tls_identity(session)->dns_names;
+    bool matched;
 
-    for (size_t i = 0; i < e->names.n && !e->known; i++)
-        e->known =
-            e->names.items[i][0] != '*' && find_addresses(e, e->names.items[i]);
-    if (!e->known)
-        find_names(e);
-}
-
-/* ---- entries ------------------------------------------------------------- */
-
-/* It is asked for again. */
-static void forget_response(struct lookup_entry *e)
-{
-    free_texts(&e->found.names);
-    free_texts(&e->found.addresses);
-    e->found.error = NULL;
-    e->known = false;
-    e->until_ms = 0;
-}
-
-static void free_entry(struct lookup_entry *e)
-{
-    list_remove(&e->link);
-    e->all->count--;
-    forget_response(e);
-    free(e->ip);
-    free_texts(&e->names);
-    free(e);
-}
-
-static void on_looked_up(uv_work_t *work, int status);
-
-/* The next one that isn't answered. */
-static void look_up_next(struct lookups *all)
-{
-    LIST_FOR_EACH (link, &all->entries) {
-        struct lookup_entry *e = container_of(link, struct lookup_entry, link);
-
-        if (all->working || e->until_ms != 0)
-            continue;
-        all->working = true;
-        net_handle_opened(all->net);
-        CHECK(uv_queue_work(all->net->loop, &e->work, ask_resolver,
-                            on_looked_up) == 0);
-    }
-}
-
-static void on_looked_up(uv_work_t *work, int status)
-{
-    struct lookup_entry *e = container_of(work, struct lookup_entry, work);
-    struct lookups *all = e->all;
-    struct net *net = all->net;
-    struct list *link;
-
-    (void)status;
-    all->working = false;
-    e->until_ms = net_now_ms(net) + (e->known ? KNOWN_MS : UNKNOWN_MS);
-    while ((link = list_first(&e->waiting)) != NULL) {
-        struct lookup *lookup = container_of(link, struct lookup, link);
-
-        lookup_cancel(lookup);
-        lookup->done(lookup, &e->found);
-    }
-    look_up_next(all);
-    net_handle_closed(net);
-}
-
-/* One that is answered; those that are asked for stay. */
-static bool make_entry_room(struct lookups *all)
-{
-    LIST_FOR_EACH (link, &all->entries) {
-        struct lookup_entry *e = container_of(link, struct lookup_entry, link);
-
-        if (all->count < ENTRIES_MAX)
-            break;
-        if (e->until_ms != 0)
-            free_entry(e);
-    }
-    return all->count < ENTRIES_MAX;
-}
-
-static struct lookup_entry *find_entry(struct lookups *all, const char *ip,
-                                       const struct tls_list *names)
-{
-    uint64_t now = net_now_ms(all->net);
-    struct lookup_entry *e;
-
-    LIST_FOR_EACH (link, &all->entries) {
-        e = container_of(link, struct lookup_entry, link);
-        if (strcmp(e->ip, ip) != 0 || !same_texts(&e->names, names))
-            continue;
-        if (e->until_ms != 0 && e->until_ms <= now)
-            forget_response(e);
-        return e;
-    }
-    if (!make_entry_room(all))
-        return NULL;
-    e = mem_zalloc(sizeof(*e));
-    e->all = all;
-    e->ip = mem_strdup(ip);
+    *lookup = (struct lookup){.done = lookup->done, .session = session};
+    (void)snprintf(lookup->ip, sizeof(lookup->ip), "%s", ip);
+    lookup->queries = mem_zalloc((names->n + 1) * sizeof(*lookup->queries));
+    add_query(lookup, DNS_NAMES, lookup->ip);
     for (size_t i = 0; i < names->n; i++)
-        add_text(&e->names, names->items[i]);
-    list_init(&e->waiting);
-    list_add(&all->entries, &e->link);
-    all->count++;
-    return e;
+        if (names->items[i][0] != '*')
+            add_query(lookup, DNS_ADDRESSES, names->items[i]);
+    matched = cache_matches(net, lookup);
+    for (size_t i = 0; i < lookup->count && !matched; i++)
+        ask_unless_recent(net, &lookup->queries[i]);
+    if (lookup->pending == 0)
+        finish_lookup(lookup, matched);
 }
 
-/* ---- what others call ---------------------------------------------------- */
-
-void lookups_open(struct lookups *all, struct net *net)
+void lookup_time_out(struct lookup *lookup)
 {
-    all->net = net;
-    list_init(&all->entries);
-}
-
-void lookups_close(struct lookups *all)
-{
-    LIST_FOR_EACH (link, &all->entries)
-        free_entry(container_of(link, struct lookup_entry, link));
-}
-
-void lookup_start(struct lookups *all, struct lookup *lookup, const char *ip,
-                  const struct tls_list *names)
-{
-    static const struct tls_lookups too_many = {
-        .error = "too many look-ups at once"};
-    struct lookup_entry *e = find_entry(all, ip, names);
-
-    if (e == NULL) {
-        lookup->done(lookup, &too_many);
-        return;
-    }
-    if (e->until_ms != 0) {
-        lookup->done(lookup, &e->found);
-        return;
-    }
-    lookup->waiting = true;
-    list_add(&e->waiting, &lookup->link);
-    look_up_next(all);
+    (void)snprintf(lookup->error, sizeof(lookup->error), "i/o timeout");
+    finish_lookup(lookup, false);
 }
 
 void lookup_cancel(struct lookup *lookup)
 {
-    if (lookup->waiting)
-        list_remove(&lookup->link);
-    lookup->waiting = false;
+    for (size_t i = 0; i < lookup->count; i++)
+        resolver_cancel(&lookup->queries[i].wait);
+    free(lookup->queries);
+    lookup->queries = NULL;
+    lookup->count = 0;
 }

@@ -1,38 +1,34 @@
-/* What the resolver knows of an address that a member connects from, and of the
- * names in its certificate. The resolver may block for long: it is asked by
- * libuv's workers, one question at a time, so that no others wait for it, and
- * its answers are kept for a while. */
+/* Checks through DNS that a peer's certificate matches the address it connects
+ * from. The certificate's names and the address are resolved concurrently, and the
+ * first match admits the peer. A certificate that all members share thus stays
+ * usable while the DNS server does not respond for one of its names. */
 #ifndef CHORAD_PEER_LOOKUP_H
 #define CHORAD_PEER_LOOKUP_H
 
-#include "chorad/base/list.h"
+#include "chorad/base/address.h"
 #include "chorad/tls.h"
 #include "net.h"
 
-struct lookups {
-    struct net *net;
-    struct list entries; /* the one asked for last is last */
-    size_t count;
-    bool working;
-};
-
-/* Embedded in who asks. */
+/* Embedded in the caller; zeroed except for `done` before its first use. */
 struct lookup {
-    /* `found` is lent. Comes once, perhaps from inside of lookup_start. */
-    void (*done)(struct lookup *lookup, const struct tls_lookups *found);
-    struct list link;
-    bool waiting;
+    /* Called once, possibly from inside lookup_start. `refusal` is NULL for a match,
+     * otherwise the reason, which is lent. */
+    void (*done)(struct lookup *lookup, const char *refusal);
+
+    const struct tls_session *session;
+    char ip[ADDRESS_TEXT_MAX];
+    struct lookup_query *queries;
+    size_t count;
+    size_t pending;
+    char error[160]; /* of a failed query */
 };
 
-void lookups_open(struct lookups *all, struct net *net);
-/* Nobody may be waiting any more, and the net is closed. */
-void lookups_close(struct lookups *all);
-
-/* The names of the address `ip`, and the addresses of those of `names` that
- * aren't patterns, up to the one that is `ip`. */
-void lookup_start(struct lookups *all, struct lookup *lookup, const char *ip,
-                  const struct tls_list *names);
-/* `done` isn't called. */
+/* `session` must stay valid until `done` or lookup_cancel. */
+void lookup_start(struct net *net, struct lookup *lookup,
+                  const struct tls_session *session, const char *ip);
+/* Stops waiting and refuses the peer: `done` is called from inside. */
+void lookup_time_out(struct lookup *lookup);
+/* `done` is not called. Has no effect on a lookup that is not running. */
 void lookup_cancel(struct lookup *lookup);
 
 #endif

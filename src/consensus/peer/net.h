@@ -4,6 +4,8 @@
 #define CHORAD_PEER_NET_H
 
 #include "chorad/base/heap.h"
+#include "resolver.h"
+#include <pthread.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
@@ -21,12 +23,24 @@ struct net_timer {
 
 struct net_tls;
 
+struct net_thread {
+    pthread_t id;
+    bool joinable;
+};
+
 struct net {
     uv_loop_t *loop;
     struct net_tls *tls; /* its owner's; NULL: there are no certificates */
     uv_timer_t clock;    /* the heap's smallest */
     struct heap timers;
     uint8_t *scratch;
+    /* Separate, so that names in certificates cannot delay a dial. */
+    struct resolver dialed_names;
+    struct resolver inbound_names;
+    /* Threads of work.c hand their jobs back through these. */
+    uv_async_t wake;
+    struct list finished;
+    struct net_thread last_thread;
     unsigned handles; /* libuv handles that are still open */
     bool closing;
     void (*closed)(struct net *net);

@@ -215,7 +215,7 @@ struct peers *peers_open(const struct peers_config *config)
     set_identity(peers);
     net_init(&peers->net, config->loop);
     if (config->tls != NULL)
-        peers->net.tls = net_tls_new(&peers->net, config->tls);
+        peers->net.tls = net_tls_new(config->tls);
     err = uv_prepare_init(config->loop, &peers->before_poll);
     CHECK(err == 0);
     peers->before_poll.data = peers;

@@ -190,7 +190,7 @@ static void a_name_of_the_address_is_fine(void **state)
     peers_add(a->peers, 2, b->urls);
     bed_until(bed, b->peers->list->readers[FRAME_MESSAGE].streaming &&
                        b->peers->list->readers[FRAME_MSGAPP].streaming);
-    assert_int_equal(a->peers->net.tls->lookups.count, 1);
+    assert_int_equal(a->peers->net.inbound_names.count, 2);
     member_stop(b);
     tls_close(tls);
 }
