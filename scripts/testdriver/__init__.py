@@ -1,0 +1,1 @@
+"""The test driver behind scripts/test and scripts/lint."""

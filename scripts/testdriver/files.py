@@ -1,0 +1,74 @@
+"""Lists the project's files, with or without git, and selects those to lint."""
+import os
+import shutil
+import subprocess
+from pathlib import Path
+
+ROOT = Path(__file__).resolve().parents[2]
+EXEMPT = "tests/lint-exempt.txt"
+
+
+def clang_tool(name: str) -> str:
+    """Version 14 of a clang tool if it is installed, else the default version."""
+    return f"{name}-14" if shutil.which(f"{name}-14") else name
+
+
+def read_list(path: Path) -> list[str]:
+    """The lines of a list file, without comments and blank lines."""
+    lines = (line.strip() for line in path.read_text().splitlines())
+    return [line for line in lines if line and not line.startswith("#")]
+
+
+def _git(root: Path, *args: str) -> list[str] | None:
+    """The NUL-separated output of git, or None outside a usable checkout."""
+    if not (root / ".git").exists() or not shutil.which("git"):
+        return None
+    run = subprocess.run(["git", "-C", root, *args], capture_output=True, text=True)
+    if run.returncode != 0:
+        return None
+    return [field.strip("\n") for field in run.stdout.split("\0") if field.strip("\n")]
+
+
+def _walk(root: Path) -> list[str]:
+    found = []
+    for folder, folders, names in os.walk(root):
+        ignored = {"__pycache__"}
+        if Path(folder) == root:
+            ignored |= {".git", ".cache", "data"}
+            ignored |= {name for name in folders if name.startswith("build")}
+        folders[:] = set(folders) - ignored
+        found += [os.path.relpath(os.path.join(folder, name), root) for name in names]
+    return found
+
+
+def project_files(root: Path = ROOT) -> list[str]:
+    """All files that are not ignored, committed or not, relative to the root."""
+    listed = _git(root, "ls-files", "-z", "--cached", "--others", "--exclude-standard")
+    return sorted({path for path in listed or _walk(root) if (root / path).is_file()})
+
+
+def exempt_files(root: Path = ROOT) -> set[str]:
+    """The files that predate the linters, under their current names.
+
+    The committed list makes this work in a shallow clone or a tarball. Where
+    git has history, moves since the last change of the list are followed.
+    """
+    exempt = set(read_list(root / EXEMPT))
+    renames = ["-z", "-M", "-l0", "--diff-filter=R", "--name-status"]
+    fields: list[str] = []
+    for since in _git(root, "log", "-1", "--format=%H", "--", EXEMPT) or []:
+        fields += _git(root, "log", "--reverse", "--format=", *renames,
+                       f"{since}..HEAD") or []
+    fields += _git(root, "diff", *renames, "HEAD") or []
+    for old, new in zip(fields[1::3], fields[2::3]):
+        if old in exempt:
+            exempt.remove(old)
+            exempt.add(new)
+    return exempt
+
+
+def files_to_lint(root: Path = ROOT) -> list[str]:
+    """The files that are newer than the linters. Test inputs are not code."""
+    exempt = exempt_files(root)
+    return [path for path in project_files(root) if path not in exempt
+            and not {"testdata", "corpus"} & set(Path(path).parts)]
