@@ -196,7 +196,7 @@ func TestFailures(t *testing.T) {
 		if err == nil || tries > 6 {
 			t.Fatalf("try %d: %v", tries, err)
 		}
-		if strings.Contains(err.Error(), "the next try is in") {
+		if strings.Contains(err.Error(), "try again in") {
 			refused = tries
 		}
 	}
@@ -231,12 +231,12 @@ func TestReadOnly(t *testing.T) {
 			continue
 		}
 		refused++
-		if _, err := m.try(path, "{}"); err == nil || !strings.Contains(err.Error(), "for reading only") {
+		if _, err := m.try(path, "{}"); err == nil || !strings.Contains(err.Error(), "is read-only") {
 			t.Errorf("%s: %v", path, err)
 		}
 	}
 	for _, name := range []string{"defrag", "lead"} {
-		if _, err := m.try("/console/v1/member/"+name, `{"id": "1"}`); err == nil || !strings.Contains(err.Error(), "for reading only") {
+		if _, err := m.try("/console/v1/member/"+name, `{"id": "1"}`); err == nil || !strings.Contains(err.Error(), "is read-only") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

@@ -1,4 +1,4 @@
-/* A table of failures, small enough to be looked through. */
+/* Records failed logins in a small table that is searched linearly. */
 #include "attempts.h"
 
 #include "chorad/auth.h"

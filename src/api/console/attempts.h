@@ -1,5 +1,5 @@
-/* Who has failed to log in, and has to wait before the next try: 1, 2, 4 ... 64
- * seconds, for each user and address. Any thread. */
+/* Delays logins after failures by 1, 2, 4 ... 64 seconds, for each pair of
+ * user and address. Thread-safe. */
 #ifndef CHORAD_CONSOLE_ATTEMPTS_H
 #define CHORAD_CONSOLE_ATTEMPTS_H
 

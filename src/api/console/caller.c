@@ -1,4 +1,5 @@
-/* The caller's name by the token, and the ranges by the name. */
+/* Resolves a request's token to a user and the key ranges that user may
+ * read. */
 #include "caller.h"
 
 #include "chorad/base/clock.h"

@@ -1,4 +1,5 @@
-/* Who asks, and what they may read. Any thread. */
+/* Identifies the user of a request and the key ranges that user may read.
+ * Thread-safe. */
 #ifndef CHORAD_CONSOLE_CALLER_H
 #define CHORAD_CONSOLE_CALLER_H
 

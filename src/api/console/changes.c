@@ -1,5 +1,5 @@
-/* A prefix at two moments: both are walked side by side in the order of keys,
- * and what differs is told. */
+/* Implements the `changes` endpoint: scans a prefix at two revisions in key
+ * order and reports the keys that differ. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

@@ -1,4 +1,5 @@
-/* `samples`: the member's figures of the last minutes or hours. */
+/* Implements the `samples` endpoint, which returns the member's recent
+ * metrics for the charts. */
 #include "internal.h"
 
 #include "samples.h"
@@ -15,7 +16,7 @@ int samples_run(struct job *job)
     float *points;
 
     if (step != 1 && step != 10)
-        ask_refuse(job, "step", "step: there are 1 and 10");
+        ask_refuse(job, "step", "1 or 10");
     if (job->err < 0)
         return job->err;
     span = samples_since(samples, (unsigned)step, after);

@@ -1,4 +1,5 @@
-/* `cluster`: all members, each as it says itself. */
+/* Implements the `cluster` endpoint: polls every member and returns its
+ * status. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

@@ -1,4 +1,5 @@
-/* Which path is whose; opening and stopping. */
+/* Starts and stops the console, and routes each request to an endpoint, the
+ * gateway or a static file. */
 #include "internal.h"
 
 #include "attempts.h"
@@ -85,8 +86,10 @@ static void on_console_head(struct http_exchange *x)
     if (refusal.status != 0) {
         respond_error(x, refusal.status, refusal.grpc_code, refusal.why);
     } else if (changes && console->config.read_only) {
-        respond_error(x, 403, GRPC_PERMISSION_DENIED,
-                      "chorad: this console is for reading only");
+        respond_error(
+            x, 403, GRPC_PERMISSION_DENIED,
+            "chorad: this console is read-only (--console-read-only); use the "
+            "client port to make changes");
     } else if (strcmp(path, login_endpoint.name) == 0) {
         (void)job_new(x, console, &login_endpoint);
         http_take_body(x, BODY_MAX);

@@ -1,6 +1,6 @@
-/* Files for a browser to save: a snapshot, or keys (transfer.c). It does so by a
- * link, which can't have a token with it: `ticket` gives one that is good once,
- * and soon no more. */
+/* Serves downloads of a snapshot or of keys (transfer.c). A download link
+ * cannot carry an auth token, so the `ticket` endpoint issues a short-lived,
+ * single-use ticket for it. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -85,7 +85,7 @@ int ticket_run(struct job *job)
          * no place for a reason. */
         (void)ask_rev(job, "rev");
     else if (!is_text(what, "snapshot"))
-        ask_refuse(job, "what", "\"snapshot\" and no \"keys\"");
+        ask_refuse(job, "what", "\"snapshot\" or \"keys\"");
     else if (auth_enabled(auth) && auth_may_manage(auth, &job->caller.who) < 0)
         return ERR_PERMISSION_DENIED;
     if (job->err < 0)
@@ -268,7 +268,8 @@ void download_new(struct http_exchange *x, struct console *console)
     http_query(x, find_ticket, &asked);
     if (!use_ticket(console, asked.text, &ticket))
         respond_error(x, 404, GRPC_NOT_FOUND,
-                      "chorad: the ticket has been used, or is old");
+                      "chorad: the download ticket is invalid, expired or "
+                      "already used; start the download again");
     else if (ticket.of_keys)
         new_export(x, console, &ticket);
     else

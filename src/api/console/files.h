@@ -1,4 +1,4 @@
-/* The page's files, as cmake/BundleWeb.cmake has put them into the program. */
+/* Declares the web files that cmake/BundleWeb.cmake embeds in the binary. */
 #ifndef CHORAD_CONSOLE_FILES_H
 #define CHORAD_CONSOLE_FILES_H
 

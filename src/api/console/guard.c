@@ -1,4 +1,5 @@
-/* Checks of a request's head against DNS rebinding and forged requests. */
+/* Validates request headers against DNS rebinding and cross-site request
+ * forgery. */
 #include "guard.h"
 
 #include <arpa/inet.h>
@@ -121,17 +122,18 @@ struct guard_refusal guard_check(const struct guard_request *r,
     if (!guard_knows_host(r->host, names))
         return (struct guard_refusal){
             421, 7,
-            "chorad: the console isn't served under this host name; "
-            "--console-hosts adds one"};
+            "chorad: the console does not accept this host name; "
+            "add it to --console-hosts"};
     if (!is_own_origin(r) || !is_own_site(r, data))
-        return (struct guard_refusal){
-            403, 7, "chorad: a page of another site asks for this"};
+        return (struct guard_refusal){403, 7,
+                                      "chorad: cross-site request rejected; "
+                                      "open the console by its own URL"};
     if (data ? strcmp(r->method, "POST") != 0 && !(get && may_get(r))
              : !get && strcmp(r->method, "HEAD") != 0)
         return (struct guard_refusal){405, 12, "Method Not Allowed"};
     if (data && !get && !is_json(r->content_type))
         return (struct guard_refusal){
-            415, 3, "chorad: the content type has to be application/json"};
+            415, 3, "chorad: Content-Type must be application/json"};
     return (struct guard_refusal){0};
 }
 

@@ -1,5 +1,5 @@
-/* Who is let in: requests that a page of somebody else's may have made a
- * browser send are refused. Pure. */
+/* Rejects requests that another site's page could have made a browser send.
+ * Performs no I/O. */
 #ifndef CHORAD_CONSOLE_GUARD_H
 #define CHORAD_CONSOLE_GUARD_H
 

@@ -1,4 +1,5 @@
-/* The versions of a key, newest first, back to the last compaction. */
+/* Implements the `history` endpoint: lists the versions of a key, newest
+ * first, back to the last compaction. */
 #include "internal.h"
 
 #include "times.h"

@@ -1,4 +1,4 @@
-/* What the console's files share: requests on their way. */
+/* Declares the job and endpoint types that the console's files share. */
 #ifndef CHORAD_CONSOLE_INTERNAL_H
 #define CHORAD_CONSOLE_INTERNAL_H
 
@@ -175,7 +175,7 @@ int64_t ask_number(struct job *job, const char *name, struct ask_limits limits);
 bool ask_bool(const struct job *job, const char *name);
 /* A revision that can be read; the current one for 0 or none. */
 int64_t ask_rev(struct job *job, const char *name);
-/* "... is no <what>" */
+/* Fails the job with "<name> must be <what>", unless it has already failed. */
 void ask_refuse(struct job *job, const char *name, const char *what);
 
 /* ---- view.c: the store, as the caller may see it -------------------------- */

@@ -1,4 +1,5 @@
-/* Requests on the console's threads: who is next, and whose they are. */
+/* Authenticates console requests and schedules them as jobs on the console's
+ * worker threads. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -138,7 +139,7 @@ static int read_job(struct job *job)
         job->request = json_read_strict(body);
     if (job->request == NULL)
         return err_set(&job->msg, ERR_INVALID,
-                       "chorad: the request is no JSON object");
+                       "chorad: the request body must be a JSON object");
     job->asked = job->request;
     job->response = json_object_new_object();
     return 0;

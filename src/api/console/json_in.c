@@ -1,4 +1,4 @@
-/* What a request says: members of its JSON object. */
+/* Reads and validates the fields of a JSON request. */
 #include "internal.h"
 
 #include "chorad/base/base64.h"
@@ -8,7 +8,7 @@
 void ask_refuse(struct job *job, const char *name, const char *what)
 {
     if (job->err == 0)
-        job->err = err_set(&job->msg, ERR_INVALID, "chorad: \"%s\" is no %s",
+        job->err = err_set(&job->msg, ERR_INVALID, "chorad: \"%s\" must be %s",
                            name, what);
 }
 
@@ -21,7 +21,7 @@ static struct bytes read_base64(struct job *job, const char *name,
     if (base64_decode(&buf, BASE64_PADDED, text) == 0)
         out = bytes_of(arena_dup(&job->arena, buf.data, buf.len), buf.len);
     else
-        ask_refuse(job, name, "base64");
+        ask_refuse(job, name, "valid base64");
     buf_close(&buf);
     return out;
 }
@@ -35,7 +35,7 @@ static bool find_text(struct job *job, const char *name, struct bytes *out)
     if (!json_object_object_get_ex(job->asked, name, &text))
         return false;
     if (!json_object_is_type(text, json_type_string))
-        ask_refuse(job, name, "text");
+        ask_refuse(job, name, "a string");
     else
         /* The object stays as long as the job. */
         *out = bytes_of(json_object_get_string(text),
@@ -70,10 +70,10 @@ int64_t ask_number(struct job *job, const char *name, struct ask_limits limits)
         return limits.unset;
     value = json_object_get_int64(number);
     if (!json_object_is_type(number, json_type_int))
-        ask_refuse(job, name, "whole number");
+        ask_refuse(job, name, "an integer");
     else if ((value < limits.min || value > limits.max) && job->err == 0)
         job->err = err_set(&job->msg, ERR_INVALID,
-                           "chorad: \"%s\" has to be from %lld to %lld", name,
+                           "chorad: \"%s\" must be between %lld and %lld", name,
                            (long long)limits.min, (long long)limits.max);
     return value;
 }

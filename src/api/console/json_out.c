@@ -1,4 +1,4 @@
-/* What an answer says: members of JSON objects. */
+/* Adds fields to JSON responses. */
 #include "json_out.h"
 
 #include "chorad/base/base64.h"

@@ -1,5 +1,5 @@
-/* What an answer says: members of JSON objects, by json-c. Names are literals,
- * each given once. Pure. */
+/* Adds fields to JSON responses, using json-c. Field names must be string
+ * literals and unique within an object. Performs no I/O. */
 #ifndef CHORAD_CONSOLE_JSON_OUT_H
 #define CHORAD_CONSOLE_JSON_OUT_H
 

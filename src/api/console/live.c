@@ -1,5 +1,5 @@
-/* Streams of changes: who watches what, and how a shard and the pulse's thread
- * pass a stream's lines on. */
+/* Implements the `live` endpoint: tracks the open change streams and passes
+ * their output from the ticker thread to the shards. */
 #include "live.h"
 
 #include "internal.h"

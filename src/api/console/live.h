@@ -1,5 +1,5 @@
-/* Streams of changes to pages: lines of JSON, made by the pulse's thread and
- * sent by the shard of each. */
+/* Streams key changes to browsers as JSON lines. The ticker thread produces
+ * the lines, and each connection's shard sends them. */
 #ifndef CHORAD_CONSOLE_LIVE_H
 #define CHORAD_CONSOLE_LIVE_H
 

@@ -1,5 +1,5 @@
-/* The lines of a stream. A watch with few changes tells each; one with many,
- * their sum twice a second. */
+/* Formats the lines of a change stream. A quiet watch reports every change;
+ * a busy one reports a summary twice a second. */
 #include "live_stream.h"
 
 #include "chorad/base/clock.h"
@@ -255,7 +255,7 @@ static void ask_watches(struct job *job, struct live_stream *stream)
     size_t n = list != NULL ? json_object_array_length(list) : 0;
 
     if (n == 0 || n > WATCHES_MAX) {
-        ask_refuse(job, "watches", "list of 1 to 16");
+        ask_refuse(job, "watches", "an array of 1 to 16 objects");
         return;
     }
     for (size_t i = 0; i < n; i++) {
@@ -263,7 +263,7 @@ static void ask_watches(struct job *job, struct live_stream *stream)
         if (json_object_is_type(job->asked, json_type_object))
             ask_watch(job, stream);
         else
-            ask_refuse(job, "watches", "list of objects");
+            ask_refuse(job, "watches", "an array of objects");
     }
     job->asked = job->request;
 }

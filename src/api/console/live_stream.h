@@ -1,4 +1,5 @@
-/* One stream of `live`: what it watches, and the lines that tell of it. */
+/* Defines one stream of the `live` endpoint: its watches and its pending
+ * output. */
 #ifndef CHORAD_CONSOLE_LIVE_STREAM_H
 #define CHORAD_CONSOLE_LIVE_STREAM_H
 

@@ -1,7 +1,7 @@
-/* Logging in, as by the gateway, but for who has just failed to: passwords mustn't
- * be tried out by a page.
+/* Handles logins as the gateway does, but adds a delay after failures to
+ * slow down password guessing.
  *
- *     login_run: may they try now? -> login_reply: Auth.Authenticate -> answer */
+ *     login_run: check the delay -> login_reply: Auth.Authenticate -> response */
 #include "internal.h"
 
 #include "attempts.h"
@@ -143,8 +143,7 @@ static int login_run(struct job *job)
     wait_s = attempts_begin(attempts, job->peer, user, clock_mono_ns());
     if (wait_s > 0)
         return err_set(&job->msg, ERR_TOO_MANY_REQUESTS,
-                       "chorad: the last log-in has failed; the next try is in "
-                       "%u s",
+                       "chorad: a recent login failed; try again in %u s",
                        wait_s);
     login = mem_zalloc(sizeof(*login));
     login->attempts = attempts;

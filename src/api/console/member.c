@@ -1,5 +1,6 @@
-/* `member/defrag`, `member/lead`: what another member does for whoever uses this
- * one's console. Its answer is waited for on the loop, not by a thread. */
+/* Implements `member/defrag` and `member/lead`, which forward an admin
+ * request to another member. The response is awaited on the event loop, so
+ * no worker thread blocks. */
 #include "internal.h"
 
 #include "chorad/base/units.h"
@@ -60,7 +61,7 @@ static uint64_t ask_id(struct job *job)
                    (const char *)text.data);
     id = strtoull(digits, &end, 10);
     if (id == 0 || *end != '\0')
-        ask_refuse(job, "id", "member's id");
+        ask_refuse(job, "id", "a decimal member ID");
     return id;
 }
 

@@ -1,4 +1,5 @@
-/* Totals from the metrics, and what their differences mean. */
+/* Reads totals from the metrics and converts their differences to chart
+ * values. */
 #include "metric_totals.h"
 
 #include "chorad/base/usage.h"

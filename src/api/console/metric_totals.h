@@ -1,4 +1,4 @@
-/* The figures that the console remembers of a member, from its metrics. */
+/* Defines the metrics that the console samples for its charts. */
 #ifndef CHORAD_CONSOLE_FIGURES_H
 #define CHORAD_CONSOLE_FIGURES_H
 

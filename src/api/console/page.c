@@ -1,5 +1,5 @@
-/* The page's files. A path that is none of them is a state of the page, and
- * gets the page. */
+/* Serves the embedded web files. Any other path is a client-side route and
+ * gets index.html. */
 #include "internal.h"
 
 #include "files.h"

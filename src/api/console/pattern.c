@@ -1,4 +1,4 @@
-/* Patterns: memmem for plain text, PCRE2 for the rest. */
+/* Matches search patterns, using memmem for plain text and PCRE2 otherwise. */
 #include "pattern.h"
 
 #include "chorad/base/clock.h"
@@ -72,7 +72,7 @@ static int report_why(struct errmsg *msg, int code)
     char text[256] = "";
 
     (void)pcre2_get_error_message(code, (PCRE2_UCHAR *)text, sizeof(text));
-    return err_set(msg, ERR_INVALID, "chorad: the pattern can't be read: %s",
+    return err_set(msg, ERR_INVALID, "chorad: invalid search pattern: %s",
                    text);
 }
 
@@ -127,9 +127,10 @@ static int compile_pattern(struct pattern *pattern, struct bytes text,
     if (kind != PATTERN_TEXT)
         options |= PCRE2_AUTO_CALLOUT | PCRE2_NEVER_BACKSLASH_C;
     if (text.len > PATTERN_MAX)
-        return err_set(msg, ERR_INVALID,
-                       "chorad: the pattern is longer than %d bytes",
-                       PATTERN_MAX);
+        return err_set(
+            msg, ERR_INVALID,
+            "chorad: the search pattern exceeds the limit of %d bytes",
+            PATTERN_MAX);
     if (kind == PATTERN_TEXT && !any_case) {
         pattern->text = text;
         return 0;

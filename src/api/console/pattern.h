@@ -1,5 +1,5 @@
-/* What a search looks for in keys and values: a text, a glob or a regular
- * expression, with a bound on the steps that one look may take. Pure. */
+/* Matches keys and values against plain text, a glob or a regular
+ * expression, with a step limit for each match. Performs no I/O. */
 #ifndef CHORAD_CONSOLE_PATTERN_H
 #define CHORAD_CONSOLE_PATTERN_H
 

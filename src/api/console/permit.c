@@ -1,4 +1,5 @@
-/* `permit`: what a user may do, and by which role. */
+/* Implements the `permit` endpoint: lists a user's roles and permissions,
+ * and checks access to a key. */
 #include "internal.h"
 
 /* The loop has others to serve. */

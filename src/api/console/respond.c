@@ -1,5 +1,5 @@
-/* Answers: what all of them forbid a browser, errors as the gateway has them,
- * and JSON. */
+/* Sends HTTP responses: security headers, JSON bodies, and errors in the
+ * gateway's format. */
 #include "internal.h"
 
 #include <string.h>

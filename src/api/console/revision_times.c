@@ -1,4 +1,5 @@
-/* `times`: moments of revisions, and revisions of moments. */
+/* Implements the `times` endpoint, which converts between revisions and
+ * timestamps. */
 #include "internal.h"
 
 #include "times.h"
@@ -10,7 +11,7 @@ static struct json_object *ask_list(struct job *job, const char *name)
     struct json_object *list = json_member(job->request, name, json_type_array);
 
     if (list != NULL && json_object_array_length(list) > LIST_MAX)
-        ask_refuse(job, name, "list of at most 1000");
+        ask_refuse(job, name, "an array of at most 1000 numbers");
     return list;
 }
 

@@ -1,4 +1,5 @@
-/* Two rings of points, made of differences of totals. */
+/* Stores chart points, computed from differences of metric totals, in two
+ * ring buffers. */
 #include "samples.h"
 
 #include "chorad/base/check.h"

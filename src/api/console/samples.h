@@ -1,5 +1,5 @@
-/* The member's figures as they were: a point each second for the last 15
- * minutes, and one every ten for 6 hours. Memory of a fixed size. Any thread. */
+/* Keeps the member's recent metrics in fixed memory: one point per second
+ * for 15 minutes, and one per 10 seconds for 6 hours. Thread-safe. */
 #ifndef CHORAD_CONSOLE_SAMPLES_H
 #define CHORAD_CONSOLE_SAMPLES_H
 

@@ -1,5 +1,5 @@
-/* Keys and values that have something in them. A request looks for as long as it
- * may, and says where the next one goes on. */
+/* Implements the `search` endpoint. Each request scans keys and values until
+ * its time budget ends, and returns the position at which to continue. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -185,7 +185,7 @@ static int begin_search(struct job *job)
     search->key = ask_pattern(job, "key");
     search->value = ask_pattern(job, "value");
     if (search->key == NULL && search->value == NULL)
-        ask_refuse(job, "key\" or \"value", "pattern");
+        ask_refuse(job, "key\" or \"value", "a non-empty pattern");
     if (job->err < 0)
         return job->err;
     if (search->value == NULL)

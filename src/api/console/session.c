@@ -1,4 +1,5 @@
-/* `session`: where the page is, and who looks at it. */
+/* Implements the `session` endpoint, which describes this member and the
+ * logged-in user. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

@@ -1,5 +1,6 @@
-/* `space`: what fills the store. All keys below a prefix are counted, folder by
- * folder; how long they are is read of a part of them, spread over all. */
+/* Implements the `space` endpoint, which reports storage use by folder. It
+ * counts all keys under a prefix and estimates their size from an evenly
+ * spread sample. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

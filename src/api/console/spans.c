@@ -1,4 +1,4 @@
-/* Sets of key ranges. */
+/* Sorts, merges and intersects sets of key ranges. */
 #include "spans.h"
 
 #include <stdlib.h>

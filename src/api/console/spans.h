@@ -1,5 +1,5 @@
-/* Ranges of keys that a caller may see, sorted and joined, and what of another
- * range lies in them. Pure. */
+/* Holds the key ranges that a user may read, sorted and merged, and
+ * intersects them with another range. Performs no I/O. */
 #ifndef CHORAD_CONSOLE_SPANS_H
 #define CHORAD_CONSOLE_SPANS_H
 

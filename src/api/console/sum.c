@@ -1,4 +1,4 @@
-/* Sums of changes. */
+/* Summarizes a burst of key changes. */
 #include "sum.h"
 
 #include "chorad/base/crc32c.h"

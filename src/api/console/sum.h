@@ -1,4 +1,5 @@
-/* Many changes told as one: how many, and the last keys among them. Pure. */
+/* Summarizes a burst of changes as their number and the most recent keys.
+ * Performs no I/O. */
 #ifndef CHORAD_CONSOLE_SUM_H
 #define CHORAD_CONSOLE_SUM_H
 

@@ -1,6 +1,5 @@
-/* The thread for what happens by itself: once a second the store's revision and
- * the member's figures are noted, and ten times as often those who watch are
- * told. */
+/* Runs the console's periodic thread. It records the revision and the
+ * metrics once a second, and flushes the change streams every 100 ms. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -42,7 +41,7 @@ static void *run_ticker(void *arg)
     uint64_t start_ns = clock_boot_ns();
     uint64_t seconds = 0;
 
-    (void)pthread_setname_np(pthread_self(), "console-pulse");
+    (void)pthread_setname_np(pthread_self(), "console-ticker");
     pthread_mutex_lock(&console->lock);
     while (!console->ticker_done) {
         uint64_t elapsed_ms = (clock_boot_ns() - start_ns) / NS_PER_MS;

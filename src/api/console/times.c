@@ -1,4 +1,5 @@
-/* Seconds and revisions. */
+/* Records the store's revision once a second, and looks up revisions and
+ * times. */
 #include "times.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* When a revision was made: the store's revision at each second of the last 24
- * hours, since the member's start. Any thread. */
+/* Maps revisions to timestamps. It keeps the store's revision for each
+ * second since startup, for at most 24 hours. Thread-safe. */
 #ifndef CHORAD_CONSOLE_TIMES_H
 #define CHORAD_CONSOLE_TIMES_H
 

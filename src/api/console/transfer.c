@@ -1,5 +1,5 @@
-/* The keys below a prefix at one revision, as a file: a line of JSON each, and a
- * last one that says how many they are, so that a part doesn't pass for all. */
+/* Exports the keys under a prefix at one revision as JSON lines. The last
+ * line holds the key count, so that a truncated file is detected. */
 #include "internal.h"
 
 /* One turn reads as much; a value more may be behind it. */

@@ -1,5 +1,5 @@
-/* Folders and keys below a prefix: which there are by seeking behind each
- * folder, then the keys' sizes, then how many keys the folders have. */
+/* Implements the `tree` endpoint: lists the folders and keys under a prefix
+ * by seeking past each folder, then adds key sizes and folder counts. */
 #include "internal.h"
 
 #include <string.h>
@@ -206,7 +206,7 @@ static void ask_last(struct job *job, struct tree *tree)
     if (!ask_bool(job, "last"))
         return;
     if (before.len > 0 && !begins_with_bytes(before, tree->prefix))
-        ask_refuse(job, "before", "key or folder below the prefix");
+        ask_refuse(job, "before", "a key or folder under the prefix");
     if (before.len > 0)
         tree->span.end = before;
     tree->end = tree->span.end;
@@ -230,7 +230,7 @@ static int begin_tree(struct job *job)
     tree->left = COUNTED_MAX;
     tree->paged = after.len > 0;
     if (tree->paged && !begins_with_bytes(after, tree->prefix))
-        ask_refuse(job, "after", "key or folder below the prefix");
+        ask_refuse(job, "after", "a key or folder under the prefix");
     if (!tree->paged)
         ask_last(job, tree);
     if (job->err < 0)

@@ -1,5 +1,5 @@
-/* The store, as a caller may see it: the one place where the console reads
- * keys, so that none is shown to who may not read it. */
+/* Reads the store on behalf of a user. All console reads go through this
+ * file, which enforces read permissions. */
 #include "internal.h"
 
 #include <string.h>
