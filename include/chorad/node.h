@@ -89,6 +89,9 @@ void node_put_version(const struct node *node, struct buf *out);
 void node_status_poll(struct node *node, struct node_status_poll *poll);
 /* Appends what this one would answer: role, term, revision, sizes as JSON. */
 void node_put_status(const struct node *node, struct buf *out);
+/* When (monotonic ns) the connection to another member was lost, at the earliest
+ * this member's startup. 0 if it is connected. */
+uint64_t node_disconnected_since(const struct node *node, uint64_t id);
 
 /* ---- what another member is to do: the loop ---- */
 

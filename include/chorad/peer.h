@@ -144,6 +144,9 @@ void peers_remove(struct peers *peers, uint64_t id);
 /* Since when (monotonic ns) the member has been reachable without a break; 0:
  * it isn't. */
 uint64_t peers_active_since(const struct peers *peers, uint64_t id);
+/* When (monotonic ns) the connection to the member was lost, or when the member
+ * was added if it has never connected. 0 if it is connected or unknown. */
+uint64_t peers_inactive_since(const struct peers *peers, uint64_t id);
 
 /* ---- Raft ---------------------------------------------------------------- */
 

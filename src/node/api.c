@@ -87,6 +87,11 @@ void node_put_status(const struct node *node, struct buf *out)
     members_put_status(&node->members, out);
 }
 
+uint64_t node_disconnected_since(const struct node *node, uint64_t id)
+{
+    return peers_inactive_since(node->members.peers, id);
+}
+
 void node_send_admin_request(struct node *node,
                              struct node_admin_request *admin)
 {

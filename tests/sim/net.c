@@ -19,6 +19,7 @@
 struct known {
     uint64_t id;
     uint64_t active_since;
+    uint64_t last_active;
     bool remote; /* only from what it sent */
 };
 
@@ -554,6 +555,8 @@ static void look(void *arg)
             known->active_since = 0;
         else if (known->active_since == 0)
             known->active_since = sim.now_ns;
+        if (known->active_since != 0)
+            known->last_active = sim.now_ns;
     }
     if (!peers->closed)
         sim_at(50 * SIM_MS, peers->life, look, peers);
@@ -565,6 +568,14 @@ uint64_t peers_active_since(const struct peers *peers, uint64_t id)
         find_known((struct peers *)(uintptr_t)peers, id);
 
     return known != NULL ? known->active_since : 0;
+}
+
+uint64_t peers_inactive_since(const struct peers *peers, uint64_t id)
+{
+    const struct known *known =
+        find_known((struct peers *)(uintptr_t)peers, id);
+
+    return known != NULL && known->active_since == 0 ? known->last_active : 0;
 }
 
 /* ---- requests ----------------------------------------------------------- */

@@ -14,6 +14,7 @@
 struct member_status {
     bool reachable;
     uint64_t after_ns;
+    uint64_t lost_ms;    /* Unix time of the disconnection; 0 if connected */
     struct bytes status; /* of chorad's; empty: none */
     struct bytes version;
 };
@@ -75,6 +76,15 @@ static void inspect_self(struct job *job, struct census *census)
     buf_close(&status);
 }
 
+static uint64_t disconnected_at_ms(const struct node *node, uint64_t id)
+{
+    uint64_t since_ns = node_disconnected_since(node, id);
+
+    if (since_ns == 0)
+        return 0;
+    return (clock_wall_ns() - (clock_mono_ns() - since_ns)) / NS_PER_MS;
+}
+
 static void inspect_members(struct job *job)
 {
     struct node *node = job->console->config.node;
@@ -86,8 +96,11 @@ static void inspect_members(struct job *job)
         arena_zalloc(&job->arena, census->n * sizeof(*census->members));
     census->member_status =
         arena_zalloc(&job->arena, census->n * sizeof(*census->member_status));
-    for (size_t i = 0; i < census->n; i++)
+    for (size_t i = 0; i < census->n; i++) {
         census->members[i] = cluster_member_copy(&members[i]);
+        census->member_status[i].lost_ms =
+            disconnected_at_ms(node, members[i].id);
+    }
     census->n_alarms =
         alarms_list(node_alarms(node), ALARM_NONE, census->alarms, ALARMS_MAX);
     if (census->n_alarms > ALARMS_MAX)
@@ -136,7 +149,7 @@ static void json_out_console_urls(struct json_object *row,
 /* Another member's words: what isn't known or of another type is left out. */
 static void json_out_status(struct json_object *row, struct bytes json)
 {
-    static const char *const texts[] = {"server", "version", "role"};
+    static const char *const texts[] = {"server", "version", "chorad", "role"};
     static const char *const numbers[] = {"term",  "index",   "applied",
                                           "rev",   "db_size", "db_in_use",
                                           "quota", "started"};
@@ -205,6 +218,8 @@ static void json_out_member(struct json_object *row,
     json_out_urls(row, "client_urls", member->client_urls);
     json_out_alarms(row, census, member->id);
     json_out_true(row, "reachable", member_status->reachable);
+    if (!member_status->reachable && member_status->lost_ms != 0)
+        json_out_int(row, "unreachable_since", (int64_t)member_status->lost_ms);
     if (member_status->reachable && member->id != self)
         json_out_int(row, "rtt_us", (int64_t)(member_status->after_ns / 1000));
     if (member_status->status.len > 0)

@@ -157,7 +157,8 @@ struct peer {
     bool gone;
     bool unreachable; /* to be reported */
     uint64_t active_since_ns;
-    size_t requests; /* its requests that are under way */
+    uint64_t inactive_since_ns; /* valid while active_since_ns is 0 */
+    size_t requests;            /* its requests that are under way */
     struct peer_urls urls;
     struct pool pool;
     struct stream_reader readers[2]; /* by enum frame_kind */

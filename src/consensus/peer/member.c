@@ -23,6 +23,7 @@ static struct peer *new_peer(struct peers *peers, uint64_t id, bool remote)
     peer->peers = peers;
     peer->id = id;
     peer->remote = remote;
+    peer->inactive_since_ns = clock_mono_ns();
     metrics_of_peer(&peer->metrics, peers->self.member_id,
                     remote ? RAFT_NONE : id);
     /* A remote is answered by posts alone: only members get streams. */

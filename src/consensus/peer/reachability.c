@@ -40,6 +40,7 @@ void peer_inactive(struct peer *peer, const char *action, const char *channel,
     if (peer->active_since_ns == 0)
         return;
     peer->active_since_ns = 0;
+    peer->inactive_since_ns = clock_mono_ns();
     metric_add(peer->metrics.active, -1);
     metric_inc(peer->metrics.disconnected);
     (void)snprintf(text, sizeof(text), "failed to %s %llx on %s (%s)", action,
@@ -61,6 +62,15 @@ uint64_t peers_active_since(const struct peers *peers, uint64_t id)
     const struct peer *peer = peers_find_member(peers, id);
 
     return peer != NULL ? peer->active_since_ns : 0;
+}
+
+uint64_t peers_inactive_since(const struct peers *peers, uint64_t id)
+{
+    const struct peer *peer = peers_find_member(peers, id);
+
+    if (peer == NULL || peer->active_since_ns != 0)
+        return 0;
+    return peer->inactive_since_ns;
 }
 
 /* What is queued before the loop's own preparations are through goes out with

@@ -125,7 +125,8 @@ void members_put_status(const struct members *members, struct buf *out)
     struct store_size size = store_size(domain->store);
 
     buf_printf(out,
-               "{\"server\":\"chorad\",\"version\":\"%s\",\"role\":\"%s\","
+               "{\"server\":\"chorad\",\"version\":\"%s\","
+               "\"chorad\":\"" CHORAD_VERSION "\",\"role\":\"%s\","
                "\"term\":%" PRIu64 ",\"index\":%" PRIu64 ",\"applied\":%" PRIu64
                ",\"rev\":%" PRId64 ",\"db_size\":%" PRIu64
                ",\"db_in_use\":%" PRIu64 ",\"quota\":%" PRIu64
