@@ -5,6 +5,7 @@
 #define CHORAD_NODE_REQUEST_H
 
 #include "chorad/base/mem.h"
+#include "chorad/base/map.h"
 #include "chorad/base/queue.h"
 #include "chorad/request.h"
 #include <stdbool.h>
@@ -38,7 +39,7 @@ struct node_request {
     uint64_t only_term; /* 0, or: dropped unless this member leads in that
                            term */
     uint64_t term;      /* in which it was proposed */
-    struct node_request *hash_next;
+    struct map_node in_map;
     struct node_request *next;
     struct node_request **prev;
     struct shared *entry;

@@ -4,7 +4,7 @@
 
 #include "chorad/base/duration.h"
 #include "chorad/base/mem.h"
-#include "chorad/base/utf8.h"
+#include "chorad/base/json_string.h"
 #include "float_text.h"
 
 #include <inttypes.h>
@@ -59,64 +59,13 @@ static void put_chars(struct log_text *text, const char *s)
 
 /* ---- JSON ------------------------------------------------------------ */
 
-static void put_escape(struct log_text *out, uint8_t c)
-{
-    char text[8];
-
-    switch (c) {
-    case '"':
-        put_chars(out, "\\\"");
-        break;
-    case '\\':
-        put_chars(out, "\\\\");
-        break;
-    case '\n':
-        put_chars(out, "\\n");
-        break;
-    case '\r':
-        put_chars(out, "\\r");
-        break;
-    case '\t':
-        put_chars(out, "\\t");
-        break;
-    default:
-        (void)snprintf(text, sizeof(text), "\\u%04x", c);
-        put_chars(out, text);
-        break;
-    }
-}
-
 static void put_string(struct log_text *out, const char *s, size_t len)
 {
-    const uint8_t *p = (const uint8_t *)s;
-    size_t done = 0;
-    size_t i = 0;
+    struct buf json = {0};
 
-    if (len == 0) {
-        put_chars(out, "\"\"");
-        return;
-    }
-    put_chars(out, "\"");
-    /* What needs no escape is copied in stretches, not byte by byte. */
-    while (i < len) {
-        size_t good = 0;
-
-        if (p[i] >= 0x20 && p[i] != '"' && p[i] != '\\')
-            good = utf8_length(p + i, len - i);
-        if (good > 0) {
-            i += good;
-            continue;
-        }
-        put_raw(out, s + done, i - done);
-        if (p[i] >= 0x80)
-            /* One for each bad byte, so that the line stays valid JSON. */
-            put_chars(out, "\\ufffd");
-        else
-            put_escape(out, p[i]);
-        done = ++i;
-    }
-    put_raw(out, s + done, len - done);
-    put_chars(out, "\"");
+    (void)json_append_string(&json, bytes_of(s, len), JSON_LOG);
+    put_raw(out, (const char *)json.data, json.len);
+    buf_close(&json);
 }
 
 static void put_cstring(struct log_text *out, const char *s)

@@ -82,8 +82,7 @@ struct wake {
 
 /* pending.c: requests by id, and in the order of their timeouts. */
 struct waiting {
-    struct node_request **buckets;
-    size_t n_buckets;    /* a power of two */
+    struct map by_id;
     atomic_size_t count; /* the metrics read it */
     struct node_request *first;
     struct node_request **last;

@@ -8,6 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 #include <stdint.h>
+#include <string.h>
 
 /* Borrowed bytes; who owns them stands where the struct is passed. */
 struct bytes {
@@ -18,6 +19,11 @@ struct bytes {
 static inline struct bytes bytes_of(const void *data, size_t len)
 {
     return (struct bytes){data, len};
+}
+
+static inline struct bytes bytes_of_string(const char *text)
+{
+    return bytes_of(text, strlen(text));
 }
 
 /* memcmp order, the shorter one first where one is the other's prefix. */

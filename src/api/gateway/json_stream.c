@@ -1,6 +1,8 @@
 /* From values to messages, from messages to items. */
 #include "json_stream.h"
 
+#include "chorad/base/json_string.h"
+
 #include <string.h>
 
 /* More memory than that isn't kept for the next value. */
@@ -92,7 +94,7 @@ static void on_stream_message(void *user, struct bytes message)
     } else {
         if (wrapped) {
             buf_append(&json, "}", 1);
-            status_escape_html(&json, 0);
+            json_escape_html(&json, 0);
         }
         stream->output->item(stream, 0, bytes_of(json.data, json.len));
     }

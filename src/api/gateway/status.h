@@ -11,9 +11,4 @@ int status_print(struct buf *json, int grpc_code, struct bytes text);
 /* The same as an item of a stream, without its newline: {"error":...}. */
 void status_print_item(struct buf *json, int grpc_code, struct bytes text);
 
-/* Items of a stream are printed by Go's encoding/json, which writes <, >, &, and
- * the line separators U+2028 and U+2029 so that HTML may hold them. Does that to
- * all of `json` from `from` on. */
-void status_escape_html(struct buf *json, size_t from);
-
 #endif

@@ -1,5 +1,7 @@
 /* /version and /debug/vars. */
 #include "internal.h"
+
+#include "chorad/base/json_string.h"
 #include "process.h"
 
 #include <inttypes.h>
@@ -24,21 +26,6 @@ void info_version(struct http_exchange *x)
     route_job_start(job, x);
 }
 
-/* Arguments may hold anything but a zero byte. */
-static void put_json_string(struct buf *out, const char *text)
-{
-    buf_append(out, "\"", 1);
-    for (; *text != '\0'; text++) {
-        if ((unsigned char)*text < 0x20)
-            buf_printf(out, "\\u%04x", (unsigned)*text);
-        else if (*text == '"' || *text == '\\')
-            buf_printf(out, "\\%c", *text);
-        else
-            buf_append(out, text, 1);
-    }
-    buf_append(out, "\"", 1);
-}
-
 static void put_command_line(struct buf *out)
 {
     struct buf args = {0};
@@ -52,7 +39,7 @@ static void put_command_line(struct buf *out)
         const char *arg = (const char *)args.data + at;
 
         buf_printf(out, "%s", separator);
-        put_json_string(out, arg);
+        json_append_string(out, bytes_of_string(arg), JSON_LOG);
         separator = ",";
         at += strlen(arg) + 1;
     }

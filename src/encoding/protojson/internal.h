@@ -6,9 +6,6 @@
 
 /* ---- texts and numbers ---------------------------------------------- */
 
-/* The first byte that isn't ASCII that stands for itself in a text of JSON. */
-const uint8_t *skip_plain(const uint8_t *at, const uint8_t *end);
-
 /* At most so many bytes. */
 #define DECIMAL_MAX 20
 

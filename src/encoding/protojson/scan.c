@@ -2,6 +2,8 @@
  * encoding/json. */
 #include "internal.h"
 
+#include "chorad/base/json_string.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -314,7 +316,7 @@ enum protojson_found protojson_scan(struct protojson_scan *scan,
 
     while (step == STEP_ON) {
         if (scan->state == TEXT)
-            at = skip_plain(at, end);
+            at = json_skip_plain(at, end);
         if (at == end)
             break;
         step = scan_step(scan, msg, *at);

@@ -1,6 +1,7 @@
 /* Tokens of JSON: texts with their escapes, numbers, words. */
 #include "internal.h"
 
+#include "chorad/base/json_string.h"
 #include "chorad/base/quote.h"
 #include "chorad/base/utf8.h"
 
@@ -169,7 +170,7 @@ int reader_text(struct reader *r, struct token *token)
         return ERR_INVALID;
     r->text.len = 0;
     for (;;) {
-        at = skip_plain(at, r->end);
+        at = json_skip_plain(at, r->end);
         if (at == r->end || *at < ' ')
             return ERR_INVALID;
         if (*at == '"')

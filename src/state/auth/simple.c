@@ -1,22 +1,21 @@
-/* Simple tokens: a hash table by text, and a row in which each is looked at
- * once its time may be over.
+/* Keeps simple tokens in a hash table by their text, and in a list ordered by the
+ * time at which each is next checked for expiry.
  *
- * Readers make a token's time begin again by one store; they share the lock.
- * Where a token lies in the row says only when to look at it next. */
+ * A lookup renews a token with one atomic store under the shared lock, and does not
+ * move it in the list. */
 #include "tokens.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/map.h"
+#include "chorad/base/queue.h"
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define BUCKETS_MIN 64
-
 struct token {
-    struct token *hash_next;
+    struct map_node in_map;
     struct token *next; /* of the row */
     struct token *prev;
-    uint32_t hash;
     _Atomic uint64_t expiry_ns;
     uint64_t check_ns;
     size_t text_len;
@@ -27,9 +26,7 @@ struct token {
 struct simple_tokens {
     pthread_rwlock_t lock;
     uint64_t ttl_ns;
-    struct token **buckets;
-    size_t n_buckets; /* a power of two */
-    size_t count;
+    struct map by_text;
     struct token *first;
     struct token *last;
 };
@@ -49,25 +46,12 @@ static bool same_token_bytes(struct bytes a, struct bytes b)
     return bytes_cmp(a, b) == 0;
 }
 
-/* FNV-1a. The texts in the table are of the members' own making, so that nobody
- * can choose them to collide. */
-static uint32_t hash_of_text(struct bytes text)
-{
-    uint32_t hash = 2166136261;
-
-    for (size_t i = 0; i < text.len; i++)
-        hash = (hash ^ text.data[i]) * 16777619;
-    return hash;
-}
-
 struct simple_tokens *simple_tokens_new(uint64_t ttl_ns)
 {
     struct simple_tokens *tokens = mem_zalloc(sizeof(*tokens));
 
     CHECK(pthread_rwlock_init(&tokens->lock, NULL) == 0);
     tokens->ttl_ns = ttl_ns;
-    tokens->n_buckets = BUCKETS_MIN;
-    tokens->buckets = mem_zalloc(BUCKETS_MIN * sizeof(struct token *));
     return tokens;
 }
 
@@ -77,21 +61,23 @@ void simple_tokens_free(struct simple_tokens *tokens)
         return;
     simple_tokens_forget_all(tokens);
     pthread_rwlock_destroy(&tokens->lock);
-    free(tokens->buckets);
     free(tokens);
 }
 
 /* ---- the table and the row: with the lock held for writing ---- */
 
-static struct token **token_place(const struct simple_tokens *tokens,
-                                  struct bytes text, uint32_t hash)
+/* Members generate the texts, so clients cannot make their hashes collide. */
+static struct token *find_token(const struct simple_tokens *tokens,
+                                struct bytes text)
 {
-    struct token **at = &tokens->buckets[hash & (tokens->n_buckets - 1)];
+    for (struct map_node *node = map_find(&tokens->by_text, map_hash(0, text));
+         node != NULL; node = map_next(node)) {
+        struct token *token = container_of(node, struct token, in_map);
 
-    while (*at != NULL &&
-           ((*at)->hash != hash || !same_token_bytes(text_of_token(*at), text)))
-        at = &(*at)->hash_next;
-    return at;
+        if (same_token_bytes(text_of_token(token), text))
+            return token;
+    }
+    return NULL;
 }
 
 static void append_token(struct simple_tokens *tokens, struct token *token)
@@ -119,33 +105,15 @@ static void take_out_token(struct simple_tokens *tokens, struct token *token)
 
 static void drop_token(struct simple_tokens *tokens, struct token *token)
 {
-    *token_place(tokens, text_of_token(token), token->hash) = token->hash_next;
+    map_remove(&tokens->by_text, &token->in_map);
     take_out_token(tokens, token);
-    tokens->count--;
     free(token);
-}
-
-/* The row has them all: the old table isn't needed for it. */
-static void grow_tokens(struct simple_tokens *tokens)
-{
-    size_t n = tokens->n_buckets * 2;
-
-    free(tokens->buckets);
-    tokens->buckets = mem_zalloc(n * sizeof(struct token *));
-    tokens->n_buckets = n;
-    for (struct token *t = tokens->first; t != NULL; t = t->next) {
-        struct token **at = &tokens->buckets[t->hash & (n - 1)];
-
-        t->hash_next = *at;
-        *at = t;
-    }
 }
 
 static struct token *new_token(struct bytes text, struct bytes user)
 {
     struct token *token = mem_alloc(sizeof(*token) + text.len + user.len);
 
-    token->hash = hash_of_text(text);
     token->text_len = text.len;
     token->user_len = user.len;
     memcpy(token->bytes, text.data, text.len);
@@ -170,22 +138,17 @@ void simple_tokens_give(struct simple_tokens *tokens, struct bytes text,
                         struct bytes user, uint64_t now_ns)
 {
     struct token *token = new_token(text, user);
-    struct token **at;
+    struct token *old;
 
     token->check_ns = now_ns + tokens->ttl_ns;
     atomic_store(&token->expiry_ns, token->check_ns);
     lock_tokens(tokens);
     /* The index in it makes a text unique. */
-    at = token_place(tokens, text, token->hash);
-    if (*at != NULL)
-        drop_token(tokens, *at);
-    if (tokens->count >= tokens->n_buckets)
-        grow_tokens(tokens);
-    at = token_place(tokens, text, token->hash);
-    token->hash_next = NULL;
-    *at = token;
+    old = find_token(tokens, text);
+    if (old != NULL)
+        drop_token(tokens, old);
+    map_add(&tokens->by_text, &token->in_map, map_hash(0, text));
     append_token(tokens, token);
-    tokens->count++;
     unlock_tokens(tokens);
 }
 
@@ -213,8 +176,7 @@ void simple_tokens_forget_all(struct simple_tokens *tokens)
         free(t);
     }
     tokens->first = tokens->last = NULL;
-    tokens->count = 0;
-    memset(tokens->buckets, 0, tokens->n_buckets * sizeof(struct token *));
+    map_close(&tokens->by_text);
     unlock_tokens(tokens);
 }
 
@@ -246,7 +208,7 @@ size_t simple_tokens_count(struct simple_tokens *tokens)
     size_t n;
 
     CHECK(pthread_rwlock_rdlock(&tokens->lock) == 0);
-    n = tokens->count;
+    n = tokens->by_text.n;
     unlock_tokens(tokens);
     return n;
 }
@@ -260,7 +222,7 @@ bool simple_tokens_find(struct simple_tokens *tokens, struct bytes text,
     bool found = false;
 
     CHECK(pthread_rwlock_rdlock(&tokens->lock) == 0);
-    token = *token_place(tokens, text, hash_of_text(text));
+    token = find_token(tokens, text);
     /* Asked here as well: the row is gone through only every so often. */
     if (token != NULL && atomic_load(&token->expiry_ns) > now_ns) {
         struct bytes user = user_of(token);

@@ -1,6 +1,7 @@
 /* A member by itself: its id, and its JSON in both directions. */
 #include "member.h"
 
+#include "chorad/base/json_string.h"
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/json.h"
@@ -123,7 +124,7 @@ static void append_strings(struct buf *out, char *const *list)
     for (size_t i = 0; list != NULL && list[i] != NULL; i++) {
         if (i > 0)
             buf_printf(out, ",");
-        json_append_string(out, list[i]);
+        json_append_string(out, bytes_of_string(list[i]), JSON_HTML_SAFE);
     }
     buf_printf(out, "]");
 }
@@ -142,7 +143,7 @@ static void append_fields(struct buf *out, const struct cluster_member *member,
 {
     if (member->name != NULL && member->name[0]) {
         buf_printf(out, "%s\"name\":", before);
-        json_append_string(out, member->name);
+        json_append_string(out, bytes_of_string(member->name), JSON_HTML_SAFE);
         before = ",";
     }
     if (member->client_urls != NULL && member->client_urls[0] != NULL) {

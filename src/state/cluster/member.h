@@ -7,8 +7,6 @@
 char **strings_copy(char *const *list);
 void strings_free(char **list);
 
-/* Appends the text as a JSON string, quotes included. */
-void json_append_string(struct buf *out, const char *text);
 /* {"name":...,"clientURLs":[...]}, without what is empty; and with peerURLs
  * and isLearner: the two halves of a member. */
 void json_append_attributes(struct buf *out,

@@ -11,6 +11,8 @@
  * which nobody can ask for, is left out. */
 #include "internal.h"
 
+#include "chorad/base/json_string.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -46,7 +48,7 @@ static void end_dir(struct writer *w)
 static void put_leaf(struct writer *w, const char *path, const char *value)
 {
     begin_node(w, path, ++w->index);
-    json_append_string(&w->out, value);
+    json_append_string(&w->out, bytes_of_string(value), JSON_HTML_SAFE);
     buf_printf(&w->out, ",\"Children\":null}");
 }
 

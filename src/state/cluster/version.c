@@ -1,6 +1,7 @@
 /* The versions of the cluster and of its storage. */
 #include "internal.h"
 
+#include "chorad/base/json_string.h"
 #include "chorad/base/log.h"
 #include <stdlib.h>
 #include <string.h>
@@ -25,7 +26,7 @@ void cluster_set_downgrade(struct cluster *cluster, const char *target)
     struct buf json = {0};
 
     buf_printf(&json, "{\"target-version\":");
-    json_append_string(&json, target != NULL ? target : "");
+    json_append_string(&json, bytes_of_string(target != NULL ? target : ""), JSON_HTML_SAFE);
     buf_printf(&json, ",\"enabled\":%s}", target != NULL ? "true" : "false");
     store_put(cluster->store, STORE_CLUSTER, text_bytes("downgrade"),
               bytes_of(json.data, json.len));

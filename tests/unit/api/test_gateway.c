@@ -3,6 +3,7 @@
 #include "api/gateway/paths.h"
 #include "api/gateway/status.h"
 
+#include "chorad/base/json_string.h"
 #include "chorad/base/err.h"
 #include "chorad/grpc.h"
 #include "chorad/json.h"
@@ -99,11 +100,11 @@ static void test_html(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(pairs) / sizeof(pairs[0]); i++) {
         buf_append(&json, pairs[i][0], strlen(pairs[i][0]));
-        status_escape_html(&json, 0);
+        json_escape_html(&json, 0);
         assert_text(&json, pairs[i][1]);
     }
     buf_append(&json, "<<", 2);
-    status_escape_html(&json, 1);
+    json_escape_html(&json, 1);
     assert_text(&json, "<\\u003c");
     buf_close(&json);
 }
