@@ -1,0 +1,160 @@
+package api
+
+import (
+	"errors"
+	"flag"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"chorad.tests/api/harness"
+)
+
+var writeReleaseFlag = flag.String("write-release", "",
+	"commit whose fixture TestReleasedData writes, see testdata/releases/make")
+
+// releases are the released commits, oldest first.
+var releases = []struct {
+	commit     string
+	checkpoint bool // it writes index checkpoints
+}{{"79bf2fb", false}, {"36d8719", true}}
+
+func fixturePath(commit string) string {
+	return filepath.Join("testdata", "releases", commit+".tar.gz")
+}
+
+// releasedBinary builds a released commit into the tools folder, unless it is there.
+func releasedBinary(t *testing.T, commit string) string {
+	t.Helper()
+	tools := filepath.Dir(harness.Tool(t, "etcd"))
+	built := harness.Command(t, 15*time.Minute, "", nil,
+		filepath.Join(harness.Root(), "tests", "tools", "build-release"), commit, tools)
+	if built.Code == 3 {
+		t.Skip(strings.TrimSpace(built.Stdout))
+	}
+	if built.Code != 0 {
+		t.Fatalf("exit code %d: %s%s", built.Code, built.Stdout, built.Stderr)
+	}
+	return harness.Tool(t, "chorad-"+commit)
+}
+
+// TestReleasedData opens data directories and snapshot files that released versions
+// wrote, and compares their whole content with what etcd holds after the same requests.
+func TestReleasedData(t *testing.T) {
+	if *writeReleaseFlag != "" {
+		writeFixture(t, *writeReleaseFlag)
+		return
+	}
+	t.Parallel()
+	for _, release := range releases {
+		dir := harness.TempDir(t)
+		mustRun(t, "tar", "--no-same-owner", "-xzf", fixturePath(release.commit), "-C", dir)
+		text, err := os.ReadFile(filepath.Join(dir, "expected.txt"))
+		mustCall(t)(text, err)
+		expected := strings.Split(string(text), "\n")
+
+		for _, state := range []string{"stopped", "killed"} {
+			t.Run(release.commit+" "+state, func(t *testing.T) {
+				data := filepath.Join(dir, state)
+				mustTool(t, "check", "--data-dir", data)
+				s := harness.Start(t, harness.Options{DataDir: data})
+				used := strings.Contains(s.Log(), `"checkpoint-revision"`)
+				if used != release.checkpoint {
+					t.Errorf("index checkpoint used: %v, want %v", used, release.checkpoint)
+				}
+				checkReleasedMember(t, s, expected)
+			})
+		}
+		t.Run(release.commit+" snapshot", func(t *testing.T) {
+			s := harness.New(t, harness.Options{})
+			mustTool(t, "snapshot", "restore", filepath.Join(dir, "snapshot.db"),
+				"--data-dir", s.DataDir, "--name", s.Name, "--initial-cluster", s.Cluster,
+				"--initial-advertise-peer-urls", s.PeerURL)
+			s.Restart(t)
+			checkReleasedMember(t, s, expected)
+		})
+	}
+}
+
+// checkReleasedMember checks the stored content, and that the member can build on it.
+func checkReleasedMember(t *testing.T, s *harness.Server, expected []string) {
+	must := mustCall(t)
+	sameContent(t, expected, fixtureContent(t, s))
+
+	reader := dialAs(t, s.Endpoint, "reader", fixtureUserPassword)
+	must(reader.Get(timeout(t), "app/00"))
+	_, err := reader.Get(timeout(t), "app/00", clientv3.WithRev(fixtureCompaction-1))
+	if !errors.Is(err, rpctypes.ErrCompacted) {
+		t.Errorf("read below the compacted revision: %v", err)
+	}
+	_, err = reader.Put(timeout(t), "app/00", "denied")
+	if !errors.Is(err, rpctypes.ErrPermissionDenied) {
+		t.Errorf("put without permission: %v", err)
+	}
+	must(reader.Put(timeout(t), "inbox", "written by the new version"))
+	reader.Close()
+
+	root := dialAs(t, s.Endpoint, "root", fixtureRootPassword)
+	must(root.Defragment(timeout(t), s.Endpoint))
+	root.Close()
+	before := fixtureContent(t, s)
+	must(s.Stop(syscall.SIGTERM, harness.Patience()))
+	s.Restart(t)
+	sameContent(t, before, fixtureContent(t, s))
+}
+
+// TestReleasedCluster runs members of the newest release together with this build.
+func TestReleasedCluster(t *testing.T) {
+	old := releasedBinary(t, releases[len(releases)-1].commit)
+	t.Parallel()
+
+	t.Run("rolling upgrade", func(t *testing.T) {
+		cluster := harness.StartCluster(t, harness.Options{}, old, old, old)
+		leader(t, cluster)
+		book, load := startLoad(t, cluster)
+		awaitWrites := func() {
+			t.Helper()
+			target := book.Acknowledged() + 100
+			if !harness.Eventually(harness.Patience(), func() bool {
+				return book.Acknowledged() >= target
+			}) {
+				t.Fatal("writes have stopped")
+			}
+			sameHashesNow(t, cluster)
+		}
+		awaitWrites()
+		for _, s := range slices.Clone(cluster.Members) {
+			mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
+			s.SetBinary(harness.Chorad(t))
+			s.Restart(t)
+			// Both versions lead both mixtures, and a leader is upgraded too.
+			for _, leads := range []*harness.Server{s, cluster.Members[2]} {
+				lead(t, cluster, leads)
+				awaitWrites()
+			}
+		}
+		endLoad(t, cluster, book, load)
+	})
+
+	for name, binaries := range map[string][]string{
+		"snapshot from old to new": {old, "", old},
+		"snapshot from new to old": {"", old, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cluster := harness.StartCluster(t, shortLog, binaries...)
+			lead(t, cluster, cluster.Members[0])
+			receiver := cluster.Members[1]
+			sentSnapshot(t, cluster, cluster.Members[0], receiver)
+			receiver.Kill()
+			receiver.Restart(t)
+			sameHashes(t, cluster)
+		})
+	}
+}
