@@ -6,9 +6,9 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/cpu.h"
 
 #include <stdlib.h>
-#include <unistd.h>
 
 #define THREADS_MAX 8
 /* With RSA keys of 2,048 bits a core gets through these in the time that a
@@ -42,7 +42,7 @@ struct handshake_pool *handshake_pool_new(void)
     CHECK(pthread_mutex_init(&h->lock, NULL) == 0);
     CHECK(pthread_cond_init(&h->changed, NULL) == 0);
     h->last = &h->first;
-    h->threads_max = threads_for(sysconf(_SC_NPROCESSORS_ONLN));
+    h->threads_max = threads_for(cpu_count());
     return h;
 }
 

@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/cpu.h"
 #include "chorad/base/metrics.h"
 
 #include <signal.h>
@@ -14,11 +15,9 @@
 /* The number of cores. */
 static unsigned default_shards(void)
 {
-    long n = sysconf(_SC_NPROCESSORS_ONLN);
+    unsigned n = cpu_count();
 
-    if (n < 1)
-        return 1;
-    return n > SHARDS_MAX ? SHARDS_MAX : (unsigned)n;
+    return n > SHARDS_MAX ? SHARDS_MAX : n;
 }
 
 static void *run_shard(void *arg)

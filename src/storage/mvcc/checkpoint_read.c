@@ -3,6 +3,7 @@
 
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
+#include "chorad/base/cpu.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -252,17 +253,17 @@ static int read_parts(struct part *all, struct part *parts, unsigned n)
     return err;
 }
 
-static unsigned processors(void)
+static unsigned part_count(void)
 {
-    long n = sysconf(_SC_NPROCESSORS_ONLN);
+    unsigned n = cpu_count();
 
-    return n < 1 ? 1 : n > PARTS_MAX ? PARTS_MAX : (unsigned)n;
+    return n > PARTS_MAX ? PARTS_MAX : n;
 }
 
 /* Goes from head to head, cuts on the way, and leaves the last block. */
 static int cut_parts(struct part *all, struct part *parts, unsigned *n)
 {
-    uint64_t size = (all->until - all->at) / processors();
+    uint64_t size = (all->until - all->at) / part_count();
     struct part walk = *all;
     int err = 0;
 

@@ -2,11 +2,11 @@
 #include "password_pool.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/cpu.h"
 #include "chorad/base/err.h"
 
 #include <pthread.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define THREADS_MAX 8
 #define WAITING_MAX 1024
@@ -66,7 +66,7 @@ struct password_pool *password_pool_new(void)
 
     CHECK(pthread_mutex_init(&pool->lock, NULL) == 0);
     pool->refs = 1;
-    pool->threads_max = password_pool_threads(sysconf(_SC_NPROCESSORS_ONLN));
+    pool->threads_max = password_pool_threads(cpu_count());
     pool->waiting.last = &pool->waiting.first;
     pool->running.last = &pool->running.first;
     return pool;
