@@ -3,12 +3,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/statvfs.h>
 #include <time.h>
 #include <unistd.h>
 
@@ -229,25 +229,6 @@ int file_make_dirs(const char *path, struct errmsg *msg)
     return err;
 }
 
-static int remove_one(const char *path, const struct stat *st, int type,
-                      struct FTW *ftw)
-{
-    (void)st;
-    (void)ftw;
-    /* A directory that can't be read may still be removed, if it is empty. */
-    if (type == FTW_DP || type == FTW_DNR)
-        return rmdir(path);
-    return unlink(path);
-}
-
-int file_remove_tree(const char *path, struct errmsg *msg)
-{
-    if (nftw(path, remove_one, 16, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
-        errno == ENOENT)
-        return 0;
-    return err_errno(msg, errno, "remove %s", path);
-}
-
 /* Where the file system tells the disk of blocks that are free (`discard`), a sync
  * waits for that: 0.3 ms a megabyte, measured on ext4. */
 #define TRUNCATE_STEP_BYTES ((off_t)1 << 20)
@@ -295,4 +276,14 @@ bool file_exists(const char *path)
     struct stat st;
 
     return lstat(path, &st) == 0;
+}
+
+uint64_t file_free_bytes(int fd)
+{
+    struct statvfs fs;
+
+    if (fstatvfs(fd, &fs) != 0 || fs.f_blocks == 0 || fs.f_frsize == 0 ||
+        fs.f_bavail > UINT64_MAX / fs.f_frsize)
+        return UINT64_MAX;
+    return (uint64_t)fs.f_bavail * fs.f_frsize;
 }

@@ -11,7 +11,7 @@ set(sim_wraps
   pthread_cond_timedwait pthread_cond_signal nanosleep syscall
   open openat close read write pread pwrite fsync fdatasync ftruncate
   fallocate posix_fadvise lseek fcntl flock fstat stat lstat access mkdir rename
-  renameat unlink unlinkat rmdir opendir readdir closedir dirfd nftw
+  renameat unlink unlinkat rmdir opendir readdir closedir dirfd
   eventfd pipe2
   wal_append wal_create wal_open raft_new
   # the plants

@@ -494,26 +494,3 @@ int __wrap_dirfd(DIR *dir)
 {
     return ((struct listing *)dir)->fd;
 }
-
-/* Depth first. */
-int __wrap_nftw(const char *path,
-                int (*visit)(const char *path, const struct stat *st, int type,
-                             struct FTW *ftw),
-                int depth, int flags)
-{
-    const struct file *file = disk_find(path);
-    const char *name;
-    struct stat st;
-
-    if (file == NULL)
-        return fail(ENOENT);
-    while (file->is_dir && (name = disk_list(path, 0)) != NULL) {
-        char *below = mem_printf("%s/%s", path, name);
-        int err = __wrap_nftw(below, visit, depth, flags);
-        free(below);
-        if (err != 0)
-            return err;
-    }
-    (void)stat_file(file, &st);
-    return visit(path, &st, file->is_dir ? FTW_DP : FTW_F, NULL);
-}

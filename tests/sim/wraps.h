@@ -3,7 +3,6 @@
 #define SIM_WRAPS_H
 
 #include <dirent.h>
-#include <ftw.h>
 #include <pthread.h>
 #include <sys/stat.h>
 #include <sys/types.h>
@@ -49,10 +48,6 @@ DIR *__wrap_opendir(const char *path);
 struct dirent *__wrap_readdir(DIR *dir);
 int __wrap_closedir(DIR *dir);
 int __wrap_dirfd(DIR *dir);
-int __wrap_nftw(const char *path,
-                int (*visit)(const char *path, const struct stat *st, int type,
-                             struct FTW *ftw),
-                int depth, int flags);
 int __real_close(int fd);
 ssize_t __real_read(int fd, void *out, size_t len);
 ssize_t __real_write(int fd, const void *data, size_t len);

@@ -43,7 +43,8 @@ int file_make_dirs(const char *path, struct errmsg *msg);
 int file_sync_dir(const char *path, struct errmsg *msg);
 
 /* Removes a file, or a directory and all in it, without following symbolic
- * links. Fine if there is nothing. */
+ * links. Fine if there is nothing. A file system that is mounted below `path`
+ * is an error, and keeps its contents. */
 int file_remove_tree(const char *path, struct errmsg *msg);
 
 /* Takes all blocks of a file away whose name is gone for good, a few at a time
@@ -55,6 +56,10 @@ void file_truncate_gradually(int fd, const atomic_bool *stop);
 /* Removes a file in that way. Fine if there is none. */
 int file_remove_slowly(const char *path, const atomic_bool *stop,
                        struct errmsg *msg);
+
+/* Free space on the file system that holds `fd`. UINT64_MAX if it reports no
+ * sizes, as ramfs, tmpfs without a limit and many FUSE file systems do. */
+uint64_t file_free_bytes(int fd);
 
 #define FILE_MODE_TEXT 16
 

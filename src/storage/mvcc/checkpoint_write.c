@@ -14,7 +14,6 @@
 #include <fcntl.h>
 #include <stdio.h>
 #include <stdlib.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 /* What is looked at under one hold of the lock, for which the loop waits. */
@@ -61,10 +60,7 @@ static void begin_block(struct writing *w, enum checkpoint_kind kind)
 
 static int leave_room(const struct writing *w, size_t len)
 {
-    struct statvfs fs;
-
-    if (fstatvfs(w->fd, &fs) != 0 ||
-        (uint64_t)fs.f_bavail * fs.f_frsize >= KEEP_FREE + len)
+    if (file_free_bytes(w->fd) >= KEEP_FREE + len)
         return 0;
     return err_set(w->msg, ERR_NOSPC, "the disk has less than %u MiB left",
                    (unsigned)(KEEP_FREE >> 20));

@@ -8,6 +8,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
 #include "chorad/base/progress_meter.h"
@@ -16,7 +17,6 @@
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 /* Of records, between two rests. */
@@ -67,12 +67,10 @@ static int refuse_disk(struct copy *c, uint64_t room)
 static int leave_room(struct copy *c)
 {
     uint64_t room = c->store->config.keep_free;
-    struct statvfs fs;
 
     if (room > c->expected * LOG_PACE)
         room = c->expected * LOG_PACE;
-    if (room == 0 || fstatvfs(c->out, &fs) != 0 ||
-        (uint64_t)fs.f_bavail * fs.f_frsize >= c->expected + room)
+    if (room == 0 || file_free_bytes(c->out) >= c->expected + room)
         return 0;
     return refuse_disk(c, room);
 }

@@ -4,11 +4,11 @@
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/crc32c.h"
+#include "chorad/base/file.h"
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
-#include <sys/statvfs.h>
 #include <unistd.h>
 
 /* A reader keeps its slot in LMDB's table as long as it is open, and each
@@ -341,12 +341,10 @@ uint64_t store_env_file_size(const struct store_env *env)
 
 bool store_env_disk_full(const struct store_env *env)
 {
-    struct statvfs fs;
     int fd;
 
     CHECK(mdb_env_get_fd(env->mdb, &fd) == 0);
-    return fstatvfs(fd, &fs) == 0 &&
-           (uint64_t)fs.f_bavail * fs.f_frsize < FULL_BYTES;
+    return file_free_bytes(fd) < FULL_BYTES;
 }
 
 uint64_t store_env_estimate(unsigned page_size, size_t key_len,
