@@ -4,8 +4,8 @@
 #ifndef CHORAD_NODE_REQUEST_H
 #define CHORAD_NODE_REQUEST_H
 
-#include "chorad/base/mem.h"
 #include "chorad/base/map.h"
+#include "chorad/base/mem.h"
 #include "chorad/base/queue.h"
 #include "chorad/request.h"
 #include <stdbool.h>

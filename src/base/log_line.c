@@ -3,8 +3,8 @@
 #include "log_line.h"
 
 #include "chorad/base/duration.h"
-#include "chorad/base/mem.h"
 #include "chorad/base/json_string.h"
+#include "chorad/base/mem.h"
 #include "float_text.h"
 
 #include <inttypes.h>

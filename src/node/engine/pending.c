@@ -27,7 +27,8 @@ struct node_request *waiting_find(const struct waiting *waiting, uint64_t id)
 {
     struct map_node *node = map_find(&waiting->by_id, id);
 
-    return node != NULL ? container_of(node, struct node_request, in_map) : NULL;
+    return node != NULL ? container_of(node, struct node_request, in_map)
+                        : NULL;
 }
 
 void waiting_remove(struct waiting *waiting, struct node_request *request)

@@ -1,9 +1,9 @@
 /* A member by itself: its id, and its JSON in both directions. */
 #include "member.h"
 
-#include "chorad/base/json_string.h"
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
+#include "chorad/base/json_string.h"
 #include "chorad/json.h"
 #include <inttypes.h>
 #include <openssl/evp.h>

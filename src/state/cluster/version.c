@@ -26,7 +26,8 @@ void cluster_set_downgrade(struct cluster *cluster, const char *target)
     struct buf json = {0};
 
     buf_printf(&json, "{\"target-version\":");
-    json_append_string(&json, bytes_of_string(target != NULL ? target : ""), JSON_HTML_SAFE);
+    json_append_string(&json, bytes_of_string(target != NULL ? target : ""),
+                       JSON_HTML_SAFE);
     buf_printf(&json, ",\"enabled\":%s}", target != NULL ? "true" : "false");
     store_put(cluster->store, STORE_CLUSTER, text_bytes("downgrade"),
               bytes_of(json.data, json.len));

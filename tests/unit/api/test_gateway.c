@@ -3,8 +3,8 @@
 #include "api/gateway/paths.h"
 #include "api/gateway/status.h"
 
-#include "chorad/base/json_string.h"
 #include "chorad/base/err.h"
+#include "chorad/base/json_string.h"
 #include "chorad/grpc.h"
 #include "chorad/json.h"
 #include "chorad/services.h"
