@@ -34,7 +34,7 @@ func clusterWorks() []work {
 		clusterWork("range-1-3", alone+"range, linearizable", nil, 1, 1,
 			func(b *bench) int { return b.loneRanges / 2 }, get("l")),
 		ofCluster(benchWork("range-f-3", "three members, 1 connection, 1 client "+
-			"at one that follows: range, linearizable",
+			"at a follower: range, linearizable",
 			[]aim{{of: "p50", atMost: 0.4}, cpuAtMost(0.35)},
 			func(ctx context.Context, b *bench, s *server) (sample, error) {
 				leader, err := leaderOf(ctx, s)
@@ -48,17 +48,17 @@ func clusterWorks() []work {
 			run: failover, rows: []row{
 				{name: "failover", unit: "s", aims: []aim{{of: "value", alone: 0.15}},
 					title: "three members: from the leader's `kill -9` until " +
-						"another member has taken a put, median"},
+						"another member commits a put, median"},
 				{name: "failover-worst", unit: "s", aims: []aim{{of: "value", alone: 0.5}},
-					title: "the same, at worst"},
+					title: "the same, worst case"},
 				{name: "failover-put", unit: "s",
-					title: "the slowest of 200 puts a second meanwhile, in all rounds"},
+					title: "the slowest of 200 puts/s during those failovers"},
 			}},
 		{name: "handover", group: "cluster", members: 3, once: true,
 			run: handover, rows: []row{{name: "handover", unit: "s",
 				aims: []aim{{of: "value", alone: 0.1}},
 				title: "three members: the slowest put at another member " +
-					"when the leader is told to stop, in all rounds"}}},
+					"when the leader gets SIGTERM"}}},
 	}
 }
 

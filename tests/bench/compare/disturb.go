@@ -28,30 +28,29 @@ type disturbance struct {
 
 func disturbances() []disturbance {
 	return []disturbance{
-		{name: "nothing", title: "nothing, to show the machine's own noise",
+		{name: "nothing", title: "no other load",
 			run: standBy},
-		{name: "neighbour", title: "nothing, while another program reads the " +
-			"store's file", run: readFile},
+		{name: "neighbour", title: "another process reads the store file", run: readFile},
 		{name: "snapshot", title: "a client takes a snapshot",
 			run: repeated(takeSnapshot)},
-		{name: "range", title: "a client reads all by one range",
+		{name: "range", title: "one Range over all keys",
 			run: repeated(readWhole(pathRange))},
-		{name: "pages", title: "a client reads all by pages of 1,000",
+		{name: "pages", title: "a list of all keys in pages of 1,000",
 			run: repeated(readPages)},
-		{name: "range-stream", title: "a client reads all by RangeStream",
+		{name: "range-stream", title: "a RangeStream over all keys",
 			run: repeated(readWhole(pathRangeStream))},
 		{name: "watchers", title: "50,000 watchers connect",
 			run: repeated(manyWatchers)},
-		{name: "auto-compact", title: "at 2,000 puts a second, while those of " +
-			"a minute are compacted", puts: 2000, prepare: rewriteMinute,
+		{name: "auto-compact", title: "a compaction of one minute of " +
+			"writes at 2,000 puts/s", puts: 2000, prepare: rewriteMinute,
 			run: compactAll},
 		{name: "compact", title: "a physical compaction of 1 M revisions",
 			prepare: rewriteTwice, run: compactAll},
 		{name: "defrag", title: "a defragmentation", run: defrag},
-		{name: "txn", title: "a client reads all by ranges in a transaction",
+		{name: "txn", title: "a transaction that reads all keys",
 			run: repeated(readByTxn)},
 		// The last one: both servers take 100 s to revoke them all.
-		{name: "leases", title: "100,000 leases with a key each end in one " +
+		{name: "leases", title: "100,000 leases with a key each expire in one " +
 			"second", prepare: grantLeases, run: standBy},
 	}
 }

@@ -4,6 +4,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"maps"
@@ -188,7 +189,7 @@ func (b *bench) report(all results, failures map[string]string,
 	if b.scale.asked {
 		fmt.Fprintf(&t, "\n%s", b.scale.table(b, all))
 	} else if b.section() == "tails" {
-		fmt.Fprintf(&t, "\n%s", tailTables(b, all))
+		fmt.Fprintf(&t, "\n%s", tailTable(b, all))
 	} else {
 		fmt.Fprintf(&t, "\n%s", b.table(all, failures))
 	}
@@ -307,7 +308,8 @@ func (b *bench) main(parent, document string) int {
 		return 1
 	}
 	if document != "" {
-		if err := write(document, b.section(), report); err != nil {
+		err := errors.Join(write(document, b.section(), report), b.draw(document, all))
+		if err != nil {
 			fmt.Fprintln(os.Stderr, "error:", err)
 			return 1
 		}

@@ -49,7 +49,7 @@ func manyWorks(many manySizes) []work {
 		return work{name: name, group: "many", asked: true, run: run, rows: rows}
 	}
 	follower := crowd("leases-f-3", renewals3, row{name: "leases-f-3",
-		title: "three members, at one that follows: " + renewals,
+		title: "three members, at a follower: " + renewals,
 		aims:  []aim{rateAtLeast(3)}})
 	follower.members = 3
 	return []work{

@@ -30,7 +30,6 @@ func middle(all []sample) (out sample) {
 	out.cpu = of(func(s sample) float64 { return s.cpu })
 	out.value = of(func(s sample) float64 { return s.value })
 	out.quiet = of(func(s sample) float64 { return s.quiet })
-	out.between = of(func(s sample) float64 { return s.between })
 	out.took = of(func(s sample) float64 { return s.took })
 	for i := range out.p {
 		out.p[i] = of(func(s sample) float64 { return s.p[i] })
@@ -115,7 +114,7 @@ func judged(r row, a aim, chorad, etcd, own sample) (text string, met bool) {
 	switch {
 	case a.row != "":
 		y = pick(a.of, own)
-		return fmt.Sprintf("p99 at most %g x chorad's own without it (%s)",
+		return fmt.Sprintf("at most %g x the row above (%s)",
 			a.atMost, number(x/y)), x > 0 && y > 0 && x <= a.atMost*y
 	case a.alone > 0:
 		return fmt.Sprintf("at most %g %s", a.alone, r.unit),
@@ -133,6 +132,9 @@ func judged(r row, a aim, chorad, etcd, own sample) (text string, met bool) {
 
 // ratios are those of all numbers that both have.
 func ratios(r row, chorad, etcd sample) string {
+	if chorad.incomplete() || etcd.incomplete() {
+		return "-"
+	}
 	var out []string
 	for _, of := range []string{"value", "rate", "p50", "p99", "cpu"} {
 		if x, y := pick(of, chorad), pick(of, etcd); x > 0 && y > 0 {
@@ -151,9 +153,9 @@ type results map[string]map[string][]sample
 
 func (b *bench) table(all results, failures map[string]string) string {
 	var t strings.Builder
-	t.WriteString("| work | requests/s chorad | etcd | p50 / p95 / p99 ms " +
+	t.WriteString("| workload | requests/s chorad | etcd | p50 / p95 / p99 ms " +
 		"chorad | etcd | server CPU us/request chorad | etcd | chorad/etcd | " +
-		"aim | met |\n|---|---|---|---|---|---|---|---|---|---|\n")
+		"target | met |\n|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, w := range b.works {
 		for _, r := range w.rows {
 			if r.group(b) {
@@ -207,7 +209,7 @@ func verdicts(r row, all results) (aims, met string) {
 		texts = append(texts, text)
 		switch {
 		case len(all[r.name]["chorad"]) == 0, a.alone == 0 && a.row == "" &&
-			(len(all[r.name]["etcd"]) == 0 || (etcd.over && !ok)):
+			(len(all[r.name]["etcd"]) == 0 || (etcd.incomplete() && !ok)):
 			words = append(words, "not measured")
 		case ok:
 			words = append(words, "met")

@@ -18,16 +18,14 @@ const (
 	tailGets  = 2000 // linearizable, a second
 	tailValue = 1024
 	tailPage  = 1000
-	// At most, of the p99 without the disturbance.
-	tailAim  = 2
-	ownQuiet = 5
-	ofPuts   = ": p99 of puts"
-	warmUp   = 500 * time.Millisecond
+	ownQuiet  = 5
+	ofPuts    = ": p99 of puts"
+	warmUp    = 500 * time.Millisecond
 )
 
 // tailWorks compare the latency of puts and of linearizable gets at a steady
 // rate with and without something big beside them, in one run, since machines
-// differ by the minute: the ratio is of the two p99.
+// differ by the minute. The target is a p99 below etcd's.
 func tailWorks() []work {
 	var all []row
 	for _, d := range disturbances() {
@@ -39,17 +37,17 @@ func tailWorks() []work {
 			run:   runTails},
 		{name: "tail-follower", group: "tails", asked: true,
 			members: 3, rows: tailRows("follower",
-				"three members: one begins anew with a snapshot"),
+				"three members: a follower receives a snapshot"),
 			run: followerTail},
 	}
 }
 
 func tailRows(name, title string) []row {
-	aims := []aim{{of: "value", alone: tailAim}}
+	aims := []aim{{of: "p99", atMost: 1}}
 	return []row{
-		{name: "tail-" + name + "-put", unit: "x", aims: aims,
+		{name: "tail-" + name + "-put", aims: aims,
 			title: title + ofPuts},
-		{name: "tail-" + name + "-get", unit: "x", aims: aims,
+		{name: "tail-" + name + "-get", aims: aims,
 			title: title + ": of gets"},
 	}
 }
@@ -57,7 +55,6 @@ func tailRows(name, title string) []row {
 // smallRequests are the puts and gets beside which the big things happen.
 type smallRequests struct {
 	puts, gets *steady
-	aging      *aging // nil: not looked for, or there is none
 }
 
 func startSmall(b *bench, s *server, puts int) (small smallRequests, err error) {
@@ -80,11 +77,7 @@ func (small smallRequests) take() (put, get sample) {
 }
 
 func (small smallRequests) sample(all []timing, failed int) sample {
-	s := sample{p: percentiles(latencies(all)), failed: failed}
-	if small.aging != nil {
-		s.between = percentiles(latencies(small.aging.between(all)))[2]
-	}
-	return s
+	return sample{p: percentiles(latencies(all)), failed: failed}
 }
 
 // quiet measures before the disturbance. One stall of the machine would make
@@ -123,9 +116,6 @@ func besides(b *bench, s *server, d disturbance, f func() error) (samples,
 	if err != nil {
 		return nil, err
 	}
-	if small.aging = watchAging(); small.aging != nil {
-		defer small.aging.stop()
-	}
 	turns := longTurns(s)
 	time.Sleep(warmUp)
 	small.take()
@@ -136,8 +126,7 @@ func besides(b *bench, s *server, d disturbance, f func() error) (samples,
 	err = errors.Join(err, small.finish())
 	put, get := small.take()
 	put.took = took.Seconds()
-	put, get = put.against(quietPut.p[2], quietPut.between),
-		get.against(quietGet.p[2], quietGet.between)
+	put.quiet, get.quiet = quietPut.p[2], quietGet.p[2]
 	b.say("%s: %s for %.1f s: puts %s ms, without %s; gets %s ms, without %s%s",
 		s.program, d.name, took.Seconds(), latencyCell(put),
 		latencyCell(quietPut), latencyCell(get), latencyCell(quietGet),
@@ -146,31 +135,11 @@ func besides(b *bench, s *server, d disturbance, f func() error) (samples,
 		"tail-" + d.name + "-get": get}, err
 }
 
-// against compares its p99 with that of a quiet time.
-func (s sample) against(quiet, between float64) sample {
-	s.quiet, s.quietBetween, s.value = quiet, between, s.p[2]/quiet
-	return s
-}
-
-// shareQuiet compares these rows with the median of their quiet times: the p99 of
-// one of them is that of a few stalls, and may be twice the next one's.
-func (all samples) shareQuiet(rows []string) {
-	var quiet, between []float64
-	for _, name := range rows {
-		quiet = append(quiet, all[name].quiet)
-		between = append(between, all[name].quietBetween)
-	}
-	for _, name := range rows {
-		all[name] = all[name].against(median(quiet), median(between))
-	}
-}
-
 func runTails(ctx context.Context, b *bench, s *server) (samples, error) {
 	if err := rewrite(ctx, b, s, b.tailKeys); err != nil {
 		return nil, err
 	}
 	out := samples{}
-	var puts, gets []string
 	for _, d := range disturbances() {
 		if !b.wants("tails", "tail-"+d.name) {
 			continue
@@ -186,13 +155,7 @@ func runTails(ctx context.Context, b *bench, s *server) (samples, error) {
 			continue
 		}
 		maps.Copy(out, got)
-		if d.puts == 0 {
-			puts = append(puts, "tail-"+d.name+"-put")
-			gets = append(gets, "tail-"+d.name+"-get")
-		}
 	}
-	out.shareQuiet(puts)
-	out.shareQuiet(gets)
 	return out, s.alive()
 }
 
@@ -232,38 +195,11 @@ func followerTail(ctx context.Context, b *bench, s *server) (samples, error) {
 	})
 }
 
-// tailTables are of all requests and, where the kernel ages pages, of those between
-// its rounds.
-func tailTables(b *bench, all results) string {
-	text := tailTable(b, all)
-	if len(agingThreads()) > 0 {
-		text += "\nThe same run, without the requests that were due while the " +
-			"kernel's `kdamond` ran:\n\n" + tailTable(b, all.betweenRounds())
-	}
-	return text
-}
-
-func (all results) betweenRounds() results {
-	out := results{}
-	for name, programs := range all {
-		out[name] = map[string][]sample{}
-		for program, repetitions := range programs {
-			for _, s := range repetitions {
-				s.p[2] = s.between
-				out[name][program] = append(out[name][program],
-					s.against(s.quietBetween, 0))
-			}
-		}
-	}
-	return out
-}
-
 // tailTable has a line for each disturbance.
 func tailTable(b *bench, all results) string {
 	var t strings.Builder
-	fmt.Fprintf(&t, "| p99 ms without, with it (times) | chorad: puts | gets | for | "+
-		"etcd: puts | gets | for | at most %d times |\n"+
-		"|---|---|---|---|---|---|---|---|\n", tailAim)
+	t.WriteString("| p99 in ms during (and before) | chorad puts | gets | duration | " +
+		"etcd puts | gets | duration | below etcd |\n|---|---|---|---|---|---|---|---|\n")
 	for _, w := range b.works {
 		for rows := range slices.Chunk(w.rows, 2) {
 			put, get := rows[0], rows[1]
@@ -282,7 +218,7 @@ func tailTable(b *bench, all results) string {
 }
 
 func tailCell(s sample) string {
-	text := fmt.Sprintf("%s, %s (%s)", number(s.quiet), number(s.p[2]), number(s.value))
+	text := fmt.Sprintf("%s (%s)", number(s.p[2]), number(s.quiet))
 	if s.failed > 0 {
 		text += fmt.Sprintf(", %d failed", s.failed)
 	}

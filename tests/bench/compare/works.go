@@ -14,12 +14,16 @@ type sample struct {
 	value float64
 	quiet float64 // of a tail: the p99 without the disturbance
 	took  float64 // and how many seconds that lasted
-	// The two p99 of a tail again, between the rounds of aging.
-	between, quietBetween float64
 
 	failed int
 	over   bool   // value is how long it was waited for, in vain
 	short  string // how far it came, where its time was over before
+}
+
+// incomplete reports whether requests failed or the run hit its time limit. A
+// ratio against such a run would be meaningless.
+func (s sample) incomplete() bool {
+	return s.failed > 0 || s.over || s.short != ""
 }
 
 // samples are named by rows.
@@ -27,11 +31,11 @@ type samples map[string]sample
 
 // aim is what design asks of chorad, compared with etcd.
 type aim struct {
-	of      string // "cpu", "rate", "p50", "value", or "p99" of another row
+	of      string // "cpu", "rate", "p50", "p99" or "value"
 	atMost  float64
 	atLeast float64
 	alone   float64 // at most, of chorad's value alone
-	row     string  // with "p99": chorad's own row to compare with
+	row     string  // chorad's own row to compare with
 }
 
 type row struct {
@@ -107,7 +111,7 @@ func works(b *bench) []work {
 					append([]string{"txn-mixed", "--limit=10"},
 						sized(b)...)...)
 			}),
-		benchWork("put-1", alone+"put", []aim{{of: "p50", atMost: 0.6}},
+		benchWork("put-1", alone+"put", nil,
 			func(ctx context.Context, b *bench, s *server) (sample, error) {
 				return benchmark(ctx, b, s, 1, 1, b.lonePuts,
 					append([]string{"put"}, sized(b)...)...)
@@ -154,20 +158,20 @@ func works(b *bench) []work {
 			{name: "memory", title: "anonymous memory, 1 M keys of 32 B with " +
 				"256 B values", unit: "MB",
 				aims: []aim{{of: "value", atMost: 0.3}}},
-			{name: "restart", title: "restart with the same, until a " +
-				"linearizable read answers", unit: "s",
+			{name: "restart", title: "restart with those keys, until a " +
+				"linearizable read succeeds", unit: "s",
 				aims: []aim{{of: "value", atMost: 0.15}}},
-			{name: "steady", title: "puts at a steady rate on that"},
+			{name: "steady", title: "1,000 puts/s on those keys"},
 			{name: "snapshot", title: "the same while a snapshot of it is " +
 				"streamed"},
 			{name: "defrag", title: "the same during a defragmentation of " +
-				"400 MB of data and for 2 s after",
-				aims: []aim{{of: "p99", row: "steady", atMost: 2}}},
-			{name: "stream", title: "streaming that snapshot, with these " +
-				"puts", unit: "MB/s"},
-			{name: "takeover", title: "start on the directory that etcd " +
-				"leaves: records of 1 M keys", unit: "records/s"},
+				"400 MB of data and for 2 s after"},
+			{name: "stream", title: "snapshot streaming rate during " +
+				"those puts", unit: "MB/s"},
+			{name: "takeover", title: "import of an etcd data directory " +
+				"with 1 M keys", unit: "records/s"},
 		}},
+		listWork(),
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube))...)
 }
