@@ -42,13 +42,10 @@ static int load_authorities(struct context *context, struct bytes pem,
         ERR_clear_error();
         return 0;
     }
-    err = pem_read_authorities(pem, context->authorities, msg);
+    err = pem_read_authorities((struct pem_file){file, pem},
+                               context->authorities, msg);
     if (err < 0)
         return err;
-    /* etcd starts with such a file, and then refuses every client. */
-    if (sk_X509_num(context->authorities) == 0)
-        return err_set(msg, ERR_INVALID, "%s: there is no certificate in it",
-                       file);
     for (int i = 0; i < sk_X509_num(context->authorities); i++)
         if (X509_STORE_add_cert(context->store,
                                 sk_X509_value(context->authorities, i)) != 1)
@@ -64,9 +61,9 @@ static int load_crls(struct context *context, struct bytes in,
 
     if (file[0] == '\0')
         return 0;
-    err = pem_read_crls(in, context->crls, msg);
+    err = pem_read_crls((struct pem_file){file, in}, context->crls, msg);
     if (err < 0)
-        return err_wrap(msg, err, "%s", file);
+        return err;
     return crls_check(context->crls, context->authorities, file, msg);
 }
 
@@ -122,8 +119,13 @@ static SSL_CTX *ssl_ctx_new(const struct context *context, struct errmsg *msg)
     int min = settings_version(settings->min_version);
     SSL_CTX *ctx = SSL_CTX_new(TLS_method());
 
-    CHECK(ctx != NULL);
-    /* As for chains in verify.c. Debian's OpenSSL would take 2, which refuses
+    if (ctx == NULL) {
+        (void)reason_set(
+            msg,
+            "cannot initialize OpenSSL; check the providers in openssl.cnf");
+        return NULL;
+    }
+    /* As for chains in chain.c. Debian's OpenSSL would take 2, which refuses
      * keys that etcd accepts. */
     SSL_CTX_set_security_level(ctx, 1);
     (void)SSL_CTX_set_options(ctx, OPTIONS);
@@ -133,7 +135,7 @@ static SSL_CTX *ssl_ctx_new(const struct context *context, struct errmsg *msg)
     CHECK(SSL_CTX_set_max_proto_version(
               ctx, settings_version(settings->max_version)) == 1);
     CHECK(SSL_CTX_set_ciphersuites(ctx, SUITES_1_3) == 1);
-    CHECK(SSL_CTX_set1_groups_list(ctx, "X25519:P-256:P-384:P-521") == 1);
+    groups_set(ctx);
     SSL_CTX_set1_cert_store(ctx, context->store);
     SSL_CTX_set_cert_verify_callback(ctx, verify_peer, NULL);
     SSL_CTX_set_msg_callback(ctx, session_count_message);
@@ -149,7 +151,9 @@ static int use_pair(SSL_CTX *ctx, const struct pair *pair, struct errmsg *msg)
     if (SSL_CTX_use_cert_and_key(ctx, pair->cert, pair->key, pair->chain, 1) ==
         1)
         return 0;
-    return reason_set(msg, "certificate can't be used");
+    return err_wrap(
+        msg, reason_set(msg, "OpenSSL rejects the certificate or its key"),
+        "%s", pair->path);
 }
 
 /* ---- resumption ---------------------------------------------------------- */
@@ -255,8 +259,14 @@ static int load_key_pair(struct context *context, const struct files *files,
                          struct errmsg *msg)
 {
     const struct buf *data = &files->data[cert];
-    int err = pair_parse(pair, bytes_of(data[0].data, data[0].len),
-                         bytes_of(data[1].data, data[1].len), msg);
+    const struct tls_settings *settings = &context->settings;
+    struct pem_file cert_file = {cert == TLS_CERT ? settings->cert_file
+                                                  : settings->client_cert_file,
+                                 bytes_of(data[0].data, data[0].len)};
+    struct pem_file key_file = {cert == TLS_CERT ? settings->key_file
+                                                 : settings->client_key_file,
+                                bytes_of(data[1].data, data[1].len)};
+    int err = pair_parse(pair, cert_file, key_file, msg);
 
     if (err < 0)
         return err;

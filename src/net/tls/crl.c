@@ -54,32 +54,37 @@ int crls_check(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * authorities,
         (void)X509_NAME_oneline(X509_CRL_get_issuer(crl), issuer,
                                 sizeof(issuer));
         if (found == FOUND_OTHER)
-            return err_set(msg, ERR_INVALID,
-                           "%s: the list of %s isn't signed by the trusted "
-                           "authority of that name",
-                           file, issuer);
+            return err_set(
+                msg, ERR_INVALID,
+                "%s: the CRL of %s is not signed by the trusted CA of that "
+                "name; replace the CRL, or add its signer to the CA file",
+                file, issuer);
         /* It may be the list of an intermediate, which clients present. Without
          * a file of authorities there is nothing to compare with. */
         if (sk_X509_num(authorities) > 0)
-            log_warn(
-                "revocation list of an issuer that isn't among the trusted "
-                "authorities",
-                LOG_STR("path", file), LOG_STR("issuer", issuer));
+            log_warn("CRL issuer is not in the CA file; the CRL applies only "
+                     "to chains that present this issuer",
+                     LOG_STR("path", file), LOG_STR("issuer", issuer));
     }
     return 0;
 }
 
 /* ---- in a handshake ------------------------------------------------------ */
 
-/* The signature is verified last: for a long list that takes milliseconds. */
-static bool is_revoked(X509_CRL *crl, X509 *cert, const X509 *issuer)
+/* The signature is verified last: for a long list that takes milliseconds. Any
+ * trusted CA with the issuer's name may sign the list (RFC 5280, 6.3.3): the CA
+ * may have a new key, or `cert` may be a trusted intermediate, at which the
+ * chain ends. */
+static bool is_revoked(X509_CRL *crl, X509 *cert, const X509 *issuer,
+                       STACK_OF(X509) * authorities)
 {
     X509_REVOKED *entry;
 
     return X509_NAME_cmp(X509_CRL_get_issuer(crl),
                          X509_get_issuer_name(cert)) == 0 &&
            X509_CRL_get0_by_cert(crl, &entry, cert) == 1 &&
-           is_signed_by(crl, issuer);
+           (is_signed_by(crl, issuer) ||
+            find_signer(crl, authorities) == FOUND_SIGNER);
 }
 
 static int refuse_revoked(const X509 *cert, struct errmsg *msg)
@@ -98,9 +103,10 @@ static int refuse_revoked(const X509 *cert, struct errmsg *msg)
     return err;
 }
 
-int crls_ask(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * chain,
-             struct errmsg *msg)
+int crls_check_chain(const struct context *context, STACK_OF(X509) * chain,
+                     struct errmsg *msg)
 {
+    STACK_OF(X509_CRL) *crls = context->crls;
     int certs_n = sk_X509_num(chain);
 
     /* All of the chain: an intermediate that is revoked takes with it what it
@@ -111,7 +117,8 @@ int crls_ask(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * chain,
         const X509 *issuer = sk_X509_value(chain, i + 1 < certs_n ? i + 1 : i);
 
         for (int j = 0; j < sk_X509_CRL_num(crls); j++)
-            if (is_revoked(sk_X509_CRL_value(crls, j), cert, issuer))
+            if (is_revoked(sk_X509_CRL_value(crls, j), cert, issuer,
+                           context->authorities))
                 return refuse_revoked(cert, msg);
     }
     return 0;

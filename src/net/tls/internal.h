@@ -2,12 +2,16 @@
  *
  * settings.c  versions, cipher suites, all checks that need no file
  * files.c     the content of the files, and its digests
- * pem.c       parses certificates, keys and revocation lists
+ * pem_block.c splits PEM files into blocks
+ * pem.c       parses certificates and revocation lists
+ * key_pair.c  parses a certificate chain and its key
+ * groups.c    chooses the key exchange groups
  * context.c   OpenSSL's contexts made of those
  * tls.c       the context in use, and its replacement
  * session.c   handshake, reading, writing
  * hello.c     versions and protocols that a client offers
  * verify.c    verifies certificates
+ * chain.c     finds a path to a trusted CA
  * crl.c       revocation lists
  * identity.c  the names in a certificate
  * names.c     whether they match
@@ -56,27 +60,73 @@ int files_read(struct files *files, const struct tls_settings *settings,
 /* Wipes the keys. */
 void files_close(struct files *files);
 
+/* ---- pem_block.c --------------------------------------------------------- */
+
+#define PEM_TYPE_CERT "CERTIFICATE"
+
+/* Start with `rest` set to the file's content and all else zero. */
+struct pem_reader {
+    struct bytes rest;
+    size_t newlines_n;
+    size_t blocks_n;
+    /* The first line between blocks that has binary data or part of a BEGIN or
+     * END marker; 0 if there is none. */
+    size_t suspect_line;
+    /* The current block. */
+    size_t block_line;
+    char type[64];
+    struct buf der;
+    bool encrypted;
+};
+
+/* Decodes the next block; `found` is false at the end of the file. ERR_INVALID:
+ * the block is damaged. */
+int pem_next(struct pem_reader *reader, bool *found, struct errmsg *msg);
+/* Prefixes the message with the current block's position; returns `err`. */
+int pem_wrap_error(const struct pem_reader *reader, int err,
+                   struct errmsg *msg);
+/* Wipes and frees the current block. */
+void pem_close(struct pem_reader *reader);
+/* For a file without blocks: " (its format; how to convert it)", or "". */
+const char *pem_format_hint(struct bytes in);
+
 /* ---- pem.c --------------------------------------------------------------- */
+
+struct pem_file {
+    const char *path; /* for errors */
+    struct bytes data;
+};
+
+bool pem_is_key_type(const char *type);
+/* Parses the current block and appends the certificate. */
+int pem_add_cert(const struct pem_reader *reader, STACK_OF(X509) * out,
+                 struct errmsg *msg);
+/* Both fill the empty `out`. A file that has nothing to add is an error. */
+int pem_read_authorities(struct pem_file file, STACK_OF(X509) * out,
+                         struct errmsg *msg);
+int pem_read_crls(struct pem_file file, STACK_OF(X509_CRL) * out,
+                  struct errmsg *msg);
+/* Seconds since 1970; 0 for NULL. */
+int64_t time_from_asn1(const ASN1_TIME *time);
+
+/* ---- key_pair.c ---------------------------------------------------------- */
 
 /* A certificate, its intermediates and its key. */
 struct pair {
+    const char *path; /* of the certificate, as given to pair_parse */
     X509 *cert;
     STACK_OF(X509) * chain;
     EVP_PKEY *key;
 };
 
 /* To be closed after an error as well. */
-int pair_parse(struct pair *pair, struct bytes cert, struct bytes key,
+int pair_parse(struct pair *pair, struct pem_file cert, struct pem_file key,
                struct errmsg *msg);
 void pair_close(struct pair *pair);
 
-/* Appends the certificates in `pem`; finding none is no error. */
-int pem_read_authorities(struct bytes pem, STACK_OF(X509) * out,
-                         struct errmsg *msg);
-int pem_read_crls(struct bytes in, STACK_OF(X509_CRL) * out,
-                  struct errmsg *msg);
-/* Seconds since 1970; 0 for NULL. */
-int64_t time_from_asn1(const ASN1_TIME *time);
+/* ---- groups.c ------------------------------------------------------------ */
+
+void groups_set(SSL_CTX *ctx);
 
 /* ---- context.c ----------------------------------------------------------- */
 
@@ -149,6 +199,27 @@ int hello_choose(SSL *ssl, const uint8_t **out, uint8_t *out_len,
 /* For SSL_CTX_set_cert_verify_callback. */
 int verify_peer(X509_STORE_CTX *store_ctx, void *arg);
 
+/* ---- chain.c ------------------------------------------------------------- */
+
+struct chain_query {
+    X509_STORE *store; /* the trusted CAs */
+    X509 *leaf;
+    STACK_OF(X509) * presented; /* by the remote side; may be NULL */
+    uint32_t use;               /* XKU_SSL_CLIENT or XKU_SSL_SERVER */
+    int64_t now_s;
+};
+
+struct chain_result {
+    /* Leaf first; the caller frees it and its certificates. NULL if there is no
+     * valid path: the other fields then describe the last path tried. */
+    STACK_OF(X509) * chain;
+    int code;             /* X509_V_ERR_... */
+    int64_t not_before_s; /* of the certificate that failed */
+    int64_t not_after_s;
+};
+
+void chain_find(const struct chain_query *query, struct chain_result *result);
+
 /* ---- crl.c --------------------------------------------------------------- */
 
 /* Whether the lists are signed by the authorities that they name. */
@@ -156,8 +227,8 @@ int crls_check(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * authorities,
                const char *file, struct errmsg *msg);
 /* ERR_INVALID: a certificate of the chain, which begins with the leaf, is
  * revoked. */
-int crls_ask(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * chain,
-             struct errmsg *msg);
+int crls_check_chain(const struct context *context, STACK_OF(X509) * chain,
+                     struct errmsg *msg);
 
 /* ---- identity.c ---------------------------------------------------------- */
 

@@ -206,14 +206,18 @@ int issue_on_curve(const struct tls_request *request, const struct tls_pair *ca,
 
     CHECK(cert != NULL && key != NULL);
     if (ca != NULL) {
-        err = pair_parse(&issuer, bytes_of(ca->cert.data, ca->cert.len),
-                         bytes_of(ca->key.data, ca->key.len), msg);
+        struct pem_file cert_file = {"CA certificate",
+                                     bytes_of(ca->cert.data, ca->cert.len)};
+        struct pem_file key_file = {"CA key",
+                                    bytes_of(ca->key.data, ca->key.len)};
+
+        err = pair_parse(&issuer, cert_file, key_file, msg);
         signer = issuer.key;
     }
     if (err == 0)
         err = fill_cert(cert, key, request, ca != NULL ? &issuer : NULL, msg);
     if (err == 0 && X509_sign(cert, signer, digest_for(signer)) == 0)
-        err = reason_set(msg, "certificate can't be signed");
+        err = reason_set(msg, "cannot sign the certificate");
     if (err == 0)
         pair_to_pem(cert, key, out);
     pair_close(&issuer);

@@ -1,72 +1,15 @@
-/* Parses certificates, keys and revocation lists. Errors are in the words of
- * Go's crypto/tls and crypto/x509, which operators find when they search for
- * them. */
+/* Parses certificates and CRLs from PEM blocks. Errors contain the text of Go's
+ * crypto/x509, which operators search for. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/log.h"
 
 #include <openssl/err.h>
-#include <openssl/pem.h>
 #include <string.h>
 #include <time.h>
 
-#define TYPE_CERT "CERTIFICATE"
-#define TYPE_CRL "X509 CRL"
-
-/* ---- blocks -------------------------------------------------------------- */
-
-struct block {
-    char *type;
-    uint8_t *data;
-    long len;
-};
-
-static void block_close(struct block *block)
-{
-    OPENSSL_free(block->type);
-    OPENSSL_secure_clear_free(block->data, (size_t)block->len);
-    *block = (struct block){0};
-}
-
-/* An empty buffer may have no address. */
-static BIO *bio_over(struct bytes in)
-{
-    BIO *bio =
-        BIO_new_mem_buf(in.len > 0 ? (const void *)in.data : "", (int)in.len);
-
-    CHECK(bio != NULL);
-    return bio;
-}
-
-/* Reads the next PEM block; text between blocks and blocks that can't be
- * decoded are skipped. False: there is none. An encrypted key is returned as it
- * is, and then can't be parsed. */
-static bool block_next(BIO *bio, struct block *block)
-{
-    char *header = NULL;
-
-    block_close(block);
-    /* Each attempt has read on, whether it has found a block or not: the end of
-     * the file ends this. */
-    for (;;) {
-        unsigned long code;
-
-        ERR_clear_error();
-        if (PEM_read_bio(bio, &block->type, &header, &block->data,
-                         &block->len) == 1) {
-            OPENSSL_free(header);
-            return true;
-        }
-        code = ERR_peek_last_error();
-        if (BIO_eof(bio) || ERR_GET_REASON(code) == PEM_R_NO_START_LINE) {
-            ERR_clear_error();
-            *block = (struct block){0};
-            return false;
-        }
-    }
-}
-
-static bool is_key_type(const char *type)
+bool pem_is_key_type(const char *type)
 {
     static const char end[] = "PRIVATE KEY";
     size_t len = strlen(type);
@@ -75,282 +18,138 @@ static bool is_key_type(const char *type)
            strcmp(type + len - (sizeof(end) - 1), end) == 0;
 }
 
-/* The types of the blocks that were passed over, for the error. */
-struct skipped {
-    struct buf types;
-    size_t n;
-    bool last_is_key;
-    bool last_is_cert;
-};
-
-static void skipped_add(struct skipped *skipped, const char *type)
-{
-    buf_printf(&skipped->types, "%s%s", skipped->n++ > 0 ? " " : "", type);
-    skipped->last_is_key = is_key_type(type);
-    skipped->last_is_cert = strcmp(type, TYPE_CERT) == 0;
-}
-
 /* ---- certificates -------------------------------------------------------- */
 
-/* Names the part that Go's parser fails at. */
-static int refuse_cert(const uint8_t *der, long len, struct errmsg *msg)
+static bool enter_sequence(const uint8_t **at, long *len)
 {
-    const uint8_t *at = der;
     int tag;
     int class;
-    long size;
 
-    ERR_clear_error();
-    if ((ASN1_get_object(&at, &size, &tag, &class, len) & 0x80) != 0 ||
-        tag != V_ASN1_SEQUENCE) {
-        ERR_clear_error();
-        return err_set(msg, ERR_INVALID, "x509: malformed certificate");
-    }
-    len = size;
-    if ((ASN1_get_object(&at, &size, &tag, &class, len) & 0x80) != 0 ||
-        tag != V_ASN1_SEQUENCE) {
-        ERR_clear_error();
-        return err_set(msg, ERR_INVALID, "x509: malformed tbs certificate");
-    }
-    return err_set(msg, ERR_INVALID, "x509: malformed certificate");
+    return (ASN1_get_object(at, len, &tag, &class, *len) & 0x80) == 0 &&
+           tag == V_ASN1_SEQUENCE;
 }
 
-static int parse_cert(const struct block *block, X509 **out, struct errmsg *msg)
+/* Names the part at which Go's parser fails. */
+static const char *malformed_part(const uint8_t *der, long len)
 {
-    const uint8_t *at = block->data;
-
-    *out = d2i_X509(NULL, &at, block->len);
-    if (*out == NULL)
-        return refuse_cert(block->data, block->len, msg);
-    return 0;
+    if (!enter_sequence(&der, &len))
+        return "certificate";
+    return enter_sequence(&der, &len) ? "certificate" : "tbs certificate";
 }
 
-static int refuse_no_cert(const struct skipped *skipped, struct errmsg *msg)
+int pem_add_cert(const struct pem_reader *reader, STACK_OF(X509) * out,
+                 struct errmsg *msg)
 {
-    if (skipped->n == 0)
-        return err_set(msg, ERR_INVALID,
-                       "tls: failed to find any PEM data in certificate input");
-    if (skipped->n == 1 && skipped->last_is_key)
-        return err_set(
-            msg, ERR_INVALID,
-            "tls: failed to find certificate PEM data in certificate "
-            "input, but did find a private key; PEM inputs may have "
-            "been switched");
-    return err_set(
-        msg, ERR_INVALID,
-        "tls: failed to find \"CERTIFICATE\" PEM block in certificate "
-        "input after skipping PEM blocks of the following types: "
-        "[%.*s]",
-        (int)skipped->types.len, (const char *)skipped->types.data);
-}
-
-/* Returns the first certificate unparsed, because a missing key is reported
- * before a malformed certificate; the others go to the chain. */
-static int find_certs(BIO *bio, struct block *own, STACK_OF(X509) * chain,
-                      struct errmsg *msg)
-{
-    struct skipped skipped = {{0}, 0, false, false};
-    struct block block = {0};
-    int err = 0;
-
-    while (err == 0 && block_next(bio, &block)) {
-        X509 *cert = NULL;
-
-        if (strcmp(block.type, TYPE_CERT) != 0) {
-            skipped_add(&skipped, block.type);
-        } else if (own->type == NULL) {
-            *own = block;
-            block = (struct block){0};
-        } else {
-            err = parse_cert(&block, &cert, msg);
-            if (err == 0 && sk_X509_push(chain, cert) == 0)
-                X509_free(cert);
-        }
-    }
-    block_close(&block);
-    if (err == 0 && own->type == NULL)
-        err = refuse_no_cert(&skipped, msg);
-    buf_close(&skipped.types);
-    return err;
-}
-
-/* ---- keys ---------------------------------------------------------------- */
-
-static int refuse_no_key(const struct skipped *skipped, struct errmsg *msg)
-{
-    if (skipped->n == 0)
-        return err_set(msg, ERR_INVALID,
-                       "tls: failed to find any PEM data in key input");
-    if (skipped->n == 1 && skipped->last_is_cert)
-        return err_set(msg, ERR_INVALID,
-                       "tls: found a certificate rather than a key in the PEM "
-                       "for the private key");
-    return err_set(
-        msg, ERR_INVALID,
-        "tls: failed to find PEM block with type ending in \"PRIVATE "
-        "KEY\" in key input after skipping PEM blocks of the "
-        "following types: [%.*s]",
-        (int)skipped->types.len, (const char *)skipped->types.data);
-}
-
-static int find_key(BIO *bio, struct block *key, struct errmsg *msg)
-{
-    struct skipped skipped = {{0}, 0, false, false};
-    int err = 0;
-
-    while (err == 0) {
-        if (!block_next(bio, key))
-            err = refuse_no_key(&skipped, msg);
-        else if (is_key_type(key->type))
-            break;
-        else
-            skipped_add(&skipped, key->type);
-    }
-    buf_close(&skipped.types);
-    return err;
-}
-
-static int parse_key(const struct block *block, EVP_PKEY **out,
-                     struct errmsg *msg)
-{
-    const uint8_t *at = block->data;
-
-    *out = d2i_AutoPrivateKey(NULL, &at, block->len);
-    ERR_clear_error();
-    if (*out == NULL)
-        return err_set(msg, ERR_INVALID, "tls: failed to parse private key");
-    return 0;
-}
-
-static int check_match(const struct pair *pair, struct errmsg *msg)
-{
-    EVP_PKEY *public = X509_get0_pubkey(pair->cert);
-
-    if (public == NULL) {
-        ERR_clear_error();
-        return err_set(msg, ERR_INVALID, "tls: unknown public key algorithm");
-    }
-    if (EVP_PKEY_get_base_id(public) != EVP_PKEY_get_base_id(pair->key))
-        return err_set(msg, ERR_INVALID,
-                       "tls: private key type does not match public key type");
-    if (EVP_PKEY_eq(public, pair->key) != 1) {
-        ERR_clear_error();
-        return err_set(msg, ERR_INVALID,
-                       "tls: private key does not match public key");
-    }
-    return 0;
-}
-
-int pair_parse(struct pair *pair, struct bytes cert, struct bytes key,
-               struct errmsg *msg)
-{
-    BIO *cert_bio = bio_over(cert);
-    BIO *key_bio = bio_over(key);
-    struct block cert_block = {0};
-    struct block key_block = {0};
+    const uint8_t *at = reader->der.data;
+    X509 *cert = d2i_X509(NULL, &at, (long)reader->der.len);
     int err;
 
-    *pair = (struct pair){.chain = sk_X509_new_null()};
-    CHECK(pair->chain != NULL);
-    /* In the order in which Go finds what is wrong, so that the same files give
-     * the same error. */
-    err = find_certs(cert_bio, &cert_block, pair->chain, msg);
-    if (err == 0)
-        err = find_key(key_bio, &key_block, msg);
-    if (err == 0)
-        err = parse_cert(&cert_block, &pair->cert, msg);
-    if (err == 0)
-        err = parse_key(&key_block, &pair->key, msg);
-    if (err == 0)
-        err = check_match(pair, msg);
-    block_close(&cert_block);
-    block_close(&key_block);
-    BIO_free(cert_bio);
-    BIO_free(key_bio);
-    return err;
+    if (cert != NULL) {
+        CHECK(sk_X509_push(out, cert) > 0);
+        return 0;
+    }
+    err = err_set(msg, ERR_INVALID, "x509: malformed %s (block type \"%s\")",
+                  malformed_part(reader->der.data, (long)reader->der.len),
+                  reader->type);
+    ERR_clear_error();
+    return pem_wrap_error(reader, err, msg);
 }
 
-void pair_close(struct pair *pair)
-{
-    X509_free(pair->cert);
-    sk_X509_pop_free(pair->chain, X509_free);
-    EVP_PKEY_free(pair->key);
-    *pair = (struct pair){0};
-}
-
-/* ---- authorities and lists ----------------------------------------------- */
-
-int pem_read_authorities(struct bytes pem, STACK_OF(X509) * out,
+int pem_read_authorities(struct pem_file file, STACK_OF(X509) * out,
                          struct errmsg *msg)
 {
-    BIO *bio = bio_over(pem);
-    struct block block = {0};
-    int err = 0;
+    struct pem_reader reader = {.rest = file.data};
+    bool found;
+    int err = pem_next(&reader, &found, msg);
 
-    while (err == 0 && block_next(bio, &block)) {
-        X509 *cert = NULL;
-
+    while (err == 0 && found) {
         /* Whatever the block's type is, as in etcd. */
-        err = parse_cert(&block, &cert, msg);
-        if (err == 0 && sk_X509_push(out, cert) == 0)
-            X509_free(cert);
+        err = pem_add_cert(&reader, out, msg);
+        if (err == 0)
+            err = pem_next(&reader, &found, msg);
     }
-    block_close(&block);
-    BIO_free(bio);
-    return err;
-}
-
-static int add_crl(const uint8_t **at, long len, STACK_OF(X509_CRL) * out,
-                   struct errmsg *msg)
-{
-    X509_CRL *crl = d2i_X509_CRL(NULL, at, len);
-
-    if (crl == NULL) {
-        ERR_clear_error();
-        return err_set(msg, ERR_INVALID, "x509: malformed crl");
-    }
-    if (sk_X509_CRL_push(out, crl) == 0)
-        X509_CRL_free(crl);
+    pem_close(&reader);
+    /* etcd starts with such a file, and then refuses every client. */
+    if (err == 0 && reader.blocks_n == 0)
+        err = err_set(msg, ERR_INVALID, "no PEM certificate found%s",
+                      pem_format_hint(file.data));
+    if (err < 0)
+        return err_wrap(msg, err, "%s", file.path);
+    if (reader.suspect_line > 0)
+        log_warn("ignored binary data or a damaged PEM block in the CA file",
+                 LOG_STR("path", file.path),
+                 LOG_U64("line", reader.suspect_line));
     return 0;
 }
 
-/* Several may follow each other. */
+/* ---- CRLs ---------------------------------------------------------------- */
+
+/* Several CRLs may be concatenated. */
 static int read_der_crls(struct bytes in, STACK_OF(X509_CRL) * out,
                          struct errmsg *msg)
 {
-    const uint8_t *at = in.data;
-    const uint8_t *end = in.data + in.len;
-    int err;
-
     do {
-        err = add_crl(&at, (long)(end - at), out, msg);
-    } while (err == 0 && at < end);
-    return err;
+        const uint8_t *at = in.data;
+        X509_CRL *crl =
+            in.len > 0 ? d2i_X509_CRL(NULL, &at, (long)in.len) : NULL;
+
+        if (crl == NULL) {
+            ERR_clear_error();
+            return err_set(msg, ERR_INVALID, "x509: malformed crl");
+        }
+        CHECK(sk_X509_CRL_push(out, crl) > 0);
+        in = bytes_of(at, in.len - (size_t)(at - in.data));
+    } while (in.len > 0);
+    return 0;
 }
 
-/* etcd takes DER only, but authorities give out either. */
-int pem_read_crls(struct bytes in, STACK_OF(X509_CRL) * out, struct errmsg *msg)
+/* Certificates and keys may share the file. Any other block must be a CRL. */
+static int read_pem_crls(struct pem_reader *reader, STACK_OF(X509_CRL) * out,
+                         struct errmsg *msg)
 {
-    static const char begin[] = "-----BEGIN";
-    struct block block = {0};
-    BIO *bio;
-    int err = 0;
+    for (;;) {
+        bool found;
+        int err = pem_next(reader, &found, msg);
 
-    if (in.len == 0 ||
-        memmem(in.data, in.len, begin, sizeof(begin) - 1) == NULL)
-        return read_der_crls(in, out, msg);
-    bio = bio_over(in);
-    while (err == 0 && block_next(bio, &block)) {
-        const uint8_t *at = block.data;
-
-        if (strcmp(block.type, TYPE_CRL) == 0)
-            err = add_crl(&at, block.len, out, msg);
+        if (err < 0 || !found)
+            return err;
+        if (strstr(reader->type, PEM_TYPE_CERT) != NULL ||
+            strstr(reader->type, "PARAMETERS") != NULL ||
+            pem_is_key_type(reader->type))
+            continue;
+        err = read_der_crls(bytes_of(reader->der.data, reader->der.len), out,
+                            msg);
+        if (err < 0)
+            return pem_wrap_error(reader, err, msg);
     }
-    block_close(&block);
-    BIO_free(bio);
+}
+
+/* etcd reads only DER, but CAs publish either form. */
+int pem_read_crls(struct pem_file file, STACK_OF(X509_CRL) * out,
+                  struct errmsg *msg)
+{
+    struct pem_reader reader = {.rest = file.data};
+    int err;
+
+    /* DER: a SEQUENCE with a long length, or with another inside. */
+    if (file.data.len > 2 && file.data.data[0] == 0x30 &&
+        (file.data.data[1] >= 0x80 || file.data.data[2] == 0x30)) {
+        err = read_der_crls(file.data, out, msg);
+        return err < 0 ? err_wrap(msg, err, "%s: DER CRL %d", file.path,
+                                  sk_X509_CRL_num(out) + 1)
+                       : 0;
+    }
+    err = read_pem_crls(&reader, out, msg);
+    pem_close(&reader);
     if (err == 0 && sk_X509_CRL_num(out) == 0)
-        err = err_set(msg, ERR_INVALID, "x509: malformed crl");
-    return err;
+        err = err_set(msg, ERR_INVALID, "x509: malformed crl%s",
+                      pem_format_hint(file.data));
+    if (err == 0 && reader.suspect_line > 0)
+        err = err_set(msg, ERR_INVALID,
+                      "line %zu has binary data or a damaged PEM block, which "
+                      "may hide a CRL; keep only complete PEM blocks",
+                      reader.suspect_line);
+    return err < 0 ? err_wrap(msg, err, "%s", file.path) : 0;
 }
 
 int64_t time_from_asn1(const ASN1_TIME *time)

@@ -4,14 +4,8 @@
 #include "internal.h"
 
 #include <inttypes.h>
-#include <openssl/err.h>
 #include <openssl/x509v3.h>
 #include <time.h>
-
-/* Intermediates between a certificate and its authority. */
-#define DEPTH_MAX 10
-/* At least 80 bits of security: no SHA-1, no RSA below 1024 bits, as in Go. */
-#define AUTH_LEVEL 1
 
 /* OpenSSL derives the alert from the error that is set here. */
 static int refuse_as(X509_STORE_CTX *ctx, int code)
@@ -32,16 +26,15 @@ static void time_text(int64_t time_s, char *out, size_t size)
         (void)snprintf(out, size, "%" PRId64, time_s);
 }
 
-static int refuse_date(X509_STORE_CTX *ctx, int64_t now_s, struct errmsg *msg)
+static int refuse_date(X509_STORE_CTX *ctx, const struct chain_result *result,
+                       int64_t now_s, struct errmsg *msg)
 {
-    const X509 *cert = X509_STORE_CTX_get_current_cert(ctx);
-    int64_t until_s = time_from_asn1(X509_get0_notAfter(cert));
-    bool over = now_s > until_s;
+    bool over = now_s > result->not_after_s;
     char now[32];
     char limit[32];
 
     time_text(now_s, now, sizeof(now));
-    time_text(over ? until_s : time_from_asn1(X509_get0_notBefore(cert)), limit,
+    time_text(over ? result->not_after_s : result->not_before_s, limit,
               sizeof(limit));
     (void)err_set(msg, ERR_INVALID,
                   "x509: certificate has expired or is not yet valid: current "
@@ -51,21 +44,23 @@ static int refuse_date(X509_STORE_CTX *ctx, int64_t now_s, struct errmsg *msg)
     return refuse_as(ctx, X509_V_ERR_CERT_HAS_EXPIRED);
 }
 
-static int refuse_chain(X509_STORE_CTX *ctx, int64_t now_s, struct errmsg *msg)
+static int refuse_chain(X509_STORE_CTX *ctx, const struct chain_result *result,
+                        int64_t now_s, struct errmsg *msg)
 {
-    int code = X509_STORE_CTX_get_error(ctx);
-
-    ERR_clear_error();
-    switch (code) {
+    switch (result->code) {
+    case X509_V_ERR_INVALID_PURPOSE:
+        (void)err_set(msg, ERR_INVALID,
+                      "x509: certificate specifies an incompatible key usage");
+        return refuse_as(ctx, X509_V_ERR_CERT_REJECTED);
     case X509_V_ERR_CERT_HAS_EXPIRED:
     case X509_V_ERR_CERT_NOT_YET_VALID:
-        return refuse_date(ctx, now_s, msg);
+        return refuse_date(ctx, result, now_s, msg);
     case X509_V_ERR_PERMITTED_VIOLATION:
     case X509_V_ERR_EXCLUDED_VIOLATION:
         (void)err_set(msg, ERR_INVALID,
                       "x509: a root or intermediate certificate is not "
                       "authorized to sign for this name: %s",
-                      X509_verify_cert_error_string(code));
+                      X509_verify_cert_error_string(result->code));
         return refuse_as(ctx, X509_V_ERR_CERT_REJECTED);
     case X509_V_ERR_OUT_OF_MEM:
         (void)err_set(msg, ERR_INVALID, "x509: out of memory");
@@ -79,56 +74,30 @@ static int refuse_chain(X509_STORE_CTX *ctx, int64_t now_s, struct errmsg *msg)
     return refuse_as(ctx, X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY);
 }
 
-/* Every certificate in the chain has to allow the use; one without the
- * extension allows all. */
-static bool allows_use(STACK_OF(X509) * chain, uint32_t use)
-{
-    for (int i = 0; i < sk_X509_num(chain); i++) {
-        uint32_t uses = X509_get_extended_key_usage(sk_X509_value(chain, i));
-
-        if (uses != UINT32_MAX && (uses & (use | XKU_ANYEKU)) == 0)
-            return false;
-    }
-    return true;
-}
-
-/* OpenSSL's own check of purposes is off: it is stricter about key usage than
- * Go's, and members of a mixed cluster have to accept the same clients. Every
- * certificate in the file of authorities is a trust anchor, self-signed or
- * not. */
-static void set_rules(X509_STORE_CTX *ctx, int64_t now_s)
-{
-    X509_VERIFY_PARAM *param = X509_STORE_CTX_get0_param(ctx);
-
-    (void)X509_VERIFY_PARAM_set_purpose(param, X509_PURPOSE_ANY);
-    (void)X509_VERIFY_PARAM_set_flags(param, X509_V_FLAG_PARTIAL_CHAIN);
-    X509_VERIFY_PARAM_set_depth(param, DEPTH_MAX);
-    X509_VERIFY_PARAM_set_auth_level(param, AUTH_LEVEL);
-    X509_VERIFY_PARAM_set_time(param, (time_t)now_s);
-}
-
+/* On success the chain is stored in `ctx`. */
 static int check_chain(X509_STORE_CTX *ctx, const struct tls_session *session,
                        int64_t now_s, struct errmsg *msg)
 {
-    STACK_OF(X509) * chain;
+    struct chain_query query = {
+        .store = X509_STORE_CTX_get0_store(ctx),
+        .leaf = X509_STORE_CTX_get0_cert(ctx),
+        .presented = X509_STORE_CTX_get0_untrusted(ctx),
+        .use = session->host != NULL ? XKU_SSL_SERVER : XKU_SSL_CLIENT,
+        .now_s = now_s,
+    };
+    struct chain_result result;
 
-    set_rules(ctx, now_s);
-    if (X509_verify_cert(ctx) != 1)
-        return refuse_chain(ctx, now_s, msg);
-    chain = X509_STORE_CTX_get0_chain(ctx);
-    if (!allows_use(chain,
-                    session->host != NULL ? XKU_SSL_SERVER : XKU_SSL_CLIENT)) {
-        (void)err_set(msg, ERR_INVALID,
-                      "x509: certificate specifies an incompatible key usage");
-        return refuse_as(ctx, X509_V_ERR_CERT_REJECTED);
-    }
+    chain_find(&query, &result);
+    if (result.chain == NULL)
+        return refuse_chain(ctx, &result, now_s, msg);
+    X509_STORE_CTX_set0_verified_chain(ctx, result.chain);
     return 0;
 }
 
 static int check_revoked(X509_STORE_CTX *ctx, const struct context *context,
                          struct errmsg *msg)
 {
-    if (crls_ask(context->crls, X509_STORE_CTX_get0_chain(ctx), msg) == 0)
+    if (crls_check_chain(context, X509_STORE_CTX_get0_chain(ctx), msg) == 0)
         return 0;
     return refuse_as(ctx, X509_V_ERR_CERT_REVOKED);
 }
@@ -143,7 +112,8 @@ static int check_identity(X509_STORE_CTX *ctx, struct tls_session *session,
     int err = 0;
 
     if (identity == NULL) {
-        (void)err_set(msg, ERR_INVALID, "x509: a name has a zero byte in it");
+        (void)err_set(msg, ERR_INVALID,
+                      "x509: certificate name contains a NUL byte");
         return refuse_as(ctx, X509_V_ERR_CERT_REJECTED);
     }
     if (session->host != NULL) {

@@ -67,8 +67,12 @@ static X509_CRL *make_crl(const struct tls_pair *issuer, const char *revoked)
     struct pair pair;
 
     assert_int_equal(
-        pair_parse(&pair, bytes_of(issuer->cert.data, issuer->cert.len),
-                   bytes_of(issuer->key.data, issuer->key.len), NULL),
+        pair_parse(
+            &pair,
+            (struct pem_file){"",
+                              bytes_of(issuer->cert.data, issuer->cert.len)},
+            (struct pem_file){"", bytes_of(issuer->key.data, issuer->key.len)},
+            NULL),
         0);
     assert_int_equal(X509_CRL_set_version(crl, 1), 1);
     assert_int_equal(
@@ -196,7 +200,7 @@ static void lists_have_to_be_signed(void **state)
     write_crls("crl", false, &crl, 1);
     server.crl_file = tls_fixture_path(&tls_files, "crl");
     assert_int_equal(tls_open(&server, FIXTURE_NOW, &tls, &msg), ERR_INVALID);
-    assert_non_null(strstr(msg.text, "isn't signed by the trusted authority"));
+    assert_non_null(strstr(msg.text, "is not signed by the trusted CA"));
     tls_pair_close(&other);
     /* By a name that isn't known it says nothing about ours. */
     ca.common_name = "another CA";

@@ -214,12 +214,15 @@ static void broken_files_are_told_as_in_go(void **state)
          "tls: private key does not match public key"},
         {"server.pem", "rsa.key",
          "tls: private key type does not match public key type"},
-        {"server.pem", "encrypted.key", "tls: failed to parse private key"},
+        {"server.pem", "encrypted.key",
+         "%s/encrypted.key: PEM block 1 at line 1: tls: failed to parse "
+         "private key (the key is encrypted; decrypt it with `openssl pkey`)"},
         {"text", "server.key",
          "tls: failed to find any PEM data in certificate input"},
         {"server.pem", "text", "tls: failed to find any PEM data in key input"},
         {"empty", "server.key",
-         "tls: failed to find any PEM data in certificate input"},
+         "%s/empty: tls: failed to find any PEM data in certificate input (the "
+         "file is empty)"},
         {"server.key", "server.pem",
          "tls: failed to find certificate PEM data in certificate input, but "
          "did find a private key; PEM inputs may have been switched"},
@@ -233,7 +236,9 @@ static void broken_files_are_told_as_in_go(void **state)
         {"server.pem", "others",
          "tls: failed to find PEM block with type ending in \"PRIVATE KEY\" in "
          "key input after skipping PEM blocks of the following types: [X Y]"},
-        {"no-cert", "server.key", "x509: malformed certificate"},
+        {"no-cert", "server.key",
+         "%s/no-cert: PEM block 1 at line 1: x509: malformed certificate "
+         "(block type \"CERTIFICATE\")"},
     };
 
     (void)state;
@@ -260,10 +265,12 @@ static void authorities_have_to_be_some(void **state)
 
     (void)state;
     settings.trusted_ca_file = settings.key_file;
-    assert_not_opened(&settings, "x509: malformed tbs certificate");
+    assert_not_opened(&settings,
+                      "%s/server.key: PEM block 1 at line 1: x509: malformed "
+                      "tbs certificate (block type \"EC PRIVATE KEY\")");
     write_text("text", "nothing\n");
     settings.trusted_ca_file = tls_fixture_path(&tls_files, "text");
-    assert_not_opened(&settings, "%s/text: there is no certificate in it");
+    assert_not_opened(&settings, "%s/text: no PEM certificate found");
     settings.trusted_ca_file = tls_fixture_path(&tls_files, "ca.pem");
     settings.crl_file = tls_fixture_path(&tls_files, "text");
     assert_not_opened(&settings, "%s/text: x509: malformed crl");
@@ -483,8 +490,8 @@ static void what_no_certificate_holds_is_refused(void **state)
     assert_non_null(strstr(msg.text, "too long"));
     request.common_name = "x";
     assert_int_equal(tls_issue(&request, &pair, &pair, &msg), ERR_INVALID);
-    assert_string_equal(
-        msg.text, "tls: failed to find any PEM data in certificate input");
+    assert_non_null(strstr(
+        msg.text, "tls: failed to find any PEM data in certificate input"));
     tls_pair_close(&pair);
 }
 
