@@ -107,7 +107,7 @@ struct peers_config {
      * messages that one turn has lost are one report. */
     void (*unreachable)(void *arg, uint64_t id);
     /* The member's process has ended: all streams from and to it have, and its
-     * port refuses connections. Not told where that isn't sure. Optional. */
+     * port refuses connections. Not called if a proxy may be in between. Optional. */
     void (*died)(void *arg, uint64_t id);
     void (*snapshot_sent)(void *arg, uint64_t id, bool ok);
     /* The id was a member once. */
@@ -147,6 +147,10 @@ uint64_t peers_active_since(const struct peers *peers, uint64_t id);
 /* When (monotonic ns) the connection to the member was lost, or when the member
  * was added if it has never connected. 0 if it is connected or unknown. */
 uint64_t peers_inactive_since(const struct peers *peers, uint64_t id);
+
+/* The x of the etcd version 3.x that the member last reported; 0 if it has not been in
+ * contact since startup. */
+unsigned peers_minor_version(const struct peers *peers, uint64_t id);
 
 /* ---- Raft ---------------------------------------------------------------- */
 

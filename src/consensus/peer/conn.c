@@ -371,3 +371,31 @@ const char *conn_remote(const struct conn *conn)
 {
     return conn->remote;
 }
+
+uint64_t conn_origin(const struct conn *conn, bool dialed)
+{
+    union {
+        struct sockaddr any;
+        struct sockaddr_in in4;
+        struct sockaddr_in6 in6;
+    } address = {.in6 = {0}};
+    int len = sizeof(address);
+    struct ucred peer = {0};
+    socklen_t peer_len = sizeof(peer);
+    uv_os_fd_t fd;
+    int err = dialed ? uv_tcp_getsockname(&conn->tcp, &address.any, &len)
+                     : uv_tcp_getpeername(&conn->tcp, &address.any, &len);
+
+    if (err < 0)
+        return 0;
+    if (address.any.sa_family == AF_INET)
+        return ntohs(address.in4.sin_port);
+    if (address.any.sa_family == AF_INET6)
+        return ntohs(address.in6.sin6_port);
+    if (dialed)
+        return (uint64_t)getpid();
+    if (uv_fileno((const uv_handle_t *)&conn->tcp, &fd) != 0 ||
+        getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &peer_len) != 0)
+        return 0;
+    return (uint64_t)peer.pid;
+}

@@ -60,6 +60,11 @@ void conn_close(struct conn *conn, void (*then)(void *arg), void *arg);
 /* "127.0.0.1:2380", for log lines. Never NULL. */
 const char *conn_remote(const struct conn *conn);
 
+/* Identifies the end that dialed: its TCP port, or its process id on a Unix socket;
+ * 0 if unknown. `dialed` specifies whether that is the local end. Both ends get the
+ * same value, usually also across NAT, unless a proxy opened a second connection. */
+uint64_t conn_origin(const struct conn *conn, bool dialed);
+
 /* ---- dial.c: connections to others --------------------------------------- */
 
 struct dial;

@@ -3,6 +3,12 @@
  * can be reset by something between, a port alone can be behind a firewall, and
  * silence says nothing.
  *
+ * A proxy that restarts shows both signs too. They count only if the streams that
+ * this member dialed are known to have reached the peer's process directly: the peer
+ * reports the source port that it sees (WIRE_ORIGIN), and a proxy connects from
+ * another one. The check costs no time at failover. etcd does not report the port,
+ * so the election timeout applies to an etcd leader.
+ *
  *   all four streams have been up --all ended--> ASKING --refused--> told
  *                  ^                              |  ^
  *                  '---- one is up again ---------'  '--accepted: again, a
@@ -109,6 +115,9 @@ void death_stream_ended(struct peer *peer)
             return;
     death->seen = 0;
     if (!all_seen || peer->gone || peer->peers->config.died == NULL)
+        return;
+    if (!peer->readers[FRAME_MSGAPP].direct ||
+        !peer->readers[FRAME_MESSAGE].direct)
         return;
     death->url = 0;
     death->tries = 0;

@@ -83,9 +83,13 @@ static bool check_sender(struct inbound *inbound)
     const struct peers *peers = inbound->peers;
     const struct http1_reader *r = &inbound->reader;
     int err = wire_check_sender(&peers->self, r);
+    struct peer *peer;
 
     if (!wire_parse_id(http1_value(r, WIRE_FROM), &inbound->sender))
         inbound->sender = RAFT_NONE;
+    peer = peers_find(peers, inbound->sender);
+    if (err == 0 && peer != NULL)
+        peer->minor_version = wire_minor_version(r);
     if (err == 0)
         return true;
     /* etcd's members look for these texts, and log them. */

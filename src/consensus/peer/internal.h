@@ -31,6 +31,8 @@ struct peers_limits {
     uint64_t write_ms; /* without a byte taken: the same */
     uint64_t alive_ms; /* how often an outlet shows that it is alive */
     uint64_t redial_ms;
+    uint64_t
+        attempt_ms; /* first limit for opening a stream, from dial to response */
     uint64_t refused_ms; /* the same where what came was refused */
     uint64_t dial_ms;
     uint64_t probe_ms;
@@ -85,6 +87,13 @@ struct stream_reader {
     struct frame_reader frames;
     struct buf text; /* the request's head, then the text of a refusal */
     struct net_timer redial;
+    struct net_timer attempt;
+    uint64_t dialed_at_ms;
+    uint64_t attempt_ms; /* the current limit */
+    unsigned
+        signs_of_life; /* the peer's count at the end of the last attempt */
+    bool
+        direct; /* the last stream reached the peer's process without a proxy */
     size_t picked; /* the URL that it was dialed by */
     bool streaming;
     bool delivered;        /* something that received_all hasn't been told of */
@@ -160,7 +169,13 @@ struct peer {
     uint64_t inactive_since_ns; /* valid while active_since_ns is 0 */
     size_t requests;            /* its requests that are under way */
     struct peer_urls urls;
-    struct pool pool;
+    unsigned
+        signs_of_life; /* streams it has opened and probes it has responded to */
+    unsigned
+        minor_version; /* of the etcd API that it last reported; 0: unknown */
+    struct pool pool;  /* for calls, which are mostly made for clients */
+    struct pool
+        raft_pool; /* for the pipeline and probes, so they never wait for calls */
     struct stream_reader readers[2]; /* by enum frame_kind */
     struct stream_writer writers[2]; /* by enum frame_kind */
     struct pipeline pipeline;

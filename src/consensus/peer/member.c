@@ -9,11 +9,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Remotes need fewer connections: there is but the pipeline. */
-#define REMOTE_SLOTS_MAX PIPELINE_WORKERS
-
-/* ---- can it be reached? -------------------------------------------------- */
-
 /* ---- life ---------------------------------------------------------------- */
 
 static struct peer *new_peer(struct peers *peers, uint64_t id, bool remote)
@@ -29,8 +24,8 @@ static struct peer *new_peer(struct peers *peers, uint64_t id, bool remote)
     /* A remote is answered by posts alone: only members get streams. */
     pool_init(&peer->pool, &peers->net, &peers->self, &peer->urls,
               peers->limits.dial_ms, peers->limits.pool_idle_ms);
-    if (remote)
-        peer->pool.slots_max = REMOTE_SLOTS_MAX;
+    pool_init(&peer->raft_pool, &peers->net, &peers->self, &peer->urls,
+              peers->limits.dial_ms, peers->limits.pool_idle_ms);
     pipeline_init(&peer->pipeline, peer);
     stream_writer_init(&peer->writers[FRAME_MSGAPP], peer, FRAME_MSGAPP);
     stream_writer_init(&peer->writers[FRAME_MESSAGE], peer, FRAME_MESSAGE);
@@ -66,6 +61,7 @@ void peer_close(struct peer *peer, int err)
     if (peer->upload != NULL)
         upload_cancel(peer->upload);
     pool_close(&peer->pool, err);
+    pool_close(&peer->raft_pool, err);
     pipeline_close(&peer->pipeline);
     if (!peers->closing)
         peers_flush_soon(peers);
@@ -117,6 +113,7 @@ void peers_add(struct peers *peers, uint64_t id, const char *const *urls)
         peer_urls_init(&peer->urls, urls);
         /* Streams that are up stay: they lead to the same member. */
         pool_forget(&peer->pool);
+        pool_forget(&peer->raft_pool);
         log_info("updated remote peer", LOG_HEX("updated-remote-peer-id", id),
                  LOG_STRS("updated-remote-peer-urls", urls, n));
         return;

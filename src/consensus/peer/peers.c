@@ -165,6 +165,8 @@ static void set_limits(struct peers *peers)
         .alive_ms = read_ms / 3,
         .refused_ms = 5000,
         .redial_ms = 100,
+        .attempt_ms =
+            config->election_ms > 1000 ? config->election_ms / 2 : 500,
         .dial_ms = 1000 + config->election_ms,
         .probe_ms = 4000,
         .probe_first_ms = 1000,

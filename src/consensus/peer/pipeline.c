@@ -66,7 +66,7 @@ static void post_next(struct worker *worker)
     raft_message_close(&message);
     worker->x.body = bytes_of(worker->body.data, size);
     worker->busy = true;
-    exchange_start(&worker->pipeline->peer->pool, &worker->x);
+    exchange_start(&worker->pipeline->peer->raft_pool, &worker->x);
 }
 
 void pipeline_flush(struct pipeline *pipeline)

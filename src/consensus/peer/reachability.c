@@ -73,6 +73,13 @@ uint64_t peers_inactive_since(const struct peers *peers, uint64_t id)
     return peer->inactive_since_ns;
 }
 
+unsigned peers_minor_version(const struct peers *peers, uint64_t id)
+{
+    const struct peer *peer = peers_find_member(peers, id);
+
+    return peer != NULL ? peer->minor_version : 0;
+}
+
 /* What is queued before the loop's own preparations are through goes out with
  * them; the idle handle keeps the loop from polling for long where something
  * is queued behind our own. */

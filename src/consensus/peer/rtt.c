@@ -147,6 +147,7 @@ static void on_probe_done(struct exchange *x, int err)
             rtt->smoothed_ns == 0 ? took : (rtt->smoothed_ns * 7 + took) / 8;
         metric_observe(rtt->peer->metrics.round_trip, (double)took / 1e9);
         rtt->healthy = true;
+        rtt->peer->signs_of_life++;
         check_clock(rtt, its_ns);
     } else {
         log_unhealthy(rtt, err < 0 ? x->why : "unexpected answer");
@@ -166,7 +167,7 @@ static void on_probe_due(struct net_timer *timer)
                                .response_max = RESPONSE_MAX,
                                .timeout_ms = rtt->peer->peers->limits.read_ms,
                                .done = on_probe_done};
-    exchange_start(&rtt->peer->pool, &rtt->x);
+    exchange_start(&rtt->peer->raft_pool, &rtt->x);
 }
 
 void rtt_open(struct rtt *rtt, struct peer *peer)

@@ -19,6 +19,8 @@
 #define TEXT_MAX ((size_t)512)
 /* The same failure is told again after that long. */
 #define LOG_AGAIN_MS 30000
+/* The limit of an attempt stops doubling here. */
+#define ATTEMPT_MAX_MS 10000
 
 static void on_stream_reader_data(void *arg, struct bytes in);
 static void on_stream_reader_ended(void *arg, const char *why);
@@ -38,6 +40,7 @@ static void drop_stream_reader(struct stream_reader *reader)
     struct peers *peers = peers_of(reader);
 
     net_timer_stop(&peers->net, &reader->redial);
+    net_timer_stop(&peers->net, &reader->attempt);
     if (reader->dial != NULL)
         dial_cancel(reader->dial);
     if (reader->conn != NULL)
@@ -86,15 +89,36 @@ static void dial_much_later(struct stream_reader *reader)
     net_timer_set(&peers->net, &reader->redial, peers->limits.refused_ms);
 }
 
+/* A proxy may accept a connection and hold it while its backend is down, so attempts
+ * are short. The limit doubles only if the peer is known to be running: then the link
+ * or the peer is slow, and a short limit would keep the stream from ever opening. */
+static void adapt_attempt_limit(struct stream_reader *reader)
+{
+    uint64_t took_ms =
+        net_now_ms(&peers_of(reader)->net) - reader->dialed_at_ms;
+
+    if (took_ms >= reader->attempt_ms && reader->attempt_ms < ATTEMPT_MAX_MS &&
+        reader->signs_of_life != reader->peer->signs_of_life)
+        reader->attempt_ms *= 2;
+    reader->signs_of_life = reader->peer->signs_of_life;
+}
+
 /* It couldn't be opened: another URL's turn. */
 static void fail_stream_reader(struct stream_reader *reader, const char *why)
 {
     log_stream_reader_failure(reader, why);
+    adapt_attempt_limit(reader);
     drop_stream_reader(reader);
     /* Unless the other stream has tried this one in vain before. */
     peer_urls_rotate(&reader->peer->urls, reader->picked);
     peer_inactive(reader->peer, "dial", frame_kind_name(reader->kind), why);
     dial_later(reader);
+}
+
+static void reset_attempt_limit(struct stream_reader *reader)
+{
+    reader->attempt_ms = peers_of(reader)->limits.attempt_ms;
+    reader->signs_of_life = reader->peer->signs_of_life;
 }
 
 /* It was open. An orderly end says nothing yet: the redial will. */
@@ -109,7 +133,18 @@ static void lose_stream_reader(struct stream_reader *reader, const char *why,
     if (!orderly)
         peer_inactive(reader->peer, "read", frame_kind_name(reader->kind), why);
     death_stream_ended(reader->peer);
+    reset_attempt_limit(reader);
     dial_later(reader);
+}
+
+static void on_attempt_timeout(struct net_timer *timer)
+{
+    struct stream_reader *reader =
+        container_of(timer, struct stream_reader, attempt);
+
+    fail_stream_reader(reader, reader->dial != NULL
+                                   ? "TLS handshake timeout"
+                                   : "no response: i/o timeout");
 }
 
 /* ---- the answer ---------------------------------------------------------- */
@@ -118,6 +153,7 @@ static int on_stream_head(void *arg)
 {
     struct stream_reader *reader = arg;
     struct peer *peer = reader->peer;
+    uint64_t origin;
 
     reader->text.len = 0;
     if (reader->reader.parser.status_code != 200)
@@ -125,6 +161,11 @@ static int on_stream_head(void *arg)
     /* The body of this answer never ends: frames follow. */
     reader->streaming = true;
     reader->logged[0] = '\0';
+    net_timer_stop(&peer->peers->net, &reader->attempt);
+    reader->direct =
+        wire_parse_id(http1_value(&reader->reader, WIRE_ORIGIN), &origin) &&
+        origin != 0 && origin == conn_origin(reader->conn, true);
+    peer->minor_version = wire_minor_version(&reader->reader);
     peer_active(peer);
     death_stream_up(peer, true, reader->kind);
     log_info("established TCP streaming connection with remote peer",
@@ -316,8 +357,11 @@ static void on_redial(struct net_timer *timer)
         return;
     }
     reader->picked = reader->peer->urls.picked;
-    reader->dial = dial_start(&peers->net, url, peers->limits.dial_ms,
+    reader->dial = dial_start(&peers->net, url, reader->attempt_ms,
                               on_stream_reader_dialed, reader);
+    reader->dialed_at_ms = net_now_ms(&peers->net);
+    /* Later than the dial's own limit, whose reason is more specific. */
+    net_timer_set(&peers->net, &reader->attempt, reader->attempt_ms + 10);
 }
 
 void stream_reader_open(struct stream_reader *reader, struct peer *peer,
@@ -326,6 +370,8 @@ void stream_reader_open(struct stream_reader *reader, struct peer *peer,
     reader->peer = peer;
     reader->kind = kind;
     reader->redial.due = on_redial;
+    reader->attempt.due = on_attempt_timeout;
+    reset_attempt_limit(reader);
     net_timer_set(&peer->peers->net, &reader->redial, 0);
 }
 

@@ -195,9 +195,11 @@ void stream_writer_attach(struct stream_writer *writer, struct conn *conn)
     conn_use(conn, &events, writer);
     conn_limit(conn, 0, limits->write_ms);
     conn_user_timeout(conn, (unsigned)limits->write_ms);
-    wire_put_stream_head(&out->copied, &peer->peers->self);
+    wire_put_stream_head(&out->copied, &peer->peers->self,
+                         conn_origin(conn, false));
     out->len = out->copied.len;
     peer_active(peer);
+    peer->signs_of_life++;
     death_stream_up(peer, false, writer->kind);
     log_info("established TCP streaming connection with remote peer",
              LOG_STR("stream-writer-type", frame_kind_name(writer->kind)),

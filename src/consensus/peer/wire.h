@@ -29,9 +29,14 @@ struct wire_identity {
 #define WIRE_PEER_URLS "X-PeerURLs"
 #define WIRE_AUTHORIZATION "Authorization"
 #define WIRE_EXPECT "Expect"
+/* In the response that opens a stream: conn_origin as the server sees it. */
+#define WIRE_ORIGIN "X-Chorad-Origin"
 
 /* An id as members write it: hexadecimal, at most 64 bits. */
 bool wire_parse_id(const char *text, uint64_t *id);
+
+/* The minor version in the head's X-Server-Version; 0 unless it is 3.x. */
+unsigned wire_minor_version(const struct http1_reader *r);
 
 /* Whether the sender of a request may talk to us: 0, ERR_UNSUPPORTED (its
  * version), ERR_INVALID (another cluster). */
@@ -73,7 +78,8 @@ struct wire_response {
 void wire_put_response(struct buf *out, const struct wire_identity *self,
                        const struct wire_response *response);
 /* The head of a stream; chunks follow. */
-void wire_put_stream_head(struct buf *out, const struct wire_identity *self);
+void wire_put_stream_head(struct buf *out, const struct wire_identity *self,
+                          uint64_t origin);
 
 /* The size line of a chunk: 8 digits, so that it can be written last. */
 #define WIRE_CHUNK_HEAD 10

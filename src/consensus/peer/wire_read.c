@@ -35,6 +35,15 @@ static bool parse_version(const char *text, struct version *v)
     return end[0] == '.' || end[0] == '\0';
 }
 
+unsigned wire_minor_version(const struct http1_reader *r)
+{
+    struct version v;
+
+    if (!parse_version(http1_value(r, WIRE_VERSION), &v) || v.major != 3)
+        return 0;
+    return (unsigned)v.minor;
+}
+
 static bool below(struct version a, struct version b)
 {
     return a.major != b.major ? a.major < b.major : a.minor < b.minor;

@@ -93,13 +93,14 @@ void wire_put_response(struct buf *out, const struct wire_identity *self,
 }
 
 /* In chunks, as a stream has no length. */
-void wire_put_stream_head(struct buf *out, const struct wire_identity *self)
+void wire_put_stream_head(struct buf *out, const struct wire_identity *self,
+                          uint64_t origin)
 {
     put_status_line(out, self, 200);
     buf_printf(out,
-               "X-Server-Version: %s\r\n"
+               "X-Server-Version: %s\r\n" WIRE_ORIGIN ": %" PRIx64 "\r\n"
                "Transfer-Encoding: chunked\r\n\r\n",
-               self->version);
+               self->version, origin);
 }
 
 void wire_put_chunk_head(uint8_t *p, size_t len)
