@@ -125,7 +125,7 @@ chorad_module(console grpc http node json PkgConfig::PCRE2)
 chorad_web(console)
 
 chorad_group(cmd)
-chorad_module(config tls base PkgConfig::YAML)
+chorad_module(config tls json base PkgConfig::YAML)
 chorad_module(discovery client config codec base)
 chorad_module(app config listener services routes console node peer tls json
   discovery resolv)

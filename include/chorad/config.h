@@ -94,15 +94,24 @@ struct config_member {
     struct url_list peer_urls;
 };
 
-/* A line for the log, noted while there is no log yet. Up to one field. */
+/* A log line that is queued until the log is configured. */
 struct config_note {
     enum log_level level;
     char *msg;
     char *key; /* NULL: no field */
     char *value;
+    char *advice; /* NULL: none */
 };
 
-#define CONFIG_FLAGS_MAX 160
+/* The value of a flag of an older etcd, until it is moved to its successor. */
+union config_legacy {
+    struct config_strs strs;
+    char *text;
+    int64_t number;
+    bool on;
+};
+
+#define CONFIG_FLAGS_MAX 224
 
 /* Every string is owned and never NULL. `config_settle` replaces the zeros
  * that mean "default", so readers see final values. The order is that of the
@@ -225,6 +234,8 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
 
     struct config_note *notes;
     size_t n_notes;
+    size_t n_warnings;
+    union config_legacy legacy[CONFIG_FLAGS_MAX]; /* by flag index */
     bool set[CONFIG_FLAGS_MAX]; /* given by flag, variable or file */
 };
 
@@ -300,7 +311,7 @@ bool config_same_urls(const char *const *a, const char *const *b,
                       struct errmsg *why);
 
 /* Refuses what this version cannot do: ERR_UNSUPPORTED, the text
- * `"--cert-file" is not supported yet`. Notes a warning for settings that
+ * `"--flag" is not supported yet`. Notes a warning for settings that
  * have no effect here. After config_settle. */
 int config_check_supported(struct config *config, struct errmsg *msg);
 
@@ -325,5 +336,12 @@ void config_log_settings(struct config *config);
 /* Notes a line for the log; `key` may be NULL. Copies its arguments. */
 void config_note(struct config *config, enum log_level level, const char *msg,
                  const char *key, const char *value);
+
+/* Queues a warning with a formatted "advice" field. The number of these is
+ * bounded; config_can_warn returns false once further ones are dropped. */
+void config_warn(struct config *config, const char *msg, const char *key,
+                 const char *value, const char *fmt, ...)
+    __attribute__((format(printf, 5, 6)));
+bool config_can_warn(const struct config *config);
 
 #endif

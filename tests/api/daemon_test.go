@@ -65,7 +65,7 @@ func testExitCodes(t *testing.T) {
 		{0, "--listen-client-urls", "", "-h"},
 		{2, "nonsense", "", "--nonsense"},
 		{2, "experimental-corrupt-check-time", "",
-			"--experimental-corrupt-check-time=1m"},
+			"--experimental-corrupt-check-time=soon"},
 		{2, "heartbeat-interval", "", "--heartbeat-interval abc"},
 		{2, "heartbeat-interval", "", "--heartbeat-interval"},
 		{2, "quota-backend-bytes", "", "--quota-backend-bytes=abc"},

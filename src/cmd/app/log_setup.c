@@ -29,10 +29,14 @@ void app_log_notes(const struct config *config)
      * were read. */
     for (size_t i = 0; i < config->n_notes; i++) {
         const struct config_note *note = &config->notes[i];
+        struct log_field fields[2] = {0};
+        size_t n = 0;
 
-        if (note->key == NULL)
-            LOG_AT(note->level, note->msg);
-        else
-            LOG_AT(note->level, note->msg, LOG_STR(note->key, note->value));
+        if (note->key != NULL)
+            fields[n++] = LOG_STR(note->key, note->value);
+        if (note->advice != NULL)
+            fields[n++] = LOG_STR("advice", note->advice);
+        if (note->level >= log_level())
+            log_write(note->level, __FILE__, __LINE__, note->msg, fields, n);
     }
 }

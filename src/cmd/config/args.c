@@ -5,6 +5,7 @@
 
 #include "chorad/base/quote.h"
 #include "flags.h"
+#include "mistakes.h"
 #include "sources.h"
 
 #include <stdlib.h>
@@ -85,6 +86,7 @@ static enum config_action read_argument(struct args *args, const char *text,
         err_set(msg, ERR_INVALID, "flag needs an argument: -%s", flag->name);
         return CONFIG_BAD_USAGE;
     }
+    mistake_check_value(config, "flag", flag->name, value);
     if (flag_set(flag, config, value, &why) < 0)
         return refuse_flag_value(flag, value, msg, &why);
     /* What was given counts, not whether it differs from the default: a

@@ -4,6 +4,7 @@
 #include "chorad/base/mem.h"
 #include "chorad/base/url.h"
 #include "chorad/config.h"
+#include "legacy.h"
 
 #include <arpa/inet.h>
 #include <netdb.h>
@@ -291,8 +292,10 @@ int config_check_bootstrap(const struct config *config,
 {
     struct config_member *members;
     size_t n;
-    int err = config_initial_parse(config->initial_cluster, &members, &n, msg);
+    int err = legacy_check_bootstrap(config, msg);
 
+    if (err == 0)
+        err = config_initial_parse(config->initial_cluster, &members, &n, msg);
     if (err < 0)
         return err;
     err = check_initial_members(

@@ -85,17 +85,13 @@ static int check_rotation(struct config *config, struct errmsg *msg)
         return err_set(msg, ERR_INVALID,
                        "--log-outputs requires a single file path when "
                        "--log-rotate-config-json is defined");
-    return rotation_parse(config->log_rotation_config_json,
-                          &config->log_rotation, msg);
+    return rotation_parse(config, msg);
 }
 
 /* Sets what was left empty, too: a log is needed before any other mistake can
  * be told. */
 static int check_logging(struct config *config, struct errmsg *msg)
 {
-    if (strcmp(config->logger, "capnslog") == 0)
-        return err_set(msg, ERR_INVALID,
-                       "--logger=capnslog is removed in v3.5");
     if (strcmp(config->logger, "zap") != 0)
         return err_set(msg, ERR_INVALID, "unknown logger option \"%s\"",
                        config->logger);
@@ -247,10 +243,12 @@ static int check_compaction(struct config *config, struct errmsg *msg)
                        "(set to %s)",
                        text);
     } else if (!periodic) {
-        config_note(config, LOG_WARN,
-                    "a duration as --auto-compaction-retention makes no sense "
-                    "in mode revision, its nanoseconds count as revisions",
-                    "auto-compaction-retention", text);
+        config_note(
+            config, LOG_WARN,
+            "--auto-compaction-retention is a duration, but the mode is "
+            "revision, so its nanoseconds are used as a revision count; set a "
+            "number or use --auto-compaction-mode=periodic",
+            "auto-compaction-retention", text);
     }
     config->compaction_retention = n;
     if (n == 0)
@@ -307,10 +305,6 @@ static int check_tls(const struct config *config, struct errmsg *msg)
 
 int config_check(struct config *config, struct errmsg *msg)
 {
-    if (strcmp(config->discovery.fallback, "proxy") == 0)
-        return err_set(msg, ERR_INVALID,
-                       "v2 proxy is deprecated, and --discovery-fallback can't "
-                       "be configured as \"proxy\"");
     /* The order decides which of several mistakes is told, and scripts look for
      * etcd's text. */
     if (check_logging(config, msg) < 0 || check_urls(config, msg) < 0 ||
@@ -325,12 +319,16 @@ int config_check(struct config *config, struct errmsg *msg)
     if (check_compaction(config, msg) < 0 || check_features(config, msg) < 0 ||
         check_tls(config, msg) < 0)
         return ERR_INVALID;
+    if (strcmp(config->metrics, "basic") != 0 &&
+        strcmp(config->metrics, "extensive") != 0)
+        config_warn(config, "unknown metrics level is treated as basic",
+                    "metrics", config->metrics, "Use basic or extensive.");
     /* Members of one name can't found a cluster, but a member that is alone is
      * fine. */
     if (strcmp(config->name, "default") == 0)
         config_note(config, LOG_WARN,
-                    "the name \"default\" is easily shared by several members, "
-                    "better give each its own with --name",
+                    "the member uses the default name; give each member a "
+                    "unique --name",
                     "name", config->name);
     return 0;
 }

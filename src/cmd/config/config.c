@@ -8,6 +8,8 @@
 #include "chorad/config.h"
 #include "flags.h"
 #include "gates.h"
+#include "legacy.h"
+#include "mistakes.h"
 #include "sources.h"
 
 #include <stdlib.h>
@@ -17,14 +19,23 @@
 /* Larger than any settings file, small enough to read at once. */
 #define MAX_FILE_SIZE ((size_t)1 << 20)
 
+#define OVERRIDDEN "setting is ignored because a configuration file is used"
+#define MOVE_ADVICE "Move it into the file, or remove it."
+
 void config_default(struct config *config)
 {
     *config = (struct config){0};
     gates_default(&config->gates);
-    for (size_t i = 0; i < flag_count; i++)
-        /* Defaults are texts in the same table, read by the same code as what
-         * is given: the help can't say anything else. */
-        CHECK(flag_set(&flag_table[i], config, flag_table[i].def, NULL) == 0);
+    for (size_t i = 0; i < flag_count; i++) {
+        const struct flag *flag = &flag_table[i];
+
+        /* The help prints the same default texts that are parsed here. Legacy
+         * flags have none and start as zero or empty. */
+        if (flag->def != NULL)
+            CHECK(flag_set(flag, config, flag->def, NULL) == 0);
+        else if (flag->type == FLAG_STR)
+            value_str(flag_field(flag, config), "");
+    }
 }
 
 void config_close(struct config *config)
@@ -36,25 +47,10 @@ void config_close(struct config *config)
         free(config->notes[i].msg);
         free(config->notes[i].key);
         free(config->notes[i].value);
+        free(config->notes[i].advice);
     }
     free(config->notes);
     *config = (struct config){0};
-}
-
-void config_note(struct config *config, enum log_level level, const char *msg,
-                 const char *key, const char *value)
-{
-    struct config_note *note;
-
-    config->notes = mem_realloc(config->notes, (config->n_notes + 1) *
-                                                   sizeof(config->notes[0]));
-    note = &config->notes[config->n_notes++];
-    /* Copied: the settings that it speaks of may change before the log is
-     * there. */
-    note->level = level;
-    note->msg = mem_strdup(msg);
-    note->key = key == NULL ? NULL : mem_strdup(key);
-    note->value = key == NULL ? NULL : mem_strdup(value);
 }
 
 bool config_is_set(const struct config *config, const char *flag)
@@ -86,7 +82,8 @@ static int read_config_file(const char *path, struct buf *buf,
     if (ferror(file))
         err = err_set(msg, ERR_IO, "read %s: %m", path);
     else if (buf->len > MAX_FILE_SIZE)
-        err = err_set(msg, ERR_TOOBIG, "read %s: file is too large", path);
+        err = err_set(msg, ERR_TOOBIG,
+                      "read %s: the file exceeds the limit of 1 MiB", path);
     (void)fclose(file);
     return err;
 }
@@ -110,21 +107,36 @@ static int load_file(struct config *config, const char *path,
     return err;
 }
 
-/* All from the file, nothing from flags and variables. */
-static int load_from_file(struct config *config, struct errmsg *msg)
+/* Replaces all settings with those of the file, as etcd does, and names the
+ * flags and variables that this discards. */
+static int load_from_file(struct config *config, char *const env[],
+                          struct errmsg *msg)
 {
     char *path = config->config_file;
-    int err;
+    bool by_flag[CONFIG_FLAGS_MAX];
 
-    /* Kept aside, as everything else is forgotten: what flags have set so far
-     * doesn't count beside a file. */
+    memcpy(by_flag, config->set, sizeof(by_flag));
     config->config_file = NULL;
     config_close(config);
     config_default(config);
-    err = load_file(config, path, msg);
     free(config->config_file);
     config->config_file = path;
-    return err;
+    mistake_check_value(config, "setting", "--config-file or ETCD_CONFIG_FILE",
+                        path);
+    for (size_t i = 0; i < flag_count; i++) {
+        const struct flag *flag = &flag_table[i];
+        char *variable = env_name(flag);
+        const char *value = env_value(env, variable);
+        bool is_path = strcmp(flag->name, "config-file") == 0;
+
+        if (by_flag[i] && !is_path)
+            config_warn(config, OVERRIDDEN, "flag", flag->name, MOVE_ADVICE);
+        if (value != NULL && value[0] != '\0' && (by_flag[i] || !is_path))
+            config_warn(config, OVERRIDDEN, "environment-variable", variable,
+                        MOVE_ADVICE);
+        free(variable);
+    }
+    return load_file(config, path, msg);
 }
 
 /* What changes the meaning of defaults where flags and variables count; for a
@@ -145,24 +157,6 @@ static void adjust_defaults(struct config *config)
         value_str(&config->initial_cluster, "");
 }
 
-/* Also where the value that was given is the default. */
-static void note_deprecated(struct config *config)
-{
-    if (config_is_set(config, "max-snapshots"))
-        config_note(config, LOG_WARN,
-                    "--max-snapshots is deprecated in 3.6 and will be "
-                    "decommissioned in 3.8.",
-                    NULL, NULL);
-    if (config_is_set(config, "v2-deprecation"))
-        config_note(config, LOG_WARN,
-                    "--v2-deprecation is deprecated and scheduled for removal "
-                    "in v3.8. The default value is enforced, ignoring user "
-                    "input.",
-                    NULL, NULL);
-    /* Enforced, whatever was given. */
-    value_str(&config->v2_deprecation, "write-only");
-}
-
 enum config_action config_load(int argc, char *const argv[], char *const env[],
                                struct config *config, struct errmsg *msg)
 {
@@ -181,13 +175,14 @@ enum config_action config_load(int argc, char *const argv[], char *const env[],
         value_str(&config->config_file, path == NULL ? "" : path);
     }
     if (config->config_file[0] != '\0') {
-        err = load_from_file(config, msg);
+        err = load_from_file(config, env, msg);
     } else {
         err = env_read(env, config, msg);
         adjust_defaults(config);
     }
     if (err == 0)
+        err = legacy_apply(config, msg);
+    if (err == 0)
         err = config_check(config, msg);
-    note_deprecated(config);
     return err == 0 ? CONFIG_RUN : CONFIG_BAD_SETTING;
 }

@@ -106,8 +106,8 @@ static void settle_discovery(struct config *config)
     }
     if (discovery->user[0] != '\0' && discovery->password[0] == '\0')
         config_note(config, LOG_WARN,
-                    "a user without a password is nobody to the discovery "
-                    "service",
+                    "--discovery-user has no password, so discovery will not "
+                    "authenticate; set --discovery-password",
                     "discovery-user", discovery->user);
 }
 

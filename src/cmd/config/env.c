@@ -4,6 +4,7 @@
 #include "chorad/base/mem.h"
 #include "chorad/base/quote.h"
 #include "flags.h"
+#include "mistakes.h"
 #include "sources.h"
 
 #include <ctype.h>
@@ -23,10 +24,9 @@ const char *env_value(char *const env[], const char *name)
     return NULL;
 }
 
-/* "data-dir" -> "ETCD_DATA_DIR", in fresh memory (source: etcd's pkg/flags). */
-static char *variable_name(const char *flag)
+char *env_name(const struct flag *flag)
 {
-    char *name = mem_printf(PREFIX "%s", flag);
+    char *name = mem_printf(PREFIX "%s", flag->name);
 
     for (char *at = name; *at != '\0'; at++)
         *at = (char)(*at == '-' ? '_' : toupper((unsigned char)*at));
@@ -39,7 +39,7 @@ static const struct flag *flag_of(const char *entry)
     size_t len = strcspn(entry, "=");
 
     for (size_t i = 0; i < flag_count; i++) {
-        char *name = variable_name(flag_table[i].name);
+        char *name = env_name(&flag_table[i]);
         bool same = strlen(name) == len && strncmp(name, entry, len) == 0;
 
         free(name);
@@ -57,6 +57,7 @@ static int set_from(const struct flag *flag, const char *name,
     struct errmsg why = {0};
     char *text;
 
+    mistake_check_value(config, "environment-variable", name, value);
     if (flag_set(flag, config, value, &why) < 0) {
         text = quote_text(value);
         err_set(msg, ERR_INVALID, "invalid value %s for %s: %s", text, name,
@@ -65,12 +66,7 @@ static int set_from(const struct flag *flag, const char *name,
         return ERR_INVALID;
     }
     config->set[flag_index(flag)] = true;
-    /* What opens a door stays out of the log. */
-    text = mem_printf("%s=%s", name,
-                      strcmp(flag->name, "discovery-password") == 0 ||
-                              strcmp(flag->name, "discovery-user") == 0
-                          ? "***"
-                          : value);
+    text = mem_printf("%s=%s", name, flag_is_secret(flag) ? "***" : value);
     config_note(config, LOG_INFO, "recognized and used environment variable",
                 "variable", text);
     free(text);
@@ -90,6 +86,57 @@ static int conflict(struct config *config, const char *name, struct errmsg *msg)
     return err_set(msg, ERR_INVALID, "%s: %s", text, name);
 }
 
+/* Logs the name only, because the value may be a secret (ETCD_ROOT_PASSWORD).
+ * `typed` is the part of the name after the prefix. */
+static void warn_unknown_variable(struct config *config, const char *name,
+                                  const char *typed)
+{
+    static const char text[] = "unrecognized environment variable";
+    const struct flag *nearest = NULL;
+    size_t least = MISTAKE_UNRELATED;
+    char *suggestion;
+
+    for (size_t i = 0; i < flag_count; i++) {
+        const struct flag *flag = &flag_table[i];
+        size_t distance =
+            mistake_distance(typed, flag->name, strlen(flag->name));
+
+        if (distance < least && flag->type != FLAG_IGNORED) {
+            least = distance;
+            nearest = flag;
+        }
+    }
+    /* Kubernetes sets many such variables for a service named etcd. They do not
+     * count towards the limit of config_warn. */
+    if (nearest == NULL) {
+        config_note(config, LOG_WARN, text, "environment-variable", name);
+        return;
+    }
+    suggestion = env_name(nearest);
+    config_warn(config, text, "environment-variable", name, "Did you mean %s?",
+                suggestion);
+    free(suggestion);
+}
+
+/* Detects a valid name after a byte order mark, blanks or "export ", which some
+ * readers of environment files keep as part of the name. */
+static void check_damaged_name(struct config *config, const char *entry)
+{
+    size_t len = strcspn(entry, "=");
+    const char *start = memmem(entry, len, PREFIX, strlen(PREFIX));
+    char *name;
+
+    if (start == NULL || start[-1] == '_' ||
+        isalnum((unsigned char)start[-1]) || flag_of(start) == NULL)
+        return;
+    name = mem_printf("%.*s", (int)strcspn(start, "="), start);
+    config_warn(config, "environment variable is ignored",
+                "environment-variable", name,
+                "Remove the characters before its name, such as a byte order "
+                "mark or blanks.");
+    free(name);
+}
+
 /* One variable that begins with ETCD_. */
 static int read_entry(const char *entry, const bool *by_flag,
                       struct config *config, struct errmsg *msg)
@@ -106,14 +153,13 @@ static int read_entry(const char *entry, const bool *by_flag,
     /* It would end each start with the version's number. */
     if (flag != NULL && strcmp(flag->name, "version") == 0) {
         config_note(config, LOG_WARN, "cannot set special environment variable",
-                    "variable", entry);
+                    "variable", name);
     } else if (flag != NULL && by_flag[flag_index(flag)]) {
         err = conflict(config, name, msg);
         /* Container platforms set ETCD_* of their own (ETCD_PORT,
          * ETCD_SERVICE_HOST): a warning, and no refusal. */
     } else if (flag == NULL) {
-        config_note(config, LOG_WARN, "unrecognized environment variable",
-                    "environment-variable", entry);
+        warn_unknown_variable(config, name, name + strlen(PREFIX));
         /* An empty variable is none, as in etcd. */
     } else if (value[0] != '\0') {
         err = set_from(flag, name, value, config, msg);
@@ -133,6 +179,8 @@ int env_read(char *const env[], struct config *config, struct errmsg *msg)
     for (; *env != NULL && err == 0; env++) {
         if (strncmp(*env, PREFIX, strlen(PREFIX)) == 0)
             err = read_entry(*env, by_flag, config, msg);
+        else
+            check_damaged_name(config, *env);
     }
     return err;
 }

@@ -1,6 +1,7 @@
 /* The table of flags, made of flags.def, and what can be done with one row. */
 #include "flags.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/duration.h"
 #include "chorad/base/mem.h"
 #include "chorad/base/quote.h"
@@ -27,27 +28,33 @@ FLAG_TYPE_MAP(XX)
 #include "flags.def"
 #undef FLAG
 
-#define IGNORED(name) {name, FLAG_IGNORED, FLAG_SILENT, 0, "", NULL},
-
-const struct flag flag_table[] = {
 #define FLAG(name, type, field, def, status, yaml, help)                       \
     {name, FLAG_##type, FLAG_##status, offsetof(struct config, field),         \
-     def,  yaml},
+     def,  yaml,        NULL},
+#define LEGACY(name, type, status, yaml, note)                                 \
+    {name, FLAG_##type, FLAG_##status, 0, NULL, yaml, note},
+#define RENAMED(name, type, successor)                                         \
+    LEGACY(name, type, RENAMED, SAME, successor)
+#define GATE(name, gate) LEGACY(name, BOOL, GATE, SAME, gate)
+#define REMOVED(name, type, advice) LEGACY(name, type, REMOVED, SAME, advice)
+#define IGNORED(name)                                                          \
+    LEGACY(name, IGNORED, REMOVED, NONE, "No effect: it is a flag of etcd 0.4.")
+
+/* clang-format off */
+const struct flag flag_table[] = {
 #include "flags.def"
-#undef FLAG
-    {"config-file", FLAG_STR, FLAG_FULL, offsetof(struct config, config_file),
-     "", NULL},
-    {"version", FLAG_BOOL, FLAG_FULL, offsetof(struct config, version), "false",
-     NULL},
-    /* Flags of etcd 0.4, still taken so that old unit files start. */
+    FLAG("config-file", STR, config_file, "", FULL, NONE, "")
+    FLAG("version", BOOL, version, "false", FULL, NONE, "")
+#include "legacy.def"
+    /* etcd still accepts these, so that old unit files work. */
     IGNORED("cluster-active-size") IGNORED("cluster-remove-delay")
-        IGNORED("cluster-sync-interval") IGNORED("config") IGNORED("force")
-            IGNORED("max-result-buffer") IGNORED("max-retry-attempts")
-                IGNORED("peer-heartbeat-interval")
-                    IGNORED("peer-election-timeout") IGNORED("retry-interval")
-                        IGNORED("snapshot") IGNORED("v") IGNORED("vv")
-                            IGNORED("test.coverprofile")
-                                IGNORED("test.outputdir")};
+    IGNORED("cluster-sync-interval") IGNORED("config") IGNORED("force")
+    IGNORED("max-result-buffer") IGNORED("max-retry-attempts")
+    IGNORED("peer-heartbeat-interval") IGNORED("peer-election-timeout")
+    IGNORED("retry-interval") IGNORED("snapshot") IGNORED("v") IGNORED("vv")
+    IGNORED("test.coverprofile") IGNORED("test.outputdir")
+};
+/* clang-format on */
 
 const size_t flag_count = sizeof(flag_table) / sizeof(flag_table[0]);
 _Static_assert(sizeof(flag_table) / sizeof(flag_table[0]) <= CONFIG_FLAGS_MAX,
@@ -66,6 +73,32 @@ const struct flag *flag_find(const char *name, size_t len)
 bool flag_is_bool(const struct flag *flag)
 {
     return flag->type == FLAG_BOOL || flag->type == FLAG_IGNORED;
+}
+
+/* The URLs of the removed v2 discovery flags can contain credentials. */
+bool flag_is_secret(const struct flag *flag)
+{
+    return flag_is_legacy(flag)
+               ? flag->status == FLAG_REMOVED
+               : strcmp(flag->name, "discovery-password") == 0 ||
+                     strcmp(flag->name, "discovery-user") == 0;
+}
+
+void flag_swap(const struct flag *legacy, const struct flag *other,
+               struct config *config)
+{
+    static const size_t sizes[] = {
+#define XX(type, ctype) sizeof(ctype),
+        FLAG_TYPE_MAP(XX)
+#undef XX
+    };
+    union config_legacy value = config->legacy[flag_index(legacy)];
+    size_t size = sizes[legacy->type];
+
+    CHECK(legacy->type == other->type);
+    CHECK(size <= sizeof(value));
+    memcpy(flag_field(legacy, config), flag_field(other, config), size);
+    memcpy(flag_field(other, config), &value, size);
 }
 
 /* Go's flag package says no more than these two. */
@@ -152,7 +185,8 @@ static int set_choice(char **field, const char *text, const char *first,
 static int set_v2_deprecation(char **field, const char *text,
                               struct errmsg *msg)
 {
-    static const char *const stages[] = {"write-only", "write-only-skip-check",
+    static const char *const stages[] = {"not-yet", "write-only",
+                                         "write-only-skip-check",
                                          "write-only-drop-data", "gone"};
     struct config_strs given = {0};
     int err = 0;

@@ -39,6 +39,10 @@ enum flag_status {
     FLAG_NOT_YET,
     FLAG_NO_EFFECT,
     FLAG_SILENT,
+    /* The rest are flags of older etcd versions (see legacy.def). */
+    FLAG_RENAMED,
+    FLAG_GATE,
+    FLAG_REMOVED,
 };
 
 struct flag {
@@ -48,6 +52,7 @@ struct flag {
     size_t offset; /* of the field in struct config */
     const char *def;
     const char *yaml; /* path in the file; "": the name; NULL: not in a file */
+    const char *note; /* legacy only: the successor, the gate or the advice */
 };
 
 extern const struct flag flag_table[];
@@ -61,10 +66,31 @@ static inline size_t flag_index(const struct flag *flag)
     return (size_t)(flag - flag_table);
 }
 
+static inline bool flag_is_legacy(const struct flag *flag)
+{
+    return flag->status >= FLAG_RENAMED;
+}
+
 static inline void *flag_field(const struct flag *flag, struct config *config)
 {
+    if (flag_is_legacy(flag))
+        return &config->legacy[flag_index(flag)];
     return (char *)config + flag->offset;
 }
+
+/* The flag's path in the configuration file, or NULL if it has none. */
+static inline const char *flag_key(const struct flag *flag)
+{
+    return flag->yaml != NULL && flag->yaml[0] == '\0' ? flag->name
+                                                       : flag->yaml;
+}
+
+/* Whether the value must be kept out of the log. */
+bool flag_is_secret(const struct flag *flag);
+
+/* Exchanges the values of a legacy flag and another flag of the same type. */
+void flag_swap(const struct flag *legacy, const struct flag *other,
+               struct config *config);
 
 /* A flag that stands alone, without a value. */
 bool flag_is_bool(const struct flag *flag);

@@ -40,6 +40,20 @@ const char *gates_name(size_t i)
     return i < CONFIG_GATE_COUNT ? gate_table[i].name : NULL;
 }
 
+bool gates_has_effect(size_t gate)
+{
+    static const enum config_gate with_effect[] = {
+        CONFIG_GATE_CompactHashCheck, CONFIG_GATE_InitialCorruptCheck,
+        CONFIG_GATE_LeaseCheckpoint,  CONFIG_GATE_LeaseCheckpointPersist,
+        CONFIG_GATE_PriorityRequest,  CONFIG_GATE_StopGRPCServiceOnDefrag,
+    };
+
+    for (size_t i = 0; i < sizeof(with_effect) / sizeof(with_effect[0]); i++)
+        if (with_effect[i] == gate)
+            return true;
+    return gate == CONFIG_GATE_AllAlpha || gate == CONFIG_GATE_AllBeta;
+}
+
 static void trim_blanks(char **text)
 {
     size_t len;
@@ -51,8 +65,7 @@ static void trim_blanks(char **text)
     (*text)[len] = '\0';
 }
 
-/* The index, or negative. */
-static int find_gate(const char *name)
+int gates_find(const char *name)
 {
     for (int i = 0; i < CONFIG_GATE_COUNT; i++) {
         if (strcmp(gate_table[i].name, name) == 0)
@@ -86,7 +99,7 @@ static int set_gate(struct config_gates *gates, char *pair, struct errmsg *msg)
         return ERR_INVALID;
     }
     /* After the value, since that is the order in which etcd finds mistakes. */
-    gate = find_gate(name);
+    gate = gates_find(name);
     if (gate < 0)
         return err_set(msg, ERR_INVALID, "unrecognized feature gate: %s", name);
     gates->on[gate] = on;
@@ -141,7 +154,7 @@ void config_gates_metrics(const struct config_gates *gates)
                                         {"stage", gate_table[i].stage}};
 
         metric_set(metric_gauge("etcd_server_feature_enabled",
-                                "1: that feature gate is open.", labels, 2),
+                                "1 if the feature gate is enabled.", labels, 2),
                    gates->on[i]);
     }
 }

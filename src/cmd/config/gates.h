@@ -14,5 +14,9 @@ int gates_set(struct config_gates *gates, const char *text, struct errmsg *msg);
 /* "AllAlpha=true|false (ALPHA - default=false)", NULL past the last. */
 const char *gates_help(size_t i);
 const char *gates_name(size_t i);
+/* Returns the index of the gate, or -1. */
+int gates_find(const char *name);
+/* False for a gate that switches a feature that chorad does not have. */
+bool gates_has_effect(size_t gate);
 
 #endif

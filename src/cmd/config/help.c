@@ -6,17 +6,30 @@
 #include <string.h>
 #include <sys/utsname.h>
 
-/* The table once more, with its titles (which have no name). */
+#define MARK_FULL ""
+#define MARK_NOT_YET " [unsupported]"
+#define MARK_NO_EFFECT " [no effect]"
+#define MARK_SILENT " [deprecated, no effect]"
+
+/* An entry without a name is a heading, and one without a default is a flag of
+ * an older etcd. */
 static const struct entry {
     const char *name;
     const char *def;
+    const char *mark;
     const char *text;
 } entries[] = {
-#define GROUP(title) {NULL, NULL, title},
-#define FLAG(name, type, field, def, status, yaml, help) {name, def, help},
+#define GROUP(title) {NULL, NULL, NULL, title},
+#define FLAG(name, type, field, def, status, yaml, help)                       \
+    {name, def, MARK_##status, help},
+#define LEGACY(name, help) {name, NULL, " [deprecated]", help},
+#define RENAMED(name, type, successor) LEGACY(name, "Use --" successor ".")
+#define GATE(name, gate)                                                       \
+    LEGACY(name, "Use --feature-gates=" gate "=true|false.")
+#define REMOVED(name, type, advice) LEGACY(name, advice)
 #include "flags.def"
-#undef FLAG
-#undef GROUP
+    {NULL, NULL, NULL, "Flags of etcd 3.4 to 3.6"},
+#include "legacy.def"
 };
 
 void config_print_version(FILE *out)
@@ -47,12 +60,11 @@ void config_print_usage(FILE *out)
         "    Print this help.\n"
         "\n"
         "  chorad --config-file <path>\n"
-        "    Take all settings from a YAML file; flags and environment\n"
-        "    variables are then ignored. Durations in the file are whole\n"
-        "    numbers of nanoseconds.\n"
+        "    Read all settings from a YAML file. Other flags and environment\n"
+        "    variables are then ignored.\n"
         "\n"
-        "  Each flag can be given as an environment variable instead:\n"
-        "  --data-dir as ETCD_DATA_DIR, and so on. Not both.\n";
+        "  Every flag has an environment variable, such as ETCD_DATA_DIR for\n"
+        "  --data-dir. Setting both a flag and its variable is an error.\n";
 
     (void)fputs(text, out);
 }
@@ -83,12 +95,16 @@ static void print_entry(FILE *out, const struct entry *entry)
         (void)fprintf(out, "\n%s:\n", entry->text);
         return;
     }
-    (void)fprintf(out, "  --%s '%s'\n", entry->name, entry->def);
+    (void)fprintf(out, "  --%s", entry->name);
+    if (entry->def != NULL)
+        (void)fprintf(out, " '%s'", entry->def);
+    (void)fprintf(out, "%s\n", entry->mark);
     print_wrapped(out, entry->text);
     if (strcmp(entry->name, "feature-gates") == 0) {
         /* etcd lists them below their flag. */
         for (size_t i = 0; gates_help(i) != NULL; i++)
-            (void)fprintf(out, "    %s\n", gates_help(i));
+            (void)fprintf(out, "    %s%s\n", gates_help(i),
+                          gates_has_effect(i) ? "" : MARK_NO_EFFECT);
     }
 }
 
@@ -96,14 +112,11 @@ void config_print_help(FILE *out)
 {
     for (size_t i = 0; i < sizeof(entries) / sizeof(entries[0]); i++)
         print_entry(out, &entries[i]);
-    (void)fputs("\nThe unsafe flags give up what the consensus protocol "
-                "promises.\n",
-                out);
 }
 
 void config_print_flag_names(FILE *out)
 {
     for (size_t i = 0; i < sizeof(entries) / sizeof(entries[0]); i++)
-        if (entries[i].name != NULL)
+        if (entries[i].def != NULL)
             (void)fprintf(out, " --%s", entries[i].name);
 }

@@ -1,4 +1,4 @@
-/* The settings that were given, as one line of the log. */
+/* The configured settings, as one line of the log. */
 #include "flags.h"
 
 #include "chorad/base/log.h"
@@ -85,12 +85,6 @@ static struct log_field field_of(const struct flag *flag, struct config *config,
     return LOG_BOOL(name, true);
 }
 
-/* The log goes to places where secrets don't belong. */
-static bool is_secret(const struct flag *flag)
-{
-    return strcmp(flag->name, "discovery-password") == 0;
-}
-
 void config_log_settings(struct config *config)
 {
     struct log_field fields[CONFIG_FLAGS_MAX];
@@ -101,7 +95,8 @@ void config_log_settings(struct config *config)
     if (log_level() > LOG_INFO)
         return;
     for (size_t i = 0; i < flag_count; i++) {
-        if (config->set[i] && !is_secret(&flag_table[i]))
+        if (config->set[i] && !flag_is_legacy(&flag_table[i]) &&
+            !flag_is_secret(&flag_table[i]))
             fields[n++] = field_of(&flag_table[i], config, &arena);
     }
     log_write(LOG_INFO, __FILE__, __LINE__, "settings that were given", fields,

@@ -1,13 +1,11 @@
-/* --log-rotation-config-json. Private to config. */
+/* Parses --log-rotation-config-json. */
 #ifndef CHORAD_CONFIG_ROTATION_H
 #define CHORAD_CONFIG_ROTATION_H
 
-#include "chorad/base/err.h"
-#include "chorad/base/log.h"
+#include "chorad/config.h"
 
-/* ERR_INVALID with etcd's text: no JSON, or values of wrong types. A size of 0
- * or less is the default, 100 MB. */
-int rotation_parse(const char *json, struct log_rotation *out,
-                   struct errmsg *msg);
+/* Sets config->log_rotation. ERR_INVALID if the text is not a JSON object or a
+ * field has the wrong type. A size of 0 or less means the default, 100 MiB. */
+int rotation_parse(struct config *config, struct errmsg *msg);
 
 #endif

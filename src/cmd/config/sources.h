@@ -3,6 +3,7 @@
 #define CHORAD_CONFIG_SOURCES_H
 
 #include "chorad/config.h"
+#include "flags.h"
 
 /* Reads the command line as Go's flag package does. CONFIG_RUN, or what else
  * is to be done, with a text where something is wrong. */
@@ -13,6 +14,9 @@ enum config_action args_read(int argc, char *const argv[],
  * Fails when a variable's flag was given too, or a value cannot be read.
  * Unknown variables are noted. */
 int env_read(char *const env[], struct config *config, struct errmsg *msg);
+
+/* Returns "ETCD_DATA_DIR" for --data-dir. The caller frees it. */
+char *env_name(const struct flag *flag);
 
 /* NULL when not set. */
 const char *env_value(char *const env[], const char *name);

@@ -1,369 +1,237 @@
-/* Settings from YAML text. The rules are those of etcd's config file: keys it
- * doesn't know are left alone, durations are integer nanoseconds, and a value
- * of the wrong kind is an error rather than guessed at. */
-#include "internal.h"
-
-#include "chorad/base/mem.h"
-#include "chorad/base/url.h"
+/* Reads settings from the YAML configuration file, and warns about every key
+ * that it does not use. */
 #include "chorad/config.h"
+
+#include "chorad/base/check.h"
 #include "flags.h"
+#include "internal.h"
+#include "mistakes.h"
+#include "yaml_tree.h"
+#include "yaml_value.h"
 
 #include <stdlib.h>
 #include <string.h>
 #include <strings.h>
-#include <yaml.h>
 
-/* What a plain scalar means in YAML 1.1. */
-enum kind {
-    KIND_NULL,
-    KIND_BOOL,
-    KIND_NUMBER,
-    KIND_FRACTION,
-    KIND_STRING,
-    KIND_LIST,
-    KIND_MAP,
+#define UNKNOWN_KEY "unknown key in the configuration file is ignored"
+/* More than the number of sections in flags.def, plus the top level. */
+#define SECTIONS_MAX 16
+
+/* A map in the file. Its path is the first `len` bytes of `path`, including the
+ * final dot; `len` is 0 at the top level. */
+struct section {
+    const struct tree_node *node;
+    const char *path;
+    size_t len;
 };
 
-static const char *const kind_names[] = {
-    [KIND_NULL] = "nothing",    [KIND_BOOL] = "a boolean",
-    [KIND_NUMBER] = "a number", [KIND_FRACTION] = "a fraction",
-    [KIND_STRING] = "a string", [KIND_LIST] = "a list",
-    [KIND_MAP] = "a section",
-};
-
-/* libyaml gives a tree of nodes; the table of flags is gone through, not the
- * tree, so that keys we don't know are left alone. */
-struct source {
-    yaml_document_t doc;
+/* Sections are queued, and read after the section that contains them. */
+struct reader {
     struct config *config;
     struct errmsg *msg;
+    struct section queue[SECTIONS_MAX];
+    size_t n_queued;
 };
 
-static const char *scalar_text(const yaml_node_t *node)
+/* Returns the first flag whose key path continues the section with `key`. As in
+ * etcd, case is ignored. */
+static const struct flag *find_key(const struct section *section,
+                                   const char *key)
 {
-    return (const char *)node->data.scalar.value;
-}
+    size_t len = strlen(key);
 
-static bool is_one_of(const char *text, const char *const *words)
-{
-    for (; *words != NULL; words++) {
-        if (strcmp(text, *words) == 0)
-            return true;
+    for (size_t i = 0; i < flag_count; i++) {
+        const char *path = flag_key(&flag_table[i]);
+
+        if (path != NULL && strncmp(path, section->path, section->len) == 0 &&
+            strncasecmp(path + section->len, key, len) == 0 &&
+            strcspn(path + section->len, ".") == len)
+            return &flag_table[i];
     }
-    return false;
+    return NULL;
 }
 
-static const char *const true_words[] = {"true", "True", "TRUE", "yes",
-                                         "Yes",  "YES",  "on",   "On",
-                                         "ON",   "y",    "Y",    NULL};
-static const char *const false_words[] = {"false", "False", "FALSE", "no",
-                                          "No",    "NO",    "off",   "Off",
-                                          "OFF",   "n",     "N",     NULL};
-static const char *const null_words[] = {"", "~", "null", "Null", "NULL", NULL};
+/* A valid key: `len` bytes at `offset` of a flag's key path. */
+struct suggestion {
+    const struct flag *flag;
+    size_t offset;
+    size_t len;
+    size_t cost;
+};
 
-static enum kind kind_of_node(const yaml_node_t *node)
+/* Among equally near keys, one in the same section wins. */
+static void consider_key(struct suggestion *best, struct suggestion key,
+                         const struct section *section, size_t distance)
 {
-    const char *text;
-    int64_t signed_n;
-    uint64_t n;
-    char *end;
+    const char *path = flag_key(key.flag);
+    bool here = path != NULL && key.offset == section->len &&
+                strncmp(path, section->path, section->len) == 0;
 
-    if (node->type == YAML_SEQUENCE_NODE)
-        return KIND_LIST;
-    if (node->type != YAML_SCALAR_NODE)
-        return KIND_MAP;
-    /* In quotes it is a string whatever it looks like. */
-    if (node->data.scalar.style != YAML_PLAIN_SCALAR_STYLE)
-        return KIND_STRING;
-    text = scalar_text(node);
-    if (is_one_of(text, null_words))
-        return KIND_NULL;
-    if (is_one_of(text, true_words) || is_one_of(text, false_words))
-        return KIND_BOOL;
-    /* One that doesn't fit is a number, too: it is refused as out of range,
-     * not as a string. */
-    if (value_uint(text, 64, &n) != ERR_INVALID ||
-        value_int(text, &signed_n) != ERR_INVALID)
-        return KIND_NUMBER;
-    /* strtod alone would take the words "nan" and "infinity" for fractions. */
-    if (strchr("0123456789.+-", text[0]) != NULL) {
-        (void)strtod(text, &end);
-        if (*end == '\0')
-            return KIND_FRACTION;
-    }
-    return KIND_STRING;
+    if (distance == MISTAKE_UNRELATED)
+        return;
+    key.cost = 2 * distance + !here;
+    if (best->flag == NULL || key.cost < best->cost)
+        *best = key;
 }
 
-/* The kind that a flag's value has in the file. */
-static enum kind kind_wanted(const struct flag *flag)
+/* Compares `typed` with each part of each key path, and with each flag name. */
+static struct suggestion nearest_key(const struct section *section,
+                                     const char *typed)
 {
-    switch (flag->type) {
-    case FLAG_BOOL:
-        return KIND_BOOL;
-    case FLAG_INT:
-    case FLAG_I64:
-    case FLAG_UINT:
-    case FLAG_U64:
-    case FLAG_U32:
-    case FLAG_DURATION:
-        return KIND_NUMBER;
-    case FLAG_STRS:
-        return KIND_LIST;
-    case FLAG_USTRS:
-        /* The list of allowed hosts alone is a string with commas. */
-        return strcmp(flag->name, "host-whitelist") == 0 ? KIND_STRING
-                                                         : KIND_LIST;
-    default:
-        return KIND_STRING;
-    }
-}
+    struct suggestion best = {0};
 
-static int refuse_yaml_kind(const struct source *source, const char *key,
-                            const yaml_node_t *node, enum kind wanted)
-{
-    return err_set(source->msg, ERR_INVALID,
-                   "config file line %zu: \"%s\" must be %s, not %s",
-                   node->start_mark.line + 1, key, kind_names[wanted],
-                   kind_names[kind_of_node(node)]);
-}
+    for (size_t i = 0; i < flag_count; i++) {
+        const char *path = flag_key(&flag_table[i]);
+        const char *name = flag_table[i].name;
+        struct suggestion key = {.flag = &flag_table[i]};
 
-static int refuse_yaml_value(const struct source *source, const char *key,
-                             const yaml_node_t *node, const char *why)
-{
-    return err_set(source->msg, ERR_INVALID,
-                   "config file line %zu: invalid value for \"%s\": %s",
-                   node->start_mark.line + 1, key, why);
-}
-
-/* The value behind `key` of `len` bytes; etcd takes keys in any case. */
-static yaml_node_t *find_yaml_key(struct source *source, const yaml_node_t *map,
-                                  const char *key, size_t len)
-{
-    yaml_node_t *found = NULL;
-
-    for (yaml_node_pair_t *pair = map->data.mapping.pairs.start;
-         pair < map->data.mapping.pairs.top; pair++) {
-        yaml_node_t *name = yaml_document_get_node(&source->doc, pair->key);
-
-        if (name != NULL && name->type == YAML_SCALAR_NODE &&
-            name->data.scalar.length == len &&
-            strncasecmp(scalar_text(name), key, len) == 0)
-            /* No end at the first one: of a key that comes twice the last
-             * counts. */
-            found = yaml_document_get_node(&source->doc, pair->value);
-    }
-    return found;
-}
-
-/* Walks down "section.section.key". 0 with *found NULL where it is absent. */
-static int find_path(struct source *source, const char *path,
-                     yaml_node_t **found)
-{
-    yaml_node_t *node = yaml_document_get_root_node(&source->doc);
-
-    for (;;) {
-        size_t len = strcspn(path, ".");
-
-        node = find_yaml_key(source, node, path, len);
-        *found = node;
-        if (node == NULL || path[len] == '\0')
-            return 0;
-        /* "section:" with nothing below it. */
-        if (kind_of_node(node) == KIND_NULL) {
-            *found = NULL;
-            return 0;
+        if (flag_table[i].type == FLAG_IGNORED)
+            continue;
+        for (size_t at = 0; path != NULL; at += key.len + 1) {
+            key.offset = at;
+            key.len = strcspn(path + at, ".");
+            consider_key(&best, key, section,
+                         mistake_distance(typed, path + at, key.len));
+            if (path[at + key.len] == '\0')
+                break;
         }
-        if (node->type != YAML_MAPPING_NODE) {
-            char *key = mem_printf("%.*s", (int)len, path);
-            int err = refuse_yaml_kind(source, key, node, KIND_MAP);
-
-            free(key);
-            return err;
-        }
-        path += len + 1;
+        consider_key(&best, key, section,
+                     mistake_distance(typed, name, strlen(name)));
+        if (path != NULL)
+            consider_key(&best, key, section,
+                         mistake_distance(typed, path, strlen(path)));
     }
+    return best;
 }
 
-static int take_list(struct source *source, const struct flag *flag,
-                     const char *key, const yaml_node_t *node)
+static char *advise_on_key(const struct section *section, const char *typed)
 {
-    struct config_strs list = {0};
-    struct config_strs *field = flag_field(flag, source->config);
+    struct suggestion best = nearest_key(section, typed + strspn(typed, "-"));
+    const char *path = best.flag == NULL ? NULL : flag_key(best.flag);
+
+    if (best.flag == NULL)
+        return mem_strdup("no similar key exists. See chorad --help.");
+    if (path == NULL)
+        return mem_printf("--%s can be set only as a flag or a variable, "
+                          "without --config-file.",
+                          best.flag->name);
+    if (best.offset == 0)
+        return mem_printf("did you mean \"%.*s\"%s?", (int)best.len, path,
+                          section->len > 0 ? " at the top level" : "");
+    return mem_printf("did you mean \"%.*s\" under \"%.*s\"?", (int)best.len,
+                      path + best.offset, (int)best.offset - 1, path);
+}
+
+static void warn_unknown_key(struct config *config,
+                             const struct section *section,
+                             const struct tree_node *key)
+{
+    char *name;
+    char *advice;
+
+    /* A suggestion is too expensive to compute for a dropped warning. */
+    if (!config_can_warn(config))
+        return;
+    name =
+        mem_printf("%.*s%.100s", (int)section->len, section->path, key->text);
+    advice = advise_on_key(section, key->text);
+    config_warn(config, UNKNOWN_KEY, "key", name, "Line %zu: %s", key->line,
+                advice);
+    free(advice);
+    free(name);
+}
+
+static int read_known_key(struct reader *r, const struct section *section,
+                          const struct flag *flag,
+                          const struct tree_entry *entry)
+{
+    const char *path = flag_key(flag);
+    size_t end = section->len + strlen(entry->key->text);
+
+    if (path[end] == '\0')
+        return setting_read(flag, entry->value, r->config, r->msg);
+    if (setting_kind(entry->value) == KIND_NULL)
+        return 0;
+    if (entry->value->type != TREE_MAP)
+        return setting_wrong_kind(entry->key->text, entry->value, KIND_MAP,
+                                  r->msg);
+    CHECK(r->n_queued < SECTIONS_MAX);
+    r->queue[r->n_queued++] = (struct section){entry->value, path, end + 1};
+    return 0;
+}
+
+static int read_section(struct reader *r, const struct section *section)
+{
+    const struct tree_entry *last[CONFIG_FLAGS_MAX] = {0};
+    const struct tree_entry *e;
     int err = 0;
 
-    for (yaml_node_item_t *item = node->data.sequence.items.start;
-         item < node->data.sequence.items.top && err == 0; item++) {
-        yaml_node_t *entry = yaml_document_get_node(&source->doc, *item);
+    for (e = section->node->entries; e != NULL; e = e->next) {
+        const struct flag *flag = find_key(section, e->key->text);
 
-        if (entry == NULL || kind_of_node(entry) != KIND_STRING)
-            err = refuse_yaml_kind(source, key, entry == NULL ? node : entry,
-                                   KIND_STRING);
-        else
-            strs_add(&list, scalar_text(entry), strlen(scalar_text(entry)));
+        if (flag != NULL)
+            last[flag_index(flag)] = e;
     }
-    if (err < 0) {
-        strs_close(&list);
-        return err;
+    for (e = section->node->entries; e != NULL && err == 0; e = e->next) {
+        const struct flag *flag = find_key(section, e->key->text);
+
+        if (flag == NULL)
+            warn_unknown_key(r->config, section, e->key);
+        else if (last[flag_index(flag)] == e)
+            err = read_known_key(r, section, flag, e);
+        else if (!e->merged)
+            config_warn(
+                r->config, "duplicate key in the configuration file is ignored",
+                "key", e->key->text, "Line %zu is overridden by line %zu.%s",
+                e->key->line, last[flag_index(flag)]->key->line,
+                last[flag_index(flag)]->merged
+                    ? " Put \"<<\" first in its section."
+                    : "");
     }
-    if (flag->type == FLAG_USTRS)
-        strs_unique(&list);
-    /* The file's list takes the place of the default one, as a flag's does. */
-    strs_close(field);
-    *field = list;
-    return 0;
+    return err;
 }
 
-/* The way of the command line, with the key and the line in front of its
- * errors. */
-static int take_text(struct source *source, const struct flag *flag,
-                     const char *key, const yaml_node_t *node)
+static int read_document(const struct tree *tree, struct config *config,
+                         struct errmsg *msg)
 {
-    struct errmsg why = {0};
-    const char *text = scalar_text(node);
-
-    /* etcd keeps its defaults where one of these is empty. */
-    if (text[0] == '\0' &&
-        (flag->type == FLAG_URLS || flag->type == FLAG_ORIGINS ||
-         flag->type == FLAG_USTRS || flag->type == FLAG_STATE))
-        return 0;
-    if (flag->type == FLAG_STATE || flag->type == FLAG_V2DEPR) {
-        value_str(flag_field(flag, source->config), text);
-        return 0;
-    }
-    if (flag_set(flag, source->config, text, &why) < 0)
-        return refuse_yaml_value(source, key, node, why.text);
-    return 0;
-}
-
-/* Durations are numbers of nanoseconds in the file, because Go's time.Duration
- * is one. */
-static int take_yaml_number(struct source *source, const struct flag *flag,
-                            const char *key, const yaml_node_t *node)
-{
-    const char *text = scalar_text(node);
-    struct errmsg why = {0};
-    int64_t ns;
-
-    /* YAML's numbers may have one, those of flags not. */
-    if (text[0] == '+')
-        text++;
-    if (flag->type == FLAG_DURATION) {
-        if (value_int(text, &ns) < 0)
-            return refuse_yaml_value(source, key, node, "value out of range");
-        *(int64_t *)flag_field(flag, source->config) = ns;
-        return 0;
-    }
-    if (flag_set(flag, source->config, text, &why) < 0)
-        return refuse_yaml_value(source, key, node, why.text);
-    return 0;
-}
-
-static int take_bool(struct source *source, const struct flag *flag,
-                     const yaml_node_t *node)
-{
-    *(bool *)flag_field(flag, source->config) =
-        is_one_of(scalar_text(node), true_words);
-    return 0;
-}
-
-static int take_value(struct source *source, const struct flag *flag,
-                      const char *key, const yaml_node_t *node)
-{
-    enum kind wanted = kind_wanted(flag);
-    enum kind kind = kind_of_node(node);
-
-    if (kind == KIND_NULL)
-        return 0;
-    if (kind != wanted)
-        return refuse_yaml_kind(source, key, node, wanted);
-    switch (kind) {
-    case KIND_LIST:
-        return take_list(source, flag, key, node);
-    case KIND_BOOL:
-        return take_bool(source, flag, node);
-    case KIND_NUMBER:
-        return take_yaml_number(source, flag, key, node);
-    default:
-        return take_text(source, flag, key, node);
-    }
-}
-
-static int read_yaml_flag(struct source *source, const struct flag *flag)
-{
-    const char *path = flag->yaml[0] == '\0' ? flag->name : flag->yaml;
-    yaml_node_t *node;
-    int err = find_path(source, path, &node);
-
-    if (err < 0 || node == NULL)
-        return err;
-    /* Also where the value is the default: the log tells of what was given. */
-    source->config->set[flag_index(flag)] = true;
-    return take_value(source, flag, path, node);
-}
-
-/* A merge would bring in keys that find_yaml_key doesn't see. */
-static int refuse_merges(struct source *source)
-{
-    for (yaml_node_t *node = source->doc.nodes.start;
-         node < source->doc.nodes.top; node++) {
-        if (node->type == YAML_MAPPING_NODE &&
-            find_yaml_key(source, node, "<<", 2) != NULL)
-            return err_set(source->msg, ERR_INVALID,
-                           "config file line %zu: merge keys (<<) are not "
-                           "supported",
-                           node->start_mark.line + 1);
-    }
-    return 0;
-}
-
-static int read_document(struct source *source)
-{
-    yaml_node_t *root = yaml_document_get_root_node(&source->doc);
+    struct reader r = {config, msg, {{tree->root, "", 0}}, 1};
     int err = 0;
 
-    if (root == NULL || kind_of_node(root) == KIND_NULL)
+    if (tree->extra_line != 0)
+        config_warn(config, "only the first YAML document is read", NULL, NULL,
+                    "Line %zu and all later lines are ignored. Remove the "
+                    "\"---\" or \"...\" above it.",
+                    tree->extra_line);
+    if (tree->root == NULL || setting_kind(tree->root) == KIND_NULL)
         return 0;
-    if (root->type != YAML_MAPPING_NODE)
-        return refuse_yaml_kind(source, "the file", root, KIND_MAP);
-    err = refuse_merges(source);
-    for (size_t i = 0; i < flag_count && err == 0; i++) {
-        if (flag_table[i].yaml != NULL)
-            err = read_yaml_flag(source, &flag_table[i]);
-    }
+    if (tree->root->type != TREE_MAP)
+        return err_set(msg, ERR_INVALID,
+                       "config file line %zu: expected YAML lines of the form "
+                       "\"key: value\"",
+                       tree->root->line);
+    for (size_t i = 0; i < r.n_queued && err == 0; i++)
+        err = read_section(&r, &r.queue[i]);
     return err;
 }
 
 int config_read_yaml(struct config *config, const char *yaml, size_t len,
                      struct errmsg *msg)
 {
-    struct source source = {.config = config, .msg = msg};
-    yaml_parser_t parser;
-    int err;
+    struct tree tree;
+    int err = tree_parse(&tree, bytes_of(yaml, len), msg);
 
-    if (!yaml_parser_initialize(&parser))
-        return err_set(msg, ERR_NOMEM, "out of memory");
-    yaml_parser_set_input_string(&parser, (const unsigned char *)yaml, len);
-    if (!yaml_parser_load(&parser, &source.doc)) {
-        err = err_set(msg, ERR_INVALID, "config file line %zu: %s",
-                      parser.problem_mark.line + 1,
-                      parser.problem == NULL ? "not YAML" : parser.problem);
-        yaml_parser_delete(&parser);
+    if (err == 0)
+        err = read_document(&tree, config, msg);
+    arena_close(&tree.arena);
+    if (err < 0)
         return err;
-    }
-    /* libyaml has read all of it by now: a mistake in the last line is found
-     * before the first setting counts. */
-    err = read_document(&source);
-    /* Who is to be discovered isn't listed: the default cluster, which is this
-     * member alone, would count as a second way to find the members. */
-    if (err == 0 &&
-        (config->discovery.srv[0] != '\0' ||
+    /* The default cluster would conflict with discovery. */
+    if ((config->discovery.srv[0] != '\0' ||
          config->discovery.endpoints.n > 0) &&
         strcmp(config->initial_cluster, "default=http://localhost:2380") == 0)
         value_str(&config->initial_cluster, "");
-    /* A file without it has 0, for which no certificate would be valid. */
-    if (err == 0 && config->self_signed_cert_validity_years == 0)
+    /* As in etcd, 0 means the default. */
+    if (config->self_signed_cert_validity_years == 0)
         config->self_signed_cert_validity_years = 1;
-    yaml_document_delete(&source.doc);
-    yaml_parser_delete(&parser);
-    return err;
+    return 0;
 }

@@ -275,10 +275,10 @@ static void test_discovery_user(void **state)
         assert_string_equal(f.config.discovery.user, cases[i].user);
         assert_string_equal(f.config.discovery.password, cases[i].password);
         assert_int_equal(
-            has_note(
-                &f.config,
-                "a user without a password is nobody to the discovery service",
-                cases[i].user),
+            has_note(&f.config,
+                     "--discovery-user has no password, so discovery will not "
+                     "authenticate; set --discovery-password",
+                     cases[i].user),
             cases[i].warned);
         config_close(&f.config);
     }
@@ -303,9 +303,9 @@ static void test_refused(void **state)
         {{"--discovery-srv=x", "--discovery-srv-name=y"}, NULL},
         {{"--discovery-token=t", "--discovery-endpoints=e"}, NULL},
         {{"--enable-distributed-tracing"},
-         "\"--enable-distributed-tracing\" is not supported yet"},
-        {{"--log-outputs=systemd/journal"},
-         "\"--log-outputs=systemd/journal\" is not supported yet"},
+         "\"--enable-distributed-tracing\" is not supported yet; remove it to "
+         "start the member"},
+        {{"--log-outputs=systemd/journal"}, NULL},
         {{"--listen-client-urls=https://127.0.0.1:1",
           "--advertise-client-urls=https://a:1"},
          NULL},

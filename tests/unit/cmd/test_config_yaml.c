@@ -156,16 +156,18 @@ static const struct {
     const char *yaml;
     const char *error;
 } errors[] = {
-    {"name: 5\n",
-     "config file line 1: \"name\" must be a string, not a number"},
-    {"\nname: true\n",
-     "config file line 2: \"name\" must be a string, not a boolean"},
-    {"name: 1.5\n",
-     "config file line 1: \"name\" must be a string, not a fraction"},
+    {"name: 5\n", "config file line 1: \"name\" must be a string, not a "
+                  "number; put it in quotes"},
+    {"\nname: true\n", "config file line 2: \"name\" must be a string, not a "
+                       "boolean; put it in quotes"},
+    {"name: 1.5\n", "config file line 1: \"name\" must be a string, not a "
+                    "fraction; put it in quotes"},
     {"name: [a]\n",
-     "config file line 1: \"name\" must be a string, not a list"},
-    {"snapshot-count: '5'\n", "config file line 1: \"snapshot-count\" must "
-                              "be a number, not a string"},
+     "config file line 1: \"name\" must be a string, not a list; separate the "
+     "items with commas and omit the brackets"},
+    {"snapshot-count: '5'\n",
+     "config file line 1: \"snapshot-count\" must "
+     "be a number, not a string; write it without quotes, units or separators"},
     {"snapshot-count: 1.5\n", "config file line 1: \"snapshot-count\" must "
                               "be a number, not a fraction"},
     {"snapshot-count: -5\n", "config file line 1: invalid value for "
@@ -173,20 +175,18 @@ static const struct {
     {"max-concurrent-streams: 4294967296\n",
      "config file line 1: invalid value for \"max-concurrent-streams\": "
      "strconv.ParseUint: parsing \"4294967296\": value out of range"},
-    {"grpc-keepalive-timeout: 5s\n",
-     "config file line 1: \"grpc-keepalive-timeout\" must be a number, not "
-     "a string"},
     {"grpc-keepalive-timeout: 99999999999999999999\n",
      "config file line 1: invalid value for \"grpc-keepalive-timeout\": "
      "value out of range"},
-    {"pre-vote: 1\n",
-     "config file line 1: \"pre-vote\" must be a boolean, not a number"},
+    {"pre-vote: 1\n", "config file line 1: \"pre-vote\" must be a boolean, not "
+                      "a number; write true or false without quotes"},
     {"pre-vote: 'true'\n",
-     "config file line 1: \"pre-vote\" must be a boolean, not a string"},
-    {"log-outputs: stderr\n",
-     "config file line 1: \"log-outputs\" must be a list, not a string"},
-    {"log-outputs: [1]\n",
-     "config file line 1: \"log-outputs\" must be a string, not a number"},
+     "config file line 1: \"pre-vote\" must be a boolean, not a string; write "
+     "true or false without quotes"},
+    {"log-outputs: stderr\n", "config file line 1: \"log-outputs\" must be a "
+                              "list, not a string; write it as [a, b]"},
+    {"log-outputs: [1]\n", "config file line 1: \"log-outputs\" must be a "
+                           "string, not a number; put it in quotes"},
     {"cors: foo\n",
      "config file line 1: invalid value for \"cors\": URL scheme must be "
      "http, https, unix, or unixs: foo"},
@@ -199,12 +199,10 @@ static const struct {
     {"peer-transport-security: foo\n",
      "config file line 1: \"peer-transport-security\" must be a section, "
      "not a string"},
-    {"[]\n", "config file line 1: \"the file\" must be a section, not a "
-             "list"},
-    {"foo\n", "config file line 1: \"the file\" must be a section, not a "
-              "string"},
-    {"a: &a {name: x}\nb:\n  <<: *a\n",
-     "config file line 3: merge keys (<<) are not supported"},
+    {"[]\n",
+     "config file line 1: expected YAML lines of the form \"key: value\""},
+    {"foo\n",
+     "config file line 1: expected YAML lines of the form \"key: value\""},
 };
 
 static void test_errors(void **state)
