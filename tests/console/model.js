@@ -3,8 +3,7 @@ import { consoleOf } from "../../src/api/console/web/core/consoles.js";
 import { fromText, named, prefixEnd, read, show, unnamed } from "../../src/api/console/web/core/bytes.js";
 import { href, parse as place } from "../../src/api/console/web/core/router.js";
 import { remove, request, save, shellWord } from "../../src/api/console/web/model/change.js";
-import { format, isJson, lines, members, pathText, spread } from "../../src/api/console/web/model/json.js";
-import { Leaves } from "../../src/api/console/web/model/leaves.js";
+import { format, isJson, lines, members, pathText } from "../../src/api/console/web/model/json.js";
 import { above, readPage } from "../../src/api/console/web/model/listing.js";
 import { groups } from "../../src/api/console/web/model/many.js";
 import { bears } from "../../src/api/console/web/model/members.js";
@@ -71,8 +70,6 @@ is("format", format(big).replace(/\s/g, ""), big);
 is("format twice", format(format(big)), format(big));
 is("folds", lines(big).filter((line) => line.close !== undefined).length, 4);
 is("JSON", ["{}", "[1]", "1", "{a:1}", '"x"', " {\n}"].map(isJson), [true, true, false, false, false, true]);
-is("spread", spread([big, ""]).back(spread([big, ""]).texts[0]), big);
-is("not spread", spread(['{"a": 1}', "{}"]).texts[0], '{"a": 1}');
 is("paths", lines('{"a":[1,{"b c":2}]}').map((row) => pathText(row.path)), [".", ".a", ".a[0]", ".a[1]", '.a[1]["b c"]', ".a[1]", ".a", "."]);
 
 // What a value is. Text stays text where it could be a message by chance.
@@ -129,20 +126,6 @@ is("members", [...members(big, false)], [["b", "12345678901234567890"], ["a", '{
 is("members of a part", [...members('{"a":"x,\\n","b":[1,2],"c":3,"d":"lo', true)], [["a", "x,\n"], ["b", "[1,2]"], ["c", "3"]]);
 is("no members", ["{}", "[1]", "text"].map((text) => members(text, false)?.size ?? null), [0, null, null]);
 
-// Flat objects in a text of any length, wherever its pieces are cut.
-const flat = ['{"k":"}{\\"","v":"\\\\"}', '{"k":"b"}'];
-for (const text of [flat.join("\n") + "\n", `{"header":{},"kvs":[${flat}],"count":2}`]) {
-  for (let size = 1; size <= text.length; size++) {
-    const leaves = new Leaves();
-    const found = [];
-    for (let at = 0; at < text.length; at += size) found.push(...leaves.add(text.slice(at, at + size)));
-    is(`leaves by ${size}`, [found.filter((one) => one !== "{}"), leaves.whole], [flat, true]);
-  }
-  const half = new Leaves();
-  half.add(text.slice(0, -4));
-  is("half a text", half.whole, false);
-}
-
 // Merging: what one side changed is taken, what both did is chosen.
 const join = (base, mine, theirs, choice = []) => merged(merge(base, mine, theirs), choice);
 is("both sides", join("a\nb\nc\nd\ne\n", "A\nb\nc\nd\ne\n", "a\nb\nc\nd\nE\n"), "A\nb\nc\nd\nE\n");
@@ -166,10 +149,10 @@ throws("no value", () => parse(["--limit"], ["limit="]));
 for (const word of ["a", "a b", "it's", "a\nb", "$HOME", "\xff\x00'", "größe"].map((text) => (text.includes("\xff") ? text : fromText(text)))) {
   is("shell word", first("x " + shellWord(word))?.[1], word);
 }
-is("a change as etcdctl has it", txnTools({ ...request(save("/a", 'x"y', "255", 7)), failure: [] }, { origin: "", hostname: "" }).etcdctl, 'etcdctl txn <<\'END\'\nmod("/a") = "7"\n\nput --lease=ff "/a" "x\\"y"\n\n\nEND');
+is("a change as etcdctl has it", txnTools({ ...request(save("/a", 'x"y', "255", 7)), failure: [] }, { origin: "", hostname: "" }).etcdctl, 'etcdctl txn <<\'END\'\nmod("/a") = "7"\n\nput "/a" "x\\"y" --lease=ff\n\n\nEND');
 const text = [
-  'value("a") = "x\\xff\\x0a"', 'mod("p", "q") < "7"', 'lease("a") != "ff"', "", 'put --lease=ff --prev-kv "a b" "it\'s"', 'put --ignore-value "a"',
-  'get "" --prefix --rev=3 --limit=2 --sort-by=MODIFY --order=DESCEND --keys-only --min-mod-rev=2', "", 'del "a" "c"', 'del --prev-kv "a" --from-key', "",
+  'value("a") = "x\\xff\\x0a"', 'mod("p", "q") < "7"', 'lease("a") != "ff"', "", 'put "a b" "it\'s" --lease=ff --prev-kv', 'put "a" --ignore-value',
+  'get "" --prefix --rev=3 --limit=2 --sort-by=MODIFY --order=DESCEND --keys-only --min-mod-rev=2', "", 'del "a" "c"', 'del "a" --from-key --prev-kv', "",
 ].join("\n");
 is("a transaction comes back from its words", txnText(txnRequest(text)), text);
 is("and on one line", txnText(txnRequest(first("x " + txnLine(txnRequest(text)).slice(8))?.[1] ?? "")), text);

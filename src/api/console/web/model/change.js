@@ -103,5 +103,15 @@ export function shellWord(bytes) {
   ) + "'";
 }
 
+/**
+ * The arguments of an etcdctl command, followed by its flags. etcdctl reads an argument that
+ * starts with "-" as a flag even if it is quoted, so those come last, after "--".
+ * @param {Bytes[]} values @param {unknown[]} [flags] falsy ones are left out @param {(bytes: Bytes) => string} [word]
+ */
+export function commandArguments(values, flags = [], word = shellWord) {
+  const [words, given] = [values.map((value) => word(value)), flags.filter(Boolean)];
+  return (values.some((value) => value.startsWith("-")) ? [...given, "--", ...words] : [...words, ...given]).join(" ");
+}
+
 /** @param {string} id */
 export const leaseHex = (id) => BigInt(id).toString(16);

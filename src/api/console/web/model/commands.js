@@ -11,7 +11,7 @@ import { texts } from "../texts.js";
 /** @typedef {import("./words.js").Arguments} Arguments */
 /**
  * @typedef {string | {key: Bytes}} Cell
- * @typedef {{head?: string[], rows: Cell[][], json?: unknown, file?: {href: string, name: string}}} Output
+ * @typedef {{head?: string[], rows: Cell[][], json?: unknown, values?: string[], file?: {href: string, name: string}}} Output
  * @typedef {{takes: string, about: string, flags?: string[], least?: number, loss?: boolean | ((given: Arguments) => boolean),
  *   secret?: (given: Arguments) => string | undefined, run?: (given: Arguments) => Promise<Output>,
  *   follow?: (given: Arguments, signal: AbortSignal, onrows: (rows: Cell[][]) => void) => Promise<void>}} Command

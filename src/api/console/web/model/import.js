@@ -1,92 +1,72 @@
 // Keys out of a file, against those that are there: first looked at, then written.
 import { call } from "../core/api.js";
-import { fromBase64, toBase64, unnamed } from "../core/bytes.js";
-import { mayRead, mayWrite } from "../core/session.js";
-import { Leaves } from "./leaves.js";
+import { glimpse, toBase64 } from "../core/bytes.js";
+import { mayRead, mayWrite, session } from "../core/session.js";
+import { ImportFile } from "./import/file.js";
+import { FileError } from "./import/text.js";
 import { each, groups, writeMany } from "./many.js";
 import { texts } from "../texts.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
-/** @typedef {{key: Bytes, value: Bytes, lease: string, bytes: number}} Entry */
+/** @typedef {import("./import/file.js").Entry} Entry */
 /**
- * Which keys are wanted, and what stands instead of their beginning.
- * @typedef {{from: Bytes, to: Bytes}} Names
  * @typedef {{overwrite: boolean, leases: "none" | "skip" | "keep"}} How
+ * @typedef {"fresh" | "changed" | "same" | "kept" | "refused"} State "kept": stored, and without a value in the file
+ * @typedef {{source: Bytes, key: Bytes, value: string, state: State}} Sample
  */
 
-const [SAME, REFUSED] = [-1, -2];
-const HELD = 64 * 1024 * 1024; // characters of one key and its value
-
-/**
- * A key of the file, the number of them at its end, or null for what says neither.
- * @param {string} text
- * @returns {Entry | number | null}
- */
-function read(text) {
-  const one = JSON.parse(text);
-  const key = unnamed(one, "k") ?? (typeof one.key === "string" ? fromBase64(one.key) : undefined);
-  if (key === undefined) {
-    if (typeof one.keys === "number") return one.keys;
-    if (one.cluster_id !== undefined) return null; // the header of etcd's answers
-    throw new Error(texts.transfer.noKeys);
-  }
-  const value = unnamed(one, "v") ?? fromBase64(one.value);
-  // etcdctl writes ids as numbers, of which JavaScript has no such long ones.
-  const lease = typeof one.lease === "number" ? /"lease":\s*(\d+)/.exec(text)?.[1] : one.lease;
-  return { key, value, lease: lease ?? "0", bytes: key.length + value.length };
-}
+const SKIP = -1;
+const SAMPLES = 100; // per state
+const SAMPLE_BYTES = 80; // of a value
 
 export class Import {
-  /** How each key of the file stands: the revision there is, 0 for none, SAME or REFUSED. @type {number[]} */
+  /** For each key of the file: its stored revision, 0 if it is new, or SKIP. @type {number[]} */
   #found = [];
-  sum = { keys: 0, fresh: 0, changed: 0, same: 0, refused: 0, leased: 0 };
-  whole = false;
-  progress = 0; // from 0 to 1
+  /** Stored keys for which the file omits the value. @type {{at: number, entry: Entry}[]} */
+  #omitted = [];
+  /** @type {Set<{keysOnly: boolean}>} */
+  #responses = new Set();
+  sum = { keys: 0, fresh: 0, changed: 0, same: 0, kept: 0, refused: 0, leased: 0 };
+  /** The first keys in each state. @type {Sample[]} */ samples = [];
+  /** @type {string[]} */ warnings = [];
   written = 0;
   /** @type {Bytes[]} written by others since the look */ changed = [];
 
   /**
    * @param {File} file
-   * @param {Names} names
+   * @param {import("./import/file.js").Options} options
    * @param {AbortSignal} signal
    * @param {() => void} onstep
    */
-  constructor(file, names, signal, onstep) {
-    [this.file, this.names, this.signal, this.onstep] = [file, names, signal, onstep];
+  constructor(file, options, signal, onstep) {
+    this.source = new ImportFile(file, options);
+    this.signal = signal;
+    this.onstep = onstep;
   }
 
-  /** The wanted keys, under their new names; little of the file is held at a time. */
-  async* #entries() {
-    const { from, to } = this.names;
-    const leaves = new Leaves();
-    const reader = this.file.stream().getReader();
-    const decoder = new TextDecoder("utf-8", { fatal: true });
-    let [all, told, bytes, isExport] = [0, 0, 0, false];
-    for (;;) {
-      const { done, value } = await reader.read();
-      this.signal.throwIfAborted();
-      for (const text of leaves.add(decoder.decode(value, { stream: !done }))) {
-        const one = read(text);
-        if (typeof one === "number") told += one;
-        if (one === null || typeof one === "number") continue;
-        all++;
-        isExport ||= /^{"k(64)?"/.test(text);
-        if (one.key.startsWith(from)) yield { ...one, key: to + one.key.slice(from.length) };
-      }
-      if (leaves.held > HELD) throw new Error(texts.transfer.noKeys);
-      if (done) break;
-      bytes += value.length;
-      this.progress = bytes / this.file.size;
+  async* #checkedEntries() {
+    for await (const entry of this.source.entries(this.signal)) {
+      if (entry.bytes > session.maxRequestBytes) throw new FileError(entry.line, texts.transfer.tooLarge(session.maxRequestBytes));
+      yield entry;
     }
-    this.whole = leaves.whole && (!isExport || told === all);
   }
 
   /** Finds out what importing would do. */
   async look() {
-    await each(groups(this.#entries(), { ops: () => 1 }), (some) => this.#compare(some), (some, told) => {
+    await each(groups(this.#checkedEntries(), { ops: () => 1 }), (some) => this.#compare(some), (some, told) => {
       for (const one of some) this.#take(one, told.get(one));
       this.onstep();
     });
+    // An omitted value is empty only if other keys of the same response have values.
+    for (const { at, entry } of this.#omitted) {
+      if (entry.omitted?.keysOnly) this.#found[at] = SKIP;
+      this.#count(entry, entry.omitted?.keysOnly ? "kept" : "changed");
+    }
+    const { incomplete, warnings } = this.source.records;
+    this.warnings = [
+      ...(incomplete ? [texts.transfer.broken] : []),
+      ...([...this.#responses].some((one) => one.keysOnly) ? [texts.transfer.keysOnly] : []), ...new Set(warnings),
+    ];
   }
 
   /**
@@ -109,23 +89,29 @@ export class Import {
   /** @param {Entry} one @param {any} told undefined where it couldn't be asked for */
   #take(one, told) {
     const kv = told?.responses?.[0]?.response_range?.kvs?.[0];
-    const found = !told ? REFUSED : told.succeeded ? SAME : Number(kv?.mod_revision ?? 0);
-    const { sum } = this;
-    this.#found.push(found);
-    sum.keys++;
-    if (one.lease !== "0") sum.leased++;
-    if (found === REFUSED) sum.refused++;
-    else if (found === SAME) sum.same++;
-    else if (found) sum.changed++;
-    else sum.fresh++;
+    const mod = Number(kv?.mod_revision ?? 0);
+    const state = !told ? "refused" : told.succeeded ? "same" : mod ? "changed" : "fresh";
+    if (one.omitted) this.#responses.add(one.omitted);
+    if (one.omitted && state === "changed") this.#omitted.push({ at: this.#found.length, entry: one });
+    else this.#count(one, state);
+    this.#found.push(state === "refused" || state === "same" ? SKIP : mod);
+  }
+
+  /** @param {Entry} entry @param {State} state */
+  #count({ source, key, value, lease }, state) {
+    this.sum.keys++;
+    if (lease !== "0") this.sum.leased++;
+    if (++this.sum[state] > SAMPLES) return;
+    this.samples.push({ source, key, state, value: glimpse(value.slice(0, SAMPLE_BYTES)) });
   }
 
   /** @param {How} how @returns {AsyncGenerator<import("./many.js").Part>} */
   async* #parts({ overwrite, leases }) {
     let at = 0;
-    for await (const { key, value, lease, bytes } of this.#entries()) {
+    const again = new ImportFile(this.source.file, this.source.options);
+    for await (const { key, value, lease, bytes } of again.entries(this.signal)) {
       const mod = this.#found[at++];
-      if (mod < 0 || (mod && !overwrite) || (lease !== "0" && leases === "skip")) continue;
+      if (mod === SKIP || (mod && !overwrite) || (lease !== "0" && leases === "skip")) continue;
       yield {
         key, bytes, when: [{ key, target: "mod", is: "=", value: mod }],
         then: [{ put: key, value, lease: leases === "keep" ? lease : "0" }],

@@ -143,20 +143,3 @@ function plain(word) {
     return word;
   }
 }
-
-/**
- * It is JSON on one line, without any blanks.
- * @param {string} text
- */
-export const isTight = (text) => isJson(text) && tighten(text) === text;
-
-/**
- * Texts as lines can be compared: JSON without any blanks is one long line, and is spread
- * out if all of the texts are such. `back` gives the text that a spread one stands for.
- * @param {string[]} texts @returns {{texts: string[], back: (text: string) => string}}
- */
-export function spread(texts) {
-  return texts.every((text) => text === "" || isTight(text)) ? {
-    texts: texts.map(format), back: tighten,
-  } : { texts, back: (text) => text };
-}

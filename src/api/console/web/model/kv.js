@@ -3,6 +3,7 @@ import { call, keyValue, open } from "../core/api.js";
 import { fromText, prefixEnd, show, toBase64, toText } from "../core/bytes.js";
 import { eachLine } from "../core/live.js";
 import { TARGETS } from "./tools.js";
+import { digits } from "./units.js";
 import { parse, unescape } from "./words.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
@@ -90,7 +91,8 @@ const delRows = (/** @type {any} */ answer) => [[answer.deleted ?? "0"], ...befo
 export async function get(given) {
   const request = getRequest(given);
   const json = await call("/v3/kv/range", { ...request, limit: request.limit ?? String(MOST) });
-  return { rows: gotRows(json, given.flags), json };
+  const values = given.flags["print-value-only"] && (json.kvs ?? []).map((/** @type {any} */ kv) => line(keyValue(kv).value));
+  return { rows: gotRows(json, given.flags), json, values };
 }
 
 /** @param {Arguments} given @returns {Promise<Output>} */
@@ -153,11 +155,11 @@ function compareOf(text) {
   const [, target, key, end, is, value] = COMPARE.exec(text) ?? [];
   const field = COMPARED[target];
   if (!field) throw new Error(`malformed comparison: ${text}`);
-  if (field !== "value" && field !== "lease" && !/^\d+$/.test(value)) throw new Error(`not a number: ${text}`);
+  if (field !== "value" && field !== "lease" && !digits(value)) throw new Error(`not a number: ${text}`);
   return {
     target: field.replace("_revision", "").toUpperCase(), result: RESULTS[is], key: toBase64(unescape(key)),
     range_end: end === undefined ? undefined : toBase64(unescape(end)),
-    [field]: field === "value" ? toBase64(unescape(value)) : field === "lease" ? fromHex(value) : value,
+    [field]: field === "value" ? toBase64(unescape(value)) : field === "lease" ? fromHex(value) : digits(value),
   };
 }
 

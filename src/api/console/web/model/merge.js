@@ -3,8 +3,8 @@
 import { diffArrays } from "diff";
 
 /**
- * @typedef {{base: string[], mine: string[], theirs: string[], clash: boolean}} Hunk
- * lines; the three are equal where nobody changed anything
+ * @typedef {{base: string[], mine: string[], theirs: string[], clash: boolean, exclusive?: boolean}} Hunk
+ * lines; the three are equal where neither side changed anything. `exclusive`: a conflict cannot keep both sides
  */
 
 /**

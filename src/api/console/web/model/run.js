@@ -3,6 +3,8 @@ import { show, toText } from "../core/bytes.js";
 import { session } from "../core/session.js";
 import { asJson, commands } from "./commands.js";
 import { commandOf } from "./complete.js";
+import { jq } from "./jq.js";
+import { digits } from "./units.js";
 import { parse, words } from "./words.js";
 import { texts } from "../texts.js";
 
@@ -19,17 +21,15 @@ export const cellText = (cell) => (typeof cell === "string" ? cell : toText(cell
 const rowText = (row) => row.map(cellText).join("  ");
 
 /**
- * What a path of jq finds: .[].Status.header.revision
- * @param {any} json
+ * Applies a jq path to the printed values, or to the response if the command printed none.
+ * @param {Output} output
  * @param {string} path
+ * @returns {Output}
  */
-function jq(json, path) {
-  if (!/^\.?(\.?\w+|\.?\[\d*\])*$/.test(path)) throw new Error(texts.query.jq);
-  let found = [json];
-  for (const [step] of path.matchAll(/\w+|\[\]/g)) {
-    found = found.flatMap((one) => (step === "[]" ? Object.values(one ?? {}) : [one?.[step] ?? null]));
-  }
-  return found.map((one) => (typeof one === "string" ? one : asJson(one)));
+function selected({ values, json, rows }, path) {
+  const ofResponse = !values && json !== undefined;
+  const found = jq(values ?? (ofResponse ? [JSON.stringify(json)] : rows.map(rowText)), path);
+  return { rows: found.map((text) => [text.startsWith('"') ? JSON.parse(text) : ofResponse ? asJson(JSON.parse(text)) : text]) };
 }
 
 /**
@@ -43,7 +43,7 @@ function filtered(output, [name, ...values]) {
   const not = values[0] === "-v";
   if (name === "count" || (name === "wc" && values[0] === "-l")) return { rows: [[String(rows.length)]] };
   if (name === "head") return { head, rows: rows.slice(0, Number(values.at(-1)?.replace("-", "") ?? 10)) };
-  if (name === "jq") return { rows: jq(output.json, values.at(-1) ?? ".").map((text) => [text]) };
+  if (name === "jq") return selected(output, toText(values.filter((value) => !value.startsWith("-")).at(-1) ?? ".") ?? "");
   if (name !== "grep") throw new Error(texts.query.filters);
   const wanted = toText(values.at(-1) ?? "") ?? "";
   return { head, rows: rows.filter((row) => rowText(row).includes(wanted) !== not) };
@@ -72,11 +72,17 @@ export function plan(line) {
   const [given, ...filters] = read.pipe;
   if (BEFORE.test(given[0])) given.splice(0, given.indexOf("etcdctl") + 1); // also as typed for a container
   // Flags that hold for every command may stand in front of it.
-  while (given[0]?.startsWith("--")) given.push(...given.splice(0, given[0].includes("=") ? 1 : 2));
+  const leading = [];
+  while (given[0]?.startsWith("--")) leading.push(...given.splice(0, given[0].includes("=") ? 1 : 2));
   const command = commandOf(given);
   if (!command) throw new Error(texts.query.unknown(given.slice(0, 2).join(" ")));
   const { flags = [], least = 0, takes, loss, run, follow, secret } = commands[command.name];
-  const parsed = parse(given.slice(command.length), [...flags, ...GLOBAL]);
+  const parsed = parse([...leading, ...given.slice(command.length)], [...flags, ...GLOBAL]);
+  // The console shows revisions with thousands separators.
+  for (const [name, value] of Object.entries(parsed.flags)) {
+    if (/(^|-)rev$|^limit$/.test(name) && value !== true) parsed.flags[name] = digits(value) || value;
+  }
+  if (command.name === "compact") parsed.values = parsed.values.map((value) => digits(value) || value);
   const names = NAMES[command.name.split(" ")[0]] ?? 0;
   parsed.values = parsed.values.map((value, i) => (i < names ? toText(value) ?? value : value));
   const wanted = least - (parsed.flags["ignore-value"] ? 1 : 0);

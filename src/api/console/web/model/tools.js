@@ -1,6 +1,6 @@
 // A request in the words of etcdctl, curl, Python and Go.
 import { prefixEnd, toText } from "../core/bytes.js";
-import { leaseHex, shellWord } from "./change.js";
+import { commandArguments, leaseHex, shellWord } from "./change.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
 /** @typedef {Record<string, any>} Body of a call to the gateway: bytes are base64 */
@@ -20,13 +20,15 @@ const string = (/** @type {string} */ base64) => quoted(atob(base64));
 /**
  * The range that a request names, as etcdctl takes it.
  * @param {Body} body
+ * @param {unknown[]} flags
  * @param {(bytes: Bytes) => string} word
  */
-function rangeWords({ key, range_end: end }, word) {
+function rangeWords({ key, range_end: end }, flags, word) {
   const [from, to] = [atob(key), end && atob(end)];
-  if (!end) return [word(from)];
-  if (to === "\0") return [from === "\0" ? word("") : word(from), from === "\0" ? "--prefix" : "--from-key"];
-  return to === prefixEnd(from) ? [word(from), "--prefix"] : [word(from), word(to)];
+  if (!end) return commandArguments([from], flags, word);
+  if (from === "\0" && to === "\0") return commandArguments([""], ["--prefix", ...flags], word);
+  const extent = to === "\0" ? "--from-key" : to === prefixEnd(from) && "--prefix";
+  return commandArguments(extent ? [from] : [from, to], [extent, ...flags], word);
 }
 
 /** etcdctl's words for what keys are sorted by, and the API's. */
@@ -36,15 +38,17 @@ const targetOf = (/** @type {string} */ name) => Object.entries(TARGETS).find(([
 /**
  * @param {Body} body
  * @param {(bytes: Bytes) => string} word
+ * @param {string} [format] a flag for the output format
  */
-export const getWords = (body, word) => [
-  "get", ...rangeWords(body, word), body.revision && `--rev=${body.revision}`, body.limit && `--limit=${body.limit}`,
+export const getWords = (body, word, format) => "get " + rangeWords(body, [
+  body.revision && `--rev=${body.revision}`, body.limit && `--limit=${body.limit}`,
   body.sort_target && `--sort-by=${targetOf(body.sort_target)}`, body.sort_order && `--order=${body.sort_order}`,
   body.serializable && "--consistency=s", body.keys_only && "--keys-only", body.count_only && "--count-only",
   ...["mod", "create"].flatMap((of) => ["min", "max"].map(
     (side) => body[`${side}_${of}_revision`] && `--${side}-${of}-rev=${body[`${side}_${of}_revision`]}`,
   )),
-].filter(Boolean).join(" ");
+  format,
+], word);
 
 /** @param {Body} operation */
 function operationWords({ request_put: put, request_range: range, request_delete_range: del }) {
@@ -54,9 +58,8 @@ function operationWords({ request_put: put, request_range: range, request_delete
     lease !== "0" && `--lease=${leaseHex(lease)}`, ignore_lease && "--ignore-lease", ignore_value && "--ignore-value",
     prev_kv && "--prev-kv",
   ];
-  const words = put ? ["put", ...flags, string(put.key), !ignore_value && string(put.value ?? "")]
-    : ["del", ...flags, ...rangeWords(del, quoted)];
-  return words.filter(Boolean).join(" ");
+  if (!put) return `del ${rangeWords(del, flags, quoted)}`;
+  return `put ${commandArguments([put.key, ...(ignore_value ? [] : [put.value ?? ""])].map((text) => atob(text)), flags, quoted)}`;
 }
 
 const SIGNS = { EQUAL: "=", NOT_EQUAL: "!=", LESS: "<", GREATER: ">" };
@@ -162,7 +165,7 @@ const withPython = (call, name, body, host) => [
 
 /** @param {Body} body @param {{origin: string, hostname: string}} at */
 export const rangeTools = (body, at) => ({
-  etcdctl: `etcdctl ${getWords(body, shellWord)}${body.count_only ? " -w fields" : ""}`,
+  etcdctl: `etcdctl ${getWords(body, shellWord, body.count_only && "-w fields")}`,
   curl: curl("/v3/kv/range", body, at.origin),
   python: withPython("Range", "RangeRequest", body, at.hostname),
   go: `answer, err := client.Get(ctx, ${string(body.key)}${goOptions(body)})`,

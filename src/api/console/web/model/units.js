@@ -4,6 +4,12 @@ const count = new Intl.NumberFormat("en");
 /** @param {number} n */
 export const number = (n) => count.format(n);
 
+/**
+ * The digits of a whole number, typed with or without thousands separators; "" for other text.
+ * @param {string} text
+ */
+export const digits = (text) => (/^(\d+|\d{1,3}([,\s]\d{3})+)$/.test(text.trim()) ? text.replace(/\D/g, "") : "");
+
 /** @param {number | undefined} bytes */
 export function size(bytes) {
   if (bytes === undefined) return "";

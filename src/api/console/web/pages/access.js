@@ -5,7 +5,7 @@ import { fromText, read } from "../core/bytes.js";
 import { href } from "../core/router.js";
 import { refresh, session } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
-import { shellWord } from "../model/change.js";
+import { commandArguments } from "../model/change.js";
 import { MOST, grant, rangeWords, revoke, rights } from "../model/rights.js";
 import { icon } from "../parts/icon.js";
 import { askFor } from "../parts/form.js";
@@ -16,7 +16,7 @@ import { texts } from "../texts.js";
 /** @typedef {import("../model/rights.js").Rights} Rights */
 
 const t = texts.access;
-const word = (/** @type {string} */ text) => shellWord(fromText(text));
+const word = (/** @type {string[]} */ ...names) => commandArguments(names.map(fromText));
 
 /**
  * A button that does something at once.
@@ -70,7 +70,7 @@ const addRole = (/** @type {() => void} */ again) => askFor({
 const give = (/** @type {string} */ user, /** @type {string[]} */ roles, /** @type {() => void} */ again) => askFor({
   title: t.giveTitle(user), go: t.give,
   fields: [{ name: "role", label: t.role, value: roles[0], options: roles.map((role) => [role, role]) }],
-  command: ({ role }) => `etcdctl user grant-role ${word(user)} ${word(role)}`,
+  command: ({ role }) => `etcdctl user grant-role ${word(user, role)}`,
   run: async ({ role }) => {
     await call("/v3/auth/user/grant", { user, role });
     again();
@@ -82,7 +82,7 @@ const allow = (/** @type {string} */ role, /** @type {() => void} */ again) => a
     name: "prefix", label: t.prefix, type: "check", value: true,
   },
     { name: "type", label: t.what, value: "READWRITE", options: Object.entries(t.types) }],
-  command: ({ key, prefix, type }) => `etcdctl role grant-permission ${word(role)} ${type.toLowerCase()} ${shellWord(read(key))}${prefix ? " --prefix" : ""}`,
+  command: ({ key, prefix, type }) => `etcdctl role grant-permission ${commandArguments([fromText(role), type.toLowerCase(), read(key)], [prefix && "--prefix"])}`,
   run: async ({ key, prefix, type }) => {
     await grant({ role, key: read(key), prefix, type });
     again();

@@ -6,7 +6,7 @@ import { prefixEnd, read, show } from "../core/bytes.js";
 import { here, place } from "../core/router.js";
 import { session } from "../core/session.js";
 import { onEnter } from "../core/shortcuts.js";
-import { move, remove, removePrefix, save, shellWord } from "../model/change.js";
+import { commandArguments, move, remove, removePrefix, save } from "../model/change.js";
 import { number } from "../model/units.js";
 import { write } from "../model/write.js";
 import { Command } from "../parts/command.js";
@@ -123,7 +123,7 @@ export async function askRemoveFolder(prefix) {
     inside: () => [
       m("p", [texts.remove.below, " ", m("code", show(prefix)), ": ", m("b", number(count))]), names(kvs),
       m("p.dim", texts.remove.exact),
-      m(Command, { tools: { etcdctl: `etcdctl del --prefix ${shellWord(prefix)}` } }),
+      m(Command, { tools: { etcdctl: `etcdctl del ${commandArguments([prefix], ["--prefix"])}` } }),
     ],
     run: async () => {
       const answer = await write(removePrefix(prefix, rev));

@@ -5,6 +5,7 @@ import { prefixEnd, read, toBase64 } from "../core/bytes.js";
 import { shellWord } from "../model/change.js";
 import { fromHex } from "../model/kv.js";
 import { FIELDS, TARGETS, getWords, txnLine } from "../model/tools.js";
+import { digits } from "../model/units.js";
 import { Command } from "../parts/command.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
 import { icon } from "../parts/icon.js";
@@ -35,8 +36,8 @@ const mono = { class: "mono gap" };
  * @param {string | undefined} text
  */
 function number(text = "") {
-  if (!/^\s*\d*\s*$/.test(text)) throw new Error(t.number(text));
-  return text.trim() || undefined;
+  if (text.trim() && !digits(text)) throw new Error(t.number(text));
+  return digits(text) || undefined;
 }
 
 /**

@@ -7,11 +7,11 @@ import { session } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
 import { get } from "../model/write.js";
 import { putBack } from "../model/putback.js";
-import { clock, number, size } from "../model/units.js";
+import { clock, digits, number, size } from "../model/units.js";
 import { Diff } from "../parts/diff.js";
 import { comparable } from "../parts/forms.js";
 import { askFor } from "../parts/form.js";
-import { tell } from "../parts/notice.js";
+import { complain, tell } from "../parts/notice.js";
 import { Live } from "./live.js";
 import { texts } from "../texts.js";
 
@@ -155,9 +155,9 @@ export default function Changes() {
   const submit = (/** @type {any} */ event) => {
     event.preventDefault();
     const { prefix, from, to } = event.target.elements;
-    const rev = (/** @type {any} */ field) => (
-      /^\s*\d+\s*$/.test(field?.value ?? "") ? field.value.trim() : ""
-    );
+    const rev = (/** @type {any} */ field) => digits(field?.value ?? "");
+    const invalid = [from, to].find((field) => field?.value.trim() && !rev(field));
+    if (invalid) return complain(texts.badRevision(invalid.value));
     location.hash = here({ in: read(prefix.value), from: rev(from), to: rev(to), key: "" });
   };
   return {

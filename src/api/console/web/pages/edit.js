@@ -2,22 +2,25 @@
 // else was quicker. The draft is kept until it is saved or thrown away.
 import m from "mithril";
 import { read, show, toText } from "../core/bytes.js";
+import { once } from "../core/once.js";
 import { bind } from "../core/shortcuts.js";
-import { format, isJson, isTight, spread, tighten } from "../model/json.js";
-import { merge, merged } from "../model/merge.js";
 import { request, save } from "../model/change.js";
-import { editForm, formOf, fromEdit, toEdit } from "../model/value.js";
+import { bytesOf, display, mergeValues, storedText } from "../model/draft.js";
+import { format, isJson, tighten } from "../model/json.js";
+import { parseTree } from "../model/jsontree.js";
+import { editForm, formOf } from "../model/value.js";
 import { leaseOf, write } from "../model/write.js";
 import { Command } from "../parts/command.js";
-import { Clashes, Diff } from "../parts/diff.js";
+import { Clashes } from "../parts/diff.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
 import { Editor } from "../parts/editor.js";
 import { complain, tell } from "../parts/notice.js";
+import { plannedLease, reviewOf } from "../parts/review.js";
 import { texts } from "../texts.js";
 
 /** @typedef {import("../core/api.js").KeyValue} KeyValue */
 /**
- * @typedef {{name: string, text: string, form: import("../model/value.js").Form, tight: boolean, lease: import("../model/write.js").LeaseChoice,
+ * @typedef {import("../model/draft.js").Edited & {name: string, lease: import("../model/write.js").LeaseChoice,
  *   base: KeyValue | null}} Draft
  */
 
@@ -27,7 +30,9 @@ const slot = (/** @type {string} */ key) => "chorad.draft." + btoa(key);
 /** @param {string} key "" for one that is to be created @returns {Draft | null} */
 export function kept(key) {
   try {
-    return JSON.parse(sessionStorage.getItem(slot(key)) ?? "null");
+    const draft = JSON.parse(sessionStorage.getItem(slot(key)) ?? "null");
+    // Version 0.1.0 marked a draft that is saved on one line with `tight`.
+    return draft?.tight && draft.form === "text" ? { ...draft, tight: false, layout: tighten(draft.text) } : draft;
   } catch {
     return null;
   }
@@ -43,31 +48,26 @@ function keep(key, draft) {
 
 /** @param {KeyValue | null} base @param {string} folder @returns {Draft} */
 function begin(base, folder) {
-  const form = base ? editForm(base.value) : "text";
-  const text = base ? toEdit(base.value, form) : "";
-  const tight = form === "text" && isTight(text);
   return {
-    name: base ? show(base.key) : show(folder), text: tight ? format(text) : text,
-    form, tight, base,
+    ...display(base?.value ?? "", base ? editForm(base.value) : "text"), name: show(base?.key ?? folder), base,
     lease: { kind: base && base.lease !== "0" ? "keep" : "none", text: "" },
   };
 }
 
-/** @type {{text: string, form: string, tight: boolean, is: string | null}} */
-let last = { text: "", form: "", tight: false, is: "" };
+const canFormat = once((/** @type {string} */ text) => parseTree(text) !== null);
+const decoded = {
+  hex: once((/** @type {string} */ text) => bytesOf({ text, form: "hex" })),
+  base64: once((/** @type {string} */ text) => bytesOf({ text, form: "base64" })),
+};
 
 /**
- * What would be saved; null where hex or base64 is broken. JSON that was on one line goes
- * back to one.
+ * The forms that can show the draft; none if its hex or base64 is invalid. This runs on every
+ * keystroke, so it does not compute the bytes of text.
  * @param {Draft} draft
  */
-function bytesOf({ text, form, tight }) {
-  if (last.text === text && last.form === form && last.tight === tight) return last.is;
-  last = { text, form, tight, is: null };
-  try {
-    last.is = fromEdit(tight && isJson(text) ? tighten(text) : text, form);
-  } catch { /* stays null */ }
-  return last.is;
+function possibleForms({ text, form }) {
+  const bytes = form === "text" ? "" : decoded[form](text);
+  return bytes === null ? [] : EDITED.filter((one) => one !== "text" || toText(bytes) !== null);
 }
 
 /** attrs: base (null to create), folder, ondone(key | null) */
@@ -113,13 +113,17 @@ export function Edit({ attrs: first }) {
 
   const review = () => {
     if (!draft.base && !draft.name) return complain(texts.edit.needKey);
-    if (value() === null) return complain(texts.edit.broken[draft.form]);
+    const bytes = value();
+    if (bytes === null) return complain(texts.edit.broken[draft.form]);
     if (
       draft.lease.kind === "ttl" && !/^\s*[1-9]\d*\s*$/.test(draft.lease.text)
     ) return complain(texts.edit.leaseBad);
     if (
       draft.lease.kind === "id" && !/^\s*[0-9a-f]{1,16}\s*$/i.test(draft.lease.text)
-    ) return complain("requested lease not found");
+    ) return complain(texts.edit.leaseIdBad);
+    const [changes, lease] = [reviewOf(draft, bytes), plannedLease(draft)];
+    // A lease that is yet to be granted has no ID to put into a command.
+    const tools = lease !== null && toolsOf(planned(lease));
     ask(() => m(Dialog, {
       title: texts.edit.reviewTitle, size: "wide", onclose: dismiss,
       foot: [m("button", { onclick: dismiss }, texts.back), m("button.main", {
@@ -127,11 +131,7 @@ export function Edit({ attrs: first }) {
       }, texts.edit.save)],
     }, [
       m("code", draft.base ? show(draft.base.key) : draft.name),
-      m(Diff, {
-        before: draft.base ? toEdit(draft.base.value, draft.form) : "",
-        after: toEdit(value() ?? "", draft.form),
-      }),
-      m(Command, { tools: toolsOf(planned(draft.base?.lease ?? "0")) }),
+      changes(), tools && m(Command, { tools }),
     ]));
   };
 
@@ -166,17 +166,14 @@ export function Edit({ attrs: first }) {
       }, m("code", show(key))));
       return;
     }
-    const { texts: sides, back } = spread([
-      toEdit(draft.base.value, draft.form), toEdit(value() ?? "", draft.form),
-      toEdit(theirs.value, draft.form),
-    ]);
-    const hunks = merge(sides[0], sides[1], sides[2]);
+    const base = draft.base;
+    const { hunks, result } = mergeValues([base.value, value() ?? "", theirs.value], draft.form);
     /** @type {("mine" | "theirs" | "both")[]} */
     const choices = [];
     const take = () => {
-      const text = back(merged(hunks, choices));
-      draft.text = draft.tight ? format(text) : text;
-      draft.base = theirs;
+      // A lease that the user did not change follows the other client's write.
+      if (draft.lease.kind === (base.lease === "0" ? "none" : "keep")) draft.lease.kind = theirs.lease === "0" ? "none" : "keep";
+      Object.assign(draft, result(choices), { base: theirs });
       change();
       dismiss();
       review();
@@ -200,7 +197,7 @@ export function Edit({ attrs: first }) {
     },
     onremove: () => unbind(),
     view: ({ attrs }) => {
-      const problem = draft.base && attrs.base?.mod > draft.base.mod ? texts.edit.newer : value() === null ? texts.edit.broken[draft.form]
+      const problem = draft.base && attrs.base?.mod > draft.base.mod ? texts.edit.newer : !possibleForms(draft).length ? texts.edit.broken[draft.form]
         : draft.form === "text" && attrs.base && formOf(attrs.base.value) === "json" && !isJson(draft.text) ? texts.edit.broken.json : "";
       return m(".editor", [
         !draft.base && m(".bar", m("label.row.gap", [m("span.dim", texts.edit.key), m("input.gap.mono", {
@@ -226,12 +223,7 @@ export function Edit({ attrs: first }) {
         m(".options", [
           m(Forms, { draft, change }), m(Lease, { draft, change }),
           problem && m("span.warn", { role: "status" }, problem), m(".gap"),
-          isJson(draft.text) && m("label.row", { title: texts.edit.tightAbout }, [m("input[type=checkbox]", {
-            checked: draft.tight, onchange: () => { draft.tight = !draft.tight; change(); },
-          }), texts.edit.tight]),
-          isJson(draft.text) && m(
-            "button", { onclick: () => { draft.text = format(draft.text); change(); } }, texts.edit.format,
-          ),
+          draft.form === "text" && m(Layout, { draft, change }),
           m("button", { onclick: () => leave(attrs.base?.key ?? null) }, texts.edit.cancel),
           m("button.main", { onclick: review, title: "Ctrl+S" }, texts.edit.review),
         ]),
@@ -261,16 +253,33 @@ async function undo(before, rev) {
  */
 export const toolsOf = (change) => ({ txn: { ...request(change), failure: [] } });
 
+/** The view of JSON, which changes no bytes, and the two buttons that do. attrs: draft, change() */
+const Layout = {
+  view: ({ attrs: { draft, change } }) => {
+    const valid = canFormat(draft.text);
+    const set = (/** @type {string} */ text, /** @type {string | undefined} */ layout) => {
+      Object.assign(draft, { text, layout });
+      change();
+    };
+    return (valid || draft.layout !== undefined) && m(".row", [
+      m("label.row", { title: texts.edit.formattedAbout }, [m("input[type=checkbox]", {
+        checked: draft.layout !== undefined,
+        onchange: () => (draft.layout === undefined ? set(format(draft.text), draft.text) : set(storedText(draft), undefined)),
+      }), texts.edit.formatted]),
+      m("button", { title: texts.edit.formatAbout, disabled: !valid, onclick: () => set(format(draft.text), undefined) }, texts.edit.format),
+      m("button", { title: texts.edit.tightAbout, disabled: !valid, onclick: () => set(tighten(draft.text), undefined) }, texts.edit.tight),
+    ]);
+  },
+};
+
 const Forms = {
   view: ({ attrs: { draft, change } }) => {
-    const now = bytesOf(draft);
-    const possible = now === null ? [draft.form] : EDITED.filter((form) => form !== "text" || toText(now) !== null);
-    return m(".tabs[role=tablist]", possible.map((form) => m("button[role=tab]", {
+    const possible = possibleForms(draft);
+    return m(".tabs[role=tablist]", (possible.length ? possible : [draft.form]).map((form) => m("button[role=tab]", {
       "aria-selected": String(form === draft.form),
       onclick: () => {
-        if (now === null || form === draft.form) return;
-        const text = toEdit(now, form);
-        [draft.text, draft.form] = [draft.tight && form === "text" ? format(text) : text, form];
+        if (form === draft.form) return;
+        Object.assign(draft, display(bytesOf(draft) ?? "", form));
         change();
       },
     }, texts.value.forms[form])));

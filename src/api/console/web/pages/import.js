@@ -1,22 +1,40 @@
 // Keys out of a file: first what it would do, then that.
 import m from "mithril";
-import { read } from "../core/bytes.js";
+import { read, show } from "../core/bytes.js";
 import { Import } from "../model/import.js";
 import { number } from "../model/units.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
 import { tell } from "../parts/notice.js";
+import { prefixFields } from "../parts/prefixes.js";
 import { Progress } from "../parts/progress.js";
 import { Typed } from "../parts/typed.js";
 import { after } from "./acts.js";
 import { texts } from "../texts.js";
 
 const t = texts.transfer;
-const SUMS = /** @type {const} */ (["fresh", "changed", "same", "refused"]);
+const SUMS = /** @type {const} */ (["changed", "fresh", "kept", "same", "refused"]);
+
+/** The first keys of each state: old and new name, and the start of the value. @param {Import} found */
+const Names = ({ sum, samples }) => m(".diff.names.import", SUMS.map((state) => {
+  const some = samples.filter((one) => one.state === state);
+  return [
+    some.map(({ source, key, value }) => m("div", [
+      m("span.dim", t.states[state]), m("span", source === key ? show(key) : `${show(source)} → ${show(key)}`),
+      m("span.dim.cut", value),
+    ])),
+    sum[state] > some.length && m(".skipped", t.notListed(sum[state] - some.length)),
+  ];
+}));
 
 export function askImport() {
   /** @type {File | undefined} */
   let file;
-  let [from, to, fault] = ["", "", ""];
+  /** @type {FileList | undefined} */
+  let selected;
+  let fault = "";
+  const names = { from: "", to: "", strip: false };
+  /** @type {import("../model/import/records.js").Encoding} */
+  let encoding = "auto";
   /** @type {Import | undefined} */
   let found;
   /** @type {AbortController | null} */
@@ -44,11 +62,13 @@ export function askImport() {
   const look = () => !running && work(async (signal) => {
     if (!file) return;
     found = undefined;
-    const now = new Import(file, { from: read(from), to: read(to) }, signal, m.redraw);
+    const options = { from: read(names.from), to: read(names.to), strip: names.strip, encoding };
+    const now = new Import(file, options, signal, m.redraw);
     looking = now;
     await now.look();
     found = now;
     typed = new Typed(now.sum.changed);
+    how.overwrite = false;
   });
   /** @type {Import | undefined} */
   let looking;
@@ -67,23 +87,27 @@ export function askImport() {
 
   const Choice = () => [
     m("input[type=file]", {
-      "aria-label": t.file, accept: ".ndjson,.json,.jsonl",
-      onchange: (/** @type {any} */ event) => { [file] = event.target.files; },
+      "aria-label": t.file, accept: ".ndjson,.json,.jsonl,.csv,.tsv,.yaml,.yml,.txt",
+      // The field is created again after a preview, and has to show the selected file.
+      oncreate: ({ dom }) => { if (selected) dom.files = selected; },
+      onchange: (/** @type {any} */ event) => {
+        selected = event.target.files;
+        [file, fault] = [selected?.[0], ""];
+      },
     }),
     m("span.dim", t.file),
-    m("label.field", [m("span", t.from), m("input.mono", {
-      value: from, spellcheck: false, oninput: (/** @type {any} */ event) => { from = event.target.value; },
-    })]),
-    m("label.field", [m("span", t.to), m("input.mono", {
-      value: to, spellcheck: false, oninput: (/** @type {any} */ event) => { to = event.target.value; },
-    })]),
+    prefixFields(names, { placeholder: names.strip ? "" : t.sameNames }),
+    m("label.field", [m("span", t.encoding), m("select", {
+      onchange: (/** @type {any} */ event) => { encoding = event.target.value; },
+    }, Object.entries(t.encodings).map(([value, text]) => m("option", { value, selected: value === encoding }, text)))]),
     m("p.dim", t.lookAbout),
   ];
-  const Report = (/** @type {Import} */ { sum, whole }) => [
-    !whole && m("p.warn[role=alert]", t.broken),
-    sum.keys === 0 ? m("p", t.none) : m("ul", SUMS.filter((kind) => sum[kind]).map((kind) => m(
+  const Report = (/** @type {Import} */ found, { sum, warnings, source } = found) => [
+    warnings.map((text) => m("p.warn[role=alert]", text)),
+    sum.keys === 0 ? m("p", source.total ? t.none(source.total) : t.noKeys) : m("ul", SUMS.filter((kind) => sum[kind]).map((kind) => m(
       "li", [m("b", number(sum[kind])), " ", t.sums[kind]],
     ))),
+    sum.keys > 0 && Names(found),
     sum.changed > 0 && m("label.row", [m("input[type=checkbox]", {
       checked: how.overwrite, onchange: (/** @type {any} */ event) => { how.overwrite = event.target.checked; },
     }), t.overwrite]),
@@ -97,7 +121,8 @@ export function askImport() {
   ask(() => {
     const wrote = found !== undefined && (found.written > 0 || found.changed.length > 0);
     return m(Dialog, {
-      title: t.import + (file ? " " + file.name : ""), onclose: close, foot: [
+      title: t.import + (file ? " " + file.name : ""), size: found ? "wide" : undefined, onclose: close, foot: [
+        found && !wrote && !running && m("button", { onclick: () => { found = undefined; } }, texts.back),
         m("button", { onclick: close }, running ? t.stop : texts.cancel),
         wrote && !running ? m("button.main", { onclick: look }, t.lookAgain)
           : m("button.main", { disabled: !can(), onclick: found ? write : look }, found ? t.import : t.look),
@@ -105,7 +130,7 @@ export function askImport() {
     }, [
       running ? m(Progress, found ? {
         done: found.written, of: wanted(), text: texts.many.progress(found.written, wanted()),
-      } : { done: looking?.progress ?? 0, of: 1, text: texts.count(looking?.sum.keys ?? 0, "key") })
+      } : { done: looking?.source.progress ?? 0, of: 1, text: texts.count(looking?.sum.keys ?? 0, "key") })
         : !found ? Choice() : !wrote && Report(found),
       wrote && !running && m("p", t.imported(found?.written ?? 0)),
       wrote && (found?.changed.length ?? 0) > 0 && m("p.warn[role=alert]", texts.many.changed(found?.changed.length ?? 0)),

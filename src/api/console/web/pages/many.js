@@ -8,6 +8,7 @@ import { writeMany } from "../model/many.js";
 import { leaseOf } from "../model/write.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
 import { complain, tell } from "../parts/notice.js";
+import { prefixFields } from "../parts/prefixes.js";
 import { Progress } from "../parts/progress.js";
 import { Typed } from "../parts/typed.js";
 import { after } from "./acts.js";
@@ -94,21 +95,23 @@ function common(rows) {
 
 /** @param {Row[]} rows @param {boolean} keep the old ones stay @param {string} [prefix] */
 export function moveMany(rows, keep, prefix = common(rows)) {
-  let [from, to] = [show(prefix), show(prefix)];
-  const rename = (/** @type {string} */ key) => read(to) + key.slice(read(from).length);
+  const names = { from: show(prefix), to: show(prefix), strip: false };
+  const rename = (/** @type {string} */ key) => read(names.to) + key.slice(read(names.from).length);
+  const problem = () => {
+    const from = read(names.from);
+    const other = rows.find(({ key }) => !key.startsWith(from));
+    if (other) return t.otherPrefix(show(other.key));
+    if (names.to || !from) return "";
+    return !names.strip ? t.needDestination : rows.some(({ key }) => key === from) ? t.emptyName(names.from) : "";
+  };
   askMany({
     rows, go: keep ? texts.copy : t.move, title: keep ? t.copyTitle : t.moveTitle,
-    ready: () => from !== to && rows.every(({ key }) => key.startsWith(read(from))),
+    ready: () => read(names.from) !== read(names.to) && !problem(),
     parts: async (left, signal) => renamed(left, rename, keep, signal),
     inside: (left) => [
-      m("label.field", [m("span", t.from), m("input.mono", {
-        value: from, spellcheck: false, oninput: (/** @type {any} */ event) => { from = event.target.value; },
-      })]),
-      m("label.field", [m("span", t.to), m("input.mono", {
-        value: to, spellcheck: false, oninput: (/** @type {any} */ event) => { to = event.target.value; },
-        oncreate: ({ dom }) => dom.focus(),
-      })]),
-      list(left.slice(0, SHOWN + 1).map(({ key }) => `${show(key)} → ${show(rename(key))}`)),
+      prefixFields(names, { focus: true }),
+      problem() ? m("p.warn[role=status]", problem())
+        : list(left.slice(0, SHOWN + 1).map(({ key }) => `${show(key)} → ${show(rename(key))}`)),
       m("p.dim", t.exact),
     ],
   });

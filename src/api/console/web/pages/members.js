@@ -6,7 +6,7 @@ import { save } from "../core/save.js";
 import { refresh, session } from "../core/session.js";
 import { shellWord } from "../model/change.js";
 import { bears } from "../model/members.js";
-import { id, number, size } from "../model/units.js";
+import { digits, id, number, size } from "../model/units.js";
 import { Command } from "../parts/command.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
 import { askFor } from "../parts/form.js";
@@ -179,10 +179,10 @@ export function defragmentAll(all, again) {
 export const compact = (again) => askFor({
   title: t.compactTitle, go: t.compact, loss: true,
   fields: [{ name: "rev", label: t.compactTo, value: String(session.rev) }],
-  ready: ({ rev }) => /^\s*[1-9]\d*\s*$/.test(rev), about: () => m("p", t.compactAbout(number(session.rev))),
-  command: ({ rev }) => `etcdctl compact ${rev}`,
+  ready: ({ rev }) => Number(digits(rev)) > 0, about: () => m("p", t.compactAbout(number(session.rev))),
+  command: ({ rev }) => `etcdctl compact ${digits(rev)}`,
   run: async ({ rev }) => {
-    await call("/v3/kv/compaction", { revision: rev.trim(), physical: true });
+    await call("/v3/kv/compaction", { revision: digits(rev), physical: true });
     again();
     return t.compacted(rev);
   },

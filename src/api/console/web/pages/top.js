@@ -6,7 +6,7 @@ import { logout, session } from "../core/session.js";
 import { bind, onEnter, onLeave, settings } from "../core/shortcuts.js";
 import { get } from "../model/write.js";
 import { page } from "../model/folder.js";
-import { number } from "../model/units.js";
+import { digits, number } from "../model/units.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
 import { icon } from "../parts/icon.js";
 import { menuButton } from "../parts/menu.js";
@@ -132,8 +132,9 @@ const help = () => ask(() => m(Dialog, { title: texts.frame.help, size: "small",
 function askRevision() {
   let text = place.params.rev ?? "";
   const go_ = () => {
+    const rev = digits(text);
+    if (text.trim() && !rev) return complain(texts.badRevision(text));
     dismiss();
-    const rev = /^\s*\d+\s*$/.test(text) ? text.trim() : "";
     if (place.page === "keys") location.hash = here({ rev, edit: "" });
     else go("keys", { rev });
   };

@@ -1,24 +1,37 @@
 // What changes from one text to another, and clashes to be settled.
 import m from "mithril";
-import { spread } from "../model/json.js";
+import { changedFields } from "../model/jsondiff.js";
 import { changedLines } from "../model/merge.js";
 import { number } from "../model/units.js";
 import { texts } from "../texts.js";
 
 const CLASS = { "+": "added", "-": "removed", " ": "", "~": "skipped" };
 
-/** attrs: before, after */
-export const Diff = {
-  view: ({ attrs }) => {
-    const rows = changedLines(...spread([attrs.before, attrs.after]).texts);
-    if (!rows.some((row) => row.sign === "+" || row.sign === "-")) return m("p.dim", texts.edit.same);
-    return m(".diff", rows.map(({ sign, text }) => (sign === "~" ? m(
-      ".skipped", texts.edit.skipped(number(Number(text))),
-    ) : m("div", { class: CLASS[sign] }, [
-      m("span.sign", sign), m("span", text.replace(/\n$/, "")),
-    ]))));
-  },
-};
+/** attrs: before, after, same (the message if they are equal) */
+export function Diff() {
+  let [before, after, sameFields] = ["", "", false];
+  /** @type {{sign: keyof CLASS, text: string, path?: string}[]} */
+  let rows = [];
+  return {
+    view: ({ attrs }) => {
+      if (attrs.before === attrs.after) return m("p.dim", attrs.same ?? texts.edit.same);
+      if (attrs.before !== before || attrs.after !== after) {
+        ({ before, after } = attrs);
+        const fields = changedFields(before, after);
+        sameFields = fields?.every((row) => row.sign !== "+" && row.sign !== "-") ?? false;
+        rows = fields && !sameFields ? fields : changedLines(before, after);
+      }
+      return m(".diff", [
+        sameFields && m(".skipped", texts.edit.sameFields),
+        rows.map(({ sign, text, path }) => (sign === "~" ? m(
+          ".skipped", texts.edit.skipped(number(Number(text))), path && m("code", "  " + path),
+        ) : m("div", { class: CLASS[sign] }, [
+          m("span.sign", sign), m("span", text.replace(/\n$/, "")),
+        ]))),
+      ]);
+    },
+  };
+}
 
 /** attrs: hunks, choices (changed in place) */
 export const Clashes = {
@@ -36,7 +49,7 @@ export const Clashes = {
           lines(joined.slice(-3), "", " "),
         ];
       }
-      return lines(joined, isNew ? "added" : "", isNew ? "+" : " ");
+      return isNew ? [lines(hunk.base, "removed", "-"), lines(joined, "added", "+")] : lines(joined, "", " ");
     }
     const side = (/** @type {"theirs" | "mine" | "both"} */ name) => m("label.row", [
       m(
@@ -47,7 +60,7 @@ export const Clashes = {
     ]);
     const chosen = choices[i] ?? "mine";
     return m(".clash", [
-      m(".row", [side("theirs"), side("mine"), side("both")]),
+      m(".row", [side("theirs"), side("mine"), !hunk.exclusive && side("both")]),
       lines(hunk.theirs, chosen === "mine" ? "removed" : "added", texts.edit.theirs[0]),
       lines(hunk.mine, chosen === "theirs" ? "removed" : "added", texts.edit.mine[0]),
     ]);
