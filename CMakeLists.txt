@@ -40,7 +40,7 @@ include(cmake/Web.cmake)
 # The layering. A module links only modules that are listed before it, so the groups
 # depend on each other in this order.
 chorad_group(base)
-chorad_module(base Threads::Threads PkgConfig::ZLIB DIR . HEADERS chorad/base)
+chorad_module(base Threads::Threads DIR . HEADERS chorad/base)
 
 chorad_group(encoding)
 chorad_proto(proto PkgConfig::PROTOBUF_C)
@@ -125,7 +125,8 @@ chorad_module(console grpc http node json PkgConfig::PCRE2)
 chorad_web(console)
 
 chorad_group(cmd)
-chorad_module(config tls json base PkgConfig::YAML)
+chorad_module(logrotate base PkgConfig::ZLIB)
+chorad_module(config logrotate tls json base PkgConfig::YAML)
 chorad_module(discovery client config codec base)
 chorad_module(app config listener services routes console node peer tls json
   discovery resolv)

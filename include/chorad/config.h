@@ -14,6 +14,7 @@
 #include "chorad/base/err.h"
 #include "chorad/base/log.h"
 #include "chorad/base/url.h"
+#include "chorad/logrotate.h"
 
 /* What a client is told when it asks for the server's version. */
 #define CONFIG_ETCD_VERSION "3.7.1"

@@ -70,14 +70,14 @@ static void close_outputs(struct log_file *files, size_t n)
 }
 
 int log_set_rotated(const char *const *names, size_t n,
-                    const struct log_rotation *rotation, size_t *bad)
+                    const struct log_rotator *rotator, size_t *bad)
 {
     struct log_file *files = mem_zalloc(n * sizeof(*files));
     struct log_file *old;
     size_t n_old;
 
     for (size_t i = 0; i < n; i++) {
-        int err = log_file_open(&files[i], names[i], rotation);
+        int err = log_file_open(&files[i], names[i], rotator);
 
         if (err < 0) {
             close_outputs(files, i);
@@ -142,7 +142,7 @@ static void log_trouble(const struct log_trouble *trouble)
                  LOG_STR("path", trouble->where),
                  LOG_U64("lines", trouble->lost));
     if (trouble->unrotated < 0)
-        log_warn("the log file is full, but no new one can be begun",
+        log_warn("failed to rotate the log file; it will keep growing",
                  LOG_STR("path", trouble->where),
                  LOG_STR("error", err_text(trouble->unrotated)));
 }

@@ -1,5 +1,4 @@
-/* Writing a log's lines to a file or stream, and beginning a new file where
- * one is full. */
+/* Writes log lines to a file or stream without blocking on a slow reader. */
 #include "log_file.h"
 
 #include "chorad/base/clock.h"
@@ -17,41 +16,10 @@
 #include <termios.h>
 #include <unistd.h>
 
-/* A full file that can't be renamed is not tried at each line. */
-#define RETRY_NS (10 * NS_PER_S)
 #define WORD_NS (60 * NS_PER_S)
-/* Other backups of the same millisecond, at most. */
-#define NAME_TRIES 1000
 /* So long a second, in all, is waited for a reader that is only slow. */
 #define TIMEOUT_NS (20 * NS_PER_MS)
 #define TIMEOUT_EVERY_NS NS_PER_S
-
-static int open_append(const char *path, mode_t mode)
-{
-    int fd;
-
-    /* O_APPEND, so that lines of several processes, or of a tool that cuts the
-     * file, don't overwrite each other. */
-    do {
-        fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, mode);
-    } while (fd < 0 && errno == EINTR);
-    return fd;
-}
-
-/* The directories above the file, open to all as lumberjack makes them. */
-static void make_dirs_above(const char *path)
-{
-    char *copy = mem_strdup(path);
-
-    for (char *p = copy + 1; copy[0] != '\0' && *p != '\0'; p++) {
-        if (*p != '/')
-            continue;
-        *p = '\0';
-        (void)mkdir(copy, 0755);
-        *p = '/';
-    }
-    free(copy);
-}
 
 /* Somebody has to read it, but for files on disk and a few devices. */
 static size_t piece_bytes(int fd)
@@ -89,29 +57,36 @@ static int open_stream(struct log_file *file, const char *name, int fd)
     return 0;
 }
 
-int log_file_open(struct log_file *file, const char *output,
-                  const struct log_rotation *rotation)
+static int open_plain(const char *path)
 {
-    struct stat st;
+    int fd;
 
+    /* O_APPEND keeps the lines of several processes from overwriting each
+     * other. */
+    do {
+        fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, 0644);
+    } while (fd < 0 && errno == EINTR);
+    return fd < 0 ? err_errno(NULL, errno, "%s", path) : fd;
+}
+
+int log_file_open(struct log_file *file, const char *output,
+                  const struct log_rotator *rotator)
+{
     *file = (struct log_file){0};
     if (strcmp(output, "stderr") == 0 || strcmp(output, "default") == 0)
         return open_stream(file, "stderr", STDERR_FILENO);
     if (strcmp(output, "stdout") == 0)
         return open_stream(file, output, STDOUT_FILENO);
-    if (rotation != NULL)
-        make_dirs_above(output);
-    file->fd = open_append(output, rotation != NULL ? 0600 : 0644);
+    if (rotator != NULL) {
+        file->fd = rotator->open(rotator->settings, output, &file->rotation);
+        file->before_write = rotator->before_write;
+    } else {
+        file->fd = open_plain(output);
+    }
     if (file->fd < 0)
-        return err_errno(NULL, errno, "%s", output);
+        return file->fd;
     file->path = mem_strdup(output);
     file->piece = piece_bytes(file->fd);
-    /* A pipe or a device has no size and no older files. */
-    if (rotation != NULL && fstat(file->fd, &st) == 0 && S_ISREG(st.st_mode)) {
-        file->rotation = *rotation;
-        file->size = (uint64_t)st.st_size;
-        log_mill_start(output, rotation);
-    }
     return 0;
 }
 
@@ -120,107 +95,9 @@ void log_file_close(struct log_file *file)
     if (file->path != NULL)
         (void)close(file->fd);
     free(file->path);
+    free(file->rotation);
     *file = (struct log_file){.fd = -1};
 }
-
-/* ---- rotation ---- */
-
-/* rename would replace it without a word. */
-static bool is_name_taken(const char *name)
-{
-    char *gz = mem_printf("%s.gz", name);
-    struct stat st;
-    /* In this order: the compressed copy is there before the file goes. */
-    bool taken = lstat(name, &st) == 0 || lstat(gz, &st) == 0;
-
-    free(gz);
-    return taken;
-}
-
-/* A name that no other file has or has had: two may become full in one
- * millisecond, or the clock may be set back. */
-static char *free_name(struct log_file *file)
-{
-    int64_t now = (int64_t)(clock_wall_ns() / NS_PER_MS);
-    int64_t first = now > file->last_ms ? now : file->last_ms + 1;
-
-    for (int64_t i = 0; i < NAME_TRIES; i++) {
-        char *name =
-            log_backup_path(file->path, first + i, file->rotation.local_time);
-
-        file->last_ms = first + i;
-        if (!is_name_taken(name))
-            return name;
-        free(name);
-    }
-    return NULL;
-}
-
-/* The new file has the owner and the mode of the old one. */
-static int open_alike(const struct log_file *file)
-{
-    struct stat old = {.st_mode = 0600};
-    bool known = fstat(file->fd, &old) == 0;
-    int fd = open_append(file->path, old.st_mode & 0777);
-
-    if (fd >= 0 && known) {
-        (void)fchmod(fd, old.st_mode & 0777);
-        if (fchown(fd, old.st_uid, old.st_gid) != 0)
-            errno = 0; /* then it is for the one who runs the server */
-    }
-    return fd;
-}
-
-/* The old file is given up only when there is a new one. */
-static int rotate_file(struct log_file *file)
-{
-    char *backup = free_name(file);
-    bool moved;
-    int err = 0;
-    int fd = -1;
-
-    if (backup == NULL)
-        return ERR_EXISTS;
-    moved = rename(file->path, backup) == 0;
-    /* Another process has taken it away: a new one is needed all the same. */
-    if (moved || errno == ENOENT)
-        fd = open_alike(file);
-    if (fd < 0)
-        err = err_errno(NULL, errno, "%s", file->path);
-    if (fd < 0 && moved)
-        (void)rename(backup, file->path);
-    free(backup);
-    if (fd < 0)
-        return err;
-    (void)close(file->fd);
-    file->fd = fd;
-    file->size = 0;
-    file->torn = false;
-    log_mill_start(file->path, &file->rotation);
-    return 0;
-}
-
-/* An empty file takes a line of any length: a new one would be no better. */
-static int rotate_if_full(struct log_file *file, size_t len)
-{
-    uint64_t now;
-    int err;
-
-    if (file->rotation.max_bytes == 0 || file->size == 0 ||
-        file->size + len <= file->rotation.max_bytes)
-        return 0;
-    now = clock_mono_ns();
-    /* The lines go on into the full file: a log that is too long is better than
-     * one with a gap. */
-    if (now < file->retry_ns)
-        return 0;
-    err = rotate_file(file);
-    if (err < 0)
-        file->retry_ns = now + RETRY_NS;
-    return err;
-}
-
-/* ---- lines ---- */
 
 /* False: its patience is at an end. A terminal that others write to refuses,
  * though it says that there is room. */
@@ -277,10 +154,8 @@ static size_t write_bytes(struct log_file *file, const char *data, size_t len)
 /* Behind a part of a line, what follows begins on a line of its own. */
 static bool mend_line(struct log_file *file)
 {
-    if (file->torn && write_bytes(file, "\n", 1) == 1) {
+    if (file->torn && write_bytes(file, "\n", 1) == 1)
         file->torn = false;
-        file->size++;
-    }
     return !file->torn;
 }
 
@@ -309,13 +184,24 @@ static void log_file_trouble(struct log_file *file, int unrotated,
                    file_name(file));
 }
 
+static int rotate_if_full(struct log_file *file, size_t len)
+{
+    int result;
+
+    if (file->rotation == NULL)
+        return 0;
+    result = file->before_write(file->rotation, file->path, &file->fd, len);
+    if (result > 0)
+        file->torn = false;
+    return result < 0 ? result : 0;
+}
+
 void log_file_write(struct log_file *file, const char *data, size_t len,
                     struct log_trouble *trouble)
 {
     int unrotated = rotate_if_full(file, len);
     size_t done = mend_line(file) ? write_bytes(file, data, len) : 0;
 
-    file->size += done;
     if (done < len) {
         file->lost++;
         /* The rest of this line is dropped, not kept: memory must not fill up

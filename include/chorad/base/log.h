@@ -64,15 +64,6 @@ enum log_level log_level(void);
 int log_level_parse(const char *name);
 void log_set_json(bool json);
 
-/* When a file of the log is full, and what becomes of full ones. */
-struct log_rotation {
-    uint64_t max_bytes;    /* of a file; more than 0 */
-    uint64_t max_age_days; /* 0: a full file stays for good */
-    uint64_t max_backups;  /* 0: all full files stay */
-    bool local_time;       /* in their names, rather than UTC */
-    bool compress;         /* with gzip, and by a thread of its own */
-};
-
 /* Sends lines to these outputs: "stderr", "stdout", "default" (stderr) or
  * file paths, opened for append. 0 or an error with the path's index in
  * *bad. Before the first call: stderr. From then on nobody waits for who reads
@@ -80,12 +71,21 @@ struct log_rotation {
  * counted. */
 int log_set_outputs(const char *const *outputs, size_t n, size_t *bad);
 
-/* The same with a file that is rotated; streams aren't. A file that is full
- * becomes "name-2006-01-02T15-04-05.000.log", by the time it was closed, and
- * what is too old or too much is removed. A directory that can't be written to
- * lets the file grow, which is said in it once a minute. */
+/* Hooks that let a higher layer rotate log files (see chorad/logrotate.h). */
+struct log_rotator {
+    /* Opens `path` for appending. Returns the descriptor, or an error. Sets
+     * *state, which the log later frees with free(), if the file is rotated. */
+    int (*open)(const void *settings, const char *path, void **state);
+    /* Called under the log's lock before `len` bytes are written, so it must not
+     * log. Returns 1 if it replaced *fd, 0 if it did not need to, or an error. */
+    int (*before_write)(void *state, const char *path, int *fd, size_t len);
+    const void *settings; /* used only during log_set_rotated */
+};
+
+/* Like log_set_outputs, but `rotator` opens the files. Streams are not rotated.
+ * If a rotation fails, the file keeps growing and gets a warning once a minute. */
 int log_set_rotated(const char *const *outputs, size_t n,
-                    const struct log_rotation *rotation, size_t *bad);
+                    const struct log_rotator *rotator, size_t *bad);
 
 /* Writes the line whatever the level; one write(2) per output. */
 void log_write(enum log_level level, const char *file, int line,

@@ -1,8 +1,8 @@
 /* Rotation of the log: what a full file becomes, which ones stay, and that no
  * line is lost on the way. */
-#include "base/log_file.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
+#include "cmd/logrotate/internal.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -52,7 +52,7 @@ static int tear_down(void **state)
     struct fixture *f = *state;
     int err = log_set_outputs(back, 1, NULL);
 
-    log_mill_wait();
+    log_cleanup_wait();
     file_remove_tree(f->dir, NULL);
     free(f);
     return err;
@@ -62,7 +62,7 @@ static void begin(struct fixture *f, struct log_rotation rotation)
 {
     const char *path = f->path;
 
-    assert_int_equal(log_set_rotated(&path, 1, &rotation, NULL), 0);
+    assert_int_equal(logrotate_set_outputs(&path, 1, &rotation, NULL), 0);
 }
 
 static char *in(const struct fixture *f, const char *name)
@@ -146,7 +146,7 @@ static struct found look(const struct fixture *f)
     struct log_backup *backups;
     size_t n;
 
-    log_mill_wait();
+    log_cleanup_wait();
     assert_int_equal(log_backups_list(f->path, false, &backups, &n), 0);
     for (size_t i = 0; i < n; i++) {
         if (backups[i].compressed)
@@ -337,7 +337,7 @@ static void test_streams_stay(void **state)
     struct log_rotation rotation = {.max_bytes = 1, .max_backups = 1};
 
     (void)state;
-    assert_int_equal(log_set_rotated(names, 1, &rotation, NULL), 0);
+    assert_int_equal(logrotate_set_outputs(names, 1, &rotation, NULL), 0);
     log_lines(10);
     assert_true(file_exists("/dev/null"));
 }
@@ -353,7 +353,7 @@ static void test_max_backups(void **state)
     make(f, "own-2001-01-02T03-04-05.001.log.gz", "");
     make(f, "own-x.log", "");
     begin(f, (struct log_rotation){.max_bytes = SMALL, .max_backups = 3});
-    log_mill_wait();
+    log_cleanup_wait();
     assert_true(is_there(f, "own-2001-01-02T03-04-05.000.log"));
     log_lines(300);
     found = look(f);
@@ -375,7 +375,7 @@ static void test_max_age(void **state)
     make(f, strrchr(young, '/') + 1, "");
     /* At the start, too, not only when a file is full. */
     begin(f, (struct log_rotation){.max_bytes = SMALL, .max_age_days = 3});
-    log_mill_wait();
+    log_cleanup_wait();
     assert_false(file_exists(old));
     assert_true(file_exists(young));
     free(old);
@@ -433,7 +433,8 @@ static void test_no_rotation(void **state)
     log_lines(100);
     text = read_text(f->path);
     assert_int_equal(count((char *)text.data, "\"a line\""), 100);
-    assert_int_equal(count((char *)text.data, "no new one can be begun"), 1);
+    assert_int_equal(count((char *)text.data, "failed to rotate the log file"),
+                     1);
     buf_close(&text);
 }
 
@@ -455,7 +456,8 @@ static void test_no_new_file(void **state)
     assert_int_equal(rename(b, a), 0);
     text = read_text(there);
     assert_int_equal(count((char *)text.data, "\"a line\""), 101);
-    assert_int_equal(count((char *)text.data, "no new one can be begun"), 1);
+    assert_int_equal(count((char *)text.data, "failed to rotate the log file"),
+                     1);
     buf_close(&text);
     free(a);
     free(b);

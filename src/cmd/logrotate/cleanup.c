@@ -1,6 +1,6 @@
-/* The full files of a log: which go, and their compression, in a thread of its
- * own. */
-#include "log_file.h"
+/* Deletes expired log backups and compresses the others in a background thread.
+ * */
+#include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/mem.h"
@@ -30,7 +30,7 @@ static char *wanted; /* a path, or NULL */
 static struct log_rotation wanted_rotation;
 static uint64_t next_word_ns; /* the thread's own */
 
-static void log_mill_trouble(const char *msg, const char *path, int err)
+static void log_cleanup_trouble(const char *msg, const char *path, int err)
 {
     uint64_t now = clock_mono_ns();
 
@@ -130,7 +130,7 @@ static void compress_backup(const char *path)
     if (err == 0)
         err = remove_backup(path);
     if (err < 0)
-        log_mill_trouble("a full log file could not be compressed", path, err);
+        log_cleanup_trouble("failed to compress a rotated log file", path, err);
     free(gz);
 }
 
@@ -154,8 +154,7 @@ static void care_for_backups(const char *path,
     int err = log_backups_list(path, rotation->local_time, &backups, &n);
 
     if (err < 0)
-        log_mill_trouble("the full files of the log could not be listed", path,
-                         err);
+        log_cleanup_trouble("failed to list the rotated log files", path, err);
     for (size_t i = 0; i < n; i++) {
         const struct log_backup *b = &backups[i];
 
@@ -166,8 +165,8 @@ static void care_for_backups(const char *path,
             is_too_old(b, rotation)) {
             err = remove_backup(b->path);
             if (err < 0)
-                log_mill_trouble("a full log file could not be removed",
-                                 b->path, err);
+                log_cleanup_trouble("failed to remove a rotated log file",
+                                    b->path, err);
         } else if (rotation->compress && !b->compressed) {
             compress_backup(b->path);
         }
@@ -177,7 +176,7 @@ static void care_for_backups(const char *path,
 
 /* ---- the thread ---- */
 
-static void *run_mill(void *arg)
+static void *run_log_cleanup(void *arg)
 {
     (void)arg;
     thread_set_background();
@@ -201,7 +200,7 @@ static void *run_mill(void *arg)
 }
 
 /* Signals are for the threads that wait for them. */
-static bool start_mill_thread(void)
+static bool start_log_cleanup_thread(void)
 {
     pthread_t thread;
     sigset_t all;
@@ -211,14 +210,14 @@ static bool start_mill_thread(void)
 
     (void)sigfillset(&all);
     (void)pthread_sigmask(SIG_SETMASK, &all, &old);
-    started = pthread_create(&thread, NULL, run_mill, NULL) == 0;
+    started = pthread_create(&thread, NULL, run_log_cleanup, NULL) == 0;
     (void)pthread_sigmask(SIG_SETMASK, &old, NULL);
     if (started)
         (void)pthread_detach(thread);
     return started;
 }
 
-void log_mill_start(const char *path, const struct log_rotation *rotation)
+void log_cleanup_start(const char *path, const struct log_rotation *rotation)
 {
     if (rotation->max_backups == 0 && rotation->max_age_days == 0 &&
         !rotation->compress)
@@ -229,11 +228,11 @@ void log_mill_start(const char *path, const struct log_rotation *rotation)
     wanted_rotation = *rotation;
     /* Without a thread the next rotation tries again. */
     if (!running)
-        running = start_mill_thread();
+        running = start_log_cleanup_thread();
     pthread_mutex_unlock(&lock);
 }
 
-void log_mill_wait(void)
+void log_cleanup_wait(void)
 {
     pthread_mutex_lock(&lock);
     while (running)

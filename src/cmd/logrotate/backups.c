@@ -1,5 +1,5 @@
-/* The names of a log's full files, and which of them there are. */
-#include "log_file.h"
+/* Names the backups of a log file and lists the existing ones. */
+#include "internal.h"
 
 #include "chorad/base/mem.h"
 

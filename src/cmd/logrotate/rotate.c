@@ -1,0 +1,170 @@
+/* Opens a log file, and replaces it with a new one when it is full. */
+#include "chorad/logrotate.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/err.h"
+#include "chorad/base/mem.h"
+#include "chorad/base/units.h"
+#include "internal.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The pause after a failed rotation. */
+#define RETRY_NS (10 * NS_PER_S)
+/* The maximum number of backup names to try. */
+#define NAME_TRIES 1000
+
+struct rotated {
+    struct log_rotation rotation;
+    int64_t last_ms;   /* the timestamp in the newest backup's name */
+    uint64_t retry_ns; /* no rotation is attempted before this time */
+};
+
+static int open_append(const char *path, mode_t mode)
+{
+    int fd;
+
+    do {
+        fd = open(path, O_WRONLY | O_APPEND | O_CREAT | O_CLOEXEC, mode);
+    } while (fd < 0 && errno == EINTR);
+    return fd;
+}
+
+/* The directories above the file, open to all as lumberjack makes them. */
+static void make_dirs_above(const char *path)
+{
+    char *copy = mem_strdup(path);
+
+    for (char *p = copy + 1; copy[0] != '\0' && *p != '\0'; p++) {
+        if (*p != '/')
+            continue;
+        *p = '\0';
+        (void)mkdir(copy, 0755);
+        *p = '/';
+    }
+    free(copy);
+}
+
+/* rename would replace it without a word. */
+static bool is_name_taken(const char *name)
+{
+    char *gz = mem_printf("%s.gz", name);
+    struct stat st;
+    /* In this order: the compressed copy is there before the file goes. */
+    bool taken = lstat(name, &st) == 0 || lstat(gz, &st) == 0;
+
+    free(gz);
+    return taken;
+}
+
+/* A name that no other file has or has had: two may become full in one
+ * millisecond, or the clock may be set back. */
+static char *free_name(struct rotated *file, const char *path)
+{
+    int64_t now = (int64_t)(clock_wall_ns() / NS_PER_MS);
+    int64_t first = now > file->last_ms ? now : file->last_ms + 1;
+
+    for (int64_t i = 0; i < NAME_TRIES; i++) {
+        char *name =
+            log_backup_path(path, first + i, file->rotation.local_time);
+
+        file->last_ms = first + i;
+        if (!is_name_taken(name))
+            return name;
+        free(name);
+    }
+    return NULL;
+}
+
+/* The new file has the owner and the mode of the old one. */
+static int open_alike(const char *path, int old_fd)
+{
+    struct stat old = {.st_mode = 0600};
+    bool known = fstat(old_fd, &old) == 0;
+    int fd = open_append(path, old.st_mode & 0777);
+
+    if (fd >= 0 && known) {
+        (void)fchmod(fd, old.st_mode & 0777);
+        if (fchown(fd, old.st_uid, old.st_gid) != 0)
+            errno = 0; /* then it is for the one who runs the server */
+    }
+    return fd;
+}
+
+/* The old file is given up only when there is a new one. */
+static int rotate_file(struct rotated *file, const char *path, int *current)
+{
+    char *backup = free_name(file, path);
+    bool moved;
+    int err = 0;
+    int fd = -1;
+
+    if (backup == NULL)
+        return ERR_EXISTS;
+    moved = rename(path, backup) == 0;
+    /* Another process has taken it away: a new one is needed all the same. */
+    if (moved || errno == ENOENT)
+        fd = open_alike(path, *current);
+    if (fd < 0)
+        err = err_errno(NULL, errno, "%s", path);
+    if (fd < 0 && moved)
+        (void)rename(backup, path);
+    free(backup);
+    if (fd < 0)
+        return err;
+    (void)close(*current);
+    *current = fd;
+    log_cleanup_start(path, &file->rotation);
+    return 1;
+}
+
+/* An empty file accepts a line of any length. After a failed rotation, lines go
+ * to the full file: a log that is too large is better than one with a gap. */
+static int before_log_write(void *state, const char *path, int *fd, size_t len)
+{
+    struct rotated *file = state;
+    off_t size = lseek(*fd, 0, SEEK_END);
+    int result;
+
+    if (size <= 0 || (uint64_t)size + len <= file->rotation.max_bytes ||
+        clock_mono_ns() < file->retry_ns)
+        return 0;
+    result = rotate_file(file, path, fd);
+    if (result < 0)
+        file->retry_ns = clock_mono_ns() + RETRY_NS;
+    return result;
+}
+
+static int open_rotated(const void *settings, const char *path, void **state)
+{
+    struct rotated *file;
+    struct stat st;
+    int fd;
+
+    make_dirs_above(path);
+    fd = open_append(path, 0600);
+    if (fd < 0)
+        return err_errno(NULL, errno, "%s", path);
+    /* A pipe or a device is not rotated. */
+    if (fstat(fd, &st) != 0 || !S_ISREG(st.st_mode))
+        return fd;
+    file = mem_zalloc(sizeof(*file));
+    file->rotation = *(const struct log_rotation *)settings;
+    *state = file;
+    log_cleanup_start(path, &file->rotation);
+    return fd;
+}
+
+int logrotate_set_outputs(const char *const *outputs, size_t n,
+                          const struct log_rotation *rotation, size_t *bad)
+{
+    const struct log_rotator rotator = {open_rotated, before_log_write,
+                                        rotation};
+
+    return log_set_rotated(outputs, n, &rotator, bad);
+}
