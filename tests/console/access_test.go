@@ -73,8 +73,7 @@ func TestAccess(t *testing.T) {
 	a.must(a.tab.Downloads(dir))
 	a.to("#/keys")
 	a.see("2 keys")
-	a.click("css:.listing [aria-haspopup=menu]")
-	a.click("Export this folder")
+	a.click("Export")
 	if lines := saved(t, dir); len(lines) != 3 || lines[0]["k"] != "/hers/a" || lines[1]["k"] != "/seen/a" {
 		t.Errorf("alice has exported %v", lines)
 	}

@@ -25,7 +25,6 @@ func TestTable(t *testing.T) {
 	m.put("/table/alone", `{"dc_title":"no folder"}`)
 	u := visit(t, m, "#/keys?in=/table/")
 	u.see("121 rows")
-	u.click("css:.listing [aria-haspopup=menu]")
 	u.click("Table view")
 	u.see("121 rows")
 	u.see("Service 3")
@@ -41,7 +40,7 @@ func TestTable(t *testing.T) {
 	u.see("120 rows")
 	u.click("Columns…")
 	u.click("type")
-	u.click("View")
+	u.click("Apply")
 	u.until(`![...document.querySelectorAll(".heads a")].some((one) => one.textContent === "type")`)
 	// The same view by its URL alone.
 	place := ""

@@ -59,8 +59,7 @@ func TestExport(t *testing.T) {
 	u := visit(t, m, "#/keys?in=/export/")
 	u.must(u.tab.Downloads(dir))
 	u.see("123 keys")
-	u.click("css:.listing [aria-haspopup=menu]")
-	u.click("Export this folder")
+	u.click("Export")
 	lines := saved(t, dir)
 	if last := lines[len(lines)-1]; len(lines) != 124 || last["keys"] != 123.0 {
 		t.Fatalf("%d lines, the last is %v", len(lines), last)
@@ -78,7 +77,7 @@ func TestExport(t *testing.T) {
 	u.click("Select all")
 	u.see("123 selected")
 	u.click("css:.foot [aria-haspopup=menu]")
-	u.click("Export")
+	u.click("Export selected")
 	if chosen := saved(t, dir); len(chosen) != 124 || fmt.Sprint(chosen[:123]) != fmt.Sprint(lines[:123]) || chosen[123]["keys"] != 123.0 {
 		t.Errorf("the chosen ones differ: %d, the last is %v", len(chosen), chosen[len(chosen)-1])
 	}
@@ -90,7 +89,6 @@ func (u *user) importFile(lines string) {
 	path := filepath.Join(u.t.TempDir(), "keys.json")
 	u.must(os.WriteFile(path, []byte(lines), 0o600))
 	u.see("all keys")
-	u.click("css:.listing [aria-haspopup=menu]")
 	u.click("Import…")
 	u.until(`document.querySelector("dialog input[type=file]")`)
 	u.must(u.tab.Choose("dialog input[type=file]", path))

@@ -32,6 +32,8 @@ const ADVICE = [
   [/no response/, "Check that the member is running. The console reconnects automatically."],
 ];
 
+const CONFIRM = "Press Enter again to run it, or Esc to cancel.";
+
 /** @param {unknown} error */
 function explain(error) {
   const message = error instanceof Error ? error.message : String(error);
@@ -49,7 +51,10 @@ export const texts = {
   command: "Equivalent command",
   undo: "Undo",
   retry: "Retry",
-  more: "More",
+  more: "Show more",
+  apply: "Apply",
+  /** Names a control that appears once per row. @param {string} action @param {string} row */
+  inRow: (action, row) => `${action}: ${row}`,
   loading: "Loading",
   busy: "Working…",
   none: "none",
@@ -59,7 +64,24 @@ export const texts = {
     keys: "Keys", search: "Search", changes: "Changes", history: "History", leases: "Leases",
     access: "Access", cluster: "Cluster", query: "Query", table: "Table",
   },
+  health: {
+    healthy: (/** @type {number} */ n, /** @type {number} */ voters) => `${n} of ${voters} healthy`,
+    noLeader: "no leader",
+    /** @param {number} spare the number of further failures that the quorum survives */
+    risk: (spare) => {
+      if (spare < 0) return "this member cannot reach a quorum";
+      return spare === 0 ? "one more failure stops writes" : `${spare + 1} more failures stop writes`;
+    },
+    down: (/** @type {string} */ name) => `${name} is unreachable.`,
+    downSince: (/** @type {string} */ name, /** @type {string} */ time, /** @type {string} */ duration) => (
+      `${name} has been unreachable since ${time} (${duration}).`
+    ),
+  },
   frame: {
+    product: "chorad",
+    release: (/** @type {string} */ version) => `chorad ${version}`,
+    navigation: "Pages",
+    skip: "Skip to content",
     path: "Go to a key or folder",
     noMember: "unreachable",
     noLeader: "No leader: the cluster has lost its quorum. Reads from this member may be stale. Writes fail until a majority of the members is available.",
@@ -113,7 +135,16 @@ export const texts = {
     create: "New key",
     flat: "Flat list",
     folders: "Folders",
-    tree: "Folders",
+    tree: "Folder tree",
+    crumbs: "Current folder",
+    expand: (/** @type {string} */ folder) => `Expand ${folder}`,
+    collapse: (/** @type {string} */ folder) => `Collapse ${folder}`,
+    moreFolders: (/** @type {string} */ folder) => `List all folders in ${folder}`,
+    resize: "Resize the folder tree",
+    resizeAbout: "Drag to resize. Double-click to fit the names.",
+    actions: "Folder actions",
+    selectionActions: "Selection actions",
+    searchFor: (/** @type {string} */ text) => `Search all keys and values for "${text}"`,
     list: "Keys",
     name: "Name",
     size: "Size",
@@ -149,6 +180,7 @@ export const texts = {
   value: {
     edit: "Edit",
     history: "History",
+    actions: "Key actions",
     rename: "Rename",
     duplicate: "Duplicate",
     remove: "Delete",
@@ -185,7 +217,7 @@ export const texts = {
     long: "This value is too large for the editor. Download it, edit the file, then run: etcdctl put KEY < FILE",
     leaseLeft: (/** @type {string} */ left) => `${left} left`,
     leaseOver: "expired",
-    fold: "Collapse",
+    fold: (/** @type {number} */ line) => `Collapse or expand line ${line}`,
   },
   edit: {
     title: "Edit",
@@ -281,6 +313,7 @@ export const texts = {
   },
   transfer: {
     export: "Export",
+    exportSelected: "Export selected",
     exportFolder: "Export this folder",
     import: "Import",
     file: "A console export, the output of etcdctl get -w json or consul kv export, or keys and values as JSON, YAML or CSV",
@@ -314,7 +347,6 @@ export const texts = {
     cut: "The value is too long: this field is not in the part that was loaded",
     more: "This folder has more keys than the table loads",
     first: "Showing 2,000 rows. Open a folder to narrow the table.",
-    none: "No keys with prefix",
   },
   lacks: "This server does not support this feature.",
   search: {
@@ -399,6 +431,11 @@ export const texts = {
     disable: "Disable authentication",
     disableAbout: "Every client that can reach this cluster will have full access.",
     you: (/** @type {string} */ name) => `Logged in as ${name}`,
+    own: "Your permissions",
+    ownAbout: "Only users with the root role can view or change other users and roles.",
+    ownNoRoles: "You have no roles. Ask an administrator to grant you one.",
+    firstPermissions: (/** @type {number} */ n) => `Showing the first ${number(n)} permissions.`,
+    range: "Keys",
     users: "Users",
     roles: "Roles",
     user: "User",
@@ -457,12 +494,14 @@ export const texts = {
     self: "this member",
     console: "Open console",
     sum: (/** @type {number} */ voters) => `${count(voters, "voter")}, quorum ${Math.floor(voters / 2) + 1}`,
-    reached: (/** @type {number} */ n) => `${number(n)} reachable`,
+    downSince: "Down since",
     unstarted: "not started yet",
     tellsLittle: "etcd member: no further status available.",
     unknown: "Status unavailable. Open this member's console to see it.",
     more: "Run other etcdctl commands:",
     version: "Version",
+    apiVersion: "etcd API",
+    oldRelease: "chorad, before 0.2.0",
     term: "Raft term",
     lag: "Raft log",
     size: "Database size",
@@ -613,6 +652,9 @@ export const texts = {
     restore: "This command creates a data directory from a snapshot. Run it in a shell on the member's host.",
     there: "Use that member's console or etcdctl.",
     saved: (/** @type {string} */ name) => `Snapshot saved as ${name} in the browser's download folder`,
-    ask: "This command deletes data or changes the cluster. Press Enter again to run it, or Esc to cancel.",
+    ask: `This command deletes data or changes the cluster. ${CONFIRM}`,
+    deletes: (/** @type {number} */ n) => `This command deletes ${count(n, "key")}. ${CONFIRM}`,
+    mayDelete: (/** @type {number} */ n) => `This transaction deletes up to ${count(n, "existing key")}. ${CONFIRM}`,
+    copyOutput: (/** @type {string} */ line) => `Copy the output of ${line}`,
   },
 };

@@ -1,24 +1,26 @@
-// The other members' consoles: the way on when this one doesn't answer.
+// Keeps the latest status of the members, for the health display and for links to their consoles.
 import { own } from "./api.js";
 
-/** @typedef {{name: string, self: boolean, console_urls?: string[]}} Member */
+/** @typedef {import("../model/members.js").Member} Member */
 
-const EVERY = 5 * 60 * 1000;
-/** @type {Member[]} */
-let members = [];
+const EVERY = 4000;
 let asked = 0;
 
-/** @param {Member[]} told as `cluster` has them */
-export function remember(told) {
-  [members, asked] = [told, Date.now()];
+/** The latest response of the `cluster` endpoint. `now` is the server's time of that response. */
+export const known = { members: /** @type {Member[]} */ ([]), now: 0 };
+
+/** @param {import("../model/members.js").Cluster} cluster */
+export function remember({ members, now }) {
+  Object.assign(known, { members, now });
+  asked = Date.now();
 }
 
-/** Asks who they are, now and then: once this member is away it is too late. */
+/** Polls the members, unless the Cluster page has just done so. */
 export async function learn() {
   if (Date.now() - asked < EVERY) return;
   asked = Date.now();
-  const all = await own("cluster").catch(() => undefined);
-  if (all) remember(all.members);
+  const cluster = await own("cluster").catch(() => undefined);
+  if (cluster) remember(cluster);
 }
 
 const isLocal = (/** @type {string} */ host) => /^(localhost|127\.[\d.]+|\[::1\])$/.test(host);
@@ -37,4 +39,4 @@ export function consoleOf(member, at = location) {
   return url && `${url.origin}/${at.hash}`;
 }
 
-export const others = () => members.filter((one) => !one.self && consoleOf(one));
+export const others = () => known.members.filter((one) => !one.self && consoleOf(one));

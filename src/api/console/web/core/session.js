@@ -4,7 +4,7 @@ import { unnamed } from "./bytes.js";
 import { again } from "./shortcuts.js";
 
 /**
- * @typedef {{server: string, version: string, cluster: string, member: string, name: string, leader: string,
+ * @typedef {{server: string, version: string, chorad: string, cluster: string, member: string, name: string, leader: string,
  *   rev: number, compacted: number, auth: boolean, user: string, root: boolean, readOnly: boolean,
  *   maxTxnOps: number, maxRequestBytes: number, quota: number, alarms: string[], known: boolean,
  *   read?: any[], write?: any[]}} Session
@@ -13,7 +13,7 @@ import { again } from "./shortcuts.js";
 
 /** @type {Session} */
 export const session = {
-  server: "", version: "", cluster: "", member: "", name: "", leader: "", rev: 0, compacted: 0,
+  server: "", version: "", chorad: "", cluster: "", member: "", name: "", leader: "", rev: 0, compacted: 0,
   auth: false, user: "", root: true, readOnly: false, maxTxnOps: 128, maxRequestBytes: 1572864, quota: 0, alarms: [],
   known: false,
 };
@@ -75,7 +75,7 @@ const alarmsOf = (status) => (status.errors ?? []).map(
 );
 
 /** Who it is, and what they may. */
-const rights = () => JSON.stringify([session.user, session.read, session.write]);
+const rights = () => JSON.stringify([session.user, session.root, session.read, session.write]);
 
 /** Looks again; throws what `call` does. */
 export async function refresh() {

@@ -90,6 +90,16 @@ export const toldPage = (told) => ({
   })),
 });
 
+export const MAX_CHAIN = 16; // single folders that are opened in a row
+
+/**
+ * The page's only item if that is a folder; otherwise undefined.
+ * @param {{items: Item[], next?: Bytes}} page
+ */
+export const onlyFolder = ({ items, next }) => (
+  items.length === 1 && items[0].folder && next === undefined ? items[0].key : undefined
+);
+
 /**
  * A key's last part, as it is shown in its folder.
  * @param {Bytes} key

@@ -4,7 +4,8 @@ import { remember } from "../core/consoles.js";
 
 /**
  * @typedef {{id: string, name: string, self: boolean, learner: boolean, peer_urls: string[], client_urls: string[],
- *   reachable?: boolean, rtt_us?: number, server?: string, version?: string, role?: string, term?: number, index?: number, applied?: number, rev?: number,
+ *   reachable?: boolean, unreachable_since?: number, rtt_us?: number,
+ *   server?: string, version?: string, chorad?: string, role?: string, term?: number, index?: number, applied?: number, rev?: number,
  *   db_size?: number, db_in_use?: number, quota?: number, alarms?: string[], started?: number, console_urls?: string[]}} Member
  * @typedef {{quorum?: boolean, now: number, members: Member[]}} Cluster
  */
@@ -41,7 +42,7 @@ async function plainly(signal) {
 /** @param {AbortSignal} signal @returns {Promise<Cluster>} */
 export async function cluster(signal) {
   const all = (await own("cluster", {}, signal)) ?? await plainly(signal);
-  remember(all.members);
+  remember(all);
   all.members.sort(
     (/** @type {Member} */ a, /** @type {Member} */ b) => a.name.localeCompare(
       b.name, "en", { numeric: true },

@@ -90,7 +90,7 @@ export function plan(line) {
   const [user] = String(parsed.flags.user ?? "").split(":");
   if (user && session.auth && user !== session.user) throw new Error(texts.query.user(user));
   return {
-    loss: typeof loss === "function" ? loss(parsed) : loss ?? false, secret: secret?.(parsed), parsed, follow,
+    name: command.name, loss: typeof loss === "function" ? loss(parsed) : loss ?? false, secret: secret?.(parsed), parsed, follow,
     run: async () => {
       const output = await run?.(parsed) ?? { rows: [] };
       return filters.reduce(filtered, formed(output, parsed.flags["write-out"] ?? parsed.flags.w));

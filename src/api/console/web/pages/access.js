@@ -11,6 +11,7 @@ import { icon } from "../parts/icon.js";
 import { askFor } from "../parts/form.js";
 import { complain } from "../parts/notice.js";
 import { May } from "./may.js";
+import { ownPermissions, ownRights } from "./permissions.js";
 import { texts } from "../texts.js";
 
 /** @typedef {import("../model/rights.js").Rights} Rights */
@@ -27,6 +28,14 @@ const word = (/** @type {string[]} */ ...names) => commandArguments(names.map(fr
 const cross = (label, run, again) => m("button.plain.cross", {
   "aria-label": label, title: label, disabled: session.readOnly, onclick: () => run().then(again, complain),
 }, icon("close", 12));
+
+/**
+ * A button that opens a dialog for one user or role, and is named after it.
+ * @param {string} label @param {string} row @param {() => void} onclick @param {boolean} [disabled]
+ */
+const rowButton = (label, row, onclick, disabled = false) => m(
+  "button", { "aria-label": texts.inRow(label, row), onclick, disabled }, label + "…",
+);
 
 const addUser = (/** @type {() => void} */ again, name = "") => askFor({
   title: t.addUser, go: t.addUser,
@@ -158,13 +167,9 @@ const Tables = {
             ),
           ]))),
           m("td.right", can && [
-            m(
-              "button", { disabled: !free(user).length, onclick: () => give(user.name, free(user), again) },
-              t.give + "…",
-            ),
-            " ",
-            m("button", { onclick: () => password(user.name) }, texts.login.password + "…"), " ",
-            m("button", { onclick: () => drop("user", user.name, again) }, texts.keys.delete + "…"),
+            rowButton(t.give, user.name, () => give(user.name, free(user), again), !free(user).length), " ",
+            rowButton(t.change, user.name, () => password(user.name)), " ",
+            rowButton(texts.keys.delete, `${t.user} ${user.name}`, () => drop("user", user.name, again)),
           ]),
         ]))))) : m("p.dim", t.noUsers),
       ]),
@@ -181,16 +186,13 @@ const Tables = {
               "a.mono", { href: href("keys", { in: one.end ? one.key : "", key: one.end ? "" : one.key }) },
               rangeWords(one),
             ),
-            can && cross(t.forbid, () => revoke(role.name, one), again),
+            can && cross(texts.inRow(t.forbid, `${role.name}, ${rangeWords(one)}`), () => revoke(role.name, one), again),
           ])) : m("span.dim", t.nothing)),
           m(
             "td.right",
             can && [
-              m(
-                "button", { disabled: role.name === "root", onclick: () => allow(role.name, again) },
-                t.allow + "…",
-              ),
-              " ", m("button", { onclick: () => drop("role", role.name, again) }, texts.keys.delete + "…"),
+              rowButton(t.allow, role.name, () => allow(role.name, again), role.name === "root"), " ",
+              rowButton(texts.keys.delete, `${t.role} ${role.name}`, () => drop("role", role.name, again)),
             ],
           ),
         ]))))) : m("p.dim", t.noRoles),
@@ -202,12 +204,16 @@ const Tables = {
 export default function Access() {
   /** @type {Rights | undefined} */
   let all;
+  /** @type {import("./permissions.js").OwnRights | undefined} */
+  let mine;
   /** @type {unknown} */
   let failure;
   const control = new AbortController();
   const look = async () => {
     try {
-      all = await rights(control.signal);
+      if (!session.known) await refresh();
+      if (session.root) [all, mine] = [await rights(control.signal), undefined];
+      else [all, mine] = [undefined, session.user ? await ownRights(control.signal) : undefined];
       failure = undefined;
     } catch (error) {
       if (!control.signal.aborted) failure = error;
@@ -230,7 +236,8 @@ export default function Access() {
       failure && [
         m("p.bad[role=alert]", texts.explain(failure)), m("button", { onclick: look }, texts.retry),
       ],
-      !all && !failure && m("p.dim", texts.loading),
+      !all && !mine && !failure && m("p.dim", texts.loading),
+      mine && ownPermissions(mine),
       all && !all.enabled && m(Enabling, { all, again: look }),
       m(May, { users: all?.users.map((one) => one.name) ?? [] }), all && m(Tables, { all, again: look }),
       all?.cut && m("p.warn", t.first(MOST)),

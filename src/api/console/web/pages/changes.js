@@ -13,6 +13,7 @@ import { comparable } from "../parts/forms.js";
 import { askFor } from "../parts/form.js";
 import { complain, tell } from "../parts/notice.js";
 import { Live } from "./live.js";
+import { moveFocus } from "../parts/roving.js";
 import { texts } from "../texts.js";
 
 /** @typedef {import("../model/putback.js").Changed} Changed */
@@ -109,11 +110,14 @@ function Between() {
       const chosen = found.find((one) => one.key === place.params.key) ?? found[0];
       return m(".column.gap", [
         m(".split.even", [
-          m(".versions[role=listbox]", { "aria-label": t.title }, [
+          m(".versions[role=listbox]", {
+            "aria-label": t.title, onkeydown: (/** @type {KeyboardEvent} */ event) => { moveFocus(event)?.click(); },
+          }, [
             found.map((one) => {
               const kind = !one.was ? "+" : !one.is ? "-" : "~";
               return m("a.changed[role=option]", {
                 key: "=" + one.key, href: here({ key: one.key }), "aria-selected": String(one === chosen),
+                tabindex: one === chosen ? 0 : -1,
               }, [
                 m(
                   "b",

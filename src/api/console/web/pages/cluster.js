@@ -4,8 +4,9 @@ import { consoleOf } from "../core/consoles.js";
 import { href, place } from "../core/router.js";
 import { mayManage, session } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
+import { healthOf } from "../model/health.js";
 import { cluster } from "../model/members.js";
-import { ago, id, number, size } from "../model/units.js";
+import { ago, clock, id, number, size } from "../model/units.js";
 import { icon } from "../parts/icon.js";
 import { menuButton } from "../parts/menu.js";
 import { add, compact, defragment, defragmentAll, disarm, moveLeader, promote, remove, snapshot } from "./members.js";
@@ -29,12 +30,20 @@ const Meter = {
   ])),
 };
 
+/** A chorad member's `version` is the etcd API version that it implements. @param {Member} one */
+function release({ server, version, chorad }) {
+  if (server !== "chorad") return version && `etcd ${version}`;
+  return chorad ? texts.frame.release(chorad) : texts.cluster.oldRelease;
+}
+
 /** @param {Member} one @param {number} leads the leader's index */
 function facts(one, leads) {
   const t = texts.cluster;
   const behind = one.applied === undefined ? undefined : Math.max(0, leads - one.applied);
   return [
-    [t.version, one.version && `${one.server ?? "etcd"} ${one.version}`],
+    [t.downSince, one.unreachable_since && clock(one.unreachable_since)],
+    [t.version, release(one)],
+    [t.apiVersion, one.server === "chorad" && one.version],
     [t.lag, behind === undefined ? undefined : behind < 10 ? t.upToDate : m("span.warn", t.entries(behind))],
     [t.term, one.term && number(one.term)],
     [t.rtt, one.rtt_us === undefined || one.self ? undefined : `${(one.rtt_us / 1000).toFixed(1)} ms`],
@@ -61,7 +70,7 @@ const Card = {
           "span.tag", { class: one.role === "leader" ? "lead" : "" }, t.roles[one.role] ?? one.role,
         ),
         one.self && m("span.dim", t.self), away && started && m("span.bad", t.away), m(".gap"),
-        !one.self && consoleOf(one) && m("a", { href: consoleOf(one) }, t.console),
+        !one.self && consoleOf(one) && m("a", { href: consoleOf(one), "aria-label": texts.inRow(t.console, one.name) }, t.console),
         menuButton([
           {
             label: t.moveLeader + "…", off: !agreed || away || one.role !== "follower",
@@ -76,11 +85,13 @@ const Card = {
           },
           null,
           { label: t.remove + "…", off: !agreed, run: () => remove(one, all, again) },
-        ], t.actions),
+        ], texts.inRow(t.actions, one.name || id(one.id))),
       ]),
       (one.alarms ?? []).map((/** @type {string} */ alarm) => m(
         "p.bad",
-        [`${t.alarm} ${alarm} `, m("button", { onclick: () => disarm([one], alarm, again) }, t.disarm + "…")],
+        [`${t.alarm} ${alarm} `, m("button", {
+          "aria-label": texts.inRow(`${t.disarm} ${alarm}`, one.name), onclick: () => disarm([one], alarm, again),
+        }, t.disarm + "…")],
       )),
       one.db_size !== undefined && m(".size", [
         m("p", [
@@ -137,13 +148,13 @@ export default function Cluster() {
     view: () => {
       const t = texts.cluster;
       const can = mayManage() && all;
-      const voters = all?.members.filter((one) => !one.learner) ?? [];
+      const { voters, healthy } = healthOf(all?.members ?? []);
       const off = all?.quorum === false;
       const space = all && m(Space, { open: place.params.space, all, again: look });
       return m(".sheet", [
         m("header", [
-          m("h1", t.title), all && m("span.dim", t.sum(voters.length)),
-          off && m("span.bad", t.reached(voters.filter((one) => one.reachable !== false).length)),
+          m("h1", t.title), all && m("span.dim", t.sum(voters)),
+          healthy < voters && m("span", { class: off ? "bad" : "warn" }, texts.health.healthy(healthy, voters)),
           m(".gap"),
           can && [
             m("button", { disabled: off, onclick: () => compact(look) }, t.compact + "…"),

@@ -8,6 +8,7 @@ import { here, href, listen, place } from "../core/router.js";
 import { refresh, session } from "../core/session.js";
 import { again, bind, listenToKeys } from "../core/shortcuts.js";
 import { Asked } from "../parts/dialog.js";
+import { healthBanner } from "../parts/health.js";
 import { icon } from "../parts/icon.js";
 import { Menu } from "../parts/menu.js";
 import { Notices } from "../parts/notice.js";
@@ -37,9 +38,13 @@ const lookIn = (/** @type {number} */ wait) => {
   timer = setTimeout(look, wait);
 };
 
+function pollMembers() {
+  if (!session.auth || session.user) learn().then(m.redraw);
+}
+
 async function look() {
   if (!document.hidden || !session.known) {
-    await refresh().then(() => { learn(); }, () => {}); // what fails has been told to `reach`
+    await refresh().then(pollMembers, () => {}); // what fails has been told to `reach`
     m.redraw();
   }
   state.wait = state.reached ? 1 : Math.min(state.wait * 2, 8);
@@ -79,10 +84,16 @@ export function begin() {
 }
 
 const Rail = {
-  view: () => m("nav.rail", { "aria-label": texts.more }, RAIL.map((name) => m("a", {
+  view: () => m("nav.rail", { "aria-label": texts.frame.navigation }, RAIL.map((name) => m("a", {
     href: href(name), "aria-current": (place.page === "table" ? "keys" : place.page) === name ? "page" : false,
   }, [icon(name, 18), texts.pages[name]]))),
 };
+
+/** Focuses the open key's first action, or else the key list, or else the page. */
+function skipToContent() {
+  const targets = [".value .bar .gap ~ :is(button:enabled, a)", ".list", "main"].map((selector) => document.querySelector(selector));
+  /** @type {HTMLElement} */ (targets.find(Boolean)).focus();
+}
 
 const Told = {
   view: () => m(".told", { role: "status" }, [
@@ -91,9 +102,7 @@ const Told = {
       others().length > 0 && m("span", texts.frame.others),
       others().map((one) => m("a", { href: consoleOf(one) }, one.name)),
     ]),
-    state.reached && session.known && session.leader === "0" && m(
-      ".bad", [texts.frame.noLeader, m(".gap"), m("a", { href: href("cluster") }, texts.frame.seeMembers)],
-    ),
+    state.reached && session.known && healthBanner(),
     session.alarms.includes("NOSPACE") && m(
       ".bad",
       [texts.frame.nospace, m(".gap"), m("a", { href: href("cluster", { space: 1 }) }, texts.frame.wayOut)],
@@ -111,12 +120,14 @@ const Told = {
 export const Frame = {
   view: () => {
     const page = pageOf(place.page);
-    document.title = `${place.params.key ? place.params.key.split("/").at(-1) + " · " : ""}${texts.pages[place.page] ?? place.page} · ${session.name || "chorad"}`;
+    document.title = `${place.params.key ? place.params.key.split("/").at(-1) + " · " : ""}${texts.pages[place.page] ?? place.page} · ${session.name ? session.name + " · " : ""}${texts.frame.product}`;
     return m(".frame", { class: state.reached ? "" : "offline" }, [
+      m("button.skip", { onclick: skipToContent }, texts.frame.skip),
       m(Rail), m(Top, { reached: state.reached }), m(Told),
-      m("main.page", page ? m(page) : m(".empty", texts.frame.notFound)),
+      m("main.page[tabindex=-1]", page ? m(page) : m(".empty", texts.frame.notFound)),
       m(Asked), state.wantsLogin && m(Login, { ondone: () => {
         state.wantsLogin = false;
+        pollMembers();
         again();
       } }), m(Menu), m(Notices),
     ]);

@@ -7,14 +7,16 @@ import { amend, go, here, href, place } from "../core/router.js";
 import { mayBegin, session } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
 import { Folder, MOST, lastPage } from "../model/folder.js";
-import { above, nameIn } from "../model/listing.js";
+import { MAX_CHAIN, above, nameIn, onlyFolder } from "../model/listing.js";
 import { leaseHex } from "../model/change.js";
 import { number, size } from "../model/units.js";
 import { icon } from "../parts/icon.js";
 import { askFor } from "../parts/form.js";
 import { List } from "../parts/list.js";
 import { menuButton } from "../parts/menu.js";
+import { noMatch } from "../parts/nomatch.js";
 import { complain } from "../parts/notice.js";
+import { Sidebar } from "../parts/sidebar.js";
 import { Tree } from "../parts/tree.js";
 import { after, askRemove, askRemoveFolder } from "./acts.js";
 import { Edit } from "./edit.js";
@@ -37,6 +39,18 @@ export function Keys() {
   let stop = () => {};
   let unbind = () => {};
   let [redrawing, counting] = [0, 0];
+  // Opened without parameters, the page skips folders that contain only one other folder.
+  let skips = Object.keys(place.params).length ? 0 : MAX_CHAIN;
+  let skippedTo = here({});
+
+  const skipSingleFolder = () => {
+    const only = skips > 0 && here({}) === skippedTo ? onlyFolder(folder) : undefined;
+    skips = only === undefined ? 0 : skips - 1;
+    if (only === undefined) return;
+    amend({ in: only });
+    skippedTo = here({});
+    open();
+  };
 
   const sepNow = () => (place.params.flat ? "" : place.params.sep || "/");
   const open = () => {
@@ -47,6 +61,7 @@ export function Keys() {
     folder?.close();
     stop();
     folder = new Folder({ prefix: at + starts, sep: sepNow(), rev: Number(rev), after: from }, (read = 0) => {
+      if (folder.loaded) skipSingleFolder();
       keyChanged = Math.max(keyChanged, read); // the key that is open may have been among them
       if (
         folder.cursor < 0 && place.params.key
@@ -232,7 +247,7 @@ export function Keys() {
       const { key, create, rev } = place.params;
       const isOpen = key !== undefined || create !== undefined;
       return m(".keys", { class: isOpen ? "open" : "" }, [
-        m(Tree, { sep: place.params.sep || "/", rev: Number(rev ?? 0), at: place.params.in ?? "", changed }),
+        m(Sidebar, m(Tree, { sep: place.params.sep || "/", rev: Number(rev ?? 0), at: place.params.in ?? "", changed })),
         listing(!isOpen),
         create !== undefined ? m("section.value", { "aria-label": texts.edit.create }, [
           m(".bar", [
@@ -257,16 +272,16 @@ export function Keys() {
 const Crumbs = {
   view: ({ attrs: { at } }) => {
     const folders = ["", ...above(at, place.params.sep || "/"), ...(at ? [at] : [])];
-    return m("nav.crumbs", { "aria-label": texts.keys.tree }, folders.map((key, i) =>
+    return m("nav.crumbs", { "aria-label": texts.keys.crumbs }, folders.map((key, i) =>
       m(
-        "a", { key, href: here({ in: key, key: "", starts: "", after: "" }) },
+        "a", { key, title: show(key) || texts.keys.root, href: here({ in: key, key: "", starts: "", after: "" }) },
         key ? nameIn(key, folders[i - 1]) : m("span", { "aria-label": texts.keys.root }, icon("folder", 14)),
       )));
   },
 };
 
 const askSeparator = () => askFor({
-  title: texts.keys.separator, go: texts.frame.see,
+  title: texts.keys.separator, go: texts.apply,
   fields: [{ name: "sep", label: texts.keys.separatorAbout, value: show(place.params.sep || "/") }],
   ready: ({ sep }) => sep !== "",
   run: async ({ sep }) => { location.hash = here({ sep: sep === "/" ? "" : read(sep), in: "", key: "", starts: "", after: "" }); },
@@ -276,50 +291,48 @@ const askSeparator = () => askFor({
 const shown = () => (place.params.in ?? "") + (place.params.starts ?? "");
 
 const Head = {
-  view: ({ attrs: { create } }) => m(".bar", [
-    m(Crumbs, { at: place.params.in ?? "" }), m(".gap"),
-    m("input.filter", {
-      type: "search", placeholder: texts.keys.filter, "aria-label": texts.keys.filter,
-      value: show(place.params.starts ?? ""), spellcheck: false, size: 16,
-      oninput: (/** @type {any} */ event) => amend({ starts: read(event.target.value), after: "" }),
-    }),
-    create && m(
-      "button.create",
-      { "aria-label": texts.keys.create, onclick: () => { location.hash = here({ create: place.params.in || "/", key: "" }); }, title: "n" },
-      [icon("plus", 12), m("span", texts.keys.create)],
-    ),
-    menuButton([
-      {
-        label: place.params.flat ? texts.keys.folders : texts.keys.flat,
-        href: here({ flat: place.params.flat ? "" : 1, after: "" }),
-      },
-      {
-        label: texts.table.show,
-        href: href("table", { in: place.params.in, sep: place.params.sep, rev: place.params.rev }),
-      },
-      { label: texts.keys.separator + "…", run: askSeparator },
-      null,
-      {
-        label: texts.transfer.exportFolder,
-        run: doing(async () => (await many()).exportFolder(shown(), Number(place.params.rev ?? 0))),
-      },
-      {
-        label: texts.transfer.import + "…", off: session.readOnly || link.local,
-        run: doing(async () => (await import("./import.js")).askImport()),
-      },
-      { label: texts.many.folder + "…", off: !create, run: doing(async () => (await many()).moveFolder(shown())) },
-      {
-        label: texts.keys.deleteFolder + "…", off: !create,
-        run: () => askRemoveFolder(shown()),
-      },
-    ], texts.more),
-  ]),
+  view: ({ attrs: { create } }) => [
+    m(".bar", [
+      m(Crumbs, { at: place.params.in ?? "" }), m(".gap"),
+      menuButton([
+        {
+          label: place.params.flat ? texts.keys.folders : texts.keys.flat,
+          href: here({ flat: place.params.flat ? "" : 1, after: "" }),
+        },
+        { label: texts.keys.separator + "…", run: askSeparator },
+        null,
+        { label: texts.many.folder + "…", off: !create, run: doing(async () => (await many()).moveFolder(shown())) },
+        { label: texts.keys.deleteFolder + "…", off: !create, run: () => askRemoveFolder(shown()) },
+      ], texts.keys.actions),
+    ]),
+    m(".bar.tools", [
+      create && m(
+        "button.create",
+        { "aria-label": texts.keys.create, onclick: () => { location.hash = here({ create: place.params.in || "/", key: "" }); }, title: `${texts.keys.create} (n)` },
+        [icon("plus", 12), m("span", texts.keys.create)],
+      ),
+      m("a.button", { href: href("table", { in: place.params.in, sep: place.params.sep, rev: place.params.rev }) }, texts.table.show),
+      !session.readOnly && m("button", {
+        disabled: link.local, onclick: doing(async () => (await import("./import.js")).askImport()),
+      }, texts.transfer.import + "…"),
+      m("button", {
+        title: texts.transfer.exportFolder,
+        onclick: doing(async () => (await many()).exportFolder(shown(), Number(place.params.rev ?? 0))),
+      }, texts.transfer.export),
+      m(".gap"),
+      m("input.filter", {
+        type: "search", placeholder: texts.keys.filter, "aria-label": texts.keys.filter,
+        value: show(place.params.starts ?? ""), spellcheck: false, size: 20,
+        oninput: (/** @type {any} */ event) => amend({ starts: read(event.target.value), after: "" }),
+      }),
+    ]),
+  ],
 };
 
 const Empty = {
   view: () => {
     const prefix = shown();
-    if (prefix) return m(".empty.gap", m("p", [texts.keys.emptyFolder, " ", m("code", show(prefix))]));
+    if (prefix) return noMatch(prefix);
     return m(".empty.gap", [
       m("h2", texts.keys.emptyStore), m("p.dim", texts.keys.emptyHow),
       m("pre", "etcdctl put /app/greeting hello"),
@@ -343,12 +356,12 @@ const Foot = {
           texts.keys.delete + "…",
         ),
         menuButton([
-          { label: texts.transfer.export, run: doing(async () => (await many()).exportMany(rows(), Number(place.params.rev ?? 0))) },
+          { label: texts.transfer.exportSelected, run: doing(async () => (await many()).exportMany(rows(), Number(place.params.rev ?? 0))) },
           null,
           { label: texts.many.move + "…", off: fixed, run: doing(async () => (await many()).moveMany(rows(), false)) },
           { label: texts.copy + "…", off: fixed, run: doing(async () => (await many()).moveMany(rows(), true)) },
           { label: texts.keys.lease + "…", off: fixed, run: doing(async () => (await many()).leaseMany(rows())) },
-        ], texts.more),
+        ], texts.keys.selectionActions),
       ]);
     }
     if (!folder.loaded) return m(".foot", folder.failure ? "" : texts.loading);

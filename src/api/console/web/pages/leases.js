@@ -122,8 +122,8 @@ export default function Leases() {
       m(
         "td.right",
         !session.readOnly && [
-          m("button", { onclick: () => keep(lease), title: t.keepAbout }, t.keep), " ",
-          m("button", { onclick: () => revoke(lease, look) }, t.revoke + "…"),
+          m("button", { "aria-label": texts.inRow(t.keep, id(lease.id)), onclick: () => keep(lease), title: t.keepAbout }, t.keep), " ",
+          m("button", { "aria-label": texts.inRow(t.revoke, id(lease.id)), onclick: () => revoke(lease, look) }, t.revoke + "…"),
         ],
       ),
     ]);

@@ -5,6 +5,7 @@ import { watch } from "../core/live.js";
 import { href } from "../core/router.js";
 import { clock, number, size } from "../model/units.js";
 import { icon } from "../parts/icon.js";
+import { moveFocus } from "../parts/roving.js";
 import { texts } from "../texts.js";
 
 /** @typedef {{n: number, at: number, kind: "put" | "delete" | "sum" | "compacted", key: string, mod: number, size?: number, version?: number, text?: string}} Line */
@@ -61,7 +62,9 @@ export function Live({ attrs: { prefix, only } }) {
           m("button.plain", { onclick: () => { lines = []; } }, t.clear), m(".gap"),
           m("span.dim[role=status]", t.seen(count)),
         ]),
-        m(".gap.scroll.lines", shown.length ? shown.map((line) => m("a.event", {
+        m(".gap.scroll.lines[tabindex=0][role=group]", {
+          "aria-label": t.live, onkeydown: (/** @type {KeyboardEvent} */ event) => { moveFocus(event); },
+        }, shown.length ? shown.map((line) => m("a.event[tabindex=-1]", {
           key: line.n,
           href: line.kind === "put" ? href(
             "keys", { in: line.key.slice(0, line.key.lastIndexOf("/") + 1), key: line.key },

@@ -6,6 +6,7 @@ import { TYPED } from "../core/session.js";
 import { onLeave } from "../core/shortcuts.js";
 import { complete, common } from "../model/complete.js";
 import { commands } from "../model/commands.js";
+import { confirmation } from "../model/deletions.js";
 import { cellText, expand, plan } from "../model/run.js";
 import { copy } from "../parts/command.js";
 import { askFor } from "../parts/form.js";
@@ -82,7 +83,7 @@ const Entry = {
         "button", { onclick: entry.stop }, texts.query.stop,
       ) : entry.took === undefined ? m("span.dim", texts.loading) : m("span.dim", `${entry.took.toFixed(0)} ms`),
       entry.output && m("button.plain", {
-        "aria-label": texts.copy, title: texts.copy,
+        "aria-label": texts.query.copyOutput(entry.line), title: texts.copy,
         onclick: () => copy(
           entry.output.rows.map((/** @type {any[]} */ row) => row.map(cellText).join("\t")).join("\n"),
         ),
@@ -102,6 +103,7 @@ export default function Query() {
   /** @type {import("../model/complete.js").Suggestion[]} */
   let found = [];
   let from = 0;
+  let warning = "";
   let control = new AbortController();
   /** @type {HTMLInputElement} */
   let input;
@@ -154,7 +156,8 @@ export default function Query() {
       else {
         const planned = plan(asked.includes("$(") ? await expand(asked) : asked);
         if (planned.loss && sure !== asked) {
-          [sure, found] = [asked, []];
+          const text = await confirmation(planned.name, planned.parsed);
+          if (line.trim() === asked) [sure, warning, found] = [asked, text, []];
           return m.redraw();
         }
         if (planned.secret) return askFor({
@@ -225,7 +228,7 @@ export default function Query() {
           },
           onupdate: ({ dom }) => i === marked && dom.scrollIntoView({ block: "nearest" }),
         }, [m("span", one.text), m("span.dim.cut", one.about)]))),
-        sure && m("p.warn[role=alert]", texts.query.ask),
+        sure && m("p.warn[role=alert]", warning),
         m(".row", [
           m("span.dim.mono", "etcdctl"), m("input.mono.gap[role=combobox]", {
             type: "text", "aria-label": texts.query.label, placeholder: texts.query.placeholder,

@@ -1,6 +1,5 @@
 // A prefix as a table: which columns, and by which the rows are sorted, is in the URL.
 import m from "mithril";
-import { show } from "../core/bytes.js";
 import { watch } from "../core/live.js";
 import { here, href, place } from "../core/router.js";
 import { bind } from "../core/shortcuts.js";
@@ -9,6 +8,7 @@ import { MOST, Table, columnName, textIn } from "../model/table.js";
 import { icon } from "../parts/icon.js";
 import { askFor } from "../parts/form.js";
 import { List } from "../parts/list.js";
+import { noMatch } from "../parts/nomatch.js";
 import { texts } from "../texts.js";
 
 /** @typedef {import("../model/table.js").Row} Row */
@@ -89,7 +89,7 @@ export default function TablePage() {
   const choose = () => {
     const now = chosen();
     askFor({
-      title: t.columns, go: texts.frame.see, about: () => m("p.dim", t.columnsAbout),
+      title: t.columns, go: texts.apply, about: () => m("p.dim", t.columnsAbout),
       fields: columns.slice(0, 100).map(({ name }, i) => (
         { name: String(i), label: columnName(name) || t.value, type: "check", value: now.includes(name) }
       )),
@@ -132,7 +132,7 @@ export default function TablePage() {
       const folders = ["", ...above(prefix, sep), ...(prefix ? [prefix] : [])];
       return m(".column", [
         m(".bar", [
-          m("nav.crumbs", { "aria-label": texts.keys.tree }, folders.map((key, i) => m(
+          m("nav.crumbs", { "aria-label": texts.keys.crumbs }, folders.map((key, i) => m(
             "a", { key, href: here({ in: key, cols: "", sort: "" }) },
             key ? nameIn(key, folders[i - 1]) : m("span", { "aria-label": texts.keys.root }, icon("folder", 14)),
           ))),
@@ -141,7 +141,7 @@ export default function TablePage() {
           m("a.button", { href: href("keys", { in: prefix, sep: place.params.sep, rev: place.params.rev }) }, t.list),
         ]),
         table.failure ? m(".empty.gap", m("p.bad[role=alert]", texts.explain(table.failure)))
-          : table.loaded && !table.rows.size ? m(".empty.gap", m("p", [t.none, " ", m("code", show(prefix))]))
+          : table.loaded && !table.rows.size ? noMatch(prefix)
             : m(".table", m(".across", { style: { minWidth: `${180 + names.length * 108}px` } }, [
               m(".heads", { style: { gridTemplateColumns: grid } }, [m("span", texts.keys.name), names.map(head)]),
               m(List, {
@@ -155,7 +155,7 @@ export default function TablePage() {
                     key: "=" + row.key, id: "row-" + i, href: where(row), style: { top, gridTemplateColumns: grid },
                     class: (i === cursor ? "cursor" : "") + (row.fresh ? " fresh" : ""),
                   }, [
-                    m("span.name", { title: row.more ? t.more : false }, [
+                    m("span.name", { title: row.more ? t.more : nameIn(row.key, prefix) }, [
                       row.folder && icon("folder", 14),
                       m("span.cut", nameIn(row.key, prefix) + (row.more ? " …" : "")),
                     ]),

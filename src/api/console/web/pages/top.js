@@ -8,6 +8,7 @@ import { get } from "../model/write.js";
 import { page } from "../model/folder.js";
 import { digits, number } from "../model/units.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
+import { healthSummary } from "../parts/health.js";
 import { icon } from "../parts/icon.js";
 import { menuButton } from "../parts/menu.js";
 import { complain } from "../parts/notice.js";
@@ -160,12 +161,9 @@ export function Top() {
     },
     onremove: () => unbind(),
     view: ({ attrs: { reached } }) => {
-      const hasLeader = session.leader !== "0";
       return m("header.top", [
-        m("a.member", { href: href("cluster"), title: texts.pages.cluster }, [
-          m("span.dot", { class: !reached ? "bad" : !session.known ? "" : hasLeader ? "ok" : "bad" }),
-          m("b.name", session.name || location.host), !reached && m("span.bad", texts.frame.noMember),
-        ]),
+        m("b.product", { title: texts.frame.release(session.chorad) }, texts.frame.product),
+        healthSummary(reached),
         m(Path),
         m(
           "button.plain.wide", { onclick: askRevision, title: texts.frame.revision },

@@ -143,7 +143,7 @@ export function Value({ attrs: first }) {
             onclick: edit, disabled: !mayEdit(), title: mayEdit() ? "e" : texts.value.long,
           }, texts.value.edit),
           m("a.button", { href: href("history", { key }), title: "h" }, texts.value.history),
-          menuButton(actions(), texts.more),
+          menuButton(actions(), texts.value.actions),
         ],
       ]);
       if (failure) return m("section.value", [

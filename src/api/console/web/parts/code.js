@@ -63,7 +63,7 @@ export function Lines() {
     }, [
       m("span.no", i + 1),
       close === undefined ? m("span.fold") : m("button.fold[tabindex=-1]", {
-        class: isShut ? "shut" : "", "aria-label": texts.value.fold, "aria-expanded": String(!isShut),
+        class: isShut ? "shut" : "", "aria-label": texts.value.fold(i + 1), "aria-expanded": String(!isShut),
         onclick: () => fold(i),
       }, icon("twist", 10)),
       m("span.words", { style: { paddingLeft: `${indent * 14}px` } }, [

@@ -1,0 +1,118 @@
+//go:build screenshots
+
+package console
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp/kb"
+
+	"chorad.tests/console/browser"
+)
+
+const capability = "/chora/capabilities/chora.billing.invoice_export/"
+
+func metadata(name, title, description string) string {
+	return fmt.Sprintf(`{"dc_identifier": %q, "dc_title": %q, "dc_description": %q, "owners": ["platform"], "limits": {"rps": 1200, "burst": 40}}`,
+		name, title, description)
+}
+
+// fillRegistry writes a capability registry, then changes it. It returns the revision before the changes.
+func fillRegistry(m *member) string {
+	for i, area := range []string{"auth", "billing", "geo", "mail", "search"} {
+		for j, job := range []string{"api_gateway", "event_stream", "invoice_export", "report_builder"} {
+			name := "chora." + area + "." + job
+			prefix := "/chora/capabilities/" + name + "/"
+			m.put(prefix+"metadata", metadata(name, area+" "+job, "Responds within 20 ms."))
+			m.put(prefix+"type", `"service"`)
+			m.put(prefix+"version", fmt.Sprintf(`"%d.%d.0"`, i+1, j))
+			m.put(prefix+"dependencies", `["chora.auth.api_gateway"]`)
+			lease := m.call("/v3/lease/grant", object{"TTL": fmt.Sprint(600 + 60*j)})["ID"]
+			m.call("/v3/kv/put", object{"key": encode(prefix + "health"), "value": encode(`"2026-03-01T08:15:30Z"`), "lease": lease})
+		}
+		m.put("/chora/agents/"+area+"-1", `{"state": "ready"}`)
+	}
+	m.put("/chora/config/log_level", `"info"`)
+	before := m.call("/v3/kv/range", object{"key": encode("x")})["header"].(object)["revision"].(string)
+	m.put(capability+"metadata", metadata("chora.billing.invoice_export", "Invoice export", "Exports invoices as CSV or PDF."))
+	m.put(capability+"version", `"2.3.0"`)
+	m.put("/chora/agents/billing-2", `{"state": "starting"}`)
+	m.call("/v3/kv/deleterange", object{"key": encode("/chora/agents/geo-1")})
+	return before
+}
+
+// TestScreenshots saves a picture of every page. The manual uses three of them, in docs/img:
+//
+//	SHOTS=/some/folder tests/console/run -tags screenshots -run TestScreenshots
+func TestScreenshots(t *testing.T) {
+	members := cluster(t)
+	m := members[0]
+	before := fillRegistry(m)
+	u := visit(t, m, "")
+	u.expected = append([]string{"401 (Unauthorized)"}, shaken...)
+	save := func(name, text string) {
+		t.Helper()
+		u.see(text)
+		time.Sleep(time.Second) // counts and charts arrive after the text
+		u.must(u.tab.Shoot(filepath.Join(os.Getenv("SHOTS"), "console-"+name+".png")))
+	}
+	key := "#/keys?in=" + capability + "&key=" + capability + "metadata"
+	for _, page := range []struct{ name, place, text string }{
+		{"first", "", "3 of 3 healthy"},
+		{"keys", key, "dc_title"},
+		{"edit", key + "&edit=1", "Review"},
+		{"no-match", "#/keys?in=/chora/&starts=billing", "No keys"},
+		{"table", "#/table?in=/chora/capabilities/", "20 rows"},
+		{"history", "#/history?key=" + capability + "metadata", "CSV"},
+		{"search", "#/search?any=invoice", "found"},
+		{"changes", "#/changes?in=/chora/&from=" + before + "&key=" + capability + "metadata", "CSV"},
+		{"live", "#/changes?live=1", "Waiting"},
+		{"leases", "#/leases", "Renew"},
+		{"access-off", "#/access", "Authentication is disabled"},
+	} {
+		u.open(page.place)
+		save(page.name, page.text)
+	}
+	u.to("#/query")
+	u.typed("endpoint status --cluster", "is leader")
+	u.write("Command", "del /chora/agents/ --prefix")
+	u.press(kb.Escape)
+	u.press(kb.Enter)
+	save("query", "This command deletes")
+
+	for i := range 400 { // traffic for the charts
+		m.put(fmt.Sprint("/chora/agents/worker-", i%5), `{"state": "ready"}`)
+		m.get(capability + "metadata")
+		time.Sleep(time.Duration(10+i%100) * time.Millisecond)
+	}
+	u.to("#/cluster")
+	save("cluster", "Requests/s")
+	u.to(key)
+	u.must(u.tab.Look(browser.Options{Width: 375, Height: 700, Dark: true}))
+	u.press(kb.Escape)
+	u.to("#/keys?in=" + capability)
+	save("phone", "5 keys")
+	u.must(u.tab.Look(usual))
+
+	m.call("/v3/auth/role/add", object{"name": "agent"})
+	m.call("/v3/auth/role/grant", object{"name": "agent", "perm": object{"permType": "READWRITE", "key": encode("/chora/agents/"), "range_end": encode("/chora/agents0")}})
+	m.call("/v3/auth/user/add", object{"name": "billing", "password": "billing"})
+	m.call("/v3/auth/user/grant", object{"user": "billing", "role": "agent"})
+	turnOn(m)
+	u.open("#/access")
+	save("login", "Authentication is required")
+	login(u, "root", "root")
+	save("access", "Logged in as root")
+	members[2].kill()
+	u.to("#/cluster")
+	save("degraded", "unreachable since")
+	u.click("User")
+	u.click("Log out")
+	login(u, "billing", "billing")
+	u.to("#/access")
+	save("permissions", "Your permissions")
+}
