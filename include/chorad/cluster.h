@@ -34,7 +34,7 @@ struct cluster_list {
 };
 
 /* SHA-1 over the sorted peer URLs and the token, first 8 bytes, big endian
- * (docs/formats/files.md). */
+ * (docs/reference/formats.md). */
 uint64_t cluster_member_id(const char *const *peer_urls, const char *token);
 /* The same for one that is added to a running cluster: the time stands in for
  * the token. */

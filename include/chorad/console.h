@@ -1,5 +1,6 @@
 /* The console: a page that shows the keys and looks after the cluster, and what
- * that page asks this member for (docs/console.md). It has a port of its own,
+ * that page asks this member for (docs/reference/console-api.md).
+ * It has a port of its own,
  * and works for whoever may use it: with their rights, on threads that nobody
  * else waits for. */
 #ifndef CHORAD_CONSOLE_H

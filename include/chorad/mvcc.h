@@ -4,7 +4,7 @@
  * newest records, not yet in LMDB) and the store's key bucket (all older
  * ones). One writer thread, the loop; any number of readers. Records are
  * etcd's bytes: key {main i64 BE, '_', sub i64 BE[, 't']}, value an encoded
- * mvccpb.KeyValue (docs/formats/store.md). */
+ * mvccpb.KeyValue (docs/reference/formats.md). */
 #ifndef CHORAD_MVCC_H
 #define CHORAD_MVCC_H
 
@@ -237,7 +237,7 @@ struct mvcc_hash {
     int64_t hash_rev;
 };
 
-/* etcd's HashKV (docs/formats/store.md), the stored compaction hashes
+/* etcd's HashKV (docs/reference/formats.md), the stored compaction hashes
  * included. rev 0: the current one, unless a compaction at 0 has stored a
  * hash; below 0: of no records. Flushes first, then reads: blocks, a
  * worker's job. */

@@ -1,6 +1,6 @@
 // Command abuse attacks a server in all the ways that its client port has to
 // withstand, while honest clients go on, and says what becomes of both. See
-// docs/security.md.
+// docs/internals/testing.md.
 package main
 
 import (

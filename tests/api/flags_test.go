@@ -10,7 +10,7 @@ import (
 	"chorad.tests/api/harness"
 )
 
-// TestFlagsPage holds docs/flags.md to the table of flags: it lists those
+// TestFlagsPage holds docs/compatibility.md to the table of flags: it lists those
 // without effect, those that stop the start, and no others as such.
 func TestFlagsPage(t *testing.T) {
 	read := func(name string) string {
@@ -21,7 +21,7 @@ func TestFlagsPage(t *testing.T) {
 		}
 		return string(text)
 	}
-	page := read("docs/flags.md")
+	page := read("docs/compatibility.md")
 	section := func(title string) string {
 		t.Helper()
 		_, text, found := strings.Cut(page, "\n## "+title)
@@ -31,8 +31,8 @@ func TestFlagsPage(t *testing.T) {
 		text, _, _ = strings.Cut(text, "\n## ")
 		return text
 	}
-	idle := section("Settings without effect")
-	stopping := section("Settings that stop the start")
+	idle := section("Flags without effect")
+	stopping := section("Flags that are refused")
 	flag := regexp.MustCompile(
 		`FLAG\(\s*"([^"]+)",[^;]*?\b(FULL|NOT_YET|NO_EFFECT|SILENT),`)
 	flags := flag.FindAllStringSubmatch(read("src/cmd/config/flags.def"), -1)

@@ -9,7 +9,7 @@
  * only if it is in no later term by then. So in a cluster of three a follower is
  * answered at once. Heartbeats are numbered, and who has answered one counts for
  * all requests that came before it: so they go out with the next update, once for
- * all that have come until then. docs/reads.md has the proof. */
+ * all that have come until then. docs/internals/consensus.md has the proof. */
 #include "internal.h"
 
 #include "chorad/base/be.h"

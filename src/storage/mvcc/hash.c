@@ -1,5 +1,5 @@
 /* Hashes over the key bucket that are equal wherever the same operations and
- * the same compaction have been applied (docs/formats/store.md). */
+ * the same compaction have been applied (docs/reference/formats.md). */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
