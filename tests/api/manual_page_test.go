@@ -1,0 +1,184 @@
+package api
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"chorad.tests/api/harness"
+)
+
+// manualPage is a Markdown file, split into the parts that tests check.
+type manualPage struct {
+	anchors map[string]bool
+	links   []manualLink
+	steps   []manualStep
+	// indented has the lines of code blocks that have no fence.
+	indented []int
+}
+
+type manualLink struct {
+	line   int
+	target string
+}
+
+// manualStep is a fenced code block or a "<!-- test: COMMAND -->" comment.
+type manualStep struct {
+	line    int
+	section string // anchor of the enclosing level-2 heading
+	hidden  bool   // a comment, not a block
+	info    string // the text after the opening fence
+	text    string
+}
+
+var (
+	headingPattern  = regexp.MustCompile(`^(#+) (.*)`)
+	linkPattern     = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	codeSpanPattern = regexp.MustCompile("`[^`]*`")
+	hiddenPattern   = regexp.MustCompile(`^<!-- test: (.*) -->$`)
+	notInAnchor     = regexp.MustCompile(`[^\pL\pN_ -]`)
+)
+
+// headingAnchor returns the anchor that GitHub generates for a heading.
+func headingAnchor(title string) string {
+	plain := notInAnchor.ReplaceAllString(strings.ToLower(title), "")
+	return strings.ReplaceAll(plain, " ", "-")
+}
+
+func readRepositoryFile(t *testing.T, path string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(harness.Root(), path))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(text)
+}
+
+func readManualPage(t *testing.T, path string) manualPage {
+	t.Helper()
+	page := manualPage{anchors: map[string]bool{}}
+	var block *manualStep
+	section, previous := "", ""
+	for i, line := range strings.Split(readRepositoryFile(t, path), "\n") {
+		info, fence := strings.CutPrefix(strings.TrimSpace(line), "```")
+		heading := headingPattern.FindStringSubmatch(line)
+		hidden := hiddenPattern.FindStringSubmatch(line)
+		switch {
+		case block != nil && fence:
+			page.steps, block = append(page.steps, *block), nil
+		case block != nil:
+			block.text += line + "\n"
+		case fence:
+			block = &manualStep{line: i + 1, section: section, info: info}
+		case heading != nil:
+			page.anchors[headingAnchor(heading[2])] = true
+			if len(heading[1]) == 2 {
+				section = headingAnchor(heading[2])
+			}
+		case hidden != nil:
+			page.steps = append(page.steps, manualStep{line: i + 1,
+				section: section, hidden: true, text: hidden[1]})
+		case previous == "" && strings.HasPrefix(line, "    "):
+			page.indented = append(page.indented, i+1)
+		default:
+			prose := codeSpanPattern.ReplaceAllString(line, "code")
+			for _, link := range linkPattern.FindAllStringSubmatch(prose, -1) {
+				page.links = append(page.links, manualLink{i + 1, link[1]})
+			}
+		}
+		previous = line
+	}
+	if block != nil {
+		t.Fatalf("%s:%d: the code block is not closed", path, block.line)
+	}
+	return page
+}
+
+// markdownFiles returns the matching paths, relative to the repository.
+func markdownFiles(t *testing.T, patterns ...string) []string {
+	t.Helper()
+	var paths []string
+	for _, pattern := range patterns {
+		found, err := filepath.Glob(filepath.Join(harness.Root(), pattern))
+		if err != nil || len(found) == 0 {
+			t.Fatalf("no file matches %s: %v", pattern, err)
+		}
+		for _, path := range found {
+			paths = append(paths, strings.TrimPrefix(path, harness.Root()+"/"))
+		}
+	}
+	return paths
+}
+
+// TestManualLinks checks every relative link and anchor, and that the README
+// links to every page. Links to other sites are not fetched.
+func TestManualLinks(t *testing.T) {
+	inReadme := map[string]bool{}
+	for _, path := range markdownFiles(t, "*.md", "docs/*.md", "docs/*/*.md",
+		"tests/*/*.md") {
+		for _, link := range readManualPage(t, path).links {
+			if strings.Contains(link.target, "://") {
+				continue
+			}
+			file, anchor, hasAnchor := strings.Cut(link.target, "#")
+			target := path
+			if file != "" {
+				target = filepath.Join(filepath.Dir(path), file)
+			}
+			if path == "README.md" {
+				inReadme[target] = true
+			}
+			if _, err := os.Stat(filepath.Join(harness.Root(), target)); err != nil {
+				t.Errorf("%s:%d: %s does not exist", path, link.line, target)
+			} else if hasAnchor && !readManualPage(t, target).anchors[anchor] {
+				t.Errorf("%s:%d: %s has no heading #%s", path, link.line,
+					target, anchor)
+			}
+		}
+	}
+	for _, path := range markdownFiles(t, "docs/*.md", "docs/*/*.md") {
+		if !inReadme[path] {
+			t.Errorf("README.md does not link to %s", path)
+		}
+	}
+}
+
+// TestManualMonitoring checks the monitoring page against the source: it lists
+// every metric of chorad's own, and the log messages that it explains exist.
+func TestManualMonitoring(t *testing.T) {
+	var text strings.Builder
+	err := filepath.WalkDir(filepath.Join(harness.Root(), "src"),
+		func(path string, _ os.DirEntry, err error) error {
+			if err != nil || filepath.Ext(path) != ".c" {
+				return err
+			}
+			content, err := os.ReadFile(path)
+			text.Write(content)
+			return err
+		})
+	if err != nil {
+		t.Fatal(err)
+	}
+	// Join string literals that continue on the next line.
+	source := regexp.MustCompile(`"\s+"`).ReplaceAllString(text.String(), "")
+	page := readRepositoryFile(t, "docs/monitoring.md")
+	for _, metric := range regexp.MustCompile(`"(chorad_\w+)"`).
+		FindAllStringSubmatch(source, -1) {
+		if !strings.Contains(page, "\n| `"+metric[1]+"` |") {
+			t.Errorf("docs/monitoring.md does not list the metric %s", metric[1])
+		}
+	}
+	_, table, _ := strings.Cut(page, "\n## Log messages")
+	messages := regexp.MustCompile("\n\\| `([^`]+)`").FindAllStringSubmatch(table, -1)
+	if len(messages) == 0 {
+		t.Fatal("docs/monitoring.md has no table of log messages")
+	}
+	for _, message := range messages {
+		if !strings.Contains(source, message[1]) {
+			t.Errorf("docs/monitoring.md explains %q, which chorad does not log",
+				message[1])
+		}
+	}
+}

@@ -1,0 +1,103 @@
+# shellcheck shell=bash
+# Creates the situations that the manual's procedures start from, and checks
+# their results. Pages call these functions in "test:" comments.
+
+# A checkout in admin's home directory, with the server under test as its build.
+checkout() {
+    local home=$SANDBOX/admin/home
+    mkdir -p "$home/build"
+    cp -r "$REPOSITORY/scripts" "$home"
+    echo '#!/bin/sh' >"$home/scripts/build"
+    echo 'install_packages() { :; }' >>"$home/scripts/common"
+    ln -s "$SANDBOX/bin/chorad" "$home/build/chorad"
+}
+
+# voters N: waits until the cluster has N voting members that accept writes.
+voters() {
+    eventually on admin "
+        [ \$(etcdctl member list | grep -c ', started, .*, false\$') = $1 ]
+        etcdctl endpoint health --cluster
+        etcdctl put /probe 1"
+}
+
+# holds KEY VALUE [HOST]
+holds() {
+    eventually on admin "[ \"\$(${3:+ETCDCTL_ENDPOINTS=https://$3:2379} etcdctl get $1 --print-value-only)\" = $2 ]"
+}
+
+# server_is HOST etcd|chorad: checks which program serves the host's metrics.
+server_is() {
+    local found=etcd
+    eventually on "$1" 'curl -fsS -o metrics http://127.0.0.1:2381/metrics'
+    ! grep -q '^chorad_' "$SANDBOX/$1/home/metrics" || found=chorad
+    [ $found = "$2" ]
+}
+
+# Overwrites one key until the cluster raises NOSPACE.
+exceed_quota() {
+    on admin "
+        for i in \$(seq 100); do
+            head -c 500000 /dev/zero | etcdctl put /large || break
+        done
+        etcdctl alarm list" >/dev/null
+    printed NOSPACE
+}
+
+# Sets a small quota in the settings that the next section writes.
+small_quota() {
+    local host
+    for host in m1 m2 m3; do
+        ssh $host 'mkdir -p /etc/systemd/system/chorad.service.d
+            echo "Environment=ETCD_QUOTA_BACKEND_BYTES=4000000" \
+                >/etc/systemd/system/chorad.service.d/quota.conf'
+    done
+}
+
+# The gateway refuses certificates with a common name while authentication is
+# enabled, so it is disabled for this one request.
+raise_corrupt_alarm() {
+    on admin "
+        id=\$(etcdctl member list | awk -F ', ' '\$3 == \"$1\" { print \$1 }')
+        etcdctl auth disable
+        curl -fsS --cacert certs/ca.pem --cert certs/client.pem --key certs/client.key \
+            https://m1:2379/v3/maintenance/alarm \
+            -d '{\"action\": \"ACTIVATE\", \"alarm\": \"CORRUPT\", \"memberID\": \"'\$(printf %u 0x\$id)'\"}'
+        etcdctl auth enable"
+}
+
+# Three control-plane nodes with kubeadm's manifest, file layout and etcd 3.5.
+kubeadm_cluster() {
+    local i certs=$SANDBOX/certs pki
+    for i in 1 2 3; do
+        chorad certs --out "$certs" --members m$i --host "localhost,127.0.0.1,10.0.0.$i" >/dev/null
+        pki=$SANDBOX/m$i/etc/kubernetes/pki/etcd
+        mkdir -p "$pki" "$SANDBOX/m$i/etc/kubernetes/manifests"
+        cp "$certs/ca.pem" "$pki/ca.crt"
+        cp "$certs/client.pem" "$pki/healthcheck-client.crt"
+        cp "$certs/client.key" "$pki/healthcheck-client.key"
+        cp "$certs/m$i/server.pem" "$pki/server.crt"
+        cp "$certs/m$i/peer.pem" "$pki/peer.crt"
+        cp "$certs/m$i"/{server,peer}.key "$pki"
+        sed "s/@NAME@/m$i/; s/@ADDRESS@/10.0.0.$i/" "$(dirname "${BASH_SOURCE[0]}")/etcd.yaml" \
+            >"$SANDBOX/m$i/etc/kubernetes/manifests/etcd.yaml"
+        ssh m$i 'touch /etc/kubernetes/manifests/kube-apiserver.yaml; exec kubelet' &
+    done
+    on admin "export ETCDCTL_ENDPOINTS=https://m1:2379,https://m2:2379,https://m3:2379 \
+        ETCDCTL_CACERT=$certs/ca.pem ETCDCTL_CERT=$certs/client.pem ETCDCTL_KEY=$certs/client.key"
+    voters 3
+    # etcd 3.5 decides the cluster version shortly after the first election.
+    eventually on m1 'curl -fsS -o metrics http://127.0.0.1:2381/metrics
+        grep "^etcd_cluster_version.*3.5.* 1" metrics'
+}
+
+# A single member with default settings and one key, on the admin host.
+new_single_member() {
+    on admin 'unset ETCDCTL_ENDPOINTS ETCDCTL_CACERT ETCDCTL_CERT ETCDCTL_KEY
+        systemctl start chorad
+        etcdctl put /state exported'
+}
+
+etcd_opens_export() {
+    ssh admin etcd-3.7 --data-dir /var/lib/etcd >>"$SANDBOX/admin/background.log" 2>&1 &
+    holds /state exported
+}

@@ -1,0 +1,92 @@
+#!/bin/bash
+# Stands in for the programs that cannot run on a simulated host: ssh, scp,
+# systemctl, journalctl, kubelet and apt. They start real servers and copy real
+# files. tests/package runs the packaged unit itself.
+# shellcheck disable=SC2029 # ssh commands are meant to expand on the calling host
+set -euo pipefail
+state=$SANDBOX/$(hostname)
+
+fail() {
+    echo "${0##*/}: $*" >&2
+    exit 1
+}
+
+run_ssh() {
+    local host=${1#root@}
+    HOME=$SANDBOX/$host/home exec nsenter --target "$(cat "$SANDBOX/$host/pid")" \
+        --net --mount --uts bash -c "cd && ${*:2}"
+}
+
+# Copies local files to root@HOST:DIRECTORY.
+run_scp() {
+    local target=${*: -1} file directory
+    directory=${target#*:}
+    for file in "${@:1:$#-1}"; do
+        ssh "${target%%:*}" "install -m $(stat -c %a "$file") '$(realpath "$file")' '${directory:-.}'"
+    done
+}
+
+running() {
+    [ -e "$state/service.pid" ] && kill -0 "$(cat "$state/service.pid")" 2>/dev/null
+}
+
+# unit_values KEY: the values in the packaged unit and its drop-in files.
+unit_values() {
+    shopt -s nullglob
+    sed -n "s/^$1=//p" "$REPOSITORY/packaging/systemd/chorad.service.in" \
+        /etc/systemd/system/chorad.service.d/*.conf
+}
+
+# Returns when the member is ready, as Type=notify does.
+start_service() {
+    local user settings lines drop=()
+    ! running || return 0
+    user=$(unit_values User | tail -n 1)
+    install -d -o "$user" -m 700 /var/lib/chorad
+    mapfile -t settings < <(unit_values Environment; grep '^[A-Z]' /etc/default/chorad)
+    [ "$(id -u "$user")" = 0 ] || drop=(setpriv --reuid "$user" --regid "$user" --clear-groups)
+    touch "$state/service.log"
+    lines=$(wc -l <"$state/service.log")
+    env -C / "${settings[@]}" "${drop[@]}" chorad >>"$state/service.log" 2>&1 </dev/null &
+    echo $! >"$state/service.pid"
+    until grep -q 'ready to serve client requests' <(tail -n +$((lines + 1)) "$state/service.log"); do
+        running || fail "chorad exited: $(tail -n 1 "$state/service.log")"
+        sleep 0.1
+    done
+}
+
+stop_service() {
+    ! running || kill "$(cat "$state/service.pid")"
+    while running; do sleep 0.1; done
+}
+
+run_systemctl() {
+    case $* in
+    'start chorad' | 'enable --now chorad') start_service ;;
+    'stop chorad' | 'disable --now chorad') stop_service ;;
+    'restart chorad') stop_service; start_service ;;
+    'kill --signal HUP chorad') kill -HUP "$(cat "$state/service.pid")" ;;
+    daemon-reload) ;;
+    *) fail "the stand-in does not support: $*" ;;
+    esac
+}
+
+# Runs etcd's static pod for as long as its manifest exists.
+run_kubelet() {
+    local manifest=/etc/kubernetes/manifests/etcd.yaml flags version
+    while sleep 0.1; do
+        [ -e $manifest ] || continue
+        mapfile -t flags < <(sed -n 's/^ *- \(--.*\)/\1/p' $manifest)
+        version=$(sed -n 's/.*image: .*etcd:\(3\.[0-9]*\).*/\1/p' $manifest)
+        "etcd-$version" "${flags[@]}" >>"$state/service.log" 2>&1 &
+        while [ -e $manifest ]; do sleep 0.1; done
+        kill $! || true
+        wait $! || true
+    done
+}
+
+case ${0##*/} in
+journalctl) cat "$state/service.log" ;;
+apt | apt-get) fail 'cannot run in this test: mark the block with skip="REASON"' ;;
+*) "run_${0##*/}" "$@" ;;
+esac
