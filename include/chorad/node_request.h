@@ -4,6 +4,7 @@
 #ifndef CHORAD_NODE_REQUEST_H
 #define CHORAD_NODE_REQUEST_H
 
+#include "chorad/base/list.h"
 #include "chorad/base/map.h"
 #include "chorad/base/mem.h"
 #include "chorad/base/queue.h"
@@ -77,17 +78,29 @@ struct node_task {
     struct queue_node node;
 };
 
+/* Each lane has its own queue and its own share of the threads of libuv's pool, so
+ * work never waits behind that of another lane. */
+enum node_lane {
+    NODE_LANE_CLIENT,  /* long reads for clients */
+    NODE_LANE_STORE,   /* hashes or copies the whole store */
+    NODE_LANE_INSTALL, /* installs a snapshot from the leader */
+    NODE_LANE_CLEANUP, /* removes WAL segments and snapshot files */
+    NODE_LANES,
+};
+
+/* The value of UV_THREADPOOL_SIZE that the lanes need: the sum of their threads, and
+ * one more for certificate reloads and shutdown. */
+#define NODE_POOL_THREADS "8"
+
 /* Blocking work on a worker thread of the loop's pool; `run` there, then `done`
  * on the loop. */
 struct node_work {
     void (*run)(struct node_work *work);
     void (*done)(struct node_work *work);
-    /* It reads or copies the whole store. There is one such at a time, the
-     * others wait: the pool is for all of the member. */
-    bool slow;
+    enum node_lane lane;
 
     /* The node's own. */
-    struct node_work *next;
+    struct list link;
     uv_work_t uv;
 };
 

@@ -3,11 +3,13 @@
 #include "chorad/base/log.h"
 #include "chorad/base/mem.h"
 #include "chorad/config.h"
+#include "chorad/node_request.h"
 #include "chorad/tool.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <unistd.h>
 
 #define EXIT_SETTING 1
@@ -95,6 +97,8 @@ int main(int argc, char *argv[])
 
     mem_tune();
     fill_standard_streams();
+    /* libuv reads it when the pool is first used. No other thread exists yet. */
+    (void)setenv("UV_THREADPOOL_SIZE", NODE_POOL_THREADS, 1);
     if (tool_knows(argc, argv))
         return tool_main(argc, argv);
     action = config_load(argc, argv, environ, &config, &msg);

@@ -64,6 +64,9 @@ struct engine_hooks {
     bool (*has_room)(void *arg);
     /* Gives a request that the member makes itself the right to everything. */
     void (*authorize)(void *arg, struct node_request *request);
+    /* Before each attempt to propose the request: may replace its entry with one that
+     * older members can apply. An error fails the request. */
+    int (*adapt)(void *arg, struct node_request *request);
     /* Any thread, once: the member can't go on. */
     void (*fatal)(void *arg, const char *why);
 };
@@ -143,6 +146,12 @@ struct leadership {
     uint64_t opened_ns;
 };
 
+/* work.c: jobs that wait for a thread of the lane. */
+struct work_lane {
+    struct list waiting;
+    unsigned running;
+};
+
 /* fast_failover.c */
 struct fast_failover {
     uv_timer_t timer;
@@ -188,8 +197,7 @@ struct engine {
     struct queue tasks;     /* node_task.node; from any thread */
     struct queue_node *due; /* taken out of it, to be run next */
     unsigned works;         /* that have to come back before the end */
-    struct node_work *slow; /* the one under way, and those that wait for it */
-    struct node_work **slow_tail;
+    struct work_lane lanes[NODE_LANES];
     atomic_bool stop_works; /* long ones should end */
     void (*ended)(void *arg);
     int handles; /* open ones, while closing */
@@ -264,8 +272,7 @@ uint64_t engine_timeout_ns(const struct engine *engine);
 
 /* Any thread; `run` is called on the loop, in order, also while stopping. */
 void engine_run(struct engine *engine, struct node_task *task);
-/* Blocking work on the loop's pool; one that is slow waits for those before
- * it. */
+/* Runs blocking work on libuv's pool, after earlier work of the same lane. */
 void engine_work(struct engine *engine, struct node_work *work);
 
 /* ---- pump.c ---- */

@@ -214,6 +214,13 @@ static void hook_authorize(void *arg, struct node_request *request)
     request->auth_rev = auth_revision(node->domain.auth);
 }
 
+static int hook_adapt(void *arg, struct node_request *request)
+{
+    struct node *node = arg;
+
+    return members_adapt_request(&node->members, request);
+}
+
 static void hook_fatal(void *arg, const char *why)
 {
     const struct node *node = arg;
@@ -235,6 +242,7 @@ const struct engine_hooks node_engine_hooks = {
     .is_removed = hook_is_removed,
     .has_room = hook_has_room,
     .authorize = hook_authorize,
+    .adapt = hook_adapt,
     .fatal = hook_fatal,
 };
 

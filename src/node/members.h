@@ -37,6 +37,7 @@ struct members {
 
     struct version_poll *version_poll; /* under way, or NULL */
     uint64_t version_due_ns;           /* 0: at once */
+    bool etcd34_logged; /* a request was refused because of etcd 3.4 */
 
     struct members_metrics metrics;
 };
@@ -147,6 +148,16 @@ void members_check_versions(struct members *members, uint64_t now_ns);
 void members_put_version(const struct members *members, struct buf *out);
 void members_downgrade(struct members *members,
                        struct node_downgrade *downgrade);
+
+/* ---- etcd34.c: members that run etcd 3.4 ---- */
+
+/* The engine's `adapt` hook. While a member may run etcd 3.4, replaces the request's
+ * entry with the form which that version applies; ERR_NOT_CAPABLE if there is none. */
+int members_adapt_request(struct members *members,
+                          struct node_request *request);
+/* False: members_adapt_request needs the current cluster version to decide, so the
+ * member has to catch up with the log before it proposes. */
+bool members_versions_known(const struct members *members);
 
 /* ---- metrics.c ---- */
 

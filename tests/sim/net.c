@@ -562,6 +562,12 @@ static void look(void *arg)
         sim_at(50 * SIM_MS, peers->life, look, peers);
 }
 
+/* All simulated members run this version. It is unknown while one is unreachable. */
+unsigned peers_minor_version(const struct peers *peers, uint64_t id)
+{
+    return peers_active_since(peers, id) != 0 ? 7 : 0;
+}
+
 uint64_t peers_active_since(const struct peers *peers, uint64_t id)
 {
     const struct known *known =

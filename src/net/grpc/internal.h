@@ -119,12 +119,12 @@ struct call {
     unsigned holds;             /* rpc_hold, and one for the call's life */
     bool started;               /* the handler has been called */
     bool has_request;           /* unary, server stream: the message is there */
-    bool cancelled;
-    bool ended;     /* its life is over, somebody holds it */
-    bool completed; /* unary */
-    bool responded; /* HTTP/2: the fields of the answer have been sent */
-    bool malformed; /* HTTP/2: the request's fields are */
-    bool finishing; /* stream: rpc_finish has been called */
+    atomic_bool cancelled; /* worker threads read it through rpc_cancelled */
+    bool ended;            /* its life is over, somebody holds it */
+    bool completed;        /* unary */
+    bool responded;        /* HTTP/2: the fields of the answer have been sent */
+    bool malformed;        /* HTTP/2: the request's fields are */
+    bool finishing;        /* stream: rpc_finish has been called */
     bool half_closed;
     bool end_seen; /* the client's last byte has come */
     bool paused;

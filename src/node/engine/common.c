@@ -1,10 +1,8 @@
-/* What every part of the engine uses: failing, ids, tasks and work. */
+/* What every part of the engine uses: failing, ids and tasks. */
 #include "internal.h"
 
-#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
-#include "chorad/base/loop_timer.h"
 
 /* How long a request may wait beyond two election timeouts (source: etcd's
  * ReqTimeout). */
@@ -35,7 +33,7 @@ uint64_t engine_timeout_ns(const struct engine *engine)
     return REQUEST_TIMEOUT_NS + 2 * engine->config.election_ms * 1000000;
 }
 
-/* ---- tasks and work ---- */
+/* ---- tasks ---- */
 
 void engine_run(struct engine *engine, struct node_task *task)
 {
@@ -60,57 +58,4 @@ bool engine_run_tasks(struct engine *engine, uint64_t for_ns)
             break;
     }
     return engine->due != NULL || !all;
-}
-
-static void on_pool(uv_work_t *uv)
-{
-    struct node_work *work = container_of(uv, struct node_work, uv);
-
-    work->run(work);
-}
-
-static void back_from_pool(uv_work_t *uv, int status);
-
-static void start_work(struct engine *engine, struct node_work *work)
-{
-    work->uv.data = engine;
-    CHECK(uv_queue_work(engine->loop, &work->uv, on_pool, back_from_pool) == 0);
-}
-
-/* The first in the list has come back. */
-static void start_next_slow(struct engine *engine)
-{
-    engine->slow = engine->slow->next;
-    if (engine->slow != NULL)
-        start_work(engine, engine->slow);
-    else
-        engine->slow_tail = &engine->slow;
-}
-
-static void back_from_pool(uv_work_t *uv, int status)
-{
-    struct node_work *work = container_of(uv, struct node_work, uv);
-    struct engine *engine = uv->data;
-
-    (void)status; /* nothing is ever cancelled */
-    engine->works--;
-    if (work->slow)
-        start_next_slow(engine);
-    loop_timer_part(TURN_TASKS);
-    work->done(work);
-    loop_timer_part(TURN_OTHER);
-}
-
-void engine_work(struct engine *engine, struct node_work *work)
-{
-    engine->works++;
-    if (!work->slow) {
-        start_work(engine, work);
-        return;
-    }
-    work->next = NULL;
-    *engine->slow_tail = work;
-    engine->slow_tail = &work->next;
-    if (engine->slow == work)
-        start_work(engine, work);
 }

@@ -50,7 +50,8 @@ int engine_init(struct engine *engine, uv_loop_t *loop,
     engine->hooks = hooks;
     engine->arg = arg;
     engine->proposals.held_tail = &engine->proposals.held;
-    engine->slow_tail = &engine->slow;
+    for (int i = 0; i < NODE_LANES; i++)
+        list_init(&engine->lanes[i].waiting);
     engine->appends.behind_install_tail = &engine->appends.behind_install;
     queue_init(&engine->proposals.queue);
     queue_init(&engine->reads.queue);

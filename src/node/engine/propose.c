@@ -132,6 +132,14 @@ static void hold_before(struct engine *engine, struct node_request *first,
     engine->proposals.held = first;
 }
 
+static int admit_proposal(struct engine *engine, struct node_request *request)
+{
+    if (request->only_term != 0 &&
+        (engine->role != RAFT_LEADER || engine->term != request->only_term))
+        return ERR_NOT_LEADER;
+    return engine->hooks->adapt(engine->arg, request);
+}
+
 /* The next requests of the list that make a batch; those that must not be
  * proposed any more are answered. Of changes to the configuration there is one
  * at a time. */
@@ -148,9 +156,10 @@ static struct node_request *take_proposals(struct engine *engine,
     for (size_t n = 0;
          request != NULL && n < BATCH_MAX && bytes < BATCH_BYTES && !changes;) {
         struct node_request *next = request->next;
-        if (request->only_term != 0 && (engine->role != RAFT_LEADER ||
-                                        engine->term != request->only_term)) {
-            respond_to_request(request, ERR_NOT_LEADER);
+        int err = admit_proposal(engine, request);
+
+        if (err < 0) {
+            respond_to_request(request, err);
         } else {
             **last = request;
             *last = &request->next;

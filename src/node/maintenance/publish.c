@@ -6,16 +6,14 @@
 #include <stdlib.h>
 
 struct publication {
+    struct node_barrier barrier;
     struct internal_request own;
     struct maintenance *maintenance;
 };
 
-static void published(struct node_request *request)
+static void finish_publication(struct publication *p, int err)
 {
-    struct publication *p =
-        container_of(internal_request_done(request), struct publication, own);
     struct maintenance *maintenance = p->maintenance;
-    int err = request->err;
 
     free(p);
     if (err == ERR_STOPPED)
@@ -37,22 +35,52 @@ static void published(struct node_request *request)
         maintenance->config->ready(maintenance->config->arg);
 }
 
-void maintenance_publish(struct maintenance *maintenance)
+static void published(struct node_request *request)
 {
+    finish_publication(
+        container_of(internal_request_done(request), struct publication, own),
+        request->err);
+}
+
+static void propose_attributes(struct publication *p)
+{
+    struct maintenance *maintenance = p->maintenance;
     Membershippb__ClusterMemberAttrSetRequest req =
         MEMBERSHIPPB__CLUSTER_MEMBER_ATTR_SET_REQUEST__INIT;
     Membershippb__Attributes attr = MEMBERSHIPPB__ATTRIBUTES__INIT;
     const char *const *urls = maintenance->config->client_urls;
-    struct publication *p = mem_zalloc(sizeof(*p));
 
-    maintenance->publish_due = false;
     while (urls != NULL && urls[attr.n_client_urls] != NULL)
         attr.n_client_urls++;
     attr.name = (char *)(uintptr_t)maintenance->config->name;
     attr.client_urls = (char **)(uintptr_t)urls;
     req.member_id = maintenance->domain->member_id;
     req.member_attributes = &attr;
-    p->maintenance = maintenance;
     engine_propose_awaited(maintenance->engine, &p->own, REQUEST_MEMBER_ATTR,
                            &req.base, published);
+}
+
+static void after_publish_barrier(struct node_barrier *barrier)
+{
+    struct publication *p = container_of(barrier, struct publication, barrier);
+
+    if (barrier->err < 0)
+        finish_publication(p, barrier->err);
+    else
+        propose_attributes(p);
+}
+
+/* The form of the entry depends on the oldest member's version, which a new member
+ * may learn only from the log. */
+void maintenance_publish(struct maintenance *maintenance)
+{
+    struct publication *p = mem_zalloc(sizeof(*p));
+
+    maintenance->publish_due = false;
+    p->maintenance = maintenance;
+    p->barrier.done = after_publish_barrier;
+    if (members_versions_known(maintenance->members))
+        propose_attributes(p);
+    else
+        engine_barrier(maintenance->engine, &p->barrier);
 }

@@ -144,6 +144,13 @@ static void on_fatal(void *arg, const char *why)
     b->fatal++;
 }
 
+static int on_adapt(void *arg, struct node_request *request)
+{
+    (void)arg;
+    (void)request;
+    return 0;
+}
+
 static const struct engine_hooks hooks = {
     .send = on_send,
     .apply = on_apply,
@@ -157,6 +164,7 @@ static const struct engine_hooks hooks = {
     .is_removed = on_is_removed,
     .has_room = on_has_room,
     .authorize = on_authorize,
+    .adapt = on_adapt,
     .fatal = on_fatal,
 };
 
@@ -941,10 +949,11 @@ static void slow_work_leaves_room_for_others(void **state)
 
     assert_int_equal(sem_init(&go, 0, 0), 0);
     for (int i = 0; i < 8; i++) {
-        slow[i] = (struct slow_work){
-            .work = {.run = on_slow_work, .done = on_worked, .slow = true},
-            .go = &go,
-            .running = &running};
+        slow[i] = (struct slow_work){.work = {.run = on_slow_work,
+                                              .done = on_worked,
+                                              .lane = NODE_LANE_STORE},
+                                     .go = &go,
+                                     .running = &running};
         engine_work(&b->engine, &slow[i].work);
     }
     engine_work(&b->engine, &quick);
@@ -954,6 +963,38 @@ static void slow_work_leaves_room_for_others(void **state)
         assert_int_equal(sem_post(&go), 0);
     until(b, b->engine.works == 0);
     assert_null(slow[7].work.run);
+    assert_int_equal(sem_destroy(&go), 0);
+}
+
+static void on_blocked_work(struct node_work *work)
+{
+    (void)sem_wait(container_of(work, struct slow_work, work)->go);
+}
+
+/* All other lanes are blocked, each with more work than the pool has threads. */
+static void snapshot_install_waits_for_no_other_lane(void **state)
+{
+    static const enum node_lane others[] = {NODE_LANE_CLIENT, NODE_LANE_STORE,
+                                            NODE_LANE_CLEANUP};
+    struct bench *b = *state;
+    struct node_work install = {
+        .run = on_work, .done = on_worked, .lane = NODE_LANE_INSTALL};
+    struct slow_work blocked[48];
+    sem_t go;
+
+    assert_int_equal(sem_init(&go, 0, 0), 0);
+    for (int i = 0; i < 48; i++) {
+        blocked[i] = (struct slow_work){.work = {.run = on_blocked_work,
+                                                 .done = on_worked,
+                                                 .lane = others[i % 3]},
+                                        .go = &go};
+        engine_work(&b->engine, &blocked[i].work);
+    }
+    engine_work(&b->engine, &install);
+    until(b, install.run == NULL);
+    for (int i = 0; i < 48; i++)
+        assert_int_equal(sem_post(&go), 0);
+    until(b, b->engine.works == 0);
     assert_int_equal(sem_destroy(&go), 0);
 }
 
@@ -978,6 +1019,7 @@ int main(void)
         ALONE(only_so_many_await_an_index),
         ALONE(runs_tasks_and_work),
         ALONE(slow_work_leaves_room_for_others),
+        ALONE(snapshot_install_waits_for_no_other_lane),
         OF_THREE(says_why_it_took_too_long),
         OF_THREE(a_read_asks_whether_it_leads_still),
         OF_THREE(refuses_what_no_member_says),
@@ -990,5 +1032,6 @@ int main(void)
         OF_THREE(behind_a_snapshot_nothing_is_proposed_again),
         OF_THREE(a_snapshot_takes_the_place_of_all),
     };
+    (void)setenv("UV_THREADPOOL_SIZE", NODE_POOL_THREADS, 1);
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

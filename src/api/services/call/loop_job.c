@@ -34,9 +34,9 @@ static void run_worker(struct node_work *work)
 {
     struct loop_job *job = container_of(work, struct loop_job, work);
 
-    /* It may have waited for its turn until nobody waits for it any more. */
-    job->err = clock_mono_ns() >= job->call->deadline_ns ? ERR_DEADLINE
-                                                         : job->worker(job);
+    /* The client may have gone while the job was queued. Shutdown cancels all calls,
+     * so it does not wait for a backlog of long reads either. */
+    job->err = rpc_cancelled(job->call) ? ERR_DEADLINE : job->worker(job);
 }
 
 static void worker_done(struct node_work *work)

@@ -1,0 +1,59 @@
+/* Runs blocking work on libuv's pool. The pool has one queue for all of its users, so
+ * work waits here, in its lane, and enters the pool only when a thread is free for it. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/loop_timer.h"
+
+/* NODE_POOL_THREADS has to cover their sum. */
+static const unsigned lane_threads[NODE_LANES] = {
+    [NODE_LANE_CLIENT] = 4,
+    [NODE_LANE_STORE] = 1,
+    [NODE_LANE_INSTALL] = 1,
+    [NODE_LANE_CLEANUP] = 1,
+};
+
+static void on_pool(uv_work_t *uv)
+{
+    struct node_work *work = container_of(uv, struct node_work, uv);
+
+    work->run(work);
+}
+
+static void back_from_pool(uv_work_t *uv, int status);
+
+static void start_next_work(struct engine *engine, enum node_lane which)
+{
+    struct work_lane *lane = &engine->lanes[which];
+    struct list *link = list_first(&lane->waiting);
+    struct node_work *work;
+
+    if (link == NULL || lane->running == lane_threads[which])
+        return;
+    list_remove(link);
+    lane->running++;
+    work = container_of(link, struct node_work, link);
+    work->uv.data = engine;
+    CHECK(uv_queue_work(engine->loop, &work->uv, on_pool, back_from_pool) == 0);
+}
+
+static void back_from_pool(uv_work_t *uv, int status)
+{
+    struct node_work *work = container_of(uv, struct node_work, uv);
+    struct engine *engine = uv->data;
+
+    (void)status; /* nothing is ever cancelled */
+    engine->works--;
+    engine->lanes[work->lane].running--;
+    start_next_work(engine, work->lane);
+    loop_timer_part(TURN_TASKS);
+    work->done(work);
+    loop_timer_part(TURN_OTHER);
+}
+
+void engine_work(struct engine *engine, struct node_work *work)
+{
+    engine->works++;
+    list_add(&engine->lanes[work->lane].waiting, &work->link);
+    start_next_work(engine, work->lane);
+}
