@@ -253,7 +253,7 @@ func TestMixed(t *testing.T) {
 	u.see("etcdctl --endpoints=" + members[2].api + " defrag")
 	u.click("css:dialog footer button")
 	_, err := members[0].try("/console/v1/member/defrag", fmt.Sprintf(`{"id": "%s"}`, status["header"].(object)["member_id"]))
-	if err == nil || !strings.Contains(err.Error(), "has to be asked itself") {
+	if err == nil || !strings.Contains(err.Error(), "does not accept forwarded requests") {
 		t.Errorf("defragmenting etcd's member: %v", err)
 	}
 	// Whoever leads can give that to it, but for itself.
@@ -264,5 +264,5 @@ func TestMixed(t *testing.T) {
 	u.until(`document.querySelector(".card[aria-label=` + name + `] .lead")`)
 	u.chooseOf(members[0].name(), "Make leader…")
 	u.click("Make leader")
-	u.see("has to be asked itself")
+	u.see("does not accept forwarded requests")
 }

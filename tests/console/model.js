@@ -3,6 +3,8 @@ import { consoleOf } from "../../src/api/console/web/core/consoles.js";
 import { fromText, named, prefixEnd, read, show, unnamed } from "../../src/api/console/web/core/bytes.js";
 import { href, parse as place } from "../../src/api/console/web/core/router.js";
 import { remove, request, save, shellWord } from "../../src/api/console/web/model/change.js";
+import { healthOf } from "../../src/api/console/web/model/health.js";
+import { texts } from "../../src/api/console/web/texts.js";
 import { format, isJson, lines, members, pathText } from "../../src/api/console/web/model/json.js";
 import { above, readPage } from "../../src/api/console/web/model/listing.js";
 import { groups } from "../../src/api/console/web/model/many.js";
@@ -196,6 +198,16 @@ const grouped = async () => {
   for await (const some of groups(parts, { ops: () => 1, keys: ({ key }) => [key] })) found.push(some.length);
   return found;
 };
+
+// Cluster health. In the member lists, u is a voter that is up, d one that is down, and l a learner that is down.
+for (const [members, healthy, risk] of [
+  ["uud", "2 of 3 healthy", "one more failure stops writes"], ["uuud", "3 of 4 healthy", "one more failure stops writes"],
+  ["uuuud", "4 of 5 healthy", "2 more failures stop writes"], ["uudl", "2 of 3 healthy", "one more failure stops writes"],
+  ["udd", "1 of 3 healthy", "this member cannot reach a quorum"],
+]) {
+  const health = healthOf([...members].map((kind) => ({ reachable: kind === "u", learner: kind === "l" })));
+  is("health of " + members, [texts.health.healthy(health.healthy, health.voters), texts.health.risk(health.spare)], [healthy, risk]);
+}
 
 globalThis.checked = Promise.all([pages(), grouped()]).then(([found, sizes]) => {
   is("pages of a folder", found, ["/a", "/a/", "/b", "/c/", "/d"]);

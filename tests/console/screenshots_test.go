@@ -90,10 +90,10 @@ func TestScreenshots(t *testing.T) {
 		time.Sleep(time.Duration(10+i%100) * time.Millisecond)
 	}
 	u.to("#/cluster")
-	save("cluster", "Requests/s")
-	u.to(key)
+	save("cluster", "Old versions")
+	u.to("#/keys?in=/chora/capabilities/")
+	save("folders", "100 keys")
 	u.must(u.tab.Look(browser.Options{Width: 375, Height: 700, Dark: true}))
-	u.press(kb.Escape)
 	u.to("#/keys?in=" + capability)
 	save("phone", "5 keys")
 	u.must(u.tab.Look(usual))

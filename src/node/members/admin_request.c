@@ -51,11 +51,13 @@ static int read_response(struct node_admin_request *admin, int err,
         return ERR_MEMBER_NOT_FOUND;
     if (err < 0)
         return err_set(&admin->text, err,
-                       "chorad: no answer from that member: %s", err_text(err));
+                       "chorad: no response from the member: %s",
+                       err_text(err));
     if (status == 404)
         return err_set(&admin->text, ERR_UNSUPPORTED,
-                       "chorad: the member that does this has to be asked "
-                       "itself: it is one of etcd's, or older");
+                       "chorad: the member runs etcd or an older chorad and "
+                       "does not accept forwarded requests; run etcdctl "
+                       "against its client URL");
     return status == 200 ? 0 : read_refusal(&admin->text, body);
 }
 

@@ -127,7 +127,7 @@ function Between() {
                   },
                   kind,
                 ),
-                m("span.cut.mono", show(one.key)),
+                m("span.cut.start.mono", { title: show(one.key) }, m("bdi[dir=ltr]", show(one.key))),
                 m("span.right.dim", one.same ? t.same : one.is ? size(one.is.size) : t.gone),
               ]);
             }),

@@ -85,7 +85,7 @@ export function begin() {
 
 const Rail = {
   view: () => m("nav.rail", { "aria-label": texts.frame.navigation }, RAIL.map((name) => m("a", {
-    href: href(name), "aria-current": (place.page === "table" ? "keys" : place.page) === name ? "page" : false,
+    href: href(name), "aria-current": (["table", "history"].includes(place.page) ? "keys" : place.page) === name ? "page" : false,
   }, [icon(name, 18), texts.pages[name]]))),
 };
 

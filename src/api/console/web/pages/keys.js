@@ -168,7 +168,7 @@ export function Keys() {
     return m("a.item[role=option][tabindex=-1]", {
       key: (row.folder ? "/" : "=") + row.key, id: "row-" + i, style: { top },
       "aria-selected": String(isOpen),
-      class: (i === folder.cursor ? "cursor" : "") + (row.gone ? " gone" : "") + (row.fresh ? " fresh" : ""),
+      class: (i === folder.cursor ? "cursor" : "") + (row.folder ? " folder" : "") + (row.gone ? " gone" : "") + (row.fresh ? " fresh" : ""),
       href: row.folder ? here(
         { in: row.key, key: "", starts: "", after: "", create: "" },
       ) : here({ key: row.key, edit: "", create: "" }),

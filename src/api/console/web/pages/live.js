@@ -77,7 +77,7 @@ export function Live({ attrs: { prefix, only } }) {
           m("span.right.dim", number(line.mod)),
         ])) : m(
           ".empty.dim", { key: "none" },
-          [m("p", t.waiting), m("code", show(only ?? prefix) || texts.keys.root)],
+          m("p", [t.waiting, " ", (only ?? prefix) ? m("code", show(only ?? prefix)) : texts.keys.root]),
         )),
       ]);
     },

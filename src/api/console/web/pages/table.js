@@ -128,7 +128,7 @@ export default function TablePage() {
       open();
       const { in: prefix = "", sep = "/" } = place.params;
       const names = chosen();
-      const grid = `minmax(160px, 2fr) repeat(${names.length}, minmax(96px, ${names.length > 3 ? 1 : 2}fr))`;
+      const grid = `minmax(240px, 2fr) repeat(${names.length}, minmax(96px, ${names.length > 3 ? 1 : 2}fr))`;
       const folders = ["", ...above(prefix, sep), ...(prefix ? [prefix] : [])];
       return m(".column", [
         m(".bar", [
@@ -142,7 +142,7 @@ export default function TablePage() {
         ]),
         table.failure ? m(".empty.gap", m("p.bad[role=alert]", texts.explain(table.failure)))
           : table.loaded && !table.rows.size ? noMatch(prefix)
-            : m(".table", m(".across", { style: { minWidth: `${180 + names.length * 108}px` } }, [
+            : m(".table", m(".across", { style: { minWidth: `${260 + names.length * 108}px` } }, [
               m(".heads", { style: { gridTemplateColumns: grid } }, [m("span", texts.keys.name), names.map(head)]),
               m(List, {
                 label: texts.pages.table, count: rows.length, cursor,

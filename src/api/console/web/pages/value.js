@@ -136,7 +136,7 @@ export function Value({ attrs: first }) {
       const editing = place.params.edit && !first.rev && mayWrite(key) && fits() && kv;
       const head = m(".bar", [
         m("button.plain", { onclick: attrs.onleave, "aria-label": texts.close, title: "Esc" }, icon("close")),
-        m("h1.cut", { title: show(key) }, show(key)), m(".gap"),
+        m("h1.cut.start", { title: show(key) }, m("bdi[dir=ltr]", show(key))), m(".gap"),
         !editing && kv && [
           kept(key) && m("span.warn", texts.edit.draft),
           canWrite() && m("button", {

@@ -31,7 +31,7 @@ export function healthSummary(reached) {
 /** @param {import("../model/members.js").Member} member */
 function outage({ name, id: memberId, unreachable_since: since }) {
   if (!since) return t.down(name || id(memberId));
-  // The duration is left out of the live region's updates, or a screen reader would repeat it.
+  // The duration changes with every poll, which a screen reader must not announce.
   return m("span[aria-live=off]", t.downSince(name || id(memberId), clock(since), ago(since, known.now)));
 }
 
