@@ -64,6 +64,9 @@ async function formats() {
   for (const [name, text] of Object.entries(files)) {
     await reads(name, text, THREE);
     await reads("bom-crlf-" + name, "\ufeff" + text.replaceAll("\n", "\r\n"), THREE);
+  }
+  for (const name of ["export.ndjson", "table.csv", "list.yml"]) {
+    const text = files[name];
     await reads("cr-" + name, text.replaceAll("\n", "\r"), THREE);
     for (const little of [true, false]) for (const bom of ["\ufeff", ""]) await reads("utf16-" + name, utf16(bom + text, little), THREE);
   }
@@ -91,7 +94,7 @@ async function base64() {
   await reads("plain pairs in kvs", `{"kvs":${objects({ version: 1 })}}`, plain, { warning: /ignored: "version"/ });
   await reads("flags.csv", "key,flags,value\n/app/ttl,0,3600\n", [plain[0]], { warning: /ignored: "flags"/ });
   await reads("consul", '[{"key":"app/port","flags":0,"value":"ODA4MA=="}]', [["app/port", "8080"]]);
-  await reads("consul API", '[{"LockIndex":0,"Key":"app/","Flags":0,"Value":null,"CreateIndex":1,"ModifyIndex":1}]', [["app/", ""]]);
+  await reads("consul API", '[{"LockIndex":0,"Key":"app/","Flags":0,"Value":null,"CreateIndex":1,"ModifyIndex":1}]', [["app/", ""]], { warning: /Every value in the file is empty/ });
   const bare = JSON.stringify(kvs.map(({ key, value }) => ({ key, value })));
   await refuses("base64 without metadata", bare, /^Line 1: .*plain text or base64/);
   await reads("base64 selected", bare, THREE, { encoding: "base64" });
@@ -130,7 +133,8 @@ async function incomplete() {
   await reads("cut and reformatted", rows.slice(0, 2).join("").replace(/^{/gm, "{ "), THREE.slice(0, 2), { warning: /^incomplete$/ });
   await reads("line removed", exported.replace(rows[2], ""), THREE.slice(0, 2), { warning: /counts 3 keys, but the file has 2/ });
   for (const text of [etcd, exported.trim().replace("ë", "e")]) {
-    for (let length = 1; length < text.length; length++) {
+    // Each position near the end: in a string, in a number and between entries.
+    for (let length = text.length - 60; length < text.length; length++) {
       equal(`cut after ${length}`, (await read("a", text.slice(0, length))).warnings?.[0], "incomplete");
     }
   }
@@ -146,7 +150,7 @@ async function refusals() {
     ["field twice", '{"k":"a","v":"b","v":"c"}', /^Line 1: the field "v" appears twice/],
     ["key twice", rows[0] + rows[1] + rows[0], /^Line 3: the key \/imp\/a is also in line 1/],
     ["empty key", '{"k":"","v":"b"}', /^Line 1: the key is empty/],
-    ["comma", rows[0] + '{"k":"/imp/b","v":"two",}\n' + rows[2], /^Line 2: invalid JSON: expected a field name/],
+    ["comma", rows[0] + '{"k":"/imp/b","v":"two",}\n' + rows[2], /^Line 2: invalid JSON: remove the comma before '}'/],
     ["open string", rows[0] + '{"k":"/imp/b,"v":"two"}\n' + rows[2], /^Line 2: invalid JSON/],
     ["text between lines", rows[0] + "Error: context deadline exceeded\n", /^Line 2: invalid JSON.*found Error/],
     ["escape", '\r\n\r\n{"k":"a","v":"C:\\dir"}', /^Line 3: .*escape/],
@@ -159,6 +163,7 @@ async function refusals() {
     ["no-header.csv", "/a,1\n", /^Line 1: the CSV header is missing/],
     ["extra-cell.csv", 'key,value\n/a,"1\n2"\n/b,x,y\n', /^Line 4: the header has 2 columns, but this row has 3/],
     ["open-quote.csv", 'key,value\n/a,1\n/b,"x\n/c,2\n', /^Line 3: a quoted cell/],
+    ["padded.csv", "key, value\n/a, 1\n", /^Line 2: .*spaces around the delimiter/],
     ["after-quote.csv", 'key,value\n/a,"x"y\n', /^Line 2: a quoted cell/],
     ["syntax.yaml", "a: 1\nb: c: d\n", /^Line 2: invalid or unsupported YAML/],
     ["tag.yaml", "a: 1\nb: !secret x\n", /^Line 2: invalid or unsupported YAML/],

@@ -59,7 +59,9 @@ func TestImportNames(t *testing.T) {
 func TestImportWarnings(t *testing.T) {
 	m := shared(t)
 	m.put("/warnings/kept", "stored")
-	m.put("/warnings/emptied", "stored")
+	lease := m.call("/v3/lease/grant", object{"TTL": "600"})["ID"]
+	t.Cleanup(func() { m.call("/v3/lease/revoke", object{"ID": lease}) })
+	m.call("/v3/kv/put", object{"key": encode("/warnings/emptied"), "value": encode("stored"), "lease": lease})
 	u := visit(t, m, "#/keys")
 	u.importFile(fmt.Sprintf(`{"kvs":[{"key":%q,"mod_revision":2}],"more":true,"count":3}
 		{"kvs":[{"key":%q,"mod_revision":2},{"key":%q,"mod_revision":2,"value":"eA=="}]}`,
@@ -68,6 +70,7 @@ func TestImportWarnings(t *testing.T) {
 	u.see("No key has a value")
 	u.see("only 1 of 3 keys")
 	u.click("Overwrite changed keys")
+	u.see("Overwriting replaces the current lease of 1 key")
 	u.click("Import")
 	u.see("2 keys imported")
 	u.importFile("key,value\n" + encode("/warnings/csv") + ",eQ==\n")

@@ -327,6 +327,7 @@ export const texts = {
     sums: { fresh: "new", changed: "changed", same: "unchanged", kept: "skipped: stored, and without a value in the file", refused: "not allowed by your roles" },
     states: { fresh: "new", changed: "changed", same: "unchanged", kept: "skipped", refused: "not allowed" },
     notListed: (/** @type {number} */ n) => `and ${number(n)} more`,
+    storedLeases: (/** @type {number} */ n) => `Overwriting replaces the current lease of ${count(n, "key")}. Without a lease, a key no longer expires.`,
     keysOnly: "No key has a value, as in the output of --keys-only. Stored values are not overwritten. New keys get an empty value.",
     tooLarge: (/** @type {number} */ n) => `the key and value exceed the request limit of ${number(n)} bytes. Increase --max-request-bytes.`,
     broken: "The file is incomplete: it may have been truncated.",

@@ -26,7 +26,7 @@ export class Import {
   #omitted = [];
   /** @type {Set<{keysOnly: boolean}>} */
   #responses = new Set();
-  sum = { keys: 0, fresh: 0, changed: 0, same: 0, kept: 0, refused: 0, leased: 0 };
+  sum = { keys: 0, fresh: 0, changed: 0, same: 0, kept: 0, refused: 0, leased: 0, storedLeases: 0 };
   /** The first keys in each state. @type {Sample[]} */ samples = [];
   /** @type {string[]} */ warnings = [];
   written = 0;
@@ -83,7 +83,21 @@ export class Import {
         failure: [{ request_range: { key: toBase64(key), keys_only: true } }],
       },
     })) }, this.signal);
-    return new Map(asked.map((one, i) => [one, answer.responses[i].response_txn]));
+    const results = new Map(asked.map((one, i) => [one, answer.responses[i].response_txn]));
+    await this.#countLeases(asked.filter((one) => results.get(one).responses?.[0]?.response_range?.kvs));
+    return results;
+  }
+
+  /**
+   * A keys-only response has no leases, so each stored lease is compared with 0.
+   * @param {Entry[]} stored
+   */
+  async #countLeases(stored) {
+    if (!stored.length) return;
+    const { responses } = await call("/v3/kv/txn", { success: stored.map(({ key }) => ({
+      request_txn: { compare: [{ target: "LEASE", result: "NOT_EQUAL", key: toBase64(key), lease: "0" }] },
+    })) }, this.signal);
+    this.sum.storedLeases += responses.filter((/** @type {any} */ one) => one.response_txn.succeeded).length;
   }
 
   /** @param {Entry} one @param {any} told undefined where it couldn't be asked for */

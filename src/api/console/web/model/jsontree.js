@@ -15,7 +15,8 @@ import { isJson } from "./json.js";
 const DEPTH_MAX = 200; // Indented text grows with the square of the depth.
 const TOKEN = /(\s*)("[^"\\]*(?:\\.[^"\\]*)*"|[{}[\],:]|[^\s{}[\],:]+)/y;
 
-export const closing = (/** @type {Node} */ node) => (node.open === "{" ? "}" : "]");
+/** @param {Node} node @returns {string} */
+export const closing = (node) => (node.open === "{" ? "}" : "]");
 
 /**
  * The tree of any JSON value, or null if the text is invalid or nested too deeply.

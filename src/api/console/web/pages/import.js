@@ -111,6 +111,7 @@ export function askImport() {
     sum.changed > 0 && m("label.row", [m("input[type=checkbox]", {
       checked: how.overwrite, onchange: (/** @type {any} */ event) => { how.overwrite = event.target.checked; },
     }), t.overwrite]),
+    how.overwrite && sum.storedLeases > 0 && m("p.warn[role=alert]", t.storedLeases(sum.storedLeases)),
     how.overwrite && typed.field(write),
     sum.leased > 0 && m("label.field", [m("span", t.leased(sum.leased)), m("select", {
       onchange: (/** @type {any} */ event) => { how.leases = event.target.value; },

@@ -65,6 +65,9 @@ export function* csvItems(text, warn) {
     const fields = names.map((name, i) => ({ name, line, kind: /** @type {const} */ ("string"), text: cells[i] }))
       .filter((field, i) => field.name || cells[i]);
     if (fields.some((field) => /^(key|value)$/i.test(field.name) && /^[ \t\xa0]|[ \t\xa0]$/.test(field.text))) padded ||= line;
+    if (padded && head.some((/** @type {string} */ name) => name !== name.trim())) {
+      throw new FileError(line, "the header and this row have spaces around the delimiter, which could be part of the data. Remove them.");
+    }
     yield { line, fields, place: "row" };
   }
   if (padded) warn(`Some cells start or end with a space, first in line ${padded}. The spaces are imported.`);

@@ -64,6 +64,7 @@ export class ImportFile {
     const prefix = to || (strip ? "" : from);
     /** @type {Map<Bytes, number>} */
     const lines = new Map();
+    let [empty, filled] = [false, false];
     for await (const item of await this.#items(signal)) {
       for (const entry of this.records.add(item)) {
         const { key: source, value, line } = entry;
@@ -74,9 +75,12 @@ export class ImportFile {
         if (!key) throw new FileError(line, `the key ${show(source)} would be empty without its prefix. Enter a destination prefix.`);
         if (lines.has(source)) throw new FileError(line, `the key ${show(source)} is also in line ${lines.get(source)}. Remove one of them.`);
         lines.set(source, line);
+        empty ||= !value && !entry.omitted;
+        filled ||= value !== "";
         yield { ...entry, key, source, bytes: key.length + value.length };
       }
     }
     this.records.finish();
+    if (empty && !filled) this.records.warnings.push("Every value in the file is empty.");
   }
 }

@@ -61,6 +61,9 @@ class Cursor {
 
   /** @param {string} expected */
   unexpected(expected) {
+    if (/,\s*[}\]]$/.test(this.text.slice(Math.max(0, this.at - 200), this.at + 1))) {
+      return new FileError(this.line, `invalid JSON: remove the comma before '${this.text[this.at]}'.`);
+    }
     const found = /^.{0,20}/su.exec(this.text.slice(this.at, this.at + 40).split(/[\r\n]/)[0])?.[0];
     return new FileError(this.line, `invalid JSON: expected ${expected}, found ${found}`);
   }
@@ -74,7 +77,7 @@ class Cursor {
   }
 
   /** @param {number} from the opening quote */
-  #stringEnd(from) {
+  stringEnd(from) {
     STRING_MARK.lastIndex = from + 1;
     for (let mark; (mark = STRING_MARK.exec(this.text)); STRING_MARK.lastIndex++) {
       if (mark[0] === '"') return mark.index + 1;
@@ -86,36 +89,40 @@ class Cursor {
     throw END;
   }
 
-  #nestedEnd() {
+  nestedEnd() {
     let depth = 0;
     BRACKET.lastIndex = this.at;
     for (let mark; (mark = BRACKET.exec(this.text));) {
-      if (mark[0] === '"') BRACKET.lastIndex = this.#stringEnd(mark.index);
+      if (mark[0] === '"') BRACKET.lastIndex = this.stringEnd(mark.index);
       else if ("[{".includes(mark[0])) depth++;
       else if (--depth === 0) return mark.index + 1;
     }
     throw END;
   }
 
-  #wordEnd() {
+  wordEnd() {
     WORD.lastIndex = this.at;
     WORD.test(this.text);
     if (WORD.lastIndex === this.text.length) throw END;
     return WORD.lastIndex;
   }
 
-  /** Consumes a value. Anything but a string keeps its spelling. @returns {Omit<Field, "name">} */
+  /**
+   * Consumes a value. Anything but a string keeps its spelling.
+   * @returns {Omit<Field, "name">}
+   */
   value() {
     const first = this.peek();
     const { line } = this;
     const nested = first === "{" || first === "[";
-    const end = first === '"' ? this.#stringEnd(this.at) : nested ? this.#nestedEnd() : this.#wordEnd();
+    const end = first === '"' ? this.stringEnd(this.at) : nested ? this.nestedEnd() : this.wordEnd();
     const text = this.text.slice(this.at, end);
     let parsed;
     try {
       parsed = JSON.parse(text);
     } catch {
-      if (first !== '"') throw this.unexpected(nested ? "a valid object or array" : "a value");
+      if (nested) throw new FileError(line, "invalid JSON in the object or array that starts in this line.");
+      if (first !== '"') throw this.unexpected("a value");
       throw new FileError(line, "invalid JSON: a string has a control character or an unknown \\ escape.");
     }
     this.at = end;

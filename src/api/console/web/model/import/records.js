@@ -84,10 +84,10 @@ export class Records {
     const hasOnly = (/** @type {string[]} */ ...names) => [...fields.keys()].every((name) => names.includes(name));
     if (!fields.size && item.place === "top") return [];
     if (item.place === "response" || (/json|nested/.test(fields.get("header")?.kind ?? "") && hasOnly("header", "count", "more"))) {
-      this.#endResponse(fields);
+      this.endResponse(fields);
       return [];
     }
-    if (/^\d+$/.test(fields.get("keys")?.text ?? "") && hasOnly("keys", "rev")) {
+    if (/^\d+(\.0+)?$/.test(fields.get("keys")?.text ?? "") && hasOnly("keys", "rev")) {
       this.#exported.declared += Number(fields.get("keys")?.text);
       this.#exported.open = false;
       return [];
@@ -96,20 +96,20 @@ export class Records {
     if ((this.#hasMaps ??= isMap) !== isMap) {
       throw new FileError(item.line, 'the fields differ from those of the previous entries. Give each entry "key" and "value".');
     }
-    if (isMap) return item.fields.map((field) => this.#mapEntry(field));
+    if (isMap) return item.fields.map((field) => this.mapEntry(field));
     const twice = item.fields.find((field) => field.name && fields.get(field.name.toLowerCase()) !== field);
     if (twice) throw new FileError(twice.line, `the field ${quote(twice.name)} appears twice. Remove one.`);
-    return [this.#entry(fields, item)];
+    return [this.entry(fields, item)];
   }
 
   /** @param {Field} field @returns {Entry} */
-  #mapEntry(field) {
+  mapEntry(field) {
     if (field.kind === "json" && !field.name.includes("/")) throw nestedError(field);
-    return this.#pair({ ...field, kind: "string", text: field.name }, field);
+    return this.pair({ ...field, kind: "string", text: field.name }, field);
   }
 
   /** @param {Field} key @param {Field} value @returns {Entry} */
-  #pair(key, value) {
+  pair(key, value) {
     const pairs = this.#pairs;
     // The counts matter only while every entry so far could be base64.
     if (pairs.base64 === pairs.found++ && isBase64(key.text) && isBase64(value.text)) {
@@ -118,17 +118,17 @@ export class Records {
     }
     if (!pairs.plainValues && value.text) pairs[hidesText(value.text) ? "hiddenValues" : "plainValues"]++;
     pairs.line ||= key.line;
-    return { ...this.#decode(key, value, "text"), lease: "0", line: key.line };
+    return { ...this.decode(key, value, "text"), lease: "0", line: key.line };
   }
 
   /** @param {Field} key @param {Field | undefined} value @param {Encoding} usual */
-  #decode(key, value, usual) {
+  decode(key, value, usual) {
     const encoding = this.encoding === "auto" ? usual : this.encoding;
     return { key: bytesOf(key, encoding === "base64"), value: value ? bytesOf(value, encoding !== "text") : "" };
   }
 
   /** @param {Map<string, Field>} fields @param {Item} item @returns {Entry} */
-  #entry(fields, item) {
+  entry(fields, item) {
     const shape = shapeOf(fields, item);
     const { line } = item;
     const need = (/** @type {string[]} */ ...names) => {
@@ -143,7 +143,7 @@ export class Records {
     if (key.kind === "json") throw new FileError(key.line, `${quote(key.name)} must be a string.`);
     const lease = fields.get("lease")?.kind === "null" ? "0" : fields.get("lease")?.text || "0";
     this.#response.found++;
-    if (shape === "pair") return this.#pair(key, need("value"));
+    if (shape === "pair") return this.pair(key, need("value"));
     if (shape === "export") {
       const value = need("v", "v64");
       this.#exported.found++;
@@ -152,7 +152,7 @@ export class Records {
     }
     if (shape === "consul") {
       const value = need("value"); // Consul's HTTP API writes an empty value as null.
-      return { ...this.#decode(key, value.kind === "null" ? undefined : value, "values"), lease: "0", line };
+      return { ...this.decode(key, value.kind === "null" ? undefined : value, "values"), lease: "0", line };
     }
     // An unknown field in place of "value" may be its misspelling.
     const value = unknown.length ? need("value") : fields.get("value");
@@ -160,11 +160,11 @@ export class Records {
     this.#etcd.line ||= line;
     if (key.text.startsWith("/")) this.#etcd.paths++;
     if (value) this.#response.keysOnly = false;
-    return { ...this.#decode(key, value, "base64"), lease, line, omitted: value ? undefined : this.#response };
+    return { ...this.decode(key, value, "base64"), lease, line, omitted: value ? undefined : this.#response };
   }
 
   /** @param {Map<string, Field>} fields of the object around "kvs" */
-  #endResponse(fields) {
+  endResponse(fields) {
     const { found } = this.#response;
     const count = Number(fields.get("count")?.text ?? 0);
     if (count > found) {
