@@ -1,16 +1,24 @@
-# The same three members with TLS, for clients and between each other:
+# Adds TLS for clients and peers to the cluster in docker-compose.yml:
+#
 #   docker-compose -f docker-compose.yml -f docker-compose.tls.yml up -d
 #   docker-compose exec etcd1 etcdctl endpoint health --cluster
-# A service that ends at once makes the certificates, once, into a volume of their
-# own. For clients on this machine:
+#
+# The certs service generates the certificates in a volume on the first run, then
+# exits. To connect from the host, copy the client certificate:
+#
 #   docker cp etcd1:/certs/client ./client-certs
 #   etcdctl --endpoints https://localhost:2379 --cacert client-certs/ca.pem \
 #     --cert client-certs/client.pem --key client-certs/client.key get / --prefix
-# The console is on https://localhost:8080 then, for browsers with that certificate:
+#
+# The web console is at https://localhost:8080 and requires the same certificate.
+# Convert it, then import client.p12 into your browser:
+#
 #   openssl pkcs12 -export -in client-certs/client.pem \
 #     -inkey client-certs/client.key -out client.p12
-# A cluster that was founded without TLS has http URLs in its data: begin with
-# `docker-compose down -v`, or change them by `etcdctl member update`.
+#
+# A cluster that was created without TLS has http peer URLs stored in its data.
+# Change them with `etcdctl member update`, or delete the cluster and all its data
+# with `docker-compose down -v`.
 version: "3.7"
 
 x-tls: &tls
@@ -22,7 +30,7 @@ x-tls: &tls
   ETCD_CLIENT_CERT_AUTH: "true"
   ETCD_PEER_TRUSTED_CA_FILE: /certs/ca.pem
   ETCD_PEER_CLIENT_CERT_AUTH: "true"
-  # etcdctl in the containers.
+  # Settings for etcdctl inside the containers.
   ETCDCTL_ENDPOINTS: https://localhost:2379
   ETCDCTL_CACERT: /certs/ca.pem
   ETCDCTL_CERT: /certs/client.pem

@@ -1,15 +1,18 @@
-# Three members: clients on localhost:2379, 2389 and 2399, the console for a browser
-# on http://localhost:8080, 8081 and 8082.
-#   docker-compose up -d                                      start
-#   docker-compose ps                                         health
+# Runs a three-member cluster. Clients connect to localhost:2379, 2389 or 2399.
+# The web console is at http://localhost:8080, 8081 and 8082.
+#
+#   docker-compose up -d      # start the cluster
+#   docker-compose ps         # show the health of each member
 #   docker-compose exec etcd1 etcdctl endpoint health --cluster
-#   docker-compose down                                       stop, data stays
-# The folder of this file is the members' working directory, so that
+#   docker-compose down       # stop the cluster and keep its data
+#
+# This file's directory is mounted read-only as each member's working directory,
+# so commands in a container can read a backup that is stored here:
+#
 #   docker-compose run etcd1 etcdctl snapshot restore backup.db ...
-# finds a backup that lies here.
 version: "3.7"
 
-# One line a setting: any of etcd's flags as its ETCD_* variable.
+# Settings shared by all members. Every flag has an ETCD_* variable.
 x-settings: &settings
   ETCD_HEARTBEAT_INTERVAL: "100"
   ETCD_ELECTION_TIMEOUT: "1000"
@@ -29,7 +32,7 @@ x-member: &member
   build:
     context: .
     dockerfile: docker/Dockerfile
-  # The entrypoint hands the volume to the user chorad and goes on as that one.
+  # The entrypoint makes the user chorad own the volume, then runs as that user.
   user: root
   working_dir: /host
   restart: unless-stopped

@@ -23,14 +23,14 @@ set(CPACK_DEBIAN_PACKAGE_DEPENDS
 set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libgrpc${grpc_major}")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS etcd-client)
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY
-  "key-value server that takes the place of etcd")
+  "replicated key-value store compatible with etcd")
 set(CPACK_DEBIAN_PACKAGE_DESCRIPTION
-"chorad serves etcd's v3 gRPC API to the clients that were written for
-etcd. It runs as one member or as a cluster, with its own Raft, a log in
-etcd's format and keys with their revisions in LMDB.
+"chorad implements etcd's v3 API, so etcdctl and etcd client libraries work
+unchanged. It runs as a single member or as a Raft cluster, and it can start
+from an etcd data directory.
 .
-Offline tools check, restore, defragment and export a member's data; the
-last gives a directory from which etcd goes on.")
+Offline commands check, restore and defragment a member's data, and export it
+back to etcd.")
 set(CPACK_DEBIAN_PACKAGE_CONTROL_STRICT_PERMISSION ON)
 set(debian ${CMAKE_SOURCE_DIR}/packaging/debian)
 set(CPACK_DEBIAN_PACKAGE_CONTROL_EXTRA ${debian}/postinst ${debian}/prerm

@@ -213,7 +213,7 @@ func TestDiscoveryRefused(t *testing.T) {
 		{"word", nil, "discovery: size key is bad", false},
 		{"one", nil, "discovery: cluster is full", false},
 		{"two", []string{"--name", "a"},
-			"discovery: the name of this member is registered by another one: " +
+			"discovery: the name of this member is registered by another member: " +
 				"a=http://a:1", true},
 		{"shared", []string{"--initial-advertise-peer-urls",
 			"http://a:1,http://m:1"}, "has duplicate url", false},

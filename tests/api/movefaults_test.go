@@ -266,7 +266,7 @@ func (m *mover) failAt(t *testing.T, move move, dir string, kind fault,
 // isDone says that the command refused because all of it is there: only word of
 // that was lost.
 func isDone(out string) bool {
-	return strings.Contains(out, "not empty: there is member") ||
+	return strings.Contains(out, "not empty: it contains member") ||
 		strings.Contains(out, "wal-dir") && strings.Contains(out, "exists")
 }
 

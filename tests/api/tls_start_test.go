@@ -81,7 +81,7 @@ func TestTLSAutoAlone(t *testing.T) {
 	}
 	r := runServer(t, nil, "--data-dir", filepath.Join(harness.TempDir(t), "d"),
 		"--auto-tls", "--client-cert-auth")
-	if r.Code != 1 || !strings.Contains(r.Stderr, "--auto-tls checks no client") {
+	if r.Code != 1 || !strings.Contains(r.Stderr, "--auto-tls does not verify") {
 		t.Errorf("%+v", r)
 	}
 }

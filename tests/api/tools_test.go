@@ -88,9 +88,9 @@ func testToolUsage(t *testing.T) {
 		{"snapshot restore --nonsense", 128, "--nonsense"},
 		{"snapshot restore --help", 0, "--initial-advertise-peer-urls"},
 		{"check", 1, "--data-dir is required"},
-		{"check --data-dir /no/such/dir", 1, "no member's data"},
+		{"check --data-dir /no/such/dir", 1, "no member data"},
 		{"check x", 128, "no arguments"},
-		{"export --data-dir /no/such/dir --to x", 1, "no member's data"},
+		{"export --data-dir /no/such/dir --to x", 1, "no member data"},
 		{"--write-out=table snapshot status /no/file", 1, "No such file"},
 		{"-w json snapshot status --help", 0, "--write-out"},
 		{"hashkv -h", 0, "--rev"},
@@ -546,7 +546,7 @@ func testToolBusy(t *testing.T) {
 		{"hashkv", s.DataDir},
 	} {
 		got := tool(t, args...)
-		if got.Code != 1 || !strings.Contains(got.Stderr, "a member runs on") {
+		if got.Code != 1 || !strings.Contains(got.Stderr, "is in use by a") {
 			t.Errorf("%v: %d, %s%s", args, got.Code, got.Stdout, got.Stderr)
 		}
 	}

@@ -1,4 +1,4 @@
-/* Where a member without data begins. */
+/* Determines the initial membership of a member that has no data. */
 #ifndef CHORAD_APP_BEGIN_H
 #define CHORAD_APP_BEGIN_H
 

@@ -1,5 +1,5 @@
-/* Certificates of either kind: files, how long they last, and what happens when
- * they change. */
+/* Loads client or peer certificates, monitors their expiry, and reloads them
+ * when their files change. */
 #include "certificates.h"
 
 #include "chorad/base/check.h"
@@ -202,7 +202,7 @@ static void open_expiries(struct certificates *s)
         if (e->path[0] != '\0')
             metric_read(METRIC_GAUGE, "chorad_tls_certificate_expiry_seconds",
                         "Seconds until the first certificate in a file "
-                        "expires, or a revocation list is due to be renewed.",
+                        "expires, or a CRL is due for renewal.",
                         labels, 2,
                         (struct metric_source){certificate_seconds_left, e});
     }
@@ -310,7 +310,8 @@ static void inspect_files(uv_work_t *work)
         log_error(s->kind->not_renewed, LOG_STR("error", msg.text));
     err = tls_reload(s->tls, now_s(), &changed, &msg);
     if (err < 0)
-        log_error("failed to reload certificates; the old ones stay in use",
+        log_error("failed to reload certificates; the previous certificates "
+                  "remain in use",
                   LOG_STR("error", msg.text));
     if (changed)
         log_info(s->kind->reloaded);

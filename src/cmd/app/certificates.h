@@ -1,6 +1,6 @@
-/* The certificates of one kind of connections, clients' or members': checked
- * before the member starts, and read again when their files change. What differs
- * between the two is in client_tls.c and peer_tls.c. */
+/* Manages the certificates for client or peer connections. They are validated
+ * before startup and reloaded when their files change. client_tls.c and
+ * peer_tls.c hold what differs between the two. */
 #ifndef CHORAD_APP_CERTIFICATES_H
 #define CHORAD_APP_CERTIFICATES_H
 

@@ -1,5 +1,5 @@
-/* Sockets for clients: URLs with one address share one, where the first byte
- * tells whether TLS is spoken. */
+/* Opens the client listeners. URLs with the same address share one socket, and
+ * a connection's first byte selects TLS or plain text. */
 #include "client_ports.h"
 
 #include "chorad/base/log.h"

@@ -1,5 +1,4 @@
-/* Where clients come in: which URLs share a socket, and what is spoken on it,
- * with TLS and without. */
+/* Maps the client URLs to sockets and to the protocols served on each. */
 #ifndef CHORAD_APP_CLIENT_PORTS_H
 #define CHORAD_APP_CLIENT_PORTS_H
 

@@ -1,5 +1,5 @@
-/* What URLs for clients need of certificates, in etcd's order and with its
- * texts. */
+/* Validates the TLS settings of the client URLs, in etcd's order and with
+ * etcd's messages. */
 #include "client_tls.h"
 
 #include "chorad/base/log.h"
@@ -12,7 +12,7 @@ static const struct certificates_kind clients = {
     .not_renewed = "failed to renew client self-signed certs",
     .reloaded = "reloaded certificates for clients",
     .auto_checks_none =
-        "--auto-tls checks no client certificates: --client-cert-auth, "
+        "--auto-tls does not verify client certificates: --client-cert-auth, "
         "--trusted-ca-file, --client-crl-file and "
         "--client-cert-allowed-hostname need --cert-file and --key-file",
     .cert_flag = "cert-file",

@@ -1,4 +1,4 @@
-/* The certificate that clients are shown, and whom they are trusted by. */
+/* Sets up the server certificate and trusted CAs for client connections. */
 #ifndef CHORAD_APP_CLIENT_TLS_H
 #define CHORAD_APP_CLIENT_TLS_H
 

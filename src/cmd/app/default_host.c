@@ -1,4 +1,5 @@
-/* The machine's own address, for members that were told none to advertise. */
+/* Finds the host's default address, which is advertised if no other is
+ * configured. */
 #include "chorad/app.h"
 
 #include "chorad/base/err.h"

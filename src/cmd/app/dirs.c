@@ -1,6 +1,6 @@
-/* What is said of the directories before they are used: who else may look into
- * them, and what in them isn't the server's. Source of texts and order: etcd's
- * fileutil.CheckDirPermission, etcdmain's identifyDataDirOrDie. */
+/* Warns about loose permissions and unexpected files in the data directories.
+ * The messages and their order follow etcd's fileutil.CheckDirPermission and
+ * identifyDataDirOrDie. */
 #include "dirs.h"
 
 #include "chorad/base/file.h"

@@ -1,4 +1,4 @@
-/* What is said of the directories before they are used. */
+/* Warns about problems in the data directories before they are used. */
 #ifndef CHORAD_APP_DIRS_H
 #define CHORAD_APP_DIRS_H
 

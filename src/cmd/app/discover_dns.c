@@ -1,5 +1,5 @@
-/* The members of a new cluster by DNS: SRV records name hosts and ports, and
- * become the text of an --initial-cluster (source: etcd's GetCluster). */
+/* Builds the value of --initial-cluster from DNS SRV records (source: etcd's
+ * GetCluster). */
 #include "discover_dns.h"
 
 #include "chorad/base/mem.h"

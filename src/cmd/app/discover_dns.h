@@ -1,4 +1,4 @@
-/* The initial cluster out of a domain's records: --discovery-srv. */
+/* Finds the initial cluster in DNS, for --discovery-srv. */
 #ifndef CHORAD_APP_DISCOVER_H
 #define CHORAD_APP_DISCOVER_H
 

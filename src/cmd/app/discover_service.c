@@ -1,4 +1,5 @@
-/* This member at a discovery service. */
+/* Registers this member with the discovery service and returns the initial
+ * cluster. */
 #include "discover_service.h"
 
 #include "chorad/app.h"

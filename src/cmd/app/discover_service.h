@@ -1,4 +1,5 @@
-/* The initial cluster out of another cluster's keys: --discovery-endpoints. */
+/* Finds the initial cluster through a discovery service, for
+ * --discovery-endpoints. */
 #ifndef CHORAD_APP_DISCOVER_SERVICE_H
 #define CHORAD_APP_DISCOVER_SERVICE_H
 

@@ -1,4 +1,5 @@
-/* The log as the settings want it. */
+/* Configures the server log and writes the lines queued while the settings were
+ * read. */
 #include "chorad/app.h"
 
 #include "chorad/base/log.h"
@@ -17,9 +18,10 @@ int app_log_setup(const struct config *config, struct errmsg *msg)
                   : log_set_outputs(names, outputs->n, &bad);
 
     if (err < 0)
-        return err_set(msg, err, "open log output \"%s\": %s",
-                       bad < outputs->n ? outputs->items[bad] : "",
-                       err_text(err));
+        return err_set(
+            msg, err,
+            "failed to open log output \"%s\": %s; check --log-outputs",
+            bad < outputs->n ? outputs->items[bad] : "", err_text(err));
     log_set_json(strcmp(config->log_format, "console") != 0);
     log_set_level(level < 0 ? LOG_INFO : (enum log_level)level);
     return 0;

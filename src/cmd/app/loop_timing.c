@@ -1,4 +1,4 @@
-/* The loop's turns, from one poll to the next, told to base/loop_timer.h. */
+/* Reports each event-loop iteration to base/loop_timer.h. */
 #include "loop_timing.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,5 @@
-/* The loop tells chorad/base/loop_timer.h where its turns begin and end. */
+/* Reports the start and end of each event-loop iteration to
+ * chorad/base/loop_timer.h. */
 #ifndef CHORAD_APP_TURNS_H
 #define CHORAD_APP_TURNS_H
 

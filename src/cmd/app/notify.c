@@ -1,4 +1,4 @@
-/* Word to the init system, without its library: one datagram. */
+/* Sends status notifications to systemd as datagrams, without libsystemd. */
 #include "chorad/app.h"
 
 #include "chorad/base/err.h"

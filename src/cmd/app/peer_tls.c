@@ -1,5 +1,5 @@
-/* What URLs of members need of certificates, in etcd's order and with its
- * texts. */
+/* Validates the TLS settings of the peer URLs, in etcd's order and with etcd's
+ * messages. */
 #include "peer_tls.h"
 
 #include "chorad/base/log.h"
@@ -14,7 +14,7 @@ static const struct certificates_kind members = {
     .not_renewed = "failed to renew peer self-signed certs",
     .reloaded = "reloaded certificates for members",
     .auto_checks_none =
-        "--peer-auto-tls checks no member's certificate: "
+        "--peer-auto-tls does not verify peer certificates: "
         "--peer-client-cert-auth, --peer-trusted-ca-file, --peer-crl-file, "
         "--peer-cert-allowed-cn and --peer-cert-allowed-hostname need "
         "--peer-cert-file and --peer-key-file",

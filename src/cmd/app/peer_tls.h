@@ -1,5 +1,5 @@
-/* The certificate that other members are shown, in both directions, and whom
- * they are trusted by. */
+/* Sets up the certificates and trusted CAs for incoming and outgoing peer
+ * connections. */
 #ifndef CHORAD_APP_PEER_TLS_H
 #define CHORAD_APP_PEER_TLS_H
 

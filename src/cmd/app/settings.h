@@ -1,5 +1,6 @@
-/* The settings as each module takes them. Texts are borrowed from `c`; what
- * isn't a setting (callbacks, other modules) is the caller's to add. Pure. */
+/* Converts the configuration into each module's own settings, without I/O.
+ * Strings are borrowed from `c`. The caller adds callbacks and other modules.
+ * */
 #ifndef CHORAD_APP_SETTINGS_H
 #define CHORAD_APP_SETTINGS_H
 

@@ -1,4 +1,4 @@
-/* The table of signals, and hearing of them. */
+/* Defines the action for each signal and installs the handlers. */
 #include "signals.h"
 
 #include "chorad/base/check.h"
@@ -15,38 +15,39 @@
 #define REALTIME_FIRST 34
 #define REALTIME_LAST (NSIG - 1)
 
-#define CRASH "a crash: the core it leaves is what is wanted"
-#define MEANINGLESS "it means nothing to a member"
+#define CRASH "a crash must produce a core dump"
+#define MEANINGLESS "chorad does not use this signal"
 #define JOBS "the terminal's job control"
-#define TIMER "the timers and limits of a process aren't used here"
+#define TIMER "chorad does not use process timers or CPU limits"
 
 /* etcd, as a program in Go, serves on for most of these: what is ignored here
  * and ends an etcd is SIGHUP and SIGSTKFLT. */
 const struct signal_row signals_table[] = {
     /* With TLS its files are looked at. */
     {SIGHUP, SIGHUP, SIGNAL_LOGGED,
-     "settings aren't read again while the member runs, and there are no "
-     "certificates"},
+     "SIGHUP reloads only certificates, and TLS is not configured; restart the "
+     "member to change settings"},
     {SIGINT, SIGINT, SIGNAL_STOP, "Ctrl-C"},
     /* Ctrl-\: it is sent to see where the process stands. etcd prints its
      * stacks and exits with 2, at once as well. */
-    {SIGQUIT, SIGQUIT, SIGNAL_DEFAULT, "ends at once with a core, as asked"},
+    {SIGQUIT, SIGQUIT, SIGNAL_DEFAULT, "exits immediately with a core dump"},
     {SIGILL, SIGILL, SIGNAL_DEFAULT, CRASH},
-    {SIGTRAP, SIGTRAP, SIGNAL_DEFAULT, "a debugger's"},
+    {SIGTRAP, SIGTRAP, SIGNAL_DEFAULT, "used by debuggers"},
     {SIGABRT, SIGABRT, SIGNAL_DEFAULT, CRASH},
     {SIGBUS, SIGBUS, SIGNAL_DEFAULT, CRASH},
     {SIGFPE, SIGFPE, SIGNAL_DEFAULT, CRASH},
-    {SIGKILL, SIGKILL, SIGNAL_DEFAULT, "can't be changed"},
+    {SIGKILL, SIGKILL, SIGNAL_DEFAULT, "cannot be handled"},
     {SIGUSR1, SIGUSR1, SIGNAL_LOGGED, MEANINGLESS},
     {SIGSEGV, SIGSEGV, SIGNAL_DEFAULT, CRASH},
     {SIGUSR2, SIGUSR2, SIGNAL_LOGGED, MEANINGLESS},
-    {SIGPIPE, SIGPIPE, SIGNAL_IGNORED, "the write says so with EPIPE"},
+    {SIGPIPE, SIGPIPE, SIGNAL_IGNORED, "the write fails with EPIPE"},
     {SIGALRM, SIGALRM, SIGNAL_IGNORED, TIMER},
-    {SIGTERM, SIGTERM, SIGNAL_STOP, "what init systems and containers send"},
+    {SIGTERM, SIGTERM, SIGNAL_STOP,
+     "sent by init systems and container runtimes"},
     {SIGSTKFLT, SIGSTKFLT, SIGNAL_IGNORED, "no kernel sends it"},
     {SIGCHLD, SIGCHLD, SIGNAL_DEFAULT, "ignored by default"},
     {SIGCONT, SIGCONT, SIGNAL_DEFAULT, JOBS},
-    {SIGSTOP, SIGSTOP, SIGNAL_DEFAULT, "can't be changed"},
+    {SIGSTOP, SIGSTOP, SIGNAL_DEFAULT, "cannot be handled"},
     {SIGTSTP, SIGTSTP, SIGNAL_DEFAULT, JOBS},
     {SIGTTIN, SIGTTIN, SIGNAL_DEFAULT, JOBS},
     {SIGTTOU, SIGTTOU, SIGNAL_DEFAULT, JOBS},
@@ -54,15 +55,14 @@ const struct signal_row signals_table[] = {
     {SIGXCPU, SIGXCPU, SIGNAL_IGNORED, TIMER},
     /* So a limit of file size is an error of the disk like any other: the
      * member names the file and ends. */
-    {SIGXFSZ, SIGXFSZ, SIGNAL_IGNORED, "the write says so with EFBIG"},
+    {SIGXFSZ, SIGXFSZ, SIGNAL_IGNORED, "the write fails with EFBIG"},
     {SIGVTALRM, SIGVTALRM, SIGNAL_IGNORED, TIMER},
     {SIGPROF, SIGPROF, SIGNAL_IGNORED, TIMER},
     {SIGWINCH, SIGWINCH, SIGNAL_DEFAULT, "ignored by default"},
-    {SIGIO, SIGIO, SIGNAL_IGNORED, "readiness is asked for in other ways"},
-    {SIGPWR, SIGPWR, SIGNAL_IGNORED,
-     "the init system stops us when it is time"},
+    {SIGIO, SIGIO, SIGNAL_IGNORED, "chorad uses epoll instead"},
+    {SIGPWR, SIGPWR, SIGNAL_IGNORED, "the init system handles power failures"},
     {SIGSYS, SIGSYS, SIGNAL_DEFAULT, CRASH},
-    {LIBRARY_FIRST, LIBRARY_LAST, SIGNAL_DEFAULT, "the C library's own"},
+    {LIBRARY_FIRST, LIBRARY_LAST, SIGNAL_DEFAULT, "reserved by the C library"},
     {REALTIME_FIRST, REALTIME_LAST, SIGNAL_IGNORED, MEANINGLESS},
 };
 

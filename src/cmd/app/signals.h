@@ -1,9 +1,6 @@
-/* What each signal does to a running member: one table, and those that are
- * heard on its loop.
- *
- * By default most signals end a process without a word. A member is part of a
- * cluster: it ends in order, or because it must not go on, and not because of
- * a timer or a stray `kill -USR1`. The offline tools keep the defaults. */
+/* Defines how a running member handles each signal. By default most signals
+ * kill a process silently. A member ignores those that do not ask for shutdown
+ * or indicate a crash, such as SIGUSR1. The offline tools keep the defaults. */
 #ifndef CHORAD_APP_SIGNALS_H
 #define CHORAD_APP_SIGNALS_H
 

@@ -1,4 +1,4 @@
-/* SRV records (RFC 2782) by the system's resolver. */
+/* Looks up SRV records (RFC 2782) with the system resolver. */
 #include "srv.h"
 
 #include "chorad/base/mem.h"
@@ -73,7 +73,7 @@ static const char *lookup_reason(int code)
     case NO_DATA:
         return "no such host";
     case TRY_AGAIN:
-        return "no name server answers";
+        return "no response from any name server";
     default:
         return "server misbehaving";
     }
@@ -90,7 +90,8 @@ int srv_lookup(const char *name, struct srv_targets *targets,
     int err = 0;
 
     if (res_ninit(&state) < 0)
-        return err_set(msg, ERR_IO, "lookup %s: no resolver", name);
+        return err_set(msg, ERR_IO,
+                       "lookup %s: failed to initialize the resolver", name);
     response = mem_alloc(NS_MAXMSG);
     len = res_nsearch(&state, name, ns_c_in, ns_t_srv, response, NS_MAXMSG);
     if (len < 0)

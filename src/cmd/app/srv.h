@@ -1,4 +1,4 @@
-/* SRV records of the domain name system. */
+/* Looks up and parses DNS SRV records. */
 #ifndef CHORAD_APP_SRV_H
 #define CHORAD_APP_SRV_H
 

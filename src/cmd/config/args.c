@@ -1,6 +1,6 @@
-/* The command line as Go's flag package reads it: one dash or two, a value
- * behind "=" or in the next word, bools without one. getopt_long knows neither.
- */
+/* Parses the command line as Go's flag package does: one or two dashes, a value
+ * after "=" or in the next word, and booleans without a value. getopt_long
+ * cannot do this. */
 #include "internal.h"
 
 #include "chorad/base/quote.h"
@@ -104,7 +104,9 @@ enum config_action args_read(int argc, char *const argv[],
     /* etcd's two other programs, which its binary starts by these words. */
     if (argc > 1 && (strcmp(argv[1], "gateway") == 0 ||
                      strcmp(argv[1], "grpc-proxy") == 0)) {
-        err_set(msg, ERR_UNSUPPORTED, "\"%s\" is not supported", argv[1]);
+        err_set(msg, ERR_UNSUPPORTED,
+                "\"%s\" is not supported; use the etcd binary for this command",
+                argv[1]);
         return CONFIG_NOT_SUPPORTED;
     }
     while ((text = flag_text(&args)) != NULL) {

@@ -1,4 +1,5 @@
-/* The checks before a member's first start: etcd's VerifyBootstrap. */
+/* Validates the cluster settings before a member's first startup (source:
+ * etcd's VerifyBootstrap). */
 #include "internal.h"
 
 #include "chorad/base/mem.h"

@@ -1,5 +1,5 @@
-/* The checks that need nothing but the settings, in etcd's order and with its
- * texts. */
+/* Validates the settings without I/O, in etcd's order and with etcd's messages.
+ * */
 #include "internal.h"
 
 #include "chorad/base/duration.h"

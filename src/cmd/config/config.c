@@ -1,5 +1,5 @@
-/* Settings from their three sources, in etcd's order: where there is a file, it
- * alone counts; else flags and variables, which must not both be given. */
+/* Loads the settings from a configuration file if one is named, and otherwise
+ * from flags and environment variables. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* What follows from the settings given: etcd's dynamic defaults. */
+/* Derives the defaults that depend on other settings, as etcd does. */
 #include "internal.h"
 
 #include "chorad/base/mem.h"

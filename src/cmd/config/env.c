@@ -1,4 +1,5 @@
-/* Settings from variables: ETCD_DATA_DIR for --data-dir. */
+/* Reads settings from environment variables, such as ETCD_DATA_DIR for
+ * --data-dir. */
 #include "internal.h"
 
 #include "chorad/base/mem.h"

@@ -1,4 +1,5 @@
-/* The table of flags, made of flags.def, and what can be done with one row. */
+/* Builds the flag table from flags.def and legacy.def, and parses, compares and
+ * frees flag values. */
 #include "flags.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* The table of flags and what can be done with one row of it. */
+/* Declares the flag table and the operations on one flag. */
 #ifndef CHORAD_CONFIG_FLAGS_H
 #define CHORAD_CONFIG_FLAGS_H
 

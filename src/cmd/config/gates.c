@@ -1,4 +1,4 @@
-/* Feature gates: what etcd's users switch on and off by name. */
+/* Parses --feature-gates and exports the gates as metrics. */
 #include "gates.h"
 
 #include "chorad/base/mem.h"

@@ -1,4 +1,4 @@
-/* Feature gates: "name=true,name=false". */
+/* Parses feature gates of the form "name=true,name=false". */
 #ifndef CHORAD_CONFIG_GATES_H
 #define CHORAD_CONFIG_GATES_H
 

@@ -1,4 +1,4 @@
-/* What the program says about itself. */
+/* Prints the server's version, usage and flag help. */
 #include "gates.h"
 
 #include "chorad/config.h"

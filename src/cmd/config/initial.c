@@ -1,4 +1,4 @@
-/* The text of --initial-cluster. Pure. */
+/* Parses the value of --initial-cluster. */
 #include "internal.h"
 
 #include "chorad/base/mem.h"

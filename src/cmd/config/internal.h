@@ -1,5 +1,5 @@
-/* What the module shares: single values as Go's strconv and flag packages read
- * them, and lists of strings. Pure. */
+/* Declares the parsers for single values, which follow Go's strconv and flag
+ * packages, and the string list functions. */
 #ifndef CHORAD_CONFIG_INTERNAL_H
 #define CHORAD_CONFIG_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* The configured settings, as one line of the log. */
+/* Logs the explicitly configured settings as one line. */
 #include "flags.h"
 
 #include "chorad/base/log.h"
@@ -99,7 +99,6 @@ void config_log_settings(struct config *config)
             !flag_is_secret(&flag_table[i]))
             fields[n++] = field_of(&flag_table[i], config, &arena);
     }
-    log_write(LOG_INFO, __FILE__, __LINE__, "settings that were given", fields,
-              n);
+    log_write(LOG_INFO, __FILE__, __LINE__, "configured settings", fields, n);
     arena_close(&arena);
 }

@@ -1,4 +1,4 @@
-/* The system's resolver of host names. */
+/* Resolves host names with the system resolver. */
 #include "chorad/config.h"
 
 #include <netdb.h>

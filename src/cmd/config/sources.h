@@ -1,4 +1,4 @@
-/* The two places besides a file that settings come from. Pure. */
+/* Reads settings from the command line and the environment, without I/O. */
 #ifndef CHORAD_CONFIG_SOURCES_H
 #define CHORAD_CONFIG_SOURCES_H
 

@@ -1,5 +1,4 @@
-/* What this version can't do is refused rather than ignored; what it has no
- * use for is said. */
+/* Refuses unsupported settings and warns about settings that have no effect. */
 #include "flags.h"
 
 #include "chorad/config.h"

@@ -1,4 +1,4 @@
-/* Single values and lists of strings. */
+/* Parses numbers and booleans as Go does, and manages string lists. */
 #include "internal.h"
 
 #include "chorad/base/mem.h"

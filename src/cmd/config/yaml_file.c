@@ -202,8 +202,11 @@ static int read_document(const struct tree *tree, struct config *config,
                     "Line %zu and all later lines are ignored. Remove the "
                     "\"---\" or \"...\" above it.",
                     tree->extra_line);
-    if (tree->root == NULL || setting_kind(tree->root) == KIND_NULL)
+    if (tree->root == NULL || setting_kind(tree->root) == KIND_NULL) {
+        config_warn(config, "the configuration file is empty", NULL, NULL,
+                    "All settings have their default values.");
         return 0;
+    }
     if (tree->root->type != TREE_MAP)
         return err_set(msg, ERR_INVALID,
                        "config file line %zu: expected YAML lines of the form "

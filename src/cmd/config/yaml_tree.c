@@ -215,6 +215,21 @@ static size_t count_pattern(struct bytes text, const char *pattern, size_t len)
     return n;
 }
 
+/* libyaml's messages rarely name the character that caused the error. */
+static const char *syntax_advice(struct bytes text)
+{
+    if (count_pattern(text, "```", 3) > 0)
+        return "remove the Markdown fences (```)";
+    if (count_pattern(text, "\n\t", 2) > 0)
+        return "indent with spaces, not tabs";
+    if (count_pattern(text, ":\xc2\xa0", 3) +
+            count_pattern(text, "\n\xc2\xa0", 3) >
+        0)
+        return "replace the non-breaking spaces (U+00A0) with ordinary spaces";
+    return "check the indentation, quotes and brackets, and put a space after "
+           "each key's colon";
+}
+
 static int syntax_error(const yaml_parser_t *parser, struct bytes text,
                         struct errmsg *msg)
 {
@@ -227,14 +242,14 @@ static int syntax_error(const yaml_parser_t *parser, struct bytes text,
         return err_set(msg, ERR_INVALID, AT "%s; save the file as UTF-8 text",
                        count_pattern(text, "\n", 1) + 1, problem);
     }
-    if (parser->context == NULL)
-        return err_set(msg, ERR_INVALID, AT "%s", parser->problem_mark.line + 1,
-                       problem);
-    return err_set(msg, ERR_INVALID,
-                   AT "%s (%s at line %zu); check the quotes and brackets, and "
-                      "indent with spaces, not tabs",
-                   parser->problem_mark.line + 1, problem, parser->context,
-                   parser->context_mark.line + 1);
+    /* An unclosed quote or bracket is detected long after its line. */
+    if (parser->context != NULL &&
+        parser->context_mark.line != parser->problem_mark.line)
+        return err_set(msg, ERR_INVALID, AT "%s (%s at line %zu); %s",
+                       parser->problem_mark.line + 1, problem, parser->context,
+                       parser->context_mark.line + 1, syntax_advice(text));
+    return err_set(msg, ERR_INVALID, AT "%s; %s", parser->problem_mark.line + 1,
+                   problem, syntax_advice(text));
 }
 
 /* etcd ignores whatever follows the first document, even a syntax error. */

@@ -1,9 +1,6 @@
-/* The way into a new cluster:
- *
- *    read -> room? -> register -> read -> room? -> watch until all are there
- *
- * It is looked at twice, as others may register between the look and the
- * registration. */
+/* Joins a new cluster through the discovery service. The member checks for a
+ * free slot, registers, checks again because others may have registered
+ * meanwhile, and then watches until all members have registered. */
 #include "chorad/discovery.h"
 
 #include "chorad/base/log.h"
@@ -76,8 +73,8 @@ static int poll_members(struct join *join, struct errmsg *msg)
     if (err < 0)
         return err;
     if (registered && !join->checked)
-        log_warn("this member has registered before, and has no data: it was "
-                 "stopped while it waited for the others, or has lost its data",
+        log_warn("this member is already registered but has no data; either it "
+                 "was stopped during discovery or its data directory was lost",
                  LOG_STR("memberKey", service->self.key),
                  SERVICE_FIELDS(service));
     join->checked = true;
@@ -88,9 +85,9 @@ static void log_waiting(void *arg)
 {
     const struct join *join = arg;
     const struct discovery_service *service = &join->service;
-    char *status = mem_printf("waiting for members of the new cluster: %zu of "
-                              "%zu are there",
-                              service->registry.n, service->registry.size);
+    char *status = mem_printf(
+        "waiting for members of the new cluster: %zu of %zu registered",
+        service->registry.n, service->registry.size);
 
     log_info("waiting for peers from discovery service",
              LOG_U64("clusterSize", service->registry.size),

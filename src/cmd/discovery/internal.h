@@ -1,4 +1,4 @@
-/* What the files of discovery share. */
+/* Declares the types and functions that the discovery files share. */
 #ifndef CHORAD_DISCOVERY_INTERNAL_H
 #define CHORAD_DISCOVERY_INTERNAL_H
 

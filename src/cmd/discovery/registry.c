@@ -1,4 +1,5 @@
-/* Who has registered, and whether this member can. Pure. */
+/* Tracks the registered members and decides whether this member may register,
+ * without I/O. */
 #include "internal.h"
 
 #include "chorad/base/mem.h"
@@ -112,7 +113,7 @@ int registry_check(const struct registry *registry,
         if (same_key != have_same_name(item, self))
             return err_set(msg, ERR_EXISTS,
                            "discovery: the %s of this member %s registered by "
-                           "another one: %s",
+                           "another member: %s",
                            same_key ? "peer URLs" : "name",
                            same_key ? "are" : "is", item->info);
         *registered = *registered || same_key;

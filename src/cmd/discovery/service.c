@@ -1,4 +1,4 @@
-/* What is asked of the discovery service. */
+/* Sends the read, register and watch requests to the discovery service. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

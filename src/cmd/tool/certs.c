@@ -1,4 +1,4 @@
-/* chorad certs: what a cluster with TLS needs, in one folder.
+/* Implements "chorad certs", which generates a cluster's TLS certificates.
  *
  *   <out>/ca.pem, ca.key           the authority, with the key to sign others
  *         client.pem, client.key   for etcdctl and other clients
@@ -44,8 +44,11 @@ static int split_names(char *text, const char *flag, struct tls_list *out,
 
     while ((name = strsep(&rest, ",")) != NULL) {
         if (name[0] == '\0' || name[0] == '.' || strpbrk(name, "/ ") != NULL)
-            return err_set(msg, ERR_INVALID, "--%s: \"%s\" is no name", flag,
-                           name);
+            return err_set(
+                msg, ERR_INVALID,
+                "--%s: \"%s\" is not a valid name: it must not be empty, start "
+                "with a dot, or contain a slash or a space",
+                flag, name);
         if (out->n == HOSTS_MAX)
             return err_set(msg, ERR_INVALID, "--%s: more than %d names", flag,
                            HOSTS_MAX);
@@ -59,7 +62,9 @@ static int split_names(char *text, const char *flag, struct tls_list *out,
 static int refuse_present(const char *path, struct errmsg *msg)
 {
     return file_exists(path)
-               ? err_set(msg, ERR_EXISTS, "%s is there already", path)
+               ? err_set(msg, ERR_EXISTS,
+                         "%s already exists; remove it or choose another --out",
+                         path)
                : 0;
 }
 
@@ -230,8 +235,9 @@ static void print_use(const struct certs *certs)
     const char *host = certs->hosts.items[0];
     bool is_v6 = strchr(host, ':') != NULL;
 
-    (void)printf("# For each member, with its own name:\nNAME=%s\n",
-                 certs->members.items[0]);
+    (void)printf(
+        "# Run this on each member, with that member's name:\nNAME=%s\n",
+        certs->members.items[0]);
     (void)printf("export ETCD_CERT_FILE=%s/$NAME/server.pem\n"
                  "export ETCD_KEY_FILE=%s/$NAME/server.key\n"
                  "export ETCD_TRUSTED_CA_FILE=%s/ca.pem\n"
@@ -242,7 +248,7 @@ static void print_use(const struct certs *certs)
                  "export ETCD_PEER_TRUSTED_CA_FILE=%s/ca.pem\n"
                  "export ETCD_PEER_CLIENT_CERT_AUTH=true\n",
                  dir, dir, dir);
-    (void)printf("# Its URLs begin with https://. Then:\n"
+    (void)printf("# Use https:// in the member's URLs, then check it with:\n"
                  "etcdctl --endpoints https://%s%s%s:2379 --cacert %s/ca.pem "
                  "--cert %s/client.pem --key %s/client.key endpoint health\n",
                  is_v6 ? "[" : "", host, is_v6 ? "]" : "", dir, dir, dir);
@@ -270,8 +276,8 @@ int certs_run(const struct options *options)
     if (err == 0)
         err = split_names(host_text, "host", &certs.hosts, &msg);
     if (err == 0 && (options->days == 0 || options->days > DAYS_MAX))
-        err = err_set(&msg, ERR_INVALID, "--days has to be from 1 to %d",
-                      DAYS_MAX);
+        err =
+            err_set(&msg, ERR_INVALID, "--days must be from 1 to %d", DAYS_MAX);
     if (err == 0)
         err = issue_all(&certs);
     if (err == 0)

@@ -1,4 +1,5 @@
-/* chorad check: pages and checksums first, then what they say. */
+/* Implements "chorad check": verifies pages and checksums first, then the
+ * contents. */
 #include "check.h"
 
 #include "chorad/base/file.h"
@@ -112,15 +113,15 @@ static void print_check_text(const struct check *c)
     (void)printf("store: %" PRIu64 " records of %" PRIu64
                  " keys up to revision %" PRId64 ", entry %" PRIu64 "\n",
                  c->records, c->keys, c->revision, c->applied);
-    (void)printf("log: %zu segments, entries %" PRIu64 " to %" PRIu64
+    (void)printf("WAL: %zu segments, entries %" PRIu64 " to %" PRIu64
                  ", committed up to %" PRIu64 "\n",
                  c->segments, c->first_entry, c->last_entry, c->commit);
     if (c->n == 0)
         (void)puts("nothing is damaged");
     else
         (void)printf("%" PRIu64
-                     " damages: restore the member from a backup, or "
-                     "remove it from its cluster and add it again\n",
+                     " problem(s) found: restore the member from a backup, or "
+                     "remove it from the cluster and add it again\n",
                      c->n);
 }
 

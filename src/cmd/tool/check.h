@@ -1,4 +1,4 @@
-/* chorad check: what its parts share. */
+/* Declares the state and functions that the parts of "chorad check" share. */
 #ifndef CHORAD_TOOL_CHECK_H
 #define CHORAD_TOOL_CHECK_H
 

@@ -1,4 +1,4 @@
-/* What the store holds besides keys. */
+/* Checks the store's buckets other than the key bucket. */
 #include "check.h"
 
 #include "chorad/alarm.h"
@@ -32,7 +32,9 @@ static int visit_named(void *arg, struct bytes key, struct bytes value)
         if (f.number == 1 && f.wire == PB_LEN)
             name = f.bytes;
     if (err < 0 || bytes_cmp(name, key) != 0)
-        check_found(n->check, "bucket %s, %.*s: the record is another one's",
+        check_found(n->check,
+                    "bucket %s, %.*s: the record is malformed or has a "
+                    "different name than its key",
                     store_bucket_name(n->bucket), (int)key.len,
                     (const char *)key.data);
     return 0;

@@ -1,6 +1,5 @@
-/* The records of the bucket key against each other: every key's versions go up
- * by one from where its generation begins. Then the index that a member builds
- * of them, entry by entry, against the records. */
+/* Checks that each key's versions increase by one within a generation, and that
+ * the index built from the key bucket matches its records. */
 #include "check.h"
 
 #include "chorad/mvcc.h"
@@ -30,7 +29,7 @@ static void check_tombstone(struct scan *s, struct key_state *key,
                             const struct mvcc_rev *rev)
 {
     if (!key->live && key->main != 0)
-        found_at(s, rev, "a tombstone on a key that isn't there");
+        found_at(s, rev, "the tombstone deletes a key that does not exist");
     s->keys.live -= key->live;
     key->live = false;
 }
@@ -42,16 +41,19 @@ static void check_put(struct scan *s, struct key_state *key,
     bool first = key->main == 0;
 
     if (f->mod_rev != rev->main)
-        found_at(s, rev, "its record is of another revision");
+        found_at(s, rev, "the record has a different mod_revision");
     if (first && (f->create_rev > rev->main || f->version < 1))
-        found_at(s, rev, "its record has numbers that can't be");
+        found_at(s, rev,
+                 "the record has an invalid create_revision or version");
     /* Two records of a key with one between them missing: a revision was lost.
      */
     if (key->live &&
         (f->create_rev != key->created || f->version != key->version + 1))
-        found_at(s, rev, "it doesn't go on from the key's record before");
+        found_at(s, rev,
+                 "the version or create_revision does not follow the key's "
+                 "previous record");
     if (!first && !key->live && (f->create_rev != rev->main || f->version != 1))
-        found_at(s, rev, "a key that was deleted begins in the middle");
+        found_at(s, rev, "a recreated key does not start at version 1");
     s->keys.live += !key->live;
     key->live = true;
     key->created = f->create_rev;
@@ -73,8 +75,8 @@ static int check_key_record(void *arg, struct bytes key, struct bytes value)
         progress_meter_at(&c->meter, c->records, s->check->keys, c->records);
     if (mvcc_decode_rev(key, &rev, &tombstone) < 0) {
         check_found(c,
-                    "bucket key, behind revision %" PRId64
-                    ": a key that is no revision",
+                    "bucket key, after revision %" PRId64
+                    ": a record's key is not a valid revision",
                     c->revision);
         return 0;
     }
@@ -83,7 +85,7 @@ static int check_key_record(void *arg, struct bytes key, struct bytes value)
     if (value.len == 0)
         return 0;
     if (mvcc_decode(value, &fields) < 0) {
-        found_at(s, &rev, "the record is no KeyValue");
+        found_at(s, &rev, "the record is not a valid KeyValue");
         return 0;
     }
     state = keys_at(&s->keys, fields.key);
@@ -136,7 +138,8 @@ static void check_attached(struct scan *s)
         if (s->n_leases == 0 ||
             bsearch(&key->lease, s->leases, s->n_leases, sizeof(s->leases[0]),
                     compare_lease_ids) == NULL)
-            found_at(s, &rev, "its key hangs on a lease that isn't there");
+            found_at(s, &rev,
+                     "the key is attached to a lease that does not exist");
     }
 }
 
@@ -154,11 +157,13 @@ static int visit_entry(void *arg, const struct mvcc_kv *kv)
         return 0;
     if (mvcc_decode(kv->record, &fields) < 0 ||
         bytes_cmp(fields.key, kv->key) != 0)
-        found_at(s, &rev, "the index finds another key's record there");
+        found_at(s, &rev, "the index points to another key's record");
     else if (!key->live || key->main != kv->mod_rev ||
              key->created != kv->create_rev || key->version != kv->version ||
              fields.version != kv->version)
-        found_at(s, &rev, "the index has other numbers than the record");
+        found_at(
+            s, &rev,
+            "the index and the record have different revisions or versions");
     s->check->keys++;
     return 0;
 }
@@ -180,11 +185,12 @@ static void check_index(struct scan *s, struct mvcc *mvcc)
         mvcc_reader_close(reader);
     }
     if (err < 0)
-        check_found(s->check, "the index: %s", err_text(err));
+        check_found(s->check, "failed to build the index: %s", err_text(err));
     /* Counted in two ways that have nothing in common but the records. */
     else if (s->check->keys != s->keys.live)
         check_found(s->check,
-                    "the index has %" PRIu64 " keys, the records %" PRIu64,
+                    "the index has %" PRIu64
+                    " keys, but the records have %" PRIu64,
                     s->check->keys, s->keys.live);
     s->check->revision = mvcc_revision(mvcc);
 }

@@ -1,4 +1,4 @@
-/* The log from its first segment on, and whether the store fits to it. */
+/* Checks every WAL segment, and that the store is consistent with the WAL. */
 #include "check.h"
 
 #include "chorad/base/pb.h"
@@ -34,23 +34,23 @@ static void check_log_entries(struct check *c, const struct wal_contents *log)
          */
         if (entry->term < term)
             check_found(c,
-                        "%s: entry %" PRIu64 " is of term %" PRIu64
-                        ", the one before of %" PRIu64,
+                        "%s: entry %" PRIu64 " has term %" PRIu64
+                        ", but the previous entry has term %" PRIu64,
                         c->place.wal_dir, entry->index, entry->term, term);
         term = entry->term;
         if (!is_readable(entry))
-            check_found(c, "%s: entry %" PRIu64 " can't be read",
+            check_found(c, "%s: entry %" PRIu64 " cannot be decoded",
                         c->place.wal_dir, entry->index);
     }
     if (log->hard_state.term < term)
         check_found(c,
-                    "%s: entries of term %" PRIu64
-                    ", but the member has only heard of %" PRIu64,
+                    "%s: entries have term %" PRIu64
+                    ", but the member's current term is %" PRIu64,
                     c->place.wal_dir, term, log->hard_state.term);
     /* What was committed was on this disk. */
     if (log->hard_state.commit > c->last_entry)
         check_found(
-            c, "%s: committed up to %" PRIu64 ", but the log ends at %" PRIu64,
+            c, "%s: committed up to %" PRIu64 ", but the WAL ends at %" PRIu64,
             c->place.wal_dir, log->hard_state.commit, c->last_entry);
 }
 
@@ -69,8 +69,8 @@ static void check_whole_log(struct check *c)
     c->commit = log.hard_state.commit;
     check_log_entries(c, &log);
     if (log.repaired && !c->quiet)
-        (void)printf("%s: the last write is torn, which the next start cuts "
-                     "off\n",
+        (void)printf("%s: the last write is incomplete; the next startup will "
+                     "truncate it\n",
                      c->place.wal_dir);
     wal_contents_close(&log);
 }
@@ -93,7 +93,7 @@ static void check_store_fits(struct check *c)
     if (c->applied < first || c->applied > last) {
         check_found(c,
                     "the store ends at entry %" PRIu64
-                    ", the log has entries %" PRIu64 " to %" PRIu64,
+                    ", but the WAL has entries %" PRIu64 " to %" PRIu64,
                     c->applied, first + 1, last);
     } else {
         /* The entry that the log begins behind is known by its snapshot record
@@ -102,8 +102,8 @@ static void check_store_fits(struct check *c)
                                    : log.entries[c->applied - first - 1].term;
         if (term != c->applied_term)
             check_found(c,
-                        "entry %" PRIu64 " is of term %" PRIu64
-                        " in the log, of %" PRIu64 " in the store",
+                        "entry %" PRIu64 " has term %" PRIu64
+                        " in the WAL, but term %" PRIu64 " in the store",
                         c->applied, term, c->applied_term);
     }
     wal_contents_close(&log);
@@ -114,7 +114,7 @@ void check_wal(struct check *c)
     uint64_t before = c->n;
 
     check_whole_log(c);
-    /* Where the log or the store can't be read there is nothing to fit. */
+    /* Where the log or the store cannot be decoded there is nothing to fit. */
     if (c->n == before && c->place.store != NULL)
         check_store_fits(c);
 }

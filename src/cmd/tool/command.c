@@ -1,4 +1,5 @@
-/* The table of commands, and which one is meant. */
+/* Defines the offline commands and dispatches the command line to one of them.
+ * */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -7,46 +8,50 @@
 
 const struct command tool_commands[] = {
     {"snapshot status", "<file>", 1, 1, F_WRITE_OUT | F_PROGRESS,
-     "check a snapshot's file and say what is in it",
-     "Every page and the checksum at the end are checked. Prints the hash of\n"
-     "all records, the revision, the number of keys, the size and the storage\n"
-     "version, as etcdutl does.",
+     "verify a snapshot file and print its summary",
+     "Verifies every page and the trailing checksum. Prints the hash,\n"
+     "revision, number of keys, size and storage version, as etcdutl does.",
      status_run},
     {"snapshot restore", "<file>", 1, 1,
      F_DATA_DIR | F_WAL_DIR | F_MEMBER | F_RESTORE | F_PROGRESS,
-     "make a new member's directory out of a snapshot's file",
-     "To be run once for each member of the new cluster, with the same file\n"
-     "and the same --initial-cluster. The directory may be there if it is\n"
-     "empty. Where the command is cut off it can be run again.",
+     "create the data directory of a new member from a snapshot file",
+     "Run it once for each member of the new cluster, with the same file\n"
+     "and the same --initial-cluster. The data directory must be new or\n"
+     "empty. If the command is interrupted, run it again.",
      restore_run},
     {"hashkv", "<file or data directory>", 1, 1,
      F_WRITE_OUT | F_REV | F_PROGRESS,
-     "print the hash over keys and revisions, as HashKV gives it",
-     "Of a member's directory the store alone is looked at: what only its log\n"
-     "has yet isn't in it.",
+     "print the hash of all keys and revisions, as the HashKV RPC does",
+     "For a data directory, only the store is hashed. Writes that are\n"
+     "still only in the WAL are not included.",
      hashkv_run},
     {"check", "", 0, 0, F_DATA_DIR | F_WAL_DIR | F_WRITE_OUT | F_PROGRESS,
-     "verify every checksum and that log and store fit together",
-     "Says what is wrong where. Exit code 0: nothing is; 3: something is;\n"
-     "1: it couldn't be looked at.",
+     "verify all checksums and the consistency of the WAL and the store",
+     "Reports each problem and its location. Exit status: 0 no problems, 1\n"
+     "the check could not run, 3 problems found.",
      check_run},
     {"defrag", "", 0, 0, F_DATA_DIR | F_WAL_DIR | F_PROGRESS,
-     "give space that is free within the store back to the file system", NULL,
+     "return the store's free space to the file system",
+     "The member must be stopped. To defragment a running member, use\n"
+     "etcdctl defrag.",
      defrag_run},
     {"export", "", 0, 0, F_DATA_DIR | F_WAL_DIR | F_TO | F_PROGRESS,
-     "make a directory from which etcd 3.7 goes on as this member",
-     "Nothing is lost: keys with all revisions, leases, users, roles, alarms,\n"
-     "members, ids and term go along. This directory stays as it is; don't\n"
-     "start both.",
+     "write a data directory from which etcd 3.7 can run as this member",
+     "Exports the keys with all revisions, leases, users, roles, alarms,\n"
+     "members, IDs and the Raft term. The source directory is not changed.\n"
+     "Never run both copies of the member.",
      export_run},
-    {"certs", "", 0, 0, F_CERTS, "make the certificates of a cluster with TLS",
-     "An authority, two certificates for each member and one for clients.\n"
-     "Prints the settings that use them. Files that are there stay: a later\n"
-     "run with other members adds theirs, signed by the same authority. Keep\n"
-     "ca.key in a safe place: it makes members and clients.",
+    {"certs", "", 0, 0, F_CERTS, "generate TLS certificates for a cluster",
+     "Generates a CA, a server and a peer certificate for each member, and\n"
+     "one client certificate, then prints the settings that use them.\n"
+     "Existing files are kept: run it again with new member names to add\n"
+     "certificates signed by the same CA. Keep ca.key secret, because it\n"
+     "can sign new member and client certificates.",
      certs_run},
-    {"completion", "bash", 1, 1, 0, "print a script for the shell's completion",
-     "  source <(chorad completion bash)", completion_run},
+    {"completion", "bash", 1, 1, 0, "print a shell completion script",
+     "To enable completion in the current shell, run:\n"
+     "  source <(chorad completion bash)",
+     completion_run},
 };
 const size_t tool_command_count =
     sizeof(tool_commands) / sizeof(tool_commands[0]);

@@ -1,4 +1,4 @@
-/* A member's directory, and one that a member is to have. */
+/* Opens and locks an existing data directory, and prepares a new one. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -32,17 +32,18 @@ int place_name(struct place *place, const struct options *options,
     is_etcd = file_exists(db);
     free(db);
     return err_set(msg, ERR_NOTFOUND,
-                   is_etcd ? "%s is etcd's: chorad takes it over when it is "
-                             "started on it"
-                           : "there is no member's data in %s",
+                   is_etcd ? "%s is an etcd data directory; start chorad on it "
+                             "once to import it"
+                           : "no member data in %s; check the path",
                    options->data_dir);
 }
 
 static int member_runs(const struct place *place, struct errmsg *msg)
 {
-    return err_set(msg, ERR_BUSY,
-                   "a member runs on %s, or another tool: stop it first",
-                   place->data_dir);
+    return err_set(
+        msg, ERR_BUSY,
+        "%s is in use by a running member or another command; stop it first",
+        place->data_dir);
 }
 
 int place_open(struct place *place, const struct options *options,
@@ -98,8 +99,9 @@ static int check_empty(const char *dir, struct errmsg *msg)
     while (err == 0 && (entry = readdir(d)) != NULL)
         if (is_foreign_file(entry->d_name))
             err = err_set(msg, ERR_EXISTS,
-                          "data-dir \"%s\" not empty: there is %s", dir,
-                          entry->d_name);
+                          "data-dir \"%s\" not empty: it contains %s; use an "
+                          "empty or new directory",
+                          dir, entry->d_name);
     (void)closedir(d);
     return err;
 }

@@ -1,4 +1,4 @@
-/* chorad defrag */
+/* Implements "chorad defrag", which compacts the store of a stopped member. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

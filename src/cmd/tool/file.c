@@ -1,4 +1,4 @@
-/* A snapshot's file: an image, and mostly a SHA-256 behind it. */
+/* Opens a snapshot file and verifies its optional trailing SHA-256 checksum. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -59,7 +59,8 @@ static int sum_up(const struct bbolt_file *image, uint64_t len, EVP_MD_CTX *ctx,
 
         err = bbolt_file_read(image, at, chunk, n, msg);
         if (err == 0 && EVP_DigestUpdate(ctx, chunk, n) != 1)
-            err = err_set(msg, ERR_NOMEM, "computing a SHA-256 failed");
+            err = err_set(msg, ERR_NOMEM,
+                          "failed to compute the SHA-256 checksum");
         at += n;
     }
     free(chunk);
@@ -78,16 +79,16 @@ int bbolt_file_check_sum(const struct bbolt_file *image, struct errmsg *msg)
 
     if (err == 0 &&
         (ctx == NULL || EVP_DigestInit_ex(ctx, EVP_sha256(), NULL) != 1))
-        err = err_set(msg, ERR_NOMEM, "computing a SHA-256 failed");
+        err = err_set(msg, ERR_NOMEM, "failed to compute the SHA-256 checksum");
     if (err == 0)
         err = sum_up(image, len, ctx, msg);
     if (err == 0 && EVP_DigestFinal_ex(ctx, is, NULL) != 1)
-        err = err_set(msg, ERR_NOMEM, "computing a SHA-256 failed");
+        err = err_set(msg, ERR_NOMEM, "failed to compute the SHA-256 checksum");
     EVP_MD_CTX_free(ctx);
     if (err == 0 && memcmp(there, is, SUM_BYTES) != 0)
         err = err_set(msg, ERR_CORRUPT,
-                      "%s: the SHA-256 at its end is of other data: the file "
-                      "is damaged",
+                      "%s: SHA-256 checksum mismatch: the file is damaged; use "
+                      "another copy of the snapshot",
                       image->file.name);
     return err;
 }

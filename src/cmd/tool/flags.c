@@ -1,4 +1,4 @@
-/* Flags into struct options, by the C library's getopt_long. */
+/* Parses an offline command's flags into struct options with getopt_long. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -13,52 +13,54 @@
 
 const struct flag_info tool_flags[] = {
     {F_DATA_DIR, "data-dir", 0, FLAG_IS_TEXT, AT(data_dir), "DIR", NULL,
-     "the member's directory"},
+     "The member's data directory."},
     {F_WAL_DIR, "wal-dir", 0, FLAG_IS_TEXT, AT(wal_dir), "DIR", NULL,
-     "the log's directory (default: within --data-dir)"},
+     "The WAL directory. By default, the WAL is in the data directory."},
     {F_TO, "to", 0, FLAG_IS_TEXT, AT(to), "DIR", NULL,
-     "the new directory, which may be there if it is empty"},
+     "The destination directory. It must be new or empty."},
     {F_MEMBER, "name", 0, FLAG_IS_TEXT, AT(name), "NAME", "default",
-     "this member's name"},
+     "Name of this member."},
     {F_MEMBER, "initial-cluster", 0, FLAG_IS_TEXT, AT(initial_cluster),
      "NAME=URL,...", "default=http://localhost:2380",
-     "all members of the new cluster with their peer URLs"},
+     "All members of the new cluster, with their peer URLs."},
     {F_MEMBER, "initial-cluster-token", 0, FLAG_IS_TEXT,
      AT(initial_cluster_token), "TOKEN", "etcd-cluster",
-     "tells the cluster from others, the same for all its members"},
+     "Token from which the new cluster's IDs are derived. Use the same one\n"
+     "for all members."},
     {F_MEMBER, "initial-advertise-peer-urls", 0, FLAG_IS_TEXT,
      AT(initial_advertise_peer_urls), "URL,...", "http://localhost:2380",
-     "this member's peer URLs"},
+     "Peer URLs of this member."},
     {F_RESTORE, "skip-hash-check", 0, FLAG_IS_BOOL, AT(skip_hash_check), NULL,
      NULL,
-     "take a file without a checksum at its end, such as a copy of etcd's\n"
-     "database, or one that doesn't match"},
+     "Accept a file whose trailing checksum is missing or wrong, such as a\n"
+     "copy of etcd's database file."},
     {F_RESTORE, "bump-revision", 0, FLAG_IS_NUMBER, AT(bump_revision), "N",
      NULL,
-     "go on so many revisions later, so that clients never see the revision\n"
-     "go back; with --mark-compacted"},
+     "Increase the revision by N, so that clients never see it decrease.\n"
+     "Requires --mark-compacted."},
     {F_RESTORE, "mark-compacted", 0, FLAG_IS_BOOL, AT(mark_compacted), NULL,
      NULL,
-     "mark all revisions up to there as compacted, which ends old watchers;\n"
-     "with --bump-revision"},
+     "Mark all earlier revisions as compacted, which cancels old watches.\n"
+     "Requires --bump-revision."},
     {F_RESTORE, "initial-memory-map-size", 0, FLAG_IS_TEXT, AT(map_size), "N",
-     NULL, "has no effect: for command lines made for etcdutl"},
+     NULL, "[no effect] Accepted for compatibility with etcdutl."},
     {F_REV, "rev", 0, FLAG_IS_NUMBER, AT(rev), "N", NULL,
-     "the newest revision to be hashed (default: the latest)"},
+     "Highest revision to hash. The default is the latest."},
     {F_WRITE_OUT, "write-out", 'w', FLAG_IS_TEXT, AT(write_out),
-     "simple|fields|json|table", "simple", "the format of the output"},
+     "simple|fields|json|table", "simple", "Output format."},
     {F_PROGRESS, "progress", 0, FLAG_IS_BOOL, AT(progress), NULL, NULL,
-     "say now and then how far it is (on a terminal a bar is shown anyway)"},
+     "Print progress periodically. A terminal always shows a progress bar."},
     {F_CERTS, "out", 0, FLAG_IS_TEXT, AT(out), "DIR", "certs",
-     "the folder for them, made if it isn't there"},
+     "Output directory. It is created if necessary."},
     {F_CERTS, "members", 0, FLAG_IS_TEXT, AT(members), "NAME,...", "default",
-     "the members, by the names that others reach them at"},
+     "Host names at which the members reach each other."},
     {F_CERTS, "host", 0, FLAG_IS_TEXT, AT(host), "HOST,...", "localhost",
-     "more names and addresses at which clients reach each of them"},
+     "Additional host names and addresses at which clients reach the\n"
+     "members."},
     {F_CERTS, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
-     "how long they are valid; the authority is ten times as long"},
+     "Validity in days. The CA is valid ten times as long."},
     {F_HELP, "help", 'h', FLAG_IS_BOOL, AT(help), NULL, NULL,
-     "print this help"},
+     "Print this help."},
 };
 const size_t tool_flag_count = sizeof(tool_flags) / sizeof(tool_flags[0]);
 
@@ -156,8 +158,11 @@ bool flags_read(const struct command *command, int argc, char *argv[],
         if (info == NULL)
             return false;
         if (!take_flag_value(info, options, optarg)) {
-            (void)fprintf(stderr, "Error: --%s can't be \"%s\"\n", info->name,
-                          optarg);
+            (void)fprintf(
+                stderr, "Error: invalid value \"%s\" for --%s: expected %s\n",
+                optarg, info->name,
+                info->type == FLAG_IS_BOOL ? "true or false"
+                                           : "a non-negative integer");
             return false;
         }
     }

@@ -1,5 +1,5 @@
-/* chorad hashkv: of a member's directory, or of a snapshot's file, which
- * becomes a store in a temporary place for that. */
+/* Implements "chorad hashkv" for a data directory or a snapshot file. A
+ * snapshot is first loaded into a temporary store. */
 #include "internal.h"
 
 #include "chorad/base/file.h"

@@ -1,4 +1,4 @@
-/* Help and completion, out of the tables. */
+/* Generates help and shell completion from the command and flag tables. */
 #include "internal.h"
 
 #include "chorad/base/mem.h"
@@ -78,8 +78,9 @@ static void print_words(void)
 int completion_run(const struct options *options)
 {
     if (strcmp(options->args[0], "bash") != 0) {
-        (void)fprintf(stderr, "Error: no completion for \"%s\"\n",
-                      options->args[0]);
+        (void)fprintf(
+            stderr, "Error: no completion for \"%s\"; only bash is supported\n",
+            options->args[0]);
         return EXIT_BAD_USAGE;
     }
     (void)puts("_chorad() {\n"

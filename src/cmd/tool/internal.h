@@ -1,4 +1,4 @@
-/* Private to src/cmd/tool.
+/* Declares the types and functions that the offline commands share.
  *
  * command.c   the table of commands, and which one is meant
  * flags.c     flags into struct options

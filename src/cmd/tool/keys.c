@@ -1,5 +1,5 @@
-/* A set of keys, open addressing. A seed of its own for each run: what two
- * keys have in common in one, they don't in another. */
+/* Implements a set of keys with open addressing. Each run uses a new hash seed,
+ * so collisions do not repeat. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

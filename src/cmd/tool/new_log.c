@@ -1,4 +1,4 @@
-/* A fresh log for a new directory. */
+/* Creates the WAL of a new data directory. */
 #include "internal.h"
 
 /* Entries that are handed over at once. */

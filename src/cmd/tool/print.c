@@ -1,4 +1,4 @@
-/* Results as text, table, JSON: as etcdutl prints them. */
+/* Prints results as text, a table or JSON, in etcdutl's formats. */
 #include "internal.h"
 
 #include <ctype.h>

@@ -1,5 +1,5 @@
-/* chorad snapshot restore: a snapshot's file becomes the directory of a member
- * of a new cluster.
+/* Implements "chorad snapshot restore", which turns a snapshot file into the
+ * data directory of a member of a new cluster.
  *
  *   <data-dir>/member.tmp/kv    the store, with the new members
  *              member.tmp/wal   their additions to the cluster, committed
@@ -142,7 +142,8 @@ static int put_new_members(const struct restore *r, struct store *store)
     if (err == 0)
         err = store_load(store, STORE_MEMBERS_REMOVED, delete_record, &removed);
     if (err < 0)
-        return err_set(r->msg, err, "the members: %s", err_text(err));
+        return err_set(r->msg, err, "failed to write the membership: %s",
+                       err_text(err));
     for (size_t i = 0; i < r->n; i++) {
         char *json = cluster_member_json(&r->members[i]);
 
@@ -181,7 +182,7 @@ static int bump_revision(const struct restore *r, struct store *store)
     if (by > (uint64_t)(INT64_MAX - newest))
         return err_set(r->msg, ERR_INVALID,
                        "--bump-revision: revision %" PRId64
-                       " can't go up by that much",
+                       " would overflow; use a smaller value",
                        newest);
     /* Clients that have seen revisions after the snapshot must not meet them
      * again with other contents. */
@@ -220,7 +221,8 @@ static int edit_store(const struct restore *r, struct store *store)
     /* As if the entries that add the members had been applied. */
     store_mark(store, r->n, TERM);
     err = store_flush_wait(store);
-    return err < 0 ? err_set(r->msg, err, "write the store: %s", err_text(err))
+    return err < 0 ? err_set(r->msg, err, "failed to write the store: %s",
+                             err_text(err))
                    : 0;
 }
 
@@ -403,7 +405,8 @@ int restore_run(const struct options *options)
     int err;
 
     if ((options->bump_revision > 0) != options->mark_compacted) {
-        (void)fputs("Error: --bump-revision and --mark-compacted go together\n",
+        (void)fputs("Error: --bump-revision and --mark-compacted must be used "
+                    "together\n",
                     stderr);
         return EXIT_BAD_USAGE;
     }

@@ -1,4 +1,5 @@
-/* chorad snapshot status */
+/* Implements "chorad snapshot status", which verifies and summarizes a snapshot
+ * file. */
 #include "internal.h"
 
 #include "chorad/base/crc32c.h"
@@ -46,7 +47,7 @@ static int count_key(struct status *s, struct bytes key, struct bytes value)
         mvcc_decode(value, &fields) < 0)
         return err_set(s->msg, ERR_CORRUPT,
                        "bucket key: a record after revision %" PRId64
-                       " isn't one",
+                       " has a key that is not a valid revision",
                        s->revision);
     s->revision = rev.main;
     state = keys_at(&s->keys, fields.key);

@@ -169,10 +169,11 @@ static void test_other_actions(void **state)
          "\"false\" is not a valid flag"},
         {{"gateway", "start"},
          CONFIG_NOT_SUPPORTED,
-         "\"gateway\" is not supported"},
+         "\"gateway\" is not supported; use the etcd binary for this command"},
         {{"grpc-proxy"},
          CONFIG_NOT_SUPPORTED,
-         "\"grpc-proxy\" is not supported"},
+         "\"grpc-proxy\" is not supported; use the etcd binary for this "
+         "command"},
         {{"--force", "gateway"},
          CONFIG_BAD_SETTING,
          "\"gateway\" is not a valid flag"},

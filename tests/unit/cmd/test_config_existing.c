@@ -251,6 +251,7 @@ static void test_file_warnings(void **state)
         {"grpc-keepalive-timeout: 20", "a number means nanoseconds"},
         {"data-dir: \u201cdata\u201d", "data-dir|The value is used exactly"},
         {"data-dir: !ENV DIR", "YAML tag is ignored|data-dir"},
+        {"# nothing", "the configuration file is empty"},
         {"metrics: full", "unknown metrics level"},
     };
 
@@ -306,6 +307,10 @@ static void test_yaml_errors(void **state)
          "line 2: invalid leading UTF-8 octet; save"},
         {"corrupt-check-time: soon", "expected a duration such as"},
         {"name: \"a\\0b\"", "NUL character"},
+        {"a:\n\tb: 1", "not tabs"},
+        {"name:\u00a0a\nb: 1", "non-breaking spaces"},
+        {"name:a\nb: 1", "put a space after"},
+        {"```yaml\nname: a", "Markdown fences"},
         {"<<: 1", "\"<<\" needs a section"},
         {"a: &a {<<: *a}", "no earlier anchor"},
         {"max-wals: 1e30", "value out of range"},

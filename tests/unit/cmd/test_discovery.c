@@ -122,10 +122,10 @@ static void test_check(void **state)
     assert_checked(
         same_name, false,
         "discovery: the name of this member is registered by another "
-        "one: m1=http://b:1");
+        "member: m1=http://b:1");
     assert_checked(same_urls, false,
                    "discovery: the peer URLs of this member are registered by "
-                   "another one: m10=http://a:1");
+                   "another member: m10=http://a:1");
 }
 
 static void test_cluster_errors(void **state)

@@ -39,9 +39,10 @@ static void wrong_usage_is_refused(void **state)
                  "check takes no arguments besides flags");
     assert_fails(f, "check --nonsense", EXIT_BAD_USAGE,
                  "see chorad check --help");
-    assert_fails(f, "hashkv --rev x y", EXIT_BAD_USAGE, "--rev can't be \"x\"");
+    assert_fails(f, "hashkv --rev x y", EXIT_BAD_USAGE,
+                 "invalid value \"x\" for --rev");
     assert_fails(f, "check --progress=maybe", EXIT_BAD_USAGE,
-                 "--progress can't be \"maybe\"");
+                 "invalid value \"maybe\" for --progress");
     assert_fails(f, "check -w xml --data-dir %", EXIT_BAD_USAGE,
                  "unsupported output format \"xml\"");
     assert_fails(f, "hashkv -w xml %", EXIT_BAD_USAGE, "\"xml\"");

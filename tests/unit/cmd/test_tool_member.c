@@ -40,7 +40,7 @@ static void a_sound_member_is_sound(void **state)
     tool_member(f, "m");
     assert_string_equal(tool_must(f, "check --data-dir %/m"),
                         "store: 5 records of 2 keys up to revision 6, entry 7\n"
-                        "log: 1 segments, entries 1 to 7, committed up to 7\n"
+                        "WAL: 1 segments, entries 1 to 7, committed up to 7\n"
                         "nothing is damaged\n");
     assert_string_equal(
         tool_must(f, "--write-out=json check --progress --data-dir=%/m"),
@@ -82,14 +82,15 @@ static void records_that_contradict_each_other_are_found(void **state)
     store_delete(store, STORE_LEASE, bytes_of("\0\0\0\0\0\0\0\7", 8));
     store_put(store, STORE_AUTH_USERS, str("root"), str("\x0a\x03you"));
     close_kv(store, TOOL_ENTRIES, 1);
-    assert_found(f, "{9 0}: it doesn't go on from the key's record before");
+    assert_found(f, "{9 0}: the version or create_revision does not follow");
     assert_non_null(
-        strstr(f->out, "{10 0}: its record is of another revision"));
-    assert_non_null(strstr(f->out, "{11 0}: the record is no KeyValue"));
-    assert_non_null(strstr(f->out, "hangs on a lease that isn't there"));
+        strstr(f->out, "{10 0}: the record has a different mod_revision"));
     assert_non_null(
-        strstr(f->out, "bucket authUsers, root: the record is another one's"));
-    assert_non_null(strstr(f->out, "damages: restore the member"));
+        strstr(f->out, "{11 0}: the record is not a valid KeyValue"));
+    assert_non_null(strstr(f->out, "attached to a lease that does not exist"));
+    assert_non_null(
+        strstr(f->out, "bucket authUsers, root: the record is malformed"));
+    assert_non_null(strstr(f->out, "problem(s) found: restore the member"));
 }
 
 static void a_tombstone_without_a_key_is_found(void **state)
@@ -107,7 +108,7 @@ static void a_tombstone_without_a_key_is_found(void **state)
               str("\x0a\x01"
                   "b"));
     close_kv(store, TOOL_ENTRIES, 1);
-    assert_found(f, "{9 0}: a tombstone on a key that isn't there");
+    assert_found(f, "{9 0}: the tombstone deletes a key");
 }
 
 static void a_store_that_is_ahead_of_its_log_is_found(void **state)
@@ -116,7 +117,8 @@ static void a_store_that_is_ahead_of_its_log_is_found(void **state)
 
     tool_member(f, "m");
     close_kv(open_kv(f), TOOL_ENTRIES + 2, 1);
-    assert_found(f, "the store ends at entry 9, the log has entries 1 to 7");
+    assert_found(f,
+                 "the store ends at entry 9, but the WAL has entries 1 to 7");
     assert_int_equal(tool_run(f, "export --data-dir %/m --to %/etcd"),
                      EXIT_FAILED);
     assert_non_null(strstr(f->err, "ends at entry 9, but the log in"));
@@ -128,7 +130,7 @@ static void terms_have_to_agree(void **state)
 
     tool_member(f, "m");
     close_kv(open_kv(f), TOOL_ENTRIES, 3);
-    assert_found(f, "entry 7 is of term 1 in the log, of 3 in the store");
+    assert_found(f, "entry 7 has term 1 in the WAL, but term 3 in the store");
 }
 
 static void a_log_that_is_gone_is_found(void **state)
@@ -141,7 +143,7 @@ static void a_log_that_is_gone_is_found(void **state)
     assert_int_equal(file_remove_tree(wal, NULL), 0);
     free(wal);
     assert_found(f, "damaged: ");
-    assert_non_null(strstr(f->out, "log: 0 segments"));
+    assert_non_null(strstr(f->out, "WAL: 0 segments"));
 }
 
 static void a_damaged_page_is_found(void **state)
@@ -174,16 +176,16 @@ static void a_directory_has_to_be_a_members(void **state)
     assert_int_equal(tool_run(f, "check"), EXIT_FAILED);
     assert_string_equal(f->err, "Error: --data-dir is required\n");
     assert_int_equal(tool_run(f, "defrag --data-dir %/none"), EXIT_FAILED);
-    assert_non_null(strstr(f->err, "there is no member's data in "));
+    assert_non_null(strstr(f->err, "no member data in "));
     assert_int_equal(file_make_dirs(etcd, NULL), 0);
     assert_int_equal(tool_run(f, "check --data-dir %/e"), EXIT_FAILED);
-    assert_non_null(strstr(f->err, "/e is etcd's: chorad takes it over"));
+    assert_non_null(strstr(f->err, "/e is an etcd data directory"));
     free(etcd);
 
     tool_member(f, "m");
     store = open_kv(f);
     assert_int_equal(tool_run(f, "check --data-dir %/m"), EXIT_FAILED);
-    assert_non_null(strstr(f->err, "a member runs on "));
+    assert_non_null(strstr(f->err, "is in use by a running member"));
     assert_int_equal(tool_run(f, "export --data-dir %/m --to %/x"),
                      EXIT_FAILED);
     assert_non_null(strstr(f->err, "stop it first"));
@@ -257,7 +259,7 @@ static void export_has_all_of_it(void **state)
 
     assert_int_equal(tool_run(f, "export --data-dir %/m --to %/etcd"),
                      EXIT_FAILED);
-    assert_non_null(strstr(f->err, "not empty: there is member"));
+    assert_non_null(strstr(f->err, "not empty: it contains member"));
     assert_int_equal(tool_run(f, "export --data-dir %/m"), EXIT_FAILED);
     assert_string_equal(f->err, "Error: --to is required\n");
 }

@@ -59,11 +59,11 @@ static void what_is_damaged_is_refused(void **state)
     tool_image(f, "m", "image", true);
     flip_byte(f, "image", SIZE_MAX);
     assert_int_equal(tool_run(f, "snapshot status %/image"), EXIT_FAILED);
-    assert_non_null(strstr(f->err, "the SHA-256 at its end is of other data"));
+    assert_non_null(strstr(f->err, "SHA-256 checksum mismatch"));
     assert_int_equal(
         tool_run(f, "snapshot restore " MEMBER_FLAGS "--data-dir %/r %/image"),
         EXIT_FAILED);
-    assert_non_null(strstr(f->err, "the SHA-256 at its end is of other data"));
+    assert_non_null(strstr(f->err, "SHA-256 checksum mismatch"));
     assert_int_equal(tool_run(f, "snapshot status %"), EXIT_FAILED);
     assert_non_null(strstr(f->err, "not a regular file"));
     assert_int_equal(tool_run(f, "snapshot status %/none"), EXIT_FAILED);
@@ -109,12 +109,12 @@ static void restore_makes_a_new_member(void **state)
     assert_string_equal(tool_must(f, "hashkv %/r"), want);
     assert_string_equal(tool_must(f, "check --data-dir %/r"),
                         "store: 5 records of 2 keys up to revision 6, entry 2\n"
-                        "log: 1 segments, entries 1 to 2, committed up to 2\n"
+                        "WAL: 1 segments, entries 1 to 2, committed up to 2\n"
                         "nothing is damaged\n");
     assert_int_equal(
         tool_run(f, "snapshot restore " MEMBER_FLAGS "--data-dir %/r %/image"),
         EXIT_FAILED);
-    assert_non_null(strstr(f->err, "not empty: there is member"));
+    assert_non_null(strstr(f->err, "not empty: it contains member"));
 }
 
 static void a_log_elsewhere_is_made_there(void **state)
@@ -159,7 +159,7 @@ static void revisions_can_be_bumped(void **state)
                     "--bump-revision 9223372036854775807 " MEMBER_FLAGS
                     "--data-dir %/s %/image"),
         EXIT_FAILED);
-    assert_non_null(strstr(f->err, "revision 6 can't go up by that much"));
+    assert_non_null(strstr(f->err, "revision 6 would overflow"));
 }
 
 static void settings_are_checked_as_a_members(void **state)
