@@ -1,4 +1,4 @@
-/* chorad: read the settings, set up the log, run the member; or a tool. */
+/* Runs an offline command, or loads the settings and runs a member. */
 #include "chorad/app.h"
 #include "chorad/base/log.h"
 #include "chorad/base/mem.h"
@@ -55,7 +55,8 @@ static int act_on_settings(enum config_action action, struct config *config,
         return start_member(config);
     case CONFIG_PRINT_HELP:
         config_print_usage(stderr);
-        (void)fputs("\nOffline, on a stopped member's directory or a file:\n\n",
+        (void)fputs("\nOffline commands, for a stopped member's data directory "
+                    "or a file:\n\n",
                     stderr);
         tool_print_commands(stderr);
         config_print_help(stdout);
