@@ -36,8 +36,8 @@ const char *store_bucket_name(enum store_bucket bucket);
 struct store;
 
 struct store_config {
-    const char *dir;            /* member/kv; made 0700 if it isn't there */
-    uint64_t map_bytes;         /* address space; 0: 64 GiB */
+    const char *dir;    /* member/kv; made 0700 if it isn't there */
+    uint64_t map_bytes; /* preferred initial map size; it grows as needed */
     uint64_t flush_interval_ns; /* 0: 100 ms */
     uint32_t flush_ops;         /* flush at once from so many; 0: 10000 */
     bool no_sync;               /* --unsafe-no-fsync */
@@ -173,6 +173,17 @@ void store_reader_close(struct store_reader *reader);
  * it short: pages freed meanwhile can't be used again. */
 int store_read_begin(struct store_reader *reader);
 void store_read_end(struct store_reader *reader);
+
+/* A read transaction whose duration depends on a client or a peer. */
+struct store_long_read {
+    uint64_t file_at_begin; /* store_size().file when it began */
+    uint64_t growth_bytes;  /* how far the file may exceed store_size().total */
+};
+/* Its owner calls this often, also while waiting, and ends the transaction on
+ * ERR_TIMEOUT: the file has grown too much, or the map must be resized. */
+int store_check_long_read(const struct store *store,
+                          const struct store_long_read *read,
+                          struct errmsg *msg);
 
 /* Inside begin/end; the bytes are valid until the end. ERR_NOTFOUND;
  * ERR_CORRUPT when the record's CRC doesn't match (the corrupt callback of

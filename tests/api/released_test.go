@@ -74,9 +74,7 @@ func TestReleasedData(t *testing.T) {
 		}
 		t.Run(release.commit+" snapshot", func(t *testing.T) {
 			s := harness.New(t, harness.Options{})
-			mustTool(t, "snapshot", "restore", filepath.Join(dir, "snapshot.db"),
-				"--data-dir", s.DataDir, "--name", s.Name, "--initial-cluster", s.Cluster,
-				"--initial-advertise-peer-urls", s.PeerURL)
+			mustTool(t, restoreArgs(s, filepath.Join(dir, "snapshot.db"))...)
 			s.Restart(t)
 			checkReleasedMember(t, s, expected)
 		})

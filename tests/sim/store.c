@@ -538,6 +538,16 @@ int store_defrag(struct store *store, struct errmsg *msg)
     return store_flush_wait(store);
 }
 
+int store_check_long_read(const struct store *store,
+                          const struct store_long_read *read,
+                          struct errmsg *msg)
+{
+    (void)store;
+    (void)read;
+    (void)msg;
+    return 0;
+}
+
 bool store_ends_jobs(const struct store *store)
 {
     (void)store;

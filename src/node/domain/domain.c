@@ -7,8 +7,10 @@
 #include <stdlib.h>
 
 #define DEFAULT_QUOTA ((uint64_t)2 << 30)
-/* Address space, not memory: what the store may grow to without a quota. */
-#define NO_QUOTA_BYTES ((uint64_t)1 << 40)
+/* The store's initial memory map, which is address space and not memory. Free pages
+ * make the file larger than the size that the quota limits. */
+#define MAP_QUOTAS 4
+#define MAP_MAX_BYTES ((uint64_t)1 << 40)
 /* What the log may grow by while the store isn't flushed: by what waits for that
  * (PENDING_BYTES_MAX) and its next segment. */
 #define LOG_GROWTH ((uint64_t)320 << 20)
@@ -87,9 +89,9 @@ static struct store_config store_settings(const struct domain *domain,
 
     return (struct store_config){
         .dir = dir,
-        .map_bytes = quota == 0                     ? NO_QUOTA_BYTES
-                     : quota > ((uint64_t)16 << 30) ? quota * 4
-                                                    : 0,
+        .map_bytes = quota == 0 || quota > MAP_MAX_BYTES / MAP_QUOTAS
+                         ? MAP_MAX_BYTES
+                         : quota * MAP_QUOTAS,
         .flush_interval_ns = config->flush_interval_ns,
         .flush_ops = config->flush_ops,
         .no_sync = config->unsafe_no_fsync,

@@ -65,6 +65,7 @@ struct snapshot_send {
 struct image {
     struct snapshot_send *send;
     struct store_reader *reader;
+    struct store_long_read read;
     struct buf piece;
     uint64_t since_ns; /* see pacing_pause */
     struct errmsg *msg;
@@ -103,9 +104,12 @@ static int on_image_begin(void *arg, const struct snapshot_info *info)
 
 static int pipe_piece(struct image *image)
 {
+    const struct store *store = image->send->snapshots->domain->store;
+    int err = store_check_long_read(store, &image->read, image->msg);
     uint64_t began_ns;
-    int err;
 
+    if (err < 0)
+        return err;
     pacing_pause(&image->since_ns);
     began_ns = clock_mono_ns();
     err = file_write_all(image->send->pipe[1], image->piece.data,
@@ -149,6 +153,9 @@ static int make_image(struct snapshot_send *s, struct errmsg *msg)
         err = store_reader_open(s->snapshots->domain->store, &image.reader);
     if (err < 0)
         return err_set(msg, err, "reading the store: %s", err_text(err));
+    /* After more writes than the log is held for, the snapshot is useless anyway. */
+    image.read = (struct store_long_read){
+        store_size(s->snapshots->domain->store).file, HOLD_BYTES};
     err = read_for_image(&image);
     store_reader_close(image.reader);
     return err;

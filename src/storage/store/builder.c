@@ -34,8 +34,11 @@ static int builder_err(const struct store_builder *b, int err, const char *what,
     return err < 0 ? err_wrap(msg, err, "%s", b->path) : 0;
 }
 
-static int begin_builder_txn(struct store_builder *b, struct errmsg *msg)
+/* `first_bytes`: the size of its first record, which may exceed TXN_BYTES. */
+static int begin_builder_txn(struct store_builder *b, size_t first_bytes,
+                             struct errmsg *msg)
 {
+    store_env_reserve(b->env, first_bytes);
     b->txn_bytes = 0;
     return builder_err(b, mdb_txn_begin(b->env->mdb, NULL, 0, &b->txn),
                        "begin a transaction", msg);
@@ -73,7 +76,7 @@ int store_builder_open_file(const char *dir, const char *name,
     config.no_sync = true;
     err = store_env_open(b->path, &config, &b->env, msg);
     if (err == 0)
-        err = begin_builder_txn(b, msg);
+        err = begin_builder_txn(b, 0, msg);
     if (err < 0) {
         store_builder_close(b);
         return err;
@@ -85,11 +88,9 @@ int store_builder_open_file(const char *dir, const char *name,
 int store_builder_open(const char *dir, uint64_t bytes,
                        struct store_builder **out, struct errmsg *msg)
 {
-    struct env_config config = {.map_bytes = STORE_MAP_BYTES};
+    struct env_config config = {.map_bytes = 2 * bytes};
     int err = file_remove_tree(dir, msg);
 
-    if (bytes > config.map_bytes / MAP_FACTOR)
-        config.map_bytes = bytes * MAP_FACTOR;
     if (err == 0)
         err = file_make_dirs(dir, msg);
     return err < 0 ? err
@@ -153,6 +154,7 @@ static int build_record(struct store_builder *b, enum store_bucket bucket,
                         struct errmsg *msg)
 {
     const char *name = store_bucket_name(bucket);
+    size_t bytes = key.len + value.len;
     int err;
 
     if (key.len == 0 || key.len > STORE_MAX_KEY)
@@ -163,17 +165,19 @@ static int build_record(struct store_builder *b, enum store_bucket bucket,
     if (!with_crc(b, bucket, key, value))
         return err_set(msg, ERR_NOMEM, "bucket %s: no memory for %zu bytes",
                        name, value.len);
+    if (b->txn_bytes + bytes > TXN_BYTES) {
+        err = commit_builder_txn(b, msg);
+        if (err == 0)
+            err = begin_builder_txn(b, bytes, msg);
+        if (err < 0)
+            return err;
+    }
+    b->txn_bytes += bytes;
     err = append_built(b, bucket, key, value.len);
     if (err == MDB_KEYEXIST)
         return err_set(msg, ERR_INVALID, "bucket %s: records aren't sorted",
                        name);
-    if (err != 0)
-        return builder_err(b, err, name, msg);
-    b->txn_bytes += key.len + value.len;
-    if (b->txn_bytes < TXN_BYTES)
-        return 0;
-    err = commit_builder_txn(b, msg);
-    return err == 0 ? begin_builder_txn(b, msg) : err;
+    return builder_err(b, err, name, msg);
 }
 
 int store_builder_put(struct store_builder *b, enum store_bucket bucket,

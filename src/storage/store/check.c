@@ -126,7 +126,9 @@ int store_start_check(struct store *store, struct errmsg *msg)
     c->v.config = &c->config;
     c->v.msg = &c->msg;
     c->v.path = c->path;
-    err = pin_pages(c, msg);
+    err = store_map_open(c->env, c->path, msg);
+    if (err == 0)
+        err = pin_pages(c, msg);
     if (err == 0) {
         atomic_store(&store->env->unchecked, true);
         store->check = c;

@@ -6,6 +6,7 @@
 #include "chorad/base/crc32c.h"
 #include "chorad/base/file.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -14,7 +15,10 @@
 /* A reader keeps its slot in LMDB's table as long as it is open, and each
  * thread that reads has its own. LMDB's default is 126. */
 #define MAX_READERS 512
+/* LMDB's table has 64 bytes for each reader, after a header of at most 256. */
+#define LOCK_FILE_BYTES (256 + MAX_READERS * 64)
 #define META_PAGES 2
+#define RAISE_LIMIT "raise the address-space limit (ulimit -v, LimitAS=)"
 /* With less than that a disk is full for our purposes. */
 #define FULL_BYTES (256 << 10)
 /* LMDB's page header, and what a record in a page costs besides its bytes. */
@@ -35,10 +39,11 @@ int store_err(struct errmsg *msg, int mdb_err, const char *what)
     case MDB_NOTFOUND:
         err = ERR_NOTFOUND;
         break;
-    /* The address space is used up: to a writer that is a full disk. */
+    /* To a writer, exhausted address space is a full disk. */
     case MDB_MAP_FULL:
-        err = ERR_NOSPC;
-        break;
+        return err_set(
+            msg, ERR_NOSPC,
+            "%s: the memory map is full and cannot grow; " RAISE_LIMIT, what);
     case MDB_BAD_VALSIZE:
         err = ERR_INVALID;
         break;
@@ -161,6 +166,8 @@ static int open_buckets(struct store_env *env, const char *path,
         return err;
     }
     err = mdb_txn_commit(txn);
+    if (err == EIO && store_env_disk_full(env))
+        err = ENOSPC;
     return store_err(msg, err, path);
 }
 
@@ -171,9 +178,9 @@ _Noreturn static void on_assert(MDB_env *mdb, const char *text)
     check_failed(text, "liblmdb", 0);
 }
 
-static int configure_env(MDB_env *mdb, const struct env_config *config)
+static int configure_env(MDB_env *mdb, uint64_t map_bytes)
 {
-    int err = mdb_env_set_mapsize(mdb, config->map_bytes);
+    int err = mdb_env_set_mapsize(mdb, map_bytes);
 
     if (err == 0)
         err = mdb_env_set_maxdbs(mdb, STORE_BUCKETS);
@@ -184,40 +191,75 @@ static int configure_env(MDB_env *mdb, const struct env_config *config)
     return err;
 }
 
-int store_env_open(const char *path, const struct env_config *config,
-                   struct store_env **out, struct errmsg *msg)
+/* LMDB creates its lock file sparse and writes to it through a memory map. On a full
+ * disk that raises SIGBUS instead of returning an error. */
+static int allocate_lock_file(const char *path, struct errmsg *msg)
+{
+    char *lock = mem_printf("%s" STORE_LOCK_SUFFIX, path);
+    int fd = open(lock, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    int errnum = fd < 0 ? errno : posix_fallocate(fd, 0, LOCK_FILE_BYTES);
+    int err = errnum == 0 ? 0 : err_errno(msg, errnum, "allocate %s", lock);
+
+    if (fd >= 0)
+        (void)close(fd);
+    free(lock);
+    return err;
+}
+
+static int open_lmdb(struct store_env *env, const char *path,
+                     const struct env_config *config, struct errmsg *msg)
 {
     /* NOTLS: a reader belongs to its transaction, not to the thread that began
      * it; a swap ends those of other threads. */
     unsigned flags = MDB_NOSUBDIR | MDB_NOTLS;
-    struct store_env *env = mem_zalloc(sizeof(*env));
     uint64_t length = file_length(path);
-    int err = mdb_env_create(&env->mdb);
+    uint64_t map_bytes = store_map_size(length, config->map_bytes, 0);
+    int err;
 
+    if (map_bytes == 0)
+        return err_set(msg, ERR_NOMEM,
+                       "%s: not enough address space to map a store of %llu "
+                       "bytes; " RAISE_LIMIT,
+                       path, (unsigned long long)length);
+    err = allocate_lock_file(path, msg);
+    if (err < 0)
+        return err;
+    if (config->no_sync)
+        flags |= MDB_NOSYNC;
+    err = configure_env(env->mdb, map_bytes);
+    if (err == 0)
+        err = mdb_env_open(env->mdb, path, flags, 0600);
+    return store_err(msg, err, path);
+}
+
+int store_env_open(const char *path, const struct env_config *config,
+                   struct store_env **out, struct errmsg *msg)
+{
+    uint64_t length = file_length(path);
+    struct store_env *env;
+    int err = store_check_lmdb_version(msg);
+
+    if (err < 0)
+        return err;
+    env = mem_zalloc(sizeof(*env));
+    err = mdb_env_create(&env->mdb);
     if (err != 0) {
         free(env);
         return store_err(msg, err, path);
     }
     atomic_init(&env->refs, 1);
     CHECK(sem_init(&env->unused, 0, 0) == 0);
-    if (config->no_sync)
-        flags |= MDB_NOSYNC;
-    err = configure_env(env->mdb, config);
-    if (err == 0)
-        err = mdb_env_open(env->mdb, path, flags, 0600);
-    err = store_err(msg, err, path);
+    err = open_lmdb(env, path, config, msg);
     if (err == 0)
         err = extend_file(env, path, length, msg);
     if (err == 0)
         err = open_buckets(env, path, length, msg);
-    if (err == 0)
-        err = store_map_open(env, path, msg);
     if (err == 0) {
         *out = env;
         return 0;
     }
-    /* A file that is refused stays as it was found. */
-    if (length != 0 && file_length(path) > length)
+    /* Restore the length: a half-written new file would count as damaged later. */
+    if (file_length(path) > length)
         (void)!truncate(path, (off_t)length);
     store_env_unref(env);
     return err;

@@ -336,11 +336,13 @@ static void flush_batch(struct store *store)
 {
     struct batch_end end = end_of_batch(store);
     struct ops_place place = store->ops.head;
+    uint64_t write_bytes = store->published.pages - store->flushed.pages;
     struct op_mark mark;
     struct errmsg msg;
     int err;
 
     pthread_mutex_unlock(&store->lock);
+    store_reserve(store, write_bytes);
     err = store_batch_run(store, &end, &place, &mark, &msg);
     if (err == 0) {
         atomic_store(&store->flushed_index, mark.index);
@@ -371,6 +373,7 @@ static void run_job_step(struct store *store, struct store_job *job)
     int err;
 
     pthread_mutex_unlock(&store->lock);
+    store_reserve(store, 0);
     err = store_job_step(store, job, &pause_ns, &disk_failed, &msg);
     now = clock_mono_ns();
     if (pause_ns >= 0) {

@@ -32,10 +32,6 @@
 #define STORE_FILE "data.mdb"
 #define STORE_FILE_TMP "data.mdb.tmp"
 #define STORE_LOCK_SUFFIX "-lock"
-/* Address space, where nobody asks for more. */
-#define STORE_MAP_BYTES ((uint64_t)64 << 30)
-/* So much more than a file has now it may grow to, until it is opened again. */
-#define MAP_FACTOR 4
 
 /* ---- records ---------------------------------------------------------- */
 
@@ -135,7 +131,7 @@ struct store_env {
     unsigned page_size;
     /* check.c: the key bucket's leaves aren't for LMDB yet. */
     atomic_bool unchecked;
-    /* map.c: all of the file, read-only, and room for it to grow. */
+    /* map.c: the whole map, read-only. Set only for the page check. */
     struct bytes map;
     bool own_map; /* it isn't LMDB's */
 };
@@ -144,8 +140,24 @@ struct store_env {
 int store_map_open(struct store_env *env, const char *path, struct errmsg *msg);
 void store_map_close(struct store_env *env);
 
+/* map_size.c. The size for a map that holds `used` bytes and replaces one of `mapped`
+ * bytes: `preferred` or more if the address space allows. 0: not even `used` fits. */
+uint64_t store_map_size(uint64_t used, uint64_t preferred, uint64_t mapped);
+/* Enlarges the map, if needed and possible, for a transaction that adds about
+ * `write_bytes`. No transaction may be open on `env`. */
+void store_env_reserve(struct store_env *env, uint64_t write_bytes);
+/* The same for a store that has readers; it may wait for them. Flush thread only,
+ * without the lock. */
+void store_reserve(struct store *store, uint64_t write_bytes);
+
+/* lmdb_format.c. ERR_UNSUPPORTED if the loaded library is too new. */
+int store_check_lmdb_version(struct errmsg *msg);
+/* Verifies the file that LMDB has just created in `dir`, and removes it if its format
+ * is unknown: ERR_UNSUPPORTED. */
+int store_check_lmdb_output(const char *dir, struct errmsg *msg);
+
 struct env_config {
-    uint64_t map_bytes;
+    uint64_t map_bytes; /* preferred, see store_map_size */
     bool no_sync;
 };
 
@@ -286,6 +298,8 @@ struct store {
     bool stopped;     /* the thread has ended */
     uint64_t due_ns;  /* the flush thread's own: the interval's end, or 0 */
     uint64_t backlog; /* its own, too: bytes of the queue that may wait */
+    uint64_t next_remap_ns;  /* its own: no attempt before, unless urgent */
+    atomic_bool remap_waits; /* long reads must end */
 
     /* Under `size_lock`. */
     pthread_mutex_t size_lock;
@@ -396,6 +410,10 @@ int store_job_step(struct store *store, struct store_job *job,
  * the old one and leaves the busy ones to end. The old one's reference is the
  * caller's: closing the last one takes its time. */
 struct store_env *store_swap_env(struct store *store, struct store_env *env);
+/* Blocks new reads and waits for the open ones to end. False: some outlasted the
+ * timeout, and reads continue. After true, call store_resume_readers. */
+bool store_pause_readers(struct store *store, uint64_t timeout_ns);
+void store_resume_readers(struct store *store);
 unsigned store_readers_active(struct store *store);
 void store_report_corrupt(struct store *store, enum store_bucket bucket,
                           struct bytes key);

@@ -74,4 +74,6 @@ void store_map_close(struct store_env *env)
 {
     if (env->own_map)
         (void)munmap((void *)env->map.data, env->map.len);
+    env->own_map = false;
+    env->map = (struct bytes){0};
 }

@@ -16,6 +16,11 @@ static double read_in_use(void *arg)
     return (double)store_size(arg).in_use;
 }
 
+static double read_file_size(void *arg)
+{
+    return (double)store_size(arg).file;
+}
+
 static double read_readers(void *arg)
 {
     return store_readers_active(arg);
@@ -53,12 +58,17 @@ void store_metrics_open(struct store *store)
                      "1 while the store is defragmented.", NULL, 0);
     if (store->config.aside)
         return;
-    metric_read(METRIC_GAUGE, SIZE "in_bytes",
-                "Size of the store, free pages included.", NULL, 0,
-                (struct metric_source){read_total, store});
+    metric_read(
+        METRIC_GAUGE, SIZE "in_bytes",
+        "Peak size of the live pages since the last defragmentation; the "
+        "quota applies to it.",
+        NULL, 0, (struct metric_source){read_total, store});
     metric_read(METRIC_GAUGE, SIZE "in_use_in_bytes",
-                "Size of what the store's pages hold.", NULL, 0,
+                "Size of the store's live pages.", NULL, 0,
                 (struct metric_source){read_in_use, store});
+    metric_read(METRIC_GAUGE, "chorad_store_file_size_bytes",
+                "Length of the store file, including all free pages.", NULL, 0,
+                (struct metric_source){read_file_size, store});
     metric_read(METRIC_GAUGE, "etcd_mvcc_db_open_read_transactions",
                 "Read transactions of the store that are open.", NULL, 0,
                 (struct metric_source){read_readers, store});

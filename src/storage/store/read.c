@@ -3,8 +3,11 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include <sched.h>
 #include <stdlib.h>
+#include <time.h>
 
 /*
  *            begin                end
@@ -155,13 +158,10 @@ void store_read_end(struct store_reader *reader)
     atomic_store_explicit(&reader->state, READER_IDLE, memory_order_release);
 }
 
-struct store_env *store_swap_env(struct store *store, struct store_env *env)
+/* With readers_lock held. Idle readers release their transaction now, and active ones
+ * when their read ends. Each needs the lock to begin its next read. */
+static void release_readers(struct store *store)
 {
-    struct store_env *old;
-
-    pthread_mutex_lock(&store->readers_lock);
-    old = store->env;
-    store->env = env;
     for (struct store_reader *r = store->readers; r != NULL; r = r->next) {
         /* Its thread may begin or end a read between the two attempts; then the
          * other one succeeds. */
@@ -178,8 +178,41 @@ struct store_env *store_swap_env(struct store *store, struct store_env *env)
                 break;
         }
     }
+}
+
+struct store_env *store_swap_env(struct store *store, struct store_env *env)
+{
+    struct store_env *old;
+
+    pthread_mutex_lock(&store->readers_lock);
+    old = store->env;
+    store->env = env;
+    release_readers(store);
     pthread_mutex_unlock(&store->readers_lock);
     return old;
+}
+
+bool store_pause_readers(struct store *store, uint64_t timeout_ns)
+{
+    static const struct timespec poll = {.tv_nsec = 100 * NS_PER_US};
+    uint64_t until_ns = clock_mono_ns() + timeout_ns;
+
+    pthread_mutex_lock(&store->readers_lock);
+    release_readers(store);
+    /* The last reference is the store's own. */
+    while (atomic_load(&store->env->refs) > 1) {
+        if (clock_mono_ns() >= until_ns) {
+            store_resume_readers(store);
+            return false;
+        }
+        (void)nanosleep(&poll, NULL);
+    }
+    return true;
+}
+
+void store_resume_readers(struct store *store)
+{
+    pthread_mutex_unlock(&store->readers_lock);
 }
 
 unsigned store_readers_active(struct store *store)

@@ -114,15 +114,12 @@ static int open_store_file(struct store *store, struct errmsg *msg)
 {
     char *path = mem_printf("%s/" STORE_FILE, store->dir);
     struct stat file = {0};
-    bool is_new = stat(path, &file) != 0;
+    bool is_new = stat(path, &file) != 0 || file.st_size == 0;
     struct store_verify pages = {0};
     int err = 0;
 
     if ((uint64_t)file.st_size < store->config.check_later)
         store->config.check_later = 0;
-    /* It has grown without a quota, or the quota has become less. */
-    if (store->env_config.map_bytes < MAP_FACTOR * (uint64_t)file.st_size)
-        store->env_config.map_bytes = MAP_FACTOR * (uint64_t)file.st_size;
     /* LMDB trusts its pages, and a damaged one could end the process. The CRCs
      * of records are checked as they are read. */
     pages.later = store->config.check_later > 0;
@@ -138,6 +135,8 @@ static int open_store_file(struct store *store, struct errmsg *msg)
         err = file_sync_dir(store->dir, msg);
     if (err == 0)
         err = read_state(store, msg);
+    if (err == 0 && is_new)
+        err = store_check_lmdb_output(store->dir, msg);
     if (err < 0)
         store_env_unref(store->env);
     return err;
@@ -171,8 +170,7 @@ static struct store *new_store(const struct store_config *config)
         store->config.flush_interval_ns = DEFAULT_INTERVAL_NS;
     if (config->flush_ops == 0)
         store->config.flush_ops = DEFAULT_FLUSH_OPS;
-    store->env_config.map_bytes =
-        config->map_bytes != 0 ? config->map_bytes : STORE_MAP_BYTES;
+    store->env_config.map_bytes = config->map_bytes;
     store->env_config.no_sync = config->no_sync;
     store->jobs_tail = &store->jobs;
     store->state = FLUSH_RUNS;

@@ -51,8 +51,12 @@ static int read_meta_page(struct verify *v, uint64_t at, struct lmdb_meta *meta)
 
     if (v->size < at + PAGE_HEAD + META_BYTES)
         return verify_damaged(v, "cut short: %" PRIu64 " bytes", v->size);
-    if ((read_u16(page + 10) & PAGE_META) == 0 || le_get_u32(in) != MAGIC ||
-        le_get_u32(in + 4) != VERSION)
+    /* The next format has a page header that is 8 bytes longer. */
+    if (le_get_u32(in) == MAGIC ? le_get_u32(in + 4) != VERSION
+                                : le_get_u32(in + 8) == MAGIC)
+        return verify_damaged(v, "not LMDB data format 1: another version of "
+                                 "LMDB wrote the file, or it is damaged");
+    if ((read_u16(page + 10) & PAGE_META) == 0 || le_get_u32(in) != MAGIC)
         return verify_damaged(v, "byte %" PRIu64 ": not a meta page of LMDB",
                               at);
     meta->map_bytes = le_get_u64(in + 16);

@@ -235,19 +235,6 @@ static void test_disk_full(void **state)
     assert_true(WIFEXITED(status) && WEXITSTATUS(status) == 0);
 }
 
-static void test_map_full(void **state)
-{
-    struct fixture *f = *state;
-
-    close_store(f);
-    f->config.map_bytes = 1 << 20;
-    open_store(f);
-    fill_until_it_fails(f, ERR_NOSPC);
-    f->config.map_bytes = 1 << 30;
-    reopen_store(f);
-    assert_int_equal(check_units(f), 1);
-}
-
 static void test_defrag_fails(void **state)
 {
     static const uint8_t value[500000];
@@ -280,7 +267,6 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_kill, setup, teardown),
         cmocka_unit_test_setup_teardown(test_write_fails, setup, teardown),
         cmocka_unit_test_setup_teardown(test_disk_full, setup, teardown),
-        cmocka_unit_test_setup_teardown(test_map_full, setup, teardown),
         cmocka_unit_test_setup_teardown(test_defrag_fails, setup, teardown),
     };
 

@@ -7,6 +7,7 @@
 #include "chorad/base/pacing.h"
 #include "chorad/base/pb.h"
 #include "chorad/base/size.h"
+#include "chorad/base/units.h"
 
 #include <stdlib.h>
 #include <time.h>
@@ -67,22 +68,36 @@ static void post_backup_turn(struct backup *s)
     rpc_post(s->shard, &s->turn);
 }
 
+/* With the lock held. */
+static int await_free_slot(struct backup *s)
+{
+    const struct store *store = node_store(s->services->node);
+    uint64_t stalled_ns = clock_mono_ns() + BACKUP_STALL_NS;
+
+    while (!s->over) {
+        uint64_t until_ns = clock_mono_ns() + BACKUP_POLL_NS;
+        struct timespec until = {(time_t)(until_ns / NS_PER_S),
+                                 (long)(until_ns % NS_PER_S)};
+        int err = store_check_long_read(store, &s->read, &s->msg);
+
+        if (err < 0 || s->n < BACKUP_WAITING)
+            return err;
+        if (until_ns > stalled_ns)
+            return err_set(&s->msg, ERR_TIMEOUT,
+                           "the client has read nothing for %d seconds",
+                           (int)(BACKUP_STALL_NS / NS_PER_S));
+        (void)pthread_cond_timedwait(&s->changed, &s->lock, &until);
+    }
+    return ERR_CANCELED;
+}
+
 int backup_give(struct backup *s, struct shared *blob, uint64_t remaining)
 {
-    uint64_t until_ns = clock_mono_ns() + BACKUP_STALL_NS;
-    struct timespec until = {(time_t)(until_ns / 1000000000),
-                             (long)(until_ns % 1000000000)};
-    int err = 0;
-    int waited = 0;
+    int err;
 
     pthread_mutex_lock(&s->lock);
-    while (s->n == BACKUP_WAITING && !s->over && waited == 0)
-        waited = pthread_cond_timedwait(&s->changed, &s->lock, &until);
-    if (s->over) {
-        err = ERR_CANCELED;
-    } else if (s->n == BACKUP_WAITING) {
-        err = ERR_TIMEOUT;
-    } else {
+    err = await_free_slot(s);
+    if (err == 0) {
         s->pieces[(s->first + s->n++) % BACKUP_WAITING] =
             (struct backup_piece){blob, remaining};
         post_backup_turn(s);
@@ -104,8 +119,8 @@ static void *run_maker(void *arg)
     err = backup_make(s);
     if (err < 0 && err != ERR_CANCELED)
         log_warn("failed to send database snapshot to client",
-                 LOG_STR("error", err == ERR_TIMEOUT ? "the client is too slow"
-                                                     : err_text(err)));
+                 LOG_STR("error",
+                         s->msg.text[0] != '\0' ? s->msg.text : err_text(err)));
     pthread_mutex_lock(&s->lock);
     s->made = true;
     s->err = err;

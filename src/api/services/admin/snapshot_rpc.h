@@ -22,6 +22,8 @@
 #define BACKUP_WAITING 4
 /* A client that takes nothing for so long is given up. */
 #define BACKUP_STALL_NS (UINT64_C(120) * 1000000000)
+/* How often a maker that waits for its client checks the file's growth. */
+#define BACKUP_POLL_NS (UINT64_C(20) * 1000000)
 /* At once; each has a thread and a read transaction. */
 #define BACKUPS_MAX 64
 
@@ -39,6 +41,10 @@ struct backup {
     uint64_t total;
     char version[SNAPSHOT_VERSION_MAX + 1];
     uint64_t began_ns;
+
+    /* The maker's alone. */
+    struct store_long_read read;
+    struct errmsg msg; /* why it failed, if that is known */
 
     /* Set under `lock`, read anywhere: nobody wants it any more. */
     atomic_bool over;

@@ -12,9 +12,10 @@
 #include <string.h>
 
 #define SUM_BYTES 32
-/* Pages that are freed meanwhile can't be used again: the file may grow by the
- * image's length and that, and then a client that is too slow gets no more. */
-#define GROWTH_BYTES (UINT64_C(1) << 30)
+/* During a download the store file may exceed the store's size by half the quota, but
+ * at least by this. */
+#define GROWTH_MIN_BYTES (UINT64_C(64) << 20)
+#define GROWTH_WITHOUT_QUOTA_BYTES (UINT64_C(4) << 30)
 
 struct maker {
     struct backup *s;
@@ -23,20 +24,16 @@ struct maker {
     size_t filled;
     uint64_t sent;
     uint64_t since_ns; /* see pacing_pause */
-    uint64_t file_max;
 };
 
 /* ---- the image's bytes in pieces ---- */
 
 static int give_blob(struct maker *m)
 {
-    const struct store *store = node_store(m->s->services->node);
     struct shared *blob = m->blob;
     uint64_t began_ns;
     int err;
 
-    if (store_size(store).file > m->file_max)
-        return ERR_TIMEOUT;
     pacing_pause(&m->since_ns);
     m->blob = NULL;
     m->sent += blob->len;
@@ -110,8 +107,6 @@ static int begin_image(void *arg, const struct snapshot_info *info)
     char *size = size_text(info->bytes);
 
     m->s->total = info->bytes;
-    m->file_max = store_size(node_store(m->s->services->node)).file +
-                  info->bytes + GROWTH_BYTES;
     memcpy(m->s->version, info->version, sizeof(m->s->version));
     m->s->began_ns = clock_mono_ns();
     log_info("sending database snapshot to client",
@@ -132,6 +127,17 @@ static int look_up_progress(void *arg, const struct snapshot_progress *progress)
                : 0;
 }
 
+static struct store_long_read read_limits(struct node *node)
+{
+    uint64_t quota = node_status(node).quota_bytes;
+    uint64_t growth = quota == 0 ? GROWTH_WITHOUT_QUOTA_BYTES : quota / 2;
+
+    return (struct store_long_read){
+        .file_at_begin = store_size(node_store(node)).file,
+        .growth_bytes = growth > GROWTH_MIN_BYTES ? growth : GROWTH_MIN_BYTES,
+    };
+}
+
 static int write_image(struct maker *m)
 {
     struct snapshot_sink sink = {begin_image, add_bytes, look_up_progress, m};
@@ -140,6 +146,7 @@ static int write_image(struct maker *m)
 
     if (err < 0)
         return err;
+    m->s->read = read_limits(m->s->services->node);
     /* One transaction for all of it: the image is the store of one moment,
      * whatever is written meanwhile. */
     err = store_read_begin(reader);

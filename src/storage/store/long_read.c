@@ -1,0 +1,30 @@
+/* Decides when a long read transaction, such as a snapshot's, must end.
+ *
+ * LMDB cannot reuse any page that is freed while an older read transaction is open, so
+ * every write makes the file longer, even if the live data does not grow. */
+#include "internal.h"
+
+#include <inttypes.h>
+
+int store_check_long_read(const struct store *store,
+                          const struct store_long_read *read,
+                          struct errmsg *msg)
+{
+    struct store_size size = store_size(store);
+    uint64_t limit = size.total + read->growth_bytes;
+
+    /* A fragmented file may exceed the limit before the read begins. */
+    if (limit < read->file_at_begin + read->growth_bytes / 8)
+        limit = read->file_at_begin + read->growth_bytes / 8;
+    if (size.file > limit)
+        return err_set(msg, ERR_TIMEOUT,
+                       "the transfer is too slow for the write load: the store "
+                       "file grew from %" PRIu64 " to %" PRIu64 " bytes; retry "
+                       "over a faster connection or with fewer writes",
+                       read->file_at_begin, size.file);
+    if (atomic_load(&store->remap_waits))
+        return err_set(msg, ERR_TIMEOUT,
+                       "the store must enlarge its memory map, which no read "
+                       "can outlast; retry the transfer");
+    return 0;
+}

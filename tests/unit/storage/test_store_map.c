@@ -1,0 +1,188 @@
+/* The store's memory map grows with the file, also while other threads read. */
+#include "test_store.h"
+
+#include <sys/resource.h>
+
+#define VALUE_BYTES ((size_t)1 << 20)
+/* A new store's map is 128 MiB unless the caller prefers more. */
+#define VALUES 150
+
+static uint8_t value[VALUE_BYTES];
+
+static int setup_small_map(void **state)
+{
+    int err = setup(state);
+    struct fixture *f = *state;
+
+    if (err != 0)
+        return err;
+    f->config.map_bytes = 0;
+    f->config.no_sync = true;
+    reopen_store(f);
+    return 0;
+}
+
+static void put_value(struct fixture *f)
+{
+    uint8_t n = (uint8_t)f->index;
+
+    memset(value, n, sizeof(value));
+    store_put(f->store, STORE_KEY, bytes_of(&n, 1),
+              bytes_of(value, sizeof(value)));
+    mark(f);
+}
+
+static int count_value(void *arg, struct bytes key, struct bytes data)
+{
+    uint64_t *count = arg;
+
+    if (key.data[0] != *count || data.len != VALUE_BYTES ||
+        data.data[VALUE_BYTES - 1] != *count)
+        return ERR_CORRUPT;
+    ++*count;
+    return 0;
+}
+
+static void assert_values(struct fixture *f, uint64_t expected)
+{
+    uint64_t count = 0;
+
+    assert_int_equal(store_load(f->store, STORE_KEY, count_value, &count), 0);
+    assert_int_equal(count, expected);
+}
+
+struct reading {
+    struct store *store;
+    atomic_bool stop;
+    int err;
+};
+
+static void *read_until_stopped(void *arg)
+{
+    struct reading *r = arg;
+    struct store_reader *reader;
+    struct bytes data;
+
+    r->err = store_reader_open(r->store, &reader);
+    if (r->err < 0)
+        return NULL;
+    while (r->err == 0 && !atomic_load(&r->stop)) {
+        r->err = store_read_begin(reader);
+        if (r->err < 0)
+            break;
+        r->err = store_get(reader, STORE_KEY, bytes_of("", 1), &data);
+        store_read_end(reader);
+    }
+    store_reader_close(reader);
+    return NULL;
+}
+
+static void test_grows_beside_readers(void **state)
+{
+    struct fixture *f = *state;
+    struct reading reading = {.store = f->store};
+    pthread_t thread;
+    int err = 0;
+
+    put_value(f);
+    assert_int_equal(flush(f), 0);
+    assert_int_equal(
+        pthread_create(&thread, NULL, read_until_stopped, &reading), 0);
+    while (f->index < VALUES && err == 0) {
+        put_value(f);
+        err = flush(f);
+    }
+    atomic_store(&reading.stop, true);
+    assert_int_equal(pthread_join(thread, NULL), 0);
+    assert_int_equal(err, 0);
+    assert_int_equal(reading.err, 0);
+    /* The copy starts with a small map too. */
+    assert_int_equal(store_defrag(f->store, NULL), 0);
+    assert_values(f, VALUES);
+}
+
+static void test_waits_for_long_read(void **state)
+{
+    const struct store_long_read read = {.growth_bytes = (uint64_t)1 << 40};
+    struct fixture *f = *state;
+    struct errmsg msg = {{0}};
+
+    put_text(f, STORE_LEASE, "key", "value");
+    store_mark(f->store, 0, 1);
+    assert_int_equal(flush(f), 0);
+    assert_int_equal(store_read_begin(f->reader), 0);
+    assert_int_equal(store_check_long_read(f->store, &read, &msg), 0);
+    while (f->index < VALUES)
+        put_value(f);
+    for (int i = 0; i < 6000; i++)
+        if (store_check_long_read(f->store, &read, &msg) == 0)
+            sleep_ms(10);
+    assert_int_equal(store_count(f->reader, STORE_LEASE), 1);
+    store_read_end(f->reader);
+    assert_non_null(strstr(msg.text, "memory map"));
+
+    assert_int_equal(flush(f), 0);
+    assert_int_equal(store_check_long_read(f->store, &read, NULL), 0);
+    assert_values(f, VALUES);
+}
+
+/* A sanitizer's allocator cannot work under RLIMIT_AS. */
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+static uint64_t address_space_in_use(void)
+{
+    struct buf statm = {0};
+    uint64_t pages;
+
+    assert_int_equal(file_read("/proc/self/statm", 256, &statm, NULL), 0);
+    buf_append(&statm, "", 1);
+    pages = strtoull((const char *)statm.data, NULL, 10);
+    buf_close(&statm);
+    return pages * (uint64_t)sysconf(_SC_PAGESIZE);
+}
+
+static void test_address_space_exhausted(void **state)
+{
+    struct fixture *f = *state;
+    struct rlimit before;
+    struct rlimit limit;
+    int err;
+
+    put_value(f);
+    assert_int_equal(flush(f), 0);
+    assert_int_equal(getrlimit(RLIMIT_AS, &before), 0);
+    limit =
+        (struct rlimit){address_space_in_use() + (24 << 20), before.rlim_max};
+    assert_int_equal(setrlimit(RLIMIT_AS, &limit), 0);
+    do {
+        put_value(f);
+        err = flush(f);
+    } while (err == 0 && f->index < VALUES);
+    assert_int_equal(setrlimit(RLIMIT_AS, &before), 0);
+    assert_int_equal(err, ERR_NOSPC);
+    assert_int_equal(atomic_load(&f->failed), ERR_NOSPC);
+
+    /* The WAL replays the entries after this index. */
+    f->index--;
+    reopen_store(f);
+    assert_int_equal(store_flushed_index(f->store), f->index);
+    assert_values(f, f->index);
+    put_value(f);
+    assert_int_equal(flush(f), 0);
+}
+#endif
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(test_grows_beside_readers,
+                                        setup_small_map, teardown),
+        cmocka_unit_test_setup_teardown(test_waits_for_long_read,
+                                        setup_small_map, teardown),
+#if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
+        cmocka_unit_test_setup_teardown(test_address_space_exhausted,
+                                        setup_small_map, teardown),
+#endif
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
