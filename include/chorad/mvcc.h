@@ -1,10 +1,42 @@
-/* MVCC: keys, their generations of revisions, and the records behind them.
+/* Keeps the history of all keys, so that a read can see any revision that is not
+ * compacted (multi-version concurrency control).
  *
- * Three homes: the index in memory (which revision), the tail in memory (the
- * newest records, not yet in LMDB) and the store's key bucket (all older
- * ones). One writer thread, the loop; any number of readers. Records are
- * etcd's bytes: key {main i64 BE, '_', sub i64 BE[, 't']}, value an encoded
- * mvccpb.KeyValue (docs/reference/formats.md). */
+ * Terms
+ *   revision    {main, sub}. Each transaction that writes gets the next main revision;
+ *               sub numbers its changes from 0.
+ *   record      One change in the store's key bucket, in etcd's format. The key is
+ *               {main i64 BE, '_', sub i64 BE[, 't']}; the value is an mvccpb.KeyValue.
+ *   tombstone   The record of a deletion. Its key ends in 't'.
+ *   generation  The revisions of a key from its creation to its tombstone.
+ *   index       A B+tree in memory that maps each key to its revisions.
+ *   tail        The records that are queued in the store but not yet flushed.
+ *   compaction  Removes the records that no read at or after a given revision needs.
+ *   checkpoint  A copy of the index in a file, which shortens startup.
+ *
+ * Algorithm
+ *   The event loop is the only writer. A change queues its record in the store and adds
+ *   it to the index and the tail. The end of the transaction publishes the new revision.
+ *
+ *   A reader on any thread looks up, under a shared lock, each key's newest revision at
+ *   or before the requested one. It then reads the records without the lock: from the
+ *   tail if they are there, otherwise from the store. Long ranges do this in chunks.
+ *
+ *   A compaction rejects older reads at once. A job on the flush thread then prunes the
+ *   index and deletes the records. If a crash interrupts it, startup resumes it.
+ *
+ *   Startup loads the checkpoint and reads the newer records. Without a checkpoint that
+ *   matches the store, it reads all records.
+ *
+ * Invariants
+ *   1. Readers see all changes of a transaction or none.
+ *   2. A record never changes. Every revision that a reader may request is in the tail
+ *      or in the store: a record leaves the tail only after it is flushed, and its
+ *      memory is freed only after the readers that could see it have left.
+ *   3. A range returns the state at exactly one revision, or fails: ERR_COMPACTED if a
+ *      compaction overtakes it.
+ *   4. The index can be rebuilt from the store, so losing a checkpoint loses no data.
+ *   5. Members that applied the same entries have the same records and the same
+ *      mvcc_hash_kv, which equals etcd's. */
 #ifndef CHORAD_MVCC_H
 #define CHORAD_MVCC_H
 

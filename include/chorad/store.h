@@ -1,11 +1,43 @@
-/* The store: etcd's ten buckets in LMDB, written behind by one flush thread.
+/* Keeps the member's applied state in LMDB, which one thread updates in the background.
  *
- * One writer thread (the loop) queues operations and never waits for the
- * disk; the flush thread carries them out in order, one synced LMDB
- * transaction a batch. A batch ends only at a mark, so that what one applied
- * raft entry changed, the consistent index included, is there as a whole or
- * not at all. Each value is followed on disk by its CRC-32C over bucket, key
- * and value, checked at every read and never seen by callers. */
+ * Terms
+ *   bucket      One of etcd's ten sorted key-value tables; a named LMDB database.
+ *   operation   A queued put or delete. Operations have sequence numbers from 1.
+ *   mark        The end of the operations of one applied Raft entry.
+ *   consistent index
+ *               The Raft index of the newest mark on disk.
+ *   batch       The operations that one synced LMDB transaction commits.
+ *   job         Long work, such as a compaction, that runs in steps between batches.
+ *   generation  A counter that changes when a snapshot replaces the contents.
+ *   stamp       A number in the store that identifies a matching index checkpoint.
+ *
+ * Algorithm
+ *   The event loop queues operations and marks in memory and never waits for the disk.
+ *   The flush thread commits a batch when the interval has passed, when enough
+ *   operations are queued, or when a caller waits for them. The WAL, not the store,
+ *   makes a write durable: after a crash the member applies the entries after the
+ *   consistent index again.
+ *
+ *   Readers on any thread see the newest committed batch. They do not see queued
+ *   operations; mvcc serves those from its tail.
+ *
+ *   A defragmentation or a snapshot installation pauses the flush thread and renames a
+ *   complete, synced file over the old one. Open reads finish on the old file.
+ *
+ *   LMDB reads through a memory map. The flush thread enlarges the map before it fills,
+ *   at a moment when no read is open.
+ *
+ * Invariants
+ *   1. A batch ends at a mark and includes the consistent index. The file therefore
+ *      holds all changes of a Raft entry or none.
+ *   2. Operations reach the file in queue order. Their memory stays valid until the
+ *      `flushed` callback has returned.
+ *   3. Each value on disk is followed by a CRC-32C of its bucket, key and value. Every
+ *      read checks it; callers never see it.
+ *   4. LMDB, which validates nothing, reads only pages that it wrote since the open or
+ *      that were verified.
+ *   5. After a failed batch the store writes nothing more. The member must stop, and
+ *      the WAL still has every entry that is not flushed. */
 #ifndef CHORAD_STORE_H
 #define CHORAD_STORE_H
 

@@ -91,7 +91,7 @@ func testFlipLater(t *testing.T) {
 		}
 	}
 	if log := s.Log(); !strings.Contains(log, "the member has stopped") ||
-		!strings.Contains(log, "it calls itself page") {
+		!strings.Contains(log, "its header has page number") {
 		t.Errorf("it isn't named:\n%s", s.LogTail(5))
 	}
 	if _, err = os.Stat(index); err == nil {

@@ -51,7 +51,7 @@ func TestCrash(t *testing.T) {
 			"%d writes acknowledged so far", round, after, early,
 			book.Acknowledged())
 	}
-	taken := strings.Count(server.Log(), "the index is from its checkpoint")
+	taken := strings.Count(server.Log(), "loaded the index from its checkpoint")
 	t.Logf("%d starts from a checkpoint", taken)
 	if server.IsChorad() && taken < *roundsFlag/2 {
 		t.Error("too few starts are from a checkpoint")

@@ -189,6 +189,19 @@ void domain_init(struct domain *domain, const struct node_config *config,
     };
 }
 
+static int add_recovery_advice(int err, struct errmsg *msg)
+{
+    struct errmsg cause;
+
+    if (err != ERR_CORRUPT || msg == NULL)
+        return err;
+    cause = *msg;
+    return err_set(msg, err,
+                   "%s; the store is damaged: replace this member, or restore "
+                   "the cluster from a snapshot",
+                   cause.text);
+}
+
 int domain_open(struct domain *domain, char *dir, struct errmsg *msg)
 {
     struct store_config store = store_settings(domain, dir);
@@ -203,12 +216,12 @@ int domain_open(struct domain *domain, char *dir, struct errmsg *msg)
         store.check_later = CHECK_LATER_BYTES;
     err = store_open(&store, &domain->store, msg);
     if (err < 0)
-        return err;
+        return add_recovery_advice(err, msg);
     store_on_corrupt(domain->store, on_domain_corrupt, domain);
     defrag_at_start(domain);
     err = open_domain_parts(domain, false, msg);
     if (err < 0)
-        return err;
+        return add_recovery_advice(err, msg);
     mark_new_store(domain);
     metric_read(METRIC_GAUGE, "etcd_server_quota_backend_bytes",
                 "Current backend storage quota size in bytes.", NULL, 0,

@@ -1,4 +1,4 @@
-/* Page heads and metas to bytes and back. */
+/* Encodes and decodes bbolt's page headers and meta pages. */
 #include "format.h"
 
 #define MAGIC 0xED0CDAEDu

@@ -1,4 +1,5 @@
-/* The parts of an image that reader and writer share; drawn in bbolt.h. */
+/* Defines the parts of the bbolt format that the reader and the writer share.
+ * chorad/bbolt.h draws the layout. */
 #ifndef CHORAD_BBOLT_FORMAT_H
 #define CHORAD_BBOLT_FORMAT_H
 

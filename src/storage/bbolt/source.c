@@ -1,4 +1,4 @@
-/* Pages out of a file that may hold anything. */
+/* Reads and validates the pages of an untrusted bbolt file. */
 #include "source.h"
 
 #include <stdarg.h>
@@ -88,17 +88,22 @@ static int check_info(const struct bbolt_source *source,
     /* A longer file is fine: bbolt makes room ahead. */
     if (info->pages > source->size / info->page_bytes)
         return err_set(msg, ERR_CORRUPT,
-                       "the file is cut off: %llu bytes of %llu pages of %u",
+                       "the file is truncated: it has %llu bytes, but "
+                       "needs %llu pages of %u bytes; copy or save it "
+                       "again",
                        (unsigned long long)source->size,
                        (unsigned long long)info->pages, info->page_bytes);
     if (info->root < FIRST_DATA_PAGE || info->root >= info->pages)
-        return err_set(msg, ERR_CORRUPT, "meta: the root is page %llu of %llu",
+        return err_set(msg, ERR_CORRUPT,
+                       "meta: root page %llu is out of range (%llu "
+                       "pages)",
                        (unsigned long long)info->root,
                        (unsigned long long)info->pages);
     if (info->free_list != NO_FREE_LIST &&
         (info->free_list < FIRST_DATA_PAGE || info->free_list >= info->pages))
         return err_set(msg, ERR_CORRUPT,
-                       "meta: the list of free pages is page %llu of %llu",
+                       "meta: freelist page %llu is out of range (%llu "
+                       "pages)",
                        (unsigned long long)info->free_list,
                        (unsigned long long)info->pages);
     return 0;
@@ -115,8 +120,8 @@ int bbolt_info_read(const struct bbolt_source *source, struct bbolt_info *info,
         return err_wrap(msg, err, "read the meta pages");
     if (!valid[0] && !valid[1])
         return err_set(msg, ERR_CORRUPT,
-                       "neither page 0 nor page 1 is a valid meta: not a "
-                       "bbolt database, or a damaged one");
+                       "not a bbolt database, or a damaged one: neither "
+                       "page 0 nor page 1 is a valid meta page");
     /* bbolt writes them in turn: a crash leaves the older one whole. */
     *info = metas[valid[1] && (!valid[0] || metas[1].txid > metas[0].txid)];
     return check_info(source, info, msg);
@@ -140,7 +145,7 @@ static int read_head(struct image *image, uint64_t id, struct page_head *head)
     int err;
 
     if (id < FIRST_DATA_PAGE || id >= image->info.pages)
-        return page_damaged(image, id, "no such page: there are %llu",
+        return page_damaged(image, id, "out of range: the file has %llu pages",
                             (unsigned long long)image->info.pages);
     err = read_image_bytes(image->source, id * image->info.page_bytes, data,
                            sizeof(data));
@@ -149,10 +154,12 @@ static int read_head(struct image *image, uint64_t id, struct page_head *head)
     *head = format_get_head(data);
     /* A page that was written elsewhere, or never. */
     if (head->id != id)
-        return page_damaged(image, id, "it calls itself page %llu",
+        return page_damaged(image, id, "its header has page number %llu",
                             (unsigned long long)head->id);
     if (head->overflow >= image->info.pages - id)
-        return page_damaged(image, id, "%u pages belong to it, %llu follow",
+        return page_damaged(image, id,
+                            "it has %u overflow pages, but only %llu pages "
+                            "follow",
                             head->overflow,
                             (unsigned long long)(image->info.pages - id - 1));
     return 0;
@@ -171,7 +178,8 @@ static int load_page(struct image *image, struct page *page)
     page->owned = mem_try_alloc(page->len);
     page->data = page->owned;
     if (page->owned == NULL)
-        return err_set(image->msg, ERR_NOMEM, "page %llu: no memory for %zu",
+        return err_set(image->msg, ERR_NOMEM,
+                       "page %llu: cannot allocate %zu bytes",
                        (unsigned long long)page->head.id, page->len);
     err = read_image_bytes(image->source, offset, page->owned, page->len);
     return err < 0 ? err_wrap(image->msg, err, "page %llu",
@@ -191,7 +199,8 @@ int page_open(struct image *image, uint64_t id, struct page *page)
      * the image as its database. It would also let a walk go in circles. */
     for (uint64_t i = id; i <= id + page->head.overflow; i++)
         if (!mark_seen(image, i))
-            return page_damaged(image, i, "used twice, or used and free");
+            return page_damaged(image, i,
+                                "referenced twice, or both in use and free");
     page->len = (1 + (size_t)page->head.overflow) * image->info.page_bytes;
     return load_page(image, page);
 }
@@ -212,7 +221,7 @@ static int read_ids(struct image *image, const struct page *page)
     uint64_t last = 0;
 
     if (page->head.flags != PAGE_FREE_LIST)
-        return page_damaged(image, id, "no list of free pages: flags %#x",
+        return page_damaged(image, id, "not a freelist page: flags %#x",
                             page->head.flags);
     /* More than the head's 16 bits can tell: the number stands before them. */
     if (count == UINT16_MAX) {
@@ -221,20 +230,20 @@ static int read_ids(struct image *image, const struct page *page)
         room--;
     }
     if (count > room)
-        return page_damaged(image, id, "%llu free pages don't fit on it",
+        return page_damaged(image, id,
+                            "a freelist of %llu entries does not fit on the "
+                            "page",
                             (unsigned long long)count);
     for (uint64_t i = 0; i < count; i++) {
         uint64_t free_id = le_get_u64(ids + i * 8);
 
         if (free_id < FIRST_DATA_PAGE || free_id >= image->info.pages ||
             free_id <= last)
-            return page_damaged(image, id,
-                                "entry %llu of the free pages is "
-                                "page %llu",
-                                (unsigned long long)i,
-                                (unsigned long long)free_id);
+            return page_damaged(
+                image, id, "freelist entry %llu has invalid page number %llu",
+                (unsigned long long)i, (unsigned long long)free_id);
         if (!mark_seen(image, free_id))
-            return page_damaged(image, free_id, "used and free");
+            return page_damaged(image, free_id, "both in use and free");
         last = free_id;
     }
     return 0;

@@ -1,5 +1,5 @@
-/* An open image: its meta, its pages one by one, and which of them have been
- * seen. */
+/* Gives access to an open bbolt file: its meta page, its pages, and which of them
+ * have been visited. */
 #ifndef CHORAD_BBOLT_SOURCE_H
 #define CHORAD_BBOLT_SOURCE_H
 

@@ -1,4 +1,4 @@
-/* A bucket's pages: leaves as they fill, branches behind them. */
+/* Writes a bucket's B+tree: each leaf page as it fills, then the branch pages. */
 #include "tree.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* The pages of one bucket after the other, made as their records come.
+/* Builds the pages of one bucket at a time from sorted records.
  *
  *            level 1   [ k0 k3 k6 . . . ]      entries wait for their page
  *            level 0   [ k7=v k8=v . . ]       the leaf that fills

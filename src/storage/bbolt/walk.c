@@ -1,5 +1,5 @@
-/* The walk over buckets and records: each page is checked on its own, and its
- * keys against what the branches above promise. */
+/* Visits the buckets and records of a bbolt file. It validates each page, and checks
+ * its keys against the range that the parent pages specify. */
 #include "source.h"
 
 #include "chorad/base/check.h"
@@ -42,8 +42,8 @@ struct bounds {
 static int check_count(const struct image *image, const struct node *node)
 {
     if (node->count > (node->len - PAGE_HEAD) / ELEMENT)
-        return page_damaged(image, node->id, "%u elements don't fit on it",
-                            node->count);
+        return page_damaged(image, node->id,
+                            "%u elements do not fit on the page", node->count);
     return 0;
 }
 
@@ -62,7 +62,7 @@ static int get_element(const struct image *image, const struct node *node,
     if (begin < PAGE_HEAD + (size_t)node->count * ELEMENT ||
         begin + ksize + vsize > node->len)
         return page_damaged(image, node->id,
-                            "element %u lies outside of the page", i);
+                            "element %u extends outside the page", i);
     if (ksize == 0)
         return page_damaged(image, node->id, "element %u has no key", i);
     out->flags = leaf ? le_get_u32(in) : 0;
@@ -78,13 +78,13 @@ static int check_order(const struct image *image, const struct node *node,
 {
     if (last.data != NULL && bytes_cmp(last, key) >= 0)
         return page_damaged(image, node->id,
-                            "the key of element %u is not "
-                            "behind the one before",
-                            i);
+                            "the key of element %u is out of order", i);
     if ((bounds->min.data != NULL && bytes_cmp(key, bounds->min) < 0) ||
         (bounds->max.data != NULL && bytes_cmp(key, bounds->max) >= 0))
         return page_damaged(image, node->id,
-                            "the key of element %u belongs elsewhere", i);
+                            "the key of element %u is outside the parent "
+                            "page's key range",
+                            i);
     return 0;
 }
 
@@ -99,18 +99,19 @@ static int visit_element(struct walk *walk, const struct node *node, uint16_t i,
     struct image *image = walk->image;
 
     if (element->flags > LEAF_IS_BUCKET)
-        return page_damaged(image, node->id, "element %u has flags %#x", i,
-                            element->flags);
+        return page_damaged(image, node->id, "element %u has invalid flags %#x",
+                            i, element->flags);
     /* etcd has nothing but buckets there, and none inside of them. */
     if (walk->is_root) {
         if (element->flags != LEAF_IS_BUCKET)
             return page_damaged(image, node->id,
-                                "element %u of the root is no bucket", i);
+                                "element %u of the root is not a bucket", i);
         return visit_bucket(walk, node, element);
     }
     if (element->flags == LEAF_IS_BUCKET)
         return err_set(image->msg, ERR_UNSUPPORTED,
-                       "page %llu: element %u is a bucket inside of a bucket",
+                       "page %llu: element %u is a nested bucket, which "
+                       "etcd does not use",
                        (unsigned long long)node->id, i);
     return walk->visitor->record(walk->visitor->arg, element->key,
                                  element->value);
@@ -146,7 +147,7 @@ static int visit_branch(struct walk *walk, const struct node *node,
     int err = check_count(image, node);
 
     if (err == 0 && node->count == 0)
-        return page_damaged(image, node->id, "a branch without children");
+        return page_damaged(image, node->id, "the branch page has no children");
     if (err == 0)
         err = get_element(image, node, 0, false, &next);
     if (err == 0)
@@ -211,11 +212,14 @@ static int walk_inline(struct walk *walk, const struct node *node,
 
     if (inside.len < PAGE_HEAD)
         return page_damaged(walk->image, node->id,
-                            "an inline bucket of %zu bytes", value.len);
+                            "an inline bucket has an invalid size of %zu "
+                            "bytes",
+                            value.len);
     head = format_get_head(inside.data);
     if (head.flags != PAGE_LEAF || head.overflow != 0)
         return page_damaged(walk->image, node->id,
-                            "an inline bucket with flags %#x and overflow %u",
+                            "an inline bucket has an invalid header: flags "
+                            "%#x, overflow %u",
                             head.flags, head.overflow);
     inside.count = head.count;
     return visit_leaf(walk, &inside, &all);
@@ -230,7 +234,8 @@ static int visit_bucket(struct walk *walk, const struct node *node,
     int err = 0;
 
     if (element->value.len < BUCKET_BYTES)
-        return page_damaged(walk->image, node->id, "a bucket of %zu bytes",
+        return page_damaged(walk->image, node->id,
+                            "a bucket header has an invalid size of %zu bytes",
                             element->value.len);
     if (walk->visitor->bucket != NULL)
         err = walk->visitor->bucket(walk->visitor->arg, element->key);
@@ -257,7 +262,7 @@ int bbolt_walk(const struct bbolt_source *source,
      * is. */
     image.seen = mem_try_zalloc(seen_bytes);
     if (image.seen == NULL)
-        return err_set(msg, ERR_NOMEM, "no memory for %zu bytes", seen_bytes);
+        return err_set(msg, ERR_NOMEM, "cannot allocate %zu bytes", seen_bytes);
     /* First, so that the walk finds a page that is free as well as used. */
     err = free_list_read(&image);
     if (err == 0)

@@ -1,5 +1,5 @@
-/* The writer's two passes: buckets, records, metas. The pages of a bucket are
- * made by tree.c. */
+/* Writes a bbolt file in two passes: the first counts pages and the second emits
+ * them. tree.c builds the pages of each bucket. */
 #include "tree.h"
 
 #include "chorad/base/check.h"

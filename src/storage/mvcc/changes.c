@@ -1,5 +1,4 @@
-/* The changes of the past, in revision order, for watchers that start
- * there. */
+/* Reads past changes in revision order, for watchers that start at an old revision. */
 #include "internal.h"
 
 #include "record.h"

@@ -1,5 +1,5 @@
-/* When a checkpoint is written: as soon as a start would have much to read
- * without a new one. */
+/* Schedules index checkpoints: one is written when startup would otherwise have many
+ * records to read. */
 #include "checkpoint.h"
 
 #include "chorad/base/check.h"
@@ -40,7 +40,8 @@ static void write_due(struct mvcc *mvcc, struct checkpoint_pace pace)
     /* It will come again: while a compaction is at work, or after a snapshot has
      * taken the place of all. */
     else if (err != ERR_BUSY && err != ERR_CANCELED && err != ERR_STOPPED)
-        log_warn("failed to write an index checkpoint",
+        log_warn("failed to write an index checkpoint; no data is "
+                 "lost, but the next startup may be slower",
                  LOG_STR("path", mvcc->checkpoint.path),
                  LOG_STR("error", msg.text));
 }
@@ -128,7 +129,8 @@ void mvcc_drop_checkpoint(const char *dir)
     struct errmsg msg;
 
     if (file_remove_tree(path, &msg) < 0 || file_sync_dir(dir, &msg) < 0)
-        log_warn("an index checkpoint could not be removed",
+        log_warn("failed to remove an index checkpoint; delete the"
+                 " file manually",
                  LOG_STR("path", path), LOG_STR("error", msg.text));
     free(path);
 }

@@ -1,5 +1,5 @@
-/* A checkpoint: the index at a revision, in a file beside the store, so that a
- * start reads only those records that came after it.
+/* Defines the checkpoint file, which holds the index at one revision so that startup
+ * reads only the newer records.
  *
  *     file    "chorad" | 0 | version 2 | stamp u64 | blocks
  *     block   bytes u32 | crc u32 | payload      little endian; the CRC-32C is

@@ -1,4 +1,4 @@
-/* The payloads of a checkpoint's blocks. */
+/* Encodes and decodes the payloads of a checkpoint's blocks. */
 #include "checkpoint.h"
 
 #include "chorad/base/be.h"

@@ -1,4 +1,4 @@
-/* Reading a checkpoint: all of it is right, or none of it is taken. */
+/* Loads the index from a checkpoint. Any error rejects the whole checkpoint. */
 #include "checkpoint.h"
 
 #include "chorad/base/be.h"
@@ -55,7 +55,7 @@ static int read_bytes(struct part *p, void *out, size_t len)
     uint8_t *at = out;
 
     if (len > p->until - p->at)
-        return blame(p, "cut short");
+        return blame(p, "the file is truncated");
     while (len > 0) {
         ssize_t n = pread(p->r->fd, at, len, (off_t)p->at);
 
@@ -64,7 +64,7 @@ static int read_bytes(struct part *p, void *out, size_t len)
         if (n < 0)
             return err_errno(p->msg, errno, "read");
         if (n == 0)
-            return blame(p, "cut short");
+            return blame(p, "the file is truncated");
         at += n;
         len -= (size_t)n;
         p->at += (uint64_t)n;
@@ -84,9 +84,9 @@ static int read_block_head(struct part *p, size_t *len, uint32_t *crc)
     *crc = le_get_u32(head + 4);
     /* Zeros would be blocks without an end. */
     if (*len == 0)
-        return blame(p, "it is empty");
+        return blame(p, "the block is empty");
     return *len > p->until - p->at || *len > CHECKPOINT_PAYLOAD_MAX
-               ? blame(p, "cut short")
+               ? blame(p, "the file is truncated")
                : 0;
 }
 
@@ -103,12 +103,13 @@ static int read_block(struct part *p, struct bytes *payload)
         p->payload = mem_try_alloc(len);
         p->cap = p->payload != NULL ? len : 0;
         if (p->payload == NULL)
-            return err_set(p->msg, ERR_NOMEM, "no memory for a block");
+            return err_set(p->msg, ERR_NOMEM,
+                           "cannot allocate memory for a block");
     }
     err = read_bytes(p, p->payload, len);
     *payload = bytes_of(p->payload, len);
     if (err == 0 && checkpoint_crc(p->r->stamp, p->block, *payload) != crc)
-        err = blame(p, "it doesn't match its checksum");
+        err = blame(p, "checksum mismatch");
     p->block++;
     return err;
 }
@@ -124,13 +125,16 @@ static int check_stamp(struct reading *r, struct part *p)
     if (err < 0)
         return err;
     if (le_get_u64(head) != CHECKPOINT_MAGIC)
-        return err_set(p->msg, ERR_UNSUPPORTED, "not of this version");
+        return err_set(p->msg, ERR_UNSUPPORTED,
+                       "unknown checkpoint format version");
     r->stamp = le_get_u64(head + 8);
     store_stamps(r->mvcc->store, stamps);
     for (int i = 0; i < STORE_STAMPS; i++)
         if (r->stamp != 0 && stamps[i] == r->stamp)
             return 0;
-    return err_set(p->msg, ERR_INVALID, "of another store, or an older one");
+    return err_set(p->msg, ERR_INVALID,
+                   "the checkpoint belongs to another store, or is "
+                   "outdated");
 }
 
 static int check_head(struct reading *r, struct part *p)
@@ -139,17 +143,19 @@ static int check_head(struct reading *r, struct part *p)
     int err = read_block(p, &payload);
 
     if (err == 0 && checkpoint_get_head(payload, &r->head) < 0)
-        err = blame(p, "no head");
+        err = blame(p, "invalid header block");
     if (err < 0)
         return err;
     /* Records behind its revision are gone: that a key was changed there, or
      * deleted, can't be told any more. */
     if (r->at.scheduled > r->head.revision || r->at.finished > r->head.revision)
         return err_set(p->msg, ERR_COMPACTED,
-                       "the store is compacted beyond its revision");
+                       "the store is compacted beyond the checkpoint's "
+                       "revision");
     if (r->head.compacted > r->at.scheduled)
         return err_set(p->msg, ERR_INVALID,
-                       "the store lacks a compaction that it has");
+                       "the checkpoint includes a compaction that the "
+                       "store lacks");
     return 0;
 }
 
@@ -184,7 +190,7 @@ static int take_keys(struct part *p, struct bytes payload)
         if (err == 0)
             take_item(p, &item);
     }
-    return err == 0 ? 0 : blame(p, "its keys make no sense");
+    return err == 0 ? 0 : blame(p, "invalid key encoding");
 }
 
 static void *read_part(void *arg)
@@ -216,7 +222,7 @@ static int join_part(struct part *all, struct part *p)
     if (all->end.keys > 0 &&
         bytes_cmp(bytes_of(last->data, last->len),
                   bytes_of(p->first.data, p->first.len)) >= 0)
-        return blame(p, "its keys come too early");
+        return blame(p, "keys are out of order");
     last->len = 0;
     buf_append(last, p->keys.last.data, p->keys.last.len);
     index_build_join(&all->build, &p->build);
@@ -305,7 +311,7 @@ static int read_keys(struct part *all)
         return err;
     if (checkpoint_get_end(payload, &end) < 0 || end.keys != all->end.keys ||
         end.revisions != all->end.revisions)
-        return blame(all, "the end isn't what it should be");
+        return blame(all, "the final block is invalid or has wrong counts");
     return 0;
 }
 

@@ -1,5 +1,5 @@
-/* Writing a checkpoint: the index is walked in pieces, while others read and
- * write it.
+/* Writes a checkpoint. It walks the index in chunks while other threads read and
+ * change it.
  *
  * What is written all the same is the index at one revision. Of each key only
  * the revisions up to that are taken, and only a compaction could take one of
@@ -62,7 +62,9 @@ static int leave_room(const struct writing *w, size_t len)
 {
     if (file_free_bytes(w->fd) >= KEEP_FREE + len)
         return 0;
-    return err_set(w->msg, ERR_NOSPC, "the disk has less than %u MiB left",
+    return err_set(w->msg, ERR_NOSPC,
+                   "the disk has less than %u MiB free; free some "
+                   "disk space",
                    (unsigned)(KEEP_FREE >> 20));
 }
 
@@ -285,7 +287,7 @@ static int write_index(struct writing *w, const char *path)
     /* One that is at work takes revisions away until it has ended. */
     err = atomic_load(&mvcc->finished) == held.compacted
               ? write_file(w, path)
-              : err_set(w->msg, ERR_BUSY, "a compaction is under way");
+              : err_set(w->msg, ERR_BUSY, "a compaction is in progress");
     unpin_compactions(mvcc, &held);
     return err;
 }

@@ -1,4 +1,5 @@
-/* Compaction: at once for readers, in the background for index and disk.
+/* Compacts old revisions. Readers lose access at once; the index and the store are
+ * cleaned in the background.
  *
  *   mvcc_compact --> INDEX ----------------> RECORDS --------------> finished
  *   (the loop)       pieces of the tree,     batches of the key      hash,

@@ -1,4 +1,4 @@
-/* Compaction's background part. */
+/* Declares the background part of compaction. */
 #ifndef CHORAD_MVCC_COMPACT_H
 #define CHORAD_MVCC_COMPACT_H
 

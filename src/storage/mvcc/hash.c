@@ -1,5 +1,5 @@
-/* Hashes over the key bucket that are equal wherever the same operations and
- * the same compaction have been applied (docs/reference/formats.md). */
+/* Computes HashKV over the key bucket. Members that have applied the same operations
+ * and the same compaction get the same hash. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

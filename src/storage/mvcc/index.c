@@ -1,4 +1,4 @@
-/* Searching and walking the tree. */
+/* Searches and iterates over the index's B+tree. */
 #include "index.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* The index: all keys in order, a B+tree whose leaves have the keys' bytes.
+/* Defines the index: a B+tree of all keys in order, whose leaves hold the key bytes.
  *
  * A node remembers how many leading bytes all keys that belong into it share
  * (known from the separators around it; at the tree's edges, where there is none on

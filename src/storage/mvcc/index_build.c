@@ -1,5 +1,5 @@
-/* A tree made at once, of keys that come in order: full leaves first, then level
- * by level what stands above them. */
+/* Bulk-loads the index from sorted keys: full leaves first, then each level of
+ * branches. */
 #include "index.h"
 
 #include <stdlib.h>

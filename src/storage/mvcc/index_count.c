@@ -1,4 +1,4 @@
-/* Counting the live keys of a range. */
+/* Counts the live keys in a range of the index. */
 #include "index.h"
 
 uint32_t index_live(const struct index_node *node)

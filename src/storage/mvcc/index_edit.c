@@ -1,6 +1,6 @@
-/* Changing the tree. A full node is split in two, a sparse one is merged with
- * its neighbour under the same parent. Nodes may get as small as they like,
- * even empty, while no neighbour has room. */
+/* Inserts keys into the index and removes them. A full node is split in two, and a
+ * sparse one is merged with a sibling. A node may stay small, even empty, while no
+ * sibling has free space. */
 #include "index.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* A leaf's keys, packed: what they share once, the rests one behind the other.
- * Keys that come and go move those behind them, some hundred bytes. */
+/* Packs the keys of an index leaf: the common prefix once, then the suffixes. An
+ * insertion or removal moves the following suffixes, a few hundred bytes. */
 #include "index.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* What the files of this folder share: the state and how it is guarded. */
+/* Defines the state that the mvcc files share, and the locks that guard it. */
 #ifndef CHORAD_MVCC_INTERNAL_H
 #define CHORAD_MVCC_INTERNAL_H
 

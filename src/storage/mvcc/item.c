@@ -1,4 +1,4 @@
-/* The revisions of one key. */
+/* Stores, looks up and compacts the revisions of one key. */
 #include "item.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* The revisions of one key, in generations.
+/* Defines an index item: the revisions of one key, grouped into generations.
  *
  * A generation begins with a put on a key that isn't there and ends with a
  * tombstone. The newest revision stands in the item itself, which is all that

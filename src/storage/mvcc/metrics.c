@@ -1,4 +1,4 @@
-/* MVCC's metrics. What the hot paths count is read at scrape time. */
+/* Exports the mvcc metrics. Counters on hot paths are read at scrape time. */
 #include "internal.h"
 
 #include "chorad/base/metrics.h"
@@ -78,37 +78,38 @@ struct metric_histogram *metrics_index_pause_ms(void)
 {
     return metric_histogram_exp(
         "etcd_debugging_mvcc_index_compaction_pause_duration_milliseconds",
-        "How long compacting the index took.",
-        (struct metric_steps){0.5, 2, 14}, NULL, 0);
+        "Duration of compacting the index.", (struct metric_steps){0.5, 2, 14},
+        NULL, 0);
 }
 
 struct metric_histogram *metrics_db_pause_ms(void)
 {
     return metric_histogram_exp(
         "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds",
-        "How long one batch of a compaction took.",
-        (struct metric_steps){1, 2, 13}, NULL, 0);
+        "Duration of one compaction batch.", (struct metric_steps){1, 2, 13},
+        NULL, 0);
 }
 
 struct metric_histogram *metrics_db_total_ms(void)
 {
     return metric_histogram_exp(
         "etcd_debugging_mvcc_db_compaction_total_duration_milliseconds",
-        "How long removing a compaction's records took in all.",
+        "Total duration of removing a compaction's "
+        "records.",
         (struct metric_steps){100, 2, 14}, NULL, 0);
 }
 
 struct metric_histogram *metrics_hash_seconds(void)
 {
     return metric_histogram_exp("etcd_mvcc_hash_duration_seconds",
-                                "How long hashing the whole store took.",
+                                "Duration of hashing the whole store.",
                                 (struct metric_steps){0.01, 2, 15}, NULL, 0);
 }
 
 struct metric_histogram *metrics_hash_rev_seconds(void)
 {
     return metric_histogram_exp("etcd_mvcc_hash_rev_duration_seconds",
-                                "How long hashing up to a revision took.",
+                                "Duration of hashing up to a revision.",
                                 (struct metric_steps){0.01, 2, 15}, NULL, 0);
 }
 
@@ -121,8 +122,8 @@ struct metric *metrics_compact_keys(void)
 struct metric *metrics_compact_last(void)
 {
     return metric_gauge("etcd_debugging_mvcc_db_compaction_last",
-                        "When the newest compaction ended, in Unix seconds; 0 "
-                        "since the start if there was none.",
+                        "Unix time at which the last compaction finished;"
+                        " 0 if none has since startup.",
                         NULL, 0);
 }
 

@@ -1,4 +1,4 @@
-/* Opening and closing, and what is told about the whole. */
+/* Opens, closes and swaps the MVCC state, and reports its revisions and statistics. */
 #include "checkpoint.h"
 #include "compact.h"
 

@@ -1,5 +1,5 @@
-/* Ranges: which revisions from the index under the lock, their records from
- * the tail or the store without it. */
+/* Serves range reads. It finds revisions in the index under the lock, then reads
+ * their records from the tail or the store without it. */
 #include "internal.h"
 
 #include "record.h"

@@ -1,4 +1,4 @@
-/* Readers, and waiting for them before the tail's memory goes away.
+/* Tracks readers, so that the tail's memory is freed only after they have left it.
  *
  * A reader that enters stores the epoch it sees. The flush thread takes
  * records out of the tail under the lock, begins a new epoch and waits until

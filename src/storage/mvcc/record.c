@@ -1,4 +1,4 @@
-/* Records of the key bucket as bytes. */
+/* Encodes and decodes the keys and values of the key bucket. */
 #include "record.h"
 
 #include "chorad/base/be.h"

@@ -1,4 +1,4 @@
-/* Records of the key bucket as bytes.
+/* Defines the byte format of the key bucket's records.
  *
  *     key    main i64 BE | '_' | sub i64 BE [| 't' on a tombstone]
  *     value  mvccpb.KeyValue: 1 key, 2 create_revision, 3 mod_revision,

@@ -1,4 +1,4 @@
-/* The thread that reads and checks the key bucket ahead of the index. */
+/* Reads and validates the key bucket on its own thread while the index is built. */
 #include "records.h"
 
 #include "chorad/base/check.h"
@@ -46,21 +46,24 @@ static int check_stored_record(struct records *r, struct bytes key,
 {
     if (rev_decode(key, at) != 0) {
         at->rev = r->last;
-        return damaged_revision(
-            r, at, "the record after it has no revision for a key");
+        return damaged_revision(r, at,
+                                "the next record's key is not a revision");
     }
     if (at->rev.sub > UINT32_MAX)
-        return damaged_revision(r, at, "its second part is too large");
+        return damaged_revision(r, at, "the sub-revision is too large");
     if (at->rev.main < r->last.main ||
         (at->rev.main == r->last.main && at->rev.sub <= r->last.sub))
-        return damaged_revision(r, at, "it appears twice");
+        return damaged_revision(r, at,
+                                "the revision is duplicated or out of order");
     if (mvcc_decode(record, fields) != 0)
         return damaged_revision(r, at, "the record is not a KeyValue");
     /* `etcdutl snapshot restore --bump-revision` writes an empty record. */
     if (record.len > 0 && !at->tombstone && fields->mod_rev != at->rev.main)
-        return damaged_revision(r, at, "the record is of another revision");
+        return damaged_revision(
+            r, at, "the record's mod_revision differs from its key");
     if (fields->version < 0 || record.len > INT32_MAX)
-        return damaged_revision(r, at, "the record has numbers that can't be");
+        return damaged_revision(r, at,
+                                "the record has an invalid version or size");
     return 0;
 }
 

@@ -1,5 +1,5 @@
-/* The records of the key bucket at start, read and checked by a thread of their
- * own while the caller builds the index from them. */
+/* Supplies the key bucket's records at startup. A separate thread reads and
+ * validates them while the caller builds the index. */
 #ifndef CHORAD_MVCC_RECORDS_H
 #define CHORAD_MVCC_RECORDS_H
 

@@ -1,5 +1,5 @@
-/* Building the index at start: from a checkpoint and the records behind it, or
- * from all records. */
+/* Builds the index at startup, from a checkpoint and the newer records, or from all
+ * records. */
 #include "restore.h"
 
 #include "checkpoint.h"
@@ -35,7 +35,8 @@ static void index_record(struct restore *r, const struct record_head *head)
     r->leases = r->leases || lease != 0;
     /* It says nothing new; etcd passes over it as well. */
     if (!index_add(&r->mvcc->index, head->key, &rev, lease))
-        log_warn("a tombstone on a deleted key was passed over",
+        log_warn("skipped a tombstone for a key that is already "
+                 "deleted",
                  LOG_I64("revision", rev.main));
 }
 
@@ -80,10 +81,12 @@ static int check_counts(struct restore *r, struct store_reader *reader)
     /* The first write is revision 2; at the compacted one little may be left. */
     if (!r->met && rev > 1 && rev > r->at.scheduled)
         return err_set(r->msg, ERR_INVALID,
-                       "the store doesn't have its revision");
+                       "the store does not contain the checkpoint's "
+                       "revision");
     if (r->at.finished == r->at.scheduled && stored != known)
         return err_set(r->msg, ERR_INVALID,
-                       "with it there are %llu revisions, the store has %llu",
+                       "the checkpoint yields %llu revisions, but the "
+                       "store has %llu",
                        (unsigned long long)known, (unsigned long long)stored);
     return 0;
 }
@@ -114,14 +117,15 @@ static bool try_checkpoint(struct restore *r, struct store_reader *reader)
         return false;
     err = use_checkpoint(r, reader);
     if (err == 0) {
-        log_info("the index is from its checkpoint", LOG_STR("path", path),
+        log_info("loaded the index from its checkpoint", LOG_STR("path", path),
                  LOG_I64("checkpoint-revision", r->had.revision),
                  LOG_U64("records-behind-it", r->records),
                  LOG_NS("took", clock_mono_ns() - begin));
         return true;
     }
     if (err != ERR_NOTFOUND) {
-        log_warn("an index checkpoint was not taken, all records are read",
+        log_warn("ignored the index checkpoint; rebuilding the "
+                 "index from all records",
                  LOG_STR("path", path), LOG_STR("reason", r->msg->text));
         /* A store that has lost what it has must not come to fit it again. */
         mvcc_drop_checkpoint(mvcc->checkpoint.dir);

@@ -1,4 +1,4 @@
-/* Building the index at start. */
+/* Declares the function that builds the index at startup. */
 #ifndef CHORAD_MVCC_RESTORE_H
 #define CHORAD_MVCC_RESTORE_H
 

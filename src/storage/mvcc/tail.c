@@ -1,4 +1,4 @@
-/* The newest records, a ring in revision order. */
+/* Keeps the records that are not yet flushed in a ring, in revision order. */
 #include "tail.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
-/* Writing: the loop's transactions. */
+/* Runs write transactions on the event loop: updates the index and the tail, and
+ * queues the records in the store. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

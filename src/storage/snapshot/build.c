@@ -1,4 +1,4 @@
-/* A store from an image: its records come sorted, as the builder wants them. */
+/* Builds a store from a bbolt snapshot, whose records are already sorted. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -41,8 +41,9 @@ static int put_built_record(void *arg, struct bytes key, struct bytes value)
     /* Only here: an unknown bucket that is empty does no harm. */
     if (b->bucket == STORE_BUCKETS)
         return err_set(b->msg, ERR_UNSUPPORTED,
-                       "there is data in a bucket \"%s\", which this version "
-                       "doesn't know",
+                       "the database has data in the unknown bucket "
+                       "\"%s\", which this version of chorad cannot "
+                       "import",
                        b->unknown);
     /* An error of the store isn't the image's. */
     b->ended = true;

@@ -1,4 +1,4 @@
-/* What an image says of itself. */
+/* Reads the consistent index, term and storage version of a bbolt snapshot. */
 #include "internal.h"
 
 #include "chorad/base/be.h"

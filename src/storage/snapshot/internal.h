@@ -1,10 +1,4 @@
-/* Private to src/storage/snapshot.
- *
- * pace.c    progress
- * write.c   the store as an image
- * source.c  an image's bytes out of a file
- * info.c    what image and store say of themselves
- * build.c   a store from an image */
+/* Declares what the files of src/storage/snapshot share. */
 #ifndef CHORAD_SNAPSHOT_INTERNAL_H
 #define CHORAD_SNAPSHOT_INTERNAL_H
 

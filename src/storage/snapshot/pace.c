@@ -1,4 +1,4 @@
-/* Progress in steps that cost nothing. */
+/* Calls the progress callback once per thousand records or per megabyte. */
 #include "internal.h"
 
 #define STEP_RECORDS 1000

@@ -1,5 +1,5 @@
-/* An image's bytes out of a file. It isn't mapped: what is cut short meanwhile
- * is an error then, and not the process's end. */
+/* Reads a snapshot file with pread. Unlike a memory map, that turns a concurrent
+ * truncation into an error instead of SIGBUS. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -24,7 +24,10 @@ int snapshot_source_open(struct source *source,
         return err_errno(msg, errno, "%s", file->name);
     /* Pages are read in the order of the tree, which a pipe can't give. */
     if (!S_ISREG(st.st_mode))
-        return err_set(msg, ERR_INVALID, "%s: not a regular file", file->name);
+        return err_set(msg, ERR_INVALID,
+                       "%s: not a regular file; save the snapshot to a "
+                       "file first",
+                       file->name);
     *source = (struct source){
         .file = file,
         .image = {.size = (uint64_t)st.st_size,

@@ -1,5 +1,5 @@
-/* The store as an image: all buckets twice, once to count the image's pages
- * and once to write them. */
+/* Writes the store as a bbolt snapshot. It reads all buckets twice: once to count
+ * the pages and once to write them. */
 #include "internal.h"
 
 #include <string.h>
@@ -97,7 +97,7 @@ static int write_in_two_passes(struct write *w, struct errmsg *msg)
         return err;
     err = bbolt_writer_plan(w->writer, txid, give_bytes, w);
     if (err < 0)
-        return fail_write(w, err, "begin the image", msg);
+        return fail_write(w, err, "write the snapshot's header", msg);
     /* The second pass: the same transaction, so the same records. */
     w->pace.at.records = 0;
     w->pace.next_records = 0;
@@ -107,7 +107,7 @@ static int write_in_two_passes(struct write *w, struct errmsg *msg)
     err = bbolt_writer_finish(w->writer);
     if (err == 0)
         err = from_callback(w, pace_end(&w->pace));
-    return err < 0 ? fail_write(w, err, "end the image", msg) : 0;
+    return err < 0 ? fail_write(w, err, "finish the snapshot", msg) : 0;
 }
 
 int snapshot_write(struct store_reader *reader,

@@ -1,4 +1,4 @@
-/* Operations -> one LMDB transaction. */
+/* Writes a batch of queued operations in one LMDB transaction. */
 #include "internal.h"
 
 #include "chorad/base/be.h"

@@ -1,4 +1,4 @@
-/* A store made at once, from records that come sorted. */
+/* Bulk-loads a new store file from sorted records. */
 #include "internal.h"
 
 #include "chorad/base/be.h"
@@ -159,11 +159,11 @@ static int build_record(struct store_builder *b, enum store_bucket bucket,
 
     if (key.len == 0 || key.len > STORE_MAX_KEY)
         return err_set(msg, ERR_UNSUPPORTED,
-                       "bucket %s has a key of %zu bytes, the store takes 1 "
-                       "to %d",
+                       "bucket %s has a key of %zu bytes, but the store "
+                       "supports only 1 to %d bytes",
                        name, key.len, STORE_MAX_KEY);
     if (!with_crc(b, bucket, key, value))
-        return err_set(msg, ERR_NOMEM, "bucket %s: no memory for %zu bytes",
+        return err_set(msg, ERR_NOMEM, "bucket %s: cannot allocate %zu bytes",
                        name, value.len);
     if (b->txn_bytes + bytes > TXN_BYTES) {
         err = commit_builder_txn(b, msg);
@@ -175,7 +175,7 @@ static int build_record(struct store_builder *b, enum store_bucket bucket,
     b->txn_bytes += bytes;
     err = append_built(b, bucket, key, value.len);
     if (err == MDB_KEYEXIST)
-        return err_set(msg, ERR_INVALID, "bucket %s: records aren't sorted",
+        return err_set(msg, ERR_INVALID, "bucket %s: records are out of order",
                        name);
     return builder_err(b, err, name, msg);
 }

@@ -1,7 +1,7 @@
-/* A start that doesn't read the whole file. LMDB trusts what it finds on a page,
- * so that none may come to it that hasn't been looked at. Before it has the file,
- * all pages are but those with the key bucket's records (verify.c). As long as
- * these haven't been,
+/* Verifies the key bucket's leaf pages in the background, so that startup does not
+ * read the whole file. LMDB does not validate pages, so it must never read an
+ * unverified one. verify.c checks all other pages before LMDB opens the file. Until
+ * the leaves are verified,
  *
  *   - records of that bucket are read without LMDB (direct.c): each leaf is
  *     looked at first, whole;
@@ -79,7 +79,7 @@ static void *check_pages(void *arg)
         err = verify_trees(&c->v);
     mdb_txn_abort(c->pin);
     if (err == 0) {
-        log_info("all pages of the store are sound", LOG_STR("path", c->path),
+        log_info("verified all pages of the store", LOG_STR("path", c->path),
                  LOG_U64("pages", c->v.done),
                  LOG_NS("took", clock_mono_ns() - began));
         atomic_store(&c->env->unchecked, false);
@@ -104,7 +104,7 @@ static int pin_pages(struct store_check *c, struct errmsg *msg)
     err = verify_metas(&c->v);
     /* Nobody has written since, so that both see the same. */
     if (err == 0 && c->v.meta.txn != mdb_txn_id(c->pin))
-        err = verify_damaged(&c->v, "the meta pages don't agree");
+        err = verify_damaged(&c->v, "the meta pages are inconsistent");
     if (err < 0) {
         *msg = *c->v.msg;
         mdb_txn_abort(c->pin);

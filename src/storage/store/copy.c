@@ -1,7 +1,6 @@
-/* The compact copy of the file: record by record into a new one, at a pace that
- * leaves disk and processor to others. LMDB has a compact copy of its own, which
- * takes pages as they are, though a compaction leaves many a third full; and it
- * works a megabyte at a time, without giving way.
+/* Copies the store record by record into a new file, paced as background work.
+ * LMDB's own compacting copy keeps pages as they are, although a compaction leaves
+ * many only a third full, and it cannot be paced.
  *
  * The new pages stay in the page cache: readers go over to the new file all at
  * once, and would each wait for the disk. */
@@ -49,12 +48,11 @@ static int refuse_disk(struct copy *c, uint64_t room)
 {
     char *copy = size_text(c->expected);
     char *log = size_text(room);
-    int err =
-        err_set(c->msg, ERR_NOSPC,
-                "%s: the disk has no room for a copy of %s and %s for the "
-                "log meanwhile: free some, or stop the member and run "
-                "chorad defrag",
-                c->path, copy, log);
+    int err = err_set(c->msg, ERR_NOSPC,
+                      "%s: not enough disk space to defragment: the "
+                      "copy needs %s and the WAL %s; free some space, "
+                      "or stop the member and run chorad defrag",
+                      c->path, copy, log);
 
     free(copy);
     free(log);
@@ -118,7 +116,7 @@ static int end_piece(struct copy *c)
 {
     c->piece_bytes = 0;
     if (store_ends_jobs(c->store))
-        return err_set(c->msg, ERR_STOPPED, "the member stops");
+        return err_set(c->msg, ERR_STOPPED, "the member is shutting down");
     if (store_pending_bytes(c->store) < UNPACED_BACKLOG_BYTES)
         pacing_pause(&c->since_ns);
     log_progress(c, clock_mono_ns());

@@ -1,4 +1,4 @@
-/* Defragmentation: a compact copy takes the file's place. */
+/* Defragments the store by replacing its file with a compact copy. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -36,9 +36,11 @@ int store_claim_file(struct store *store, bool replaces, struct errmsg *msg)
     while (replaces ? store->defragging : store->checking && !store->ends_jobs)
         pthread_cond_wait(&store->parked, &store->lock);
     if (store->defragging)
-        err = err_set(msg, ERR_BUSY, "a defragmentation is under way");
+        err = err_set(msg, ERR_BUSY,
+                      "a defragmentation is already in progress; wait "
+                      "for it to finish");
     else if (store->stopping || (!replaces && store->ends_jobs))
-        err = err_set(msg, ERR_STOPPED, "the store is being closed");
+        err = err_set(msg, ERR_STOPPED, "the member is shutting down");
     else
         store->defragging = true;
     pthread_mutex_unlock(&store->lock);
@@ -106,7 +108,8 @@ static int compare_counts(const struct defrag *d, struct errmsg *msg)
     for (int i = 0; i < STORE_BUCKETS; i++) {
         if (before[i] != after[i])
             return err_set(msg, ERR_CORRUPT,
-                           "%s: bucket %s has %zu records, %zu were copied",
+                           "%s: bucket %s has %zu records, but %zu were "
+                           "copied; the original file stays in use",
                            d->path_tmp, store_bucket_name(i), before[i],
                            after[i]);
     }
@@ -174,7 +177,9 @@ static int run_defrag(struct defrag *d, struct errmsg *msg)
     int err = store_park(d->store);
 
     if (err < 0)
-        return err_set(msg, err, "the store has failed");
+        return err_set(msg, err,
+                       "the store has failed; see the earlier error in "
+                       "the server log");
     err = copy_store(d, msg);
     if (err == 0)
         err = store_env_open(d->path_tmp, &d->store->env_config, &d->env, msg);
@@ -248,7 +253,9 @@ int store_defrag(struct store *store, struct errmsg *msg)
      * a compaction just asked for has then begun, and can be waited for. */
     err = store_flush_wait(store);
     if (err < 0)
-        (void)err_set(msg, err, "the store has failed");
+        (void)err_set(msg, err,
+                      "the store has failed; see the earlier error in "
+                      "the server log");
     await_jobs(store);
     before = store_size(store);
     log_info("defragmenting", LOG_STR("path", store->dir),

@@ -49,7 +49,8 @@ int store_direct_open(const struct store_env *env, MDB_txn *txn,
 void store_direct_close(struct store_direct *direct)
 {
     if (direct->msg.text[0] != '\0')
-        log_error("a damaged page was found in the store",
+        log_error("found a damaged page in the store; replace this "
+                  "member or restore it from a snapshot",
                   LOG_STR("error", direct->msg.text));
     free(direct);
 }
@@ -61,8 +62,8 @@ static int pass_node(struct verify_tree *t, uint64_t page, struct bytes key,
     (void)data;
     return flags & NODE_DATABASE
                ? verify_damaged(t->v,
-                                "page %" PRIu64 ": a database inside of "
-                                "bucket %s",
+                                "page %" PRIu64
+                                ": unexpected nested database in bucket %s",
                                 page, t->name)
                : 0;
 }

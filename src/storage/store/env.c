@@ -1,4 +1,4 @@
-/* One generation of the LMDB file: opening it, its size, its errors. */
+/* Opens and closes one LMDB file, measures it, and translates LMDB's errors. */
 #include "internal.h"
 
 #include "chorad/base/be.h"
@@ -95,7 +95,8 @@ static int extend_file(struct store_env *env, const char *path, uint64_t length,
         return 0;
     /* LMDB never uses pages beyond its map, so the number can't be true. */
     if (needed > info.me_mapsize)
-        return err_set(msg, ERR_CORRUPT, "%s: its header is damaged", path);
+        return err_set(msg, ERR_CORRUPT, "%s: the file header is damaged",
+                       path);
     if (truncate(path, (off_t)needed) != 0)
         return err_errno(msg, errno, "%s", path);
     return 0;
@@ -109,8 +110,10 @@ static int check_not_cut(uint64_t length, uint64_t in_use, const char *path,
     if (length >= in_use)
         return 0;
     return err_set(msg, ERR_CORRUPT,
-                   "%s: cut short: %llu bytes, at least %llu are in use", path,
-                   (unsigned long long)length, (unsigned long long)in_use);
+                   "%s: the file is truncated: it has %llu bytes, "
+                   "but at least %llu are in use",
+                   path, (unsigned long long)length,
+                   (unsigned long long)in_use);
 }
 
 static int add_pages(MDB_txn *txn, MDB_dbi dbi, uint64_t *pages)

@@ -1,4 +1,4 @@
-/* The flush thread: batches, jobs, and those who wait for them. */
+/* Runs the flush thread, which commits batches, runs job steps and notifies waiters. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -218,7 +218,8 @@ void store_fail(struct store *store, int err, const struct errmsg *msg)
     store->failed = err;
     pthread_cond_broadcast(&store->parked);
     pthread_mutex_unlock(&store->lock);
-    log_error("the store failed and takes no more writes",
+    log_error("the store failed and accepts no more writes; fix"
+              " the cause and restart the member",
               LOG_STR("error", full.text));
     if (store->config.failed != NULL)
         store->config.failed(store->config.arg, err, &full);

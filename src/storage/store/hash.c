@@ -1,4 +1,4 @@
-/* The hash over everything, as Maintenance.Hash has it. */
+/* Computes the hash of all buckets for Maintenance.Hash. */
 #include "internal.h"
 
 #include "chorad/base/crc32c.h"

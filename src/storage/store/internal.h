@@ -1,22 +1,4 @@
-/* The store's parts, private to src/storage/store.
- *
- * record.c   the CRC of a record
- * ops.c      the queue of operations, in blocks of memory
- * env.c      one generation of the LMDB file
- * batch.c    operations -> one LMDB transaction
- * flush.c    the flush thread: batches, jobs, waiters
- * job.c      what a job's step may do
- * read.c     readers
- * copy.c     the compact copy
- * defrag.c   copy and swap
- * retire.c   what happens to the file that was replaced
- * replace.c  another store in this one's place
- * stamp.c    whose files fit it
- * check.c    pages looked at after the start
- * hash.c     the hash over everything
- * builder.c  a store made at once
- * verify.c, verify_page.c   the file looked at without LMDB
- * store.c    open and close */
+/* Declares what the files of src/storage/store share. */
 #ifndef CHORAD_STORE_INTERNAL_H
 #define CHORAD_STORE_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* Background work: one step in one write transaction. */
+/* Runs one step of a background job in one write transaction. */
 #include "internal.h"
 
 #include "chorad/base/be.h"
@@ -61,7 +61,7 @@ static int judge_record(struct txn_scan *scan, store_judge_cb judge, void *arg)
     if (!store_record_check(scan->bucket, key, data, &value)) {
         store_report_corrupt(txn->store, scan->bucket, key);
         return err_set(txn->msg, ERR_CORRUPT,
-                       "a record of bucket %s fails its CRC",
+                       "checksum mismatch in a record of bucket %s",
                        store_bucket_name(scan->bucket));
     }
     switch (judge(arg, key, value)) {

@@ -1,4 +1,4 @@
-/* A whole bucket at a start. */
+/* Visits all records of a bucket with a temporary reader. */
 #include "chorad/store.h"
 
 /* With a reader just for this: the threads that keep one begin later. */

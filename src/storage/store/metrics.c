@@ -1,4 +1,4 @@
-/* The store's series on the metrics page. */
+/* Exports the store's metrics. */
 #include "internal.h"
 
 /* etcd's names and steps, so that what watches etcd can watch this store. */
@@ -37,25 +37,25 @@ void store_metrics_open(struct store *store)
 {
     struct store_metrics *m = &store->metrics;
 
-    m->commit = commit_histogram(COMMIT, "Time a commit to the store takes.");
+    m->commit = commit_histogram(COMMIT, "Duration of a store commit.");
     m->commit_write =
         commit_histogram(DEBUG_COMMIT "write_duration_seconds",
-                         "Time that writing the pages of a commit takes.");
+                         "Duration of writing the pages of a commit.");
     /* LMDB does these while the operations are carried out: no samples. */
     (void)commit_histogram(DEBUG_COMMIT "rebalance_duration_seconds",
-                           "Time that merging pages in a commit takes.");
+                           "Duration of merging pages in a commit.");
     (void)commit_histogram(DEBUG_COMMIT "spill_duration_seconds",
-                           "Time that splitting pages in a commit takes.");
+                           "Duration of splitting pages in a commit.");
     m->defrag =
         metric_histogram_exp("etcd_disk_backend_defrag_duration_seconds",
-                             "Time a defragmentation of the store takes.",
+                             "Duration of a defragmentation.",
                              (struct metric_steps){0.1, 2, 13}, NULL, 0);
     (void)metric_histogram_exp("etcd_disk_backend_snapshot_duration_seconds",
-                               "Time a snapshot of the store takes.",
+                               "Duration of a store snapshot.",
                                (struct metric_steps){0.01, 2, 17}, NULL, 0);
     m->defrag_inflight =
         metric_gauge("etcd_disk_defrag_inflight",
-                     "1 while the store is defragmented.", NULL, 0);
+                     "1 while a defragmentation is in progress.", NULL, 0);
     if (store->config.aside)
         return;
     metric_read(

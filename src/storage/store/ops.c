@@ -1,4 +1,4 @@
-/* The queue of operations: one copy of each in memory, in blocks. */
+/* Queues operations in blocks of memory until they are flushed. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* Readers: a read transaction each, reset and renewed, on the generation of
- * the file that was current when it was made. */
+/* Implements readers. Each keeps one LMDB read transaction, which it resets and
+ * renews, on the file that was current when the transaction began. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* Buckets' names, and the CRC that follows each value on disk. */
+/* Names the buckets, and computes the CRC that follows each value on disk. */
 #include "internal.h"
 
 #include "chorad/base/be.h"

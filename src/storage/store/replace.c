@@ -1,5 +1,5 @@
-/* Another store in this one's place: its file is renamed over this one's, then
- * its generation becomes the current one. */
+/* Replaces the store's contents with another store's: renames that file over this
+ * one, then switches readers to it. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -47,7 +47,9 @@ int store_replace(struct store *store, struct store *with, struct errmsg *msg)
     if (err == 0)
         err = store_park(store);
     if (err < 0) {
-        err_set(msg, err, "the store has failed");
+        err_set(msg, err,
+                "the store has failed; see the earlier error in "
+                "the server log");
         store_release_file(store);
         return err;
     }

@@ -1,6 +1,5 @@
-/* A file that a defragmentation has replaced lives until its last reader is
- * done with it. Then its blocks are given back, on a thread of its own: whoever
- * comes last may be a thread that others wait for. */
+/* Frees the file that a defragmentation has replaced, after its last reader is done.
+ * A separate thread does this, because the last reader may be serving clients. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -54,7 +53,8 @@ void store_retire(struct store *store, struct store_env *env)
      * instead of closing the file itself. */
     env->retired = true;
     if (pthread_create(&r->thread, NULL, run_retiree, r) != 0) {
-        log_warn("no thread to give the old file's blocks back",
+        log_warn("failed to start a thread; freeing the old store "
+                 "file at once, which may delay writes",
                  LOG_STR("path", store->dir));
         env->retired = false;
         free(r);

@@ -1,4 +1,5 @@
-/* Stamps: numbers in the store by which somebody's file beside it is known. */
+/* Writes stamps: numbers in the store that identify the index checkpoints that match
+ * it. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -21,7 +22,8 @@ static int write_stamps(struct store *store, const struct stamping *s)
     int err;
 
     if (atomic_load(&store->generation) != s->generation)
-        return err_set(s->msg, ERR_CANCELED, "another store is in its place");
+        return err_set(s->msg, ERR_CANCELED,
+                       "a snapshot has replaced the store");
     err = mdb_txn_begin(store->env->mdb, NULL, 0, &txn);
     if (err != 0)
         return store_err(s->msg, err, "begin a transaction");
@@ -64,7 +66,7 @@ int store_stamp(struct store *store, const uint64_t stamps[STORE_STAMPS],
     struct stamping s = {
         .stamps = stamps, .generation = generation, .msg = msg};
 
-    err_set(msg, ERR_STOPPED, "the store takes no more writes");
+    err_set(msg, ERR_STOPPED, "the store accepts no more writes");
     pthread_mutex_lock(&store->lock);
     CHECK(store->stamping == NULL);
     if (store->failed != 0) {

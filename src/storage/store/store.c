@@ -1,4 +1,4 @@
-/* Opening and closing the store, and what the loop queues. */
+/* Opens and closes the store, queues writes, and reports its size. */
 #include "internal.h"
 
 #include "chorad/base/be.h"
@@ -31,7 +31,10 @@ int store_lock(const char *dir, int *fd, struct errmsg *msg)
         err = err_errno(msg, errno, "%s", path);
     } else if (flock(*fd, LOCK_EX | LOCK_NB) != 0) {
         err = errno == EWOULDBLOCK
-                  ? err_set(msg, ERR_BUSY, "%s: another process holds it", path)
+                  ? err_set(msg, ERR_BUSY,
+                            "%s: locked by another process; stop that process"
+                            " or use another data directory",
+                            path)
                   : err_errno(msg, errno, "%s", path);
         close(*fd);
     }

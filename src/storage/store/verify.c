@@ -1,5 +1,5 @@
-/* The store's file, looked at without LMDB, which trusts what it finds there:
- * first that every page is what it should be, then the records' CRCs. */
+/* Verifies the store file without LMDB, which does not validate pages: first the
+ * structure of every page, then the records' CRCs. */
 #include "verify.h"
 
 #include "chorad/base/be.h"
@@ -53,8 +53,7 @@ static int check_checksum(struct verify_tree *t, uint64_t page,
         return 0;
     text = key_text(t->bucket, key);
     verify_blame(v,
-                 "bucket %s, %s (page %" PRIu64 "): the record "
-                 "doesn't match its checksum",
+                 "bucket %s, %s (page %" PRIu64 "): record checksum mismatch",
                  t->name, text, page);
     free(text);
     return v->config->damaged != NULL
@@ -67,10 +66,9 @@ static int check_bucket_node(struct verify_tree *t, uint64_t page,
                              uint16_t flags)
 {
     if (flags & NODE_DATABASE)
-        return verify_damaged(t->v,
-                              "page %" PRIu64 ": a database inside of "
-                              "bucket %s",
-                              page, t->name);
+        return verify_damaged(
+            t->v, "page %" PRIu64 ": unexpected nested database in bucket %s",
+            page, t->name);
     return check_checksum(t, page, key, data);
 }
 
@@ -98,14 +96,14 @@ static int visit_main(struct verify_tree *t, uint64_t page, struct bytes key,
         return 0;
     bucket.bucket = bucket_named(key);
     if (data.len != DB_BYTES || bucket.bucket == STORE_BUCKETS)
-        return verify_damaged(t->v, "page %" PRIu64 ": a bucket that isn't one",
+        return verify_damaged(t->v, "page %" PRIu64 ": invalid bucket entry",
                               page);
     bucket.name = store_bucket_name(bucket.bucket);
     bucket.no_leaves = t->v->config->later && bucket.bucket == STORE_KEY;
     db = verify_read_db(data.data);
     if (db.flags != 0)
-        return verify_damaged(t->v, "bucket %s has flags %#x", bucket.name,
-                              db.flags);
+        return verify_damaged(t->v, "bucket %s has invalid flags %#x",
+                              bucket.name, db.flags);
     return verify_tree(&bucket, &db);
 }
 
@@ -122,17 +120,15 @@ static int visit_free(struct verify_tree *t, uint64_t page, struct bytes key,
      * meta's. */
     if (flags & NODE_DATABASE || key.len != 8 || data.len % 8 != 0 ||
         count > data.len / 8 - 1 || le_get_u64(key.data) > v->meta.txn)
-        return verify_damaged(v, "page %" PRIu64 ": not a list of free pages",
+        return verify_damaged(v, "page %" PRIu64 ": invalid freelist entry",
                               page);
     for (uint64_t i = 0; i < count; i++) {
         uint64_t free_page = le_get_u64(data.data + 8 + i * 8);
         int err;
 
         if (free_page >= last)
-            return verify_damaged(v,
-                                  "page %" PRIu64 ": the free pages aren't "
-                                  "in order",
-                                  page);
+            return verify_damaged(
+                v, "page %" PRIu64 ": the freelist is out of order", page);
         last = free_page;
         err = verify_mark(v, free_page, "free pages");
         if (err < 0)
@@ -157,8 +153,8 @@ int verify_trees(struct verify *v)
 
     v->seen = mem_try_zalloc((size_t)bytes);
     if (v->seen == NULL)
-        return err_set(v->msg, ERR_NOMEM, "%s: no memory for %" PRIu64 " bytes",
-                       v->path, bytes);
+        return err_set(v->msg, ERR_NOMEM,
+                       "%s: cannot allocate %" PRIu64 " bytes", v->path, bytes);
     err = verify_tree(&main, &v->meta.main);
     if (err == 0)
         err = verify_tree(&free_pages, &v->meta.free);

@@ -1,4 +1,4 @@
-/* LMDB's file as bytes (version 0.9, 64 bit, little endian), for verify*.c.
+/* Describes LMDB's file format (version 0.9, 64 bit, little endian) for verify*.c.
  *
  *   page, 16 bytes   number u64 | pad u16 | flags u16 | lower u16 | upper u16
  *                    (an overflow page has its count of pages, u32, for the

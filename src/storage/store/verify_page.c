@@ -1,4 +1,4 @@
-/* Pages and trees of LMDB's file. */
+/* Validates the meta pages, B+tree pages and overflow pages of an LMDB file. */
 #include "verify.h"
 
 #include "chorad/base/be.h"
@@ -50,15 +50,15 @@ static int read_meta_page(struct verify *v, uint64_t at, struct lmdb_meta *meta)
     const uint8_t *in = page + PAGE_HEAD;
 
     if (v->size < at + PAGE_HEAD + META_BYTES)
-        return verify_damaged(v, "cut short: %" PRIu64 " bytes", v->size);
+        return verify_damaged(
+            v, "the file is truncated: it has %" PRIu64 " bytes", v->size);
     /* The next format has a page header that is 8 bytes longer. */
     if (le_get_u32(in) == MAGIC ? le_get_u32(in + 4) != VERSION
                                 : le_get_u32(in + 8) == MAGIC)
         return verify_damaged(v, "not LMDB data format 1: another version of "
                                  "LMDB wrote the file, or it is damaged");
     if ((read_u16(page + 10) & PAGE_META) == 0 || le_get_u32(in) != MAGIC)
-        return verify_damaged(v, "byte %" PRIu64 ": not a meta page of LMDB",
-                              at);
+        return verify_damaged(v, "byte %" PRIu64 ": not an LMDB meta page", at);
     meta->map_bytes = le_get_u64(in + 16);
     meta->free = verify_read_db(in + 24);
     meta->main = verify_read_db(in + 24 + DB_BYTES);
@@ -88,21 +88,22 @@ int verify_metas(struct verify *v)
         return err;
     bytes = v->meta.free.pad;
     if (bytes < 512 || bytes > 65536 || (bytes & (bytes - 1)) != 0)
-        return verify_damaged(v, "pages of %u bytes", bytes);
+        return verify_damaged(v, "invalid page size of %u bytes", bytes);
     v->page_bytes = bytes;
     err = read_meta_page(v, bytes, &second);
     if (err < 0)
         return err;
     if (second.free.pad != bytes || !are_in_turn(v->meta.txn, second.txn))
-        return verify_damaged(v, "the meta pages don't agree");
+        return verify_damaged(v, "the meta pages are inconsistent");
     if (second.txn > v->meta.txn)
         v->meta = second;
     /* They say how keys are ordered: with others none would be found. */
     if (v->meta.main.flags != 0)
-        return verify_damaged(v, "meta: the buckets have flags %#x",
+        return verify_damaged(v,
+                              "meta: the main database has invalid flags %#x",
                               v->meta.main.flags);
     if (v->meta.last_page < 1 || v->meta.last_page >= v->meta.map_bytes / bytes)
-        return verify_damaged(v, "meta: the last page is %" PRIu64,
+        return verify_damaged(v, "meta: invalid last page number %" PRIu64,
                               v->meta.last_page);
     return 0;
 }
@@ -114,14 +115,14 @@ int verify_mark(struct verify *v, uint64_t page, const char *what)
     uint8_t bit = (uint8_t)(1u << page % 8);
 
     if (page < 2 || page > v->meta.last_page)
-        return verify_damaged(v, "%s: there is no page %" PRIu64, what, page);
+        return verify_damaged(v, "%s: page %" PRIu64 " is out of range", what,
+                              page);
     if (v->seen == NULL)
         return 0;
     if (v->seen[page / 8] & bit)
-        return verify_damaged(v,
-                              "page %" PRIu64 ": used twice, or used and "
-                              "free",
-                              page);
+        return verify_damaged(
+            v, "page %" PRIu64 ": referenced twice, or both in use and free",
+            page);
     v->seen[page / 8] |= bit;
     return ++v->done % PROGRESS_PAGES == 0 ? verify_report(v) : 0;
 }
@@ -135,13 +136,13 @@ static int open_page(struct verify_tree *t, uint64_t id, const uint8_t **out)
     if (err < 0)
         return err;
     if ((id + 1) * v->page_bytes > v->size)
-        return verify_damaged(v, "cut short: page %" PRIu64 " is missing", id);
+        return verify_damaged(
+            v, "the file is truncated: page %" PRIu64 " is missing", id);
     *out = v->map + id * v->page_bytes;
     if (le_get_u64(*out) != id)
-        return verify_damaged(v,
-                              "page %" PRIu64 ": it calls itself page "
-                              "%" PRIu64,
-                              id, le_get_u64(*out));
+        return verify_damaged(
+            v, "page %" PRIu64 ": its header has page number %" PRIu64, id,
+            le_get_u64(*out));
     return 0;
 }
 
@@ -161,18 +162,18 @@ static int open_overflow(struct verify_tree *t, uint64_t id, uint32_t len,
     pages = le_get_u32(page + 12);
     if (read_u16(page + 10) != PAGE_OVERFLOW || pages < needed ||
         pages > v->meta.last_page - id + 1)
-        return verify_damaged(v,
-                              "page %" PRIu64 ": no overflow page of "
-                              "%" PRIu64,
-                              id, needed);
+        return verify_damaged(
+            v, "page %" PRIu64 ": not the start of %" PRIu64 " overflow pages",
+            id, needed);
     for (uint32_t i = 1; i < pages; i++) {
         err = verify_mark(v, id + i, t->name);
         if (err < 0)
             return err;
     }
     if ((id + needed) * v->page_bytes > v->size)
-        return verify_damaged(v, "cut short: page %" PRIu64 " is missing",
-                              id + needed - 1);
+        return verify_damaged(
+            v, "the file is truncated: page %" PRIu64 " is missing",
+            id + needed - 1);
     t->is.overflows += pages;
     *data = bytes_of(page + PAGE_HEAD, len);
     return 0;
@@ -197,12 +198,12 @@ static int get_node(const struct verify_tree *t, uint64_t id,
     uint32_t klen;
 
     if (at < read_u16(page + 14) || at + NODE_HEAD > bytes)
-        return verify_damaged(t->v, "page %" PRIu64 ": node %u lies outside",
-                              id, i);
+        return verify_damaged(
+            t->v, "page %" PRIu64 ": node %u extends outside the page", id, i);
     klen = read_u16(page + at + 6);
     if (at + NODE_HEAD + klen > bytes)
-        return verify_damaged(t->v, "page %" PRIu64 ": node %u lies outside",
-                              id, i);
+        return verify_damaged(
+            t->v, "page %" PRIu64 ": node %u extends outside the page", id, i);
     node->size = le_get_u32(page + at);
     node->flags = read_u16(page + at + 4);
     node->key = bytes_of(page + at + NODE_HEAD, klen);
@@ -234,8 +235,8 @@ static int check_key(const struct verify_tree *t, uint64_t id, unsigned i,
 
     if (key.len == 0 || key.len > STORE_MAX_KEY)
         return verify_damaged(t->v,
-                              "page %" PRIu64 ": node %u has a key of "
-                              "%zu bytes",
+                              "page %" PRIu64
+                              ": node %u has an invalid key size of %zu bytes",
                               id, i, key.len);
     if (out_of_order || elsewhere)
         return verify_damaged(t->v,
@@ -253,8 +254,8 @@ static int visit_leaf_node(struct verify_tree *t, uint64_t id, unsigned i,
 
     if (node->flags > NODE_DATABASE || here > node->room)
         return verify_damaged(t->v,
-                              "page %" PRIu64 ": the value of node %u "
-                              "lies outside",
+                              "page %" PRIu64
+                              ": the value of node %u extends outside the page",
                               id, i);
     if (node->flags & NODE_BIG) {
         int err = open_overflow(t, le_get_u64(node->data), node->size, &data);
@@ -315,8 +316,8 @@ static int pass_leaf(struct verify_tree *t, uint64_t id)
     int err = verify_mark(t->v, id, t->name);
 
     if (err == 0 && (id + 1) * t->v->page_bytes > t->v->size)
-        err =
-            verify_damaged(t->v, "cut short: page %" PRIu64 " is missing", id);
+        err = verify_damaged(
+            t->v, "the file is truncated: page %" PRIu64 " is missing", id);
     t->is.leaves++;
     return err;
 }
@@ -380,8 +381,8 @@ static int count_nodes(struct verify_tree *t, uint64_t id, const uint8_t *page,
     *count = (lower - PAGE_HEAD) / 2;
     if (lower < PAGE_HEAD + 2 || lower % 2 != 0 || lower > upper ||
         upper > t->v->page_bytes)
-        return verify_damaged(t->v, "page %" PRIu64 ": its head is damaged",
-                              id);
+        return verify_damaged(
+            t->v, "page %" PRIu64 ": the page header is damaged", id);
     return 0;
 }
 
@@ -408,10 +409,8 @@ static int verify_page(struct verify_tree *t, uint64_t id,
     /* A cursor of LMDB has room for 32 levels. The bound is that of the
      * recursion here, too. */
     if (depth > t->depth || depth > DEPTH_MAX)
-        return verify_damaged(t->v,
-                              "page %" PRIu64 ": the tree is deeper than "
-                              "it is meant to be",
-                              id);
+        return verify_damaged(
+            t->v, "page %" PRIu64 ": the tree exceeds its recorded depth", id);
     err = open_nodes(t, id, &page, &flags, &count);
     if (err < 0)
         return err;
@@ -420,8 +419,9 @@ static int verify_page(struct verify_tree *t, uint64_t id,
         return verify_leaf(t, id, page, count, bounds);
     if (flags == PAGE_BRANCH && depth < t->depth)
         return verify_branch(t, id, page, count, bounds, depth);
-    return verify_damaged(t->v, "page %" PRIu64 ": flags %#x at depth %u of %u",
-                          id, flags, depth, t->depth);
+    return verify_damaged(
+        t->v, "page %" PRIu64 ": invalid flags %#x at depth %u of %u", id,
+        flags, depth, t->depth);
 }
 
 /* LMDB's own counts: a part that the tree has lost shows only here. */
@@ -447,14 +447,13 @@ int verify_tree(struct verify_tree *t, const struct lmdb_db *db)
     if (err < 0)
         return err;
     if (!are_counts_right(t, db))
-        return verify_damaged(t->v,
-                              "%s: there are %" PRIu64 " records in "
-                              "%" PRIu64 " pages, the file says "
-                              "%" PRIu64 " in %" PRIu64,
-                              t->name, t->is.entries,
-                              t->is.branches + t->is.leaves + t->is.overflows,
-                              db->entries,
-                              db->branches + db->leaves + db->overflows);
+        return verify_damaged(
+            t->v,
+            "%s: found %" PRIu64 " records in %" PRIu64
+            " pages, but the header specifies %" PRIu64 " in %" PRIu64,
+            t->name, t->is.entries,
+            t->is.branches + t->is.leaves + t->is.overflows, db->entries,
+            db->branches + db->leaves + db->overflows);
     return 0;
 }
 
@@ -509,7 +508,8 @@ int verify_find_leaf(struct verify_tree *t, uint64_t root, struct bytes key,
 
         err = open_nodes(t, in.id, &in.page, &flags, &in.count);
         if (err == 0 && flags != PAGE_BRANCH)
-            err = verify_damaged(t->v, "page %" PRIu64 ": not a branch", in.id);
+            err = verify_damaged(t->v, "page %" PRIu64 ": not a branch page",
+                                 in.id);
         if (err == 0)
             err = choose_child(t, &in, key, bounds, leaf);
     }

@@ -174,10 +174,10 @@ static void inline_buckets(void **state)
     assert_memory_equal(f.found.buf.data, want.buf.data, want.buf.len);
     items[1].value.len = 31;
     (void)put_node(page_at(&f, 2), 2, PAGE_LEAF, items, 2);
-    refused(&f, "page 2: an inline bucket of 31 bytes");
+    refused(&f, "page 2: an inline bucket has an invalid size of 31 bytes");
     items[1].value.len = 15;
     (void)put_node(page_at(&f, 2), 2, PAGE_LEAF, items, 2);
-    refused(&f, "page 2: a bucket of 15 bytes");
+    refused(&f, "page 2: a bucket header has an invalid size of 15 bytes");
     buf_close(&want.buf);
     end(&f);
 }
@@ -227,23 +227,23 @@ static void lists_of_free_pages(void **state)
     put_free(&f, UINT16_MAX, (uint64_t[]){3, 6, 7, 9}, 4);
     assert_int_equal(walk(&f), 0);
     put_free(&f, 2, (uint64_t[]){5, 6}, 2);
-    refused(&f, "page 5: used twice, or used and free");
+    refused(&f, "page 5: referenced twice, or both in use and free");
     put_free(&f, 2, (uint64_t[]){7, 6}, 2);
-    refused(&f, "page 8: entry 1 of the free pages is page 6");
+    refused(&f, "page 8: freelist entry 1 has invalid page number 6");
     put_free(&f, 1, (uint64_t[]){PAGES}, 1);
-    refused(&f, "page 8: entry 0 of the free pages is page 12");
+    refused(&f, "page 8: freelist entry 0 has invalid page number 12");
     put_free(&f, 1, (uint64_t[]){8}, 1);
-    refused(&f, "page 8: used and free");
+    refused(&f, "page 8: both in use and free");
     put_free(&f, 600, (uint64_t[]){6}, 1);
-    refused(&f, "page 8: 600 free pages don't fit");
+    refused(&f, "page 8: a freelist of 600 entries does not fit");
     put_free(&f, UINT16_MAX, (uint64_t[]){UINT64_MAX / 4, 6}, 2);
-    refused(&f, "free pages don't fit");
+    refused(&f, "entries does not fit");
     f.info.free_list = 3;
     put_metas(&f, 6, 7);
-    refused(&f, "page 3: no list of free pages: flags 0x1");
+    refused(&f, "page 3: not a freelist page: flags 0x1");
     f.info.free_list = PAGES;
     put_metas(&f, 6, 7);
-    refused(&f, "meta: the list of free pages is page 12 of 12");
+    refused(&f, "meta: freelist page 12 is out of range");
     end(&f);
 }
 
@@ -264,33 +264,41 @@ static void damaged_trees_are_refused(void **state)
         change;                                                                \
         refused(&f, why);                                                      \
     } while (0)
-    REFUSED(page_at(&f, 4)[0] = 5, "page 4: it calls itself page 5");
+    REFUSED(page_at(&f, 4)[0] = 5, "page 4: its header has page number 5");
     REFUSED(page_at(&f, 4)[8] = 4, "page 4: neither branch nor leaf");
     REFUSED(page_at(&f, 4)[8] = 3, "page 4: neither branch nor leaf");
-    REFUSED(page_at(&f, 4)[12] = 1, "page 5: used twice");
-    REFUSED(page_at(&f, 4)[12] = 8, "page 4: 8 pages belong to it, 7 follow");
-    REFUSED(page_at(&f, 4)[11] = 1, "page 4: 258 elements don't fit");
-    REFUSED(page_at(&f, 3)[10] = 0, "page 3: a branch without children");
-    REFUSED(page_at(&f, 4)[10] = 3, "page 4: element 0 lies outside");
-    REFUSED(page_at(&f, 4)[16 + 4] = 1, "page 4: element 0 lies outside");
-    REFUSED(page_at(&f, 4)[16 + 14] = 1, "page 4: element 0 lies outside");
+    REFUSED(page_at(&f, 4)[12] = 1, "page 5: referenced twice");
+    REFUSED(page_at(&f, 4)[12] = 8,
+            "page 4: it has 8 overflow pages, but only 7");
+    REFUSED(page_at(&f, 4)[11] = 1, "page 4: 258 elements do not fit");
+    REFUSED(page_at(&f, 3)[10] = 0, "page 3: the branch page has no children");
+    REFUSED(page_at(&f, 4)[10] = 3, "page 4: element 0 extends outside");
+    REFUSED(page_at(&f, 4)[16 + 4] = 1, "page 4: element 0 extends outside");
+    REFUSED(page_at(&f, 4)[16 + 14] = 1, "page 4: element 0 extends outside");
     REFUSED(page_at(&f, 4)[16 + 8] = 0, "page 4: element 0 has no key");
-    REFUSED(page_at(&f, 4)[16] = 2, "page 4: element 0 has flags 0x2");
+    REFUSED(page_at(&f, 4)[16] = 2, "page 4: element 0 has invalid flags 0x2");
     REFUSED(page_at(&f, 2)[16] = 0, "page 2: element 0 of the root is no");
-    REFUSED(page_at(&f, 3)[40] = 4, "page 4: used twice");
-    REFUSED(page_at(&f, 3)[16 + 8] = 3, "page 3: used twice");
-    REFUSED(page_at(&f, 3)[16 + 8] = 12, "page 12: no such page: there are 12");
-    REFUSED(page_at(&f, 3)[16 + 8] = 1, "page 1: no such page");
-    REFUSED(page_at(&f, 4)[48] = 'd', "page 4: the key of element 1 is not");
-    REFUSED(page_at(&f, 4)[54] = 'm', "page 4: the key of element 1 belongs");
-    REFUSED(page_at(&f, 4)[54] = 'b', "page 4: the key of element 1 is not");
-    REFUSED(page_at(&f, 5)[48] = 'l', "page 5: the key of element 0 belongs");
-    REFUSED(page_at(&f, 3)[48] = 'm', "page 3: the key of element 1 is not");
+    REFUSED(page_at(&f, 3)[40] = 4, "page 4: referenced twice");
+    REFUSED(page_at(&f, 3)[16 + 8] = 3, "page 3: referenced twice");
+    REFUSED(page_at(&f, 3)[16 + 8] = 12,
+            "page 12: out of range: the file has 12");
+    REFUSED(page_at(&f, 3)[16 + 8] = 1, "page 1: out of range");
+    REFUSED(page_at(&f, 4)[48] = 'd',
+            "page 4: the key of element 1 is out of order");
+    REFUSED(page_at(&f, 4)[54] = 'm',
+            "page 4: the key of element 1 is outside");
+    REFUSED(page_at(&f, 4)[54] = 'b',
+            "page 4: the key of element 1 is out of order");
+    REFUSED(page_at(&f, 5)[48] = 'l',
+            "page 5: the key of element 0 is outside");
+    REFUSED(page_at(&f, 3)[48] = 'm',
+            "page 3: the key of element 1 is out of order");
     put_tree(&f);
     page_at(&f, 4)[16] = 1;
     assert_int_equal(walk(&f), ERR_UNSUPPORTED);
-    assert_string_equal(f.msg.text,
-                        "page 4: element 0 is a bucket inside of a bucket");
+    assert_string_equal(
+        f.msg.text,
+        "page 4: element 0 is a nested bucket, which etcd does not use");
     end(&f);
 }
 
@@ -303,17 +311,17 @@ static void metas_are_checked(void **state)
     put_tree(&f);
     f.info.root = PAGES;
     put_metas(&f, 6, 7);
-    refused(&f, "meta: the root is page 12 of 12");
+    refused(&f, "meta: root page 12 is out of range");
     f.info.root = 1;
     put_metas(&f, 6, 7);
-    refused(&f, "meta: the root is page 1 of 12");
+    refused(&f, "meta: root page 1 is out of range");
     f.info.root = 2;
     f.info.pages = PAGES + 1;
     put_metas(&f, 6, 7);
-    refused(&f, "cut off");
+    refused(&f, "truncated");
     f.info.pages = UINT64_MAX;
     put_metas(&f, 6, 7);
-    refused(&f, "cut off");
+    refused(&f, "truncated");
     f.info.pages = PAGES;
     f.info.page_bytes = 2048;
     put_metas(&f, 6, 7);

@@ -13,7 +13,8 @@ static uint64_t disk_free = UINT64_MAX;
 int fstatvfs(int fd, struct statvfs *fs)
 {
     (void)fd;
-    *fs = (struct statvfs){.f_frsize = 1, .f_bavail = disk_free};
+    *fs = (struct statvfs){
+        .f_frsize = 1, .f_blocks = UINT32_MAX, .f_bavail = disk_free};
     return 0;
 }
 
