@@ -4,7 +4,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/mem.h"
-#include "chorad/base/thread.h"
+#include "chorad/base/pacing.h"
 #include "chorad/base/units.h"
 
 #include <errno.h>
@@ -179,7 +179,7 @@ static void care_for_backups(const char *path,
 static void *run_log_cleanup(void *arg)
 {
     (void)arg;
-    thread_set_background();
+    pacing_mark_background();
     pthread_mutex_lock(&lock);
     while (wanted != NULL) {
         char *path = wanted;
