@@ -76,6 +76,7 @@ chorad_module(mvcc store proto base)
 chorad_module(snapshot store bbolt base)
 
 chorad_group(state)
+chorad_module(identity base)
 chorad_module(lease store proto base)
 chorad_module(cluster store json base PkgConfig::OPENSSL)
 chorad_module(alarm store proto base)
@@ -92,7 +93,7 @@ chorad_module(node_engine request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
 chorad_module(node_domain apply feed
   DIR domain HEADERS node/domain.h chorad/node_config.h)
-chorad_module(node_members node_domain node_engine peer json
+chorad_module(node_members node_domain node_engine peer identity json
   DIR members HEADERS node/members.h chorad/node_calls.h)
 chorad_module(node_leases node_members codec DIR leases HEADERS node/leases.h)
 chorad_module(node_snapshot node_members snapshot DIR snapshot HEADERS node/snapshot.h)

@@ -220,6 +220,8 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
 
     /* unsafe */
     bool force_new_cluster;
+    bool bootstrap_require_all;
+    bool background_pacing;
     bool unsafe_no_fsync;
 
     /* asked of the program itself */

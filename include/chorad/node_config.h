@@ -40,8 +40,10 @@ struct node_config {
     uint64_t catchup_entries;
     uint32_t max_wals;
     bool unsafe_no_fsync;
-    /* Whoever else belongs to the cluster is removed from it, unasked. */
+    /* Removes all other members at startup, once for as long as this stays set. */
     bool force_new_cluster;
+    /* A founder takes part in Raft only after all founders have reported. */
+    bool bootstrap_require_all;
 
     /* As given: 0 is the default of 2 GiB, negative is none. */
     int64_t quota_bytes;

@@ -110,6 +110,10 @@ struct peers_config {
      * port refuses connections. Not called if a proxy may be in between. Optional. */
     void (*died)(void *arg, uint64_t id);
     void (*snapshot_sent)(void *arg, uint64_t id, bool ok);
+    /* Whether to exchange Raft messages with the member that presented this text
+     * (see peers_set_identity; "" if it has none). Called before any message of a
+     * request or stream is delivered. Optional. */
+    bool (*admit)(void *arg, uint64_t id, const char *identity);
     /* The id was a member once. */
     bool (*is_removed)(void *arg, uint64_t id);
     /* A peer says that this member has been removed for good. Once. */
@@ -136,6 +140,10 @@ void peers_add_connection(struct peers *peers, int fd);
 void peers_add_secure_connection(struct peers *peers, int fd);
 
 /* ---- members ------------------------------------------------------------- */
+
+/* Sets the text that peers pass to their `admit`. It is copied, and sent with every
+ * later request and stream. */
+void peers_set_identity(struct peers *peers, const char *identity);
 
 /* URLs ended by NULL, copied. Adding one that is there changes its URLs. */
 void peers_add(struct peers *peers, uint64_t id, const char *const *urls);

@@ -49,6 +49,8 @@ static int open_wal(struct node *node, struct wal_contents *contents,
         return err;
     }
     err = ask_start(node, start, msg);
+    if (err == 0)
+        err = members_drop_identity(node->wal_dir, msg);
     if (err < 0)
         return err;
     set_ids(node, start->self, start->cluster_id);
@@ -95,22 +97,46 @@ static int bootstrap(struct node *node, const struct cluster_start *start,
                : 0;
 }
 
-/* A log in which nothing is yet. The member that joins gets everything from the
- * others. */
-static int begin_cluster(struct node *node, struct cluster_start *start,
+/* The member's first startup, or one after that was interrupted. */
+static bool is_log_empty(const struct wal_contents *contents)
+{
+    return contents->entry_count == 0 && contents->snapshot.index == 0 &&
+           contents->hard_state.term == 0;
+}
+
+static int confirm_start(struct node *node, struct cluster_start *start,
                          struct errmsg *msg)
 {
     int err = ask_start(node, start, msg);
 
-    if (err < 0)
-        return err;
-    if (start->self != node->domain.member_id ||
-        start->cluster_id != node->domain.cluster_id)
+    if (err == 0 && (start->self != node->domain.member_id ||
+                     start->cluster_id != node->domain.cluster_id))
         return err_set(msg, ERR_INVALID,
                        "the first start in %s was cut off, and was for another "
                        "cluster or member: remove the directory",
                        node->config.data_dir);
-    return start->join ? 0 : bootstrap(node, start, msg);
+    return err;
+}
+
+/* A flag that was left in the settings must not remove the members that have joined
+ * since. A crash before the identity is saved only repeats the removal. */
+static int force_once(struct node *node, struct wal_contents *contents,
+                      uint64_t applied, struct errmsg *msg)
+{
+    int err;
+
+    if (node->members.identity.forced) {
+        log_warn("ignoring --force-new-cluster because it has already acted; "
+                 "remove it from the settings. To force again, start once "
+                 "without it");
+        return 0;
+    }
+    err = node_force_alone(node, contents, applied, msg);
+    if (err < 0)
+        return err;
+    node->members.identity.forced = true;
+    return members_begin_history(&node->members, contents->hard_state.term + 1,
+                                 msg);
 }
 
 /* What the log and the store say has to fit together. */
@@ -167,16 +193,21 @@ static int replay_log(struct node *node, struct wal_contents *contents,
     err = check_log_fits(node, contents, applied, msg);
     if (err == 0)
         err = check_cluster_version(node, msg);
+    if (err == 0 && is_log_empty(contents))
+        err = confirm_start(node, start, msg);
+    if (err == 0)
+        err = members_load_identity(&node->members, node->wal_dir, start,
+                                    contents->hard_state.term, msg);
     /* Before Raft sees the log: to it the appended changes are committed as any
      * others. */
     if (err == 0 && node->config.force_new_cluster && start->self == 0)
-        err = node_force_alone(node, contents, applied, msg);
+        err = force_once(node, contents, applied, msg);
     if (err == 0)
         err = engine_open_raft(&node->engine, contents, applied, term, msg);
     node->snapshots.index = contents->snapshot.index;
-    if (err == 0 && contents->entry_count == 0 &&
-        contents->snapshot.index == 0 && contents->hard_state.term == 0)
-        err = begin_cluster(node, start, msg);
+    /* A member that joins gets everything from the others. */
+    if (err == 0 && start->self != 0 && !start->join)
+        err = bootstrap(node, start, msg);
     return err;
 }
 
@@ -187,14 +218,18 @@ static int open_log(struct node *node, struct cluster_start *start,
     int err = replay_log(node, &contents, start, msg);
 
     if (err == 0)
-        log_info(start->self == 0 ? "restarting local member"
-                 : start->join    ? "joining a cluster as a new member"
-                                  : "starting local member",
-                 LOG_HEX("local-member-id", node->domain.member_id),
-                 LOG_HEX("cluster-id", node->domain.cluster_id),
-                 LOG_U64("applied-index", node->engine.applied),
-                 LOG_U64("entries-in-log", contents.entry_count),
-                 LOG_I64("revision", mvcc_revision(node->domain.mvcc)));
+        log_info(
+            start->self == 0 ? "restarting local member"
+            : start->join    ? "joining a cluster as a new member"
+                             : "starting local member",
+            LOG_HEX("local-member-id", node->domain.member_id),
+            LOG_HEX("cluster-id", node->domain.cluster_id),
+            LOG_HEX("history-id", node->members.identity.history),
+            LOG_HEX("directory-id", identity_directory(&node->members.identity,
+                                                       node->domain.member_id)),
+            LOG_U64("applied-index", node->engine.applied),
+            LOG_U64("entries-in-log", contents.entry_count),
+            LOG_I64("revision", mvcc_revision(node->domain.mvcc)));
     wal_contents_close(&contents);
     return err;
 }

@@ -152,6 +152,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
     struct node *node = arg;
 
     members_check_forwards(&node->members, now_ns);
+    members_check_identity(&node->members);
     members_check_removed(&node->members, now_ns);
     members_check_versions(&node->members, now_ns);
     maintenance_check(&node->maintenance, now_ns);

@@ -47,6 +47,9 @@ void maintenance_publish(struct maintenance *maintenance);
 void maintenance_raise_alarm(struct maintenance *maintenance,
                              enum alarm_type type);
 
+/* On the leader: disarms one alarm of a member that was removed. */
+void maintenance_disarm_removed(struct maintenance *maintenance);
+
 /* ---- corrupt.c ---- */
 
 /* Before a start: blocks; ERR_CORRUPT: another member's hash differs from this

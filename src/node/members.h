@@ -4,6 +4,7 @@
 #define CHORAD_NODE_MEMBERS_H
 
 #include "chorad/base/metrics.h"
+#include "chorad/identity.h"
 #include "chorad/node_calls.h"
 #include "chorad/peer.h"
 #include "node/domain.h"
@@ -13,6 +14,7 @@ struct version_poll;
 
 struct members_metrics {
     struct metric *late_heartbeats;
+    struct metric *identity_conflicts;
     struct metric *promoted;
     struct raft_ids shown_ids; /* that there are series for */
     char *shown_version;
@@ -28,6 +30,11 @@ struct members {
     struct raft_ids peer_ids; /* whom it knows */
     uint64_t last_beat_ns;    /* heartbeats sent; 0: none as this leader */
     struct forward *forwards;
+
+    struct identity identity;
+    char *identity_path;
+    uint64_t conflict_log_ns; /* when each may be logged again */
+    uint64_t waiting_log_ns;
 
     uint64_t conf_index;    /* of the newest configuration change */
     atomic_bool is_learner; /* this member */
@@ -65,6 +72,32 @@ void members_send(struct members *members, struct raft_message *messages,
                   size_t n);
 /* The transport knows those of the membership, and no others. */
 void members_know_peers(struct members *members);
+
+/* ---- identity_file.c ---- */
+
+/* Before a new WAL is created: a file that outlived the old one must not stand for
+ * the new one. */
+int members_drop_identity(const char *wal_dir, struct errmsg *msg);
+/* Reads the identity, or creates one. `term` is that of the WAL's hard state. */
+int members_load_identity(struct members *members, const char *wal_dir,
+                          const struct cluster_start *start, uint64_t term,
+                          struct errmsg *msg);
+int members_save_identity(struct members *members, struct errmsg *msg);
+/* Chooses a new history id and saves the identity. */
+int members_begin_history(struct members *members, uint64_t term,
+                          struct errmsg *msg);
+
+/* ---- identity_check.c ---- */
+
+/* The transport's `admit`. */
+bool members_admit_peer(struct members *members, uint64_t from,
+                        const char *text);
+/* Gives the current identity to the transport. */
+void members_publish_identity(struct members *members);
+/* True while --bootstrap-require-all keeps this member out of Raft. */
+bool members_await_founders(const struct members *members);
+/* Called on every tick. */
+void members_check_identity(struct members *members);
 
 /* ---- forward.c: requests to the one that leads ---- */
 

@@ -66,6 +66,11 @@ func strangeMember(t *testing.T) (*harness.Cluster, uint64) {
 			t.Fatal(err)
 		}
 		ours := live("ours", 5)
+		// Without the identity of this history the others would refuse it.
+		const identity = "/member/wal/identity"
+		if err := os.Rename(strange.DataDir+identity, kept+identity); err != nil {
+			t.Fatal(err)
+		}
 		if err := os.RemoveAll(strange.DataDir); err != nil {
 			t.Fatal(err)
 		}

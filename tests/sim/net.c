@@ -2,6 +2,7 @@
  * Messages travel as the bytes that chorad sends. */
 #include "net.h"
 #include "chorad/base/check.h"
+#include "chorad/identity.h"
 #include "chorad/peer.h"
 #include "chorad/raftpb.h"
 #include "disk.h"
@@ -11,6 +12,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,6 +30,7 @@ struct peers {
     struct life *life;
     struct known known[PEERS_MAX];
     size_t known_count;
+    char identity[IDENTITY_TEXT_MAX];
     bool closed;
     bool notified_removed;
 };
@@ -134,6 +137,7 @@ static void learn(struct peers *peers, uint64_t id)
 struct arriving;
 
 struct parcel {
+    struct peers *from;
     struct peers *to;
     unsigned from_slot;
     struct shared *bytes;
@@ -170,6 +174,14 @@ static int unpack(struct raft_message *m, const struct parcel *parcel)
     return err;
 }
 
+/* Recording the identity writes a file, which may fail and stop the member. */
+static bool admits(struct peers *to, const struct peers *from)
+{
+    return to->config.admit(to->config.arg, from->config.member_id,
+                            from->identity) &&
+           to->life->up;
+}
+
 static void deliver(void *arg)
 {
     struct parcel *parcel = arg;
@@ -177,7 +189,8 @@ static void deliver(void *arg)
     struct raft_message m;
 
     if (to->life->up && !to->closed &&
-        !is_apart(parcel->from_slot, to->life->slot)) {
+        !is_apart(parcel->from_slot, to->life->slot) &&
+        admits(to, parcel->from)) {
         CHECK(unpack(&m, parcel) == 0);
         rules_arrived(to->life, &m);
         learn(to, m.from);
@@ -213,6 +226,7 @@ static void post(struct peers *from, struct peers *to, struct shared *bytes)
     struct parcel *parcel = mem_zalloc(sizeof(*parcel));
 
     parcel->to = to;
+    parcel->from = from;
     parcel->from_slot = from->life->slot;
     parcel->bytes = shared_ref(bytes);
     sim_at(delay_of(from, to), to->life, deliver, parcel);
@@ -405,6 +419,7 @@ static void *receive_image(void *arg)
     bool ok;
 
     parcel->to = to;
+    parcel->from = a->from;
     parcel->from_slot = a->from_life->slot;
     parcel->bytes = a->bytes;
     parcel->arriving = a;
@@ -482,6 +497,11 @@ void peers_send_snapshot(struct peers *peers, struct raft_message *message,
 /* ---- members ------------------------------------------------------------ */
 
 static void look(void *arg);
+
+void peers_set_identity(struct peers *peers, const char *identity)
+{
+    (void)snprintf(peers->identity, sizeof(peers->identity), "%s", identity);
+}
 
 struct peers *peers_open(const struct peers_config *config)
 {

@@ -335,9 +335,14 @@ static int take_fresh(void *arg, const struct cluster_list *running,
     for (size_t i = 0; i < running->n; i++)
         if (running->members[i].id == start->self &&
             running->members[i].client_urls[0] != NULL)
-            return err_set(msg, ERR_EXISTS,
-                           "member %" PRIx64 " has already been bootstrapped",
-                           start->self);
+            return err_set(
+                msg, ERR_EXISTS,
+                "member %" PRIx64
+                " has already been bootstrapped, but its data directory is "
+                "empty: run `etcdctl member remove %" PRIx64
+                "` and `etcdctl member add`, then start with "
+                "--initial-cluster-state=existing",
+                start->self, start->self);
     return 0;
 }
 

@@ -72,6 +72,8 @@ struct app {
     struct node_transfer handing_over;
     bool first_start;
     bool discovering; /* its first start, not done yet */
+    bool was_ready;
+    int exit_status;
     bool stopping;
     uint64_t stopping_ms; /* since when, by the loop */
 };
@@ -285,7 +287,9 @@ static int open_front(struct app *app, struct errmsg *msg)
 
 static void on_ready(void *arg)
 {
-    (void)arg;
+    struct app *app = arg;
+
+    app->was_ready = true;
     log_info("ready to serve client requests");
     (void)app_notify("READY=1");
 }
@@ -385,7 +389,11 @@ static void on_member_removed(void *arg)
         return;
     log_error("the member has been permanently removed from the cluster; its "
               "data-dir must be removed",
-              LOG_STR("data-dir", app->config->data_dir));
+              LOG_STR("data-dir", app->config->data_dir),
+              LOG_STR("remedy", "to use this machine again, empty the data "
+                                "directory and run `etcdctl member add`"));
+    /* As in etcd, only a startup fails; a running member just stops. */
+    app->exit_status = app->was_ready ? 0 : 1;
     begin_stop(app);
 }
 
@@ -538,7 +546,7 @@ int app_run(const struct config *config)
              LOG_STR("name", config->name),
              LOG_STR("data-dir", config->data_dir),
              LOG_U64("max-open-files", app.fd_limit));
-    pacing_open(true);
+    pacing_open(config->background_pacing);
     open_certificates(&app);
     app_check_dirs(config);
     CHECK(uv_loop_init(&app.loop) == 0);
@@ -559,5 +567,5 @@ int app_run(const struct config *config)
     free(app.client_urls);
     free(app.console_urls);
     log_info("stopped");
-    return 0;
+    return app.exit_status;
 }

@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include "chorad/base/file.h"
+#include "chorad/identity.h"
 #include "chorad/raft.h"
 
 #include <errno.h>
@@ -156,6 +157,25 @@ static int write_exported_log(struct export *e, uint64_t applied)
     return err;
 }
 
+/* etcd ignores the file. Peers need it to recognize this member if chorad takes the
+ * directory over again. */
+static int export_identity(struct export *e)
+{
+    char *from = mem_printf("%s/" IDENTITY_FILE, e->place.wal_dir);
+    char *to = mem_printf("%s/wal/" IDENTITY_FILE, e->dir);
+    struct buf text = {0};
+    int err = file_read(from, IDENTITY_TEXT_MAX, &text, e->msg);
+
+    if (err == 0)
+        err = file_write_atomic(to, text.data, text.len, 0600, e->msg);
+    else if (err == ERR_NOTFOUND)
+        err = 0;
+    buf_close(&text);
+    free(to);
+    free(from);
+    return err;
+}
+
 /* ---- all of it ---- */
 
 static int export_all(struct export *e)
@@ -182,6 +202,8 @@ static int export_all(struct export *e)
         err = file_sync_dir(snap, e->msg);
     if (err == 0)
         err = write_exported_log(e, applied);
+    if (err == 0)
+        err = export_identity(e);
     if (err == 0)
         err = place_finish(e->options->to, e->msg);
     if (err < 0)

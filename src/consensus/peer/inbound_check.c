@@ -113,6 +113,14 @@ static bool check_sender(struct inbound *inbound)
     return false;
 }
 
+static bool check_identity(struct inbound *inbound)
+{
+    if (peers_admit(inbound->peers, inbound->sender, &inbound->reader))
+        return true;
+    inbound_refuse(inbound, 412, WIRE_HISTORY_MISMATCH);
+    return false;
+}
+
 static bool check_method(struct inbound *inbound, const char *method)
 {
     if (strcmp(http1_method(&inbound->reader), method) == 0)
@@ -130,7 +138,8 @@ static void judge_post(struct inbound *inbound, enum inbound_purpose purpose)
     struct peer *peer;
 
     inbound->purpose = purpose;
-    if (!check_method(inbound, "POST") || !check_sender(inbound))
+    if (!check_method(inbound, "POST") || !check_sender(inbound) ||
+        !check_identity(inbound))
         return;
     /* Raft answers a member before it has applied that it is one. */
     peers_note_remote(peers, inbound->sender,
@@ -207,6 +216,8 @@ static void judge_stream(struct inbound *inbound)
     }
     /* The path names the sender, as in etcd. */
     inbound->sender = from;
+    if (!check_identity(inbound))
+        return;
     inbound->writer =
         &peer->writers[msgapp != NULL ? FRAME_MSGAPP : FRAME_MESSAGE];
 }
@@ -234,6 +245,8 @@ static const struct peers_route *route_of(const struct inbound *inbound)
 
 void inbound_judge(struct inbound *inbound)
 {
+    uint64_t from;
+
     decode_path(inbound);
     /* Decided by the head alone, before a byte of the body is taken. */
     inbound->body_max = INBOUND_BODY_MAX;
@@ -248,6 +261,12 @@ void inbound_judge(struct inbound *inbound)
         inbound->purpose = INBOUND_PROBING;
     else
         inbound->route = route_of(inbound);
+    /* Probes are regular, so they spread directory ids between members whose streams
+     * are already open. A conflict is no reason to refuse one. */
+    if (inbound->purpose == INBOUND_PROBING &&
+        wire_check_sender(&inbound->peers->self, &inbound->reader) == 0 &&
+        wire_parse_id(http1_value(&inbound->reader, WIRE_FROM), &from))
+        (void)peers_admit(inbound->peers, from, &inbound->reader);
     if (inbound->purpose == INBOUND_ROUTE && inbound->route == NULL)
         inbound_refuse(inbound, 404, "404 page not found");
 }

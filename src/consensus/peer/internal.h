@@ -239,6 +239,9 @@ struct peer *peers_find(const struct peers *peers, uint64_t id);
 /* NULL if there is none, or only a remote. */
 struct peer *peers_find_member(const struct peers *peers, uint64_t id);
 
+/* Passes the identity in the head of a request or stream to the node's `admit`. */
+bool peers_admit(const struct peers *peers, uint64_t from,
+                 const struct http1_reader *head);
 /* A message that came from member `sender`, or from somebody who says so: gives
  * it to the node unless it can't be right. NULL, or why it was refused, which
  * has been noted; the connection is the caller's to close. */

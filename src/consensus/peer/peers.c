@@ -245,6 +245,7 @@ static void on_all_closed(struct net *net)
     free_gone(peers);
     net_tls_free(net->tls);
     free(peers->self.peer_urls);
+    free(peers->self.identity);
     free(peers->snap_dir);
     free(peers);
     closed(arg);
@@ -278,4 +279,10 @@ void peers_close(struct peers *peers, void (*closed)(void *arg), void *arg)
     uv_close((uv_handle_t *)&peers->before_poll, on_peers_handle_closed);
     uv_close((uv_handle_t *)&peers->soon, on_peers_handle_closed);
     net_close(&peers->net, on_all_closed);
+}
+
+void peers_set_identity(struct peers *peers, const char *identity)
+{
+    free(peers->self.identity);
+    peers->self.identity = mem_strdup(identity);
 }

@@ -58,3 +58,11 @@ void peers_notify_removed(struct peers *peers, uint64_t by)
              LOG_HEX("remote-peer-id", by));
     peers->config.removed(peers->config.arg);
 }
+
+bool peers_admit(const struct peers *peers, uint64_t from,
+                 const struct http1_reader *head)
+{
+    return peers->config.admit == NULL ||
+           peers->config.admit(peers->config.arg, from,
+                               http1_value(head, WIRE_IDENTITY));
+}

@@ -158,6 +158,8 @@ static int on_stream_head(void *arg)
     reader->text.len = 0;
     if (reader->reader.parser.status_code != 200)
         return 0;
+    if (!peers_admit(peer->peers, peer->id, &reader->reader))
+        return ERR_INVALID;
     /* The body of this answer never ends: frames follow. */
     reader->streaming = true;
     reader->logged[0] = '\0';

@@ -16,6 +16,7 @@ struct wire_identity {
     char version[32];
     char min_version[32];
     char *peer_urls; /* "http://a:2380,http://b:2380", or NULL */
+    char *identity;  /* see peers_set_identity; or NULL */
 };
 
 /* ---- reading ------------------------------------------------------------- */
@@ -29,6 +30,7 @@ struct wire_identity {
 #define WIRE_PEER_URLS "X-PeerURLs"
 #define WIRE_AUTHORIZATION "Authorization"
 #define WIRE_EXPECT "Expect"
+#define WIRE_IDENTITY "X-Chorad-Identity"
 /* In the response that opens a stream: conn_origin as the server sees it. */
 #define WIRE_ORIGIN "X-Chorad-Origin"
 
@@ -45,6 +47,8 @@ int wire_check_sender(const struct wire_identity *self,
 /* etcd's texts for these two. */
 #define WIRE_INCOMPATIBLE "incompatible version"
 #define WIRE_CLUSTER_MISMATCH "cluster ID mismatch"
+/* The text for a peer that `admit` refuses. */
+#define WIRE_HISTORY_MISMATCH "history mismatch"
 
 /* ---- writing ------------------------------------------------------------- */
 

@@ -41,6 +41,7 @@ void wire_put_request(struct buf *out, const struct wire_identity *self,
                "User-Agent: chorad\r\n",
                request->method, request->path, request->host);
     put_identity(out, self);
+    put_header(out, WIRE_IDENTITY, self->identity);
     if (request->raft_to != 0)
         buf_printf(out, "X-Raft-To: %" PRIx64 "\r\n", request->raft_to);
     put_header(out, "Content-Type", request->content_type);
@@ -97,6 +98,7 @@ void wire_put_stream_head(struct buf *out, const struct wire_identity *self,
                           uint64_t origin)
 {
     put_status_line(out, self, 200);
+    put_header(out, WIRE_IDENTITY, self->identity);
     buf_printf(out,
                "X-Server-Version: %s\r\n" WIRE_ORIGIN ": %" PRIx64 "\r\n"
                "Transfer-Encoding: chunked\r\n\r\n",

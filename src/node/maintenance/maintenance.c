@@ -32,5 +32,6 @@ void maintenance_check(struct maintenance *maintenance, uint64_t now_ns)
         maintenance_publish(maintenance);
     expire_tokens(maintenance, now_ns);
     maintenance_check_corruption(maintenance, now_ns);
+    maintenance_disarm_removed(maintenance);
     maintenance_auto_compact(maintenance, now_ns);
 }

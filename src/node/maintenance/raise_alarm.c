@@ -1,9 +1,12 @@
-/* Alarms that this member raises about itself. */
+/* Raises alarms about this member, and disarms those of removed members. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
 #include "raft_internal.pb-c.h"
 #include <stdlib.h>
+
+#define DISARMING_BIT (1u << ALARM_NONE)
+#define ALARMS_CHECKED 64
 
 struct raising {
     struct internal_request own;
@@ -21,27 +24,85 @@ static void alarm_raised(struct node_request *request)
     free(r);
 }
 
+/* `bit` stays set in alarm_raising until the request has ended. */
+static void propose_alarm(struct maintenance *maintenance,
+                          Etcdserverpb__AlarmRequest__AlarmAction action,
+                          struct alarm alarm, unsigned bit)
+{
+    Etcdserverpb__AlarmRequest req = ETCDSERVERPB__ALARM_REQUEST__INIT;
+    struct raising *r = mem_zalloc(sizeof(*r));
+
+    req.action = action;
+    req.memberid = alarm.member_id;
+    req.alarm = (Etcdserverpb__AlarmType)alarm.type;
+    r->maintenance = maintenance;
+    r->bit = bit;
+    engine_propose_awaited(maintenance->engine, &r->own, REQUEST_ALARM,
+                           &req.base, alarm_raised);
+}
+
+static void log_alarm(const struct maintenance *maintenance,
+                      enum alarm_type type)
+{
+    const struct domain *domain = maintenance->domain;
+
+    if (type == ALARM_CORRUPT) {
+        log_warn(
+            "raising an alarm", LOG_STR("alarm", "CORRUPT"),
+            LOG_HEX("member-id", domain->member_id),
+            LOG_STR("remedy",
+                    "this member's store is damaged and the cluster "
+                    "refuses writes; remove the member with `etcdctl member "
+                    "remove`, empty its data directory and add it again"));
+        return;
+    }
+    log_warn("raising an alarm", LOG_STR("alarm", "NOSPACE"),
+             LOG_HEX("member-id", domain->member_id),
+             LOG_U64("size-bytes", store_size(domain->store).total),
+             LOG_U64("quota-bytes", domain->quota_bytes),
+             LOG_STR("remedy",
+                     "run `etcdctl compact REVISION`, `etcdctl defrag "
+                     "--cluster` and `etcdctl alarm disarm`, or raise "
+                     "--quota-backend-bytes"));
+}
+
 void maintenance_raise_alarm(struct maintenance *maintenance,
                              enum alarm_type type)
 {
-    Etcdserverpb__AlarmRequest req = ETCDSERVERPB__ALARM_REQUEST__INIT;
     unsigned bit = 1u << type;
-    struct raising *r;
 
     /* Every request that finds the store full asks for it, on every thread:
      * one of them proposes. */
     if (alarms_active(maintenance->domain->alarms, type) ||
         (atomic_fetch_or(&maintenance->alarm_raising, bit) & bit))
         return;
-    log_warn("raising an alarm",
-             LOG_STR("alarm", type == ALARM_NOSPACE ? "NOSPACE" : "CORRUPT"),
-             LOG_HEX("member-id", maintenance->domain->member_id));
-    req.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;
-    req.memberid = maintenance->domain->member_id;
-    req.alarm = (Etcdserverpb__AlarmType)type;
-    r = mem_zalloc(sizeof(*r));
-    r->maintenance = maintenance;
-    r->bit = bit;
-    engine_propose_awaited(maintenance->engine, &r->own, REQUEST_ALARM,
-                           &req.base, alarm_raised);
+    log_alarm(maintenance, type);
+    propose_alarm(
+        maintenance, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE,
+        (struct alarm){maintenance->domain->member_id, (int32_t)type}, bit);
+}
+
+/* This is an ordinary request rather than a side effect of the removal, so that etcd
+ * members and older releases apply it too. */
+void maintenance_disarm_removed(struct maintenance *maintenance)
+{
+    const struct domain *domain = maintenance->domain;
+    struct alarm alarms[ALARMS_CHECKED];
+    size_t n;
+
+    if (maintenance->engine->role != RAFT_LEADER ||
+        (atomic_load(&maintenance->alarm_raising) & DISARMING_BIT))
+        return;
+    n = alarms_list(domain->alarms, ALARM_NONE, alarms, ALARMS_CHECKED);
+    for (size_t i = 0; i < n && i < ALARMS_CHECKED; i++) {
+        if (!cluster_is_removed(domain->cluster, alarms[i].member_id))
+            continue;
+        log_info("disarming the alarm of a removed member",
+                 LOG_HEX("member-id", alarms[i].member_id));
+        atomic_fetch_or(&maintenance->alarm_raising, DISARMING_BIT);
+        propose_alarm(maintenance,
+                      ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE,
+                      alarms[i], DISARMING_BIT);
+        return;
+    }
 }

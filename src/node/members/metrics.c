@@ -102,6 +102,10 @@ void members_metrics_open(struct members *members)
 {
     struct members_metrics *m = &members->metrics;
 
+    m->identity_conflicts = metric_counter(
+        "chorad_peer_identity_conflicts_total",
+        "The total number of peer requests that came from a different history.",
+        NULL, 0);
     m->late_heartbeats = metric_counter(
         "etcd_server_heartbeat_send_failures_total",
         "The total number of leader heartbeat send failures (likely overloaded "
@@ -125,4 +129,5 @@ void members_close(struct members *members)
     free(members->metrics.shown_version);
     raft_ids_close(&members->metrics.shown_ids);
     raft_ids_close(&members->peer_ids);
+    free(members->identity_path);
 }

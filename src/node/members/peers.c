@@ -35,6 +35,11 @@ void members_send(struct members *members, struct raft_message *messages,
 {
     uint64_t now_ns = 0;
 
+    if (members_await_founders(members)) {
+        for (size_t i = 0; i < n; i++)
+            raft_message_close(&messages[i]);
+        return;
+    }
     for (size_t i = 0; i < n; i++) {
         if (messages[i].type != RAFT_MSG_HEARTBEAT)
             continue;
@@ -101,6 +106,7 @@ void members_connect(struct members *members, struct peers_config *config,
     config->write_timeout_ms = own->peer_write_timeout_ms;
     members->started_ms = clock_wall_ns() / NS_PER_MS;
     members->peers = peers_open(config);
+    members_publish_identity(members);
     /* The membership comes with the log: until then the member knows them from
      * where it begins. */
     for (size_t i = 0; i < start->list.n; i++)

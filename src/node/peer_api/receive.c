@@ -6,6 +6,8 @@ static const char *on_received(void *arg, const struct raft_message *message)
 {
     const struct peer_api *api = arg;
 
+    if (members_await_founders(api->members))
+        return NULL;
     return engine_hear(api->engine, message);
 }
 
@@ -58,6 +60,13 @@ static void on_snapshot_sent(void *arg, uint64_t id, bool ok)
     engine_pump(api->engine);
 }
 
+static bool on_admit(void *arg, uint64_t id, const char *identity)
+{
+    const struct peer_api *api = arg;
+
+    return members_admit_peer(api->members, id, identity);
+}
+
 static bool on_asked_if_removed(void *arg, uint64_t id)
 {
     const struct peer_api *api = arg;
@@ -83,6 +92,7 @@ void peer_api_serve(struct peer_api *api, struct peers_config *config)
     config->unreachable = on_unreachable;
     config->died = on_died;
     config->snapshot_sent = on_snapshot_sent;
+    config->admit = on_admit;
     config->is_removed = on_asked_if_removed;
     config->removed = on_self_removed;
     config->arg = api;

@@ -1,0 +1,98 @@
+/* Decides whether two members belong to the same history. Pure.
+ *
+ * Member and cluster ids are derived from flags, so a member that lost its data, or a
+ * cluster that was founded again, has the same ids as before. Raft would count its
+ * vote although it has forgotten what it acknowledged.
+ *
+ * Terms
+ *   directory id   A random number, created with a member's WAL.
+ *   origin         The revision at which a history began: 1 if the cluster was founded
+ *                  empty, or the revision of the restored snapshot. 0 is unknown.
+ *   history id     A random name for the history, chosen by its first leader. It is
+ *                  shown to operators and plays no part in the decision.
+ *
+ * Algorithm
+ *   Each member keeps a table from member ids to directory ids, its own included, and
+ *   sends it with every peer request and stream. Two members conflict if their origins
+ *   differ, or if their tables differ for any member. Members that conflict exchange
+ *   no messages. Otherwise each adds the other's entries to its table.
+ *
+ * Invariants
+ *   - An entry never changes. It is dropped only when its member is removed.
+ *   - A member stores a peer's entry durably before it accepts that peer's messages.
+ *   Two foundings that both elected a leader each had a majority. The majorities share
+ *   a member id, with different directory ids, so the two never merge.
+ *
+ * The text form is a line of name=value fields with hexadecimal values. A name that is
+ * a number is a member id. Unknown names are ignored.
+ *
+ *   origin=1 history=9f3c term=2 revision=3e8 unapplied=0 8e9e05c52164694d=77d0 ...
+ *
+ * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
+ * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. */
+#ifndef CHORAD_IDENTITY_H
+#define CHORAD_IDENTITY_H
+
+#include "chorad/base/mem.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define IDENTITY_FILE "identity"
+#define IDENTITY_MEMBERS_MAX 64
+#define IDENTITY_TEXT_MAX 4096
+
+struct identity_entry {
+    uint64_t member;
+    uint64_t directory; /* 0: a founder that has not reported yet */
+};
+
+struct identity {
+    uint64_t origin;
+    uint64_t history;      /* 0: there has been no leader yet */
+    uint64_t history_term; /* in which it was chosen; the highest term wins */
+    /* These two only tell the operator which side has data. */
+    uint64_t revision;
+    uint64_t unapplied; /* entries in the Raft log that may be committed */
+    bool forced;        /* --force-new-cluster has acted and is still set */
+    size_t n;
+    struct identity_entry entries[IDENTITY_MEMBERS_MAX];
+};
+
+/* The member's directory id, or 0. */
+uint64_t identity_directory(const struct identity *identity, uint64_t member);
+
+/* Adds an entry, or fills in one whose directory is 0. Returns whether the table
+ * changed; it does not if it is full. */
+bool identity_add(struct identity *identity, struct identity_entry entry);
+void identity_remove(struct identity *identity, uint64_t member);
+
+/* The first founder that has not reported yet, or 0. */
+uint64_t identity_awaited(const struct identity *identity);
+void identity_stop_waiting(struct identity *identity);
+
+enum identity_verdict {
+    IDENTITY_SAME,
+    IDENTITY_OTHER_DIRECTORY,
+    IDENTITY_OTHER_ORIGIN,
+};
+
+/* With IDENTITY_OTHER_DIRECTORY, *member is the first member they disagree on. */
+enum identity_verdict identity_compare(const struct identity *own,
+                                       const struct identity *peer,
+                                       uint64_t *member);
+
+/* Takes over the origin and history id of a peer that does not conflict. Returns
+ * whether `own` changed. */
+bool identity_adopt_history(struct identity *own, const struct identity *peer);
+
+/* Appends the text form, without a terminating NUL. */
+void identity_format(const struct identity *identity, struct buf *out);
+/* ERR_MALFORMED, or ERR_TOOBIG for too many members. */
+int identity_parse(struct bytes text, struct identity *out);
+
+/* The same for the file. ERR_CORRUPT; ERR_UNSUPPORTED for a newer version. */
+void identity_format_file(const struct identity *identity, struct buf *out);
+int identity_parse_file(struct bytes text, struct identity *out);
+
+#endif

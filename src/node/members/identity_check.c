@@ -1,0 +1,166 @@
+/* Checks the identity that each peer presents, and records its directory ids
+ * (chorad/identity.h). The file is written on the loop, before the peer's first
+ * message is accepted. That happens about once for each member that is added. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/units.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define LOG_EVERY_NS (10 * NS_PER_S)
+
+void members_publish_identity(struct members *members)
+{
+    struct identity *identity = &members->identity;
+    struct buf text = {0};
+
+    /* Removed members are refused by their id, which is never used again. */
+    for (size_t i = identity->n; i-- > 0;) {
+        uint64_t id = identity->entries[i].member;
+
+        if (id != members->domain->member_id &&
+            cluster_is_removed(members->domain->cluster, id))
+            identity_remove(identity, id);
+    }
+    identity->revision = (uint64_t)mvcc_revision(members->domain->mvcc);
+    identity->unapplied =
+        raft_last_index(members->engine->raft) - members->engine->applied;
+    identity_format(identity, &text);
+    buf_append(&text, "", 1);
+    peers_set_identity(members->peers, (const char *)text.data);
+    buf_close(&text);
+}
+
+static bool identity_log_is_due(uint64_t *next_ns)
+{
+    uint64_t now_ns = clock_mono_ns();
+
+    if (now_ns < *next_ns)
+        return false;
+    *next_ns = now_ns + LOG_EVERY_NS;
+    return true;
+}
+
+/* Revision 1 is an empty store. Without a leader, a member cannot know whether its
+ * newest entries were acknowledged, so they count as data. */
+static bool may_have_data(const struct identity *identity)
+{
+    return identity->revision > 1 || identity->unapplied > 0;
+}
+
+static const char *side_with_data(const struct identity *own,
+                                  const struct identity *peer)
+{
+    if (may_have_data(own))
+        return may_have_data(peer) ? "both" : "local";
+    return may_have_data(peer) ? "remote" : "neither";
+}
+
+static char *conflict_remedy(const struct members *members, uint64_t member)
+{
+    if (member == 0)
+        return mem_strdup("restore the same snapshot on every member with "
+                          "`chorad snapshot restore`");
+    return mem_printf(
+        "if a majority of the members kept their data, run `etcdctl member "
+        "remove %" PRIx64 "`, empty the data directory of %s and add it again; "
+        "otherwise stop all members and start the one with the data to keep "
+        "with --force-new-cluster",
+        member,
+        member == members->domain->member_id ? "this member" : "that member");
+}
+
+static void log_conflict(const struct members *members, uint64_t from,
+                         const struct identity *peer, uint64_t member)
+{
+    const struct identity *own = &members->identity;
+    char *remedy = conflict_remedy(members, member);
+
+    log_error(
+        "refused a peer that belongs to a different history",
+        LOG_HEX("remote-peer-id", from),
+        LOG_STR("reason", member != 0
+                              ? "a member's data directory was lost or replaced"
+                              : "the members did not start from the same data"),
+        LOG_HEX("replaced-member-id", member),
+        LOG_STR("has-data", side_with_data(own, peer)),
+        LOG_U64("local-revision", own->revision),
+        LOG_U64("remote-revision", peer->revision),
+        LOG_HEX("local-history-id", own->history),
+        LOG_HEX("remote-history-id", peer->history), LOG_STR("remedy", remedy));
+    free(remedy);
+}
+
+/* Records only current members, so that a stranger cannot fill the table. */
+static bool learn_identity(struct members *members, const struct identity *peer)
+{
+    bool changed = identity_adopt_history(&members->identity, peer);
+
+    for (size_t i = 0; i < peer->n; i++)
+        if (peer->entries[i].directory != 0 &&
+            raft_ids_has(&members->peer_ids, peer->entries[i].member))
+            changed |= identity_add(&members->identity, peer->entries[i]);
+    return changed;
+}
+
+static bool store_identity(struct members *members, int err,
+                           const struct errmsg *msg)
+{
+    if (err < 0)
+        engine_fail(members->engine, "writing the identity file", msg->text);
+    else
+        members_publish_identity(members);
+    return err == 0;
+}
+
+bool members_admit_peer(struct members *members, uint64_t from,
+                        const char *text)
+{
+    struct errmsg msg = {""};
+    struct identity peer;
+    uint64_t member;
+
+    /* etcd and chorad 0.1 send none. */
+    if (text[0] == '\0')
+        return true;
+    if (identity_parse(bytes_of_string(text), &peer) < 0)
+        return false;
+    if (identity_compare(&members->identity, &peer, &member) != IDENTITY_SAME) {
+        metric_inc(members->metrics.identity_conflicts);
+        if (identity_log_is_due(&members->conflict_log_ns))
+            log_conflict(members, from, &peer, member);
+        return false;
+    }
+    if (!raft_ids_has(&members->peer_ids, from) ||
+        !learn_identity(members, &peer))
+        return true;
+    return store_identity(members, members_save_identity(members, &msg), &msg);
+}
+
+bool members_await_founders(const struct members *members)
+{
+    return identity_awaited(&members->identity) != 0;
+}
+
+void members_check_identity(struct members *members)
+{
+    struct engine *engine = members->engine;
+    struct errmsg msg = {""};
+
+    if (members->peers == NULL)
+        return;
+    if (engine->role == RAFT_LEADER && members->identity.history == 0)
+        (void)store_identity(
+            members, members_begin_history(members, engine->term, &msg), &msg);
+    else
+        members_publish_identity(members);
+    if (members_await_founders(members) &&
+        identity_log_is_due(&members->waiting_log_ns))
+        log_info(
+            "waiting for every initial member to start with an empty data "
+            "directory (--bootstrap-require-all)",
+            LOG_HEX("missing-member-id", identity_awaited(&members->identity)));
+}

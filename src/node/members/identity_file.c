@@ -1,0 +1,127 @@
+/* Loads, creates and saves this member's identity file (chorad/identity.h). The file
+ * is in the WAL directory, because the WAL holds the votes and acknowledgements that
+ * the directory id stands for. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+
+#include <stdlib.h>
+
+#define REPLACE_MEMBER                                                         \
+    "remove this member with `etcdctl member remove`, empty its data "         \
+    "directory and add it again"
+
+static uint64_t random_id(void)
+{
+    return random_u64() | 1;
+}
+
+int members_save_identity(struct members *members, struct errmsg *msg)
+{
+    struct buf text = {0};
+    int err;
+
+    identity_format_file(&members->identity, &text);
+    err = file_write_atomic(members->identity_path, text.data, text.len, 0600,
+                            msg);
+    buf_close(&text);
+    return err;
+}
+
+int members_drop_identity(const char *wal_dir, struct errmsg *msg)
+{
+    char *path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
+    int err = 0;
+
+    if (file_exists(path)) {
+        err = file_remove_tree(path, msg);
+        if (err == 0)
+            err = file_sync_dir(wal_dir, msg);
+    }
+    free(path);
+    return err;
+}
+
+static int read_identity(struct members *members, struct errmsg *msg)
+{
+    const char *path = members->identity_path;
+    struct buf text = {0};
+    int err = file_read(path, IDENTITY_TEXT_MAX, &text, msg);
+
+    if (err == 0)
+        err = identity_parse_file(bytes_of(text.data, text.len),
+                                  &members->identity);
+    buf_close(&text);
+    if (err == 0 &&
+        identity_directory(&members->identity, members->domain->member_id) == 0)
+        return err_set(msg, ERR_CORRUPT,
+                       "%s belongs to another member: " REPLACE_MEMBER, path);
+    if (err == ERR_CORRUPT || err == ERR_TOOBIG)
+        return err_set(msg, ERR_CORRUPT, "%s is damaged: " REPLACE_MEMBER,
+                       path);
+    if (err == ERR_UNSUPPORTED)
+        return err_set(msg, err,
+                       "%s was written by a newer chorad: upgrade this member",
+                       path);
+    return err;
+}
+
+static void create_identity(struct members *members,
+                            const struct cluster_start *start, uint64_t term)
+{
+    struct identity *identity = &members->identity;
+    bool founds = start->self != 0 && !start->join;
+
+    *identity = (struct identity){0};
+    (void)identity_add(identity, (struct identity_entry){
+                                     members->domain->member_id, random_id()});
+    /* Founding and restoring both start in term 1, and the first leader has term 2.
+     * A member that joins or is upgraded learns the origin from its peers. */
+    if (founds || (start->self == 0 && term == 1))
+        identity->origin = (uint64_t)mvcc_revision(members->domain->mvcc);
+    if (founds && members->config->bootstrap_require_all)
+        for (size_t i = 0; i < start->list.n; i++)
+            (void)identity_add(
+                identity, (struct identity_entry){start->list.members[i].id});
+}
+
+int members_load_identity(struct members *members, const char *wal_dir,
+                          const struct cluster_start *start, uint64_t term,
+                          struct errmsg *msg)
+{
+    struct identity *identity = &members->identity;
+    const struct node_config *config = members->config;
+    bool changed;
+    int err;
+
+    members->identity_path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
+    err = read_identity(members, msg);
+    if (err < 0 && err != ERR_NOTFOUND)
+        return err;
+    changed = err == ERR_NOTFOUND;
+    if (changed)
+        create_identity(members, start, term);
+    if (identity_awaited(identity) != 0 &&
+        (!config->bootstrap_require_all || config->force_new_cluster)) {
+        identity_stop_waiting(identity);
+        changed = true;
+    }
+    if (identity->forced && !config->force_new_cluster) {
+        identity->forced = false;
+        changed = true;
+    }
+    return changed ? members_save_identity(members, msg) : 0;
+}
+
+int members_begin_history(struct members *members, uint64_t term,
+                          struct errmsg *msg)
+{
+    members->identity.history = random_id();
+    members->identity.history_term = term;
+    log_info("starting a new history",
+             LOG_HEX("history-id", members->identity.history),
+             LOG_U64("term", term));
+    return members_save_identity(members, msg);
+}

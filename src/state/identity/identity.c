@@ -1,0 +1,95 @@
+/* Maintains and compares tables of directory ids. */
+#include "chorad/identity.h"
+
+static size_t entry_index(const struct identity *identity, uint64_t member)
+{
+    size_t i = 0;
+
+    while (i < identity->n && identity->entries[i].member != member)
+        i++;
+    return i;
+}
+
+uint64_t identity_directory(const struct identity *identity, uint64_t member)
+{
+    size_t i = entry_index(identity, member);
+
+    return i < identity->n ? identity->entries[i].directory : 0;
+}
+
+bool identity_add(struct identity *identity, struct identity_entry entry)
+{
+    size_t i = entry_index(identity, entry.member);
+
+    if (i == IDENTITY_MEMBERS_MAX)
+        return false;
+    if (i == identity->n)
+        identity->n++;
+    else if (identity->entries[i].directory != 0 || entry.directory == 0)
+        return false;
+    identity->entries[i] = entry;
+    return true;
+}
+
+void identity_remove(struct identity *identity, uint64_t member)
+{
+    size_t i = entry_index(identity, member);
+
+    if (i < identity->n)
+        identity->entries[i] = identity->entries[--identity->n];
+}
+
+uint64_t identity_awaited(const struct identity *identity)
+{
+    for (size_t i = 0; i < identity->n; i++)
+        if (identity->entries[i].directory == 0)
+            return identity->entries[i].member;
+    return 0;
+}
+
+void identity_stop_waiting(struct identity *identity)
+{
+    uint64_t member;
+
+    while ((member = identity_awaited(identity)) != 0)
+        identity_remove(identity, member);
+}
+
+static bool known_and_different(uint64_t a, uint64_t b)
+{
+    return a != 0 && b != 0 && a != b;
+}
+
+enum identity_verdict identity_compare(const struct identity *own,
+                                       const struct identity *peer,
+                                       uint64_t *member)
+{
+    for (size_t i = 0; i < own->n; i++) {
+        *member = own->entries[i].member;
+        if (known_and_different(own->entries[i].directory,
+                                identity_directory(peer, *member)))
+            return IDENTITY_OTHER_DIRECTORY;
+    }
+    *member = 0;
+    return known_and_different(own->origin, peer->origin)
+               ? IDENTITY_OTHER_ORIGIN
+               : IDENTITY_SAME;
+}
+
+bool identity_adopt_history(struct identity *own, const struct identity *peer)
+{
+    bool takes_origin = own->origin == 0 && peer->origin != 0;
+    bool takes_id =
+        peer->history != 0 &&
+        (own->history == 0 || peer->history_term > own->history_term);
+
+    if (takes_origin)
+        own->origin = peer->origin;
+    if (takes_id) {
+        own->history = peer->history;
+        own->history_term = peer->history_term;
+        /* The cluster has been founded, so there is nothing to wait for. */
+        identity_stop_waiting(own);
+    }
+    return takes_origin || takes_id;
+}

@@ -1,0 +1,122 @@
+/* Writes and parses the text form of an identity, for peers and for its file. */
+#include "chorad/identity.h"
+
+#include "chorad/base/crc32c.h"
+#include "chorad/base/err.h"
+
+#include <inttypes.h>
+#include <string.h>
+
+#define FILE_VERSION "version=1 "
+#define CRC_FIELD_LEN (sizeof("crc=01234567\n") - 1)
+
+void identity_format(const struct identity *identity, struct buf *out)
+{
+    buf_printf(out,
+               "origin=%" PRIx64 " history=%" PRIx64 " term=%" PRIx64
+               " revision=%" PRIx64 " unapplied=%" PRIx64,
+               identity->origin, identity->history, identity->history_term,
+               identity->revision, identity->unapplied);
+    for (size_t i = 0; i < identity->n; i++)
+        buf_printf(out, " %" PRIx64 "=%" PRIx64, identity->entries[i].member,
+                   identity->entries[i].directory);
+}
+
+void identity_format_file(const struct identity *identity, struct buf *out)
+{
+    size_t begin = out->len;
+
+    buf_printf(out, FILE_VERSION "forced=%d ", identity->forced);
+    identity_format(identity, out);
+    buf_printf(out, " ");
+    buf_printf(out, "crc=%08" PRIx32 "\n",
+               crc32c(0, out->data + begin, out->len - begin));
+}
+
+static bool parse_hex(struct bytes text, uint64_t *out)
+{
+    static const char digits[] = "0123456789abcdef";
+
+    *out = 0;
+    for (size_t i = 0; i < text.len; i++) {
+        const char *digit = memchr(digits, text.data[i], sizeof(digits) - 1);
+
+        if (digit == NULL)
+            return false;
+        *out = *out << 4 | (uint64_t)(digit - digits);
+    }
+    return text.len > 0 && text.len <= 16;
+}
+
+/* Returns the bytes before the first `separator`, and leaves those after it. */
+static struct bytes cut_field(struct bytes *text, char separator)
+{
+    const uint8_t *at = memchr(text->data, separator, text->len);
+    size_t len = at != NULL ? (size_t)(at - text->data) : text->len;
+    size_t used = at != NULL ? len + 1 : len;
+    struct bytes field = bytes_of(text->data, len);
+
+    *text = bytes_of(text->data + used, text->len - used);
+    return field;
+}
+
+static bool name_is(struct bytes name, const char *text)
+{
+    return bytes_cmp(name, bytes_of_string(text)) == 0;
+}
+
+static int parse_entry(struct identity_entry entry, struct identity *out)
+{
+    if (entry.member == 0)
+        return ERR_MALFORMED;
+    if (out->n == IDENTITY_MEMBERS_MAX)
+        return ERR_TOOBIG;
+    return identity_add(out, entry) ? 0 : ERR_MALFORMED;
+}
+
+static int parse_identity_field(struct bytes field, struct identity *out)
+{
+    struct bytes name = cut_field(&field, '=');
+    uint64_t member;
+    uint64_t value;
+
+    if (parse_hex(name, &member))
+        return parse_hex(field, &value)
+                   ? parse_entry((struct identity_entry){member, value}, out)
+                   : ERR_MALFORMED;
+    if (name_is(name, "forced"))
+        out->forced = name_is(field, "1");
+    uint64_t *target = name_is(name, "origin")      ? &out->origin
+                       : name_is(name, "history")   ? &out->history
+                       : name_is(name, "term")      ? &out->history_term
+                       : name_is(name, "revision")  ? &out->revision
+                       : name_is(name, "unapplied") ? &out->unapplied
+                                                    : NULL;
+
+    return target == NULL || parse_hex(field, target) ? 0 : ERR_MALFORMED;
+}
+
+int identity_parse(struct bytes text, struct identity *out)
+{
+    int err = text.len > IDENTITY_TEXT_MAX ? ERR_TOOBIG : 0;
+
+    *out = (struct identity){0};
+    while (err == 0 && text.len > 0)
+        err = parse_identity_field(cut_field(&text, ' '), out);
+    return err;
+}
+
+int identity_parse_file(struct bytes text, struct identity *out)
+{
+    size_t len = text.len - CRC_FIELD_LEN;
+    uint64_t crc;
+
+    if (text.len < strlen(FILE_VERSION) + CRC_FIELD_LEN ||
+        memcmp(text.data + len, "crc=", 4) != 0 ||
+        !parse_hex(bytes_of(text.data + len + 4, 8), &crc) ||
+        text.data[text.len - 1] != '\n' || crc != crc32c(0, text.data, len))
+        return ERR_CORRUPT;
+    if (memcmp(text.data, FILE_VERSION, strlen(FILE_VERSION)) != 0)
+        return ERR_UNSUPPORTED;
+    return identity_parse(bytes_of(text.data, len), out) < 0 ? ERR_CORRUPT : 0;
+}

@@ -1,0 +1,277 @@
+package api
+
+// Members that lost their data, or that started from other data, must never merge
+// with the members that kept theirs.
+
+import (
+	"context"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"chorad.tests/api/harness"
+)
+
+const refusedHistory = "refused a peer that belongs to a different history"
+
+func emptyMembers(t *testing.T, members ...*harness.Server) {
+	t.Helper()
+	for _, s := range members {
+		s.Kill()
+		if err := os.RemoveAll(s.DataDir); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// launchMembers starts them with empty server logs, so that awaitLogs sees only
+// this run.
+func launchMembers(t *testing.T, members ...*harness.Server) {
+	t.Helper()
+	for _, s := range members {
+		if err := os.Truncate(s.LogPath, 0); err != nil {
+			t.Fatal(err)
+		}
+		if err := s.Launch(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func awaitLogs(t *testing.T, text string, members ...*harness.Server) {
+	t.Helper()
+	for _, s := range members {
+		if !s.WaitLog(text, harness.Patience()) {
+			t.Fatalf("%s did not log %q\n%s", s.Name, text, s.LogTail(20))
+		}
+	}
+}
+
+// putOnce waits until the member has acknowledged the write.
+func putOnce(t *testing.T, s *harness.Server, key string) {
+	t.Helper()
+	client := httpClient(t, s)
+	var err error
+	if !harness.Eventually(harness.Patience(), func() bool {
+		_, err = client.Put(timeout(t), key, "yes")
+		return err == nil
+	}) {
+		t.Fatal(err)
+	}
+}
+
+func requireKey(t *testing.T, s *harness.Server, key string) {
+	t.Helper()
+	client := httpClient(t, s)
+	var got *clientv3.GetResponse
+	var err error
+	harness.Eventually(harness.Patience(), func() bool {
+		got, err = client.Get(timeout(t), key)
+		return err == nil
+	})
+	if err != nil || len(got.Kvs) != 1 {
+		t.Fatalf("%s at %s: %v, %v", key, s.Name, got, err)
+	}
+}
+
+// requireNoReads fails if one of the members serves a linearizable read within
+// more than two election timeouts.
+func requireNoReads(t *testing.T, members ...*harness.Server) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
+	defer cancel()
+	served := make(chan string, len(members))
+	for _, s := range members {
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.Endpoint}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		go func() {
+			for ctx.Err() == nil {
+				if _, err := client.Get(ctx, "key"); err == nil {
+					served <- s.Name
+					return
+				}
+			}
+		}()
+	}
+	select {
+	case name := <-served:
+		t.Fatalf("%s serves reads", name)
+	case <-ctx.Done():
+	}
+}
+
+// foundedCluster returns a cluster in which every member has recorded all three
+// directory ids.
+func foundedCluster(t *testing.T, args ...string) *harness.Cluster {
+	t.Helper()
+	cluster := harness.StartCluster(t, harness.Options{Args: args}, three...)
+	for _, s := range cluster.Members {
+		if !harness.Eventually(harness.Patience(), func() bool {
+			text, _ := os.ReadFile(filepath.Join(s.DataDir, "member/wal/identity"))
+			return strings.Count(string(text), "=") == 8+len(cluster.Members)
+		}) {
+			t.Fatalf("%s has not recorded its peers", s.Name)
+		}
+	}
+	return cluster
+}
+
+func TestIdentityEmptiedMemberHasNoVote(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t)
+	a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	c.Kill()
+	putOnce(t, a, "acknowledged")
+	a.Kill()
+	emptyMembers(t, b)
+	// Alone, b cannot find out that it has been a member before.
+	launchMembers(t, b)
+	awaitLogs(t, "serving peer traffic", b)
+	launchMembers(t, c)
+	awaitLogs(t, refusedHistory, b, c)
+	requireNoReads(t, b, c)
+	launchMembers(t, a)
+	requireKey(t, c, "acknowledged")
+}
+
+func TestIdentityHistoriesDoNotMerge(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t)
+	a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	putOnce(t, a, "old")
+	a.Kill()
+	emptyMembers(t, b, c)
+	launchMembers(t, b, c)
+	if err := b.WaitReady(); err != nil {
+		t.Fatal(err)
+	}
+	launchMembers(t, a)
+	awaitLogs(t, `"has-data":"local"`, a)
+	awaitLogs(t, `"has-data":"remote"`, b, c)
+	awaitLogs(t, "--force-new-cluster", a, b, c)
+	requireNoReads(t, a)
+	if got, err := httpClient(t, b).Get(timeout(t), "old"); err != nil || got.Count != 0 {
+		t.Fatalf("%v, %v", got, err)
+	}
+}
+
+func TestIdentityBootstrapRequireAll(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t, "--bootstrap-require-all")
+	a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	putOnce(t, a, "old")
+	a.Kill()
+	emptyMembers(t, b, c)
+	launchMembers(t, b, c)
+	awaitLogs(t, "serving peer traffic", b, c)
+	awaitLogs(t, "waiting for every initial member", b, c)
+	// The wait outlasts a restart.
+	b.Kill()
+	c.Kill()
+	launchMembers(t, b, c)
+	requireNoReads(t, b, c)
+	launchMembers(t, a)
+	awaitLogs(t, refusedHistory, a, b, c)
+	requireNoReads(t, a, b, c)
+}
+
+func TestIdentityRestoreOnSomeMembers(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t)
+	a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	putOnce(t, a, "saved")
+	file := filepath.Join(harness.TempDir(t), "backup.db")
+	run := func(name string, args ...string) {
+		t.Helper()
+		if got := harness.Command(t, time.Minute, "", nil, name, args...); got.Code != 0 {
+			t.Fatalf("%v: %s", args, got.Stderr)
+		}
+	}
+	restore := func(s *harness.Server) {
+		run(s.Binary, "snapshot", "restore", file, "--name", s.Name, "--data-dir", s.DataDir,
+			"--initial-cluster", s.Cluster, "--initial-advertise-peer-urls", s.PeerURL)
+	}
+	run(harness.Tool(t, "etcdctl"), "--endpoints", a.ClientURL, "snapshot", "save", file)
+	cluster.Kill()
+	emptyMembers(t, a, b, c)
+	restore(a)
+	restore(b)
+	launchMembers(t, c)
+	awaitLogs(t, "serving peer traffic", c)
+	launchMembers(t, a, b)
+	requireKey(t, b, "saved")
+	awaitLogs(t, "restore the same snapshot on every member", a, c)
+	requireNoReads(t, c)
+	emptyMembers(t, c)
+	restore(c)
+	launchMembers(t, c)
+	requireKey(t, c, "saved")
+}
+
+func TestIdentityForceActsOnce(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t)
+	kept := cluster.Members[0]
+	for _, lost := range cluster.Others(kept) {
+		cluster.Forget(lost)
+	}
+	restart := func(members int, args ...string) {
+		t.Helper()
+		kept.Kill()
+		kept.SetArgs(args...)
+		kept.Restart(t)
+		list, err := httpClient(t, kept).MemberList(timeout(t))
+		if err != nil || len(list.Members) != members {
+			t.Fatalf("with %v: %v, %v", args, list, err)
+		}
+	}
+	restart(1, "--force-new-cluster")
+	learner := cluster.Join("")
+	_, err := httpClient(t, kept).MemberAddAsLearner(timeout(t), []string{learner.PeerURL})
+	if err != nil {
+		t.Fatal(err)
+	}
+	restart(2, "--force-new-cluster")
+	awaitLogs(t, "ignoring --force-new-cluster", kept)
+	restart(2)
+	restart(1, "--force-new-cluster")
+}
+
+func TestRemovedMemberLeavesNoAlarmAndCannotStart(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t)
+	removed := follower(t, cluster)
+	client := httpClient(t, cluster.Others(removed)[0])
+	id := memberID(t, removed)
+	_, err := pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(timeout(t),
+		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, MemberID: id,
+			Alarm: pb.AlarmType_CORRUPT})
+	if err != nil {
+		t.Fatal(err)
+	}
+	removed.Kill()
+	if !harness.Eventually(harness.Patience(), func() bool {
+		_, err = client.MemberRemove(timeout(t), id)
+		return err == nil
+	}) {
+		t.Fatal(err)
+	}
+	putOnce(t, cluster.Others(removed)[0], "after")
+	launchMembers(t, removed)
+	awaitLogs(t, "etcdctl member add", removed)
+	<-removed.Exited()
+	var exit *exec.ExitError
+	if !errors.As(removed.ExitError(), &exit) || exit.ExitCode() != 1 {
+		t.Errorf("exit: %v", removed.ExitError())
+	}
+}
