@@ -186,14 +186,15 @@ static void log_file_trouble(struct log_file *file, int unrotated,
 
 static int rotate_if_full(struct log_file *file, size_t len)
 {
-    int result;
+    int old_fd = file->fd;
+    int err;
 
     if (file->rotation == NULL)
         return 0;
-    result = file->before_write(file->rotation, file->path, &file->fd, len);
-    if (result > 0)
+    err = file->before_write(file->rotation, file->path, &file->fd, len);
+    if (file->fd != old_fd)
         file->torn = false;
-    return result < 0 ? result : 0;
+    return err;
 }
 
 void log_file_write(struct log_file *file, const char *data, size_t len,

@@ -76,8 +76,8 @@ struct log_rotator {
     /* Opens `path` for appending. Returns the descriptor, or an error. Sets
      * *state, which the log later frees with free(), if the file is rotated. */
     int (*open)(const void *settings, const char *path, void **state);
-    /* Called under the log's lock before `len` bytes are written, so it must not
-     * log. Returns 1 if it replaced *fd, 0 if it did not need to, or an error. */
+    /* Called under the log's lock before `len` bytes are written, so it must
+     * not log. To rotate, it replaces *fd with a different descriptor. */
     int (*before_write)(void *state, const char *path, int *fd, size_t len);
     const void *settings; /* used only during log_set_rotated */
 };

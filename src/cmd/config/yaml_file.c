@@ -1,10 +1,10 @@
 /* Reads settings from the YAML configuration file, and warns about every key
  * that it does not use. */
-#include "chorad/config.h"
+#include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/config.h"
 #include "flags.h"
-#include "internal.h"
 #include "mistakes.h"
 #include "yaml_tree.h"
 #include "yaml_value.h"
@@ -81,8 +81,9 @@ static struct suggestion nearest_key(const struct section *section,
     struct suggestion best = {0};
 
     for (size_t i = 0; i < flag_count; i++) {
-        const char *path = flag_key(&flag_table[i]);
         const char *name = flag_table[i].name;
+        size_t by_name = mistake_distance(typed, name, strlen(name));
+        const char *path = flag_key(&flag_table[i]);
         struct suggestion key = {.flag = &flag_table[i]};
 
         if (flag_table[i].type == FLAG_IGNORED)
@@ -95,8 +96,7 @@ static struct suggestion nearest_key(const struct section *section,
             if (path[at + key.len] == '\0')
                 break;
         }
-        consider_key(&best, key, section,
-                     mistake_distance(typed, name, strlen(name)));
+        consider_key(&best, key, section, by_name);
         if (path != NULL)
             consider_key(&best, key, section,
                          mistake_distance(typed, path, strlen(path)));
@@ -174,19 +174,19 @@ static int read_section(struct reader *r, const struct section *section)
     }
     for (e = section->node->entries; e != NULL && err == 0; e = e->next) {
         const struct flag *flag = find_key(section, e->key->text);
+        const struct tree_entry *winner =
+            flag == NULL ? NULL : last[flag_index(flag)];
 
-        if (flag == NULL)
+        if (winner == NULL)
             warn_unknown_key(r->config, section, e->key);
-        else if (last[flag_index(flag)] == e)
+        else if (winner == e)
             err = read_known_key(r, section, flag, e);
         else if (!e->merged)
             config_warn(
                 r->config, "duplicate key in the configuration file is ignored",
                 "key", e->key->text, "Line %zu is overridden by line %zu.%s",
-                e->key->line, last[flag_index(flag)]->key->line,
-                last[flag_index(flag)]->merged
-                    ? " Put \"<<\" first in its section."
-                    : "");
+                e->key->line, winner->key->line,
+                winner->merged ? " Put \"<<\" first in its section." : "");
     }
     return err;
 }

@@ -1,11 +1,10 @@
 /* Opens a log file, and replaces it with a new one when it is full. */
-#include "chorad/logrotate.h"
+#include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
 #include "chorad/base/units.h"
-#include "internal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -120,7 +119,7 @@ static int rotate_file(struct rotated *file, const char *path, int *current)
     (void)close(*current);
     *current = fd;
     log_cleanup_start(path, &file->rotation);
-    return 1;
+    return 0;
 }
 
 /* An empty file accepts a line of any length. After a failed rotation, lines go
@@ -129,15 +128,15 @@ static int before_log_write(void *state, const char *path, int *fd, size_t len)
 {
     struct rotated *file = state;
     off_t size = lseek(*fd, 0, SEEK_END);
-    int result;
+    int err;
 
     if (size <= 0 || (uint64_t)size + len <= file->rotation.max_bytes ||
         clock_mono_ns() < file->retry_ns)
         return 0;
-    result = rotate_file(file, path, fd);
-    if (result < 0)
+    err = rotate_file(file, path, fd);
+    if (err < 0)
         file->retry_ns = clock_mono_ns() + RETRY_NS;
-    return result;
+    return err;
 }
 
 static int open_rotated(const void *settings, const char *path, void **state)

@@ -228,16 +228,34 @@ static int issue_all(struct certs *certs)
 
 /* ---- what to do with them ------------------------------------------------ */
 
+/* Returns `text` as one shell word, quoted only if needed. Caller frees. */
+static char *shell_word(const char *text)
+{
+    bool quote =
+        text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789"
+                          "ABCDEFGHIJKLMNOPQRSTUVWXYZ/._-:+@")] != '\0';
+    struct buf word = {0};
+
+    if (!quote)
+        return mem_strdup(text);
+    buf_append(&word, "'", 1);
+    for (; *text != '\0'; text++)
+        buf_append(&word, *text == '\'' ? "'\\''" : text,
+                   *text == '\'' ? 4 : 1);
+    buf_append(&word, "'", 2);
+    return (char *)word.data;
+}
+
 static void print_use(const struct certs *certs)
 {
     char *out = realpath(certs->out, NULL);
-    const char *dir = out != NULL ? out : certs->out;
-    const char *host = certs->hosts.items[0];
+    char *dir = shell_word(out != NULL ? out : certs->out);
+    char *name = shell_word(certs->members.items[0]);
+    char *host = shell_word(certs->hosts.items[0]);
     bool is_v6 = strchr(host, ':') != NULL;
 
     (void)printf(
-        "# Run this on each member, with that member's name:\nNAME=%s\n",
-        certs->members.items[0]);
+        "# Run this on each member, with that member's name:\nNAME=%s\n", name);
     (void)printf("export ETCD_CERT_FILE=%s/$NAME/server.pem\n"
                  "export ETCD_KEY_FILE=%s/$NAME/server.key\n"
                  "export ETCD_TRUSTED_CA_FILE=%s/ca.pem\n"
@@ -252,6 +270,9 @@ static void print_use(const struct certs *certs)
                  "etcdctl --endpoints https://%s%s%s:2379 --cacert %s/ca.pem "
                  "--cert %s/client.pem --key %s/client.key endpoint health\n",
                  is_v6 ? "[" : "", host, is_v6 ? "]" : "", dir, dir, dir);
+    free(host);
+    free(name);
+    free(dir);
     free(out);
 }
 
