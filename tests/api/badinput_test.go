@@ -528,8 +528,14 @@ func TestAlarmAction(t *testing.T) {
 		t.Skip("etcd dies of an unknown alarm action")
 	}
 	client := httpClient(t, s)
-	_, err := pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(
-		timeout(t), &pb.AlarmRequest{Action: 9})
-	t.Log(err)
+	got, err := pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(
+		timeout(t), &pb.AlarmRequest{Action: 9, Alarm: pb.AlarmType_NOSPACE})
+	if err != nil || len(got.Alarms) != 0 {
+		t.Errorf("want status OK and no alarm in the response, got %v, %v", got, err)
+	}
+	raised, err := client.AlarmList(timeout(t))
+	if err != nil || len(raised.Alarms) != 0 {
+		t.Errorf("want no alarm to be raised, got %v, %v", raised, err)
+	}
 	served(t, s)
 }

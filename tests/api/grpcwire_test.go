@@ -6,6 +6,7 @@ import (
 	"compress/zlib"
 	"io"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -77,13 +78,21 @@ func TestGRPCWire(t *testing.T) {
 	served(t, tested)
 }
 
-// bothWires plays a case into both servers. Each of them may have more than one
-// answer, where a deadline and a call's end meet: it is given a few tries.
+// wireDeadlines are the cases whose deadline expires during the call. They have
+// more than one correct response, depending on which timer fires first.
+var wireDeadlines = regexp.MustCompile(`^watch for |^grpc-timeout: 99999999n$`)
+
+// bothWires sends a case to both servers. Only wireDeadlines get more than one
+// attempt.
 func bothWires(t *testing.T, tested, etcd *harness.Server, c wireCase,
 	differs map[string]bool) {
 	t.Helper()
 	var want, got string
-	for range 4 {
+	attempts := 1
+	if wireDeadlines.MatchString(c.name) {
+		attempts = 4
+	}
+	for range attempts {
 		want = c.play(harness.DialH2(t, etcd.Endpoint))
 		got = c.play(harness.DialH2(t, tested.Endpoint))
 		if (got != want) == (differs[c.name] && tested.IsChorad()) {

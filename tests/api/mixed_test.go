@@ -83,9 +83,9 @@ func testMixedMoves(t *testing.T, cluster *harness.Cluster) {
 	book, load := startLoad(t, cluster)
 	for _, from := range cluster.Members {
 		for _, to := range cluster.Others(from) {
-			lead(t, cluster, from)
+			disrupting(t, cluster, load, nil, func() { lead(t, cluster, from) })
 			begin := time.Now().Format("15:04:05.000")
-			lead(t, cluster, to)
+			disrupting(t, cluster, load, nil, func() { lead(t, cluster, to) })
 			t.Logf("%s from %s to %s", begin, kind(from), kind(to))
 			time.Sleep(200 * time.Millisecond)
 			sameHashesNow(t, cluster)

@@ -56,10 +56,12 @@ func rolling(t *testing.T, from, to string, replace replacement) {
 		for i, old := range slices.Clone(cluster.Members) {
 			begin, was := time.Now(), kind(old)
 			led := leader(t, cluster) == old
-			if led && i%2 == 0 {
-				lead(t, cluster, cluster.Others(old)[0])
-			}
-			replace(t, cluster, load, old, binary)
+			disrupting(t, cluster, load, old, func() {
+				if led && i%2 == 0 {
+					lead(t, cluster, cluster.Others(old)[0])
+				}
+				replace(t, cluster, load, old, binary)
+			})
 			sameHashesNow(t, cluster)
 			t.Logf("%s replaced by %s in %v, led before: %v", was,
 				filepath.Base(binary), time.Since(begin), led)
@@ -77,10 +79,37 @@ func startLoad(t *testing.T, cluster *harness.Cluster) (*ledger.Book,
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { load.Stop() })
+	load.SetReliable(chorads(cluster.Members)...)
 	return book, load
 }
 
-// endLoad wants nothing to be lost, and nothing to have failed twice.
+func chorads(members []*harness.Server) (endpoints []string) {
+	for _, s := range members {
+		if s.IsChorad() {
+			endpoints = append(endpoints, s.Endpoint)
+		}
+	}
+	return endpoints
+}
+
+// disrupting runs an action that stops a member (leaving, may be nil) or changes
+// the leader. Calls at the other chorad members must not need a retry meanwhile,
+// unless etcd is the leader: it drops forwarded proposals during a transfer.
+func disrupting(t *testing.T, cluster *harness.Cluster, load *ledger.Steady,
+	leaving *harness.Server, action func()) {
+	t.Helper()
+	if leader(t, cluster).IsChorad() {
+		load.SetReliable(chorads(cluster.Others(leaving))...)
+	} else {
+		load.SetReliable()
+	}
+	action()
+	leader(t, cluster)
+	load.SetReliable(chorads(cluster.Members)...)
+}
+
+// endLoad checks that no write is lost, that no call failed twice, and that
+// chorad needed no retry (see disrupting).
 func endLoad(t *testing.T, cluster *harness.Cluster, book *ledger.Book,
 	load *ledger.Steady) {
 	t.Helper()

@@ -64,6 +64,8 @@ func testPeerTLSChange(t *testing.T, f *tlsFiles) {
 	book, load := startLoad(t, cluster)
 	for _, s := range cluster.Members {
 		id := memberID(t, s)
+		// Until it restarts, the others cannot reach this member, which may be the leader.
+		load.SetReliable()
 		s.PeerURL = strings.Replace(s.PeerURL, "http:", "https:", 1)
 		if _, err := httpClient(t, s).MemberUpdate(timeout(t), id,
 			[]string{s.PeerURL}); err != nil {
@@ -72,6 +74,8 @@ func testPeerTLSChange(t *testing.T, f *tlsFiles) {
 		// etcd tells of the signal, which isn't an error here.
 		_, _ = s.Stop(syscall.SIGTERM, harness.Patience())
 		s.Restart(t)
+		leader(t, cluster)
+		load.SetReliable(chorads(cluster.Members)...)
 	}
 	endLoad(t, cluster, book, load)
 	sameHashes(t, cluster)

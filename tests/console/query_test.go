@@ -32,7 +32,7 @@ func (u *user) typed(line, answer string) {
 
 // The lines that users of etcdctl type answer as etcdctl does.
 func TestQuery(t *testing.T) {
-	m := shared(t)
+	m := start(t) // It compacts, which would break tests that share the member.
 	u := visit(t, m, "#/query")
 	u.expected = []string{"/v3/kv/compaction"}
 	for _, line := range []struct{ typed, answer string }{

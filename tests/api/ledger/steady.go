@@ -9,6 +9,7 @@ import (
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.uber.org/zap"
+	"google.golang.org/grpc"
 )
 
 // Steady writes through a cluster whose members come and go, as programs do
@@ -25,6 +26,8 @@ type Steady struct {
 	end     context.CancelFunc // the watcher, the lease
 	ended   sync.Once
 
+	reliable reliable
+
 	mu      sync.Mutex
 	calls   int
 	retried []error
@@ -37,6 +40,8 @@ type Steady struct {
 // leaseSeconds is the time that the load's lease has without being kept alive.
 const leaseSeconds = 20
 
+const callLimit = 20 * time.Second
+
 // StartSteady begins with the given number of writers.
 func StartSteady(book *Book, writers int, endpoints ...string) (*Steady,
 	error) {
@@ -45,7 +50,8 @@ func StartSteady(book *Book, writers int, endpoints ...string) (*Steady,
 	s := &Steady{book: book, stop: stop, end: end, watched: map[int64]bool{}}
 	for range writers + 1 {
 		client, err := clientv3.New(clientv3.Config{Endpoints: endpoints,
-			DialTimeout: 10 * time.Second, Logger: zap.NewNop()})
+			DialTimeout: 10 * time.Second, Logger: zap.NewNop(),
+			DialOptions: []grpc.DialOption{grpc.WithStatsHandler(serverTracer{})}})
 		if err != nil {
 			s.Stop()
 			return nil, err
@@ -101,7 +107,8 @@ func (s *Steady) fail(err error) {
 
 // twice makes a call, and once more if it fails or takes long: etcd's leader
 // forgets what others send it while it hands over, and answers after seven
-// seconds that it did. A call that was begun comes to its end.
+// seconds that it did. A call that was begun comes to its end. At a member
+// named by SetReliable, a failure of the first attempt fails the load.
 func (s *Steady) twice(what string, call func(ctx context.Context) error) {
 	begin := time.Now()
 	defer func() {
@@ -110,21 +117,31 @@ func (s *Steady) twice(what string, call func(ctx context.Context) error) {
 		s.calls++
 		s.longest = max(s.longest, time.Since(begin))
 	}()
-	try := func(limit time.Duration) error {
-		ctx, cancel := context.WithTimeout(context.Background(), limit)
-		defer cancel()
-		return call(ctx)
-	}
-	err := try(2 * time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), callLimit)
+	defer cancel()
+	ctx, server := traceServer(ctx)
+	slow := time.AfterFunc(2*time.Second, func() {
+		if !s.reliable.since(server(), begin) {
+			cancel()
+		}
+	})
+	err := call(ctx)
+	slow.Stop()
 	if err == nil {
 		return
+	}
+	if s.reliable.since(server(), begin) {
+		s.fail(fmt.Errorf("%s %s needed a retry at %s: %w",
+			begin.Format("15:04:05.000"), what, server(), err))
 	}
 	s.mu.Lock()
 	s.retried = append(s.retried, fmt.Errorf("%s %s: %w",
 		begin.Format("15:04:05.000"), what, err))
 	s.mu.Unlock()
 	time.Sleep(200 * time.Millisecond)
-	if again := try(20 * time.Second); again != nil {
+	ctx, cancel = context.WithTimeout(context.Background(), callLimit)
+	defer cancel()
+	if again := call(ctx); again != nil {
 		s.fail(fmt.Errorf("%s: %w, and after %w", what, again, err))
 	}
 }
