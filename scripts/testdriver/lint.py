@@ -52,7 +52,7 @@ def gofmt(job: Job) -> str:
     return done.output or ("" if done.status == 0 else f"exit status {done.status}")
 
 
-def _outside_exempt(done: Finished, job: Job, pattern: str, folder: Path) -> str:
+def _findings_in_files(done: Finished, job: Job, pattern: str, folder: Path) -> str:
     """Drops the findings in other files, for linters that read those as well.
 
     The pattern matches a finding and captures its path, relative to folder.
@@ -73,7 +73,8 @@ def go_vet(job: Job) -> str:
         if re.search(r"^vet: ", done.output, re.M):  # The package does not compile.
             text += done.output
         else:
-            text += _outside_exempt(done, job, r"^(\S+\.go):\d+:.*", folder)
+            # Cached findings name the folder of the first run, so only the base name counts.
+            text += _findings_in_files(done, job, r"^(?:.*?/)?([^/\s]+\.go):\d+:.*", folder)
     return text
 
 
@@ -88,7 +89,7 @@ def pyflakes(job: Job) -> str:
 
 def mypy(job: Job) -> str:
     return job.findings([PYTHON, "-m", "mypy", "--strict", "--scripts-are-modules",
-                         "--follow-imports=silent", f"--cache-dir={ROOT}/build/mypy"])
+                         "--follow-imports=silent", f"--cache-dir={job.log.parent}/mypy"])
 
 
 def eslint(job: Job) -> str:
@@ -101,7 +102,7 @@ def tsc(job: Job) -> str:
                     "--pretty", "false", "--target", "es2022", "--module", "es2022",
                     "--moduleResolution", "node", "--lib", "es2022,dom,dom.iterable",
                     ROOT / "scripts/testdriver/libraries.d.ts", *job.files], env=NODE_ENV)
-    return _outside_exempt(done, job, r"^(\S+\.js)\(\d+,\d+\): .*(?:\n .*)*", Path())
+    return _findings_in_files(done, job, r"^(\S+\.js)\(\d+,\d+\): .*(?:\n .*)*", Path())
 
 
 def clang_tidy(job: Job) -> str:

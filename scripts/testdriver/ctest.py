@@ -1,0 +1,96 @@
+"""Runs CTest and compares its JUnit results with its list of tests."""
+import json
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+from xml.etree import ElementTree
+
+from .context import Context
+from .process import JOBS, Env
+
+
+@dataclass(frozen=True)
+class Result:
+    passed: bool
+    seconds: float
+    output: str
+
+
+def list_tests(ctx: Context, suite: str, build: Path,
+               select: Sequence[str] = ()) -> list[str]:
+    """The registered tests. Reports a failure if there are none."""
+    done = ctx.run(f"{suite} list", ["ctest", "--show-only=json-v1", *select], build)
+    try:
+        # Warnings about missing programs come before the JSON.
+        document, _ = json.JSONDecoder().raw_decode(done.output, done.output.index("{\n"))
+        names = [str(test["name"]) for test in document["tests"]]
+    except (ValueError, KeyError):
+        names = []
+    if not names:
+        ctx.report.fail(f"{suite} list", f"{done.output}error: no test matches {list(select)}")
+    return names
+
+
+def _results(junit: Path) -> dict[str, Result]:
+    try:
+        cases = ElementTree.fromstring(junit.read_text(errors="replace")).iter("testcase")
+    except (OSError, ElementTree.ParseError):
+        return {}
+    # The status is "run" only for exit status 0; otherwise "fail", "notrun" or "disabled".
+    return {case.get("name", ""): Result(case.get("status") == "run",
+                                         float(case.get("time", "0")),
+                                         case.findtext("system-out", ""))
+            for case in cases}
+
+
+def _run(ctx: Context, log: str, build: Path, names: list[str], options: Sequence[str],
+         env: Env | None) -> dict[str, Result]:
+    """A result for each name, also for those that CTest did not report."""
+    junit = ctx.log(log).with_suffix(".xml")
+    junit.unlink(missing_ok=True)
+    done = ctx.run(log, ["ctest", "-j", str(JOBS), "--no-tests=error", "--output-junit", junit,
+                         "--test-output-size-failed", "4000000", *options], build, env)
+    found = _results(junit)
+    results = {}
+    for name in names:
+        result = found.get(name, Result(False, 0, "error: CTest reported no result\n"))
+        if not result.passed:
+            # Only CTest's own output names the signal or the timeout.
+            how = re.findall(rf"(?m)^.*Test +#\d+: {re.escape(name)} .*$", done.output)
+            result = Result(False, result.seconds, result.output + "".join(
+                f"error: {' '.join(line.split()[3:])}\n" for line in how))
+        results[name] = result
+    if done.status != 0 and all(result.passed for result in results.values()):
+        ctx.report.fail(f"{log} ctest", f"{done.output}exit status {done.status}")
+    return results
+
+
+def _failed_cases(name: str, output: str) -> dict[str, str]:
+    """The failed cmocka cases with their output; none unless the program ran to its end."""
+    if "***Failed" not in output or " FAILED TEST(S)" not in output:
+        return {}
+    # cmocka writes messages to stderr and case names to stdout, so the order is not fixed.
+    return {f"{name}/{case}": output
+            for case in re.findall(r"(?m)^\[  FAILED  \] (\S+)$", output)}
+
+
+def run_tests(ctx: Context, suite: str, build: Path, select: Sequence[str] = (),
+              env: Env | None = None, timeout_s: int = 300) -> None:
+    """Counts each test program that the CTest options in select choose."""
+    names = list_tests(ctx, suite, build, select)
+    if not names:
+        return
+    limit = ["--timeout", str(timeout_s)]
+    for name, result in _run(ctx, suite, build, names, [*limit, *select], env).items():
+        label = f"{suite} {name}"
+        if not result.passed and ctx.report.policy.may_retry(
+                "unit", _failed_cases(name, result.output), result.output):
+            ctx.report.retry(label, result.output)
+            result = _run(ctx, f"{label} retry", build, [name],
+                          [*limit, "-R", f"^{re.escape(name)}$"], env)[name]
+        if result.passed:
+            ctx.report.ok(label, result.seconds)
+        else:
+            ctx.log(label).write_text(result.output)
+            ctx.report.fail(label, result.output, result.seconds)

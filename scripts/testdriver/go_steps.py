@@ -1,0 +1,107 @@
+"""The steps that run Go test packages: real clients, the browser and the test tools."""
+import os
+import re
+from collections.abc import Sequence
+from pathlib import Path
+
+from . import gotest
+from .c_steps import ASAN_ENV, TSAN_OPTIONS
+from .context import ASAN, CHORAD, TOOLS, TSAN, Context, Tree
+from .files import ROOT, project_files
+from .gotest import Package
+from .process import Env
+
+# The part of tests/api in the quick run. Every other test runs with --extended.
+QUICK = ["TestAuth", "TestAuthEtcdctl", "TestCluster", "TestDifferential", "TestEtcdctl",
+         "TestGatewayCases", "TestHTTP", "TestMetrics", "TestPythonEtcd3", "TestRealTimeOrder",
+         "TestRecipes", "TestSnapshot", "TestTLS"]
+# Regular expressions for the tests that also run against a sanitized server.
+UNDER_ASAN = ["TestDifferential$", "TestBadInput", "TestHTTP", "TestRecipes$", "TestWaitingStop",
+              "TestWidePrefix", "TestAuthMatrix", "TestAuthOwnKey"]
+UNDER_TSAN = ["TestDifferential$", "TestCrash$", "TestDaemon", "TestRealTimeOrder$", "TestHTTP",
+              "TestSlowWatcher", "TestLockRace", "TestElectionRace", "TestWidePrefix",
+              "TestAuthMatrix"]
+
+ENV = {"CHORAD": str(CHORAD), "TOOLS": str(TOOLS)}
+API_OPTIONS = ["-timeout", "30m", "-parallel", "4"]
+API = Package("api", ROOT / "tests/api", ENV, API_OPTIONS)
+CONSOLE = Package("console", ROOT / "tests/console", ENV, ["-timeout", "15m", "-parallel", "3"])
+
+
+def _ready(ctx: Context, step: str) -> bool:
+    return ctx.go(step) and ctx.server() and ctx.tools()
+
+
+def select(ctx: Context, package: Package, patterns: Sequence[str]) -> list[str]:
+    """The tests that match. A pattern that matches no test is a failure."""
+    tests = gotest.list_tests(ctx, package)
+    for pattern in patterns:
+        if tests and not any(re.match(pattern, test) for test in tests):
+            ctx.report.fail(f"{package.suite} {pattern}", "error: there is no such test")
+    return [test for test in tests if any(re.match(pattern, test) for pattern in patterns)]
+
+
+def api_quick(ctx: Context) -> None:
+    if _ready(ctx, "api-quick"):
+        gotest.run_tests(ctx, API, select(ctx, API, [f"{test}$" for test in QUICK]))
+
+
+def api(ctx: Context, without: Sequence[str] = ()) -> None:
+    if _ready(ctx, "api"):
+        gotest.run_tests(ctx, API, [test for test in gotest.list_tests(ctx, API)
+                                    if test not in without])
+
+
+def _api_sanitized(ctx: Context, tree: Tree, patterns: Sequence[str], env: Env) -> None:
+    step = f"api-{tree.name}"
+    if not (ctx.go(step) and ctx.build(tree, "chorad") and ctx.tools()):
+        return
+    package = Package(step, API.folder,
+                      {**ENV, **env, "CHORAD": f"{tree.path}/chorad", "CHORAD_SANITIZED": "1"},
+                      [*API_OPTIONS, "-rounds", "8"])
+    gotest.run_tests(ctx, package, select(ctx, package, patterns))
+
+
+def api_asan(ctx: Context) -> None:
+    _api_sanitized(ctx, ASAN, UNDER_ASAN, ASAN_ENV)
+
+
+def api_tsan(ctx: Context) -> None:
+    _api_sanitized(ctx, TSAN, UNDER_TSAN, {"TSAN_OPTIONS": TSAN_OPTIONS})
+
+
+def console(ctx: Context) -> None:
+    if _ready(ctx, "console"):
+        # TestMeasure is a benchmark, which scripts/bench runs.
+        gotest.run_tests(ctx, CONSOLE, [test for test in gotest.list_tests(ctx, CONSOLE)
+                                        if test != "TestMeasure"])
+
+
+def console_long(ctx: Context) -> None:
+    if _ready(ctx, "console-long"):
+        package = Package("console-long", CONSOLE.folder,
+                          {**ENV, "MINUTES": os.environ.get("MINUTES", "60")},
+                          ["-timeout", "3h", "-parallel", "3"])
+        gotest.run_tests(ctx, package, select(ctx, package, ["TestHeap", "TestWake"]))
+
+
+def vet(ctx: Context) -> None:
+    """Also the only step that compiles the benchmark."""
+    if ctx.go("vet"):
+        for module in ("api", "console", "abuse", "bench/compare"):
+            ctx.check(f"vet {module}", ["go", "vet", "./..."], ROOT / "tests" / module)
+        ctx.check("bench/compare build", ["go", "build", "-o", os.devnull, "."],
+                  ROOT / "tests/bench/compare")
+
+
+def harness(ctx: Context) -> None:
+    """Every Go test package that no other step runs."""
+    if not _ready(ctx, "harness"):
+        return
+    folders = {Path(file).parent for file in project_files() if file.endswith("_test.go")}
+    for folder in sorted(folders):
+        if ROOT / folder in (API.folder, CONSOLE.folder) or "testdata" in folder.parts:
+            continue
+        if not folder.is_relative_to("tests/interop"):
+            package = Package(f"harness {folder}", ROOT / folder, ENV)
+            gotest.run_tests(ctx, package, gotest.list_tests(ctx, package))

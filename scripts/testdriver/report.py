@@ -1,0 +1,98 @@
+"""Prints and counts results, and decides whether the run has passed."""
+import re
+import threading
+import time
+from typing import TextIO
+
+from .policy import SKIPS, TIMING, Policy
+
+# Lines that usually say why a command failed.
+CAUSE = re.compile(r"error\b|ERROR|SUMMARY: |FAIL|: failed|^not ok|^panic: |undefined|"
+                   r"multiple def")
+OUTPUT_LINES = 100
+SLOWEST = 15
+
+
+def _excerpt(output: str) -> list[str]:
+    """The start and the end of the output, indented."""
+    lines = output.rstrip().splitlines()
+    if len(lines) > OUTPUT_LINES:
+        head, omitted = OUTPUT_LINES // 4, len(lines) - OUTPUT_LINES
+        lines = [*lines[:head], f"[{omitted} lines omitted; see build/test-logs]",
+                 *lines[head + omitted:]]
+    return [f"      | {line[:1000]}" for line in lines]
+
+
+def _cause(output: str) -> str:
+    lines = output.rstrip().splitlines()
+    chosen = [line for line in lines if CAUSE.search(line)][:4]
+    chosen += [line for line in lines if re.search(r"_test\.go:\d+: ", line)][-4:]
+    return "".join(f"\n      {line.strip()[:300]}" for line in chosen or lines[-4:])
+
+
+class Report:
+    """May be used by several threads. If strict, a skip that is not listed fails."""
+
+    def __init__(self, policy: Policy, strict: bool, out: TextIO) -> None:
+        self.policy = policy
+        self.strict = strict
+        self.passed: list[str] = []
+        self.failed: list[tuple[str, str]] = []
+        self.skipped: list[tuple[str, str]] = []
+        self.retried: list[tuple[str, str]] = []
+        self._steps: list[tuple[float, str]] = []
+        self._tests: list[tuple[float, str]] = []
+        self._out = out
+        self._lock = threading.Lock()
+        self._started = time.monotonic()
+
+    def print(self, *lines: str) -> None:
+        with self._lock:
+            print(*lines, sep="\n", file=self._out, flush=True)
+
+    def ok(self, name: str, seconds: float = 0) -> None:
+        self.passed.append(name)
+        self._tests.append((seconds, name))
+        self.print(f"ok    {name}" + (f" ({seconds:.0f} s)" if seconds >= 1 else ""))
+
+    def fail(self, name: str, output: str, seconds: float = 0) -> None:
+        self.failed.append((name, _cause(output)))
+        self._tests.append((seconds, name))
+        self.print(f"FAIL  {name}", *_excerpt(output))
+
+    def skip(self, name: str, reason: str) -> None:
+        if self.strict and name not in self.policy.skips:
+            self.fail(name, f"error: not run: {reason}\n"
+                            f"error: CI allows only the skips in {SKIPS}")
+            return
+        self.skipped.append((name, reason))
+        self.print(f"skip  {name}: {reason}")
+
+    def retry(self, name: str, output: str) -> None:
+        """Records a first attempt. The caller reports the second as the result."""
+        self.retried.append((name, _cause(output)))
+        self.print(f"retry {name}: failed a time check listed in {TIMING}",
+                   *_excerpt(output))
+
+    def step_done(self, name: str, seconds: float) -> None:
+        self._steps.append((seconds, name))
+        self.print(f"== {name} took {seconds:.0f} s")
+
+    def finish(self) -> int:
+        """Prints the summary and returns the exit status.
+
+        The summary repeats each failure, as CI may keep only the end of the output.
+        """
+        slowest = [test for test in sorted(self._tests, reverse=True) if test[0] >= 1]
+        for title, times in (("Steps (some overlap)", self._steps),
+                             ("Slowest tests and builds", slowest[:SLOWEST])):
+            if times:
+                self.print(f"\n{title}:", *(f"{s:7.0f} s  {name}" for s, name in times))
+        self.print("",
+                   *(f"not run: {name}: {why}" for name, why in self.skipped),
+                   *(f"retried: {name}{why}" for name, why in self.retried),
+                   *(f"failed: {name}{why}" for name, why in self.failed),
+                   f"took {time.monotonic() - self._started:.0f} s",
+                   f"{len(self.passed)} passed, {len(self.failed)} failed, "
+                   f"{len(self.skipped)} skipped")
+        return 0 if self.passed and not self.failed else 1

@@ -1,0 +1,124 @@
+"""The steps that run a suite's own program and count the results that it prints.
+
+The exit status decides: a suite that fails without naming a check still fails the run.
+"""
+import re
+import shutil
+from pathlib import Path
+
+from .context import CHORAD, TOOLS, UNIT, Context
+from .files import ROOT
+from .process import Finished
+
+# The exit status with which these programs say that they cannot run here.
+CANNOT_RUN = 3
+
+# One attack of each kind, and those that once found a bug.
+ABUSE = ["reset-rapid", "reset-rapid-range", "continuation-endless", "hpack-33953-varint",
+         "flood-ping", "flood-settings", "open-streams", "open-watches", "message-partial",
+         "gzip-bomb", "unread-ranges", "window-one-byte", "window-zero-flips", "violations",
+         "h1-chunk-extension", "h1-smuggling", "h1-pipeline-unread", "honest-cancels",
+         "honest-watchers"]
+
+# Each check's name, with None if it passed, or else its output.
+Results = dict[str, str | None]
+
+
+def count(ctx: Context, step: str, done: Finished, results: Results) -> None:
+    for name, failure in results.items():
+        if failure is None:
+            ctx.report.ok(f"{step} {name}")
+        else:
+            ctx.report.fail(f"{step} {name}", failure)
+    if done.status == CANNOT_RUN:
+        ctx.report.skip(step, done.output.rstrip().rpartition("\n")[2].removeprefix("skip "))
+    elif not any(results.values()) and (done.status != 0 or not results):
+        ctx.report.fail(step, f"{done.output}error: exit status {done.status} "
+                              f"after {len(results)} results")
+
+
+def _table_rows(output: str) -> list[tuple[str, str | None]]:
+    """The rows of the Markdown tables whose last column is a verdict."""
+    rows = re.finditer(r"(?m)^\| (\S+) \|.*\| (ok|\**FAILED.*) \|$", output)
+    return [(row[1], None if row[2] == "ok" else row[0]) for row in rows]
+
+
+def ok_lines(output: str) -> Results:
+    """Lines `ok NAME` and `not ok NAME`, the latter followed by indented output."""
+    results: Results = {}
+    for failed, name, detail in re.findall(r"(?m)^(not )?ok (.*)\n((?: .*\n)*)", output):
+        while name in results:
+            name += " (again)"
+        results[name] = (detail or "no output") if failed else None
+    return results
+
+
+def abuse(ctx: Context) -> None:
+    if not (ctx.go("abuse") and ctx.server()):
+        return
+    # The program repeats an attack only if nothing but a latency limit was exceeded.
+    tries = 2 if "abuse latency" in ctx.report.policy.timing else 1
+    done = ctx.run("abuse", [ROOT / "tests/abuse/run", "--server", CHORAD, "--quick", "--tries",
+                             str(tries), "--relaxed", "5", "--only", f"^({'|'.join(ABUSE)})$"])
+    results: Results = {name: "error: no result" for name in ABUSE}
+    seen = set()
+    for name, failure in _table_rows(done.output):
+        if name in seen:
+            ctx.report.retry(f"abuse {name}", results[name] or "")
+        seen.add(name)
+        results[name] = failure
+    count(ctx, "abuse", done, results if seen else {})
+
+
+def faults(ctx: Context) -> None:
+    if ctx.go("faults") and ctx.server():
+        done = ctx.run("faults", [ROOT / "scripts/faults", "--chorad", CHORAD, "--short"])
+        count(ctx, "faults", done, {name: failure and done.output
+                                    for name, failure in _table_rows(done.output)})
+
+
+def config(ctx: Context) -> None:
+    if ctx.go("config") and ctx.server() and ctx.tools():
+        ctx.check("config errors match etcd's",
+                  [ROOT / "tests/config/compare.sh", CHORAD, TOOLS / "etcd"])
+
+
+def interop(ctx: Context) -> None:
+    if not (ctx.go("interop") and ctx.server() and ctx.configure(UNIT)):
+        return
+    for script in sorted((ROOT / "tests/interop").glob("*/run")):
+        suite = script.parent.name
+        if suite == "java" and not (shutil.which("java")
+                                    and Path("/usr/share/java/grpc-netty.jar").exists()):
+            ctx.report.skip("interop java", "libgrpc-java is not installed")
+        else:
+            ctx.check(f"interop {suite}",
+                      [script, CHORAD if suite in ("h2spec", "java") else UNIT.path])
+
+
+def image(ctx: Context) -> None:
+    if ctx.run("image", ["docker", "info"]).status != 0:
+        ctx.report.skip("image", "no Docker daemon is running")
+    elif ctx.run("image", [ROOT / "tests/docker/base_image"]).status != 0:
+        ctx.report.skip("image", f"cannot get Debian's image; see {ctx.log('image')}")
+    else:
+        ctx.report.ok("image")
+
+
+def _container_suite(ctx: Context, step: str) -> None:
+    done = ctx.run(step, [ROOT / "tests" / step / "run"])
+    count(ctx, step, done, ok_lines(done.output))
+
+
+def docker(ctx: Context) -> None:
+    if ctx.go("docker") and ctx.server() and ctx.tools():
+        _container_suite(ctx, "docker")
+
+
+def package(ctx: Context) -> None:
+    if ctx.server():
+        _container_suite(ctx, "package")
+
+
+def patroni(ctx: Context) -> None:
+    _container_suite(ctx, "patroni")

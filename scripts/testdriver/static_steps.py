@@ -1,0 +1,136 @@
+"""The steps that check the source and the build without running the server."""
+import json
+import shlex
+import shutil
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+from . import lint as linters
+from .context import RELEASE, TIDY, UNIT, Context
+from .files import ROOT, clang_tool, files_to_lint, project_files
+from .process import JOBS
+
+
+def _has_version_14(ctx: Context, name: str, tool: str) -> bool:
+    if clang_tool(tool) == tool:
+        ctx.report.skip(name, f"{tool}-14 is not available, and other versions "
+                              "give different results")
+    return clang_tool(tool) != tool
+
+
+def selftest(ctx: Context) -> None:
+    for file in sorted((ROOT / "tests/driver").glob("test_*.py")):
+        name = f"selftest {file.stem}"
+        if file.stem != "test_go" or ctx.go(name):
+            ctx.check(name, [linters.PYTHON, "-B", file], env={"PYTHONPATH": f"{ROOT}/scripts"})
+
+
+def formatting(ctx: Context) -> None:
+    if _has_version_14(ctx, "format", "clang-format"):
+        ctx.check("format", ["clang-format-14", "--dry-run", "-Werror",
+                             *(file for file in project_files() if file.endswith((".c", ".h")))])
+
+
+def lint(ctx: Context) -> None:
+    for linter, function, files in linters.assign(ROOT, files_to_lint()):
+        name = f"lint {linter}"
+        if linter.startswith("go") and not ctx.go(name):
+            continue
+        if linter == "clang-tidy" and not (_has_version_14(ctx, name, linter)
+                                           and ctx.build(UNIT, "proto")):
+            continue
+        started = time.monotonic()
+        found = function(linters.Job(files, ROOT, ctx.log(name), ctx.prefix))
+        if found:
+            ctx.report.fail(name, found)
+        else:
+            ctx.report.ok(f"{name}, {len(files)} files", time.monotonic() - started)
+
+
+def dialect(ctx: Context) -> None:
+    if ctx.build(RELEASE, "proto"):
+        ctx.check("dialect finds planted faults", [ROOT / "scripts/dialect", "--self-test"])
+        ctx.check("dialect", [ROOT / "scripts/dialect"])
+
+
+def tidy(ctx: Context) -> None:
+    if not (_has_version_14(ctx, "tidy", "clang-tidy") and ctx.build(TIDY, "proto")):
+        return
+    folders: dict[str, list[str]] = {}
+    for file in project_files():
+        if file.startswith("src/") and file.endswith(".c"):
+            folders.setdefault(str(Path(file).parent), []).append(file)
+    with ThreadPoolExecutor(JOBS) as pool:
+        list(pool.map(lambda folder: ctx.check(f"tidy {folder}", [
+            "clang-tidy-14", "--quiet", "-p", TIDY.path, *folders[folder]]), folders))
+
+
+def _fresh_folder(ctx: Context, name: str) -> Path:
+    folder = ctx.logs / name
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(parents=True)
+    return folder
+
+
+def _plant_include(ctx: Context) -> None:
+    """Compiles a file of state/lease with a header of node, as the build would."""
+    entries = json.loads((RELEASE.path / "compile_commands.json").read_text())
+    command = shlex.split(next(entry["command"] for entry in entries
+                               if entry["file"].startswith(f"{ROOT}/src/state/lease/")))
+    command[command.index("-o") + 1] = str(_fresh_folder(ctx, "include") / "planted.o")
+    ctx.check("layers: the unchanged file compiles", command, RELEASE.path)
+    ctx.check_rejects("layers: an upward include fails the build",
+                      ["env", "LC_ALL=C", *command, "-include", "chorad/node.h"],
+                      "chorad/node.h: No such file", cwd=RELEASE.path)
+
+
+def _plant_link(ctx: Context) -> None:
+    """Configures a copy of the project in which lease links node."""
+    copy = _fresh_folder(ctx, "link")
+    for entry in ROOT.iterdir():
+        if not entry.name.startswith(("build", ".", "CMakeLists.txt")):
+            (copy / entry.name).symlink_to(entry)
+    text = (ROOT / "CMakeLists.txt").read_text()
+    (copy / "CMakeLists.txt").write_text(
+        text.replace("chorad_module(lease ", "chorad_module(lease node "))
+    ctx.check_rejects("layers: an upward link fails configuration",
+                      ["cmake", "-S", copy, "-B", copy / "build", "-G", "Ninja",
+                       *RELEASE.options], "module lease links node")
+    shutil.rmtree(copy)
+
+
+def _plant_missing_link(ctx: Context) -> None:
+    """Compares the build with a list in which apply does not link mvcc."""
+    planted = _fresh_folder(ctx, "list") / "CMakeLists.txt"
+    planted.write_text("".join(
+        line.replace(" mvcc", "") if line.startswith("chorad_module(apply ") else line
+        for line in (ROOT / "CMakeLists.txt").read_text().splitlines(keepends=True)))
+    ctx.check_rejects("layers: an undeclared dependency is found",
+                      [ROOT / "scripts/layers", RELEASE.path, planted],
+                      "apply calls mvcc_", "apply sees chorad/mvcc.h")
+
+
+def _plant_loops(ctx: Context) -> None:
+    """Builds nine files that call each other in a circle, and two modules that do."""
+    folder = _fresh_folder(ctx, "loops")
+    calls = {f"ring{i}": f"ring{(i + 1) % 9}" for i in range(9)} | {"up": "down", "down": "up"}
+    for caller, callee in calls.items():
+        (folder / f"{caller}.c").write_text(
+            f"void {callee}(void);\nvoid {caller}(void) {{ {callee}(); }}\n")
+        ctx.run("plant loops", ["gcc", "-c", f"{caller}.c", "-o", f"{caller}.c.o"], folder)
+        ctx.run("plant loops", ["ar", "rc", f"lib{caller.rstrip('012345678')}.a",
+                                f"{caller}.c.o"], folder)
+    ctx.check_rejects("layers: call loops are found", [ROOT / "scripts/loops", folder],
+                      "ring: 9 files call each other", "modules call each other: down up")
+
+
+def layers(ctx: Context) -> None:
+    if not ctx.server():
+        return
+    ctx.check("layers hold", [ROOT / "scripts/layers", RELEASE.path])
+    ctx.check("layers: no large call loops", [ROOT / "scripts/loops", RELEASE.path])
+    _plant_include(ctx)
+    _plant_link(ctx)
+    _plant_missing_link(ctx)
+    _plant_loops(ctx)

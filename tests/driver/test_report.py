@@ -1,0 +1,50 @@
+"""Skips, empty runs, driver errors and suites that end early must not pass."""
+import os
+import unittest
+from unittest import mock
+
+from support import DriverTest
+from testdriver import script_steps
+from testdriver.policy import Policy
+
+
+class Counting(DriverTest):
+    def run_script(self, script, **options):
+        def step(ctx):
+            done = ctx.run("stub", ["sh", "-c", script])
+            script_steps.count(ctx, "stub", done, script_steps.ok_lines(done.output))
+        return self.drive(step, **options)
+
+    def test_script_results(self):
+        self.expect(self.run_script("echo ok a"), passed=["a"])
+        self.expect(self.run_script("echo not ok a; echo ok a"), ["a (again)"], ["a"])
+        self.expect(self.run_script("echo ok a; kill -KILL $$"), ["a"], ["stub"])
+        self.expect(self.run_script("true"), failed=["stub"])
+
+    def test_skips(self):
+        script = "echo ok a; echo skip no daemon; exit 3"
+        self.expect(self.run_script(script), passed=["a"])
+        self.assertIn("not run: stub: no daemon", self.out.getvalue())
+        self.expect(self.run_script(script, strict=True, skips=["stub"]), passed=["a"])
+        self.expect(self.run_script(script, strict=True), ["a"], ["stub"])
+
+    def test_missing_go_fails_under_ci(self):
+        with mock.patch.dict(os.environ, CHORAD_NO_GO="1"):
+            self.expect(self.drive(lambda ctx: ctx.go("api"), strict=True), failed=["api"])
+
+    def test_run_without_tests(self):
+        self.assertEqual(self.drive(lambda ctx: None), 1)
+
+    def test_error_in_a_step(self):
+        self.expect(self.drive(lambda ctx: ctx.report.ok("a") or 1 / 0), ["a"], ["stub"])
+
+    def test_missing_command(self):
+        self.expect(self.drive(lambda ctx: ctx.check("a", [self.root / "none"])), failed=["a"])
+
+    def test_sanitizer_report_is_not_retried(self):
+        policy = Policy({"unit a": "too slow"}, set())
+        self.assertTrue(policy.may_retry("unit", {"a": "too slow"}, "too slow"))
+        self.assertFalse(policy.may_retry("unit", {"a": "too slow"}, "ERROR: LeakSanitizer"))
+
+
+unittest.main()
