@@ -220,10 +220,10 @@ static int open_lmdb(struct store_env *env, const char *path,
     int err;
 
     if (map_bytes == 0)
-        return err_set(msg, ERR_NOMEM,
-                       "%s: not enough address space to map a store of %llu "
-                       "bytes; " RAISE_LIMIT,
-                       path, (unsigned long long)length);
+        return err_set(
+            msg, ERR_NOMEM,
+            "%s: not enough address space for the memory map; " RAISE_LIMIT,
+            path);
     err = allocate_lock_file(path, msg);
     if (err < 0)
         return err;

@@ -80,12 +80,15 @@ static void *read_until_stopped(void *arg)
 static void test_grows_beside_readers(void **state)
 {
     struct fixture *f = *state;
-    struct reading reading = {.store = f->store};
+    struct reading reading = {0};
     pthread_t thread;
     int err = 0;
 
     put_value(f);
-    assert_int_equal(flush(f), 0);
+    /* The background page check holds a read transaction as well. */
+    f->config.check_later = 1;
+    reopen_store(f);
+    reading.store = f->store;
     assert_int_equal(
         pthread_create(&thread, NULL, read_until_stopped, &reading), 0);
     while (f->index < VALUES && err == 0) {
