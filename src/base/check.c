@@ -11,6 +11,8 @@ _Noreturn void check_failed(const char *cond, const char *file, int line)
 
     /* Into the log first: what a supervisor keeps of a process that has aborted
      * is often no more than its log. */
-    log_write(LOG_PANIC, file, line, "an invariant is broken", fields, 1);
+    log_write(LOG_PANIC, file, line,
+              "assertion failed; this is a bug in chorad, please report it",
+              fields, 1);
     abort();
 }

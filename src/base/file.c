@@ -44,7 +44,8 @@ static int read_rest(int fd, const char *path, size_t max, struct buf *out,
         /* Asked afterwards: a file in /proc, or one that grows, has no size
          * that could be asked for before. */
         if (out->len - start > max)
-            return err_set(msg, ERR_TOOBIG, "%s: more than %zu bytes", path,
+            return err_set(msg, ERR_TOOBIG,
+                           "%s: the file exceeds the limit of %zu bytes", path,
                            max);
     }
 }

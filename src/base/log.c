@@ -138,9 +138,9 @@ static const char *short_path(const char *file)
 static void log_trouble(const struct log_trouble *trouble)
 {
     if (trouble->lost > 0)
-        log_warn("log lines could not be written and are lost",
-                 LOG_STR("path", trouble->where),
-                 LOG_U64("lines", trouble->lost));
+        log_warn(
+            "dropped log lines that could not be written; check the log output",
+            LOG_STR("path", trouble->where), LOG_U64("lines", trouble->lost));
     if (trouble->unrotated < 0)
         log_warn("failed to rotate the log file; it will keep growing",
                  LOG_STR("path", trouble->where),

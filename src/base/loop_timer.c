@@ -68,19 +68,19 @@ void loop_timer_open(void)
     memset(&turn, 0, sizeof(turn));
     turn.seconds = metric_histogram_exp(
         "chorad_loop_turn_seconds",
-        "How long the turns of the member's loop take, from one poll to the "
-        "next.",
+        "Duration of iterations of the main event loop, in seconds.",
         (struct metric_steps){0.0001, 2, 14}, NULL, 0);
     turn.longest = metric_gauge(
         "chorad_loop_longest_turn_seconds",
-        "The longest turn of the member's loop since its start.", NULL, 0);
+        "Longest iteration of the main event loop since startup, in seconds.",
+        NULL, 0);
     for (int i = 0; i < TURN_PARTS_N; i++) {
         struct metric_label label[] = {{"part", texts[i]}};
-        turn.longs[i] = metric_counter(
-            "chorad_loop_long_turns_total",
-            "Turns of the member's loop that took 50 ms or more, by the part "
-            "that took most of it.",
-            label, 1);
+        turn.longs[i] =
+            metric_counter("chorad_loop_long_turns_total",
+                           "Number of main event loop iterations that took 50 "
+                           "ms or more, by the slowest part.",
+                           label, 1);
     }
     turn.open = true;
 }
@@ -159,7 +159,7 @@ static void log_long_turn(uint64_t now_ns, uint64_t took_ns,
         return;
     }
     usage = usage_at(now_ns);
-    log_warn("the loop was held up", LOG_NS("took", took_ns),
+    log_warn("slow event loop iteration", LOG_NS("took", took_ns),
              LOG_STR("part", texts[part]),
              LOG_NS("part-took", turn.spent_ns[part]),
              LOG_NS("processor-time", usage.cpu_ns - turn.usage.cpu_ns),

@@ -112,7 +112,7 @@ static int confirm_start(struct node *node, struct cluster_start *start,
     if (err == 0 && (start->self != node->domain.member_id ||
                      start->cluster_id != node->domain.cluster_id))
         return err_set(msg, ERR_INVALID,
-                       "the first start in %s was cut off, and was for another "
+                       "%s holds an interrupted first startup of another "
                        "cluster or member: remove the directory",
                        node->config.data_dir);
     return err;
@@ -126,9 +126,9 @@ static int force_once(struct node *node, struct wal_contents *contents,
     int err;
 
     if (node->members.identity.forced) {
-        log_warn("ignoring --force-new-cluster because it has already acted; "
-                 "remove it from the settings. To force again, start once "
-                 "without it");
+        log_warn("ignoring --force-new-cluster because it was already applied; "
+                 "remove it from the settings. To force a new cluster again, "
+                 "first start once without it");
         return 0;
     }
     err = node_force_alone(node, contents, applied, msg);
@@ -148,18 +148,17 @@ static int check_log_fits(const struct node *node,
 
     if (applied < contents->snapshot.index)
         return err_set(msg, ERR_CORRUPT,
-                       "the store in %s ends at index %llu, but the log in %s "
-                       "begins after %llu: restore the member from a backup "
-                       "or remove it and add it again",
+                       "the store in %s ends at index %llu, but the WAL in %s "
+                       "begins after %llu: restore the member from a backup or "
+                       "remove it and add it again",
                        node->domain.dir, (unsigned long long)applied,
                        node->wal_dir,
                        (unsigned long long)contents->snapshot.index);
     if (applied > last)
         return err_set(msg, ERR_CORRUPT,
-                       "the store in %s has applied index %llu, but the log "
-                       "in %s ends at %llu: the log has lost entries; restore "
-                       "the member from a backup or remove it and add it "
-                       "again",
+                       "the store in %s has applied index %llu, but the WAL in "
+                       "%s ends at %llu: the WAL has lost entries; restore the "
+                       "member from a backup or remove it and add it again",
                        node->domain.dir, (unsigned long long)applied,
                        node->wal_dir, (unsigned long long)last);
     return 0;

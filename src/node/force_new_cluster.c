@@ -66,7 +66,7 @@ static void commit_rest(const struct node *node, struct wal_contents *log)
             !removes_self(node, &log->entries[kept])))
         kept++;
     if (kept < log->entry_count)
-        log_warn("discarding what follows this member's removal in the log",
+        log_warn("discarding WAL entries from this member's removal onward",
                  LOG_U64("discarded-entries", log->entry_count - kept));
     while (log->entry_count > kept)
         raft_entry_unref(&log->entries[--log->entry_count]);
@@ -159,12 +159,14 @@ int node_force_alone(struct node *node, struct wal_contents *log,
     if (err == 0)
         append_changes(node, &conf, log);
     else
-        (void)err_set(msg, err, "the log: a configuration change is damaged");
+        (void)err_set(msg, err,
+                      "the WAL contains a damaged configuration change; "
+                      "restore a snapshot instead");
     raft_conf_state_close(&conf);
     if (err == 0)
         err = save_forced(node, log, kept, msg);
     if (err == 0)
-        log_warn("forcing a new cluster of this member alone",
+        log_warn("forcing a new cluster with this member only",
                  LOG_HEX("cluster-id", node->domain.cluster_id),
                  LOG_HEX("local-member-id", node->domain.member_id),
                  LOG_U64("wal-commit-index", committed),

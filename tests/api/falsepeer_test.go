@@ -488,7 +488,7 @@ func checkRefusals(t *testing.T, s *harness.Server, seconds int,
 		total += n
 		reasons[m[1]], seen[m[1]] = true, true
 	}
-	lines := strings.Count(s.Log(), "refused a Raft message")
+	lines := strings.Count(s.Log(), "rejected an invalid Raft message")
 	if most := (len(reasons) + 1) * (seconds/10 + 2); lines > most {
 		t.Errorf("%s tells of refusals in %d lines, more than %d", s.Name, lines, most)
 	}

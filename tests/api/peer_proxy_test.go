@@ -133,7 +133,7 @@ func openStreams(s *harness.Server) int {
 	return open
 }
 
-const peerExitLine = "the process of a remote peer has ended"
+const peerExitLine = "remote peer process exited"
 
 // TestProxyRestart checks that a restarting proxy is not taken for an exit of
 // the members behind it, which would start an election.

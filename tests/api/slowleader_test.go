@@ -124,7 +124,7 @@ func TestStalledLeader(t *testing.T) {
 		}
 		time.Sleep(50 * time.Millisecond)
 	}
-	if !stalled.WaitLog("this member gives up leadership", time.Second) {
+	if !stalled.WaitLog("giving up leadership", time.Second) {
 		t.Error("the leader with the stalled disk says nothing")
 	}
 	if leader(t, cluster) == stalled {

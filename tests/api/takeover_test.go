@@ -214,7 +214,7 @@ func testTakeoverNoLog(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-s.Exited()
-		if s.ExitError() == nil || !strings.Contains(s.Log(), "but no log") {
+		if s.ExitError() == nil || !strings.Contains(s.Log(), "but no WAL") {
 			t.Errorf("%s: %v: %s", version, s.ExitError(), s.LogTail(3))
 		}
 	}
@@ -285,7 +285,7 @@ func testTakeoverBack(t *testing.T) {
 	s.SetArgs("--snapshot-count", "50")
 	s.Restart(t)
 	put(200, "c")
-	if !s.WaitLog("saved snapshot to the log", 10*time.Second) {
+	if !s.WaitLog("saved snapshot record to the WAL", 10*time.Second) {
 		t.Fatal("no snapshot")
 	}
 	s.Kill()

@@ -39,9 +39,9 @@ bool access_check(struct http_exchange *x)
     host = host_without_port(http_value(x, "host"));
     allowed = in_list(config->hosts, config->n_hosts, host);
     if (!allowed) {
-        text = mem_printf("The host %s is not one of --host-whitelist, which "
+        text = mem_printf("Host %s is not listed in --host-whitelist, which "
                           "guards against DNS rebinding (CVE-2018-5702). Add "
-                          "it there to be served under that name.",
+                          "it to the list to serve requests for that name.",
                           host);
         reply_error(&reply, 421, text);
         reply_send(x, &reply);

@@ -14,10 +14,11 @@ static struct metric *failures;
 
 void health_metrics_open(void)
 {
-    successes = metric_counter("etcd_server_health_success",
-                               "How often /health said yes.", NULL, 0);
+    successes =
+        metric_counter("etcd_server_health_success",
+                       "Number of /health checks that passed.", NULL, 0);
     failures = metric_counter("etcd_server_health_failures",
-                              "How often /health said no.", NULL, 0);
+                              "Number of /health checks that failed.", NULL, 0);
 }
 
 /* ---- reading ------------------------------------------------------------- */
@@ -112,7 +113,7 @@ static void put_health(struct inquiry *inquiry, const char *reason,
     metric_inc(failures);
     text = mem_printf("{\"health\":\"false\",\"reason\":\"%s%s\"}", reason,
                       detail);
-    log_warn("/health says no", LOG_STR("output", text));
+    log_warn("/health check failed", LOG_STR("output", text));
     reply_error(reply, 503, text);
     free(text);
 }
@@ -213,12 +214,13 @@ static void count_probes(const struct inquiry *inquiry)
         if ((inquiry->results.ran & PROBE_BIT(i)) == 0)
             continue;
         metric_set(metric_gauge("etcd_server_healthcheck",
-                                "1: the newest check of that kind passed.",
+                                "Result of the latest health check of each "
+                                "type: 1 if it passed, 0 if it failed.",
                                 labels, 2),
                    ok);
         metric_inc(metric_counter("etcd_server_healthchecks_total",
-                                  "Checks done, by what they came to.", counted,
-                                  3));
+                                  "Number of health checks, by result.",
+                                  counted, 3));
     }
 }
 

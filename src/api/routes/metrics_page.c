@@ -15,7 +15,7 @@ static struct metric *count_code(const char *code)
     struct metric_label label = {"code", code};
 
     return metric_counter("promhttp_metric_handler_requests_total",
-                          "Scrapes, by HTTP status.", &label, 1);
+                          "Number of scrapes, by HTTP status code.", &label, 1);
 }
 
 void metrics_page_open(void)
@@ -23,7 +23,7 @@ void metrics_page_open(void)
     process_metrics_open();
     absent_metrics_open();
     in_flight = metric_gauge("promhttp_metric_handler_requests_in_flight",
-                             "Scrapes under way.", NULL, 0);
+                             "Number of scrapes in progress.", NULL, 0);
     served = count_code("200");
     count_code("500");
     count_code("503");

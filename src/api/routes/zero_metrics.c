@@ -8,7 +8,8 @@
 
 #include <stddef.h>
 
-static const char help[] = "Always 0: this program has nothing of that kind.";
+static const char help[] =
+    "Always 0. Exported for compatibility with etcd; does not apply to chorad.";
 
 static const struct {
     enum metric_type type;

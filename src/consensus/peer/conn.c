@@ -89,7 +89,7 @@ static void on_conn_limit(struct net_timer *timer)
      * unread, or room that wasn't used. */
     if (conn->read_ms != 0 && conn->reading && now >= conn->read_at_ms) {
         if (!socket_has_unread(conn)) {
-            (void)snprintf(why, sizeof(why), "no bytes for %llu ms",
+            (void)snprintf(why, sizeof(why), "read timed out after %llu ms",
                            (unsigned long long)conn->read_ms);
             conn_end(conn, why);
             return;
@@ -98,7 +98,7 @@ static void on_conn_limit(struct net_timer *timer)
     }
     if (conn->write_ms != 0 && conn->writing && now >= conn->write_at_ms) {
         if (!write_moves(conn)) {
-            (void)snprintf(why, sizeof(why), "takes no bytes for %llu ms",
+            (void)snprintf(why, sizeof(why), "write timed out after %llu ms",
                            (unsigned long long)conn->write_ms);
             conn_end(conn, why);
             return;

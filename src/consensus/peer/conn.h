@@ -10,7 +10,7 @@
 struct conn;
 
 /* The reason of an orderly end. */
-#define CONN_EOF "the other side has closed it"
+#define CONN_EOF "connection closed by peer"
 
 struct conn_events {
     /* Bytes, lent. The connection may be closed from inside. */

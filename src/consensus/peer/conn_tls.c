@@ -72,7 +72,7 @@ void conn_tls_input(struct conn *conn, struct bytes in)
     if (conn->ended)
         return;
     if (conn_tls_push(conn) < 0 || t->responses > RESPONSES_MAX)
-        conn_end(conn, "takes no answers");
+        conn_end(conn, "the peer is not reading TLS responses");
     else if (tls_reason(t->session) != NULL)
         conn_end(conn, tls_reason(t->session));
     else if (tls_is_ended(t->session))

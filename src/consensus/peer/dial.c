@@ -304,8 +304,9 @@ static void on_start_nowhere(struct net_timer *timer)
 {
     struct dial *dial = container_of(timer, struct dial, timer);
 
-    (void)snprintf(dial->why, sizeof(dial->why),
-                   "there are no certificates to dial with TLS");
+    (void)snprintf(
+        dial->why, sizeof(dial->why),
+        "cannot connect with TLS: no peer TLS configuration is loaded");
     finish_dial(dial, NULL);
 }
 

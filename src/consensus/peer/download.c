@@ -143,13 +143,13 @@ static void free_download(struct download *d)
 static void log_saved(const struct download *d)
 {
     char *size = size_text(d->bytes);
-    struct metric_histogram *sync =
-        metric_histogram_exp("etcd_snap_db_fsync_duration_seconds",
-                             "How long syncing a received database took.",
-                             (struct metric_steps){0.001, 2, 14}, NULL, 0);
+    struct metric_histogram *sync = metric_histogram_exp(
+        "etcd_snap_db_fsync_duration_seconds",
+        "Duration of the fsync of a received database, in seconds.",
+        (struct metric_steps){0.001, 2, 14}, NULL, 0);
     struct metric_histogram *save =
         metric_histogram_exp("etcd_snap_db_save_total_duration_seconds",
-                             "How long saving a received database took.",
+                             "Time to save a received database, in seconds.",
                              (struct metric_steps){0.1, 2, 10}, NULL, 0);
     double took = (double)(clock_mono_ns() - d->started_ns) / 1e9;
 
@@ -286,7 +286,7 @@ static unsigned check_message(struct download *d, const char **text)
         why = peers->config.snapshot_announced(peers->config.arg, m);
     if (why != NULL) {
         peers_refused(peers, why, sender, m, "");
-        *text = "no member sends such a message";
+        *text = "invalid Raft message";
         return 400;
     }
     log_info("receiving database snapshot",
@@ -304,7 +304,8 @@ static unsigned take_snapshot_head(struct download *d, struct bytes *in,
     /* What is left belongs to the image. */
     *in = bytes_of(in->data + used, in->len - used);
     if (err < 0 && !d->has_message) {
-        peers_refused(d->peers, "no-message", d->sender, NULL, "a snapshot's");
+        peers_refused(d->peers, "no-message", d->sender, NULL,
+                      "in a snapshot request");
         *text = "failed to decode raft message";
         return 400;
     }
@@ -383,8 +384,8 @@ void downloads_clean(const char *dir)
             continue;
         char *path = mem_printf("%s/%s", dir, entry->d_name);
         if (file_remove_tree(path, &msg) < 0)
-            log_warn("failed to remove a leftover", LOG_STR("path", path),
-                     LOG_STR("error", msg.text));
+            log_warn("failed to remove a temporary snapshot file",
+                     LOG_STR("path", path), LOG_STR("error", msg.text));
         free(path);
     }
     (void)closedir(d);

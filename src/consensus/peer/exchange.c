@@ -184,8 +184,8 @@ static void on_slot_data(void *arg, struct bytes in)
      * answer begins. */
     if (err < 0)
         fail_exchange(slot, slot->refused ? slot->refused : ERR_MALFORMED,
-                      slot->refused ? "the answer is too long"
-                                    : "malformed answer");
+                      slot->refused ? "response too large"
+                                    : "malformed response");
     else if (slot->reader.whole)
         finish_exchange(slot, slot->reader.keep_alive && used == in.len &&
                                   !conn_is_writing(slot->conn));
@@ -362,7 +362,7 @@ static void end_exchange(struct exchange *x, int err)
         unlink_exchange(x);
     }
     if (err == ERR_DEADLINE)
-        (void)snprintf(x->why, sizeof(x->why), "no answer within %llu ms",
+        (void)snprintf(x->why, sizeof(x->why), "no response within %llu ms",
                        (unsigned long long)x->timeout_ms);
     x->done(x, err);
 }

@@ -57,8 +57,8 @@ static void on_port_asked(void *arg, struct conn *conn, const char *why)
         ask_next_url(death);
         return;
     }
-    log_warn("the process of a remote peer has ended: its connections are "
-             "closed and its port refuses new ones",
+    log_warn("remote peer process exited: its connections closed and its port "
+             "refuses new ones",
              LOG_HEX("remote-peer-id", peer->id));
     peers->config.died(peers->config.arg, peer->id);
 }

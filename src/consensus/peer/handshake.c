@@ -121,7 +121,7 @@ static void recheck_member(struct conn_tls *t)
         recheck_later(t);
         return;
     }
-    log_warn("ended connection of a member whose certificate is no longer good",
+    log_warn("closed peer connection: its certificate is no longer valid",
              LOG_STR("remote-addr", conn_remote(t->conn)),
              LOG_STR("error", msg.text));
     conn_end(t->conn, msg.text);

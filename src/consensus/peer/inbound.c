@@ -213,7 +213,8 @@ static int on_inbound_body(void *arg, struct bytes part)
         inbound_refuse(inbound, 413, "request body too large");
     } else if (inbound->peers->body_bytes + part.len > inbound->bodies_max) {
         /* Each of them may be allowed, and all together too much. */
-        inbound_refuse(inbound, 503, "too much is being received");
+        inbound_refuse(inbound, 503,
+                       "too many request bytes in flight; retry later");
     } else {
         inbound->counted += part.len;
         inbound->peers->body_bytes += part.len;

@@ -67,8 +67,7 @@ bool inbound_may_complain(struct inbound *inbound)
 
     if (peers->complaints == 0 || now - peers->complained_ms >= COMPLAINTS_MS) {
         if (peers->complaints > COMPLAINTS_MAX)
-            log_warn("requests on the peer port were refused, more often than "
-                     "was logged",
+            log_warn("suppressed log lines about rejected peer requests",
                      LOG_U64("unlogged", peers->complaints - COMPLAINTS_MAX));
         peers->complained_ms = now;
         peers->complaints = 0;
@@ -150,7 +149,8 @@ static void judge_post(struct inbound *inbound, enum inbound_purpose purpose)
         peer != NULL ? INBOUND_BODIES_MAX : INBOUND_STRANGERS_MAX;
     /* One member's requests leave places for the others'. */
     if (peer != NULL && peer->requests >= peers->limits.requests_of_one_max) {
-        inbound_refuse(inbound, 503, "too many requests of one member");
+        inbound_refuse(inbound, 503,
+                       "too many concurrent requests from this member");
         return;
     }
     if (peer != NULL) {
@@ -183,7 +183,7 @@ static void judge_stream(struct inbound *inbound)
     /* The connection becomes the stream: what followed would be taken for
      * nothing. */
     if (http1_has_body(&inbound->reader)) {
-        inbound_refuse(inbound, 400, "a stream is asked for without a body");
+        inbound_refuse(inbound, 400, "a stream request must not have a body");
         return;
     }
     if (msgapp == NULL && message == NULL) {

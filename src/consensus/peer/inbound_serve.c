@@ -57,7 +57,7 @@ static void deliver_posted(struct inbound *inbound, struct raft_message *m)
     if (inbound->closed)
         return;
     if (why != NULL)
-        respond_plain(inbound, 400, "no member sends such a message\n");
+        respond_plain(inbound, 400, "invalid Raft message\n");
     else
         respond_empty(inbound);
 }

@@ -59,7 +59,7 @@ void metrics_of_peer(struct peer_metrics *m, uint64_t local, uint64_t id)
                                    "From", id);
     m->round_trip =
         metric_histogram_exp("etcd_network_peer_round_trip_time_seconds",
-                             "Round-trip times between peers.",
+                             "Round-trip time between peers, in seconds.",
                              (struct metric_steps){0.0001, 2, 16}, one, 1);
 }
 
@@ -69,16 +69,17 @@ void metrics_of_sending(struct snapshot_metrics *m, uint64_t to)
     struct metric_label labels[] = {{"To", text.text}};
 
     m->inflight = metric_gauge("etcd_network_snapshot_send_inflights_total",
-                               "Snapshots that are being sent.", labels, 1);
-    m->success = metric_counter("etcd_network_snapshot_send_success",
-                                "Snapshots that have been sent.", labels, 1);
+                               "Number of snapshots being sent.", labels, 1);
+    m->success =
+        metric_counter("etcd_network_snapshot_send_success",
+                       "Number of snapshots sent successfully.", labels, 1);
     m->failures =
         metric_counter("etcd_network_snapshot_send_failures",
-                       "Snapshots that could not be sent.", labels, 1);
+                       "Number of snapshots that failed to send.", labels, 1);
     m->seconds = metric_histogram_exp(
         "etcd_network_snapshot_send_total_duration_seconds",
-        "How long sending a snapshot took.", (struct metric_steps){0.1, 2, 10},
-        labels, 1);
+        "Time to send a snapshot, in seconds.",
+        (struct metric_steps){0.1, 2, 10}, labels, 1);
 }
 
 void metrics_of_receiving(struct snapshot_metrics *m, uint64_t from)
@@ -86,16 +87,17 @@ void metrics_of_receiving(struct snapshot_metrics *m, uint64_t from)
     struct id_text text = id_text(from);
     struct metric_label labels[] = {{"From", text.text}};
 
-    m->inflight = metric_gauge("etcd_network_snapshot_receive_inflights_total",
-                               "Snapshots that are being received.", labels, 1);
+    m->inflight =
+        metric_gauge("etcd_network_snapshot_receive_inflights_total",
+                     "Number of snapshots being received.", labels, 1);
     m->success =
         metric_counter("etcd_network_snapshot_receive_success",
-                       "Snapshots that have been received.", labels, 1);
-    m->failures =
-        metric_counter("etcd_network_snapshot_receive_failures",
-                       "Snapshots that could not be received.", labels, 1);
+                       "Number of snapshots received successfully.", labels, 1);
+    m->failures = metric_counter(
+        "etcd_network_snapshot_receive_failures",
+        "Number of snapshots that failed to be received.", labels, 1);
     m->seconds = metric_histogram_exp(
         "etcd_network_snapshot_receive_total_duration_seconds",
-        "How long receiving a snapshot took.",
+        "Time to receive a snapshot, in seconds.",
         (struct metric_steps){0.1, 2, 10}, labels, 1);
 }

@@ -23,7 +23,7 @@ static struct refusal *refusal_of(struct peers *peers, const char *why)
     refusal->why = why;
     refusal->count = metric_counter(
         "chorad_peer_refused_messages_total",
-        "Messages of other members that no member sends.", labels, 1);
+        "Number of invalid Raft messages rejected, by reason.", labels, 1);
     return refusal;
 }
 
@@ -57,8 +57,8 @@ void peers_refused(struct peers *peers, const char *why, uint64_t sender,
         return;
     if (m == NULL)
         m = &none;
-    log_warn("refused a Raft message that no member sends",
-             LOG_STR("reason", why), LOG_STR("detail", detail),
+    log_warn("rejected an invalid Raft message", LOG_STR("reason", why),
+             LOG_STR("detail", detail),
              LOG_STR("message-type", raft_message_type_name(m->type)),
              LOG_HEX("from", m->from), LOG_HEX("to", m->to),
              LOG_HEX("remote-peer-id", sender), LOG_U64("term", m->term),

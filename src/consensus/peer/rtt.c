@@ -150,7 +150,7 @@ static void on_probe_done(struct exchange *x, int err)
         rtt->peer->signs_of_life++;
         check_clock(rtt, its_ns);
     } else {
-        log_unhealthy(rtt, err < 0 ? x->why : "unexpected answer");
+        log_unhealthy(rtt, err < 0 ? x->why : "unexpected response");
         rtt->healthy = false;
     }
     rtt->probed = true;

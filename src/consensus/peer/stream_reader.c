@@ -257,9 +257,9 @@ static void notify_node(struct stream_reader *reader)
 /* What came is no message, or none that a member sends. */
 static void end_refused(struct stream_reader *reader, int err)
 {
-    const char *why = err == ERR_INVALID  ? "a message was refused"
-                      : err == ERR_TOOBIG ? "a message is too large"
-                                          : "damaged stream";
+    const char *why = err == ERR_INVALID  ? "invalid Raft message"
+                      : err == ERR_TOOBIG ? "message too large"
+                                          : "malformed stream";
 
     /* Refused ones have been noted. */
     if (err != ERR_INVALID)
@@ -283,9 +283,9 @@ static void on_stream_reader_data(void *arg, struct bytes in)
     if (err < 0 && reader->streaming)
         end_refused(reader, err);
     else if (err < 0)
-        fail_stream_reader(reader, "malformed answer");
+        fail_stream_reader(reader, "malformed response");
     else if (reader->reader.whole && reader->streaming)
-        lose_stream_reader(reader, "the other side has ended the stream", true);
+        lose_stream_reader(reader, "stream closed by peer", true);
     else if (reader->reader.whole)
         end_without_stream(reader);
 }
@@ -317,7 +317,8 @@ static void on_stream_reader_dialed(void *arg, struct conn *conn,
     if (conn == NULL || url == NULL) {
         if (conn != NULL)
             conn_close(conn, NULL, NULL);
-        fail_stream_reader(reader, conn != NULL ? "no URL" : why);
+        fail_stream_reader(reader,
+                           conn != NULL ? "the peer has no usable URL" : why);
         return;
     }
     (void)snprintf(path, sizeof(path), "/raft/stream/%s/%" PRIx64,

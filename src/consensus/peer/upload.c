@@ -194,7 +194,7 @@ static void after_upload(struct upload *u)
 
     /* The member can't have all of the image yet. */
     if (status == 204 && !u->sent_all) {
-        fail_upload(u, "answered before all was sent");
+        fail_upload(u, "the peer responded before the snapshot was fully sent");
         return;
     }
     if (pipeline_check_response(u->peers, u->to, status,
@@ -212,7 +212,7 @@ static void on_upload_data(void *arg, struct bytes in)
     int err = http1_read(&u->reader, in, &used);
 
     if (err < 0)
-        fail_upload(u, "malformed answer");
+        fail_upload(u, "malformed response");
     else if (u->reader.whole)
         after_upload(u);
 }
@@ -226,7 +226,7 @@ static void on_no_response(struct net_timer *timer)
 {
     struct upload *u = container_of(timer, struct upload, timer);
 
-    fail_upload(u, "no answer");
+    fail_upload(u, "no response");
 }
 
 /* ---- sending ------------------------------------------------------------- */
@@ -272,7 +272,7 @@ static void send_filled(struct upload *u)
 
     if (u->filled == 0 && u->complete != NULL && !atomic_load(u->complete)) {
         /* Without the last chunk it can't be taken for a whole one. */
-        fail_upload(u, "the image is incomplete");
+        fail_upload(u, "the database image is incomplete");
         return;
     }
     if (u->filled == 0) {
@@ -324,7 +324,8 @@ static void dial_upload(struct upload *u)
 
     /* It may have been removed while the image was begun. */
     if (url == NULL) {
-        fail_upload(u, u->peer != NULL ? "no URL" : "no such member");
+        fail_upload(u, u->peer != NULL ? "the peer has no usable URL"
+                                       : "no such member");
         return;
     }
     host = url_authority(url);

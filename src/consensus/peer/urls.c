@@ -15,11 +15,11 @@ static int check_dialable(const struct url *url, struct errmsg *msg)
 {
     if (url_is_unix(url) &&
         (url->host[0] == '\0' || strlen(url->host) > PATH_LEN_MAX))
-        return err_set(msg, ERR_INVALID,
-                       "not a URL with the path of a socket: %s", url->text);
-    if (!url_is_unix(url) && (url->port < 1 || url->port > UINT16_MAX))
-        return err_set(msg, ERR_INVALID, "not a URL with host and port: %s",
+        return err_set(msg, ERR_INVALID, "URL has no socket path: %s",
                        url->text);
+    if (!url_is_unix(url) && (url->port < 1 || url->port > UINT16_MAX))
+        return err_set(msg, ERR_INVALID,
+                       "URL does not have the form host:port: %s", url->text);
     return 0;
 }
 
@@ -43,7 +43,7 @@ static void add_dialable(struct peer_urls *urls, const char *text)
     if (urls->all.n == URLS_MAX)
         return;
     if (peer_url_parse(text, &url, &msg) < 0) {
-        log_warn("ignored a URL of a member", LOG_STR("error", msg.text));
+        log_warn("ignored an invalid peer URL", LOG_STR("error", msg.text));
         return;
     }
     urls_add(&urls->all, &url);

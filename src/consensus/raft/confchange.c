@@ -404,8 +404,7 @@ int confchange_restore(struct tracker *trk, uint64_t last_index,
         struct buf stored = {0};
         struct buf made = {0};
         err = err_set(why, ERR_INVALID,
-                      "the stored configuration can't be: %s, of which becomes "
-                      "%s",
+                      "invalid stored configuration: %s is restored as %s",
                       conf_text(cs, &stored), conf_text(&trk->conf, &made));
         buf_close(&stored);
         buf_close(&made);

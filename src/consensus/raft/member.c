@@ -57,7 +57,7 @@ int raft_apply_conf_change(struct raft *r, const struct raft_conf_change *cc,
     int err = confchange_apply(&r->trk, rlog_last(&r->log), cc, &next, &why);
     if (err < 0) {
         RAFT_LOG(&r->logger, RAFT_LOG_ERROR,
-                 "%" PRIx64 " can't apply configuration change: %s", r->id,
+                 "%" PRIx64 " cannot apply configuration change: %s", r->id,
                  why.text);
         return err;
     }

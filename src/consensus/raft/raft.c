@@ -89,13 +89,13 @@ static int check_init(const struct raft_init *init, struct errmsg *msg)
     if (init->hard_state.commit > last)
         return err_set(msg, ERR_CORRUPT,
                        "commit index %" PRIu64
-                       " is behind the end of the log at %" PRIu64,
+                       " is beyond the last log index %" PRIu64,
                        init->hard_state.commit, last);
     if (init->applied != 0 &&
         (init->applied < init->base_index || init->applied > last))
         return err_set(msg, ERR_CORRUPT,
                        "applied index %" PRIu64
-                       " is outside of the log from %" PRIu64 " to %" PRIu64,
+                       " is outside the log range %" PRIu64 " to %" PRIu64,
                        init->applied, init->base_index, last);
     return 0;
 }

@@ -166,7 +166,10 @@ int wal_fd_lock(int fd, const char *path, struct errmsg *msg)
     if (errno == EINVAL && flock(fd, LOCK_EX | LOCK_NB) == 0)
         return 0;
     if (errno == EAGAIN || errno == EACCES)
-        return err_set(msg, ERR_BUSY, "%s: in use by another process", path);
+        return err_set(msg, ERR_BUSY,
+                       "%s: in use by another process; stop that process or "
+                       "use a different directory",
+                       path);
     return err_errno(msg, errno, "%s: lock", path);
 }
 

@@ -191,7 +191,7 @@ static int check_record_length(struct wal_reader *r, uint64_t announced,
     if (err < 0)
         return err;
     if (wal_record_contradicts(bytes_of(p, len), announced))
-        return wal_reader_damaged(r, msg, "length of a record is damaged");
+        return wal_reader_damaged(r, msg, "invalid record length");
     return 0;
 }
 
@@ -252,7 +252,7 @@ static int judge_broken(struct wal_reader *r, size_t len, uint64_t announced,
         return err;
     size_t whole = whole_record(r, p, (size_t)rest);
     if (whole > 0 && whole != announced)
-        return wal_reader_damaged(r, msg, "length of a record is damaged");
+        return wal_reader_damaged(r, msg, "invalid record length");
     return end_torn(r);
 }
 
@@ -271,7 +271,7 @@ static int end_of_log(struct wal_reader *r, struct errmsg *msg)
     int err = load_window(r, at, 1, &p, msg);
     if (err < 0 || p[0] == 0)
         return err;
-    return wal_reader_damaged(r, msg, "length of a record is zero");
+    return wal_reader_damaged(r, msg, "record length is zero");
 }
 
 /* ---- records ------------------------------------------------------------- */
@@ -281,19 +281,19 @@ static int check_crc_record(struct wal_reader *r,
 {
     if (record->type != WAL_CRC) {
         if (!r->seeded)
-            return wal_reader_damaged(r, msg, "no crc record at the start");
+            return wal_reader_damaged(
+                r, msg, "segment does not start with a CRC record");
         return 0;
     }
     if (record->data.len > 0)
-        return wal_reader_damaged(r, msg, "crc record with data");
+        return wal_reader_damaged(r, msg, "CRC record contains data");
     /* It repeats where the segment before ended, so that none can be missing or
      * exchanged. */
     if (r->seeded && record->crc != r->crc)
-        return wal_reader_damaged(
-            r, msg,
-            "checksum %08x does not continue %08x, where the records "
-            "before end",
-            record->crc, r->crc);
+        return wal_reader_damaged(r, msg,
+                                  "checksum %08x does not match %08x, the "
+                                  "checksum of the preceding records",
+                                  record->crc, r->crc);
     r->crc = record->crc;
     r->seeded = true;
     return 0;
@@ -305,7 +305,7 @@ static int parse_record(struct wal_reader *r, struct wal_record *record,
                         const uint8_t *p, size_t len, struct errmsg *msg)
 {
     if (wal_record_get(record, bytes_of(p, len)) < 0)
-        return judge_broken(r, len, len, false, "not a record", msg);
+        return judge_broken(r, len, len, false, "malformed record", msg);
     int err = check_crc_record(r, record, msg);
     if (err < 0)
         return err;
@@ -330,7 +330,8 @@ int wal_reader_next(struct wal_reader *r, struct wal_record *record,
         return 0;
     r->record_offset = r->offset;
     if (rest < WAL_FRAME_BYTES)
-        return judge_broken(r, 0, 0, true, "segment ends within a length", msg);
+        return judge_broken(r, 0, 0, true,
+                            "segment ends inside a record length", msg);
     int err = load_window(r, r->offset, WAL_FRAME_BYTES, &p, msg);
     if (err < 0)
         return err;
@@ -343,20 +344,21 @@ int wal_reader_next(struct wal_reader *r, struct wal_record *record,
     /* Bits that no writer sets: the frame has no checksum of its own. */
     if ((len + pad) % 8 != 0 || (frame >> 56 & 0x78) != 0 ||
         (pad == 0 && frame >> 56 != 0))
-        return wal_reader_damaged(r, msg, "length of a record is damaged");
+        return wal_reader_damaged(r, msg, "invalid record length");
 
     /* A length beyond the file's end is a record that was cut off, or a damaged
      * frame. */
     uint64_t got = len + pad > rest ? rest : len + pad;
     if (len > RECORD_MAX)
-        return wal_reader_damaged(r, msg, "record of %llu bytes",
-                                  (unsigned long long)len);
+        return wal_reader_damaged(
+            r, msg, "record length of %llu bytes exceeds the limit",
+            (unsigned long long)len);
     err = load_window(r, r->offset + WAL_FRAME_BYTES, (size_t)got, &p, msg);
     if (err < 0)
         return err;
     if (got < len + pad)
         return judge_broken(r, (size_t)got, len, true,
-                            "record goes on behind the segment's end", msg);
+                            "record extends past the end of the segment", msg);
     err = parse_record(r, record, p, (size_t)len, msg);
     if (err == 0 && !r->ended)
         r->offset += WAL_FRAME_BYTES + len + pad;

@@ -62,7 +62,7 @@ int wal_reader_damaged(const struct wal_reader *r, struct errmsg *msg,
     __attribute__((format(printf, 3, 4)));
 
 #define WAL_ADVICE                                                             \
-    "the log is damaged: remove this member from the cluster and add it "      \
+    "the WAL is damaged: remove this member from the cluster and add it "      \
     "again with an empty data directory, or restore a snapshot"
 
 #endif

@@ -64,7 +64,7 @@ static int list_segments(struct wal_replay *replay, struct errmsg *msg)
      * off. */
     if (count == 0) {
         free(names);
-        (void)err_set(msg, ERR_NOTFOUND, "%s: no log there", replay->dir);
+        (void)err_set(msg, ERR_NOTFOUND, "%s: no WAL found", replay->dir);
         return ERR_NOTFOUND;
     }
     replay->count = count;
@@ -110,7 +110,7 @@ static int scan_segment(struct wal_replay *replay, size_t i,
         else if (record.type == WAL_SNAPSHOT)
             err = add_candidate(replay, record.data);
         if (err < 0) {
-            err = wal_reader_damaged(&r, msg, "not a record");
+            err = wal_reader_damaged(&r, msg, "malformed record");
             break;
         }
     }

@@ -49,7 +49,7 @@ static int take_entry(struct wal_replay_run *run, struct bytes data,
     if (raftpb_entry_get(&entry, data, NULL) < 0 || entry.term == 0 ||
         entry.term > TERM_MAX ||
         (entry.type == RAFT_ENTRY_CONF_CHANGE && entry.len == 0))
-        return wal_reader_damaged(&run->reader, msg, "not an entry");
+        return wal_reader_damaged(&run->reader, msg, "malformed entry record");
     uint64_t base = c->snapshot.index;
     uint64_t next = base + c->entry_count + 1;
     /* Only what isn't committed is ever written again. */
@@ -60,8 +60,8 @@ static int take_entry(struct wal_replay_run *run, struct bytes data,
                                   entry.index, c->hard_state.commit);
     if (entry.index > next)
         return wal_reader_damaged(&run->reader, msg,
-                                  "entry %" PRIu64 " where %" PRIu64
-                                  " should follow",
+                                  "found entry %" PRIu64
+                                  ", expected entry %" PRIu64,
                                   entry.index, next);
     run->replay->last_index = entry.index;
     /* Written again, it takes those behind it along, also from before where
@@ -92,7 +92,8 @@ static int take_state(struct wal_replay_run *run, struct bytes data,
      * state stands. */
     if (raftpb_hard_state_get(&hs, data) < 0 || hs.term == 0 ||
         data.len > (size_t)(raftpb_hard_state_put(canonical, &hs) - canonical))
-        return wal_reader_damaged(&run->reader, msg, "not a hard state");
+        return wal_reader_damaged(&run->reader, msg,
+                                  "malformed hard state record");
     run->contents->hard_state = hs;
     return 0;
 }
@@ -104,7 +105,8 @@ static int take_metadata(struct wal_replay_run *run, struct bytes data,
 
     if (!run->has_metadata) {
         if (wal_metadata_get(&run->contents->metadata, data) < 0)
-            return wal_reader_damaged(&run->reader, msg, "not metadata");
+            return wal_reader_damaged(&run->reader, msg,
+                                      "malformed metadata record");
         metadata->len = 0;
         if (data.len > 0)
             buf_append(metadata, data.data, data.len);
@@ -113,7 +115,7 @@ static int take_metadata(struct wal_replay_run *run, struct bytes data,
         /* Every segment repeats it: another member's would have been copied
          * in. */
         return wal_reader_damaged(&run->reader, msg,
-                                  "metadata of another member");
+                                  "metadata belongs to another member");
     }
     run->segment_has_metadata = true;
     return 0;
@@ -143,12 +145,14 @@ static int take_snapshot(struct wal_replay_run *run, struct bytes data,
     struct wal_snapshot snapshot;
 
     if (wal_snapshot_get(&snapshot, data) < 0)
-        return wal_reader_damaged(&run->reader, msg, "not a snapshot");
+        return wal_reader_damaged(&run->reader, msg,
+                                  "malformed snapshot record");
     if (snapshot.index == c->snapshot.index && c->snapshot.term != 0 &&
         snapshot.term != c->snapshot.term) {
         raft_conf_state_close(&snapshot.conf_state);
         return wal_reader_damaged(
-            &run->reader, msg, "snapshot at the same index has another term");
+            &run->reader, msg,
+            "snapshot records at the same index have different terms");
     }
     take_place(run, &snapshot);
     if (run->replay->last_index < snapshot.index)
@@ -201,7 +205,7 @@ int wal_replay_run_segment(struct wal_replay_run *run,
         return err;
     /* A segment gets its name after its head has been synced. */
     if (!run->segment_has_metadata)
-        return wal_reader_damaged(r, msg, "segment without its head");
+        return wal_reader_damaged(r, msg, "segment has no metadata record");
     run->replay->offset = r->offset;
     run->replay->size = source->size;
     run->replay->crc = r->crc;

@@ -149,7 +149,8 @@ int wal_create(struct wal **out, const char *dir,
 
     /* Never over another log, which may hold what was acknowledged. */
     if (err == 0 && exists)
-        err = err_set(msg, ERR_EXISTS, "%s: there is a log already", dir);
+        err = err_set(msg, ERR_EXISTS,
+                      "%s: a WAL already exists; use an empty directory", dir);
     if (err == 0)
         err = wal_dir_make(dir, msg);
     if (err == 0)
@@ -182,11 +183,12 @@ static int keep_broken_copy(const struct wal_replay *replay, int fd,
     if (err < 0)
         (void)unlink(broken);
     if (err == 0)
-        log_warn("the end of the log was torn: cut off", LOG_STR("path", path),
-                 LOG_U64("offset", replay->offset), LOG_STR("copy", broken));
+        log_warn("truncated a torn write at the end of the WAL",
+                 LOG_STR("path", path), LOG_U64("offset", replay->offset),
+                 LOG_STR("copy", broken));
     else if (err == ERR_NOSPC)
-        log_warn("the end of the log was torn: cut off, with no room for a "
-                 "copy",
+        log_warn("truncated a torn write at the end of the WAL; no disk space "
+                 "for a backup copy",
                  LOG_STR("path", path), LOG_U64("offset", replay->offset));
     free(broken);
     return err == ERR_NOSPC ? 0 : err;

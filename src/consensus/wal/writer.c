@@ -108,7 +108,7 @@ int wal_writer_start(struct wal_writer **out, struct wal *wal,
     if (errnum != 0) {
         queue_close(&w->queue);
         free(w);
-        return err_errno(msg, errnum, "thread of the log");
+        return err_errno(msg, errnum, "failed to start the WAL writer thread");
     }
     (void)pthread_setname_np(w->thread, "wal");
     *out = w;

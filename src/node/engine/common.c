@@ -14,8 +14,8 @@ void engine_fail(struct engine *engine, const char *what, const char *why)
 {
     if (atomic_exchange(&engine->failed, true))
         return;
-    log_error("the member stops: it can't go on safely", LOG_STR("while", what),
-              LOG_STR("error", why));
+    log_error("stopping the member after an unrecoverable error",
+              LOG_STR("while", what), LOG_STR("error", why));
     engine->hooks->fatal(engine->arg, why);
 }
 

@@ -245,7 +245,7 @@ void engine_shut(struct engine *engine)
         raft_free(engine->raft);
     engine->raft = NULL;
     if (engine->wal != NULL && wal_close(engine->wal, &msg) < 0)
-        log_error("closing the log failed", LOG_STR("error", msg.text));
+        log_error("failed to close the WAL", LOG_STR("error", msg.text));
     engine->wal = NULL;
     raft_conf_state_close(&engine->conf);
 }

@@ -64,8 +64,7 @@ void engine_died(struct engine *engine, uint64_t id)
     if (engine_ends(engine) || engine->detached || engine->raft == NULL ||
         engine->role != RAFT_FOLLOWER || engine->leader != id)
         return;
-    log_info("the leader's process has ended: not waiting for the election "
-             "timeout",
+    log_info("leader process exited; skipping the election timeout",
              LOG_HEX("leader-id", id),
              LOG_HEX("local-member-id", engine->config.member_id));
     raft_forget_leader(engine->raft);

@@ -43,7 +43,7 @@ static void log_failure(struct node_request *request)
     int err = request->err;
 
     if (err < 0 && err != ERR_STOPPED && err != ERR_NOT_LEADER)
-        log_warn("a request of the member itself failed",
+        log_warn("internal request failed",
                  LOG_I64("kind", (int64_t)request->kind),
                  LOG_STR("error", err_text(err)));
     free(internal);

@@ -28,7 +28,7 @@ static void leader_changed(struct engine *engine, uint64_t leader, bool self)
         return;
     }
     metric_inc(engine->metrics.leader_changes);
-    log_info("the cluster has a leader", LOG_HEX("leader-id", leader),
+    log_info("leader elected", LOG_HEX("leader-id", leader),
              LOG_HEX("local-member-id", engine->config.member_id));
     /* What was proposed before may have been lost with the leader before this
      * one. */
@@ -46,7 +46,7 @@ void engine_note_leader(struct engine *engine,
 
     engine->role = soft->role;
     if (leads && !led)
-        log_info("this member leads",
+        log_info("this member became leader",
                  LOG_HEX("member-id", engine->config.member_id),
                  LOG_U64("term", engine->term));
     if (leads != led)
@@ -257,7 +257,7 @@ void engine_check_stall(struct engine *engine)
         return;
     if (!begun) {
         to = best_follower(engine, &has_all);
-        log_warn("writing the log stalls: this member gives up leadership",
+        log_warn("WAL writes are stalled; giving up leadership. Check the disk",
                  LOG_HEX("local-member-id", engine->config.member_id),
                  LOG_HEX("transferee-member-id", to),
                  LOG_NS("stalled-for", stalled_ns(engine)));

@@ -41,7 +41,7 @@ static void append_written(struct wal_job *wal, int err,
     struct engine *engine = append->engine;
 
     if (err < 0)
-        engine_fail(engine, "writing the log", msg->text);
+        engine_fail(engine, "writing the WAL", msg->text);
     append->failed = err < 0;
     if (queue_push(&engine->appends.done, &append->back))
         wake_up(&engine->wake);

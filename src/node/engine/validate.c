@@ -97,7 +97,7 @@ const char *engine_hear(struct engine *engine,
     if (err == ERR_AGAIN && message->type == RAFT_MSG_PROP)
         engine_defer(engine, message);
     else if (err < 0)
-        log_debug("a message of a member came to nothing",
+        log_debug("dropped a Raft message",
                   LOG_STR("type", raft_message_type_name(message->type)),
                   LOG_HEX("from", message->from),
                   LOG_STR("error", err_text(err)));

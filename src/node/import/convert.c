@@ -153,7 +153,8 @@ static int finish_conversion(struct conversion *c, const char *dir,
     if (err == 0 && c->history != NULL) {
         err = replace_members(c);
         if (err < 0)
-            (void)err_set(msg, err, "%s: the members: %s", dir, err_text(err));
+            (void)err_set(msg, err, "%s: failed to write the membership: %s",
+                          dir, err_text(err));
     }
     if (err == 0) {
         /* Last: a store without the mark would be taken for one that has
@@ -183,7 +184,7 @@ int import_convert(const struct database *db, const char *dir,
     int err;
 
     progress_meter_begin(&meter, progress_meter_style(PROGRESS_METER_LOG),
-                         "taking over the database");
+                         "importing the etcd database");
     err = snapshot_build(&build, &info, msg);
     progress_meter_end(&meter);
     return err == 0 ? finish_conversion(&c, dir, info.index, msg) : err;

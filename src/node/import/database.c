@@ -56,7 +56,7 @@ static int lock_database(struct database *db, struct errmsg *msg)
     if (flock(db->fd, LOCK_EX | LOCK_NB) != 0)
         return errno == EWOULDBLOCK
                    ? err_set(msg, ERR_BUSY,
-                             "%s: another process holds it; stop etcd first",
+                             "%s: locked by another process; stop etcd first",
                              db->path)
                    : err_errno(msg, errno, "%s", db->path);
     return 0;
@@ -104,10 +104,10 @@ static int open_received(struct database *db,
         .path = received_path(config, index), .fd = -1, .received = true};
     if (access(db->path, F_OK) != 0)
         return err_set(msg, ERR_CORRUPT,
-                       "the log in %s begins behind entry %" PRIu64
-                       ", where neither the data in %s nor a snapshot there "
-                       "reaches to (there is no %s): restore the member from "
-                       "a backup or remove it and add it again",
+                       "the WAL in %s begins after entry %" PRIu64
+                       ", but neither the database in %s nor a snapshot "
+                       "reaches that entry (%s is missing): restore the member "
+                       "from a backup or remove it and add it again",
                        config->wal_dir, index, config->data_dir, db->path);
     return open_locked(db, msg);
 }
@@ -122,13 +122,13 @@ static int check_end(const struct database *db,
 
     if (db->info.index >= log->snapshot.index && db->info.index <= last)
         return 0;
-    return err_set(msg, ERR_CORRUPT,
-                   "%s has applied entry %" PRIu64 ", but the log in %s has "
-                   "entries %" PRIu64 " to %" PRIu64
-                   ": restore the member from a backup or remove it and add "
-                   "it again",
-                   db->path, db->info.index, config->wal_dir,
-                   log->snapshot.index + 1, last);
+    return err_set(
+        msg, ERR_CORRUPT,
+        "%s has applied entry %" PRIu64
+        ", but the WAL in %s has entries %" PRIu64 " to %" PRIu64
+        ": restore the member from a backup or remove it and add it again",
+        db->path, db->info.index, config->wal_dir, log->snapshot.index + 1,
+        last);
 }
 
 int import_db_open(struct database *db, const struct import_config *config,

@@ -78,7 +78,7 @@ static int read_snap_file(const char *dir, const struct snap_name *name,
             (inside.index != name->index || inside.term != name->term))
             err = ERR_CORRUPT;
         if (err < 0)
-            (void)err_set(msg, err, "not a snapshot, or a damaged one");
+            (void)err_set(msg, err, "the file is damaged or is not a snapshot");
     }
     if (err == 0)
         err = v2_store_read(v2, m, msg);
@@ -97,7 +97,7 @@ static int replay_changes(const struct wal_contents *log, uint64_t index,
             break;
         if (membership_apply(m, &log->entries[i]) < 0)
             return err_set(msg, ERR_CORRUPT,
-                           "entry %" PRIu64 " of the log can't be read",
+                           "failed to decode WAL entry %" PRIu64,
                            log->entries[i].index);
     }
     return 0;
@@ -121,7 +121,8 @@ static int apply_from(const struct import_config *config,
         return err;
     err = longer.snapshot.index == name->index
               ? replay_changes(&longer, index, m, msg)
-              : err_set(msg, ERR_NOTFOUND, "the log has no record of it");
+              : err_set(msg, ERR_NOTFOUND,
+                        "the WAL has no record of this snapshot");
     wal_contents_close(&longer);
     return err;
 }
@@ -146,7 +147,7 @@ int import_history(const struct import_config *config,
         if (err == 0)
             err = apply_from(config, &name, log, index, m, msg);
         if (err < 0)
-            log_warn("a snapshot file was passed over",
+            log_warn("skipped an unusable snapshot file",
                      LOG_U64("snapshot-index", name.index),
                      LOG_STR("error", msg->text));
         before = name.index;

@@ -51,9 +51,9 @@ static int read_log(struct import *t, struct errmsg *msg)
         return err;
     if (!exists)
         return err_set(msg, ERR_CORRUPT,
-                       "there is a database in %s/member/snap, but no log in "
-                       "%s: make a member of it by chorad snapshot restore, or "
-                       "find the log",
+                       "found a database in %s/member/snap but no WAL in %s: "
+                       "set --wal-dir to the WAL's location, or restore the "
+                       "database with chorad snapshot restore",
                        t->config->data_dir, t->config->wal_dir);
     return wal_read(t->config->wal_dir, NULL, &t->log, msg);
 }
@@ -74,8 +74,8 @@ static int find_history(struct import *t, struct membership *m,
     if (err == ERR_UNSUPPORTED)
         return err;
     if (err < 0 && old)
-        log_warn("no snapshot file tells the members: those in the database "
-                 "are taken",
+        log_warn("no snapshot file contains the membership; using the members "
+                 "in the database",
                  LOG_STR("error", err_text(err)));
     return 0;
 }
@@ -112,8 +112,9 @@ static int import_database(struct import *t, struct errmsg *msg)
     if (err == 0)
         err = find_history(t, &members, &history, msg);
 
-    log_info(t->db.received ? "taking over a snapshot of the leader"
-                            : "taking over etcd's data",
+    log_info(t->db.received
+                 ? "importing a snapshot that etcd received from its leader"
+                 : "importing etcd data",
              LOG_STR("path", t->db.path), LOG_U64("bytes", info->bytes),
              LOG_U64("index", info->index),
              LOG_STR("storage-version", info->version));
@@ -125,7 +126,7 @@ static int import_database(struct import *t, struct errmsg *msg)
     if (err < 0)
         (void)file_remove_tree(t->tmp, NULL);
     else
-        log_info("took over the database", LOG_STR("path", t->db.path),
+        log_info("imported the etcd database", LOG_STR("path", t->db.path),
                  LOG_NS("took", clock_mono_ns() - began));
     return err;
 }

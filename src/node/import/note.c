@@ -12,31 +12,22 @@
 #define NOTE "README.chorad"
 
 static const char note[] =
-    "chorad keeps this directory's data.\n"
-    "\n"
-    "It was etcd's before: chorad %s has taken it over.\n"
-    "\n"
-    "  member/kv       the data, from now on\n"
-    "  member/wal      the log; etcd began it, chorad goes on with it\n"
-    "  member/snap/db  etcd's database, of storage version %s, as it was "
-    "left:\n"
-    "                  up to entry %" PRIu64 " of the log\n"
-    "\n"
-    "Going back to etcd, with nothing lost: stop chorad, then\n"
-    "\n"
-    "  chorad export --data-dir %s --to DIR\n"
-    "\n"
-    "and start etcd 3.7 on DIR.\n"
-    "\n"
-    "Don't start etcd on this directory itself: its database stays where it\n"
-    "was. While the log still reaches back to entry %" PRIu64
-    ", etcd 3.7 would\n"
-    "take what came later from there; chorad gives up that part of the log\n"
-    "after some --snapshot-count entries, and then etcd refuses with \"failed\n"
-    "to find database snapshot file\". Older versions of etcd refuse as soon\n"
-    "as the cluster's version is 3.7.\n"
-    "\n"
-    "Nothing in member/snap is needed by chorad any more.\n";
+    "This data directory now belongs to chorad.\n\n"
+    "chorad %s imported it from etcd.\n\n"
+    "  member/kv       the current data\n"
+    "  member/wal      the WAL, started by etcd and continued by chorad\n"
+    "  member/snap/db  etcd's database (storage version %s), unchanged:\n"
+    "                  up to entry %" PRIu64 " of the WAL\n\n"
+    "To return to etcd without losing data, stop chorad, run\n\n"
+    "  chorad export --data-dir %s --to DIR\n\n"
+    "and start etcd 3.7 on DIR.\n\n"
+    "Do not start etcd on this directory: its database is out of date.\n"
+    "While the WAL still contains entry %" PRIu64 ", etcd 3.7 can replay\n"
+    "the later writes. chorad releases that part of the WAL after about\n"
+    "--snapshot-count entries, and etcd then exits with \"failed to find\n"
+    "database snapshot file\". Older versions of etcd refuse to start once\n"
+    "the cluster version is 3.7.\n\n"
+    "chorad no longer needs any file in member/snap.\n";
 
 static int read_info(const char *path, struct snapshot_info *info, bool *empty)
 {
@@ -63,7 +54,7 @@ static void write_file(const struct import_config *config, const char *path,
 
     /* Only a warning: nothing but people read the note. */
     if (file_write_atomic(path, text, strlen(text), 0600, &msg) < 0)
-        log_warn("failed to leave a note beside the data",
+        log_warn("failed to write the migration note in the data directory",
                  LOG_STR("error", msg.text));
     free(text);
 }
@@ -81,8 +72,8 @@ void import_note(const struct import_config *config, const char *path,
         free(file);
         return;
     }
-    log_info("the directory was etcd's: its database is left as it was and "
-             "not kept up to date; to go back, use chorad export",
+    log_info("this directory was imported from etcd, whose database is no "
+             "longer updated; to return to etcd, use chorad export",
              LOG_STR("database", path), LOG_STR("note", file));
     if ((taken || !file_exists(file)) && err == 0)
         write_file(config, file, &info);

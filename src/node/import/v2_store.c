@@ -103,9 +103,10 @@ static int read_tree(json_object *root, struct membership *m,
 
     /* Better no start than one after which these keys are gone. */
     if (keys != NULL && json_object_object_length(keys) > 0)
-        return err_set(msg, ERR_UNSUPPORTED,
-                       "there are keys of etcd's v2 API, which chorad doesn't "
-                       "have: remove or migrate them with etcd before");
+        return err_set(
+            msg, ERR_UNSUPPORTED,
+            "the data contains keys of etcd's v2 API, which chorad does not "
+            "support: remove or migrate them with etcd first");
     if (cluster == NULL)
         return 0;
     err = read_members(m, children_of(child(cluster, "members")));
@@ -126,7 +127,7 @@ int v2_store_read(struct bytes json, struct membership *m, struct errmsg *msg)
     int err;
 
     if (root == NULL)
-        err = err_set(msg, ERR_CORRUPT, "no v2 store");
+        err = err_set(msg, ERR_CORRUPT, "the snapshot contains no v2 store");
     else
         err = read_tree(root, m, msg);
     json_object_put(store);

@@ -19,7 +19,7 @@ static void auto_compacted(struct node_request *request)
     if (ok)
         log_info("completed auto compaction");
     else if (request->err != ERR_STOPPED)
-        log_warn("auto compaction failed, trying again later",
+        log_warn("auto compaction failed; will retry",
                  LOG_STR("error", err_text(request->err)));
     free(c);
 }

@@ -348,7 +348,7 @@ int maintenance_check_initially(struct maintenance *maintenance,
     int err = mvcc_hash_kv(maintenance->domain->mvcc, 0, &own);
 
     if (err < 0)
-        return err_set(msg, err, "hashing what is stored: %s", err_text(err));
+        return err_set(msg, err, "failed to hash the store: %s", err_text(err));
     log_info("starting initial corruption check",
              LOG_HEX("local-member-id", maintenance->domain->member_id));
     corrupt_put_request(&request, own.hash_rev);

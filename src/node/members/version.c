@@ -33,7 +33,7 @@ static void propose_version(struct members *members,
 
     snprintf(text, sizeof(text), "%d.%d.0", (int)version.major,
              (int)version.minor);
-    log_info("setting the cluster's version", LOG_STR("to", text));
+    log_info("setting the cluster version", LOG_STR("to", text));
     req.ver = text;
     engine_propose_internal(members->engine, REQUEST_CLUSTER_VERSION, &req.base,
                             members->engine->term);

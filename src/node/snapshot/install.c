@@ -99,7 +99,7 @@ static int check_self_in_image(struct install *in)
         !cluster_is_removed(in->made.cluster, id))
         return 0;
     return err_set(&in->msg, ERR_CORRUPT,
-                   "this member is none in the database");
+                   "the snapshot does not list this member");
 }
 
 static int place_image(struct install *in)
@@ -146,7 +146,7 @@ static void close_install(struct node_work *work)
         ((!in->wanted || in->done) &&
          file_remove_slowly(image, &in->snapshots->engine->stop_works, &msg) <
              0))
-        log_warn("failed to clean up behind a snapshot",
+        log_warn("failed to remove the temporary files of a snapshot",
                  LOG_STR("error", msg.text));
 }
 
@@ -201,9 +201,10 @@ static void refuse_image(struct install *in)
         peers_note_refusal(snapshots->members->peers, &in->message,
                            "bad-database", in->msg.text);
     else if (in->err != ERR_CANCELED)
-        log_warn("failed to take a snapshot", LOG_STR("error", in->msg.text));
+        log_warn("failed to receive a snapshot",
+                 LOG_STR("error", in->msg.text));
     respond_to_sender(in, is_own_fault(in->err) ? 500 : 400,
-                      "failed to take snapshot\n");
+                      "failed to receive snapshot\n");
 }
 
 static void install_prepared(struct node_work *work)
@@ -273,7 +274,7 @@ static void start_install(struct snapshots *snapshots,
 void snapshots_take(struct snapshots *snapshots, struct peers_request *request,
                     const struct raft_message *message, const char *path)
 {
-    static const char busy[] = "no snapshot is taken now\n";
+    static const char busy[] = "cannot accept a snapshot now; retry later\n";
     const char *why = NULL;
 
     if (engine_ends(snapshots->engine) || snapshots->engine->raft == NULL ||

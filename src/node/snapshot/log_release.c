@@ -50,7 +50,7 @@ static void purge(struct node_work *work)
 
     if (wal_purge(p->snapshots->engine->wal, p->snapshots->config->max_wals,
                   &msg) < 0)
-        log_warn("failed to remove old log segments",
+        log_warn("failed to remove old WAL segments",
                  LOG_STR("error", msg.text));
     purge_images(p->snapshots, p->index);
 }
@@ -103,7 +103,8 @@ static void snapshot_recorded(struct node_task *task)
         snapshots->engine->wal != NULL) {
         snapshots->index = index;
         snapshots_release_log(snapshots, index);
-        log_info("saved snapshot to the log", LOG_U64("snapshot-index", index));
+        log_info("saved snapshot record to the WAL",
+                 LOG_U64("snapshot-index", index));
     }
     snapshot_end(job);
 }
@@ -116,7 +117,7 @@ static void snapshot_written(struct wal_job *wal, int err,
 
     job->err = err;
     if (err < 0)
-        engine_fail(job->snapshots->engine, "writing the log", msg->text);
+        engine_fail(job->snapshots->engine, "writing the WAL", msg->text);
     job->task.run = snapshot_recorded;
     engine_run(job->snapshots->engine, &job->task);
 }

@@ -117,7 +117,7 @@ static int pipe_piece(struct image *image)
     image->piece.len = 0;
     /* It may have waited for the member. */
     image->since_ns += clock_mono_ns() - began_ns;
-    return err < 0 ? err_wrap(image->msg, err, "sending it") : 0;
+    return err < 0 ? err_wrap(image->msg, err, "sending the snapshot") : 0;
 }
 
 static int on_image_write(void *arg, struct bytes bytes)
@@ -170,8 +170,8 @@ static void *send_thread(void *arg)
     pacing_mark_background();
     s->err = make_image(s, &msg);
     if (s->err < 0)
-        log_warn("failed to make a snapshot for a member", LOG_HEX("to", s->to),
-                 LOG_STR("error", msg.text));
+        log_warn("failed to create a snapshot for a member",
+                 LOG_HEX("to", s->to), LOG_STR("error", msg.text));
     else
         atomic_store(&s->complete, true);
     CHECK(close(s->pipe[1]) == 0);
@@ -267,7 +267,7 @@ static void start_send(struct snapshot_send *s)
         s->has_thread = true;
         return;
     }
-    log_warn("failed to begin with a snapshot for a member",
+    log_warn("failed to start sending a snapshot to a member",
              LOG_HEX("to", s->to), LOG_STR("error", strerror(errno)));
     if (s->pipe[1] >= 0)
         CHECK(close(s->pipe[1]) == 0);

@@ -87,7 +87,7 @@ int apply_v2_request(struct apply *apply, const struct raft_entry *entry)
         return set_version(apply->config.cluster,
                            text_in(&apply->arena, v2.value));
     case CLUSTER_V2_OTHER:
-        log_warn("a request of the v2 API was passed over",
+        log_warn("skipped an unsupported v2 API request",
                  LOG_U64("index", entry->index));
         return 0;
     case CLUSTER_V2_NONE:

@@ -53,7 +53,8 @@ static int set_ttl(struct jwt *jwt, const char *text, struct errmsg *msg)
 
     if (text[0] != '\0' && (duration_parse(text, &ns) < 0 || ns < 0))
         return err_set(msg, ERR_INVALID,
-                       "--auth-token: ttl: \"%s\" is no duration such as 5m",
+                       "--auth-token: ttl: \"%s\" is not a duration; use a "
+                       "value such as 5m",
                        text);
     jwt->ttl_ns = (uint64_t)ns;
     return 0;
@@ -70,9 +71,9 @@ int jwt_open(const struct jwt_options *options, struct jwt **out,
     jwt->method = find_method(options->method);
     if (jwt->method == NULL)
         err = err_set(msg, ERR_INVALID,
-                      "--auth-token: sign-method has to be one of RS256, "
-                      "RS384, RS512, PS256, PS384, PS512, ES256, ES384, ES512, "
-                      "EdDSA, HS256, HS384 and HS512, not \"%s\"",
+                      "--auth-token: sign-method must be one of RS256, RS384, "
+                      "RS512, PS256, PS384, PS512, ES256, ES384, ES512, EdDSA, "
+                      "HS256, HS384 and HS512, not \"%s\"",
                       options->method);
     /* The method comes first: it says what the keys have to be. */
     if (err == 0)

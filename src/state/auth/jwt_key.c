@@ -110,8 +110,8 @@ static int check_curve(const struct jwt *jwt, struct errmsg *msg)
     if (bits == 0 || EVP_PKEY_get_bits(jwt->key) == bits)
         return 0;
     return err_set(msg, ERR_INVALID,
-                   "--auth-token: %s needs a key on a curve of %d bits, this "
-                   "one has %d",
+                   "--auth-token: %s needs a key on a curve of %d bits, but "
+                   "this key has %d",
                    jwt->method->name, bits, EVP_PKEY_get_bits(jwt->key));
 }
 
@@ -137,7 +137,7 @@ static int load_pair(struct jwt *jwt, const struct jwt_options *options,
     if (err == 0 && jwt->key != NULL && public != NULL &&
         EVP_PKEY_eq(jwt->key, public) != 1)
         err = err_set(msg, ERR_INVALID,
-                      "--auth-token: pub-key and priv-key don't match");
+                      "--auth-token: pub-key and priv-key do not match");
     /* With a public key alone the member takes tokens, but gives out none. */
     jwt->signs = jwt->key != NULL;
     if (jwt->key == NULL) {
@@ -161,7 +161,7 @@ static int load_secret(struct jwt *jwt, const struct jwt_options *options,
         file_check_key_mode(options->private_key);
     if (err == 0 && jwt->secret.len == 0)
         err = err_set(msg, ERR_INVALID,
-                      "--auth-token: %s needs a priv-key that isn't empty",
+                      "--auth-token: %s needs a non-empty priv-key",
                       jwt->method->name);
     jwt->signs = true;
     return err;

@@ -40,12 +40,12 @@ static int take_setting(char *option, const struct jwt_setting *settings,
         if (strcmp(option, settings[i].name) != 0)
             continue;
         if (*settings[i].value != NULL)
-            return err_set(msg, ERR_INVALID, "--auth-token: %s comes twice",
-                           option);
+            return err_set(msg, ERR_INVALID,
+                           "--auth-token: option %s is given twice", option);
         *settings[i].value = value;
         return 0;
     }
-    log_warn("an option of --auth-token has no effect",
+    log_warn("ignored an unknown --auth-token option",
              LOG_STR("option", option));
     return 0;
 }
@@ -91,10 +91,9 @@ int auth_tokens_open(const char *options, uint64_t simple_ttl_s,
     else if (strcmp(kind, "jwt") == 0)
         err = open_jwt(rest, &tokens->jwt, msg);
     else if (kind[0] != '\0')
-        err = err_set(msg, ERR_INVALID,
-                      "--auth-token: there is no kind of token \"%s\", only "
-                      "simple and jwt",
-                      kind);
+        err = err_set(
+            msg, ERR_INVALID,
+            "--auth-token: unknown token type \"%s\"; use simple or jwt", kind);
     free(copy);
     if (err < 0)
         auth_tokens_close(tokens);

@@ -190,7 +190,7 @@ void cluster_set_attributes(struct cluster *cluster, uint64_t id,
 
     /* It may have been removed while its request was on the way. */
     if (member == NULL) {
-        log_warn("skipped attributes update of a member that isn't there",
+        log_warn("skipped attributes update of an unknown member",
                  LOG_HEX("updated-peer-id", id));
         return;
     }

@@ -72,8 +72,8 @@ static int load_lease(void *arg, struct bytes key, struct bytes value)
 
 static void register_metrics(struct lessor *lessor)
 {
-    lessor->present = metric_gauge(
-        "chorad_leases", "Leases that there are at present.", NULL, 0);
+    lessor->present =
+        metric_gauge("chorad_leases", "Current number of leases.", NULL, 0);
     metric_set(lessor->present, 0);
     lessor->granted =
         metric_counter("etcd_debugging_lease_granted_total",

@@ -108,7 +108,7 @@ func measure(ctx context.Context, binary string, round int) error {
 		ms(l.percentile(.5)), ms(l.percentile(.99)), ms(l.percentile(1)),
 		l.lists.Load(), l.events.Load(),
 		len(c.said("failed to send out heartbeat on time")),
-		len(c.said("the loop was held up")),
+		len(c.said("slow event loop iteration")),
 		sum(c, "etcd_server_leader_changes_seen_total"))
 	for i, m := range c {
 		for _, line := range page(m.client) {

@@ -110,7 +110,7 @@ static void test_a_long_one_is_named(void **state)
     loop_timer_end();
     assert_true(value_of(LONG_APPLY) == before + 1);
     assert_true(value_of(LONGEST) >= 0.07);
-    assert_int_equal(lines_with("the loop was held up"), 1);
+    assert_int_equal(lines_with("slow event loop iteration"), 1);
     assert_int_equal(lines_with("\"part\":\"apply\""), 1);
     assert_int_equal(lines_with("\"blocked\":0,"), 0);
 }
@@ -127,7 +127,7 @@ static void test_the_log_is_spared(void **state)
         loop_timer_end();
     }
     assert_true(value_of(LONG_APPLY) == before + 4);
-    assert_in_range(lines_with("the loop was held up"), 1, 3);
+    assert_in_range(lines_with("slow event loop iteration"), 1, 3);
 }
 
 /* What no part was named for is known from when the loop had polled. */

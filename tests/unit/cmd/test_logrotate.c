@@ -507,7 +507,7 @@ static void test_full_disk(void **state)
     assert_int_equal(count((char *)text.data, "\n{\"level\":\"info\""),
                      count((char *)text.data, "{\"level\":\"info\"") - 1);
     assert_int_equal(count((char *)text.data, "room again"), 1);
-    assert_int_equal(count((char *)text.data, "are lost\""), 1);
+    assert_int_equal(count((char *)text.data, "dropped log lines"), 1);
     assert_non_null(strstr((char *)text.data, "\"lines\":"));
     buf_close(&text);
 }

@@ -177,7 +177,7 @@ static void refusals_are_told_once_in_a_while(void **state)
     assert_true(series(counted) >= 10);
     assert_int_equal(log_set_outputs(&standard, 1, &bad), 0);
     assert_int_equal(b->got_count, 0);
-    assert_int_equal(lines_of_log(path, "refused a Raft message"), 1);
+    assert_int_equal(lines_of_log(path, "rejected an invalid Raft message"), 1);
 }
 
 static void large_payloads_go_through(void **state)

@@ -119,7 +119,7 @@ static void streams_of_members_are_checked(void **state)
     ask(bed,
         "GET /raft/stream/message/2 HTTP/1.1\r\n" IDENTITY
         "X-Raft-To: 1\r\nContent-Length: 3\r\n\r\nabc",
-        "HTTP/1.1 400 Bad Request\r\n", "\r\n\r\na stream is asked");
+        "HTTP/1.1 400 Bad Request\r\n", "\r\n\r\na stream request must");
     ask(bed,
         "GET /raft/stream/message/2 HTTP/1.1\r\n" IDENTITY
         "X-Raft-To: 1\r\n\r\n",
@@ -359,7 +359,8 @@ static void strangers_can_t_fill_memory(void **state)
 
     client_open(&c, bed);
     client_send(&c, head, sizeof(head) - 1);
-    while (strstr(c.got, "too much is being received") == NULL && sent < 200) {
+    while (strstr(c.got, "too many request bytes in flight") == NULL &&
+           sent < 200) {
         client_send(&c, filler, sizeof(filler));
         client_read(&c);
         sent++;

@@ -199,7 +199,7 @@ static void a_name_of_the_address_is_fine(void **state)
 static void who_is_no_longer_trusted_is_cut_off(void **state)
 {
     static const char ended[] =
-        "ended connection of a member whose certificate is no longer good";
+        "closed peer connection: its certificate is no longer valid";
     struct bed *bed = *state;
     struct member *a = bed_member(bed, 1);
     struct member *b = bed_member(bed, 2);
@@ -410,7 +410,9 @@ static void questions_at_a_start_are_answered(void **state)
     struct bed *bed = *state;
 
     assert_fetched(bed, bed->tls, NULL);
-    assert_fetched(bed, NULL, "there are no certificates to dial with TLS");
+    assert_fetched(
+        bed, NULL,
+        "cannot connect with TLS: no peer TLS configuration is loaded");
 }
 
 int main(void)

@@ -201,7 +201,7 @@ static void a_gap_is_refused(void **state)
     wal_fixture_append(f, 1, 1, 3, 20, 1);
     wal_fixture_append(f, 1, 5, 6, 20, 1);
     assert_int_equal(wal_fixture_reopen(f), ERR_CORRUPT);
-    assert_non_null(strstr(f->msg.text, "entry 5 where 4 should follow"));
+    assert_non_null(strstr(f->msg.text, "found entry 5, expected entry 4"));
 }
 
 static void full_segments_are_cut(void **state)

@@ -358,7 +358,7 @@ static void zeros_in_payloads(void **state)
         memcpy(bytes + d->end, &flipped, 8);
         wal_fixture_write(d->path, content);
         assert_int_equal(wal_fixture_reopen(f), ERR_CORRUPT);
-        assert_non_null(strstr(f->msg.text, "length of a record"));
+        assert_non_null(strstr(f->msg.text, "record length"));
         memcpy(bytes + d->end, &frame, 8);
     }
     free(bytes);
@@ -391,7 +391,7 @@ static void older_segments_may_not_end_early(void **state)
     assert_int_equal(truncate(d->path, (off_t)at), 0);
     assert_int_equal(wal_fixture_reopen(f), ERR_CORRUPT);
     assert_non_null(strstr(f->msg.text, "0000000000000001-"));
-    assert_non_null(strstr(f->msg.text, "does not continue"));
+    assert_non_null(strstr(f->msg.text, "does not match"));
 }
 
 int main(void)

@@ -521,7 +521,7 @@ static void a_failed_start_beside_a_snapshot(void **state)
 
     make_unused_database(d, 1);
     make_database(d, "member/snap/0000000000000007.snap.db", 7, "3.7.0");
-    assert_refused(d, ERR_CORRUPT, "but no log");
+    assert_refused(d, ERR_CORRUPT, "but no WAL");
 }
 
 static void a_failed_start_that_still_runs(void **state)

@@ -147,7 +147,8 @@ static void put_response(const struct gateway_path *path)
 
     put("\"responses\":{\"200\":{\"description\":\"%s\",\"content\":{"
         "\"application/json\":{\"schema\":",
-        path->kind == PATH_UNARY ? "The answer" : "A line for each");
+        path->kind == PATH_UNARY ? "A successful response"
+                                 : "A stream of responses, one per line");
     if (path->kind == PATH_UNARY) {
         put_message(output);
     } else {

@@ -15,7 +15,7 @@ struct admin *admin_open(void)
     CHECK(pthread_cond_init(&admin->backup_ended, NULL) == 0);
     admin->backup_took =
         metric_histogram_exp("etcd_disk_backend_snapshot_duration_seconds",
-                             "Time a snapshot of the store takes.",
+                             "Duration of store snapshots, in seconds.",
                              (struct metric_steps){0.01, 2, 17}, NULL, 0);
     return admin;
 }

@@ -83,9 +83,10 @@ static int await_free_slot(struct backup *s)
         if (err < 0 || s->n < BACKUP_WAITING)
             return err;
         if (until_ns > stalled_ns)
-            return err_set(&s->msg, ERR_TIMEOUT,
-                           "the client has read nothing for %d seconds",
-                           (int)(BACKUP_STALL_NS / NS_PER_S));
+            return err_set(
+                &s->msg, ERR_TIMEOUT,
+                "the client did not read the snapshot for %d seconds",
+                (int)(BACKUP_STALL_NS / NS_PER_S));
         (void)pthread_cond_timedwait(&s->changed, &s->lock, &until);
     }
     return ERR_CANCELED;

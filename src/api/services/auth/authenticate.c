@@ -87,8 +87,8 @@ static void given_out(struct rpc_task *task)
     } else if (a->rev != auth_revision(services->auth)) {
         /* The password may have been changed before the token was given. */
         buf_close(&request->body);
-        log_info("users have changed while a password was checked; checking "
-                 "it again");
+        log_info("the auth store changed during a password check; repeating "
+                 "the check");
         look_up_user(a);
     } else if (auth_signs(services->auth)) {
         buf_close(&request->body);
