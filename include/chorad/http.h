@@ -77,6 +77,8 @@ void http_set_user(struct http_exchange *x, void *user);
 void *http_user(const struct http_exchange *x);
 
 const char *http_method(const struct http_exchange *x);
+/* The path and the query, not decoded. */
+const char *http_target(const struct http_exchange *x);
 /* Decoded, without the query. */
 const char *http_path(const struct http_exchange *x);
 /* A header field's value, of the first where there are several; "" where there

@@ -52,6 +52,9 @@ struct reply {
 void reply_send(struct http_exchange *x, struct reply *reply);
 void reply_close(struct reply *reply);
 
+/* Responds with 307 and returns true if the path is not canonical. */
+bool redirect_if_needed(struct http_exchange *x, bool has_gateway);
+
 /* A text and a newline, as Go's http.Error has it. */
 void reply_error(struct reply *reply, unsigned status, const char *text);
 /* As Go's mux does for an unknown path. */

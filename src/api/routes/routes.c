@@ -52,14 +52,6 @@ static const struct route *find_route(const struct http_exchange *x)
     return NULL;
 }
 
-static bool is_for_gateway(const struct http_exchange *x)
-{
-    const struct surface *surface = surface_of(x);
-
-    return surface->which == ROUTES_CLIENT &&
-           surface->routes->gateway != NULL && gateway_owns(http_path(x));
-}
-
 /* The answer to an upgrade has nothing for pages to read. */
 static void pass_to_gateway(struct http_exchange *x)
 {
@@ -73,6 +65,7 @@ static void pass_to_gateway(struct http_exchange *x)
 static void route_request(struct http_exchange *x)
 {
     bool is_client = surface_of(x)->which == ROUTES_CLIENT;
+    bool has_gateway = is_client && surface_of(x)->routes->gateway != NULL;
     const struct route *route = find_route(x);
     struct reply reply = {.status = 200};
 
@@ -82,7 +75,11 @@ static void route_request(struct http_exchange *x)
      * answer's headers are what it wants. */
     if (is_client && strcmp(http_method(x), "OPTIONS") == 0) {
         reply_send(x, &reply);
-    } else if (is_for_gateway(x)) {
+        return;
+    }
+    if (redirect_if_needed(x, has_gateway))
+        return;
+    if (has_gateway && gateway_owns(http_path(x))) {
         pass_to_gateway(x);
     } else if (route == NULL) {
         reply_not_found(&reply);

@@ -88,16 +88,14 @@ bool exchange_begin(struct http_exchange *x, const char *method,
                     const char *target, uint64_t length)
 {
     size_t path_len = strcspn(target, "?");
-    const char *query = target + path_len;
 
     /* Split before it is decoded: "%3F" belongs to the path. */
     x->path = percent_decode(&x->arena, target, path_len, false);
     if (x->path == NULL)
         return false;
     x->method = arena_dup(&x->arena, method, strlen(method) + 1);
-    query += *query == '?';
-    x->query =
-        *query != '\0' ? arena_dup(&x->arena, query, strlen(query) + 1) : "";
+    x->target = arena_dup(&x->arena, target, strlen(target) + 1);
+    x->query = x->target + path_len + (target[path_len] == '?');
     x->length = length;
     x->bodiless = strcmp(method, "HEAD") == 0;
     notify_head(x);
@@ -369,6 +367,11 @@ void *http_user(const struct http_exchange *x)
 const char *http_method(const struct http_exchange *x)
 {
     return x->method;
+}
+
+const char *http_target(const struct http_exchange *x)
+{
+    return x->target;
 }
 
 const char *http_path(const struct http_exchange *x)

@@ -14,7 +14,8 @@ struct http_exchange {
     struct arena arena;
     const char *method; /* NULL: the handler doesn't know of it */
     const char *path;
-    const char *query; /* encoded; "" without one */
+    const char *target; /* as sent */
+    const char *query;  /* encoded; "" without one */
     void *user;
     struct http_field added[HTTP_ADDED_MAX];
     unsigned added_n;
