@@ -17,16 +17,11 @@ static _Atomic(char *) handshake_error;
 
 /* The call that waits for a handshake is told that it has failed, but not
  * why. */
-static void on_grpc_log(gpr_log_func_args *args)
+void channel_on_log(struct core_log_record *args)
 {
     log_debug("gRPC", LOG_STR("message", args->message));
     if (strstr(args->message, "SSL routines") != NULL)
         free(atomic_exchange(&handshake_error, mem_strdup(args->message)));
-}
-
-void channel_hear_errors(void)
-{
-    core.gpr_set_log_function(on_grpc_log);
 }
 
 char *channel_error(void)

@@ -261,10 +261,9 @@ int client_open(const struct client_config *config, struct client **out,
     int err = credentials_check(config, msg);
 
     if (err == 0)
-        err = core_load(msg);
+        err = core_load(channel_on_log, msg);
     if (err < 0)
         return err;
-    channel_hear_errors();
     core.grpc_init();
     client = mem_zalloc(sizeof(*client));
     client->config = config;

@@ -13,7 +13,18 @@ static const char *const names[] = {
 };
 #define NAMES_N (sizeof(names) / sizeof(names[0]))
 
-int core_load(struct errmsg *msg)
+static void redirect_log(void *library, core_log_fn *on_log)
+{
+    void *symbol = dlsym(library, "gpr_set_log_function");
+    void (*set_log_function)(core_log_fn *);
+
+    if (symbol == NULL)
+        return;
+    memcpy(&set_log_function, &symbol, sizeof(symbol));
+    set_log_function(on_log);
+}
+
+int core_load(core_log_fn *on_log, struct errmsg *msg)
 {
     void *library = dlopen("libgrpc.so." CHORAD_GRPC, RTLD_NOW | RTLD_LOCAL);
     void *functions[NAMES_N];
@@ -30,5 +41,6 @@ int core_load(struct errmsg *msg)
             return err_set(msg, ERR_IO, "%s", dlerror());
     }
     memcpy(&core, functions, sizeof(core));
+    redirect_log(library, on_log);
     return 0;
 }

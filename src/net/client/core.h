@@ -8,11 +8,13 @@
 
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
-#include <grpc/support/log.h>
+/* Newer versions of gRPC declare the credentials here. */
+#if __has_include(<grpc/credentials.h>)
+#include <grpc/credentials.h>
+#endif
 
 #define CORE_FUNCTIONS(X)                                                      \
     X(gpr_inf_future)                                                          \
-    X(gpr_set_log_function)                                                    \
     X(grpc_byte_buffer_destroy)                                                \
     X(grpc_call_cancel)                                                        \
     X(grpc_call_start_batch)                                                   \
@@ -58,7 +60,18 @@ struct core {
 
 extern struct core core;
 
-/* Once is enough. ERR_IO where the library isn't installed. */
-int core_load(struct errmsg *msg);
+/* The layout of gpr_log_func_args, which gRPC 1.67 removed. */
+struct core_log_record {
+    const char *file;
+    int line;
+    int severity;
+    const char *message;
+};
+
+typedef void core_log_fn(struct core_log_record *record);
+
+/* Once is enough. ERR_IO if the library is not installed. Before gRPC 1.67,
+ * `on_log` receives the library's log; later versions write it to stderr. */
+int core_load(core_log_fn *on_log, struct errmsg *msg);
 
 #endif

@@ -28,7 +28,7 @@ grpc_channel_credentials *credentials_new(const struct client_config *config,
 grpc_channel *channel_open(const struct client_config *config,
                            const struct endpoint *endpoint);
 /* gRPC's own log lines, of all clients. */
-void channel_hear_errors(void);
+void channel_on_log(struct core_log_record *args);
 /* Why a handshake has failed since the last question, in fresh memory; NULL:
  * none has. */
 char *channel_error(void);

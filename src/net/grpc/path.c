@@ -93,7 +93,7 @@ void path_describe(const struct rpc_server *server, struct bytes given,
 {
     char path[PATH_MAX_SHOWN];
     size_t len = given.len < sizeof(path) ? given.len : sizeof(path) - 1;
-    const char *service = path;
+    char *service = path;
     char *slash;
 
     if (len > 0)
