@@ -66,6 +66,9 @@ unsigned rpc_http_status(int grpc_code);
 /* Of a grpc-timeout; 0: there is no such unit. Source: PROTOCOL-HTTP2,
  * "TimeoutUnit". */
 uint64_t rpc_timeout_unit_ns(char unit);
+/* The monotonic time `n` units from now; UINT64_MAX, which means no deadline,
+ * if that is more than 292 years away. `unit_ns` must not be 0. */
+uint64_t rpc_deadline_after(uint64_t n, uint64_t unit_ns);
 
 enum rpc_kind { RPC_UNARY, RPC_SERVER_STREAM, RPC_BIDI };
 

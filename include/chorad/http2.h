@@ -116,6 +116,9 @@ void http2_hold(struct http2_stream *stream, bool hold);
  * streams. */
 void http2_settle(struct http2_stream *stream);
 void http2_patient(struct http2_stream *stream);
+/* Exempts the stream's connection from gRPC's keepalive policy, which other
+ * HTTP/2 clients do not know. The rate limit on pings still applies. */
+void http2_allow_pings(struct http2_stream *stream);
 
 /* ---- the answer ------------------------------------------------------ */
 

@@ -1,8 +1,6 @@
 /* What a request's path and fields say of the call, by grpc-gateway's rules. */
 #include "internal.h"
 
-#include "chorad/base/clock.h"
-
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -38,25 +36,24 @@ const struct gateway_path *head_path(const struct http_exchange *x)
 
 /* ---- the time -------------------------------------------------------- */
 
-/* A number that is too large for nanoseconds goes round, as in Go: the product
- * may be any time, or one that has passed. */
+/* Sets 0 for no deadline. A huge timeout means none; in etcd it overflows. */
 static bool read_timeout(const char *text, uint64_t *deadline_ns)
 {
     size_t len = strlen(text);
     uint64_t unit = len < 2 ? 0 : rpc_timeout_unit_ns(text[len - 1]);
-    uint64_t now_ns = clock_mono_ns();
-    int64_t ns;
+    int64_t n;
     char *end;
 
     errno = 0;
-    ns = strtoll(text, &end, 10);
+    n = strtoll(text, &end, 10);
     if (unit == 0 || errno != 0 || end != text + len - 1)
         return false;
-    ns = (int64_t)((uint64_t)ns * unit);
-    if (ns > 0)
-        *deadline_ns = now_ns + (uint64_t)ns;
+    if (n > 0)
+        *deadline_ns = rpc_deadline_after((uint64_t)n, unit);
     else
-        *deadline_ns = ns < 0 ? 1 : 0; /* in the past; none */
+        *deadline_ns = n < 0 ? 1 : 0; /* in the past; none */
+    if (*deadline_ns == UINT64_MAX)
+        *deadline_ns = 0;
     return true;
 }
 

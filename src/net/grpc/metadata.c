@@ -58,6 +58,11 @@ uint64_t rpc_timeout_unit_ns(char unit)
     }
 }
 
+uint64_t rpc_deadline_after(uint64_t n, uint64_t unit_ns)
+{
+    return n > INT64_MAX / unit_ns ? UINT64_MAX : clock_mono_ns() + n * unit_ns;
+}
+
 /* One to eight digits and a unit; the texts are grpc-go's. */
 static int read_timeout(struct call *call, struct bytes value, char *text,
                         size_t size)
@@ -79,11 +84,7 @@ static int read_timeout(struct call *call, struct bytes value, char *text,
             n = n * 10 + (uint64_t)(value.data[i] - '0');
     }
     if (why == NULL) {
-        uint64_t now_ns = clock_mono_ns();
-
-        /* 10^8 hours fit. */
-        call->pub.deadline_ns =
-            n * unit > UINT64_MAX - now_ns ? UINT64_MAX : now_ns + n * unit;
+        call->pub.deadline_ns = rpc_deadline_after(n, unit);
         return 0;
     }
     if (strncmp(why, "strconv", 7) == 0)

@@ -142,6 +142,11 @@ static void grpc_on_request(struct http2_stream *stream)
                         shard->server->config.other_arg);
         return;
     }
+    /* On a TLS port shared with HTTP, etcd serves gRPC through Go's HTTP
+     * server, which has no keepalive policy. */
+    if (shard->server->config.other != NULL &&
+        connection_is_secure(http2_connection(stream)))
+        http2_allow_pings(stream);
     shard->streams++;
     if (refuse(stream, fields, type))
         return;

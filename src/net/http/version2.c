@@ -254,6 +254,7 @@ static void on_stream_request(struct http2_stream *stream)
     t->stream = stream;
     shard_timer_init(&t->again, go_on_with_body);
     http2_set_user(stream, t);
+    http2_allow_pings(stream);
     if (!exchange_begin(&t->x, http2_field_value(&t->x, ":method"),
                         http2_field_value(&t->x, ":path"),
                         http2_length(stream)))

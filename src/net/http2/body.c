@@ -333,7 +333,7 @@ int body_send(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *head,
         put_piece_part(s, s->head, part);
         len -= part;
     }
-    guard_sent(&session->guard);
+    guard_sent(&session->guard, frame->hd.length);
     notify_drained(s);
     /* The library goes on with frames that it doesn't copy until all windows
      * are shut: a turn's share would be as much as a client cares to open them. */

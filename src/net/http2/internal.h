@@ -27,6 +27,7 @@ enum guard_kind {
 /* Leaky buckets: each event fills one up, time and our own traffic drain it. */
 struct guard {
     uint32_t level[GUARD_KINDS];
+    uint32_t credit[GUARD_KINDS];
     uint64_t since_ns[GUARD_KINDS];
 };
 
@@ -35,8 +36,14 @@ void guard_open(struct guard *guard, uint64_t now_ns);
  * when it is too much. */
 bool guard_event(struct guard *guard, enum guard_kind kind, uint32_t weight,
                  uint64_t now_ns);
-/* A frame of an answer has left: clients answer it with windows and pings. */
-void guard_sent(struct guard *guard);
+/* A response frame with `len` body bytes was sent. Clients react with window
+ * updates, pings and resets. */
+void guard_sent(struct guard *guard, size_t len);
+/* A request arrived. Clients add a window update, a priority or an empty DATA
+ * frame to each. */
+void guard_requested(struct guard *guard);
+/* A response ended. Its request may have had trailers. */
+void guard_completed(struct guard *guard);
 /* Counts the connection's end, and logs it at a bounded rate. */
 void guard_ended(struct connection *connection, enum guard_kind kind);
 
@@ -165,6 +172,8 @@ struct http2_stream {
     struct list in_unsettled;
     bool unsettled;
     bool patient;
+    size_t charged; /* its part of the session's unsettled_bytes */
+    uint64_t opened_ns;
     uint64_t since_ns; /* unsettled, or heard of last */
 
     unsigned kept_n;
@@ -183,6 +192,7 @@ struct http2_session {
     struct list unsettled; /* whose client has yet to do something, oldest first
                             */
     size_t unsettled_n;
+    size_t unsettled_bytes; /* of request data that those streams may hold */
     size_t streams_n;
     size_t room_taken;
     size_t backlog;      /* bytes of all streams' bodies that wait */
@@ -193,6 +203,7 @@ struct http2_session {
     uint64_t own_ping_ns; /* ours that isn't answered; 0: none */
     unsigned strikes;     /* pings that came too soon */
     bool sent_since_ping; /* fields or a body */
+    bool pings_allowed;   /* gRPC's keepalive policy does not apply */
     bool greeted;         /* the client's settings have come */
     bool draining;
     bool ending;

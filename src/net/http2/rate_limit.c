@@ -1,7 +1,9 @@
-/* What a client may do only so often, and what it costs to do it more.
+/* Limits the rate of HTTP/2 frames that cost work but carry no request.
  *
- * The bounds are far above what ordinary clients do, and low enough that a
- * connection at its bound takes a few per cent of a processor. */
+ * Each kind of frame fills a leaky bucket, and a full bucket closes the
+ * connection. Ordinary clients send such frames in proportion to their traffic,
+ * so responses earn credit, which is spent before the bucket fills. Credit is
+ * kept, because a client may react long after the server has sent the data. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -10,21 +12,27 @@
 #include <stdatomic.h>
 
 #define LOG_EVERY_NS (10 * NS_PER_S)
+/* Go's net/http updates two windows for every 4 KiB that the program reads. */
+#define BYTES_PER_WINDOW_UPDATE 512
+/* gRPC's bandwidth estimator changes the window size while data flows. */
+#define BYTES_PER_SETTINGS 8192
 
 static const struct {
     const char *name;
     uint32_t burst;
     uint32_t per_s;
+    uint32_t credit_max;
 } bounds[GUARD_KINDS] = {
-    [GUARD_RESET] = {"reset", 1000, 500},
-    [GUARD_PING] = {"ping", 1000, 100},
-    [GUARD_SETTINGS] = {"settings", 200, 20},
-    [GUARD_EMPTY_DATA] = {"empty_data", 1000, 100},
-    [GUARD_PRIORITY] = {"priority", 10000, 1000},
-    [GUARD_WINDOW_UPDATE] = {"window_update", 20000, 1000},
-    [GUARD_UNKNOWN] = {"unknown_frame", 1000, 100},
-    [GUARD_HEADERS] = {"headers", 1000, 100},
-    [GUARD_INVALID] = {"invalid", 100, 10},
+    [GUARD_RESET] = {"reset", 1000, 500, 32768},
+    [GUARD_PING] = {"ping", 1000, 100, 1000},
+    [GUARD_SETTINGS] = {"settings", 200, 20, 200},
+    [GUARD_EMPTY_DATA] = {"empty_data", 1000, 100, 32768},
+    [GUARD_PRIORITY] = {"priority", 10000, 1000, 32768},
+    /* Go's updates for the largest window, 2 GiB. */
+    [GUARD_WINDOW_UPDATE] = {"window_update", 20000, 1000, 1 << 20},
+    [GUARD_UNKNOWN] = {"unknown_frame", 1000, 100, 32768},
+    [GUARD_HEADERS] = {"headers", 1000, 100, 32768},
+    [GUARD_INVALID] = {"invalid", 100, 10, 0},
 };
 
 static struct metric *ended[GUARD_KINDS];
@@ -37,8 +45,8 @@ void http2_metrics_open(void)
         struct metric_label label = {"reason", bounds[i].name};
 
         ended[i] = metric_counter("chorad_http2_abusive_connections_total",
-                                  "Connections that were ended because the "
-                                  "client did too much of something.",
+                                  "Client connections closed for exceeding an "
+                                  "HTTP/2 frame rate limit.",
                                   &label, 1);
     }
 }
@@ -55,6 +63,10 @@ bool guard_event(struct guard *guard, enum guard_kind kind, uint32_t weight,
     uint32_t burst = bounds[kind].burst;
     uint64_t drained;
 
+    if (guard->credit[kind] >= weight) {
+        guard->credit[kind] -= weight;
+        return true;
+    }
     guard->level[kind] += weight;
     /* No look at the clock for connections that stay below, as ordinary clients
      * do. */
@@ -68,16 +80,37 @@ bool guard_event(struct guard *guard, enum guard_kind kind, uint32_t weight,
     return guard->level[kind] <= burst;
 }
 
-static void drain_bucket(struct guard *guard, enum guard_kind kind, uint32_t n)
+/* Empties the bucket first, and keeps the rest. */
+static void earn(struct guard *guard, enum guard_kind kind, uint32_t n)
 {
-    guard->level[kind] -= guard->level[kind] < n ? guard->level[kind] : n;
+    uint32_t repaid = guard->level[kind] < n ? guard->level[kind] : n;
+    uint32_t credit = guard->credit[kind] + n - repaid;
+
+    guard->level[kind] -= repaid;
+    guard->credit[kind] =
+        credit < bounds[kind].credit_max ? credit : bounds[kind].credit_max;
 }
 
-void guard_sent(struct guard *guard)
+void guard_sent(struct guard *guard, size_t len)
 {
-    drain_bucket(guard, GUARD_WINDOW_UPDATE, 2);
-    drain_bucket(guard, GUARD_PING, 1);
-    drain_bucket(guard, GUARD_RESET, 1);
+    earn(guard, GUARD_WINDOW_UPDATE,
+         2 + (uint32_t)(len / BYTES_PER_WINDOW_UPDATE));
+    earn(guard, GUARD_SETTINGS, (uint32_t)(len / BYTES_PER_SETTINGS));
+    earn(guard, GUARD_PING, 1);
+    earn(guard, GUARD_RESET, 1);
+}
+
+void guard_requested(struct guard *guard)
+{
+    earn(guard, GUARD_WINDOW_UPDATE, 1);
+    earn(guard, GUARD_PRIORITY, 1);
+    earn(guard, GUARD_UNKNOWN, 1);
+    earn(guard, GUARD_EMPTY_DATA, 1);
+}
+
+void guard_completed(struct guard *guard)
+{
+    earn(guard, GUARD_HEADERS, 1);
 }
 
 void guard_ended(struct connection *connection, enum guard_kind kind)
@@ -95,8 +128,8 @@ void guard_ended(struct connection *connection, enum guard_kind kind)
     if (!atomic_compare_exchange_strong(&logged_at_ns, &last_ns, now_ns))
         return;
     log_warn(
-        "ended a client's connection: too much of something",
-        LOG_STR("what", bounds[kind].name),
+        "closed client connection: HTTP/2 frame rate limit exceeded",
+        LOG_STR("reason", bounds[kind].name),
         LOG_STR("remote-addr", connection_peer(connection)),
         LOG_U64("others-since-last-line", atomic_exchange(&suppressed, 0)));
 }

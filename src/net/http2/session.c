@@ -3,10 +3,13 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/units.h"
 
 #include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define RAPID_RESET_NS (100 * NS_PER_MS)
 
 /* ---- the end --------------------------------------------------------- */
 
@@ -74,6 +77,17 @@ static uint32_t settings_weight(const struct http2_session *session,
     return 1 + (uint32_t)(hundreds < 19 ? hundreds : 19);
 }
 
+/* A client may cancel thousands of waiting calls at once. A rapid reset attack
+ * (CVE-2023-44487) differs in that it resets streams as soon as they open. */
+static bool is_cancellation(struct http2_session *session, int32_t id)
+{
+    const struct http2_stream *stream = session_stream(session, id);
+
+    return stream != NULL &&
+           shard_now_ns(http2_shard(stream)) - stream->opened_ns >=
+               RAPID_RESET_NS;
+}
+
 /* Every frame of a known type, but for CONTINUATION. */
 static int on_begin_frame(nghttp2_session *ng, const nghttp2_frame_hd *hd,
                           void *arg)
@@ -97,7 +111,8 @@ static int on_begin_frame(nghttp2_session *ng, const nghttp2_frame_hd *hd,
             session_end(session, NGHTTP2_PROTOCOL_ERROR, "PRIORITY: stream 0");
         break;
     case NGHTTP2_RST_STREAM:
-        session_event(session, GUARD_RESET);
+        if (!is_cancellation(session, hd->stream_id))
+            session_event(session, GUARD_RESET);
         break;
     case NGHTTP2_SETTINGS:
         session_event_weighing(session, GUARD_SETTINGS,
@@ -208,6 +223,7 @@ static void announce_request(struct http2_stream *stream)
         return;
     }
     stream->announced = true;
+    guard_requested(&stream->session->guard);
     stream->handler->on_request(stream);
 }
 
@@ -301,9 +317,10 @@ static int on_frame_sent(nghttp2_session *ng, const nghttp2_frame *frame,
         return 0;
     session->sent_since_ping = true;
     if (frame->hd.type == NGHTTP2_HEADERS)
-        guard_sent(&session->guard);
+        guard_sent(&session->guard, 0);
     if ((frame->hd.flags & NGHTTP2_FLAG_END_STREAM) == 0)
         return 0;
+    guard_completed(&session->guard);
     stream = session_stream(session, frame->hd.stream_id);
     if (stream == NULL)
         return 0;
@@ -418,7 +435,8 @@ static void session_input(void *state, const uint8_t *data, size_t len)
             frame_order_check(&session->order, session->ng, data, len, &error);
 
         if (error != NGHTTP2_NO_ERROR) {
-            session_end(session, error, "a frame out of order");
+            session_end(session, error,
+                        "frame is not valid in the stream's state");
             break;
         }
         if (!give_to_library(session, data, n))

@@ -10,6 +10,14 @@
 /* CONTINUATION, 9, is the last that RFC 9113 knows. */
 #define FIRST_UNKNOWN_TYPE 10
 
+/* New in nghttp2 1.67. The symbol is weak, because the library at run time may
+ * be newer or older than the headers. */
+#if NGHTTP2_VERSION_NUM < 0x014300
+void nghttp2_option_set_glitch_rate_limit(nghttp2_option *option,
+                                          uint64_t burst, uint64_t rate);
+#endif
+#pragma weak nghttp2_option_set_glitch_rate_limit
+
 nghttp2_option *greeting_option(void)
 {
     nghttp2_option *option;
@@ -23,7 +31,11 @@ nghttp2_option *greeting_option(void)
     /* rate_limit.c counts resets; the library's own bound is met by clients that
      * mean well and cancel many calls at once. */
     nghttp2_option_set_stream_reset_rate_limit(option, 1 << 20, 1 << 20);
-    /* So are pings and settings. */
+    /* The library counts DATA for a stream that the server has reset as a
+     * "glitch", so a client would be disconnected after 1,000 refused puts. */
+    if (nghttp2_option_set_glitch_rate_limit != NULL)
+        nghttp2_option_set_glitch_rate_limit(option, 1 << 20, 1 << 20);
+    /* rate_limit.c also counts pings and settings. */
     nghttp2_option_set_max_outbound_ack(option, 8192);
     /* Closed streams are no use to us. */
     nghttp2_option_set_no_closed_streams(option, 1);

@@ -8,9 +8,13 @@
 
 /* Fields of a request together, as RFC 9113 counts them. */
 #define HEADER_BYTES_MAX ((uint32_t)64 * 1024)
-/* Streams of a connection whose client has yet to do something: more, and the
- * one that has been idle for longest goes. */
-#define UNSETTLED_MAX 4096
+/* Limits on a connection's streams that wait for the client; beyond them, the
+ * longest idle one is reset. Clients such as h2load send the headers of all
+ * their requests before any body, so up to UNSETTLED_MAX streams are allowed
+ * while they hold little data, and UNSETTLED_MIN in any case. */
+#define UNSETTLED_MIN 4096
+#define UNSETTLED_MAX 32768
+#define UNSETTLED_BYTES_MAX ((size_t)256 * 1024 * 1024)
 /* Room that a connection has for messages under way. One that is longer gets
  * it when there is no other. */
 #define ROOM_BYTES ((size_t)8 * 1024 * 1024)
@@ -23,6 +27,7 @@ static void link_unsettled(struct http2_stream *s)
     s->since_ns = shard_now_ns(http2_shard(s));
     list_add(&s->session->unsettled, &s->in_unsettled);
     s->session->unsettled_n++;
+    s->session->unsettled_bytes += s->charged;
 }
 
 void stream_settled(struct http2_stream *s)
@@ -32,6 +37,7 @@ void stream_settled(struct http2_stream *s)
     s->unsettled = false;
     list_remove(&s->in_unsettled);
     s->session->unsettled_n--;
+    s->session->unsettled_bytes -= s->charged;
 }
 
 void stream_touch(struct http2_stream *s)
@@ -44,11 +50,37 @@ void stream_touch(struct http2_stream *s)
     link_unsettled(s);
 }
 
+static void limit_unsettled(struct http2_session *session)
+{
+    while (session->unsettled_n > UNSETTLED_MAX ||
+           (session->unsettled_n > UNSETTLED_MIN &&
+            session->unsettled_bytes > UNSETTLED_BYTES_MAX)) {
+        struct http2_stream *oldest = stream_oldest(session);
+
+        /* http2_reset ignores a stream that is reset already. */
+        stream_settled(oldest);
+        http2_reset(oldest, NGHTTP2_ENHANCE_YOUR_CALM);
+    }
+}
+
 static void make_unsettled(struct http2_stream *s)
 {
-    if (s->session->unsettled_n >= UNSETTLED_MAX)
-        http2_reset(stream_oldest(s->session), NGHTTP2_ENHANCE_YOUR_CALM);
     link_unsettled(s);
+    limit_unsettled(s->session);
+}
+
+/* Body bytes beyond one window are bounded by ROOM_BYTES instead. */
+static void charge_request(struct http2_stream *s)
+{
+    size_t before = s->charged;
+
+    s->charged = s->header_bytes + (size_t)(s->received < HTTP2_STREAM_WINDOW
+                                                ? s->received
+                                                : HTTP2_STREAM_WINDOW);
+    if (!s->unsettled)
+        return;
+    s->session->unsettled_bytes += s->charged - before;
+    limit_unsettled(s->session);
 }
 
 void stream_unsettled(struct http2_stream *s)
@@ -68,6 +100,7 @@ struct http2_stream *stream_new(struct http2_session *session, int32_t id)
     memset(s, 0, offsetof(struct http2_stream, kept));
     s->session = session;
     s->id = id;
+    s->opened_ns = shard_now_ns(http2_shard(s));
     s->length = UINT64_MAX;
     s->handler = session->config->handler;
     s->arg = session->config->arg;
@@ -139,6 +172,7 @@ bool stream_add_field(struct http2_stream *s, nghttp2_rcbuf *name,
     s->header_bytes += (uint32_t)(n.len + v.len) + 32;
     if (s->header_bytes > HEADER_BYTES_MAX)
         return false;
+    charge_request(s);
     field = s->kept_n < FIELDS_KEPT ? keep_field(s, name, value)
                                     : copy_field(s, n, v);
     field->next = NULL;
@@ -161,6 +195,7 @@ void stream_data(struct http2_stream *s, struct bytes data)
     stream_touch(s);
     s->unconsumed += data.len;
     s->received += data.len;
+    charge_request(s);
     if (s->received > s->length)
         http2_reset(s, NGHTTP2_PROTOCOL_ERROR);
     if (!s->reset)
@@ -260,6 +295,11 @@ void http2_settle(struct http2_stream *s)
 void http2_patient(struct http2_stream *s)
 {
     s->patient = true;
+}
+
+void http2_allow_pings(struct http2_stream *s)
+{
+    s->session->pings_allowed = true;
 }
 
 /* ---- the small ones -------------------------------------------------- */

@@ -118,7 +118,7 @@ void session_pinged(struct http2_session *session)
     bool soon = !first && now_ns - session->ping_ns < min_ns;
 
     session->ping_ns = now_ns;
-    if (session->sent_since_ping) {
+    if (session->sent_since_ping || session->pings_allowed) {
         session->sent_since_ping = false;
         session->strikes = 0;
         return;
