@@ -67,7 +67,7 @@ chorad_group(consensus)
 chorad_module(raft base)
 chorad_module(raftpb raft base)
 chorad_module(wal raftpb raft base proto)
-chorad_module(peer http1 tls raftpb raft base PkgConfig::UV)
+chorad_module(peer http1 tls raftpb raft base PkgConfig::UV resolv)
 
 chorad_group(storage)
 chorad_module(bbolt base)

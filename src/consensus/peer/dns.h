@@ -19,6 +19,9 @@ enum dns_status {
 enum dns_status dns_query(enum dns_kind kind, const char *subject,
                           struct tls_list *out);
 
+/* dns_query for DNS_NAMES. */
+enum dns_status dns_find_names(const char *address, struct tls_list *out);
+
 /* Appends a copy of the text. */
 void dns_records_add(struct tls_list *records, const char *text);
 /* Leaves an empty list. */
