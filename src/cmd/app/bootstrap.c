@@ -1,5 +1,5 @@
-/* A first start: what the settings say of the cluster, and what its members do
- * (source: etcd's bootstrapNewClusterNoWAL, bootstrapExistingClusterNoWAL). */
+/* Creates or joins a cluster at a member's first startup (source: etcd's
+ * bootstrapNewClusterNoWAL and bootstrapExistingClusterNoWAL). */
 #include "bootstrap.h"
 
 #include "chorad/base/log.h"
@@ -90,7 +90,7 @@ static int ask_member(struct tls *tls, const char *url, uint64_t timeout_ms,
 {
     const struct question question = {tls, url, "/members", timeout_ms};
     struct buf body = {0};
-    struct errmsg why = {"the answer makes no sense"};
+    struct errmsg why = {"the response is not a valid member list"};
     int err = fetch_response(&question, &body, cluster_id, &why);
 
     if (err == 0)

@@ -1,4 +1,4 @@
-/* Start and stop of the parts, in order. */
+/* Starts the server's components in order, and shuts them down. */
 #include "bootstrap.h"
 
 #include "chorad/app.h"
@@ -95,7 +95,7 @@ static unsigned bcrypt_cost(const struct config *c)
 {
     if (c->bcrypt_cost >= AUTH_COST_MIN && c->bcrypt_cost <= AUTH_COST_MAX)
         return (unsigned)c->bcrypt_cost;
-    log_warn("using the default bcrypt cost instead of an invalid one",
+    log_warn("--bcrypt-cost is out of range; using the default cost",
              LOG_U64("given-cost", c->bcrypt_cost),
              LOG_U64("min-cost", AUTH_COST_MIN),
              LOG_U64("max-cost", AUTH_COST_MAX),
@@ -430,7 +430,7 @@ static void on_reload(void *arg)
 
     if (app->stopping)
         return;
-    log_info("received SIGHUP; looking at the certificates");
+    log_info("received SIGHUP; reloading changed certificates");
     certificates_poll(app->client_tls);
     certificates_poll(app->peer_tls);
 }
@@ -491,8 +491,8 @@ static int lock_memory(const struct config *c, struct errmsg *msg)
         mlockall(MCL_CURRENT | MCL_FUTURE | MCL_ONFAULT) == 0)
         return 0;
     return err_errno(msg, errno,
-                     "--memory-mlock: the memory can't be locked; the right to "
-                     "(CAP_IPC_LOCK) or a higher limit (ulimit -l) is needed");
+                     "--memory-mlock: failed to lock memory (grant "
+                     "CAP_IPC_LOCK or raise ulimit -l)");
 }
 
 static int open_member(struct app *app, struct errmsg *msg)

@@ -1,5 +1,5 @@
-/* The settings as each module takes them: in its own units and types, so that
- * none of them knows of the others' or of flags. */
+/* Converts the configuration into each module's own settings, so that no module
+ * depends on flags. */
 #include "settings.h"
 
 #include "chorad/base/units.h"

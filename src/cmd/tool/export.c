@@ -1,5 +1,5 @@
-/* chorad export: the store as etcd's database, and a log with what that
- * doesn't hold yet. */
+/* Implements "chorad export": writes the store as an etcd database, plus a WAL
+ * with the entries that the store does not contain yet. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -79,13 +79,15 @@ static int read_exported_store(struct export *e)
     int err = store_reader_open(e->place.store, &reader);
 
     if (err < 0)
-        return err_set(e->msg, err, "read the store: %s", err_text(err));
+        return err_set(e->msg, err, "failed to read the store: %s",
+                       err_text(err));
     err = store_read_begin(reader);
     if (err == 0) {
         err = snapshot_write(reader, &sink, e->msg);
         store_read_end(reader);
     } else {
-        (void)err_set(e->msg, err, "read the store: %s", err_text(err));
+        (void)err_set(e->msg, err, "failed to read the store: %s",
+                      err_text(err));
     }
     store_reader_close(reader);
     return err;
@@ -126,7 +128,7 @@ static int check_log_has_applied(const struct export *e, uint64_t applied)
         return 0;
     return err_set(e->msg, ERR_CORRUPT,
                    "the store in %s ends at entry %" PRIu64
-                   ", but the log in %s has entries %" PRIu64 " to %" PRIu64,
+                   ", but the WAL in %s has entries %" PRIu64 " to %" PRIu64,
                    e->place.kv_dir, applied, e->place.wal_dir, first + 1, last);
 }
 
@@ -229,7 +231,7 @@ int export_run(const struct options *options)
         free(e.dir);
     }
     if (err == 0)
-        (void)printf("member %" PRIx64 " of cluster %" PRIx64
+        (void)printf("exported member %" PRIx64 " of cluster %" PRIx64
                      ": start etcd 3.7 with --data-dir %s\n",
                      e.log.metadata.node_id, e.log.metadata.cluster_id,
                      options->to);

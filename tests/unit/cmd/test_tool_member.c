@@ -121,7 +121,7 @@ static void a_store_that_is_ahead_of_its_log_is_found(void **state)
                  "the store ends at entry 9, but the WAL has entries 1 to 7");
     assert_int_equal(tool_run(f, "export --data-dir %/m --to %/etcd"),
                      EXIT_FAILED);
-    assert_non_null(strstr(f->err, "ends at entry 9, but the log in"));
+    assert_non_null(strstr(f->err, "ends at entry 9, but the WAL in"));
 }
 
 static void terms_have_to_agree(void **state)
@@ -240,10 +240,11 @@ static void export_has_all_of_it(void **state)
     /* What the store has was committed, whether the log says so or not. */
     f->commit = TOOL_ENTRIES - 2;
     tool_member(f, "m");
-    (void)snprintf(want, sizeof(want),
-                   "member 77 of cluster c1: start etcd 3.7 with --data-dir "
-                   "%s/etcd\n",
-                   f->root);
+    (void)snprintf(
+        want, sizeof(want),
+        "exported member 77 of cluster c1: start etcd 3.7 with --data-dir "
+        "%s/etcd\n",
+        f->root);
     assert_string_equal(tool_must(f, "export --data-dir %/m --to %/etcd"),
                         want);
     wal = tool_path(f, "etcd/member/wal");
