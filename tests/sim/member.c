@@ -4,6 +4,7 @@
 #include "chorad/base/check.h"
 #include "chorad/wal.h"
 #include "client.h"
+#include "disk.h"
 #include "net.h"
 #include "node/internal.h"
 #include "rules.h"
@@ -110,6 +111,18 @@ void member_crash(struct member *m, bool power)
         disk_crash(m->slot);
     else
         close_connections(m);
+}
+
+void member_empty(struct member *m)
+{
+    char path[32];
+
+    (void)snprintf(path, sizeof(path), "/sim/%u/lost", m->slot);
+    CHECK(disk_rename(dirs[m->slot], path) == 0);
+    disk_sync(disk_find(path));
+    rules_forget(m->slot);
+    m->emptied = true;
+    sim_say("%u loses its disk", m->slot);
 }
 
 /* The process ends as main would end it. */
@@ -290,7 +303,7 @@ unsigned member_count(void)
 static bool runs(const struct member *m)
 {
     return m->life != NULL && m->life->up && !m->life->stopping &&
-           m->life->paused_until <= sim.now_ns;
+           m->life->paused_until <= sim.now_ns && !m->emptied;
 }
 
 struct life *member_life(unsigned slot)

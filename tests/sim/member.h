@@ -12,6 +12,7 @@ struct member {
     bool started;      /* has booted once */
     bool flipped;      /* a bit of its disk was */
     bool lost;         /* it can't start any more: its disk is damaged */
+    bool emptied;      /* lost its disk, and runs under its old id */
     bool removed;
     bool learner;
     struct cluster_list joins; /* the cluster it joins; else the first one */
@@ -36,6 +37,8 @@ void member_start_cluster(void);
 void member_start(struct member *m);
 /* Power failure, or only the process ends. */
 void member_crash(struct member *m, bool power);
+/* Takes the data directory of a member that is down away. */
+void member_empty(struct member *m);
 /* In order. */
 void member_stop(struct member *m);
 

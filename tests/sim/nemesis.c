@@ -45,9 +45,23 @@ static bool may_flip(const struct member *m)
 
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         healthy += is_healthy(member_at(i)) && member_at(i) != m;
-        damaged += member_at(i)->flipped;
+        damaged += member_at(i)->flipped || member_at(i)->emptied;
     }
     return damaged == 0 && healthy >= 2 && member_at(m->slot)->started;
+}
+
+/* Only members that have learned a directory id notice when it changes. */
+static bool is_known_to_all(const struct member *m)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        const struct life *life = member_life(i);
+
+        if (i != m->slot && member_counts(member_at(i)) &&
+            (life == NULL ||
+             identity_directory(&life->node->members.identity, m->id) == 0))
+            return false;
+    }
+    return true;
 }
 
 static void crash(void)
@@ -65,6 +79,8 @@ static void crash(void)
         m->flipped = true;
         sim_say("%u: a bit flips", m->slot);
     }
+    if (sim_chance(nemesis_settings.empty) && may_flip(m) && is_known_to_all(m))
+        member_empty(m);
     sim_at(sim_between(SIM_MS, 3 * SIM_S), NULL, restart, m);
 }
 

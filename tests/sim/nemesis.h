@@ -17,6 +17,7 @@ struct nemesis_settings {
     unsigned compact;
     unsigned transfer;
     unsigned flip;   /* permille of the crashes */
+    unsigned empty;  /* per mille of crashes in which the disk is lost */
     unsigned moment; /* of the moments at which a crash would hurt most */
 };
 extern struct nemesis_settings nemesis_settings;

@@ -37,6 +37,7 @@ enum plant {
     IDS_REUSED,
     COMMIT_UNWRITTEN,
     PROPOSED_TWICE,
+    EMPTIED_COUNTED,
 };
 
 static const struct {
@@ -81,6 +82,8 @@ static const struct {
     {IDS_REUSED, "ids-reused", "requests get the same ids after a restart"},
     {COMMIT_UNWRITTEN, "commit-unwritten",
      "the log isn't told what was committed before an entry"},
+    {EMPTIED_COUNTED, "emptied-counted",
+     "the votes and acknowledgements of an emptied member count"},
     {PROPOSED_TWICE, "proposed-twice",
      "what goes to a leader may get into its successor's log, too"},
 };
@@ -322,4 +325,12 @@ WRAP(void, feed_add, struct feed *feed, int64_t rev,
     if (chosen == EVENT_SKIPPED && n > 1)
         n--;
     __real_feed_add(feed, rev, changes, n);
+}
+
+WRAP(enum identity_verdict, identity_compare, const struct identity *own,
+     const struct identity *peer, uint64_t *member)
+{
+    if (chosen == EMPTIED_COUNTED)
+        return IDENTITY_SAME;
+    return __real_identity_compare(own, peer, member);
 }

@@ -31,6 +31,8 @@ static void choose_extremes(void)
     /* A member that nobody was told of and a damaged one may be too many. */
     if (nemesis_settings.flip > 0)
         nemesis_settings.change = 0;
+    else if (nemesis_settings.change == 0 && sim_chance(300))
+        nemesis_settings.empty = 500;
     for (unsigned i = 0; i < SIM_SLOTS; i++)
         *disk_faults(i) = (struct disk_faults){
             .sync_ns = sim_chance(700) ? 2 * SIM_MS : 50 * SIM_MS,
@@ -120,7 +122,7 @@ static bool is_settled(void)
         return false;
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);
-        if (m->removed || m->lost || m->id == 0)
+        if (m->removed || m->lost || m->emptied || m->id == 0)
             continue;
         /* One whose joining or removal nobody was told of. */
         if (cluster_find(leader->node->domain.cluster, m->id) == NULL)
