@@ -95,11 +95,12 @@ chorad_module(node_domain apply feed
   DIR domain HEADERS node/domain.h chorad/node_config.h)
 chorad_module(node_members node_domain node_engine peer identity json
   DIR members HEADERS node/members.h chorad/node_calls.h)
+chorad_module(node_rejoin node_members DIR rejoin HEADERS node/rejoin.h)
 chorad_module(node_leases node_members codec DIR leases HEADERS node/leases.h)
 chorad_module(node_snapshot node_members snapshot DIR snapshot HEADERS node/snapshot.h)
 chorad_module(node_maintenance node_members json
   DIR maintenance HEADERS node/maintenance.h)
-chorad_module(node_peer_api node_leases node_snapshot json
+chorad_module(node_peer_api node_leases node_snapshot node_rejoin json
   DIR peer_api HEADERS node/peer_api.h)
 chorad_module(node node_peer_api node_maintenance import DIR .)
 

@@ -123,6 +123,11 @@ struct cluster_start {
     uint64_t cluster_id;
     uint64_t self; /* the member's own id */
     bool join;     /* the cluster runs already */
+    /* The member replaces itself (node/rejoin.h). `list` has the others only, and the
+     * node chooses `self`. */
+    bool rejoin;
+    /* Set by the node: why its data is unusable. Only a rejoin will do then. */
+    const char *damage;
 };
 
 /* Adds a member of --initial-cluster: its id comes from URLs and token. Copies.
@@ -169,7 +174,7 @@ enum cluster_change_type {
 struct cluster_change {
     enum cluster_change_type type;
     uint64_t id;
-    struct bytes context; /* JSON; none for a removal */
+    struct bytes context; /* JSON; for a removal, none or CLUSTER_VACATE */
 };
 
 /* May it be made? ERR_INVALID: the context is no such JSON;
@@ -202,6 +207,57 @@ bool cluster_follow_version(struct cluster *cluster);
 void cluster_save_conf_state(struct cluster *cluster, const uint64_t *voters,
                              size_t n_voters, const uint64_t *learners,
                              size_t n_learners);
+
+/* ---- rejoining (node/rejoin.h) ---- */
+
+/* As the context of a removal, this leaves a vacancy: a record that a member with the
+ * same peer URLs may add itself. etcd and chorad 0.1 ignore the context. The vacancy
+ * lasts until that member has its old role again, or until an operator adds or removes
+ * a member with those URLs. */
+#define CLUSTER_VACATE "vacate"
+
+enum cluster_seat {
+    CLUSTER_SEAT_NONE,   /* neither a member nor a vacancy has the URLs */
+    CLUSTER_SEAT_UNUSED, /* a member that has never been started */
+    CLUSTER_SEAT_USED,
+};
+enum cluster_seat cluster_seat_at(const struct cluster *cluster,
+                                  char *const *urls);
+
+enum cluster_rejoin_step {
+    CLUSTER_REJOIN_REMOVE,  /* `member` has the joiner's URLs and another id */
+    CLUSTER_REJOIN_ADD,     /* `member` is the vacancy */
+    CLUSTER_REJOIN_PROMOTE, /* `member` is the joiner */
+    CLUSTER_REJOIN_DONE,
+    CLUSTER_REJOIN_BUSY, /* `member` is rejoining first */
+    CLUSTER_REJOIN_FULL, /* there are too many learners */
+    CLUSTER_REJOIN_REFUSE,
+};
+
+struct cluster_rejoin {
+    enum cluster_rejoin_step step;
+    const struct cluster_member *member; /* borrowed until the next change */
+};
+struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
+                                          const struct cluster_member *joiner,
+                                          size_t max_learners);
+
+/* A GET on the peer port, whose body is the caller as a member's JSON. The first four
+ * statuses come with the member list. */
+#define CLUSTER_OFFER_PATH "/chorad/rejoin/offer"
+enum {
+    CLUSTER_OFFER_READY = 200,
+    CLUSTER_OFFER_NO_LEADER = 202,
+    CLUSTER_OFFER_UNUSED = 409,
+    CLUSTER_OFFER_NONE = 410,
+    CLUSTER_OFFER_DISABLED = 403,
+    CLUSTER_OFFER_UNKNOWN = 503,
+};
+
+/* Replaces `start` with a rejoin of the cluster that has these members. ERR_INVALID:
+ * the list is malformed or has no other member; `start` is unchanged. Pure. */
+int cluster_start_rejoin(struct cluster_start *start, struct bytes members_json,
+                         uint64_t cluster_id, char *const *own_urls);
 
 /* ---- looking ---- */
 

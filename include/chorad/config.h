@@ -221,6 +221,7 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     /* unsafe */
     bool force_new_cluster;
     bool bootstrap_require_all;
+    bool auto_rejoin;
     bool background_pacing;
     bool unsafe_no_fsync;
 

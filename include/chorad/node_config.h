@@ -44,6 +44,8 @@ struct node_config {
     bool force_new_cluster;
     /* A founder takes part in Raft only after all founders have reported. */
     bool bootstrap_require_all;
+    /* Replaces itself after losing its data, and as leader lets others do so. */
+    bool auto_rejoin;
 
     /* As given: 0 is the default of 2 GiB, negative is none. */
     int64_t quota_bytes;
@@ -83,6 +85,8 @@ struct node_config {
     /* The loop, once: the member was removed from the cluster for good and has
      * nothing more to do. */
     void (*removed)(void *arg);
+    /* The loop, or node_open: the process has to start again, as after a crash. */
+    void (*restart)(void *arg);
     void *arg;
 };
 

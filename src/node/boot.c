@@ -28,6 +28,33 @@ static void set_ids(struct node *node, uint64_t member_id, uint64_t cluster_id)
     node->domain.cluster_id = cluster_id;
 }
 
+/* A store without its WAL can only be replaced. Otherwise the member begins empty. */
+static int ask_without_wal(struct node *node, struct cluster_start *start,
+                           struct errmsg *msg)
+{
+    uint64_t applied;
+    uint64_t term;
+    int err;
+
+    if (start->rejoin)
+        return 0;
+    store_consistent_index(node->domain.store, &applied, &term);
+    if (applied > 0 && node->config.auto_rejoin)
+        return node_rejoin_after(
+            node,
+            err_set(
+                msg, ERR_CORRUPT,
+                "found a store in %s but no WAL in %s: set --wal-dir to the "
+                "WAL's location, restore the member from a backup, or remove "
+                "it and add it again",
+                node->domain.dir, node->wal_dir),
+            msg);
+    err = ask_start(node, start, msg);
+    return err == 0 && start->rejoin
+               ? rejoin_begin(&node->config, start, false, msg)
+               : err;
+}
+
 static int open_wal(struct node *node, struct wal_contents *contents,
                     struct cluster_start *start, struct errmsg *msg)
 {
@@ -46,9 +73,9 @@ static int open_wal(struct node *node, struct wal_contents *contents,
             wal_open(&node->engine.wal, node->wal_dir, &options, contents, msg);
         set_ids(node, contents->metadata.node_id,
                 contents->metadata.cluster_id);
-        return err;
+        return node_rejoin_after(node, err, msg);
     }
-    err = ask_start(node, start, msg);
+    err = ask_without_wal(node, start, msg);
     if (err == 0)
         err = members_drop_identity(node->wal_dir, msg);
     if (err < 0)
@@ -109,6 +136,8 @@ static int confirm_start(struct node *node, struct cluster_start *start,
 {
     int err = ask_start(node, start, msg);
 
+    if (err == 0 && start->self == 0)
+        return node_restart_to_rejoin(node, start, false, msg);
     if (err == 0 && (start->self != node->domain.member_id ||
                      start->cluster_id != node->domain.cluster_id))
         return err_set(msg, ERR_INVALID,
@@ -190,13 +219,20 @@ static int replay_log(struct node *node, struct wal_contents *contents,
     store_consistent_index(node->domain.store, &applied, &term);
     load_conf(node);
     err = check_log_fits(node, contents, applied, msg);
+    if (applied >= contents->snapshot.index)
+        err = node_rejoin_after(node, err, msg);
     if (err == 0)
         err = check_cluster_version(node, msg);
+    if (err == 0)
+        err = rejoin_load(&node->rejoin, start, is_log_empty(contents), msg);
     if (err == 0 && is_log_empty(contents))
         err = confirm_start(node, start, msg);
     if (err == 0)
-        err = members_load_identity(&node->members, node->wal_dir, start,
-                                    contents->hard_state.term, msg);
+        err = node_rejoin_after(
+            node,
+            members_load_identity(&node->members, node->wal_dir, start,
+                                  contents->hard_state.term, msg),
+            msg);
     /* Before Raft sees the log: to it the appended changes are committed as any
      * others. */
     if (err == 0 && node->config.force_new_cluster && start->self == 0)
@@ -288,9 +324,11 @@ static int open_all(struct node *node, struct cluster_start *start,
 {
     const struct node_config *config = &node->config;
     struct peers_config peers = {.snap_dir = NULL};
-    char *kv_dir;
-    int err = open_dirs(node, &kv_dir, msg);
+    char *kv_dir = NULL;
+    int err = rejoin_clear_data(config, start, msg);
 
+    if (err == 0)
+        err = open_dirs(node, &kv_dir, msg);
     if (err == 0)
         err = import_data(node, kv_dir, msg);
     if (err < 0) {
@@ -331,6 +369,7 @@ void node_shut(struct node *node)
     engine_shut(&node->engine);
     snapshots_shut(&node->snapshots);
     domain_close(&node->domain);
+    rejoin_close(&node->rejoin);
     members_close(&node->members);
     free(node->wal_dir);
 }

@@ -119,7 +119,8 @@ static void append_changes(const struct node *node,
     for (size_t l = 0; l < 2; l++)
         for (size_t i = 0; i < lists[l]->count; i++)
             if (lists[l]->ids[i] != self)
-                append_change(log, RAFT_CONF_REMOVE_NODE, lists[l]->ids[i], "");
+                append_change(log, RAFT_CONF_REMOVE_NODE, lists[l]->ids[i],
+                              CLUSTER_VACATE);
 }
 
 static int save_forced(struct node *node, const struct wal_contents *log,

@@ -153,7 +153,9 @@ static void hook_tick(void *arg, uint64_t now_ns)
 
     members_check_forwards(&node->members, now_ns);
     members_check_identity(&node->members);
-    members_check_removed(&node->members, now_ns);
+    rejoin_check(&node->rejoin, now_ns);
+    if (!rejoin_delays_exit(&node->rejoin))
+        members_check_removed(&node->members, now_ns);
     members_check_versions(&node->members, now_ns);
     maintenance_check(&node->maintenance, now_ns);
     loop_timer_part(TURN_LEASES);

@@ -4,6 +4,7 @@
  *   engine     drives Raft: requests, read barriers, the log, leadership
  *   domain     what entries are applied to: store, index, leases, auth
  *   members    who belongs to the cluster, how they are reached, their version
+ *   rejoin     replaces a member that lost its data
  *   leases     renewed, looked at, let expire
  *   snapshot   the log let go, snapshots sent and installed
  *   upkeep     name published, alarms raised, compaction, corruption checks
@@ -20,6 +21,7 @@
 #include "node/maintenance.h"
 #include "node/members.h"
 #include "node/peer_api.h"
+#include "node/rejoin.h"
 #include "node/snapshot.h"
 
 struct node {
@@ -29,6 +31,7 @@ struct node {
     struct engine engine;
     struct domain domain;
     struct members members;
+    struct rejoin rejoin;
     struct leases leases;
     struct snapshots snapshots;
     struct maintenance maintenance;
@@ -48,6 +51,15 @@ extern const struct domain_hooks node_domain_hooks;
 /* Opens store, log and Raft; the node's config is set. */
 int node_boot(struct node *node, struct errmsg *msg);
 void node_shut(struct node *node);
+
+/* ---- lost_data.c ---- */
+
+/* Takes the result of opening the WAL or the identity. If that is ERR_CORRUPT and the
+ * member may rejoin, it restarts; otherwise the result is returned. */
+int node_rejoin_after(struct node *node, int err, struct errmsg *msg);
+/* Records the rejoin and restarts. ERR_AGAIN if the `restart` callback returns. */
+int node_restart_to_rejoin(struct node *node, struct cluster_start *start,
+                           bool keep, struct errmsg *msg);
 
 /* ---- force_new_cluster.c ---- */
 

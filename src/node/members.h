@@ -35,6 +35,10 @@ struct members {
     char *identity_path;
     uint64_t conflict_log_ns; /* when each may be logged again */
     uint64_t waiting_log_ns;
+    /* For node/rejoin.h. */
+    bool awaits_admission; /* trusts no peer's identity before the leader's */
+    bool has_conflict;     /* with some peer, since startup */
+    bool refused_as_replaced; /* a peer knows another directory for it */
 
     uint64_t conf_index;    /* of the newest configuration change */
     atomic_bool is_learner; /* this member */
@@ -52,6 +56,10 @@ struct members {
 /* ---- membership.c ---- */
 
 void members_change(struct members *members, struct node_change *change);
+/* The same without checks; `change` needs its id, owner and callback. Takes the context
+ * (malloc'ed, or NULL). */
+void members_propose_change(struct members *members, struct node_change *change,
+                            enum cluster_change_type type, char *context);
 /* An entry that changes the configuration. */
 void members_apply(struct members *members, const struct raft_entry *entry);
 /* The membership is another one: for the threads that look at it. */
@@ -70,6 +78,8 @@ void members_connect(struct members *members, struct peers_config *config,
 /* Raft's messages, which are taken over; none is a snapshot. */
 void members_send(struct members *members, struct raft_message *messages,
                   size_t n);
+void members_know_peer(struct members *members,
+                       const struct cluster_member *member);
 /* The transport knows those of the membership, and no others. */
 void members_know_peers(struct members *members);
 
@@ -92,9 +102,12 @@ int members_begin_history(struct members *members, uint64_t term,
 /* The transport's `admit`. */
 bool members_admit_peer(struct members *members, uint64_t from,
                         const char *text);
+/* The same, also while this member awaits its admission. */
+bool members_record_peer(struct members *members, uint64_t from,
+                         struct bytes text);
 /* Gives the current identity to the transport. */
 void members_publish_identity(struct members *members);
-/* True while --bootstrap-require-all keeps this member out of Raft. */
+/* True while --bootstrap-require-all or a rejoin keeps this member out of Raft. */
 bool members_await_founders(const struct members *members);
 /* Called on every tick. */
 void members_check_identity(struct members *members);

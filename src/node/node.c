@@ -16,6 +16,7 @@ static void tie_parts(struct node *node)
 
     *members =
         (struct members){.config = config, .engine = engine, .domain = domain};
+    node->rejoin.members = members;
     node->leases =
         (struct leases){.engine = engine, .domain = domain, .members = members};
     node->snapshots = (struct snapshots){.config = config,
@@ -29,6 +30,7 @@ static void tie_parts(struct node *node)
     node->peer_api = (struct peer_api){.engine = engine,
                                        .domain = domain,
                                        .members = members,
+                                       .rejoin = &node->rejoin,
                                        .leases = &node->leases,
                                        .snapshots = &node->snapshots};
 }
@@ -74,6 +76,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     }
     maintenance_open(&node->maintenance, clock_mono_ns());
     members_metrics_open(&node->members);
+    rejoin_open(&node->rejoin);
     leases_open(&node->leases);
     engine_start(&node->engine);
     members_changed(&node->members);

@@ -5,12 +5,14 @@
 
 #include "node/leases.h"
 #include "node/members.h"
+#include "node/rejoin.h"
 #include "node/snapshot.h"
 
 struct peer_api {
     struct engine *engine;
     struct domain *domain;
     struct members *members;
+    struct rejoin *rejoin;
     struct leases *leases;
     struct snapshots *snapshots;
 };

@@ -7,6 +7,7 @@
 #include "chorad/peer.h"
 #include "discover_dns.h"
 #include "discover_service.h"
+#include "rejoin.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -391,6 +392,42 @@ static int add_members(const struct config *config, struct cluster_start *start,
     return err;
 }
 
+static int begin_empty(const struct config *config, struct tls *tls,
+                       struct cluster_start *start, bool joins,
+                       struct errmsg *msg)
+{
+    return joins ? join_cluster(config, tls, start, msg)
+                 : check_fresh(tls, start, msg);
+}
+
+/* A founder does not wait for the others, as they may be starting for the first time
+ * too. If they are not, it finds out later (src/node/rejoin/detect.c). */
+static int rejoin_or_begin(const struct config *config, struct tls *tls,
+                           struct cluster_start *start, bool joins,
+                           struct errmsg *msg)
+{
+    struct errmsg why = {""};
+    unsigned failures = 0;
+
+    for (unsigned attempt = 0;; attempt++) {
+        int found = app_find_rejoin(tls, start, joins, &why);
+        int err = found;
+
+        if (found < 0 && start->damage == NULL)
+            err = begin_empty(config, tls, start, joins, msg);
+        if (err == 0)
+            return 0;
+        /* A member may have come up between the two questions, so ask again. */
+        if (start->damage == NULL && err != ERR_NOTFOUND)
+            failures++;
+        if (found != ERR_AGAIN || failures > 1) {
+            log_warn("cannot rejoin the cluster", LOG_STR("reason", why.text));
+            return err;
+        }
+        app_wait_to_rejoin(start, attempt, why.text);
+    }
+}
+
 /* Founds or joins what the initial cluster of the settings says. */
 static int found_or_join(const struct config *config, struct tls *tls,
                          struct cluster_start *start, struct errmsg *msg)
@@ -401,8 +438,9 @@ static int found_or_join(const struct config *config, struct tls *tls,
     if (err == 0)
         err = add_members(config, start, msg);
     if (err == 0)
-        err = joins ? join_cluster(config, tls, start, msg)
-                    : check_fresh(tls, start, msg);
+        err = config->auto_rejoin
+                  ? rejoin_or_begin(config, tls, start, joins, msg)
+                  : begin_empty(config, tls, start, joins, msg);
     return err;
 }
 

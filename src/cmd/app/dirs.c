@@ -13,8 +13,13 @@
 
 static bool is_own_name(const char *name)
 {
-    static const char *const own[] = {".", "..", "member", "README.chorad",
-                                      "README.chorad.tmp"};
+    static const char *const own[] = {".",
+                                      "..",
+                                      "member",
+                                      "README.chorad",
+                                      "README.chorad.tmp",
+                                      "lost",
+                                      "rejoin.pending"};
 
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
         if (strcmp(name, own[i]) == 0)

@@ -20,6 +20,7 @@
 #include "dirs.h"
 #include "loop_timing.h"
 #include "peer_tls.h"
+#include "restart.h"
 #include "settings.h"
 #include "signals.h"
 
@@ -113,6 +114,12 @@ static void on_node_fatal(void *arg, const char *why)
     log_fatal("the member has stopped", LOG_STR("error", why));
 }
 
+static void on_node_restart(void *arg)
+{
+    (void)arg;
+    app_restart();
+}
+
 static int on_first_start(void *arg, struct cluster_start *start,
                           struct errmsg *msg)
 {
@@ -122,7 +129,7 @@ static int on_first_start(void *arg, struct cluster_start *start,
     app->first_start = true;
     app->discovering = true;
     err = app_begin(app->config, certificates_tls(app->peer_tls), start, msg);
-    app->discovering = err < 0;
+    app->discovering = err < 0 && start->damage == NULL;
     return err;
 }
 
@@ -143,6 +150,7 @@ static struct node_config node_settings(struct app *app)
     config.ready = on_ready;
     config.fatal = on_node_fatal;
     config.removed = on_member_removed;
+    config.restart = on_node_restart;
     config.arg = app;
     return config;
 }

@@ -116,20 +116,28 @@ static bool store_identity(struct members *members, int err,
     return err == 0;
 }
 
-bool members_admit_peer(struct members *members, uint64_t from,
-                        const char *text)
+static void note_conflict(struct members *members, const struct identity *peer)
+{
+    uint64_t self = members->domain->member_id;
+    uint64_t known = identity_directory(peer, self);
+
+    metric_inc(members->metrics.identity_conflicts);
+    members->has_conflict = true;
+    if (known != 0 && known != identity_directory(&members->identity, self))
+        members->refused_as_replaced = true;
+}
+
+bool members_record_peer(struct members *members, uint64_t from,
+                         struct bytes text)
 {
     struct errmsg msg = {""};
     struct identity peer;
     uint64_t member;
 
-    /* etcd and chorad 0.1 send none. */
-    if (text[0] == '\0')
-        return true;
-    if (identity_parse(bytes_of_string(text), &peer) < 0)
+    if (identity_parse(text, &peer) < 0)
         return false;
     if (identity_compare(&members->identity, &peer, &member) != IDENTITY_SAME) {
-        metric_inc(members->metrics.identity_conflicts);
+        note_conflict(members, &peer);
         if (identity_log_is_due(&members->conflict_log_ns))
             log_conflict(members, from, &peer, member);
         return false;
@@ -140,9 +148,18 @@ bool members_admit_peer(struct members *members, uint64_t from,
     return store_identity(members, members_save_identity(members, &msg), &msg);
 }
 
+bool members_admit_peer(struct members *members, uint64_t from,
+                        const char *text)
+{
+    /* etcd and chorad 0.1 send none. Before the admission, messages are dropped. */
+    return text[0] == '\0' || members->awaits_admission ||
+           members_record_peer(members, from, bytes_of_string(text));
+}
+
 bool members_await_founders(const struct members *members)
 {
-    return identity_awaited(&members->identity) != 0;
+    return members->awaits_admission ||
+           identity_awaited(&members->identity) != 0;
 }
 
 void members_check_identity(struct members *members)
@@ -157,7 +174,7 @@ void members_check_identity(struct members *members)
             members, members_begin_history(members, engine->term, &msg), &msg);
     else
         members_publish_identity(members);
-    if (members_await_founders(members) &&
+    if (identity_awaited(&members->identity) != 0 &&
         identity_log_is_due(&members->waiting_log_ns))
         log_info(
             "waiting for every initial member to start with an empty data "

@@ -74,6 +74,14 @@ static void on_status(void *arg, struct peers_request *request,
     buf_close(&out);
 }
 
+static void on_rejoin(void *arg, struct peers_request *request,
+                      const struct peers_query *query)
+{
+    const struct peer_api *api = arg;
+
+    rejoin_serve(api->rejoin, request, query);
+}
+
 /* ---- /members/promote/<id> ---- */
 
 struct promotion {
@@ -211,6 +219,7 @@ const struct peers_route peer_api_routes[] = {
     {"/chorad/status", on_status},
     {"/chorad/defragment", route_defragment},
     {"/chorad/lead/", route_lead},
+    {"/chorad/rejoin/", on_rejoin},
     {"/members/promote/", on_promote},
     {"/members/hashkv", route_hash_kv},
     {"/leases", route_renew},

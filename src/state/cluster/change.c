@@ -114,14 +114,18 @@ int cluster_check(const struct cluster *cluster,
 
 /* The removal is kept, too: peers tell it to the member, which may have missed
  * it. */
-static void forget_member(struct cluster *cluster, uint64_t id)
+static void forget_member(struct cluster *cluster, uint64_t id, bool vacate)
 {
+    const struct cluster_member *member = members_find(cluster, id);
     char key[17];
 
     member_print_key(key, id);
     store_delete(cluster->store, STORE_MEMBERS, text_bytes(key));
-    store_put(cluster->store, STORE_MEMBERS_REMOVED, text_bytes(key),
-              text_bytes("removed"));
+    removed_persist(cluster, id, REMOVED_VALUE);
+    if (member != NULL && vacate)
+        vacancy_open(cluster, member);
+    else if (member != NULL)
+        vacancy_close(cluster, member->peer_urls);
     members_remove(cluster, id);
     removed_add(cluster, id);
     log_info("removed member", LOG_HEX("removed-remote-peer-id", id));
@@ -133,6 +137,7 @@ static void promote_learner(struct cluster *cluster, uint64_t id)
 
     member->is_learner = false;
     member_persist(cluster, member);
+    vacancy_fill(cluster, member);
     log_info("promote member", LOG_HEX("promoted-member-id", id));
 }
 
@@ -140,6 +145,7 @@ static void add_new_member(struct cluster *cluster,
                            struct cluster_member *member)
 {
     member_persist(cluster, member);
+    vacancy_fill(cluster, member);
     log_info("added member", LOG_HEX("added-peer-id", member->id),
              LOG_STR("added-peer-peer-urls",
                      member->peer_urls[0] != NULL ? member->peer_urls[0] : ""),
@@ -167,7 +173,9 @@ void cluster_apply(struct cluster *cluster, const struct cluster_change *change)
     struct cluster_member member;
 
     if (change->type == CLUSTER_REMOVE) {
-        forget_member(cluster, change->id);
+        forget_member(cluster, change->id,
+                      bytes_cmp(change->context, text_bytes(CLUSTER_VACATE)) ==
+                          0);
         return;
     }
     /* It has been looked at by cluster_check. */

@@ -94,6 +94,15 @@ void member_persist(struct cluster *cluster,
     free(json);
 }
 
+void removed_persist(struct cluster *cluster, uint64_t id, const char *value)
+{
+    char key[17];
+
+    member_print_key(key, id);
+    store_put(cluster->store, STORE_MEMBERS_REMOVED, text_bytes(key),
+              text_bytes(value));
+}
+
 /* ---- opening ---- */
 
 static int load_member(void *arg, struct bytes key, struct bytes value)
@@ -116,7 +125,6 @@ static int load_removed(void *arg, struct bytes key, struct bytes value)
     struct cluster *cluster = arg;
     char hex[17] = {0};
 
-    (void)value;
     if (key.len > 16)
         return ERR_CORRUPT;
     memcpy(hex, key.data, key.len);
@@ -126,6 +134,7 @@ static int load_removed(void *arg, struct bytes key, struct bytes value)
     if (!is_id(key, id))
         return ERR_CORRUPT;
     removed_add(cluster, id);
+    vacancy_load(cluster, id, value);
     return 0;
 }
 
@@ -254,6 +263,7 @@ void cluster_close(struct cluster *cluster)
         cluster_member_close(&cluster->members[i]);
     free(cluster->members);
     free(cluster->removed);
+    cluster_list_close(&cluster->vacancies);
     free(cluster->version);
     free(cluster->storage_version);
     free(cluster->downgrade);

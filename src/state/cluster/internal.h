@@ -11,6 +11,7 @@ struct cluster {
     size_t len;
     uint64_t *removed; /* sorted */
     size_t removed_len;
+    struct cluster_list vacancies; /* in no order */
     char *version;
     char *storage_version;
     char *downgrade; /* the target; NULL: none */
@@ -34,5 +35,18 @@ void member_print_key(char out[17], uint64_t id);
 /* Writes the member's record. */
 void member_persist(struct cluster *cluster,
                     const struct cluster_member *member);
+/* Writes a removed member's record: REMOVED_VALUE, or its JSON for a vacancy. */
+#define REMOVED_VALUE "removed"
+void removed_persist(struct cluster *cluster, uint64_t id, const char *value);
+
+/* ---- vacancy.c ---- */
+
+/* No effect unless the value of the removed member's record is a vacancy. */
+void vacancy_load(struct cluster *cluster, uint64_t id, struct bytes value);
+void vacancy_open(struct cluster *cluster, const struct cluster_member *member);
+void vacancy_close(struct cluster *cluster, char *const *urls);
+/* After a member is added or promoted: closes its vacancy unless it is a learner that
+ * is still to become a voter. */
+void vacancy_fill(struct cluster *cluster, const struct cluster_member *member);
 
 #endif

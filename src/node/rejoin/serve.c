@@ -1,0 +1,101 @@
+/* Serves the peer routes under /chorad/rejoin/. */
+#include "internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+void rejoin_respond(struct peers_request *request, unsigned status,
+                    const char *text)
+{
+    peers_respond(request, status, "text/plain; charset=utf-8",
+                  bytes_of_string(text));
+}
+
+char *rejoin_path(const struct rejoin *rejoin, const char *prefix)
+{
+    return mem_printf("%s%" PRIx64, prefix,
+                      rejoin->members->domain->cluster_id);
+}
+
+int rejoin_read_member(struct bytes json, struct cluster_member *member)
+{
+    *member = (struct cluster_member){0};
+    if (json.len == 0 || json.len > REJOIN_BODY_MAX ||
+        cluster_member_read(json, member) < 0)
+        return ERR_INVALID;
+    return member->peer_urls != NULL && member->peer_urls[0] != NULL
+               ? 0
+               : ERR_INVALID;
+}
+
+static unsigned offer_status(const struct members *members, char *const *urls)
+{
+    enum cluster_seat seat = cluster_seat_at(members->domain->cluster, urls);
+
+    if (seat == CLUSTER_SEAT_NONE)
+        return CLUSTER_OFFER_NONE;
+    if (seat == CLUSTER_SEAT_UNUSED)
+        return CLUSTER_OFFER_UNUSED;
+    return members->engine->leader != RAFT_NONE ? CLUSTER_OFFER_READY
+                                                : CLUSTER_OFFER_NO_LEADER;
+}
+
+static void serve_offer(const struct rejoin *rejoin,
+                        struct peers_request *request, struct bytes body)
+{
+    const struct members *members = rejoin->members;
+    size_t n;
+    const struct cluster_member *m =
+        cluster_members(members->domain->cluster, &n);
+    struct cluster_member joiner;
+
+    if (rejoin_read_member(body, &joiner) < 0) {
+        rejoin_respond(request, 400, "the request has no peer URLs");
+    } else if (!members->config->auto_rejoin) {
+        rejoin_respond(request, CLUSTER_OFFER_DISABLED,
+                       "--auto-rejoin is not set");
+    } else if (rejoin_log_is_new(members) || rejoin->active) {
+        rejoin_respond(request, CLUSTER_OFFER_UNKNOWN,
+                       "this member has not joined a cluster yet");
+    } else {
+        char *list = cluster_list_json(m, n);
+
+        peers_respond(request, offer_status(members, joiner.peer_urls),
+                      "application/json", bytes_of_string(list));
+        free(list);
+    }
+    cluster_member_close(&joiner);
+}
+
+static void serve_confirm(const struct rejoin *rejoin,
+                          struct peers_request *request)
+{
+    if (rejoin->active && rejoin->members->config->auto_rejoin)
+        peers_respond(request, 200, "application/json",
+                      bytes_of_string(rejoin->self_json));
+    else
+        rejoin_respond(request, 409, "this member is not rejoining");
+}
+
+static bool is_rejoin_call(const struct peers_query *query, const char *method,
+                           const char *path)
+{
+    return strcmp(query->method, method) == 0 && strcmp(query->path, path) == 0;
+}
+
+void rejoin_serve(struct rejoin *rejoin, struct peers_request *request,
+                  const struct peers_query *query)
+{
+    char *confirm = rejoin_path(rejoin, REJOIN_CONFIRM);
+
+    if (is_rejoin_call(query, "GET", CLUSTER_OFFER_PATH))
+        serve_offer(rejoin, request, query->body);
+    else if (is_rejoin_call(query, "GET", confirm))
+        serve_confirm(rejoin, request);
+    else if (is_rejoin_call(query, "POST", rejoin->path))
+        rejoin_lead(rejoin, request, query->body);
+    else
+        rejoin_respond(request, 412, "unknown request, or cluster ID mismatch");
+    free(confirm);
+}

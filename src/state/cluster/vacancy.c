@@ -1,0 +1,169 @@
+/* Tracks the vacancies that removals with CLUSTER_VACATE leave, and decides the next
+ * step of a rejoin (chorad/cluster.h). */
+#include "internal.h"
+
+#include <stdlib.h>
+
+static bool urls_overlap(char *const *a, char *const *b)
+{
+    for (; *a != NULL; a++)
+        for (char *const *url = b; *url != NULL; url++)
+            if (strcmp(*a, *url) == 0)
+                return true;
+    return false;
+}
+
+static struct cluster_member *member_at_urls(struct cluster_member *members,
+                                             size_t n, char *const *urls)
+{
+    for (size_t i = 0; i < n; i++)
+        if (urls_overlap(members[i].peer_urls, urls))
+            return &members[i];
+    return NULL;
+}
+
+static struct cluster_member *vacancy_at(const struct cluster *cluster,
+                                         char *const *urls)
+{
+    return member_at_urls(cluster->vacancies.members, cluster->vacancies.n,
+                          urls);
+}
+
+static void drop_listed(struct cluster_list *list,
+                        struct cluster_member *member)
+{
+    size_t after = --list->n - (size_t)(member - list->members);
+
+    cluster_member_close(member);
+    memmove(member, member + 1, after * sizeof(*member));
+}
+
+void vacancy_load(struct cluster *cluster, uint64_t id, struct bytes value)
+{
+    struct cluster_list *list = &cluster->vacancies;
+    struct cluster_member member;
+
+    if (value.len == 0 || value.data[0] != '{' ||
+        member_from_json(value, &member) < 0)
+        return;
+    member.id = id;
+    list->members = mem_realloc(list->members, (list->n + 1) * sizeof(member));
+    list->members[list->n++] = member;
+}
+
+void vacancy_open(struct cluster *cluster, const struct cluster_member *member)
+{
+    char *json;
+
+    /* A learner that was lost during its rejoin: the earlier vacancy still says
+     * whether it is to become a voter. */
+    if (vacancy_at(cluster, member->peer_urls) != NULL)
+        return;
+    json = cluster_member_json(member);
+    removed_persist(cluster, member->id, json);
+    vacancy_load(cluster, member->id, text_bytes(json));
+    free(json);
+}
+
+void vacancy_close(struct cluster *cluster, char *const *urls)
+{
+    struct cluster_member *vacancy;
+
+    while ((vacancy = vacancy_at(cluster, urls)) != NULL) {
+        removed_persist(cluster, vacancy->id, REMOVED_VALUE);
+        drop_listed(&cluster->vacancies, vacancy);
+    }
+}
+
+/* MemberAdd gives a member no name, so a learner with one comes from a rejoin. */
+static bool is_rejoin_learner(const struct cluster_member *member)
+{
+    return member->is_learner && member->name[0] != '\0';
+}
+
+void vacancy_fill(struct cluster *cluster, const struct cluster_member *member)
+{
+    const struct cluster_member *vacancy =
+        vacancy_at(cluster, member->peer_urls);
+
+    if (vacancy != NULL && (vacancy->is_learner || !is_rejoin_learner(member)))
+        vacancy_close(cluster, member->peer_urls);
+}
+
+enum cluster_seat cluster_seat_at(const struct cluster *cluster,
+                                  char *const *urls)
+{
+    const struct cluster_member *holder =
+        member_at_urls(cluster->members, cluster->len, urls);
+
+    if (holder == NULL)
+        return vacancy_at(cluster, urls) != NULL ? CLUSTER_SEAT_USED
+                                                 : CLUSTER_SEAT_NONE;
+    return holder->client_urls[0] != NULL || is_rejoin_learner(holder)
+               ? CLUSTER_SEAT_USED
+               : CLUSTER_SEAT_UNUSED;
+}
+
+static struct cluster_rejoin check_other_learners(const struct cluster *cluster,
+                                                  struct cluster_rejoin next,
+                                                  size_t max_learners)
+{
+    size_t learners = 0;
+
+    for (size_t i = 0; i < cluster->len; i++) {
+        const struct cluster_member *m = &cluster->members[i];
+
+        if (m == next.member || !m->is_learner)
+            continue;
+        if (vacancy_at(cluster, m->peer_urls) != NULL)
+            return (struct cluster_rejoin){CLUSTER_REJOIN_BUSY, m};
+        learners++;
+    }
+    if (learners >= max_learners)
+        next.step = CLUSTER_REJOIN_FULL;
+    return next;
+}
+
+struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
+                                          const struct cluster_member *joiner,
+                                          size_t max_learners)
+{
+    struct cluster_rejoin next = {CLUSTER_REJOIN_DONE,
+                                  members_find(cluster, joiner->id)};
+
+    if (next.member != NULL) {
+        if (next.member->is_learner &&
+            vacancy_at(cluster, next.member->peer_urls) != NULL)
+            next.step = CLUSTER_REJOIN_PROMOTE;
+        return next;
+    }
+    next = (struct cluster_rejoin){
+        CLUSTER_REJOIN_REMOVE,
+        member_at_urls(cluster->members, cluster->len, joiner->peer_urls)};
+    if (next.member == NULL)
+        next = (struct cluster_rejoin){CLUSTER_REJOIN_ADD,
+                                       vacancy_at(cluster, joiner->peer_urls)};
+    if (next.member == NULL || cluster_is_removed(cluster, joiner->id))
+        return (struct cluster_rejoin){CLUSTER_REJOIN_REFUSE, NULL};
+    return check_other_learners(cluster, next, max_learners);
+}
+
+int cluster_start_rejoin(struct cluster_start *start, struct bytes members_json,
+                         uint64_t cluster_id, char *const *own_urls)
+{
+    struct cluster_list list;
+    struct cluster_member *old;
+
+    if (cluster_list_read(members_json, &list) < 0)
+        return ERR_INVALID;
+    while ((old = member_at_urls(list.members, list.n, own_urls)) != NULL)
+        drop_listed(&list, old);
+    if (list.n == 0 || cluster_id == 0) {
+        cluster_list_close(&list);
+        return ERR_INVALID;
+    }
+    cluster_start_close(start);
+    *start = (struct cluster_start){
+        .list = list, .cluster_id = cluster_id, .join = true, .rejoin = true};
+    return 0;
+}

@@ -1,0 +1,509 @@
+package api
+
+// With --auto-rejoin, a member that lost its data replaces itself.
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"chorad.tests/api/harness"
+)
+
+const (
+	autoRejoin    = "--auto-rejoin"
+	rejoinedLog   = "rejoined the cluster"
+	noQuorumLog   = "no other member is the leader"
+	replacedLog   = "replacing a member that lost its data"
+	rejoinWaitLog = "waiting to rejoin the cluster"
+)
+
+// requireRejoined waits until the members have rejoined, and the cluster consists of
+// voters that all have the key.
+func requireRejoined(t *testing.T, cluster *harness.Cluster, key string,
+	members ...*harness.Server) {
+	t.Helper()
+	awaitLogs(t, rejoinedLog, members...)
+	for _, s := range cluster.Members {
+		requireKey(t, s, key)
+	}
+	list, err := httpClient(t, members[0]).MemberList(timeout(t))
+	if err != nil || len(list.Members) != len(cluster.Members) {
+		t.Fatalf("%v, %v", list, err)
+	}
+	for _, m := range list.Members {
+		if m.IsLearner {
+			t.Fatalf("%s is a learner", m.Name)
+		}
+	}
+	sameHashes(t, cluster)
+}
+
+func requireMember(t *testing.T, at *harness.Server, id uint64, want bool) {
+	t.Helper()
+	list, err := httpClient(t, at).MemberList(timeout(t), clientv3.WithSerializable())
+	if err != nil {
+		t.Fatal(err)
+	}
+	found := false
+	for _, m := range list.Members {
+		found = found || m.ID == id
+	}
+	if found != want {
+		t.Fatalf("%x is listed: %v; members: %v", id, found, list.Members)
+	}
+}
+
+func requireStartupFailure(t *testing.T, s *harness.Server, texts ...string) {
+	t.Helper()
+	select {
+	case <-s.Exited():
+	case <-time.After(harness.Patience()):
+		t.Fatalf("%s still runs\n%s", s.Name, s.LogTail(20))
+	}
+	if s.ExitError() == nil {
+		t.Errorf("%s exited with status 0", s.Name)
+	}
+	for _, text := range texts {
+		awaitLogs(t, text, s)
+	}
+}
+
+func requireRejoinMetric(t *testing.T, s *harness.Server, line string) {
+	t.Helper()
+	response, err := http.Get(s.ClientURL + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if body, _ := io.ReadAll(response.Body); !strings.Contains(string(body), "\n"+line+"\n") {
+		t.Errorf("the metrics of %s lack %q", s.Name, line)
+	}
+}
+
+func TestRejoinLostDirectory(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t, autoRejoin)
+	lost := leader(t, cluster)
+	putOnce(t, lost, "before")
+	// The second time, the cluster no longer has the id that the flags give.
+	for _, existing := range []bool{false, false, true} {
+		old := memberID(t, lost)
+		emptyMembers(t, lost)
+		lost.Existing = existing
+		launchMembers(t, lost)
+		requireRejoined(t, cluster, "before", lost)
+		requireMember(t, lost, old, false)
+	}
+	requireRejoinMetric(t, lost, "chorad_rejoin_completed_total 1")
+	requireRejoinMetric(t, lost, "chorad_rejoin_in_progress 0")
+
+	// It now counts for the quorum, also after a restart.
+	id := memberID(t, lost)
+	lost.Kill()
+	cluster.Others(lost)[0].Kill()
+	launchMembers(t, lost)
+	putOnce(t, lost, "after")
+	requireMember(t, lost, id, true)
+}
+
+func TestRejoinWithTLSAndAuth(t *testing.T) {
+	t.Parallel()
+	options := shortLog
+	options.PeerScheme = "https"
+	options.Args = append(newTLSFiles(t).peerArgs("m/peer", autoRejoin), options.Args...)
+	cluster := harness.StartCluster(t, options, three...)
+	client := httpClient(t, cluster.Members[0])
+	const keys = 300
+	for i := range keys {
+		if _, err := client.Put(timeout(t), fmt.Sprint("key", i), "yes"); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, args := range []string{"user add root:secret", "user grant-role root root", "auth enable"} {
+		got := harness.Command(t, time.Minute, "", nil, harness.Tool(t, "etcdctl"),
+			append([]string{"--endpoints", cluster.Members[0].ClientURL}, strings.Fields(args)...)...)
+		if got.Code != 0 {
+			t.Fatalf("%s: %s", args, got.Stderr)
+		}
+	}
+	lost := cluster.Members[1]
+	emptyMembers(t, lost)
+	launchMembers(t, lost)
+	awaitLogs(t, rejoinedLog, lost)
+	cluster.Members[0].Kill()
+	var count int64
+	var err error
+	harness.Eventually(harness.Patience(), func() bool {
+		var root *clientv3.Client
+		root, err = clientv3.New(clientv3.Config{Endpoints: []string{lost.Endpoint},
+			Username: "root", Password: "secret", DialTimeout: 5 * time.Second, Logger: quiet})
+		if err != nil {
+			return false
+		}
+		defer root.Close()
+		var got *clientv3.GetResponse
+		if got, err = root.Get(timeout(t), "key", clientv3.WithPrefix()); err == nil {
+			count = got.Count
+		}
+		return err == nil
+	})
+	if count != keys {
+		t.Fatalf("%d keys, %v", count, err)
+	}
+	if _, err := httpClient(t, lost).Get(timeout(t), "key0"); err == nil {
+		t.Error("the member serves a client without credentials")
+	}
+}
+
+func TestRejoinAfterDamage(t *testing.T) {
+	t.Parallel()
+	flip := func(path string, at int) error {
+		data, err := os.ReadFile(path)
+		if err != nil {
+			return err
+		}
+		data[at] ^= 1
+		return os.WriteFile(path, data, 0o600)
+	}
+	const segment = "0000000000000000-0000000000000000.wal"
+	damages := []struct {
+		name   string
+		damage func(wal string) error
+	}{
+		{"damaged WAL", func(wal string) error { return flip(filepath.Join(wal, segment), 200) }},
+		{"lost WAL", func(wal string) error { return os.Remove(filepath.Join(wal, segment)) }},
+		{"damaged identity", func(wal string) error { return flip(filepath.Join(wal, "identity"), 30) }},
+		{"lost identity", func(wal string) error { return os.Remove(filepath.Join(wal, "identity")) }},
+	}
+	for _, separate := range []bool{false, true} {
+		t.Run(fmt.Sprint("separate WAL directory ", separate), func(t *testing.T) {
+			t.Parallel()
+			cluster := harness.NewCluster(t, harness.Options{Args: []string{autoRejoin}}, three...)
+			s := cluster.Members[0]
+			wal := filepath.Join(s.DataDir, "member/wal")
+			keptWAL := filepath.Join(s.DataDir, "lost/member/wal")
+			if separate {
+				wal = harness.TempDir(t)
+				keptWAL = filepath.Join(wal, "lost")
+				s.SetArgs(autoRejoin, "--wal-dir", wal)
+			}
+			if err := cluster.Run(); err != nil {
+				t.Fatal(err)
+			}
+			for _, d := range damages {
+				t.Log(d.name)
+				putOnce(t, s, d.name)
+				if _, err := s.Stop(os.Interrupt, harness.Patience()); err != nil {
+					t.Fatal(err)
+				}
+				witness := d.name + ".wal.note"
+				if err := os.WriteFile(filepath.Join(wal, witness), nil, 0o600); err != nil {
+					t.Fatal(err)
+				}
+				if err := d.damage(wal); err != nil {
+					t.Fatal(err)
+				}
+				launchMembers(t, s)
+				requireRejoined(t, cluster, d.name, s)
+				kept, _ := filepath.Glob(filepath.Join(keptWAL, "*.note"))
+				if len(kept) != 1 || filepath.Base(kept[0]) != witness {
+					t.Fatalf("the kept copy has %v", kept)
+				}
+				if _, err := os.Stat(filepath.Join(s.DataDir, "lost/member/kv")); err != nil {
+					t.Fatal(err)
+				}
+			}
+		})
+	}
+}
+
+func TestRejoinLeavesDataInPlaceWithoutQuorum(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t, autoRejoin)
+	a, b := cluster.Members[0], cluster.Members[1]
+	putOnce(t, b, "before")
+	cluster.Kill()
+	if err := os.WriteFile(filepath.Join(b.DataDir, "member/wal/identity"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	launchMembers(t, a)
+	awaitLogs(t, "serving peer traffic", a)
+	launchMembers(t, b)
+	awaitLogs(t, rejoinWaitLog, b)
+	if _, err := os.Stat(filepath.Join(b.DataDir, "lost")); err == nil {
+		t.Fatal("the data was moved aside")
+	}
+	launchMembers(t, cluster.Members[2])
+	requireRejoined(t, cluster, "before", b)
+}
+
+// Only a and b have acknowledged the write, and b forgets it.
+func TestRejoinKeepsAcknowledgedWrite(t *testing.T) {
+	t.Parallel()
+	for _, first := range []string{"emptied", "lagging"} {
+		t.Run(first+" member starts first", func(t *testing.T) {
+			t.Parallel()
+			cluster := foundedCluster(t, autoRejoin, "--bootstrap-require-all")
+			a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+			putOnce(t, c, "before")
+			c.Kill()
+			putOnce(t, a, "acknowledged")
+			a.Kill()
+			emptyMembers(t, b)
+			order := []*harness.Server{b, c}
+			if first == "lagging" {
+				order = []*harness.Server{c, b}
+			}
+			for _, s := range order {
+				launchMembers(t, s)
+				awaitLogs(t, "serving peer traffic", s)
+			}
+			awaitLogs(t, noQuorumLog, b)
+			requireRejoinMetric(t, b, "chorad_rejoin_in_progress 1")
+			id := memberID(t, b)
+			b.Kill()
+			launchMembers(t, b, a)
+			requireRejoined(t, cluster, "acknowledged", b)
+			requireMember(t, a, id, true)
+		})
+	}
+}
+
+func TestRejoinAfterForcedCluster(t *testing.T) {
+	t.Parallel()
+	for _, when := range []string{"before", "after"} {
+		t.Run("the others start "+when, func(t *testing.T) {
+			t.Parallel()
+			cluster := foundedCluster(t, autoRejoin, "--bootstrap-require-all")
+			a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+			putOnce(t, a, "acknowledged")
+			a.Kill()
+			emptyMembers(t, b, c)
+			if when == "before" {
+				launchMembers(t, b, c)
+				awaitLogs(t, "waiting for every initial member", b, c)
+			}
+			a.SetArgs(autoRejoin, "--force-new-cluster")
+			a.Restart(t)
+			if when == "after" {
+				// The survivor remembers the others across a restart.
+				a.Kill()
+				a.Restart(t)
+				launchMembers(t, b, c)
+			}
+			requireRejoined(t, cluster, "acknowledged", b, c)
+			requireOneLearnerAtATime(t, a)
+		})
+	}
+}
+
+func requireOneLearnerAtATime(t *testing.T, s *harness.Server) {
+	t.Helper()
+	learners, added := 0, 0
+	for _, line := range strings.Split(s.Log(), "\n") {
+		if strings.Contains(line, `"added-peer-is-learner":true`) {
+			learners++
+			added++
+		} else if strings.Contains(line, `"promote member"`) {
+			learners--
+		}
+		if learners > 1 {
+			t.Fatalf("two learners: %s", line)
+		}
+	}
+	if added < 2 {
+		t.Fatalf("%s added %d learners", s.Name, added)
+	}
+}
+
+func TestRejoinTwoOfFive(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{
+		Args: []string{autoRejoin, "--max-learners=3"}}, "", "", "", "", "")
+	putOnce(t, cluster.Members[0], "before")
+	emptyMembers(t, cluster.Members[3:]...)
+	launchMembers(t, cluster.Members[3:]...)
+	requireRejoined(t, cluster, "before", cluster.Members[3:]...)
+	requireOneLearnerAtATime(t, cluster.Members[0])
+}
+
+// The simulator covers many more crash points.
+func TestRejoinResumesAfterCrashes(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t, autoRejoin)
+	putOnce(t, cluster.Members[0], "before")
+	for _, step := range []string{replacedLog, `"removed member"`, `"added-peer-is-learner":true`} {
+		leads := leader(t, cluster)
+		lost := cluster.Others(leads)[0]
+		seen := strings.Count(leads.Log(), step)
+		emptyMembers(t, lost)
+		launchMembers(t, lost)
+		deadline := time.Now().Add(harness.Patience())
+		for strings.Count(leads.Log(), step) == seen {
+			if time.Now().After(deadline) {
+				t.Fatalf("the leader did not log %s\n%s", step, lost.LogTail(20))
+			}
+			time.Sleep(time.Millisecond)
+		}
+		cluster.Kill()
+		for _, s := range cluster.Members {
+			if err := s.Launch(); err != nil {
+				t.Fatal(err)
+			}
+		}
+		requireRejoined(t, cluster, "before", lost)
+	}
+}
+
+func TestRejoinNeedsTheFlagOnBothSides(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t)
+	leads := leader(t, cluster)
+	lost, other := cluster.Others(leads)[0], cluster.Others(leads)[1]
+	putOnce(t, lost, "before")
+	old := memberID(t, lost)
+	emptyMembers(t, lost)
+	lost.SetArgs(autoRejoin)
+	launchMembers(t, lost)
+	requireStartupFailure(t, lost, "run without --auto-rejoin", "has already been bootstrapped")
+
+	// A follower makes the offer, but the leader decides.
+	other.Kill()
+	other.SetArgs(autoRejoin)
+	other.Restart(t)
+	leadAt(t, cluster, leads)
+	launchMembers(t, lost)
+	awaitLogs(t, "the leader runs without --auto-rejoin", lost)
+	requireMember(t, leads, old, true)
+
+	emptyMembers(t, lost)
+	leadAt(t, cluster, other)
+	lost.SetArgs()
+	launchMembers(t, lost)
+	requireStartupFailure(t, lost, "has already been bootstrapped")
+	requireMember(t, other, old, true)
+
+	lost.SetArgs(autoRejoin)
+	launchMembers(t, lost)
+	requireRejoined(t, cluster, "before", lost)
+}
+
+func leadAt(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
+	t.Helper()
+	if !harness.Eventually(harness.Patience(), func() bool {
+		leads := leader(t, cluster)
+		if leads != s {
+			_, _ = httpClient(t, leads).MoveLeader(timeout(t), memberID(t, s))
+		}
+		return leads == s
+	}) {
+		t.Fatalf("%s does not become the leader", s.Name)
+	}
+}
+
+func TestRejoinRefusesRemovedMember(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t, autoRejoin)
+	a, b := cluster.Members[0], cluster.Members[1]
+	putOnce(t, b, "before")
+	// An earlier rejoin must not leave a way back.
+	emptyMembers(t, b)
+	launchMembers(t, b)
+	requireRejoined(t, cluster, "before", b)
+	id := memberID(t, b)
+	emptyMembers(t, b)
+	client := httpClient(t, a)
+	var err error
+	if !harness.Eventually(harness.Patience(), func() bool {
+		_, err = client.MemberRemove(timeout(t), id)
+		return err == nil
+	}) {
+		t.Fatal(err)
+	}
+	requireKey(t, cluster.Members[2], "before")
+	for _, existing := range []bool{false, true} {
+		emptyMembers(t, b)
+		b.Existing = existing
+		launchMembers(t, b)
+		requireStartupFailure(t, b)
+	}
+	if status, body := postRejoin(t, leader(t, cluster), 0, b.PeerURL); status != http.StatusGone {
+		t.Errorf("%d %s", status, body)
+	}
+	if list, err := client.MemberList(timeout(t)); err != nil || len(list.Members) != 2 {
+		t.Fatalf("%v, %v", list, err)
+	}
+
+	// A member that the operator adds keeps the id and the role that it is given.
+	var added *clientv3.MemberAddResponse
+	if !harness.Eventually(harness.Patience(), func() bool {
+		added, err = client.MemberAddAsLearner(timeout(t), []string{b.PeerURL})
+		return err == nil
+	}) {
+		t.Fatal(err)
+	}
+	launchMembers(t, b)
+	awaitLogs(t, "ready to serve client requests", b)
+	requireMember(t, a, added.Member.ID, true)
+	emptyMembers(t, b)
+	putOnce(t, a, "after")
+	requireKey(t, cluster.Members[2], "after")
+	launchMembers(t, b)
+	awaitLogs(t, rejoinedLog, b)
+	if status, err := memberStatus(b); err != nil || !status.IsLearner {
+		t.Fatalf("a lost learner came back as %v, %v", status, err)
+	}
+}
+
+// postRejoin sends a rejoin request for the peer URL, as a member with the id 7.
+func postRejoin(t *testing.T, to *harness.Server, clusterOffset uint64, url string) (int, string) {
+	t.Helper()
+	status, err := memberStatus(to)
+	if err != nil {
+		t.Fatal(err)
+	}
+	response, err := http.Post(
+		fmt.Sprintf("%s/chorad/rejoin/request/%x", to.PeerURL, status.Header.ClusterId+clusterOffset),
+		"application/json", strings.NewReader(fmt.Sprintf(`{"id":7,"name":"x","peerURLs":[%q]}`, url)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+	return response.StatusCode, string(body)
+}
+
+func TestRejoinNeedsConfirmation(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t, autoRejoin)
+	leads := leader(t, cluster)
+	other := cluster.Others(leads)[0]
+	id := memberID(t, other)
+	requireUnconfirmed := func(url string) {
+		t.Helper()
+		var body string
+		if !harness.Eventually(harness.Patience(), func() bool {
+			_, body = postRejoin(t, leader(t, cluster), 0, url)
+			return strings.Contains(body, "did not confirm")
+		}) {
+			t.Fatal(body)
+		}
+		requireMember(t, leads, id, true)
+	}
+	requireUnconfirmed(other.PeerURL)
+	requireUnconfirmed(leads.PeerURL)
+	// Being absent is no reason for a removal.
+	other.Kill()
+	requireUnconfirmed(other.PeerURL)
+	if status, body := postRejoin(t, leads, 1, other.PeerURL); status != http.StatusPreconditionFailed {
+		t.Errorf("with another cluster id: %d %s", status, body)
+	}
+}
