@@ -22,6 +22,7 @@ x-settings: &settings
   ETCD_INITIAL_CLUSTER: etcd1=http://etcd1:2380,etcd2=http://etcd2:2380,etcd3=http://etcd3:2380
   ETCD_INITIAL_CLUSTER_STATE: new
   ETCD_BOOTSTRAP_REQUIRE_ALL: "true"
+  ETCD_AUTO_REJOIN: "true"
   ETCD_INITIAL_CLUSTER_TOKEN: etcd-cluster
   ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380

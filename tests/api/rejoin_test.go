@@ -507,3 +507,58 @@ func TestRejoinNeedsConfirmation(t *testing.T) {
 		t.Errorf("with another cluster id: %d %s", status, body)
 	}
 }
+
+// etcd applies the same entries, but cannot lead a rejoin.
+func TestRejoinBesideEtcd(t *testing.T) {
+	t.Parallel()
+	cluster := harness.NewCluster(t, harness.Options{}, "", "", harness.Tool(t, "etcd"))
+	a, b, etcd := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	a.SetArgs(autoRejoin)
+	b.SetArgs(autoRejoin)
+	if err := cluster.Run(); err != nil {
+		t.Fatal(err)
+	}
+	putOnce(t, b, "before")
+	old := memberID(t, b)
+	emptyMembers(t, b)
+	requireKey(t, a, "before")
+	leadAt(t, cluster, etcd)
+	launchMembers(t, b)
+	awaitLogs(t, "runs etcd or an older chorad", b)
+	leadAt(t, &harness.Cluster{Members: cluster.Others(b)}, a)
+	requireRejoined(t, cluster, "before", b)
+	requireMember(t, etcd, old, false)
+}
+
+// A member that is restored while the others still run keeps the restored data.
+func TestRejoinDoesNotUndoRestore(t *testing.T) {
+	t.Parallel()
+	cluster := foundedCluster(t, autoRejoin, "--bootstrap-require-all")
+	a, b := cluster.Members[0], cluster.Members[1]
+	putOnce(t, a, "saved")
+	file := filepath.Join(harness.TempDir(t), "backup.db")
+	run := func(name string, args ...string) {
+		t.Helper()
+		if got := harness.Command(t, time.Minute, "", nil, name, args...); got.Code != 0 {
+			t.Fatalf("%v: %s", args, got.Stderr)
+		}
+	}
+	run(harness.Tool(t, "etcdctl"), "--endpoints", a.ClientURL, "snapshot", "save", file)
+	id := memberID(t, a)
+	for _, s := range cluster.Members {
+		emptyMembers(t, s)
+		run(s.Binary, "snapshot", "restore", file, "--name", s.Name, "--data-dir", s.DataDir,
+			"--initial-cluster", s.Cluster, "--initial-advertise-peer-urls", s.PeerURL)
+		launchMembers(t, s)
+		if s == a {
+			awaitLogs(t, refusedHistory, a)
+			putOnce(t, b, "unsaved")
+			requireNoReads(t, a)
+		}
+	}
+	for _, s := range cluster.Members {
+		requireKey(t, s, "saved")
+	}
+	requireMember(t, b, id, true)
+	sameHashes(t, cluster)
+}
