@@ -27,8 +27,10 @@ static bool was_replaced(const struct rejoin *rejoin)
      * to restore the others too. */
     if (members->refused_as_replaced && members->identity.origin == 0)
         return true;
+    /* A conflict about another member is not enough: this one may be a late founder
+     * whose vote the others need. */
     return !rejoin->active && rejoin_log_is_new(members) &&
-           (members->has_conflict || members->removed);
+           (members->refused_as_replaced || members->removed);
 }
 
 bool rejoin_delays_exit(const struct rejoin *rejoin)
