@@ -4,6 +4,7 @@
 
 #include "chorad/json.h"
 #include <inttypes.h>
+#include <stdlib.h>
 
 /* ---- JSON as Go has it: zeros left out ---- */
 
@@ -40,6 +41,22 @@ bool corrupt_differs(const struct mvcc_hash *own,
            response->hash.hash != own->hash;
 }
 
+/* A member outside the majority of equal hashes, which may be the leader itself; 0 if
+ * there is no such majority. */
+static uint64_t find_outvoted(const struct corrupt_view *own,
+                              const struct corrupt_response *responses,
+                              size_t n)
+{
+    uint64_t *ids = mem_zalloc((n + 1) * sizeof(*ids));
+    size_t n_ids;
+    uint64_t id;
+
+    (void)corrupt_compare(own->self, &own->before, responses, n, ids, &n_ids);
+    id = ids[0];
+    free(ids);
+    return id;
+}
+
 bool corrupt_find(const struct corrupt_view *own,
                   const struct corrupt_response *responses, size_t n,
                   uint64_t *id)
@@ -60,8 +77,10 @@ bool corrupt_find(const struct corrupt_view *own,
         if (a->known && (a->revision > own->revision ||
                          a->hash.compact_rev > after->compact_rev))
             return true;
-        if (corrupt_differs(before, a))
+        if (corrupt_differs(before, a)) {
+            *id = find_outvoted(own, responses, n);
             return true;
+        }
     }
     return false;
 }

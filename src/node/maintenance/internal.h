@@ -53,7 +53,7 @@ struct corrupt_view {
     struct mvcc_hash after;
     int64_t revision;
 };
-/* True: `*id` is corrupt. */
+/* True: `*id` is corrupt. It is 0 if hashes differ and no majority agrees. */
 bool corrupt_find(const struct corrupt_view *own,
                   const struct corrupt_response *responses, size_t n,
                   uint64_t *id);

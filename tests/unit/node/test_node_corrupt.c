@@ -36,6 +36,13 @@ static void finds_who_differs(void **state)
     a[1].hash.hash = 78;
     assert_true(find(&after, 9, a, 2, &id));
     assert_int_equal(id, 3);
+    a[0].hash.hash = 78;
+    assert_true(find(&after, 9, a, 2, &id));
+    assert_int_equal(id, SELF);
+    a[0].hash.hash = 79;
+    assert_true(find(&after, 9, a, 2, &id));
+    assert_int_equal(id, 0);
+    a[0].hash.hash = 77;
     a[1].hash.compact_rev = 4; /* can't be compared */
     assert_false(find(&after, 9, a, 2, &id));
     a[1].known = false;
