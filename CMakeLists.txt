@@ -100,7 +100,8 @@ chorad_module(node_leases node_members codec DIR leases HEADERS node/leases.h)
 chorad_module(node_snapshot node_members snapshot DIR snapshot HEADERS node/snapshot.h)
 chorad_module(node_maintenance node_members json
   DIR maintenance HEADERS node/maintenance.h)
-chorad_module(node_peer_api node_leases node_snapshot node_rejoin json
+chorad_module(node_repair node_snapshot DIR repair HEADERS node/repair.h chorad/repair.h)
+chorad_module(node_peer_api node_leases node_repair node_rejoin json
   DIR peer_api HEADERS node/peer_api.h)
 chorad_module(node node_peer_api node_maintenance import DIR .)
 

@@ -222,6 +222,8 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     bool force_new_cluster;
     bool bootstrap_require_all;
     bool auto_rejoin;
+    bool auto_repair;
+    uint64_t auto_repair_limit;
     bool background_pacing;
     bool unsafe_no_fsync;
 

@@ -267,6 +267,9 @@ struct rpc_config {
     /* The member is a learner: methods that don't say otherwise are refused.
      * NULL: it isn't. Called on any shard's thread. */
     bool (*is_learner)(void *ctx);
+    /* The member is about to repair its store: ERR_CORRUPT is reported as
+     * UNAVAILABLE, so that clients try another member. NULL: never. Any thread. */
+    bool (*is_repairing)(void *ctx);
     /* What the services find by rpc_local: made and given back on the
      * shard's thread. Both may be NULL. */
     void *(*open_local)(void *ctx, unsigned shard);

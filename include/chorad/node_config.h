@@ -67,6 +67,11 @@ struct node_config {
     uint64_t compact_check_ns;
     bool initial_check; /* the same before a start on data that is there */
 
+    uint64_t repair_limit; /* repairs of the store in 24 hours; 0: none */
+    /* The outcome of a repair just before node_open (chorad/repair.h). */
+    bool repaired;
+    bool repair_failed;
+
     uint64_t warn_apply_ns;
     bool lease_checkpoint;         /* write down what is left of leases */
     bool lease_checkpoint_persist; /* for good, whatever the cluster's level */
@@ -87,6 +92,10 @@ struct node_config {
     void (*removed)(void *arg);
     /* The loop, or node_open: the process has to start again, as after a crash. */
     void (*restart)(void *arg);
+    /* The loop, also from node_open; needed only with a repair_limit. The process must
+     * restart so that the store is repaired. If `orderly`, the member can hand over and
+     * finish its requests first; otherwise it must not serve again. */
+    void (*restart_to_repair)(void *arg, bool orderly);
     void *arg;
 };
 

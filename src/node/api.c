@@ -149,6 +149,11 @@ struct apply_header node_header(const struct node *node)
     };
 }
 
+bool node_repairs_damage(const struct node *node)
+{
+    return atomic_load(&node->repairs.possible);
+}
+
 bool node_is_learner(const struct node *node)
 {
     return atomic_load_explicit(&node->members.is_learner,

@@ -9,6 +9,13 @@
 #include <string.h>
 #include <unistd.h>
 
+/* In the server this does not return if a repair is possible. */
+static void repair_at_startup(struct node *node, const struct errmsg *msg)
+{
+    if (!node->config.repair_failed)
+        (void)repairs_restart_now(&node->repairs, msg->text);
+}
+
 /* ---- the log ---- */
 
 /* Where a member begins that has no log yet, or one in which nothing is: its
@@ -219,6 +226,8 @@ static int replay_log(struct node *node, struct wal_contents *contents,
     store_consistent_index(node->domain.store, &applied, &term);
     load_conf(node);
     err = check_log_fits(node, contents, applied, msg);
+    if (applied < contents->snapshot.index)
+        repair_at_startup(node, msg);
     if (applied >= contents->snapshot.index)
         err = node_rejoin_after(node, err, msg);
     if (err == 0)
@@ -290,7 +299,7 @@ static int remove_unfinished(const char *kv_dir, struct errmsg *msg)
 }
 
 /* What etcd left, or what a leader sent before a crash, becomes our store. */
-static int import_data(const struct node *node, const char *kv_dir,
+static int import_data(struct node *node, const char *kv_dir,
                        struct errmsg *msg)
 {
     struct import_config config = {
@@ -301,7 +310,14 @@ static int import_data(const struct node *node, const char *kv_dir,
     };
     int err = remove_unfinished(kv_dir, msg);
 
-    return err < 0 ? err : import_run(&config, msg);
+    if (err == 0)
+        err = import_run(&config, msg);
+    /* The import opens the store if a database from etcd or a leader is present. */
+    if (err == ERR_CORRUPT &&
+        store_verify(kv_dir, &(struct store_verify){.records = true}, NULL) ==
+            ERR_CORRUPT)
+        repair_at_startup(node, msg);
+    return err;
 }
 
 /* <data_dir>/member holds kv (the store), snap (images from a leader) and,
@@ -337,6 +353,8 @@ static int open_all(struct node *node, struct cluster_start *start,
     }
     /* The store first: the log is checked against what it has applied. */
     err = domain_open(&node->domain, kv_dir, msg);
+    if (err == ERR_CORRUPT)
+        repair_at_startup(node, msg);
     if (err == 0)
         err = open_log(node, start, msg);
     if (err == 0 && config->initial_check && start->self == 0 &&

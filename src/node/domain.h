@@ -33,7 +33,7 @@ struct domain {
 /* Called from the store's threads, with the arg of domain_init. */
 struct domain_hooks {
     /* Writing has failed: the member can't go on. */
-    void (*failed)(void *arg, const char *why);
+    void (*failed)(void *arg, int err, const char *why);
     /* A record is damaged. */
     void (*corrupt)(void *arg);
 };

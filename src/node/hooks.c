@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/log.h"
 #include "chorad/base/loop_timer.h"
 #include <stdlib.h>
 
@@ -66,6 +67,9 @@ static void apply_normal(struct node *node, const struct raft_entry *entry,
     /* Answers carry the term of now, not that of the entry. */
     apply_set_term(node->domain.apply, engine->term);
     err = apply_entry(node->domain.apply, &job, &result);
+    if (err == ERR_CORRUPT)
+        (void)repairs_restart_now(&node->repairs,
+                                  "an entry met damage while it was applied");
     if (err < 0) {
         engine_fail(engine, "applying an entry", err_text(err));
         free(c);
@@ -158,6 +162,10 @@ static void hook_tick(void *arg, uint64_t now_ns)
         members_check_removed(&node->members, now_ns);
     members_check_versions(&node->members, now_ns);
     maintenance_check(&node->maintenance, now_ns);
+    if (repairs_check(&node->repairs, now_ns))
+        maintenance_raise_alarm(&node->maintenance, ALARM_CORRUPT);
+    if (atomic_load(&node->maintenance.published))
+        repairs_disarm(&node->repairs, now_ns);
     loop_timer_part(TURN_LEASES);
     if (node->engine.role == RAFT_LEADER)
         leases_check_expiry(&node->leases, now_ns);
@@ -249,11 +257,14 @@ const struct engine_hooks node_engine_hooks = {
     .fatal = hook_fatal,
 };
 
-static void hook_store_failed(void *arg, const char *why)
+static void hook_store_failed(void *arg, int err, const char *why)
 {
     struct node *node = arg;
 
-    engine_fail(&node->engine, "writing the store", why);
+    if (err == ERR_CORRUPT && repairs_report(&node->repairs, true))
+        log_error("the store is damaged", LOG_STR("error", why));
+    else
+        engine_fail(&node->engine, "writing the store", why);
 }
 
 static void hook_corrupt(void *arg)
@@ -261,7 +272,7 @@ static void hook_corrupt(void *arg)
     struct node *node = arg;
 
     /* While the member is being opened there is no log yet to say it in. */
-    if (node->domain.apply != NULL)
+    if (node->domain.apply != NULL && !repairs_report(&node->repairs, false))
         maintenance_raise_alarm(&node->maintenance, ALARM_CORRUPT);
 }
 

@@ -8,6 +8,7 @@
  *   leases     renewed, looked at, let expire
  *   snapshot   the log let go, snapshots sent and installed
  *   upkeep     name published, alarms raised, compaction, corruption checks
+ *   repair     damage in the store found, and repaired from another member
  *   peer_api   what other members say and ask
  *
  * The files beside them open all of it and tie it together. */
@@ -22,6 +23,7 @@
 #include "node/members.h"
 #include "node/peer_api.h"
 #include "node/rejoin.h"
+#include "node/repair.h"
 #include "node/snapshot.h"
 
 struct node {
@@ -35,6 +37,7 @@ struct node {
     struct leases leases;
     struct snapshots snapshots;
     struct maintenance maintenance;
+    struct repairs repairs;
     struct peer_api peer_api;
 
     void (*closed)(void *arg);

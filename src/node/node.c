@@ -27,11 +27,17 @@ static void tie_parts(struct node *node)
                                              .engine = engine,
                                              .domain = domain,
                                              .members = members};
+    node->repairs = (struct repairs){.config = config,
+                                     .engine = engine,
+                                     .domain = domain,
+                                     .members = members,
+                                     .snapshots = &node->snapshots};
     node->peer_api = (struct peer_api){.engine = engine,
                                        .domain = domain,
                                        .members = members,
                                        .rejoin = &node->rejoin,
                                        .leases = &node->leases,
+                                       .repairs = &node->repairs,
                                        .snapshots = &node->snapshots};
 }
 
@@ -64,6 +70,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     node->config = *config;
     tie_parts(node);
     set_engine_config(node);
+    repairs_init(&node->repairs);
     /* Takes the tokens at once: a start that fails closes them as well. */
     domain_init(&node->domain, &node->config, &node_domain_hooks, node);
     err = engine_init(&node->engine, loop, &node_engine_hooks, node, msg);
@@ -75,6 +82,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
         return err;
     }
     maintenance_open(&node->maintenance, clock_mono_ns());
+    repairs_open(&node->repairs);
     members_metrics_open(&node->members);
     rejoin_open(&node->rejoin);
     leases_open(&node->leases);

@@ -6,6 +6,7 @@
 #include "node/leases.h"
 #include "node/members.h"
 #include "node/rejoin.h"
+#include "node/repair.h"
 #include "node/snapshot.h"
 
 struct peer_api {
@@ -15,6 +16,7 @@ struct peer_api {
     struct rejoin *rejoin;
     struct leases *leases;
     struct snapshots *snapshots;
+    struct repairs *repairs;
 };
 
 /* Sets what the transport is to call, for members_connect. */

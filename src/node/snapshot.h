@@ -31,6 +31,15 @@ void snapshots_release_log(struct snapshots *snapshots, uint64_t index);
 
 /* A SNAP message of Raft's: sends the newest there is. Takes it over. */
 void snapshots_send(struct snapshots *snapshots, struct raft_message *message);
+/* Sends the store to a member that is repairing its own; this member need not lead. The
+ * SNAP message has term 0, so that Raft can never take it for a leader's. Its log_term is
+ * this member's term. */
+void snapshots_send_for_repair(struct snapshots *snapshots, uint64_t to);
+static inline bool snapshots_is_for_repair(const struct raft_message *message)
+{
+    return message->term == 0;
+}
+bool snapshots_is_sending(const struct snapshots *snapshots, uint64_t to);
 /* The peers are done with what was sent to that member. */
 void snapshots_sent(struct snapshots *snapshots, uint64_t id, bool ok);
 /* The peers are gone: they have nothing of it any more. */

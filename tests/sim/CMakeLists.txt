@@ -20,7 +20,7 @@ set(sim_wraps
   raft_step rlog_term_or_zero core_leader_read_index
   leases_renew wal_sync wal_fd_sync_dir wal_reader_next
   engine_barrier engine_take_barriers clock_wall_ns apply_entry
-  raft_snapshot_new feed_add identity_compare)
+  raft_snapshot_new feed_add identity_compare repair_reaches_wal)
 foreach(name ${sim_wraps})
   target_link_options(chorad_sim PRIVATE -Wl,--wrap=${name})
 endforeach()

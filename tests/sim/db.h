@@ -19,6 +19,7 @@ struct db_bucket {
 struct db {
     struct db_bucket buckets[STORE_BUCKETS];
     unsigned refs;
+    bool damaged; /* it cannot be opened or copied */
 };
 
 /* The first record at or behind the key. */

@@ -4,7 +4,9 @@
 #include "chorad/base/check.h"
 #include "chorad/wal.h"
 #include "client.h"
+#include "db.h"
 #include "disk.h"
+#include "nemesis.h"
 #include "net.h"
 #include "node/internal.h"
 #include "rules.h"
@@ -81,6 +83,8 @@ static void end_life(struct life *life)
     struct member *m = &members[life->slot];
 
     life->dead = true;
+    if (life->up)
+        m->wal_start = life->node->snapshots.index;
     net_life_ended(life);
     watcher_life_ended(life);
     client_life_ended(life);
@@ -125,6 +129,32 @@ void member_empty(struct member *m)
     sim_say("%u loses its disk", m->slot);
 }
 
+static void damage_running(void *arg)
+{
+    struct life *life = arg;
+
+    if (!life->up)
+        return;
+    members[life->slot].damaged = true;
+    store_damage(life->node->domain.store, sim_chance(300));
+}
+
+void member_damage(struct member *m)
+{
+    char path[48];
+
+    sim_say("%u: the store is damaged", m->slot);
+    if (m->life != NULL) {
+        sim_at(SIM_US, m->life, damage_running, m->life);
+        return;
+    }
+    (void)snprintf(path, sizeof(path), "%s/member/kv/data.mdb", dirs[m->slot]);
+    if (disk_db(path) != NULL) {
+        disk_db(path)->damaged = true;
+        m->damaged = true;
+    }
+}
+
 /* The process ends as main would end it. */
 static void die(void *arg)
 {
@@ -143,7 +173,7 @@ static void on_fatal(void *arg, const char *why)
     sim_say("%u gives up: %s", life->slot, why);
     SIM_RULE(disk_faults(life->slot)->fail_sync ||
                  disk_faults(life->slot)->fail_write ||
-                 members[life->slot].flipped,
+                 members[life->slot].flipped || members[life->slot].damaged,
              "%u gives up: %s", life->slot, why);
     sim_at(SIM_US, NULL, die, life);
 }
@@ -155,6 +185,36 @@ static void on_removed(void *arg)
     members[life->slot].removed = true;
     sim_say("%u was removed", life->slot);
     sim_at(SIM_US, NULL, die, life);
+}
+
+static void restart_in_place(void *arg)
+{
+    struct life *life = arg;
+    struct member *m = &members[life->slot];
+
+    if (life->dead)
+        return;
+    member_crash(m, false);
+    member_start(m);
+}
+
+static void stop_to_restart(void *arg)
+{
+    struct life *life = arg;
+
+    member_stop(&members[life->slot]);
+}
+
+static void on_restart(void *arg, bool orderly)
+{
+    struct life *life = arg;
+
+    sim_say("%u restarts for a repair", life->slot);
+    life->restarts = true;
+    if (orderly)
+        sim_at(SIM_US, life, stop_to_restart, life);
+    else
+        sim_at(0, NULL, restart_in_place, life);
 }
 
 static struct node_config settings(struct life *life)
@@ -185,6 +245,8 @@ static struct node_config settings(struct life *life)
         .bcrypt_cost = 4,
         .fatal = on_fatal,
         .removed = on_removed,
+        .restart_to_repair = on_restart,
+        .repair_limit = 100,
         .arg = life,
     };
 }
@@ -200,12 +262,51 @@ static void start_failed(struct life *life, const struct errmsg *msg)
     const struct disk_faults *faults = disk_faults(m->slot);
 
     sim_say("%u doesn't start: %s", m->slot, msg->text);
-    SIM_RULE(m->flipped || faults->fail_sync || faults->fail_write,
+    SIM_RULE(!m->repaired || faults->fail_sync || faults->fail_write,
+             "%u does not start after its repair: %s", m->slot, msg->text);
+    if (life->restarts)
+        return;
+    SIM_RULE(m->flipped || m->damaged || faults->fail_sync ||
+                 faults->fail_write,
              "%u doesn't start: %s", m->slot, msg->text);
     m->lost = m->flipped;
     end_life(life);
     if (!m->lost)
         come_back(m, SIM_S);
+}
+
+/* The node opens in a new life, because the simulated loop serves only one. */
+static void on_repaired(void *arg, int err)
+{
+    struct life *life = arg;
+    struct member *m = &members[life->slot];
+
+    sim_say("%u ends its repair: %s", m->slot, err_text(err));
+    m->repaired = err == 0;
+    m->repair_failed = err < 0;
+    life->repairing = false;
+    sim_at(0, NULL, restart_in_place, life);
+}
+
+/* False: the node is to be opened. */
+static bool starts_repair(struct life *life, struct node_config *config)
+{
+    struct member *m = &members[life->slot];
+    struct node_config *kept;
+    struct repair *repair;
+
+    config->repair_failed = m->repair_failed;
+    config->repaired = m->repaired;
+    m->repair_failed = false;
+    if (config->repair_failed || !repair_is_pending(config))
+        return false;
+    kept = mem_alloc(sizeof(*kept));
+    *kept = *config;
+    config->repair_failed =
+        repair_start(&life->loop, kept, on_repaired, life, &repair) < 0;
+    life->repairing = !config->repair_failed;
+    nemesis_moment(life);
+    return life->repairing;
 }
 
 static void *boot(void *arg)
@@ -216,6 +317,8 @@ static void *boot(void *arg)
     struct errmsg msg = {""};
     struct node *node;
 
+    if (starts_repair(life, &config))
+        return NULL;
     if (node_open(&life->loop, &config, &node, &msg) < 0) {
         start_failed(life, &msg);
         return NULL;
@@ -223,6 +326,11 @@ static void *boot(void *arg)
     life->node = node;
     life->up = true;
     m->started = true;
+    SIM_RULE(!m->repaired || node->engine.applied >= m->wal_start,
+             "%u was repaired to index %" PRIu64
+             ", but had released its WAL up to %" PRIu64,
+             m->slot, node->engine.applied, m->wal_start);
+    m->damaged = m->repaired = false;
     m->id = node->domain.member_id;
     watcher_life_begins(life);
     rules_booted(life);
@@ -264,7 +372,8 @@ static void on_closed(void *arg)
     sim_say("%u has stopped", life->slot);
     end_life(life);
     close_connections(&members[life->slot]);
-    come_back(&members[life->slot], sim_between(SIM_MS, 2 * SIM_S));
+    come_back(&members[life->slot],
+              life->restarts ? SIM_MS : sim_between(SIM_MS, 2 * SIM_S));
 }
 
 void member_stop(struct member *m)

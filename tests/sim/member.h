@@ -14,6 +14,11 @@ struct member {
     bool lost;         /* it can't start any more: its disk is damaged */
     bool emptied;      /* lost its disk, and runs under its old id */
     bool removed;
+    bool damaged;  /* its store is, and has not been repaired yet */
+    bool repaired; /* and has not started since */
+    bool
+        repair_failed; /* the next life opens the node without another attempt */
+    uint64_t wal_start; /* when it last crashed */
     bool learner;
     struct cluster_list joins; /* the cluster it joins; else the first one */
     uint64_t restarts_at;      /* 0: not down, or not by itself */
@@ -39,6 +44,8 @@ void member_start(struct member *m);
 void member_crash(struct member *m, bool power);
 /* Takes the data directory of a member that is down away. */
 void member_empty(struct member *m);
+/* Damages the store, whether the member runs or not. */
+void member_damage(struct member *m);
 /* In order. */
 void member_stop(struct member *m);
 

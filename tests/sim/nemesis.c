@@ -84,6 +84,74 @@ static void crash(void)
     sim_at(sim_between(SIM_MS, 3 * SIM_S), NULL, restart, m);
 }
 
+/* Every other member is a possible source. */
+static bool knows_all(const struct member *m)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (member_counts(member_at(i)) &&
+            identity_directory(&m->life->node->members.identity,
+                               member_at(i)->id) == 0)
+            return false;
+    return true;
+}
+
+/* A majority keeps sound stores, so a source that is recent enough will exist. */
+static bool may_damage(const struct member *m)
+{
+    unsigned damaged = 0;
+
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        damaged += member_at(i)->damaged;
+    return !over && member_life(m->slot) != NULL &&
+           node_repairs_damage(m->life->node) && knows_all(m) &&
+           2 * (damaged + 1) < member_count();
+}
+
+static void heal(void *arg);
+
+static void cut_link(unsigned a, unsigned b, bool apart)
+{
+    net_cut(a, b, apart);
+    net_cut(b, a, apart);
+}
+
+/* For a while, the damaged member reaches only the member that lags. */
+static void damage_beside(void *arg)
+{
+    const struct member *lagging = arg;
+    struct life *leader = member_leader();
+    struct member *m = leader != NULL ? member_at(leader->slot) : NULL;
+
+    if (m != NULL && m != lagging && may_damage(m)) {
+        for (unsigned i = 0; i < SIM_SLOTS; i++)
+            cut_link(m->slot, i, i != lagging->slot);
+        member_crash(m, false);
+        member_damage(m);
+        sim_at(SIM_MS, NULL, restart, m);
+    }
+    sim_at(2 * SIM_S, NULL, heal, NULL);
+}
+
+static void damage_store(void)
+{
+    struct member *m = random_member();
+
+    if (m == NULL || !may_damage(m))
+        return;
+    if (sim_chance(300)) {
+        sim_say("%u is cut off, to become a stale source", m->slot);
+        for (unsigned i = 0; i < SIM_SLOTS; i++)
+            cut_link(m->slot, i, i != m->slot);
+        sim_at(3 * SIM_S, NULL, damage_beside, m);
+        return;
+    }
+    if (sim_chance(400)) {
+        member_crash(m, sim_chance(500));
+        sim_at(sim_between(SIM_MS, SIM_S), NULL, restart, m);
+    }
+    member_damage(m);
+}
+
 static void crash_now(void *arg)
 {
     const struct life *life = arg;
@@ -406,7 +474,7 @@ static void strike_now(void)
         {s->cut, cut},         {s->reset, reset_connections},
         {s->disk, bad_disk},   {s->change, change_members},
         {s->compact, compact}, {s->transfer, transfer},
-        {4, watcher_move},
+        {4, watcher_move},     {s->damage, damage_store},
     };
     size_t n = sizeof(kinds) / sizeof(kinds[0]);
     unsigned all = 0;

@@ -16,6 +16,7 @@ struct nemesis_settings {
     unsigned change;
     unsigned compact;
     unsigned transfer;
+    unsigned damage;
     unsigned flip;   /* permille of the crashes */
     unsigned empty;  /* per mille of crashes in which the disk is lost */
     unsigned moment; /* of the moments at which a crash would hurt most */

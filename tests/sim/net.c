@@ -100,9 +100,14 @@ static bool is_apart(unsigned from, unsigned to)
     return cuts[from][to] || (refusals[from][to] && refusals[to][from]);
 }
 
+static bool listens(const struct life *life)
+{
+    return life->up || life->repairing;
+}
+
 static bool reachable(const struct peers *from, const struct peers *to)
 {
-    return to != NULL && to->life->up &&
+    return to != NULL && listens(to->life) &&
            !is_apart(from->life->slot, to->life->slot);
 }
 
@@ -179,7 +184,22 @@ static bool admits(struct peers *to, const struct peers *from)
 {
     return to->config.admit(to->config.arg, from->config.member_id,
                             from->identity) &&
-           to->life->up;
+           listens(to->life);
+}
+
+static void deliver_image(struct parcel *parcel, const struct raft_message *m)
+{
+    struct peers *to = parcel->to;
+    const char *why = to->config.snapshot_announced(to->config.arg, m);
+
+    nemesis_moment(to->life);
+    /* An image for a repair may outlast the repair. */
+    if (why != NULL && m->term == 0)
+        return;
+    must_be_taken(m, why);
+    to->config.snapshot_received(to->config.arg,
+                                 snapshot_request(to, parcel->arriving), m,
+                                 parcel->image);
 }
 
 static void deliver(void *arg)
@@ -188,7 +208,7 @@ static void deliver(void *arg)
     struct peers *to = parcel->to;
     struct raft_message m;
 
-    if (to->life->up && !to->closed &&
+    if (listens(to->life) && !to->closed &&
         !is_apart(parcel->from_slot, to->life->slot) &&
         admits(to, parcel->from)) {
         CHECK(unpack(&m, parcel) == 0);
@@ -196,12 +216,7 @@ static void deliver(void *arg)
         learn(to, m.from);
         sim_note((uint64_t)m.type << 32 ^ m.from ^ m.index ^ m.term << 8);
         if (parcel->image != NULL) {
-            nemesis_moment(to->life);
-            must_be_taken(&m,
-                          to->config.snapshot_announced(to->config.arg, &m));
-            to->config.snapshot_received(to->config.arg,
-                                         snapshot_request(to, parcel->arriving),
-                                         &m, parcel->image);
+            deliver_image(parcel, &m);
         } else {
             must_be_taken(&m, to->config.received(to->config.arg, &m));
             to->config.received_all(to->config.arg);
@@ -438,7 +453,7 @@ static void image_arrives(void *arg)
 {
     struct arriving *a = arg;
 
-    if (a->to->life->up && !a->to->closed)
+    if (listens(a->to->life) && !a->to->closed)
         task_start(a->to->life, receive_image, a);
 }
 
@@ -571,7 +586,8 @@ static void look(void *arg)
     for (size_t i = 0; i < peers->known_count; i++) {
         struct known *known = &peers->known[i];
         struct peers *to = find_peers(known->id);
-        if (known->remote || !reachable(peers, to) || !reachable(to, peers))
+        if (known->remote || !reachable(peers, to) || !reachable(to, peers) ||
+            to->life->repairing)
             known->active_since = 0;
         else if (known->active_since == 0)
             known->active_since = sim.now_ns;
@@ -704,11 +720,21 @@ void peers_respond(struct peers_request *request, unsigned status,
            request);
 }
 
+static struct peers *find_by_url(const char *url)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (up[i] != NULL && !up[i]->closed &&
+            strcmp(up[i]->config.peer_urls[0], url) == 0)
+            return up[i];
+    return NULL;
+}
+
 /* Requests are never freed: an answer may be under way. */
 void peers_call(struct peers *peers, struct peers_call *call)
 {
     struct peers_request *r = mem_zalloc(sizeof(*r));
-    struct peers *to = find_peers(call->to);
+    struct peers *to =
+        call->to != 0 ? find_peers(call->to) : find_by_url(call->url);
 
     r->from = peers;
     r->to = to;
@@ -720,8 +746,9 @@ void peers_call(struct peers *peers, struct peers_call *call)
     if (call->body.len > 0)
         buf_append(&r->body, call->body.data, call->body.len);
     const struct known *known = find_known(peers, call->to);
-    if (known == NULL || known->remote || to == NULL || !to->life->up) {
-        r->err = known != NULL && !known->remote ? ERR_IO : ERR_NOTFOUND;
+    bool has_url = call->to == 0 || (known != NULL && !known->remote);
+    if (!has_url || to == NULL || !to->life->up) {
+        r->err = has_url ? ERR_IO : ERR_NOTFOUND;
         sim_at(SIM_MS, peers->life, call_ends, r);
         return;
     }

@@ -38,6 +38,7 @@ enum plant {
     COMMIT_UNWRITTEN,
     PROPOSED_TWICE,
     EMPTIED_COUNTED,
+    REPAIR_STALE,
 };
 
 static const struct {
@@ -84,6 +85,8 @@ static const struct {
      "the log isn't told what was committed before an entry"},
     {EMPTIED_COUNTED, "emptied-counted",
      "the votes and acknowledgements of an emptied member count"},
+    {REPAIR_STALE, "repair-stale",
+     "a store is repaired from a source that is older than the WAL's start"},
     {PROPOSED_TWICE, "proposed-twice",
      "what goes to a leader may get into its successor's log, too"},
 };
@@ -333,4 +336,10 @@ WRAP(enum identity_verdict, identity_compare, const struct identity *own,
     if (chosen == EMPTIED_COUNTED)
         return IDENTITY_SAME;
     return __real_identity_compare(own, peer, member);
+}
+
+WRAP(bool, repair_reaches_wal, uint64_t image_index, uint64_t wal_start)
+{
+    return chosen == REPAIR_STALE ||
+           __real_repair_reaches_wal(image_index, wal_start);
 }

@@ -33,6 +33,11 @@ static void choose_extremes(void)
         nemesis_settings.change = 0;
     else if (nemesis_settings.change == 0 && sim_chance(300))
         nemesis_settings.empty = 500;
+    else if (sim_chance(400))
+        nemesis_settings.damage = 40;
+    /* A source is stale only if the WAL is released often. */
+    if (nemesis_settings.damage > 0 && sim_chance(600))
+        member_settings.snapshot_count = 10;
     for (unsigned i = 0; i < SIM_SLOTS; i++)
         *disk_faults(i) = (struct disk_faults){
             .sync_ns = sim_chance(700) ? 2 * SIM_MS : 50 * SIM_MS,

@@ -45,7 +45,9 @@ struct life {
     bool dead;
     bool up; /* node_open has returned */
     bool stopping;
-    bool blocked; /* the loop waits for a thread */
+    bool repairing; /* only the transport runs */
+    bool restarts;  /* at once, when it has stopped */
+    bool blocked;   /* the loop waits for a thread */
     uint64_t paused_until;
     struct node *node;
     struct peers *peers;
@@ -116,6 +118,13 @@ void task_sleep(uint64_t ns);
 void loop_fd_ready(struct life *life, int fd);
 /* The callbacks before a poll: at the end of each event of the life. */
 void loop_turn_ends(struct life *life);
+
+/* ---- store.c ---- */
+
+struct store;
+
+/* Damages an open store, and reports a damaged record or a `failed` store. */
+void store_damage(struct store *store, bool failed);
 
 /* ---- disk.c, calls.c ---- */
 

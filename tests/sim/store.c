@@ -61,6 +61,8 @@ struct store {
     struct waiter *waiters;
     struct job *jobs;
     bool job_set;
+    void (*corrupt)(void *arg, enum store_bucket bucket, struct bytes key);
+    void *corrupt_arg;
 };
 
 struct store_reader {
@@ -123,6 +125,11 @@ int store_open(const struct store_config *config, struct store **out,
     store->last = &store->first;
     store->db = open_db(store->dir, msg);
     CHECK(store->db != NULL);
+    if (store->db->damaged) {
+        free(store->dir);
+        free(store);
+        return err_set(msg, ERR_CORRUPT, "simulated damage");
+    }
     store->open_index = store->flushed_index =
         get_u64(store->db, "consistent_index");
     store->open_term = get_u64(store->db, "term");
@@ -503,6 +510,11 @@ static int scan(const struct db *db, enum store_bucket bucket,
 int store_scan(struct store_reader *reader, enum store_bucket bucket,
                struct bytes from, store_visit_cb visit, void *arg)
 {
+    /* Only an image scans this bucket. */
+    if (reader->db->damaged && bucket == STORE_AUTH_USERS) {
+        store_damage(reader->store, false);
+        return ERR_CORRUPT;
+    }
     return scan(reader->db, bucket, from, visit, arg);
 }
 
@@ -517,9 +529,19 @@ void store_on_corrupt(struct store *store,
                                       struct bytes key),
                       void *arg)
 {
-    (void)store;
-    (void)corrupt;
-    (void)arg;
+    store->corrupt = corrupt;
+    store->corrupt_arg = arg;
+}
+
+void store_damage(struct store *store, bool failed)
+{
+    static const struct errmsg msg = {"simulated damage"};
+
+    store->db->damaged = true;
+    if (failed)
+        store->config.failed(store->config.arg, ERR_CORRUPT, &msg);
+    else
+        store->corrupt(store->corrupt_arg, STORE_META, bytes_of("x", 1));
 }
 
 uint64_t store_count(struct store_reader *reader, enum store_bucket bucket)
@@ -592,10 +614,13 @@ int store_hash(struct store *store, uint32_t *hash)
 int store_verify(const char *dir, const struct store_verify *config,
                  struct errmsg *msg)
 {
-    (void)dir;
+    char *path = mem_printf("%s/" FILE_NAME, dir);
+    const struct db *db = disk_db(path);
+
     (void)config;
     (void)msg;
-    return 0;
+    free(path);
+    return db != NULL && db->damaged ? ERR_CORRUPT : 0;
 }
 
 int store_lock(const char *dir, int *fd, struct errmsg *msg)

@@ -88,6 +88,13 @@ bool services_is_learner(void *ctx)
     return node_is_learner(services->node);
 }
 
+bool services_is_repairing(void *ctx)
+{
+    const struct services *services = ctx;
+
+    return node_repairs_damage(services->node);
+}
+
 bool services_admit(void *ctx, struct rpc_call *call)
 {
     (void)ctx;

@@ -20,6 +20,7 @@
 #include "dirs.h"
 #include "loop_timing.h"
 #include "peer_tls.h"
+#include "repair_phase.h"
 #include "restart.h"
 #include "settings.h"
 #include "signals.h"
@@ -76,6 +77,7 @@ struct app {
     bool was_ready;
     int exit_status;
     bool stopping;
+    bool restarts;        /* in place, once it has stopped */
     uint64_t stopping_ms; /* since when, by the loop */
 };
 
@@ -106,6 +108,7 @@ static unsigned bcrypt_cost(const struct config *c)
 
 static void on_ready(void *arg);
 static void on_member_removed(void *arg);
+static void on_repair_restart(void *arg, bool orderly);
 
 /* A member that can't trust its disk must not go on for another moment. */
 static void on_node_fatal(void *arg, const char *why)
@@ -149,6 +152,7 @@ static struct node_config node_settings(struct app *app)
     config.start = on_first_start;
     config.ready = on_ready;
     config.fatal = on_node_fatal;
+    config.restart_to_repair = on_repair_restart;
     config.removed = on_member_removed;
     config.restart = on_node_restart;
     config.arg = app;
@@ -173,6 +177,7 @@ static struct rpc_server *open_rpc(struct app *app)
     config.has_leader = services_has_leader;
     config.admit = services_admit;
     config.is_learner = services_is_learner;
+    config.is_repairing = services_is_repairing;
     config.open_local = services_open_local;
     config.close_local = services_close_local;
     config.ctx = app->services;
@@ -383,7 +388,8 @@ static void begin_stop(struct app *app)
     /* Leadership goes to another member first: its cluster then needn't wait
      * for an election. */
     app->stopping_ms = uv_now(&app->loop);
-    (void)app_notify("STOPPING=1");
+    if (!app->restarts)
+        (void)app_notify("STOPPING=1");
     app->handing_over.done = stop_serving;
     node_hand_over(app->node, &app->handing_over);
 }
@@ -405,6 +411,19 @@ static void on_member_removed(void *arg)
     begin_stop(app);
 }
 
+/* A member that is already shutting down repairs its store at its next startup. */
+static void on_repair_restart(void *arg, bool orderly)
+{
+    struct app *app = arg;
+
+    if (!app->stopping)
+        app->restarts = true;
+    if (!orderly && app->restarts)
+        app_restart();
+    if (!app->stopping)
+        begin_stop(app);
+}
+
 /* At a terminal a second Ctrl-C means at once, and what is acknowledged is on
  * disk. For a second SIGTERM there is SIGKILL. */
 static void on_stop_again(const struct app *app, int signum)
@@ -423,6 +442,7 @@ static void on_stop(void *arg, int signum)
 {
     struct app *app = arg;
 
+    app->restarts = false;
     if (app->stopping) {
         on_stop_again(app, signum);
         return;
@@ -515,7 +535,9 @@ static int open_member(struct app *app, struct errmsg *msg)
         return err;
     app->bcrypt_cost = bcrypt_cost(c);
     settings = node_settings(app);
-    err = node_open(&app->loop, &settings, &app->node, msg);
+    err = app_repair(c, &settings, msg);
+    if (err == 0)
+        err = node_open(&app->loop, &settings, &app->node, msg);
     if (err == 0 && !app->first_start && c->discovery.endpoints.n > 0)
         log_warn("discovery token is ignored since cluster already "
                  "initialized; valid logs are found",
@@ -574,6 +596,8 @@ int app_run(const struct config *config)
     free(app.peer_urls);
     free(app.client_urls);
     free(app.console_urls);
+    if (app.restarts)
+        app_restart();
     log_info("stopped");
     return app.exit_status;
 }

@@ -301,4 +301,7 @@ void rpc_metrics_close(struct rpc_server *server);
 void rpc_metrics_show(struct slot *slot, struct rpc_server *server);
 void rpc_metrics_api_version(struct call *call);
 
+/* The gRPC status with which a call fails because of `err`. */
+int rpc_status_of(const struct rpc_call *pub, int err);
+
 #endif

@@ -110,9 +110,19 @@ void rpc_fail_text(struct rpc_call *pub, int grpc_code, const char *text)
         rpc_finish_text(pub, grpc_code, text);
 }
 
+int rpc_status_of(const struct rpc_call *pub, int err)
+{
+    const struct rpc_config *config = &pub->shard->server->config;
+
+    if (err == ERR_CORRUPT && config->is_repairing != NULL &&
+        config->is_repairing(config->ctx))
+        return err_grpc_status(ERR_AGAIN);
+    return err_grpc_status(err);
+}
+
 void rpc_fail(struct rpc_call *pub, int err)
 {
-    rpc_fail_text(pub, err_grpc_status(err), err_text(err));
+    rpc_fail_text(pub, rpc_status_of(pub, err), err_text(err));
 }
 
 /* ---- a stream's message ---------------------------------------------- */

@@ -35,7 +35,7 @@ void rpc_finish(struct rpc_call *pub, int err)
     if (err == 0)
         rpc_finish_text(pub, GRPC_OK, NULL);
     else
-        rpc_finish_text(pub, err_grpc_status(err), err_text(err));
+        rpc_finish_text(pub, rpc_status_of(pub, err), err_text(err));
 }
 
 size_t rpc_backlog(const struct rpc_call *pub)

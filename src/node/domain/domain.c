@@ -36,7 +36,7 @@ static void on_domain_failed(void *arg, int err, const struct errmsg *msg)
      * before it serves anybody. */
     if (err == ERR_CORRUPT)
         mvcc_drop_checkpoint(domain->dir);
-    domain->hooks->failed(domain->arg, msg->text);
+    domain->hooks->failed(domain->arg, err, msg->text);
 }
 
 static void on_domain_corrupt(void *arg, enum store_bucket bucket,

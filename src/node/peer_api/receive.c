@@ -23,6 +23,9 @@ static const char *on_announced(void *arg, const struct raft_message *message)
 {
     const struct peer_api *api = arg;
 
+    /* It was sent for a repair that has ended since. */
+    if (snapshots_is_for_repair(message))
+        return "not-repairing";
     return engine_refusal(api->engine, message);
 }
 

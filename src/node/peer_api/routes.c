@@ -82,6 +82,15 @@ static void on_rejoin(void *arg, struct peers_request *request,
     rejoin_serve(api->rejoin, request, query);
 }
 
+static void on_repair(void *arg, struct peers_request *request,
+                      const struct peers_query *query)
+{
+    const struct peer_api *api = arg;
+
+    if (route_method(request, query, "POST"))
+        repairs_serve(api->repairs, request, query->body);
+}
+
 /* ---- /members/promote/<id> ---- */
 
 struct promotion {
@@ -217,6 +226,7 @@ const struct peers_route peer_api_routes[] = {
     {"/members", on_members},
     {"/version", on_version},
     {"/chorad/status", on_status},
+    {REPAIR_PATH, on_repair},
     {"/chorad/defragment", route_defragment},
     {"/chorad/lead/", route_lead},
     {"/chorad/rejoin/", on_rejoin},

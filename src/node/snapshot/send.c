@@ -216,9 +216,10 @@ static void send_begun(struct node_task *task)
 {
     struct snapshot_send *s = container_of(task, struct snapshot_send, begin);
     struct snapshots *snapshots = s->snapshots;
+    bool for_repair = snapshots_is_for_repair(&s->message);
 
     if (engine_ends(snapshots->engine) || snapshots->members->peers == NULL ||
-        snapshots->engine->role != RAFT_LEADER) {
+        (snapshots->engine->role != RAFT_LEADER && !for_repair)) {
         /* Or the thread would wait for ever for somebody to read. */
         close_pipe_end(s);
         return;
@@ -226,6 +227,8 @@ static void send_begun(struct node_task *task)
     raft_snapshot_unref(s->message.snapshot);
     s->message.snapshot = s->snapshot;
     s->snapshot = NULL;
+    if (for_repair)
+        s->message.log_term = snapshots->engine->term;
     s->with_peers = true;
     s->owed = false;
     peers_send_snapshot(snapshots->members->peers, &s->message, s->pipe[0],
@@ -304,6 +307,19 @@ void snapshots_send(struct snapshots *snapshots, struct raft_message *message)
     snapshots->sends = s;
     *message = (struct raft_message){0};
     start_send(s);
+}
+
+void snapshots_send_for_repair(struct snapshots *snapshots, uint64_t to)
+{
+    struct raft_message message = {
+        .type = RAFT_MSG_SNAP, .from = snapshots->domain->member_id, .to = to};
+
+    snapshots_send(snapshots, &message);
+}
+
+bool snapshots_is_sending(const struct snapshots *snapshots, uint64_t to)
+{
+    return find_send(snapshots, to) != NULL;
 }
 
 void snapshots_sent(struct snapshots *snapshots, uint64_t id, bool ok)

@@ -1,0 +1,91 @@
+/* Runs a pending repair of the store on an event loop of its own. The client ports stay
+ * closed meanwhile, so clients use other members. */
+#include "repair_phase.h"
+
+#include "chorad/base/check.h"
+#include "chorad/listener.h"
+#include "chorad/repair.h"
+
+#include <unistd.h>
+
+struct repair_phase {
+    struct repair *repair; /* NULL once it has ended */
+    struct listeners *listeners;
+    int err;
+};
+
+static void take_repair_peer(struct repair_phase *phase, int fd, bool secure)
+{
+    if (phase->repair != NULL)
+        repair_add_connection(phase->repair, fd, secure);
+    else
+        (void)close(fd);
+}
+
+static void on_plain_repair_peer(void *arg, int fd)
+{
+    take_repair_peer(arg, fd, false);
+}
+
+static void on_secure_repair_peer(void *arg, int fd)
+{
+    take_repair_peer(arg, fd, true);
+}
+
+static void on_repair_listeners_closed(void *arg)
+{
+    (void)arg;
+}
+
+static void on_repair_ended(void *arg, int err)
+{
+    struct repair_phase *phase = arg;
+
+    phase->repair = NULL;
+    phase->err = err;
+    listeners_close(phase->listeners, on_repair_listeners_closed, NULL);
+}
+
+static int listen_for_sources(struct repair_phase *phase,
+                              const struct url_list *urls, struct errmsg *msg)
+{
+    int err = 0;
+
+    for (size_t i = 0; i < urls->n && err == 0; i++) {
+        enum url_scheme scheme = urls->items[i].scheme;
+        bool secure = scheme == URL_HTTPS || scheme == URL_UNIXS;
+        struct listener_target target = {.take = secure ? on_secure_repair_peer
+                                                        : on_plain_repair_peer,
+                                         .arg = phase};
+
+        err =
+            listeners_add(phase->listeners, urls->items[i].text, &target, msg);
+    }
+    return err;
+}
+
+int app_repair(const struct config *config, struct node_config *node,
+               struct errmsg *msg)
+{
+    struct repair_phase phase = {0};
+    uv_loop_t loop;
+    int err;
+
+    if (!repair_is_pending(node))
+        return 0;
+    CHECK(uv_loop_init(&loop) == 0);
+    phase.listeners = listeners_open(&(struct listener_config){
+        .loop = &loop,
+        .reuse_port = config->socket_reuse_port,
+        .reuse_address = config->socket_reuse_address,
+    });
+    err = listen_for_sources(&phase, &config->listen_peer_urls, msg);
+    if (err < 0 ||
+        repair_start(&loop, node, on_repair_ended, &phase, &phase.repair) < 0)
+        on_repair_ended(&phase, ERR_CANCELED);
+    CHECK(uv_run(&loop, UV_RUN_DEFAULT) == 0);
+    CHECK(uv_loop_close(&loop) == 0);
+    node->repaired = phase.err == 0;
+    node->repair_failed = phase.err < 0;
+    return err;
+}

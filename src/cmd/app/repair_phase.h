@@ -1,0 +1,14 @@
+/* Runs a pending repair of the store before the node opens. */
+#ifndef CHORAD_APP_REPAIR_PHASE_H
+#define CHORAD_APP_REPAIR_PHASE_H
+
+#include "chorad/config.h"
+#include "chorad/node_config.h"
+
+/* Does nothing unless a repair is pending. Otherwise listens on the peer URLs and blocks
+ * until the repair has ended. Records the outcome in `node`. An error means
+ * that a peer URL is unusable. */
+int app_repair(const struct config *config, struct node_config *node,
+               struct errmsg *msg);
+
+#endif

@@ -1,0 +1,228 @@
+/* Verifies a received image and puts the store that is built from it in the place of the
+ * damaged one (step 4 in chorad/repair.h). */
+#include "internal.h"
+
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+#include "chorad/snapshot.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+struct replacement {
+    struct repair_target *target;
+    char *current;
+    char *built;
+    char *damaged;
+    struct snapshot_info info;
+    struct raft_conf_state conf;
+};
+
+static int read_target_identity(struct repair_target *target,
+                                const char *wal_dir, struct errmsg *msg)
+{
+    char *path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
+    struct buf text = {0};
+    int err = file_read(path, IDENTITY_TEXT_MAX, &text, msg);
+
+    if (err == 0 && identity_parse_file(bytes_of(text.data, text.len),
+                                        &target->identity) < 0)
+        err = err_set(msg, ERR_CORRUPT, "%s is damaged", path);
+    buf_close(&text);
+    free(path);
+    return err;
+}
+
+/* Frees space before a source checks it. If a crash came between the two renames, the
+ * damaged copy is that of this repair and stays. */
+static int remove_old_copies(const struct node_config *config,
+                             struct errmsg *msg)
+{
+    char *current = repair_path(config, "kv");
+    char *built = snapshots_install_dir(current);
+    char *damaged = repair_path(config, "kv.damaged");
+    int err = file_remove_tree(built, msg);
+
+    if (err == 0 && file_exists(current))
+        err = file_remove_tree(damaged, msg);
+    free(damaged);
+    free(built);
+    free(current);
+    return err;
+}
+
+int repair_target_open(struct repair_target *target, struct errmsg *msg)
+{
+    const struct node_config *config = target->config;
+    struct wal_options options = {.unsafe_no_fsync = config->unsafe_no_fsync};
+    char *wal_dir = config->wal_dir != NULL ? mem_strdup(config->wal_dir)
+                                            : repair_path(config, "wal");
+    /* The WAL's lock keeps other processes out of the data directory. */
+    int err = wal_open(&target->wal, wal_dir, &options, &target->log, msg);
+
+    if (err == 0)
+        err = read_target_identity(target, wal_dir, msg);
+    if (err == 0 && config->force_new_cluster && !target->identity.forced)
+        err = err_set(msg, ERR_INVALID, "--force-new-cluster is set");
+    if (err == 0)
+        err = remove_old_copies(config, msg);
+    free(wal_dir);
+    return err;
+}
+
+void repair_target_close(struct repair_target *target)
+{
+    struct errmsg msg = {""};
+
+    if (wal_close(target->wal, &msg) < 0)
+        log_error("failed to close the WAL", LOG_STR("error", msg.text));
+    wal_contents_close(&target->log);
+}
+
+static int build_replacement(struct replacement *r, const char *path,
+                             struct errmsg *msg)
+{
+    struct snapshot_build build = {.file = {.name = path}, .dir = r->built};
+    uint64_t wal_start = r->target->log.snapshot.index;
+    int err;
+
+    build.file.fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (build.file.fd < 0)
+        return err_errno(msg, errno, "%s", path);
+    err = snapshot_build(&build, &r->info, msg);
+    (void)close(build.file.fd);
+    if (err == 0 &&
+        (r->info.term == 0 || !repair_reaches_wal(r->info.index, wal_start)))
+        return err_set(msg, ERR_INVALID,
+                       "the image ends at index %" PRIu64 " of term %" PRIu64
+                       ", but the WAL begins after %" PRIu64,
+                       r->info.index, r->info.term, wal_start);
+    return err;
+}
+
+/* Opening the store decodes every record. */
+static int verify_replacement(struct replacement *r, struct errmsg *msg)
+{
+    struct node_config config = *r->target->config;
+    struct domain settings;
+    struct domain built = {0};
+    int err;
+
+    config.auth_tokens = NULL;
+    domain_init(&settings, &config, NULL, NULL);
+    err = domain_open_aside(&built, &settings, r->built, msg);
+    if (err == 0 &&
+        cluster_find(built.cluster, r->target->log.metadata.node_id) == NULL)
+        err = err_set(msg, ERR_INVALID, "the image does not list this member");
+    if (err == 0)
+        cluster_conf_state(built.cluster, &r->conf.voters.ids,
+                           &r->conf.voters.count, &r->conf.learners.ids,
+                           &r->conf.learners.count);
+    domain_close(&built);
+    domain_close(&settings);
+    return err;
+}
+
+static bool wal_has_entry(const struct wal_contents *log, uint64_t index,
+                          uint64_t term)
+{
+    uint64_t start = log->snapshot.index;
+
+    if (index <= start)
+        return index == start;
+    return index - start <= log->entry_count &&
+           log->entries[index - start - 1].term == term;
+}
+
+static int record_replacement(struct replacement *r, uint64_t source_term,
+                              struct errmsg *msg)
+{
+    const struct wal_contents *log = &r->target->log;
+    struct raft_hard_state state = log->hard_state;
+    struct wal_batch batch = {.hard_state = &state};
+    struct raft_snapshot *snapshot = NULL;
+    int err;
+
+    if (state.term < source_term)
+        state = (struct raft_hard_state){source_term, RAFT_NONE, state.commit};
+    if (!wal_has_entry(log, r->info.index, r->info.term)) {
+        snapshot =
+            raft_snapshot_new(r->info.index, r->info.term, &r->conf, NULL);
+        state.commit = r->info.index;
+    }
+    batch.snapshot = snapshot;
+    err = wal_append(r->target->wal, &batch, msg);
+    if (err == 0)
+        err = wal_sync(r->target->wal, msg);
+    raft_snapshot_unref(snapshot);
+    return err;
+}
+
+static int rename_replacement(const struct replacement *r, struct errmsg *msg)
+{
+    char *parent = mem_printf("%s/member", r->target->config->data_dir);
+    int err;
+
+    if (file_exists(r->current) && rename(r->current, r->damaged) != 0)
+        err = err_errno(msg, errno, "rename %s", r->current);
+    else if (rename(r->built, r->current) != 0)
+        err = err_errno(msg, errno, "rename %s", r->built);
+    else
+        err = file_sync_dir(parent, msg);
+    free(parent);
+    return err;
+}
+
+static int commit_replacement(struct replacement *r,
+                              const struct raft_message *message,
+                              struct errmsg *msg)
+{
+    const struct node_config *config = r->target->config;
+    /* A snapshot that the leader sent by itself is as good as a requested one. */
+    uint64_t term =
+        snapshots_is_for_repair(message) ? message->log_term : message->term;
+    int err =
+        record_replacement(r, term > r->info.term ? term : r->info.term, msg);
+
+    if (err == 0)
+        err = rename_replacement(r, msg);
+    if (err == 0)
+        err = repair_add_to_history(config, msg);
+    if (err == 0)
+        err = repair_remove_marker(config, msg);
+    if (err == 0)
+        log_info("repaired the store", LOG_HEX("source", message->from),
+                 LOG_U64("applied-index", r->info.index),
+                 LOG_U64("bytes", r->info.bytes),
+                 LOG_STR("damaged-copy", r->damaged));
+    return err == ERR_AGAIN ? ERR_IO : err;
+}
+
+int repair_replace_store(struct repair_target *target,
+                         const struct raft_message *message, const char *path,
+                         struct errmsg *msg)
+{
+    struct replacement r = {
+        .target = target,
+        .current = repair_path(target->config, "kv"),
+        .damaged = repair_path(target->config, "kv.damaged"),
+    };
+    int err;
+
+    r.built = snapshots_install_dir(r.current);
+    err = build_replacement(&r, path, msg);
+    (void)file_remove_tree(path, NULL);
+    if (err == 0)
+        err = verify_replacement(&r, msg);
+    err = err == 0 ? commit_replacement(&r, message, msg) : ERR_AGAIN;
+    (void)file_remove_tree(r.built, NULL);
+    raft_conf_state_close(&r.conf);
+    free(r.current);
+    free(r.built);
+    free(r.damaged);
+    return err;
+}

@@ -1,0 +1,93 @@
+/* Serves as the source of another member's repair. The image goes to that member's
+ * registered peer URL, never to the caller, so the route discloses no data. */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+
+/* Beyond the image and the store that is built from it. */
+#define SPARE_BYTES ((uint64_t)16 << 20)
+
+/* An alarm without a member id means that the damaged member is unknown. */
+static bool is_suspected(const struct domain *domain)
+{
+    return repair_is_alarmed(domain, domain->member_id) ||
+           repair_is_alarmed(domain, 0);
+}
+
+/* The caller has to know this member's directory id. Its own may still be unknown here, if
+ * the damage came before it had sent a message. */
+static bool is_from_member(const struct repairs *repairs,
+                           const struct repair_request *request)
+{
+    const struct identity *own = &repairs->members->identity;
+    uint64_t self = repairs->domain->member_id;
+    uint64_t id = request->member_id;
+    uint64_t differing;
+
+    return request->cluster_id == repairs->domain->cluster_id && id != self &&
+           cluster_find(repairs->domain->cluster, id) != NULL &&
+           identity_directory(&request->identity, id) != 0 &&
+           identity_directory(&request->identity, self) != 0 &&
+           identity_compare(own, &request->identity, &differing) ==
+               IDENTITY_SAME;
+}
+
+/* NULL if this member can be the source. */
+static const char *source_refusal(const struct repairs *repairs,
+                                  const struct repair_request *request)
+{
+    const struct engine *engine = repairs->engine;
+
+    if (engine_ends(engine) || engine->replacing)
+        return "it is stopping or installing a snapshot";
+    if (repairs->state != REPAIR_SOUND || atomic_load(&repairs->reported) ||
+        is_suspected(repairs->domain))
+        return "its own store is damaged";
+    if (!repair_reaches_wal(engine->applied, request->wal_start))
+        return "its store is older than the start of this member's WAL";
+    if (request->free_bytes <
+        2 * store_size(repairs->domain->store).in_use + SPARE_BYTES)
+        return "this member needs free disk space of twice the store's size";
+    if (request->action == REPAIR_SEND_IF_LEADER && engine->role != RAFT_LEADER)
+        return "it is not the leader";
+    return NULL;
+}
+
+static void respond_to_damaged(struct peers_request *request, unsigned status,
+                               const char *text)
+{
+    peers_respond(request, status, "text/plain; charset=utf-8",
+                  bytes_of_string(text));
+}
+
+void repairs_serve(struct repairs *repairs, struct peers_request *request,
+                   struct bytes body)
+{
+    struct repair_request asked;
+    const char *refusal;
+
+    if (repair_request_get(body, &asked) < 0) {
+        respond_to_damaged(request, 400, "malformed repair request");
+        return;
+    }
+    if (!is_from_member(repairs, &asked)) {
+        respond_to_damaged(request, REPAIR_REFUSED,
+                           "it does not know this member or its history");
+        return;
+    }
+    if (snapshots_is_sending(repairs->snapshots, asked.member_id)) {
+        respond_to_damaged(request, REPAIR_SENDING, "");
+        return;
+    }
+    refusal = source_refusal(repairs, &asked);
+    if (refusal != NULL) {
+        respond_to_damaged(request, REPAIR_REFUSED, refusal);
+        return;
+    }
+    if (asked.action != REPAIR_PROBE) {
+        log_info("sending the store to a member that is repairing its own",
+                 LOG_HEX("remote-peer-id", asked.member_id));
+        snapshots_send_for_repair(repairs->snapshots, asked.member_id);
+    }
+    respond_to_damaged(request, REPAIR_ACCEPTED, "");
+}

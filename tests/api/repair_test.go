@@ -1,0 +1,397 @@
+package api
+
+// A member with a damaged store repairs it from another member, while the others keep
+// serving.
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"chorad.tests/api/harness"
+)
+
+const (
+	repairFailed = "cannot repair the damaged store"
+)
+
+// repairMetric is -1 while the member does not serve its metrics.
+func repairMetric(t *testing.T, s *harness.Server, series string) float64 {
+	t.Helper()
+	page := harness.Command(t, time.Minute, "", nil, "curl", "-sm10", s.ClientURL+"/metrics")
+	found := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(series) + ` (\S+)$`).
+		FindStringSubmatch(page.Stdout)
+	if found == nil {
+		return -1
+	}
+	value, err := strconv.ParseFloat(found[1], 64)
+	mustCall(t)(value, err)
+	return value
+}
+
+func awaitRepairMetric(t *testing.T, s *harness.Server, series string, least int) {
+	t.Helper()
+	if !harness.Eventually(2*harness.Patience(), func() bool {
+		return repairMetric(t, s, series) >= float64(least)
+	}) {
+		t.Fatalf("%s of %s is below %d\n%s", series, s.Name, least, s.LogTail(25))
+	}
+}
+
+func awaitRepairs(t *testing.T, s *harness.Server, n int) {
+	t.Helper()
+	awaitRepairMetric(t, s, "chorad_store_repairs_total", n)
+}
+
+// repairCluster returns three members that each know two possible sources.
+func repairCluster(t *testing.T, opts harness.Options) *harness.Cluster {
+	t.Helper()
+	cluster := harness.StartCluster(t, opts, three...)
+	for _, s := range cluster.Members {
+		if !harness.Eventually(harness.Patience(), func() bool {
+			text, _ := os.ReadFile(filepath.Join(s.DataDir, "member/repair/peers"))
+			return bytes.Count(text, []byte("peerURLs")) == 2
+		}) {
+			t.Fatalf("%s has not saved its sources", s.Name)
+		}
+	}
+	return cluster
+}
+
+func repairValue(key string) string { return "value of " + key + " to be damaged" }
+
+func storeFileOf(s *harness.Server) string {
+	return filepath.Join(s.DataDir, "member/kv/data.mdb")
+}
+
+// storeKey returns once the members read the key from their files rather than from
+// memory: a later write has been flushed too, and no further write moves the page.
+func storeKey(t *testing.T, client *clientv3.Client, key string, members ...*harness.Server) {
+	t.Helper()
+	// The padding gives the value pages of its own, which are never copied.
+	for _, name := range []string{key, key + "/next"} {
+		mustCall(t)(client.Put(timeout(t), name, repairValue(name)+strings.Repeat(".", 5000)))
+		for _, s := range members {
+			if !harness.Eventually(harness.Patience(), func() bool {
+				data, _ := os.ReadFile(storeFileOf(s))
+				return bytes.Contains(data, []byte(repairValue(name)))
+			}) {
+				t.Fatalf("%s has not flushed %s", s.Name, name)
+			}
+		}
+	}
+}
+
+func flipText(t *testing.T, path, text string) {
+	t.Helper()
+	data, err := os.ReadFile(path)
+	at := bytes.Index(data, []byte(text))
+	if at < 0 {
+		t.Fatalf("%s does not contain %q: %v", path, text, err)
+	}
+	flip(t, path, int64(at))
+}
+
+func damageKey(t *testing.T, s *harness.Server, key string) {
+	t.Helper()
+	flipText(t, storeFileOf(s), repairValue(key))
+}
+
+// damageStopped also removes the index checkpoint, so that startup reads every record.
+func damageStopped(t *testing.T, s *harness.Server, key string) {
+	t.Helper()
+	s.Kill()
+	damageKey(t, s, key)
+	if err := os.RemoveAll(filepath.Join(s.DataDir, "member/kv/index")); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// readCode reads without a client library's retries.
+func readCode(t *testing.T, s *harness.Server, key string) codes.Code {
+	t.Helper()
+	_, err := pb.NewKVClient(plain(t, s)).Range(timeout(t),
+		&pb.RangeRequest{Key: []byte(key), Serializable: true})
+	return status.Code(err)
+}
+
+func requireRepairedValue(t *testing.T, client *clientv3.Client, key string) {
+	t.Helper()
+	got, err := client.Get(timeout(t), key)
+	if err != nil || len(got.Kvs) != 1 ||
+		!strings.HasPrefix(string(got.Kvs[0].Value), repairValue(key)) {
+		t.Fatalf("%s: %.200v, %v", key, got, err)
+	}
+}
+
+func requireNoAlarm(t *testing.T, cluster *harness.Cluster) {
+	t.Helper()
+	for _, s := range cluster.Members {
+		if strings.Contains(s.Log(), "raising an alarm") {
+			t.Errorf("%s raised an alarm", s.Name)
+		}
+	}
+}
+
+func TestRepairUnderLoad(t *testing.T) {
+	t.Parallel()
+	finders := map[string]func(t *testing.T, victim, other *harness.Server, key string){
+		"read": func(t *testing.T, victim, _ *harness.Server, key string) {
+			damageKey(t, victim, key)
+			if code := readCode(t, victim, key); code != codes.Unavailable {
+				t.Errorf("the read of a damaged record returns %v", code)
+			}
+		},
+		"apply": func(t *testing.T, victim, other *harness.Server, key string) {
+			damageKey(t, victim, key)
+			mustCall(t)(httpClient(t, other).Txn(timeout(t)).
+				If(clientv3.Compare(clientv3.Value(key), "!=", "")).
+				Then(clientv3.OpPut("compared", key)).Commit())
+		},
+		"startup": func(t *testing.T, victim, _ *harness.Server, key string) {
+			damageStopped(t, victim, key)
+			if err := victim.Launch(); err != nil {
+				t.Fatal(err)
+			}
+		},
+	}
+	rounds := 2
+	if harness.Slow() {
+		rounds = 8
+	}
+	for name, find := range finders {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster := repairCluster(t, shortLog)
+			repairs := map[string]int{}
+			for round := range rounds {
+				victim := leader(t, cluster)
+				if round%2 == 0 {
+					victim = follower(t, cluster)
+				}
+				others := cluster.Others(victim)
+				key := fmt.Sprint("key", round)
+				storeKey(t, httpClient(t, others[0]), key, victim)
+				stop := busy(t, others)
+				func() {
+					defer stop()
+					find(t, victim, others[0], key)
+					repairs[victim.Name]++
+					awaitRepairs(t, victim, repairs[victim.Name])
+				}()
+				requireRepairedValue(t, httpClient(t, victim), key)
+				sameHashes(t, cluster)
+				kept, err := os.ReadFile(filepath.Join(victim.DataDir, "member/kv.damaged/data.mdb"))
+				if !bytes.Contains(kept, []byte("r"+repairValue(key)[1:])) {
+					t.Errorf("the damaged store was not kept: %v", err)
+				}
+			}
+			requireNoAlarm(t, cluster)
+		})
+	}
+}
+
+func TestRepairSurvivesKills(t *testing.T) {
+	t.Parallel()
+	cluster := repairCluster(t, harness.Options{})
+	victim := follower(t, cluster)
+	client := httpClient(t, cluster.Others(victim)[0])
+	storeKey(t, client, "key", victim)
+	for i := range 16 {
+		mustCall(t)(client.Put(timeout(t), fmt.Sprint("large", i), strings.Repeat("x", 1<<20)))
+	}
+	damageStopped(t, victim, "key")
+	for _, stage := range []string{"repairing the store from", "receiving database snapshot",
+		"received and saved database snapshot"} {
+		launchMembers(t, victim)
+		// A kill that came too late has let the repair finish.
+		for until := time.Now().Add(harness.Patience()); ; time.Sleep(time.Millisecond) {
+			if log := victim.Log(); strings.Contains(log, stage) ||
+				strings.Contains(log, "restarting local member") {
+				break
+			} else if time.Now().After(until) {
+				t.Fatalf("no %q in\n%s", stage, victim.LogTail(20))
+			}
+		}
+		victim.Kill()
+		mustCall(t)(client.Put(timeout(t), stage, ""))
+	}
+	launchMembers(t, victim)
+	awaitRepairs(t, victim, 1)
+	requireRepairedValue(t, httpClient(t, victim), "key")
+	sameHashes(t, cluster)
+	requireNoAlarm(t, cluster)
+}
+
+// The only sound member has no quorum while it serves both repairs.
+func TestRepairTwoOfThreeWithTLSAndAuth(t *testing.T) {
+	t.Parallel()
+	must := mustCall(t)
+	cluster := repairCluster(t, harness.Options{PeerScheme: "https",
+		Args: newTLSFiles(t).peerArgs("m/peer")})
+	victims := cluster.Others(follower(t, cluster))
+	admin := httpClient(t, cluster.Members[0])
+	must(admin.UserAdd(timeout(t), "root", "secret"))
+	must(admin.UserGrantRole(timeout(t), "root", "root"))
+	must(admin.AuthEnable(timeout(t)))
+	root := func(s *harness.Server) *clientv3.Client {
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.Endpoint},
+			Username: "root", Password: "secret", DialTimeout: harness.Patience(), Logger: quiet})
+		must(client, err)
+		t.Cleanup(func() { client.Close() })
+		return client
+	}
+	storeKey(t, root(cluster.Members[0]), "key", cluster.Members...)
+	for _, s := range victims {
+		damageStopped(t, s, "key")
+	}
+	launchMembers(t, victims...)
+	for _, s := range victims {
+		awaitRepairs(t, s, 1)
+	}
+	if err := cluster.WaitReady(); err != nil {
+		t.Fatal(err)
+	}
+	for _, s := range victims {
+		requireRepairedValue(t, root(s), "key")
+		if _, err := httpClient(t, s).Get(timeout(t), "key"); err == nil {
+			t.Errorf("%s no longer requires authentication", s.Name)
+		}
+	}
+	requireNoAlarm(t, cluster)
+}
+
+func requireNoRepair(t *testing.T, s *harness.Server, reason string) {
+	t.Helper()
+	awaitLogs(t, repairFailed, s)
+	awaitLogs(t, reason, s)
+	awaitLogs(t, "etcdctl member remove", s)
+}
+
+func requireFailedStartup(t *testing.T, s *harness.Server, reason string) {
+	t.Helper()
+	launchMembers(t, s)
+	select {
+	case <-s.Exited():
+	case <-time.After(2 * harness.Patience()):
+		t.Fatalf("%s has not exited\n%s", s.Name, s.LogTail(10))
+	}
+	requireNoRepair(t, s, reason)
+	if s.ExitError() == nil || !strings.Contains(s.LogTail(1), "the store is damaged") {
+		t.Errorf("%v\n%s", s.ExitError(), s.LogTail(5))
+	}
+}
+
+func TestRepairImpossible(t *testing.T) {
+	t.Parallel()
+	t.Run("single member", func(t *testing.T) {
+		t.Parallel()
+		s := harness.Start(t, harness.Options{})
+		storeKey(t, httpClient(t, s), "key", s)
+		damageStopped(t, s, "key")
+		requireFailedStartup(t, s, "no other member can be a source")
+	})
+	t.Run("turned off", func(t *testing.T) {
+		t.Parallel()
+		cluster := repairCluster(t, harness.Options{Args: []string{"--auto-repair=false"}})
+		victim := cluster.Members[2]
+		storeKey(t, httpClient(t, victim), "key", victim)
+		damageKey(t, victim, "key")
+		if code := readCode(t, victim, "key"); code != codes.DataLoss {
+			t.Errorf("the read of a damaged record returns %v", code)
+		}
+		alarmed(t, cluster, memberID(t, victim))
+		requireNoRepair(t, victim, "--auto-repair is off")
+	})
+	t.Run("limit reached", func(t *testing.T) {
+		t.Parallel()
+		cluster := repairCluster(t, harness.Options{Args: []string{"--auto-repair-limit=1"}})
+		victim := follower(t, cluster)
+		storeKey(t, httpClient(t, victim), "key", victim)
+		damageStopped(t, victim, "key")
+		launchMembers(t, victim)
+		awaitRepairs(t, victim, 1)
+		damageStopped(t, victim, "key")
+		requireFailedStartup(t, victim, "replace the disk")
+	})
+	t.Run("no source", func(t *testing.T) {
+		t.Parallel()
+		cluster := repairCluster(t, harness.Options{Args: []string{
+			"--heartbeat-interval=30", "--election-timeout=300"}})
+		victim := cluster.Members[0]
+		storeKey(t, httpClient(t, victim), "key", cluster.Members...)
+		for _, s := range cluster.Others(victim) {
+			s.Kill()
+		}
+		damageKey(t, victim, "key")
+		readCode(t, victim, "key")
+		requireNoRepair(t, victim, "is unreachable")
+		awaitLogs(t, "raising an alarm", victim)
+		if code := readCode(t, victim, "key/next"); code != codes.OK {
+			t.Errorf("the read of a sound record returns %v", code)
+		}
+		victim.Kill()
+		damageKey(t, victim, "key/next")
+		_ = os.Remove(filepath.Join(victim.DataDir, "member/kv/index"))
+		requireFailedStartup(t, victim, "is unreachable")
+	})
+}
+
+func TestRepairOnceASourceReturns(t *testing.T) {
+	t.Parallel()
+	cluster := repairCluster(t, harness.Options{Args: []string{
+		"--heartbeat-interval=30", "--election-timeout=300"}})
+	victim := cluster.Members[0]
+	storeKey(t, httpClient(t, victim), "key", cluster.Members...)
+	// The request that raises the alarm would time out without a quorum.
+	mustCall(t)(pb.NewMaintenanceClient(plain(t, victim)).Alarm(timeout(t), &pb.AlarmRequest{
+		Action: pb.AlarmRequest_ACTIVATE, MemberID: memberID(t, victim), Alarm: pb.AlarmType_CORRUPT}))
+	for _, s := range cluster.Others(victim) {
+		s.Kill()
+	}
+	damageKey(t, victim, "key")
+	readCode(t, victim, "key")
+	awaitLogs(t, repairFailed, victim)
+	launchMembers(t, cluster.Others(victim)...)
+	awaitRepairs(t, victim, 1)
+	putOnce(t, victim, "after the alarm")
+	sameHashes(t, cluster)
+}
+
+func TestRepairRouteRefusesStrangers(t *testing.T) {
+	t.Parallel()
+	cluster := repairCluster(t, harness.Options{})
+	source := cluster.Members[0]
+	other, err := memberStatus(cluster.Members[1])
+	mustCall(t)(other, err)
+	var request []byte
+	for _, n := range []uint64{1, other.Header.ClusterId, other.Header.MemberId, 0, 1 << 60} {
+		for shift := 56; shift >= 0; shift -= 8 {
+			request = append(request, byte(n>>shift))
+		}
+	}
+	for body, want := range map[string]string{
+		"short": "malformed",
+		string(request) + fmt.Sprintf("origin=1 %x=1", other.Header.MemberId): "does not know this member",
+	} {
+		got := harness.Command(t, time.Minute, body, nil, "curl", "-s", "--data-binary", "@-",
+			source.PeerURL+"/chorad/repair")
+		if !strings.Contains(got.Stdout, want) {
+			t.Errorf("%q instead of %q", got.Stdout, want)
+		}
+	}
+	if strings.Contains(source.Log(), "sending the store") {
+		t.Error("the member sent its store")
+	}
+}
