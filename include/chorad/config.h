@@ -224,6 +224,7 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     bool auto_rejoin;
     bool auto_repair;
     uint64_t auto_repair_limit;
+    int64_t scrub_interval_ns;
     bool background_pacing;
     bool unsafe_no_fsync;
 

@@ -71,6 +71,7 @@ struct node_config {
     /* The outcome of a repair just before node_open (chorad/repair.h). */
     bool repaired;
     bool repair_failed;
+    uint64_t scrub_interval_ns; /* 0: no scrub */
 
     uint64_t warn_apply_ns;
     bool lease_checkpoint;         /* write down what is left of leases */

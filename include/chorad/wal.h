@@ -128,6 +128,18 @@ int wal_read(const char *dir, const struct wal_options *options,
 /* Writes out, syncs and closes; frees in any case. NULL is fine. */
 int wal_close(struct wal *wal, struct errmsg *msg);
 
+struct wal_scrub {
+    const char *dir;
+    uint64_t snapshot_index; /* segments that end before it are skipped */
+    /* Called after each read. ERR_CANCELED ends the scrub. */
+    int (*pause)(void *arg, uint64_t bytes);
+    void *arg;
+};
+
+/* Verifies the records of a WAL that may be in use. Blocks. ERR_CORRUPT, ERR_IO: `msg`
+ * names the file. */
+int wal_scrub(const struct wal_scrub *scrub, struct errmsg *msg);
+
 /* ---- appending ---------------------------------------------------------- */
 
 /* What one raft_append asks for; all borrowed for the call. */

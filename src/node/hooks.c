@@ -166,6 +166,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
         maintenance_raise_alarm(&node->maintenance, ALARM_CORRUPT);
     if (atomic_load(&node->maintenance.published))
         repairs_disarm(&node->repairs, now_ns);
+    scrub_check(&node->scrub, node->snapshots.index, now_ns);
     loop_timer_part(TURN_LEASES);
     if (node->engine.role == RAFT_LEADER)
         leases_check_expiry(&node->leases, now_ns);

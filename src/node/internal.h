@@ -38,6 +38,7 @@ struct node {
     struct snapshots snapshots;
     struct maintenance maintenance;
     struct repairs repairs;
+    struct scrub scrub;
     struct peer_api peer_api;
 
     void (*closed)(void *arg);

@@ -32,6 +32,9 @@ static void tie_parts(struct node *node)
                                      .domain = domain,
                                      .members = members,
                                      .snapshots = &node->snapshots};
+    node->scrub = (struct scrub){.engine = engine,
+                                 .domain = domain,
+                                 .interval_ns = config->scrub_interval_ns};
     node->peer_api = (struct peer_api){.engine = engine,
                                        .domain = domain,
                                        .members = members,
@@ -83,6 +86,8 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     }
     maintenance_open(&node->maintenance, clock_mono_ns());
     repairs_open(&node->repairs);
+    node->scrub.wal_dir = node->wal_dir;
+    scrub_open(&node->scrub, clock_mono_ns());
     members_metrics_open(&node->members);
     rejoin_open(&node->rejoin);
     leases_open(&node->leases);

@@ -6,6 +6,8 @@
 #include "chorad/repair.h"
 #include "node/snapshot.h"
 
+#include <pthread.h>
+
 #define REPAIR_PATH "/chorad/repair"
 
 /*   SOUND --damage--> SEARCHING --a source responds--> RESTARTING
@@ -77,5 +79,35 @@ void repairs_disarm(struct repairs *repairs, uint64_t now_ns);
 /* Handles POST REPAIR_PATH. */
 void repairs_serve(struct repairs *repairs, struct peers_request *request,
                    struct bytes body);
+
+/* ---- scrub.c ---- */
+
+struct scrub {
+    /* Set by the owner. */
+    struct engine *engine;
+    struct domain *domain;
+    const char *wal_dir;
+    uint64_t interval_ns; /* 0: never */
+
+    uint64_t due_ns;
+    uint64_t completed_ns;
+    bool running;
+    pthread_t thread;
+    struct node_task ended;
+    struct metric *age;
+    struct metric *passes;
+    struct metric *bytes;
+    struct metric *store_findings;
+    struct metric *wal_findings;
+
+    /* The thread's while it runs. */
+    uint64_t snapshot_index;
+    uint64_t since_ns; /* see pacing_pause */
+    bool completed;
+};
+
+void scrub_open(struct scrub *scrub, uint64_t now_ns);
+/* Called on every tick. `snapshot_index` is that of the WAL's newest snapshot record. */
+void scrub_check(struct scrub *scrub, uint64_t snapshot_index, uint64_t now_ns);
 
 #endif

@@ -11,6 +11,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -393,5 +394,48 @@ func TestRepairRouteRefusesStrangers(t *testing.T) {
 	}
 	if strings.Contains(source.Log(), "sending the store") {
 		t.Error("the member sent its store")
+	}
+}
+
+func TestScrub(t *testing.T) {
+	t.Parallel()
+	const walFindings = `chorad_scrub_findings_total{part="wal"}`
+	cluster := repairCluster(t, harness.Options{Args: []string{"--scrub-interval=100ms"}})
+	victim := follower(t, cluster)
+	other := cluster.Others(victim)[0]
+	client := httpClient(t, other)
+	// More than one batch comes before the damage.
+	for i := range 4 {
+		mustCall(t)(client.Put(timeout(t), fmt.Sprint("large", i), strings.Repeat("x", 200<<10)))
+	}
+	storeKey(t, client, "key", victim)
+
+	// Concurrent appends are not findings.
+	stop := busy(t, cluster.Others(victim))
+	func() {
+		defer stop()
+		const passes = "chorad_scrub_passes_total"
+		awaitRepairMetric(t, other, passes, int(repairMetric(t, other, passes))+2)
+	}()
+	if n := repairMetric(t, other, walFindings); n != 0 {
+		t.Errorf("%v findings in a sound WAL\n%s", n, other.LogTail(10))
+	}
+
+	damageKey(t, victim, "key")
+	awaitRepairs(t, victim, 1)
+	awaitLogs(t, "the scrub found damage in the store", victim)
+	sameHashes(t, cluster)
+	requireNoAlarm(t, cluster)
+
+	segments, err := filepath.Glob(filepath.Join(other.DataDir, "member/wal/*.wal"))
+	mustCall(t)(segments, err)
+	for _, path := range segments {
+		if data, _ := os.ReadFile(path); bytes.Contains(data, []byte(repairValue("key"))) {
+			flipText(t, path, repairValue("key"))
+		}
+	}
+	awaitRepairMetric(t, other, walFindings, 1)
+	if _, err = other.Stop(syscall.SIGTERM, harness.Patience()); err != nil {
+		t.Error(err)
 	}
 }

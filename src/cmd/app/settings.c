@@ -66,6 +66,8 @@ struct node_config settings_for_node(const struct config *c)
                                 ? (uint64_t)c->compact_hash_check_time_ns
                                 : 0,
         .repair_limit = c->auto_repair ? c->auto_repair_limit : 0,
+        .scrub_interval_ns =
+            c->scrub_interval_ns > 0 ? (uint64_t)c->scrub_interval_ns : 0,
         .initial_check = config_gate(c, CONFIG_GATE_InitialCorruptCheck),
         .warn_apply_ns = (uint64_t)c->warning_apply_duration_ns,
         .lease_checkpoint = config_gate(c, CONFIG_GATE_LeaseCheckpoint),

@@ -1,0 +1,199 @@
+/* Reads the store and the WAL in the background and verifies their checksums, so that
+ * damage is found before another member's copy fails too. Each pass has its own thread. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/pacing.h"
+#include "chorad/base/units.h"
+
+#include <time.h>
+
+#define BYTES_PER_S ((uint64_t)8 << 20)
+/* Read in one transaction, which is closed during the pause that follows. */
+#define BATCH_BYTES ((uint64_t)256 << 10)
+#define SLEEP_MAX_NS (50 * NS_PER_MS)
+/* A member that restarts more often than the interval is still scrubbed. */
+#define FIRST_DELAY_MAX_NS (600 * NS_PER_S)
+
+struct scrub_cursor {
+    struct buf next; /* the first key of the next batch */
+    uint64_t records_left;
+    uint64_t bytes; /* in this batch */
+};
+
+static int pause_scrub(void *arg, uint64_t bytes)
+{
+    struct scrub *scrub = arg;
+    uint64_t left_ns = bytes * NS_PER_S / BYTES_PER_S;
+
+    metric_add(scrub->bytes, (double)bytes);
+    pacing_pause(&scrub->since_ns);
+    while (!atomic_load(&scrub->engine->stop_works)) {
+        uint64_t ns = left_ns < SLEEP_MAX_NS ? left_ns : SLEEP_MAX_NS;
+
+        if (ns == 0)
+            return 0;
+        (void)nanosleep(&(struct timespec){.tv_nsec = (long)ns}, NULL);
+        scrub->since_ns += ns;
+        left_ns -= ns;
+    }
+    return ERR_CANCELED;
+}
+
+/* The store has verified the record's checksum before this call. */
+static int count_scrubbed(void *arg, struct bytes key, struct bytes value)
+{
+    struct scrub_cursor *cursor = arg;
+
+    if (cursor->records_left == 0)
+        return STORE_ENOUGH;
+    if (cursor->bytes >= BATCH_BYTES) {
+        buf_append(&cursor->next, key.data, key.len);
+        return STORE_ENOUGH;
+    }
+    cursor->records_left--;
+    cursor->bytes += key.len + value.len;
+    return 0;
+}
+
+static int scrub_batch(struct store *store, enum store_bucket bucket,
+                       struct scrub_cursor *cursor)
+{
+    struct buf from = cursor->next;
+    struct store_reader *reader = NULL;
+    int err = store_reader_open(store, &reader);
+
+    cursor->next = (struct buf){0};
+    cursor->bytes = 0;
+    if (err == 0)
+        err = store_read_begin(reader);
+    if (err == 0) {
+        /* Without this bound, fast writers could keep a pass from ending. */
+        if (from.len == 0)
+            cursor->records_left = store_count(reader, bucket);
+        err = store_scan(reader, bucket, bytes_of(from.data, from.len),
+                         count_scrubbed, cursor);
+        store_read_end(reader);
+    }
+    if (reader != NULL)
+        store_reader_close(reader);
+    buf_close(&from);
+    return err < 0 ? err : 0;
+}
+
+static int scrub_store(struct scrub *scrub)
+{
+    int err = 0;
+
+    for (int bucket = 0; bucket < STORE_BUCKETS && err == 0; bucket++) {
+        struct scrub_cursor cursor = {0};
+
+        do {
+            err = scrub_batch(scrub->domain->store, (enum store_bucket)bucket,
+                              &cursor);
+            if (err == 0)
+                err = pause_scrub(scrub, cursor.bytes);
+        } while (err == 0 && cursor.next.len > 0);
+        buf_close(&cursor.next);
+    }
+    return err;
+}
+
+static bool is_finding(int err)
+{
+    return err == ERR_CORRUPT || err == ERR_IO;
+}
+
+static void *run_scrub(void *arg)
+{
+    struct scrub *scrub = arg;
+    const struct wal_scrub wal = {scrub->wal_dir, scrub->snapshot_index,
+                                  pause_scrub, scrub};
+    struct errmsg msg = {""};
+    int store_err;
+    int wal_err;
+
+    (void)pthread_setname_np(pthread_self(), "scrub");
+    pacing_mark_background();
+    scrub->since_ns = 0;
+    store_err = scrub_store(scrub);
+    if (store_err == ERR_CORRUPT) {
+        metric_inc(scrub->store_findings);
+        log_error("the scrub found damage in the store");
+        /* The store reports a wrong checksum itself, but not a damaged page. */
+        scrub->domain->hooks->corrupt(scrub->domain->arg);
+    }
+    wal_err = wal_scrub(&wal, &msg);
+    if (is_finding(wal_err)) {
+        metric_inc(scrub->wal_findings);
+        log_error("the scrub found damage in the WAL; this member may fail to "
+                  "restart",
+                  LOG_STR("error", msg.text));
+    }
+    scrub->completed = (store_err == 0 || store_err == ERR_CORRUPT) &&
+                       (wal_err == 0 || is_finding(wal_err));
+    engine_run(scrub->engine, &scrub->ended);
+    return NULL;
+}
+
+static void on_scrub_ended(struct node_task *task)
+{
+    struct scrub *scrub = container_of(task, struct scrub, ended);
+    uint64_t now_ns = clock_mono_ns();
+
+    CHECK(pthread_join(scrub->thread, NULL) == 0);
+    scrub->engine->works--;
+    scrub->running = false;
+    scrub->due_ns = now_ns + scrub->interval_ns;
+    if (!scrub->completed)
+        return;
+    scrub->completed_ns = now_ns;
+    metric_inc(scrub->passes);
+}
+
+static struct metric *findings_metric(const char *part)
+{
+    const struct metric_label label = {"part", part};
+
+    return metric_counter("chorad_scrub_findings_total",
+                          "Scrubs that found damage in the store or the WAL.",
+                          &label, 1);
+}
+
+void scrub_open(struct scrub *scrub, uint64_t now_ns)
+{
+    scrub->ended.run = on_scrub_ended;
+    scrub->completed_ns = now_ns;
+    scrub->due_ns =
+        now_ns + (scrub->interval_ns < FIRST_DELAY_MAX_NS ? scrub->interval_ns
+                                                          : FIRST_DELAY_MAX_NS);
+    scrub->age = metric_gauge(
+        "chorad_scrub_age_seconds",
+        "Time since the latest complete scrub, or since startup if there has "
+        "been none.",
+        NULL, 0);
+    scrub->passes = metric_counter("chorad_scrub_passes_total",
+                                   "Complete scrubs since startup.", NULL, 0);
+    scrub->bytes = metric_counter("chorad_scrub_read_bytes_total",
+                                  "Bytes that scrubs have read.", NULL, 0);
+    scrub->store_findings = findings_metric("store");
+    scrub->wal_findings = findings_metric("wal");
+}
+
+void scrub_check(struct scrub *scrub, uint64_t snapshot_index, uint64_t now_ns)
+{
+    if (now_ns > scrub->completed_ns)
+        metric_set(scrub->age,
+                   (double)(now_ns - scrub->completed_ns) / (double)NS_PER_S);
+    if (scrub->interval_ns == 0 || scrub->running || now_ns < scrub->due_ns ||
+        engine_ends(scrub->engine))
+        return;
+    scrub->snapshot_index = snapshot_index;
+    /* A thread that cannot be created is tried again on the next tick. */
+    if (pthread_create(&scrub->thread, NULL, run_scrub, scrub) != 0)
+        return;
+    scrub->running = true;
+    scrub->engine->works++;
+}
