@@ -141,6 +141,8 @@ struct apply_header node_header(const struct node *node);
 bool node_is_learner(const struct node *node);
 /* Damage in the store leads to a repair rather than to an alarm. Any thread. */
 bool node_repairs_damage(const struct node *node);
+/* Its store may be empty or incomplete; it counts as a learner. Any thread. */
+bool node_is_rejoining(const struct node *node);
 /* Knows of a leader. Any thread. */
 bool node_has_leader(const struct node *node);
 

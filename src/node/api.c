@@ -157,7 +157,13 @@ bool node_repairs_damage(const struct node *node)
 bool node_is_learner(const struct node *node)
 {
     return atomic_load_explicit(&node->members.is_learner,
-                                memory_order_relaxed);
+                                memory_order_relaxed) ||
+           node_is_rejoining(node);
+}
+
+bool node_is_rejoining(const struct node *node)
+{
+    return atomic_load(&node->rejoin.active);
 }
 
 bool node_has_leader(const struct node *node)

@@ -349,14 +349,14 @@ static int open_all(struct node *node, struct cluster_start *start,
         err = import_data(node, kv_dir, msg);
     if (err < 0) {
         free(kv_dir);
-        return err;
+        return node_rejoin_if_wal_unusable(node, err, msg);
     }
     /* The store first: the log is checked against what it has applied. */
     err = domain_open(&node->domain, kv_dir, msg);
     if (err == ERR_CORRUPT)
         repair_at_startup(node, msg);
-    if (err == 0)
-        err = open_log(node, start, msg);
+    err = err < 0 ? node_rejoin_if_wal_unusable(node, err, msg)
+                  : open_log(node, start, msg);
     if (err == 0 && config->initial_check && start->self == 0 &&
         !config->force_new_cluster)
         err = maintenance_check_initially(&node->maintenance, msg);

@@ -61,6 +61,9 @@ void node_shut(struct node *node);
 /* Takes the result of opening the WAL or the identity. If that is ERR_CORRUPT and the
  * member may rejoin, it restarts; otherwise the result is returned. */
 int node_rejoin_after(struct node *node, int err, struct errmsg *msg);
+/* The same for the result of a step before the WAL is opened. A sound WAL holds
+ * promises, so it is never given up. */
+int node_rejoin_if_wal_unusable(struct node *node, int err, struct errmsg *msg);
 /* Records the rejoin and restarts. ERR_AGAIN if the `restart` callback returns. */
 int node_restart_to_rejoin(struct node *node, struct cluster_start *start,
                            bool keep, struct errmsg *msg);

@@ -1,5 +1,5 @@
 /* Turns a startup that finds its WAL or identity unusable into a rejoin
- * (node/rejoin.h). The store is open by then, so the next startup moves it aside. */
+ * (node/rejoin.h). The store may be open, so the next startup moves it aside. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -33,4 +33,19 @@ int node_rejoin_after(struct node *node, int err, struct errmsg *msg)
     }
     cluster_start_close(&start);
     return err;
+}
+
+int node_rejoin_if_wal_unusable(struct node *node, int err, struct errmsg *msg)
+{
+    struct wal_contents contents = {0};
+    int wal_err;
+
+    if (err != ERR_CORRUPT || !node->config.auto_rejoin)
+        return err;
+    wal_err = wal_read(node->wal_dir, NULL, &contents, NULL);
+    if (wal_err == 0)
+        wal_contents_close(&contents);
+    return wal_err == ERR_CORRUPT || wal_err == ERR_NOTFOUND
+               ? node_rejoin_after(node, err, msg)
+               : err;
 }

@@ -3,6 +3,8 @@ package api
 // With --auto-rejoin, a member that lost its data replaces itself.
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -176,12 +178,22 @@ func TestRejoinAfterDamage(t *testing.T) {
 	const segment = "0000000000000000-0000000000000000.wal"
 	damages := []struct {
 		name   string
-		damage func(wal string) error
+		damage func(dataDir, wal string) error
 	}{
-		{"damaged WAL", func(wal string) error { return flip(filepath.Join(wal, segment), 200) }},
-		{"lost WAL", func(wal string) error { return os.Remove(filepath.Join(wal, segment)) }},
-		{"damaged identity", func(wal string) error { return flip(filepath.Join(wal, "identity"), 30) }},
-		{"lost identity", func(wal string) error { return os.Remove(filepath.Join(wal, "identity")) }},
+		{"damaged WAL", func(dataDir, wal string) error { return flip(filepath.Join(wal, segment), 200) }},
+		{"lost WAL", func(dataDir, wal string) error { return os.Remove(filepath.Join(wal, segment)) }},
+		{"damaged WAL and store", func(dataDir, wal string) error {
+			store := filepath.Join(dataDir, "member/kv/data.mdb")
+			return errors.Join(flip(filepath.Join(wal, segment), 200),
+				os.WriteFile(store, make([]byte, 1<<16), 0o600))
+		}},
+		{"damaged WAL and a received snapshot", func(dataDir, wal string) error {
+			image := filepath.Join(dataDir, "member/snap/0000000000000009.snap.db")
+			return errors.Join(flip(filepath.Join(wal, segment), 200),
+				os.WriteFile(image, nil, 0o600))
+		}},
+		{"damaged identity", func(dataDir, wal string) error { return flip(filepath.Join(wal, "identity"), 30) }},
+		{"lost identity", func(dataDir, wal string) error { return os.Remove(filepath.Join(wal, "identity")) }},
 	}
 	for _, separate := range []bool{false, true} {
 		t.Run(fmt.Sprint("separate WAL directory ", separate), func(t *testing.T) {
@@ -208,7 +220,7 @@ func TestRejoinAfterDamage(t *testing.T) {
 				if err := os.WriteFile(filepath.Join(wal, witness), nil, 0o600); err != nil {
 					t.Fatal(err)
 				}
-				if err := d.damage(wal); err != nil {
+				if err := d.damage(s.DataDir, wal); err != nil {
 					t.Fatal(err)
 				}
 				launchMembers(t, s)
@@ -268,6 +280,11 @@ func TestRejoinKeepsAcknowledgedWrite(t *testing.T) {
 			}
 			awaitLogs(t, noQuorumLog, b)
 			requireRejoinMetric(t, b, "chorad_rejoin_in_progress 1")
+			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+			defer cancel()
+			if _, err := httpClient(t, b).Get(ctx, "before", clientv3.WithSerializable()); err == nil {
+				t.Error("the waiting member serves reads from its empty store")
+			}
 			id := memberID(t, b)
 			b.Kill()
 			launchMembers(t, b, a)

@@ -165,7 +165,8 @@ static bool range_on_learner(const struct rpc_call *call)
 {
     Etcdserverpb__RangeRequest req;
 
-    return request_read_range(call->request, &req) == 0 && req.serializable;
+    return !node_is_rejoining(services_of(call)->node) &&
+           request_read_range(call->request, &req) == 0 && req.serializable;
 }
 
 static const struct rpc_method methods[] = {
