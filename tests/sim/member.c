@@ -9,6 +9,7 @@
 #include "nemesis.h"
 #include "net.h"
 #include "node/internal.h"
+#include "rejoin.h"
 #include "rules.h"
 #include "watcher.h"
 #include <stdio.h>
@@ -61,12 +62,16 @@ static int on_start(void *arg, struct cluster_start *start, struct errmsg *msg)
     struct life *life = arg;
     struct member *m = &members[life->slot];
     struct cluster_start first = {0};
+    uint64_t id;
 
+    CHECK(first_cluster(&first, names[0], msg) == 0);
+    id = first.cluster_id;
+    cluster_start_close(&first);
+    if (sim_rejoin_offer(m, start, id))
+        return 0;
     if (m->joins.n == 0)
         return first_cluster(start, names[m->slot], msg);
-    CHECK(first_cluster(&first, names[0], msg) == 0);
-    start->cluster_id = first.cluster_id;
-    cluster_start_close(&first);
+    start->cluster_id = id;
     start->self = m->id;
     start->join = true;
     start->list.n = m->joins.n;
@@ -121,7 +126,7 @@ void member_empty(struct member *m)
 {
     char path[32];
 
-    (void)snprintf(path, sizeof(path), "/sim/%u/lost", m->slot);
+    (void)snprintf(path, sizeof(path), "/sim/%u/lost%u", m->slot, lives);
     CHECK(disk_rename(dirs[m->slot], path) == 0);
     disk_sync(disk_find(path));
     rules_forget(m->slot);
@@ -182,7 +187,10 @@ static void on_removed(void *arg)
 {
     struct life *life = arg;
 
-    members[life->slot].removed = true;
+    SIM_RULE(!member_settings.auto_rejoin || members[life->slot].emptied,
+             "%u was removed although it has its data", life->slot);
+    /* An emptied member that has reached nobody tries again after a restart. */
+    members[life->slot].removed = !member_settings.auto_rejoin;
     sim_say("%u was removed", life->slot);
     sim_at(SIM_US, NULL, die, life);
 }
@@ -217,6 +225,15 @@ static void on_restart(void *arg, bool orderly)
         sim_at(0, NULL, restart_in_place, life);
 }
 
+static void on_rejoin_restart(void *arg)
+{
+    struct life *life = arg;
+
+    sim_say("%u restarts to rejoin", life->slot);
+    life->restarts = true;
+    sim_at(0, NULL, restart_in_place, life);
+}
+
 static struct node_config settings(struct life *life)
 {
     struct auth_tokens *tokens;
@@ -245,6 +262,8 @@ static struct node_config settings(struct life *life)
         .bcrypt_cost = 4,
         .fatal = on_fatal,
         .removed = on_removed,
+        .restart = on_rejoin_restart,
+        .auto_rejoin = member_settings.auto_rejoin,
         .restart_to_repair = on_restart,
         .repair_limit = 100,
         .arg = life,
@@ -269,7 +288,7 @@ static void start_failed(struct life *life, const struct errmsg *msg)
     SIM_RULE(m->flipped || m->damaged || faults->fail_sync ||
                  faults->fail_write,
              "%u doesn't start: %s", m->slot, msg->text);
-    m->lost = m->flipped;
+    m->lost = m->flipped && !member_settings.auto_rejoin;
     end_life(life);
     if (!m->lost)
         come_back(m, SIM_S);
@@ -331,6 +350,7 @@ static void *boot(void *arg)
              ", but had released its WAL up to %" PRIu64,
              m->slot, node->engine.applied, m->wal_start);
     m->damaged = m->repaired = false;
+    sim_rejoin_booted(m, node);
     m->id = node->domain.member_id;
     watcher_life_begins(life);
     rules_booted(life);

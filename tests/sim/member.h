@@ -34,6 +34,7 @@ struct member_settings {
     bool pre_vote;
     bool lease_checkpoint;
     bool strict_reconfig;
+    bool auto_rejoin;
 };
 extern struct member_settings member_settings;
 

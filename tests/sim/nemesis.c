@@ -47,6 +47,9 @@ static bool may_flip(const struct member *m)
         healthy += is_healthy(member_at(i)) && member_at(i) != m;
         damaged += member_at(i)->flipped || member_at(i)->emptied;
     }
+    if (member_settings.auto_rejoin &&
+        2 * healthy <= member_settings.first_members)
+        return false;
     return damaged == 0 && healthy >= 2 && member_at(m->slot)->started;
 }
 

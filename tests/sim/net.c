@@ -7,6 +7,7 @@
 #include "chorad/raftpb.h"
 #include "disk.h"
 #include "nemesis.h"
+#include "rejoin.h"
 #include "rules.h"
 #include "wraps.h"
 #include <errno.h>
@@ -733,8 +734,9 @@ static struct peers *find_by_url(const char *url)
 void peers_call(struct peers *peers, struct peers_call *call)
 {
     struct peers_request *r = mem_zalloc(sizeof(*r));
-    struct peers *to =
-        call->to != 0 ? find_peers(call->to) : find_by_url(call->url);
+    struct peers *to = call->to != 0
+                           ? find_peers(sim_rejoin_successor(call->to))
+                           : find_by_url(call->url);
 
     r->from = peers;
     r->to = to;

@@ -8,6 +8,7 @@
 #include "nemesis.h"
 #include "net.h"
 #include "node/internal.h"
+#include "rejoin.h"
 #include "rules.h"
 #include "watcher.h"
 #include <stdio.h>
@@ -38,6 +39,10 @@ static void choose_extremes(void)
     /* A source is stale only if the WAL is released often. */
     if (nemesis_settings.damage > 0 && sim_chance(600))
         member_settings.snapshot_count = 10;
+    if (nemesis_settings.flip + nemesis_settings.empty > 0 && sim_chance(500)) {
+        member_settings.auto_rejoin = true;
+        nemesis_settings.moment = sim_chance(600) ? 200 : 0;
+    }
     for (unsigned i = 0; i < SIM_SLOTS; i++)
         *disk_faults(i) = (struct disk_faults){
             .sync_ns = sim_chance(700) ? 2 * SIM_MS : 50 * SIM_MS,
@@ -123,7 +128,8 @@ static bool is_settled(void)
     struct life *leader = member_leader();
 
     if (leader == NULL || leader->node->engine.applied < rules_committed() ||
-        leader->node->engine.applied_term != leader->node->engine.term)
+        leader->node->engine.applied_term != leader->node->engine.term ||
+        !sim_rejoin_settled(leader))
         return false;
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);

@@ -9,6 +9,7 @@
  *   store*.c   the store's interface on sorted arrays instead of LMDB
  *   net*.c     the transport's interface on a network that loses and delays
  *   member.c   members: started, crashed, stopped, replaced
+ *   rejoin.c   members that replace themselves after losing their data
  *   client.c   clients and what they were told; watcher.c those who watch
  *   rules.c    what must hold at every step; history.c what clients may see
  *   nemesis.c  the faults

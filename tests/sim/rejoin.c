@@ -1,0 +1,102 @@
+/* Follows each rejoin, crashes the joiner and the leader during it, and checks that
+ * the cluster ends with the same voters under new ids. */
+#include "rejoin.h"
+
+#include "chorad/base/check.h"
+#include "nemesis.h"
+#include "node/internal.h"
+#include "rules.h"
+
+#include <stdlib.h>
+
+#define FORMER_MAX 256
+
+static struct {
+    uint64_t id;
+    unsigned slot;
+} former[FORMER_MAX];
+static size_t former_count;
+
+bool sim_rejoin_offer(const struct member *m, struct cluster_start *start,
+                      uint64_t cluster_id)
+{
+    struct cluster_member all[SIM_SLOTS] = {0};
+    char *json;
+
+    if (!member_settings.auto_rejoin ||
+        (start->damage == NULL && (!m->emptied || sim_chance(400))))
+        return false;
+    for (unsigned i = 0; i < member_settings.first_members; i++) {
+        const char *const *urls = member_urls(i);
+        uint64_t id = member_at(i)->id;
+
+        all[i].id = id != 0 ? id : cluster_member_id(urls, "sim");
+        all[i].peer_urls = (char **)(uintptr_t)urls;
+    }
+    json = cluster_list_json(all, member_settings.first_members);
+    CHECK(cluster_start_rejoin(start, bytes_of_string(json), cluster_id,
+                               all[m->slot].peer_urls) == 0);
+    free(json);
+    return true;
+}
+
+static void follow_rejoin(void *arg)
+{
+    struct member *m = arg;
+    const struct life *joiner = member_life(m->slot);
+    const struct life *victim = sim_chance(500) ? joiner : member_leader();
+
+    if (joiner != NULL && !joiner->node->rejoin.active) {
+        sim_say("%u has rejoined", m->slot);
+        m->learner = false;
+        return;
+    }
+    if (victim != NULL && sim_chance(400))
+        nemesis_moment(victim);
+    sim_at(50 * SIM_MS, NULL, follow_rejoin, m);
+}
+
+void sim_rejoin_booted(struct member *m, const struct node *node)
+{
+    if (m->id == node->domain.member_id || !member_settings.auto_rejoin)
+        return;
+    CHECK(former_count < FORMER_MAX);
+    former[former_count].id = m->id;
+    former[former_count++].slot = m->slot;
+    if (!node->rejoin.active)
+        return;
+    SIM_RULE(m->emptied || m->flipped, "%u rejoins although its data is sound",
+             m->slot);
+    sim_say("%u rejoins", m->slot);
+    rules_forget(m->slot);
+    m->emptied = m->flipped = false;
+    m->learner = true;
+    sim_at(SIM_MS, NULL, follow_rejoin, m);
+}
+
+uint64_t sim_rejoin_successor(uint64_t id)
+{
+    for (size_t i = 0; i < former_count; i++)
+        if (former[i].id == id)
+            return member_at(former[i].slot)->id;
+    return id;
+}
+
+bool sim_rejoin_settled(const struct life *leader)
+{
+    const struct cluster *cluster = leader->node->domain.cluster;
+    size_t n;
+
+    if (!member_settings.auto_rejoin)
+        return true;
+    for (unsigned i = 0; i < member_settings.first_members; i++) {
+        const struct member *m = member_at(i);
+        const struct cluster_member *listed = cluster_find(cluster, m->id);
+
+        if (m->lost || m->emptied || m->learner || listed == NULL ||
+            listed->is_learner)
+            return false;
+    }
+    (void)cluster_members(cluster, &n);
+    return n == member_settings.first_members;
+}
