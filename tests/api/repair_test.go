@@ -174,7 +174,12 @@ func TestRepairUnderLoad(t *testing.T) {
 	for name, find := range finders {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			cluster := repairCluster(t, shortLog)
+			// A snapshot from the leader would replace a running member's damaged store.
+			opts := harness.Options{}
+			if name == "startup" {
+				opts = shortLog
+			}
+			cluster := repairCluster(t, opts)
 			repairs := map[string]int{}
 			for round := range rounds {
 				victim := leader(t, cluster)
@@ -270,6 +275,45 @@ func TestRepairTwoOfThreeWithTLSAndAuth(t *testing.T) {
 			t.Errorf("%s no longer requires authentication", s.Name)
 		}
 	}
+	requireNoAlarm(t, cluster)
+}
+
+// Startup with an index checkpoint leaves this page to the background check. The etcd
+// member is not a source, and must tolerate the member that is being repaired.
+func TestRepairPageBesideEtcd(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{}, "", "", harness.Tool(t, "etcd"))
+	victim := cluster.Members[0]
+	client := httpClient(t, victim)
+	for i := range 50 {
+		mustCall(t)(client.Put(timeout(t), fmt.Sprint("small", i), strings.Repeat("x", 1000)))
+	}
+	for i := range 34 {
+		mustCall(t)(client.Put(timeout(t), fmt.Sprint("large", i), strings.Repeat("y", 1<<20)))
+	}
+	if !harness.Eventually(harness.Patience(), func() bool {
+		_, err := os.Stat(filepath.Join(victim.DataDir, "member/repair/peers"))
+		return err == nil
+	}) {
+		t.Fatal("the member has not saved its source")
+	}
+	mustCall(t)(victim.Stop(os.Interrupt, harness.Patience()))
+	// A page begins with its own number. Freed copies of the page are damaged too.
+	data, err := os.ReadFile(storeFileOf(victim))
+	mustCall(t)(data, err)
+	for at := 0; at+4096 <= len(data); at += 4096 {
+		if bytes.Contains(data[at:at+4096], []byte("small7")) {
+			flip(t, storeFileOf(victim), int64(at))
+		}
+	}
+	launchMembers(t, victim)
+	if err = victim.WaitReady(); err != nil {
+		t.Fatal(err)
+	}
+	readCode(t, victim, "small7")
+	awaitRepairs(t, victim, 1)
+	requireKey(t, victim, "small7")
+	sameHashes(t, cluster)
 	requireNoAlarm(t, cluster)
 }
 
