@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -578,4 +579,48 @@ func TestRejoinDoesNotUndoRestore(t *testing.T) {
 	}
 	requireMember(t, b, id, true)
 	sameHashes(t, cluster)
+}
+
+// A stand-in at the peer URL confirms the request but never catches up.
+func TestRejoinLearnerWaitsAndShowsInConsole(t *testing.T) {
+	t.Parallel()
+	url := fmt.Sprintf("http://127.0.0.1:%d", harness.FreePorts(t, 1)[0])
+	cluster := harness.NewCluster(t, harness.Options{Args: []string{autoRejoin}}, three...)
+	a, lost := cluster.Members[0], cluster.Members[2]
+	a.SetArgs(autoRejoin, "--listen-console-urls", url)
+	if err := cluster.Run(); err != nil {
+		t.Fatal(err)
+	}
+	putOnce(t, lost, "before")
+	emptyMembers(t, lost)
+	listener, err := net.Listen("tcp", strings.TrimPrefix(lost.PeerURL, "http://"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	routes := http.NewServeMux()
+	routes.HandleFunc("/chorad/rejoin/confirm/", func(w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprintf(w, `{"id":7,"peerURLs":[%q]}`, lost.PeerURL)
+	})
+	standIn := &http.Server{Handler: routes}
+	defer standIn.Close()
+	go func() { _ = standIn.Serve(listener) }()
+	accepted := 0
+	if !harness.Eventually(harness.Patience(), func() bool {
+		if status, _ := postRejoin(t, leader(t, cluster), 0, lost.PeerURL); status == http.StatusAccepted {
+			accepted++
+		}
+		return accepted == 3
+	}) {
+		t.Fatalf("%d requests were accepted", accepted)
+	}
+	requireKey(t, a, "before")
+	members := (&console{t: t, url: url}).ask("cluster", object{})["members"].([]any)
+	if first := members[0].(object); len(members) != 3 || first["name"] != "x" || first["role"] != "rejoining" {
+		t.Fatalf("%v", members)
+	}
+
+	// The member loses its directory again, and still ends as a voter.
+	standIn.Close()
+	launchMembers(t, lost)
+	requireRejoined(t, cluster, "before", lost)
 }

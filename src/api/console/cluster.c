@@ -13,6 +13,7 @@
 /* What one has answered. */
 struct member_status {
     bool reachable;
+    bool rejoining; /* a learner that the leader will promote */
     uint64_t after_ns;
     uint64_t lost_ms;    /* Unix time of the disconnection; 0 if connected */
     struct bytes status; /* of chorad's; empty: none */
@@ -72,6 +73,7 @@ static void inspect_self(struct job *job, struct census *census)
         if (census->members[i].id == self)
             census->member_status[i] = (struct member_status){
                 .reachable = true,
+                .rejoining = census->member_status[i].rejoining,
                 .status = keep_bytes(job, bytes_of(status.data, status.len))};
     buf_close(&status);
 }
@@ -98,6 +100,9 @@ static void inspect_members(struct job *job)
         arena_zalloc(&job->arena, census->n * sizeof(*census->member_status));
     for (size_t i = 0; i < census->n; i++) {
         census->members[i] = cluster_member_copy(&members[i]);
+        census->member_status[i].rejoining =
+            cluster_rejoin_step(node_cluster(node), &members[i], 0).step ==
+            CLUSTER_REJOIN_PROMOTE;
         census->member_status[i].lost_ms =
             disconnected_at_ms(node, members[i].id);
     }
@@ -226,6 +231,10 @@ static void json_out_member(struct json_object *row,
         json_out_status(row, member_status->status);
     else if (member_status->version.len > 0)
         json_out_etcd(row, member_status->version, member, status->leader);
+    if (member_status->rejoining) {
+        json_object_object_del(row, "role");
+        json_out_text(row, "role", "rejoining");
+    }
 }
 
 /* The second turn finds all of it there. */
