@@ -77,6 +77,7 @@ chorad_module(snapshot store bbolt base)
 
 chorad_group(state)
 chorad_module(identity base)
+chorad_module(recovery identity json)
 chorad_module(lease store proto base)
 chorad_module(cluster store json base PkgConfig::OPENSSL)
 chorad_module(alarm store proto base)
@@ -103,7 +104,7 @@ chorad_module(node_maintenance node_members json
 chorad_module(node_repair node_snapshot DIR repair HEADERS node/repair.h chorad/repair.h)
 chorad_module(node_peer_api node_leases node_repair node_rejoin json
   DIR peer_api HEADERS node/peer_api.h)
-chorad_module(node node_peer_api node_maintenance import DIR .)
+chorad_module(node node_peer_api node_maintenance import recovery DIR .)
 
 # services_call is shared by all gRPC services; services registers them.
 chorad_group(api)
@@ -134,7 +135,7 @@ chorad_module(discovery client config codec base)
 chorad_module(app config listener services routes console node peer tls json
   discovery resolv)
 chorad_module(tool app config tls snapshot bbolt mvcc lease alarm cluster wal raft
-  store PkgConfig::OPENSSL PkgConfig::JSONC)
+  recovery store PkgConfig::OPENSSL PkgConfig::JSONC)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)
   add_executable(chorad src/cmd/main.c)

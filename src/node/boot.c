@@ -247,6 +247,8 @@ static int replay_log(struct node *node, struct wal_contents *contents,
     if (err == 0 && node->config.force_new_cluster && start->self == 0)
         err = force_once(node, contents, applied, msg);
     if (err == 0)
+        err = node_recover(node, contents, applied, msg);
+    if (err == 0)
         err = engine_open_raft(&node->engine, contents, applied, term, msg);
     node->snapshots.index = contents->snapshot.index;
     /* A member that joins gets everything from the others. */
@@ -358,7 +360,7 @@ static int open_all(struct node *node, struct cluster_start *start,
     err = err < 0 ? node_rejoin_if_wal_unusable(node, err, msg)
                   : open_log(node, start, msg);
     if (err == 0 && config->initial_check && start->self == 0 &&
-        !config->force_new_cluster)
+        !config->force_new_cluster && !node->recovered)
         err = maintenance_check_initially(&node->maintenance, msg);
     if (err < 0)
         return err;

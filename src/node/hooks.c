@@ -157,6 +157,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
 
     members_check_forwards(&node->members, now_ns);
     members_check_identity(&node->members);
+    members_check_quorum(&node->members, now_ns);
     rejoin_check(&node->rejoin, now_ns);
     if (!rejoin_delays_exit(&node->rejoin))
         members_check_removed(&node->members, now_ns);
@@ -204,7 +205,8 @@ static bool hook_is_removed(void *arg, uint64_t id)
 {
     const struct node *node = arg;
 
-    return cluster_is_removed(node->domain.cluster, id);
+    return cluster_is_removed(node->domain.cluster, id) ||
+           members_is_leaving(&node->members, id);
 }
 
 /* ---- the store and the process ---- */

@@ -29,6 +29,7 @@
 struct node {
     struct node_config config;
     char *wal_dir;
+    bool recovered; /* this startup carried out a recovery plan */
 
     struct engine engine;
     struct domain domain;
@@ -67,6 +68,13 @@ int node_rejoin_if_wal_unusable(struct node *node, int err, struct errmsg *msg);
 /* Records the rejoin and restarts. ERR_AGAIN if the `restart` callback returns. */
 int node_restart_to_rejoin(struct node *node, struct cluster_start *start,
                            bool keep, struct errmsg *msg);
+
+/* ---- recover.c ---- */
+
+/* Before Raft is opened: carries out a pending recovery plan, and notes the removals
+ * that `log` has committed after `applied`. */
+int node_recover(struct node *node, struct wal_contents *log, uint64_t applied,
+                 struct errmsg *msg);
 
 /* ---- force_new_cluster.c ---- */
 

@@ -40,6 +40,11 @@ struct members {
     bool has_conflict;     /* with some peer, since startup */
     bool refused_as_replaced; /* a peer knows another directory for it */
 
+    uint64_t leader_seen_ns;
+    uint64_t quorum_log_ns;      /* when a lost quorum may be logged again */
+    struct raft_ids leaving_ids; /* see members_is_leaving */
+    uint64_t leaving_index;      /* of the last of those removals */
+
     uint64_t conf_index;    /* of the newest configuration change */
     atomic_bool is_learner; /* this member */
     bool removed;           /* from the cluster: about to stop */
@@ -111,6 +116,16 @@ void members_publish_identity(struct members *members);
 bool members_await_founders(const struct members *members);
 /* Called on every tick. */
 void members_check_identity(struct members *members);
+
+/* ---- lost_quorum.c ---- */
+
+/* Called on every tick. Logs the remedy if there has been no leader for a while. */
+void members_check_quorum(struct members *members, uint64_t now_ns);
+/* At startup: finds the removals that are committed after `applied`. */
+void members_note_removals(struct members *members,
+                           const struct wal_contents *log, uint64_t applied);
+/* Whether one of those removes the member. No messages are exchanged with it. */
+bool members_is_leaving(const struct members *members, uint64_t id);
 
 /* ---- forward.c: requests to the one that leads ---- */
 

@@ -404,8 +404,11 @@ static void on_member_removed(void *arg)
     log_error("the member has been permanently removed from the cluster; its "
               "data-dir must be removed",
               LOG_STR("data-dir", app->config->data_dir),
-              LOG_STR("remedy", "to use this machine again, empty the data "
-                                "directory and run `etcdctl member add`"));
+              LOG_STR("remedy",
+                      "it was removed by `etcdctl member remove`, `chorad "
+                      "recover` or --force-new-cluster; to use this machine "
+                      "again, empty the data directory and run `etcdctl member "
+                      "add`. After a recovery, --auto-rejoin adds it instead"));
     /* As in etcd, only a startup fails; a running member just stops. */
     app->exit_status = app->was_ready ? 0 : 1;
     begin_stop(app);

@@ -80,6 +80,38 @@ static void check_store(struct check *c)
     check_buckets(c);
 }
 
+int check_directory(struct check *c, struct errmsg *msg)
+{
+    int lock = -1;
+    bool sound;
+    int err = place_name(&c->place, c->options, msg);
+
+    if (err == 0)
+        err = place_lock(&c->place, &lock, msg);
+    if (err < 0)
+        return err;
+    /* LMDB trusts what it finds in its file, and crashes on a page that is
+     * wrong. So the pages come first, by our own reader. */
+    sound = check_pages(c);
+    /* The store locks the file itself; a member that gets in between is
+     * found there. */
+    (void)close(lock);
+    if (sound)
+        check_store(c);
+    /* In any case: the log is a file of its own, and may be what the member
+     * can be mended by. */
+    check_wal(c);
+    return 0;
+}
+
+void check_close(struct check *c)
+{
+    for (uint64_t i = 0; i < c->n && i < CHECK_REPORTED_MAX; i++)
+        free(c->problems[i]);
+    free(c->problems);
+    place_close(&c->place);
+}
+
 /* ---- the result ---- */
 
 /* By json-c, as the problems are texts with names of keys and files in them. */
@@ -133,36 +165,16 @@ int check_run(const struct options *options)
         /* Nothing but JSON then, in one piece at the end. */
         .quiet = strcmp(options->write_out, "json") == 0,
     };
-    int lock = -1;
     int err;
 
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
-    err = place_name(&c.place, options, &msg);
-    if (err == 0)
-        err = place_lock(&c.place, &lock, &msg);
-    if (err == 0) {
-        /* LMDB trusts what it finds in its file, and crashes on a page that is
-         * wrong. So the pages come first, by our own reader. */
-        bool sound = check_pages(&c);
-
-        /* The store locks the file itself; a member that gets in between is
-         * found there. */
-        (void)close(lock);
-        if (sound)
-            check_store(&c);
-        /* In any case: the log is a file of its own, and may be what the member
-         * can be mended by. */
-        check_wal(&c);
-        if (c.quiet)
-            print_check_json(&c);
-        else
-            print_check_text(&c);
-    }
-    for (uint64_t i = 0; i < c.n && i < CHECK_REPORTED_MAX; i++)
-        free(c.problems[i]);
-    free(c.problems);
-    place_close(&c.place);
+    err = check_directory(&c, &msg);
+    if (err == 0 && c.quiet)
+        print_check_json(&c);
+    else if (err == 0)
+        print_check_text(&c);
+    check_close(&c);
     if (err < 0)
         return tool_fail(&msg);
     return c.n == 0 ? EXIT_OK : EXIT_DAMAGED;

@@ -27,6 +27,11 @@ struct check {
     uint64_t applied_term;
 };
 
+/* Runs all checks on the directory that check->options names. An error means that
+ * they could not run. Call check_close in any case. */
+int check_directory(struct check *check, struct errmsg *msg);
+void check_close(struct check *check);
+
 /* Something is wrong. */
 void check_found(struct check *check, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));

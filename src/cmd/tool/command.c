@@ -4,6 +4,7 @@
 
 #include "chorad/base/log.h"
 
+#include <limits.h>
 #include <string.h>
 
 const struct command tool_commands[] = {
@@ -41,6 +42,30 @@ const struct command tool_commands[] = {
      "members, IDs and the Raft term. The source directory is not changed.\n"
      "Never run both copies of the member.",
      export_run},
+    {"recover inspect", "", 0, 0, F_DATA_DIR | F_WAL_DIR | F_PROGRESS,
+     "after a lost quorum, write a report on a stopped member's data",
+     "Run it on every surviving member, and keep them stopped afterwards:\n"
+     "  chorad recover inspect --data-dir DIR > m1.json\n"
+     "It verifies the store and the WAL. The report contains no keys or\n"
+     "values. Exit status: 0 the member can be recovered, 1 no report was\n"
+     "written, 3 the report describes a problem.",
+     recover_inspect_run},
+    {"recover plan", "<report>...", 1, INT_MAX, 0,
+     "choose the best log among the reports and state what may be lost",
+     "Run it on any machine:\n"
+     "  chorad recover plan m1.json m2.json > plan.json\n"
+     "Among sound logs of one history, it chooses by last term and then by\n"
+     "last index. The explanation goes to standard error.",
+     recover_plan_run},
+    {"recover apply", "[<plan>]", 0, 1,
+     F_DATA_DIR | F_WAL_DIR | F_CONFIRM | F_PROGRESS,
+     "rebuild the cluster from the chosen member, or from the only survivor",
+     "Run it on the stopped member that the plan chose. If only one member\n"
+     "survives, omit the plan. Without --confirm, it only shows what it\n"
+     "would keep and what may be lost. With --confirm, the member's next\n"
+     "startup removes all other members and starts a new history, once.\n"
+     "It refuses a directory that has changed since it was inspected.",
+     recover_apply_run},
     {"certs", "", 0, 0, F_CERTS, "generate TLS certificates for a cluster",
      "Generates a CA, a server and a peer certificate for each member, and\n"
      "one client certificate, then prints the settings that use them.\n"
@@ -123,6 +148,16 @@ void tool_print_commands(FILE *out)
                       tool_commands[i].brief);
 }
 
+static const char *argument_rule(const struct command *command)
+{
+    if (command->max_args == 0)
+        return "takes no arguments besides flags";
+    if (command->min_args == 0)
+        return "takes at most one argument";
+    return command->max_args == 1 ? "requires exactly one argument"
+                                  : "requires at least one argument";
+}
+
 static int run_command(const struct command *command, int argc, char *argv[],
                        int words)
 {
@@ -139,11 +174,8 @@ static int run_command(const struct command *command, int argc, char *argv[],
     /* Behind the help, for which no argument is needed. */
     if (options.n_args < command->min_args ||
         options.n_args > command->max_args) {
-        (void)fprintf(stderr,
-                      command->max_args == 0
-                          ? "Error: %s takes no arguments besides flags\n"
-                          : "Error: %s requires exactly one argument\n",
-                      command->name);
+        (void)fprintf(stderr, "Error: %s %s\n", command->name,
+                      argument_rule(command));
         return EXIT_BAD_USAGE;
     }
     return command->run(&options);

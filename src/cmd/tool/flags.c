@@ -59,6 +59,8 @@ const struct flag_info tool_flags[] = {
      "members."},
     {F_CERTS, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
      "Validity in days. The CA is valid ten times as long."},
+    {F_CONFIRM, "confirm", 0, FLAG_IS_BOOL, AT(confirm), NULL, NULL,
+     "Apply the plan. Without this flag, the command is a dry run."},
     {F_HELP, "help", 'h', FLAG_IS_BOOL, AT(help), NULL, NULL,
      "Print this help."},
 };

@@ -92,6 +92,7 @@ int completion_run(const struct options *options)
         (void)puts("' ;;");
     }
     (void)puts("    'snapshot ') words='status restore' ;;");
+    (void)puts("    'recover ') words='inspect plan apply' ;;");
     (void)fputs("    ' ') words='", stdout);
     print_words();
     (void)fputs(" --config-file --help --version", stdout);

@@ -48,6 +48,7 @@ struct options {
     bool skip_hash_check;
     bool mark_compacted;
     bool progress;
+    bool confirm;
     bool help;
     char **args; /* what isn't a flag */
     int n_args;
@@ -64,6 +65,7 @@ enum flag {
     F_PROGRESS = 1 << 7,
     F_HELP = 1 << 8,
     F_CERTS = 1 << 9, /* folder, members, hosts, days */
+    F_CONFIRM = 1 << 10,
 };
 
 struct flag_info {
@@ -106,6 +108,9 @@ int export_run(const struct options *options);
 int defrag_run(const struct options *options);
 int check_run(const struct options *options);
 int certs_run(const struct options *options);
+int recover_inspect_run(const struct options *options);
+int recover_plan_run(const struct options *options);
+int recover_apply_run(const struct options *options);
 
 /* ---- results ---- */
 

@@ -67,8 +67,8 @@ static char *conflict_remedy(const struct members *members, uint64_t member)
     return mem_printf(
         "if a majority of the members kept their data, run `etcdctl member "
         "remove %" PRIx64 "`, empty the data directory of %s and add it again; "
-        "otherwise stop all members and start the one with the data to keep "
-        "with --force-new-cluster",
+        "otherwise stop all members and rebuild the cluster from the data to "
+        "keep with `chorad recover` or --force-new-cluster",
         member,
         member == members->domain->member_id ? "this member" : "that member");
 }

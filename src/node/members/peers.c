@@ -58,7 +58,8 @@ void members_send(struct members *members, struct raft_message *messages,
 void members_know_peer(struct members *members,
                        const struct cluster_member *member)
 {
-    if (member->id == members->domain->member_id || members->peers == NULL)
+    if (member->id == members->domain->member_id || members->peers == NULL ||
+        members_is_leaving(members, member->id))
         return;
     raft_ids_add(&members->peer_ids, member->id);
     peers_add(members->peers, member->id,

@@ -74,7 +74,8 @@ static bool on_asked_if_removed(void *arg, uint64_t id)
 {
     const struct peer_api *api = arg;
 
-    return cluster_is_removed(api->domain->cluster, id);
+    return cluster_is_removed(api->domain->cluster, id) ||
+           members_is_leaving(api->members, id);
 }
 
 /* The others have applied it; whether this one will is not certain. */

@@ -84,7 +84,7 @@ export const texts = {
     skip: "Skip to content",
     path: "Go to a key or folder",
     noMember: "unreachable",
-    noLeader: "No leader: the cluster has lost its quorum. Reads from this member may be stale. Writes fail until a majority of the members is available.",
+    noLeader: "No leader: the cluster has lost its quorum. Reads from this member may be stale. Writes fail until a majority of the members is available. If a majority is permanently lost, use the chorad recover command.",
     seeMembers: "View members",
     offline: (/** @type {number} */ seconds) => `This member is not responding. Retrying in ${seconds} s.`,
     others: "Switch to another member:",

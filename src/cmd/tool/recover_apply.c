@@ -1,0 +1,148 @@
+/* Implements "chorad recover apply". It changes neither the WAL nor the store: it
+ * leaves the plan in the data directory, and the next startup carries it out. */
+#include "recover.h"
+
+#include "chorad/base/file.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static int read_plan_file(const char *path, struct recovery_plan *plan,
+                          struct errmsg *msg)
+{
+    struct buf text = {0};
+    int err = file_read(path, RECOVERY_FILE_MAX, &text, msg);
+
+    if (err < 0)
+        return err;
+    err = recovery_parse_plan(bytes_of(text.data, text.len), plan, msg);
+    buf_close(&text);
+    return err < 0 ? err_wrap(msg, err, "%s", path) : 0;
+}
+
+static bool was_carried_out(const char *data_dir,
+                            const struct recovery_report *chosen)
+{
+    char *path = mem_printf("%s/member/" RECOVERY_DONE_FILE, data_dir);
+    struct recovery_plan *done = mem_zalloc(sizeof(*done));
+    struct errmsg msg = {""};
+    bool same = read_plan_file(path, done, &msg) == 0 &&
+                recovery_same_report(&done->reports[done->chosen], chosen);
+
+    free(done);
+    free(path);
+    return same;
+}
+
+static int check_plan_fits(const struct recovery_report *chosen,
+                           const struct recovery_report *found,
+                           const char *data_dir, struct errmsg *msg)
+{
+    if (found->problem[0] != '\0')
+        return err_set(msg, ERR_CORRUPT, "%s cannot be recovered: %s", data_dir,
+                       found->problem);
+    if (found->cluster_id != chosen->cluster_id ||
+        found->member_id != chosen->member_id)
+        return err_set(msg, ERR_INVALID,
+                       "the plan chooses member %" PRIx64 " of cluster %" PRIx64
+                       ", but %s belongs to member %" PRIx64
+                       " of cluster %" PRIx64
+                       "; apply the plan only on the chosen member",
+                       chosen->member_id, chosen->cluster_id, data_dir,
+                       found->member_id, found->cluster_id);
+    if (was_carried_out(data_dir, chosen))
+        return err_set(msg, ERR_EXISTS,
+                       "this plan has already been carried out in %s; to "
+                       "recover again, inspect the members and make a new plan",
+                       data_dir);
+    if (!recovery_same_report(chosen, found))
+        return err_set(
+            msg, ERR_INVALID,
+            "%s has changed since it was inspected; keep the "
+            "members stopped, inspect them again and make a new plan",
+            data_dir);
+    return 0;
+}
+
+/* The command often runs as root, and the member as the owner of its directory. */
+static int leave_plan(const char *data_dir, const struct recovery_plan *plan,
+                      struct errmsg *msg)
+{
+    char *dir = mem_printf("%s/member", data_dir);
+    char *path = mem_printf("%s/" RECOVERY_PENDING_FILE, dir);
+    struct buf text = {0};
+    struct stat owner;
+    int err;
+
+    recovery_format_plan(plan, &text);
+    err = file_write_atomic(path, text.data, text.len, 0644, msg);
+    if (err == 0 && geteuid() == 0 &&
+        (stat(dir, &owner) != 0 ||
+         lchown(path, owner.st_uid, owner.st_gid) != 0))
+        err = err_errno(msg, errno, "changing the owner of %s", path);
+    buf_close(&text);
+    free(path);
+    free(dir);
+    return err;
+}
+
+static int confirm_plan(const struct options *options,
+                        const struct recovery_plan *plan, struct errmsg *msg)
+{
+    const char *dir = options->data_dir;
+    char *pending = mem_printf("%s/member/" RECOVERY_PENDING_FILE, dir);
+    int err = options->confirm ? leave_plan(dir, plan, msg) : 0;
+
+    if (err == 0 && !options->confirm)
+        (void)puts("Dry run: nothing was changed. To recover, repeat the "
+                   "command with --confirm.");
+    if (err == 0 && file_exists(pending))
+        (void)printf("Recovery is confirmed. Start this member with its usual "
+                     "settings to carry it out.\nTo cancel before that, delete "
+                     "%s.\n",
+                     pending);
+    free(pending);
+    return err;
+}
+
+/* The directory stays locked from its inspection until the plan is in it. */
+static int apply_plan(const struct options *options, struct recovery_plan *plan,
+                      struct check *check, struct errmsg *msg)
+{
+    bool has_file = options->n_args > 0;
+    struct recovery_report found;
+    int err = has_file ? read_plan_file(options->args[0], plan, msg) : 0;
+
+    if (err == 0)
+        err = recover_inspect(check, options, &found, msg);
+    if (err == 0 && has_file)
+        err = check_plan_fits(&plan->reports[plan->chosen], &found,
+                              options->data_dir, msg);
+    if (err < 0)
+        return err;
+    if (!has_file)
+        plan->reports[plan->count++] = found;
+    recover_print_reports(stdout, plan);
+    err = recovery_choose(plan, msg);
+    if (err < 0)
+        return err;
+    recover_print_outcome(stdout, plan);
+    recover_print_others(stdout, plan);
+    return confirm_plan(options, plan, msg);
+}
+
+int recover_apply_run(const struct options *options)
+{
+    struct recovery_plan *plan = mem_zalloc(sizeof(*plan));
+    struct errmsg msg = {""};
+    struct check check = {0};
+    int err = apply_plan(options, plan, &check, &msg);
+
+    check_close(&check);
+    free(plan);
+    (void)fflush(stdout);
+    return err == 0 ? EXIT_OK : tool_fail(&msg);
+}

@@ -1,0 +1,189 @@
+/* Implements "chorad recover inspect", which describes a stopped member's data. */
+#include "recover.h"
+
+#include "chorad/base/file.h"
+#include "chorad/cluster.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+/* Adds it as a learner if it is new. NULL if the list is full. */
+static struct recovery_member *report_member(struct check *c,
+                                             struct recovery_report *report,
+                                             uint64_t id)
+{
+    size_t i = 0;
+
+    while (i < report->member_count && report->members[i].id != id)
+        i++;
+    if (i == RECOVERY_MEMBERS_MAX) {
+        check_found(c, "the cluster has more than %d members",
+                    RECOVERY_MEMBERS_MAX);
+        return NULL;
+    }
+    if (i == report->member_count)
+        report->members[report->member_count++] =
+            (struct recovery_member){.id = id, .role = RECOVERY_LEARNER};
+    return &report->members[i];
+}
+
+static void inspect_stored_members(struct check *c,
+                                   struct recovery_report *report)
+{
+    struct errmsg msg = {""};
+    const struct cluster_member *stored;
+    struct cluster *cluster;
+    size_t n;
+
+    if (cluster_open(c->place.store, &cluster, &msg) < 0) {
+        check_found(c, "%s", msg.text);
+        return;
+    }
+    stored = cluster_members(cluster, &n);
+    for (size_t i = 0; i < n; i++) {
+        struct recovery_member *member = report_member(c, report, stored[i].id);
+
+        if (member == NULL)
+            break;
+        member->role = stored[i].is_learner ? RECOVERY_LEARNER : RECOVERY_VOTER;
+        recovery_set_text(member->name, sizeof(member->name), stored[i].name);
+    }
+    cluster_close(cluster);
+}
+
+/* An entry that the store has not applied may or may not have taken effect. */
+static void inspect_conf_change(struct check *c, struct recovery_report *report,
+                                const struct raft_entry *entry)
+{
+    struct recovery_member *member;
+    struct raft_conf_change cc;
+
+    if (raft_conf_change_decode(&cc, entry->type, entry->data, entry->len) <
+            0 ||
+        cc.change_count != 1 || cc.changes[0].type == RAFT_CONF_UPDATE_NODE)
+        return;
+    member = report_member(c, report, cc.changes[0].node_id);
+    if (member == NULL)
+        return;
+    if (cc.changes[0].type == RAFT_CONF_ADD_NODE &&
+        member->role == RECOVERY_LEARNER)
+        /* Entries of term 1 name the founders. */
+        member->role = entry->term == 1 ? RECOVERY_VOTER : RECOVERY_CHANGING;
+    if (cc.changes[0].type != RAFT_CONF_REMOVE_NODE)
+        return;
+    if (member->role == RECOVERY_VOTER)
+        member->role = RECOVERY_CHANGING;
+    if (member->id == report->member_id)
+        check_found(c, "the WAL contains this member's removal from the "
+                       "cluster; if that was never committed, "
+                       "--force-new-cluster can discard it");
+}
+
+static void inspect_log(struct check *c, struct recovery_report *report)
+{
+    struct errmsg msg = {""};
+    struct wal_contents log;
+
+    if (wal_read(c->place.wal_dir, NULL, &log, &msg) < 0) {
+        check_found(c, "%s", msg.text);
+        return;
+    }
+    report->cluster_id = log.metadata.cluster_id;
+    report->member_id = log.metadata.node_id;
+    report->term = log.hard_state.term;
+    report->last_index = log.snapshot.index + log.entry_count;
+    report->last_term = log.entry_count > 0
+                            ? log.entries[log.entry_count - 1].term
+                            : log.snapshot.term;
+    /* The commit index reaches the disk late. */
+    report->commit =
+        log.hard_state.commit > c->applied ? log.hard_state.commit : c->applied;
+    for (size_t i = 0; i < log.entry_count; i++)
+        if (log.entries[i].index > c->applied &&
+            log.entries[i].type != RAFT_ENTRY_NORMAL)
+            inspect_conf_change(c, report, &log.entries[i]);
+    wal_contents_close(&log);
+}
+
+/* A directory that only chorad 0.1 has used has no identity. */
+static void inspect_identity(struct check *c, struct recovery_report *report)
+{
+    char *path = mem_printf("%s/" IDENTITY_FILE, c->place.wal_dir);
+    struct errmsg msg = {""};
+    struct buf text = {0};
+    int err = file_read(path, IDENTITY_TEXT_MAX, &text, &msg);
+
+    if (err < 0 && err != ERR_NOTFOUND)
+        check_found(c, "%s", msg.text);
+    if (err == 0 &&
+        (identity_parse_file(bytes_of(text.data, text.len), &report->identity) <
+             0 ||
+         identity_directory(&report->identity, report->member_id) == 0)) {
+        report->identity = (struct identity){0};
+        check_found(c, "%s is damaged or belongs to another member", path);
+    }
+    buf_close(&text);
+    free(path);
+}
+
+int recover_inspect(struct check *c, const struct options *options,
+                    struct recovery_report *report, struct errmsg *msg)
+{
+    bool has_wal = false;
+    int err;
+
+    *c = (struct check){.options = options, .quiet = true};
+    err = check_directory(c, msg);
+    if (err == 0)
+        err = wal_exists(c->place.wal_dir, &has_wal, msg);
+    if (err < 0)
+        return err;
+    /* Not reported as damage: a plan would then silently leave a sound log out. */
+    if (!has_wal)
+        return err_set(msg, ERR_NOTFOUND,
+                       "no WAL in %s; pass the member's --wal-dir. If the WAL "
+                       "is lost, leave this member out",
+                       c->place.wal_dir);
+    *report = (struct recovery_report){.applied = c->applied,
+                                       .revision = (uint64_t)c->revision};
+    if (c->place.store != NULL)
+        inspect_stored_members(c, report);
+    inspect_log(c, report);
+    inspect_identity(c, report);
+    if (recovery_find_member(report, report->member_id) == NULL)
+        check_found(c, "this member was removed from the cluster, or has not "
+                       "finished joining it");
+    if (c->n > 0)
+        recovery_set_text(report->problem, sizeof(report->problem),
+                          c->problems[0]);
+    return 0;
+}
+
+int recover_write_result(struct buf *text, struct errmsg *msg)
+{
+    int err = file_write_all(STDOUT_FILENO, text->data, text->len, msg);
+
+    buf_close(text);
+    return err < 0 ? err_wrap(msg, err, "writing to standard output") : 0;
+}
+
+int recover_inspect_run(const struct options *options)
+{
+    struct recovery_report report;
+    struct errmsg msg = {""};
+    struct buf text = {0};
+    struct check check;
+    int err = recover_inspect(&check, options, &report, &msg);
+
+    check_close(&check);
+    if (err < 0)
+        return tool_fail(&msg);
+    recovery_format_report(&report, &text);
+    if (recover_write_result(&text, &msg) < 0)
+        return tool_fail(&msg);
+    if (report.problem[0] == '\0')
+        return EXIT_OK;
+    (void)fprintf(stderr, "This member cannot be recovered: %s\n",
+                  report.problem);
+    return EXIT_DAMAGED;
+}

@@ -1,0 +1,64 @@
+/* Reports a lasting loss of the quorum, and keeps the members that a recovery dropped
+ * away from the recovered member. */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+#include "chorad/base/units.h"
+
+#define QUIET_ELECTION_TIMEOUTS 10
+#define LOG_EVERY_NS (60 * NS_PER_S)
+
+void members_check_quorum(struct members *members, uint64_t now_ns)
+{
+    const struct engine *engine = members->engine;
+    uint64_t quiet_ns =
+        QUIET_ELECTION_TIMEOUTS * members->config->election_ms * NS_PER_MS;
+
+    /* The first leader has term 2. Before that, there is nothing to recover. */
+    if (engine->leader != RAFT_NONE || engine->term < 2 ||
+        members->leader_seen_ns == 0)
+        members->leader_seen_ns = now_ns;
+    if (now_ns - members->leader_seen_ns < quiet_ns ||
+        now_ns < members->quorum_log_ns)
+        return;
+    members->quorum_log_ns = now_ns + LOG_EVERY_NS;
+    log_warn(
+        "this member has no leader; the cluster may have lost its quorum",
+        LOG_NS("duration", now_ns - members->leader_seen_ns),
+        LOG_U64("voters", engine->conf.voters.count),
+        LOG_U64("reachable-voters",
+                engine_connected_since(engine, now_ns, true)),
+        LOG_STR("remedy",
+                "start the other members or repair the network; if a majority "
+                "is permanently lost, stop the remaining members and use "
+                "`chorad recover` (see `chorad recover --help`)"));
+}
+
+/* Applying a long WAL takes many event-loop iterations. Meanwhile, a member with the
+ * old history could overwrite this member's log, or report it as removed. */
+void members_note_removals(struct members *members,
+                           const struct wal_contents *log, uint64_t applied)
+{
+    for (size_t i = 0; i < log->entry_count; i++) {
+        const struct raft_entry *entry = &log->entries[i];
+        struct raft_conf_change cc;
+
+        if (entry->index > applied && entry->index <= log->hard_state.commit &&
+            entry->type != RAFT_ENTRY_NORMAL &&
+            raft_conf_change_decode(&cc, entry->type, entry->data,
+                                    entry->len) == 0 &&
+            cc.change_count == 1 &&
+            cc.changes[0].type == RAFT_CONF_REMOVE_NODE &&
+            cc.changes[0].node_id != members->domain->member_id) {
+            raft_ids_add(&members->leaving_ids, cc.changes[0].node_id);
+            members->leaving_index = entry->index;
+        }
+    }
+}
+
+/* Once the entries are applied, the membership alone decides. */
+bool members_is_leaving(const struct members *members, uint64_t id)
+{
+    return members->engine->applied < members->leaving_index &&
+           raft_ids_has(&members->leaving_ids, id);
+}
