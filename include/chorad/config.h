@@ -213,6 +213,8 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     int64_t watch_progress_notify_interval_ns;
     int64_t warning_apply_duration_ns;
     uint64_t bootstrap_defrag_threshold_megabytes;
+    bool auto_defrag;
+    uint64_t auto_defrag_threshold_megabytes;
     int64_t max_learners;
     int64_t downgrade_check_time_ns;
     uint64_t snapshot_catchup_entries;

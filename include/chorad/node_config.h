@@ -54,6 +54,8 @@ struct node_config {
     /* Where so much of the store's file is free at the start it is
      * defragmented; 0: never. */
     uint64_t defrag_threshold_mib;
+    bool auto_defrag;
+    uint64_t auto_defrag_threshold_mib;
     uint64_t checkpoint_ns; /* between checkpoints of the index; 0: none */
     bool ends_process;      /* node_close is among the last things it does */
     uint32_t compact_batch;

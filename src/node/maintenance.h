@@ -5,6 +5,7 @@
 
 #include "node/members.h"
 
+struct auto_defrag;
 struct compactor;
 struct corrupt_check;
 
@@ -18,6 +19,7 @@ struct maintenance {
     bool publish_due;          /* once more */
     atomic_uint alarm_raising; /* mask of types under way */
     struct compactor *compactor;
+    struct auto_defrag *auto_defrag; /* allocated at its first check */
     uint64_t last_tokens_ns;
 
     struct corrupt_check *corrupt_check; /* under way, or NULL */
@@ -33,6 +35,11 @@ void maintenance_open(struct maintenance *maintenance, uint64_t now_ns);
 void maintenance_close(struct maintenance *maintenance);
 /* Whatever of it is due. */
 void maintenance_check(struct maintenance *maintenance, uint64_t now_ns);
+
+/* ---- auto_defrag.c ---- */
+
+/* Called on every tick. */
+void maintenance_auto_defrag(struct maintenance *maintenance, uint64_t now_ns);
 
 /* ---- publish.c ---- */
 

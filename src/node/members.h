@@ -44,6 +44,7 @@ struct members {
     uint64_t quorum_log_ns;      /* when a lost quorum may be logged again */
     struct raft_ids leaving_ids; /* see members_is_leaving */
     uint64_t leaving_index;      /* of the last of those removals */
+    const char *defrag_state;    /* of --auto-defrag, for the status; or NULL */
 
     uint64_t conf_index;    /* of the newest configuration change */
     atomic_bool is_learner; /* this member */

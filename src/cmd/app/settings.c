@@ -49,6 +49,8 @@ struct node_config settings_for_node(const struct config *c)
         .flush_interval_ns = (uint64_t)c->backend_batch_interval_ns,
         .flush_ops = (uint32_t)c->backend_batch_limit,
         .defrag_threshold_mib = c->bootstrap_defrag_threshold_megabytes,
+        .auto_defrag = c->auto_defrag,
+        .auto_defrag_threshold_mib = c->auto_defrag_threshold_megabytes,
         .compact_batch = (uint32_t)c->compaction_batch_limit,
         .compact_pause_ns = (uint64_t)c->compaction_sleep_interval_ns,
         .ends_process = true,

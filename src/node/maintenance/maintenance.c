@@ -1,6 +1,8 @@
 /* What of the upkeep is due. */
 #include "internal.h"
 
+#include <stdlib.h>
+
 #define TOKENS_EVERY_NS UINT64_C(1000000000)
 
 void maintenance_open(struct maintenance *maintenance, uint64_t now_ns)
@@ -14,6 +16,7 @@ void maintenance_open(struct maintenance *maintenance, uint64_t now_ns)
 void maintenance_close(struct maintenance *maintenance)
 {
     compactor_free(maintenance->compactor);
+    free(maintenance->auto_defrag);
 }
 
 /* Simple tokens that nobody has used for long. */
@@ -34,4 +37,5 @@ void maintenance_check(struct maintenance *maintenance, uint64_t now_ns)
     maintenance_check_corruption(maintenance, now_ns);
     maintenance_disarm_removed(maintenance);
     maintenance_auto_compact(maintenance, now_ns);
+    maintenance_auto_defrag(maintenance, now_ns);
 }

@@ -136,5 +136,7 @@ void members_put_status(const struct members *members, struct buf *out)
                mvcc_revision(domain->mvcc), size.total, size.in_use,
                domain->quota_bytes, members->started_ms);
     put_urls(out, members->config->console_urls);
+    if (members->defrag_state != NULL)
+        buf_printf(out, ",\"defrag\":\"%s\"", members->defrag_state);
     buf_append(out, "}", 1);
 }

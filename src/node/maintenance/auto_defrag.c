@@ -1,0 +1,243 @@
+/* Implements --auto-defrag: each member defragments its own store when it is its turn,
+ * and the leader disarms NOSPACE once every member has free space.
+ *
+ * A member publishes its state in GET /chorad/status. It claims the turn first, and
+ * then polls all other members. It proceeds only if all respond and none has a claim.
+ * Of two members that claim at once, at least one sees the other's claim, so at most
+ * one defragments. No member can make another one defragment, and a member remembers
+ * its own failure when the leader changes. */
+#include "internal.h"
+
+#include "defrag_policy.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/units.h"
+#include "chorad/json.h"
+
+#include <string.h>
+
+#define WANTED "wanted"
+#define CLAIMED "claimed"
+
+#define CHECK_NS NS_PER_S
+#define POLL_TIMEOUT_MS 2000
+#define RESPONSE_MAX ((size_t)16 << 10)
+#define LAG_ENTRIES_MAX 1000
+#define LOG_EVERY_NS (60 * NS_PER_S)
+/* Checks without a running compaction before a member claims the turn. The leader
+ * waits longer, so that the followers have published their state by then. */
+#define FOLLOWER_CHECKS 1
+#define LEADER_CHECKS 3
+#define ALARMS_MAX 64
+
+struct auto_defrag {
+    struct maintenance *maintenance;
+    struct defrag_policy policy;
+    bool busy; /* polling or defragmenting */
+    uint64_t check_ns;
+    uint64_t log_ns;
+    uint64_t last_in_use;
+    unsigned steady_checks;
+
+    struct ask_all poll;
+    bool claimed;
+    uint64_t term;      /* when the poll began */
+    uint64_t commit;    /* likewise */
+    uint64_t unhealthy; /* a member's id, or 0 */
+    bool must_wait;     /* another member has the turn or goes first */
+    bool all_have_room;
+
+    struct node_work work;
+    struct store_size before;
+    struct errmsg msg;
+    int err;
+};
+
+/* ---- defragmenting ---- */
+
+static void run_auto_defrag(struct node_work *work)
+{
+    struct auto_defrag *d = container_of(work, struct auto_defrag, work);
+
+    d->err = store_defrag(d->maintenance->domain->store, &d->msg);
+}
+
+static void finish_auto_defrag(struct node_work *work)
+{
+    struct auto_defrag *d = container_of(work, struct auto_defrag, work);
+    struct store_size after = store_size(d->maintenance->domain->store);
+
+    d->busy = false;
+    d->maintenance->members->defrag_state = NULL;
+    /* ERR_BUSY: a client's defragmentation does the same work. */
+    if (d->err == ERR_BUSY || engine_ends(d->maintenance->engine))
+        return;
+    if (defrag_policy_done(&d->policy, d->err == 0, d->before, after,
+                           clock_mono_ns()))
+        log_info("finished automatic defragmentation",
+                 LOG_U64("size-bytes-before", d->before.total),
+                 LOG_U64("size-bytes", after.total));
+    else
+        log_warn(
+            "suspended automatic defragmentation",
+            LOG_STR("reason", d->err < 0 ? d->msg.text : "no space was freed"),
+            LOG_STR("remedy", "correct the cause, then run `etcdctl "
+                              "defrag` on this member or restart it"));
+}
+
+static void start_auto_defrag(struct auto_defrag *d)
+{
+    d->before = store_size(d->maintenance->domain->store);
+    log_info("starting automatic defragmentation",
+             LOG_U64("size-bytes", d->before.total),
+             LOG_U64("size-in-use-bytes", d->before.in_use));
+    d->work = (struct node_work){.run = run_auto_defrag,
+                                 .done = finish_auto_defrag,
+                                 .lane = NODE_LANE_STORE};
+    engine_work(d->maintenance->engine, &d->work);
+}
+
+static void disarm_nospace(struct auto_defrag *d)
+{
+    struct alarm alarms[ALARMS_MAX];
+    size_t n = alarms_list(d->maintenance->domain->alarms, ALARM_NOSPACE,
+                           alarms, ALARMS_MAX);
+
+    for (size_t i = 0; i < n && i < ALARMS_MAX; i++) {
+        Etcdserverpb__AlarmRequest req = ETCDSERVERPB__ALARM_REQUEST__INIT;
+
+        log_info("disarming NOSPACE because every member has free space",
+                 LOG_HEX("member-id", alarms[i].member_id));
+        req.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
+        req.memberid = alarms[i].member_id;
+        req.alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE;
+        engine_propose_internal(d->maintenance->engine, REQUEST_ALARM,
+                                &req.base, d->term);
+    }
+}
+
+/* ---- polling the other members ---- */
+
+static bool status_has(const json_object *status, const char *name,
+                       const char *text)
+{
+    json_object *value = json_member(status, name, json_type_string);
+
+    return value != NULL && strcmp(json_object_get_string(value), text) == 0;
+}
+
+/* etcd has no such route, so a cluster with an etcd member is never healthy here. */
+static void on_defrag_status(struct ask_all *ask, uint64_t id, int err,
+                             unsigned code, struct bytes body)
+{
+    struct auto_defrag *d = container_of(ask, struct auto_defrag, poll);
+    const struct engine *engine = d->maintenance->engine;
+    json_object *status =
+        err == 0 && code == 200 ? json_read(body, json_type_object) : NULL;
+    bool goes_first = engine->role == RAFT_LEADER ||
+                      (id != engine->leader && id < engine->config.member_id);
+
+    if (status == NULL || (uint64_t)json_int64(status, "term") != d->term ||
+        status_has(status, "role", "candidate") ||
+        (uint64_t)json_int64(status, "applied") + LAG_ENTRIES_MAX < d->commit)
+        d->unhealthy = id;
+    d->must_wait |= status_has(status, "defrag", CLAIMED) ||
+                    (goes_first && status_has(status, "defrag", WANTED));
+    d->all_have_room &= defrag_has_room((uint64_t)json_int64(status, "db_size"),
+                                        (uint64_t)json_int64(status, "quota"));
+    json_object_put(status);
+}
+
+static void on_defrag_poll_ended(struct ask_all *ask)
+{
+    struct auto_defrag *d = container_of(ask, struct auto_defrag, poll);
+    const struct engine *engine = d->maintenance->engine;
+    uint64_t now_ns = clock_mono_ns();
+    bool may_act = d->unhealthy == 0 && !d->must_wait && !engine_ends(engine) &&
+                   engine->term == d->term;
+
+    if (may_act && d->claimed) {
+        start_auto_defrag(d);
+        return;
+    }
+    d->busy = false;
+    if (d->claimed)
+        d->maintenance->members->defrag_state = WANTED;
+    else if (may_act && d->all_have_room)
+        disarm_nospace(d);
+    if (d->unhealthy != 0 && !engine_ends(engine) && now_ns >= d->log_ns) {
+        d->log_ns = now_ns + LOG_EVERY_NS;
+        log_warn("--auto-defrag is waiting for a member that is unreachable, "
+                 "lags or runs etcd",
+                 LOG_HEX("member-id", d->unhealthy));
+    }
+}
+
+static void poll_for_defrag(struct auto_defrag *d, bool claim)
+{
+    const struct maintenance *maintenance = d->maintenance;
+
+    if (claim)
+        maintenance->members->defrag_state = CLAIMED;
+    d->busy = true;
+    d->claimed = claim;
+    d->term = maintenance->engine->term;
+    d->commit = atomic_load(&maintenance->engine->status.commit);
+    d->unhealthy = 0;
+    d->must_wait = false;
+    d->all_have_room = true;
+    d->poll = (struct ask_all){.method = "GET",
+                               .path = "/chorad/status",
+                               .response_max = RESPONSE_MAX,
+                               .timeout_ms = POLL_TIMEOUT_MS,
+                               .responded = on_defrag_status,
+                               .ended = on_defrag_poll_ended};
+    members_ask_all(maintenance->members, &d->poll);
+}
+
+static void check_auto_defrag(struct auto_defrag *d, uint64_t now_ns)
+{
+    const struct maintenance *maintenance = d->maintenance;
+    const struct domain *domain = maintenance->domain;
+    const struct engine *engine = maintenance->engine;
+    struct store_size size = store_size(domain->store);
+    bool wanted = defrag_policy_wants(&d->policy, size, now_ns);
+    bool leads = engine->role == RAFT_LEADER;
+    bool shrinking = size.in_use + size.total / 100 < d->last_in_use;
+
+    d->last_in_use = size.in_use;
+    d->steady_checks = wanted && !shrinking ? d->steady_checks + 1 : 0;
+    maintenance->members->defrag_state = wanted ? WANTED : NULL;
+    if (engine->leader == RAFT_NONE || engine_ends(engine) ||
+        !atomic_load(&maintenance->published) ||
+        engine->applied + LAG_ENTRIES_MAX <
+            atomic_load(&engine->status.commit) ||
+        alarms_active(domain->alarms, ALARM_CORRUPT))
+        return;
+    if (d->steady_checks >= (leads ? LEADER_CHECKS : FOLLOWER_CHECKS))
+        poll_for_defrag(d, true);
+    else if (leads && !wanted && alarms_active(domain->alarms, ALARM_NOSPACE) &&
+             defrag_has_room(size.total, domain->quota_bytes))
+        poll_for_defrag(d, false);
+}
+
+void maintenance_auto_defrag(struct maintenance *maintenance, uint64_t now_ns)
+{
+    struct auto_defrag *d = maintenance->auto_defrag;
+
+    if (!maintenance->config->auto_defrag)
+        return;
+    if (d == NULL) {
+        d = maintenance->auto_defrag = mem_zalloc(sizeof(*d));
+        d->maintenance = maintenance;
+        d->policy = (struct defrag_policy){
+            .threshold_mib = maintenance->config->auto_defrag_threshold_mib,
+            .quota_bytes = maintenance->domain->quota_bytes};
+    }
+    if (d->busy || now_ns < d->check_ns)
+        return;
+    /* The random part separates members whose claims collided. */
+    d->check_ns = now_ns + CHECK_NS + random_u64() % (CHECK_NS / 2);
+    check_auto_defrag(d, now_ns);
+}

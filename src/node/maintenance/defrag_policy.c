@@ -1,0 +1,42 @@
+/* Decides when --auto-defrag defragments a store. */
+#include "defrag_policy.h"
+
+#include "chorad/base/units.h"
+
+/* A workload that refills the store after each compaction would otherwise have it
+ * rewritten every time. */
+#define PAUSE_NS (600 * NS_PER_S)
+
+bool defrag_has_room(uint64_t size_bytes, uint64_t quota_bytes)
+{
+    return quota_bytes == 0 || size_bytes <= quota_bytes - quota_bytes / 10;
+}
+
+bool defrag_policy_wants(struct defrag_policy *policy, struct store_size size,
+                         uint64_t now_ns)
+{
+    uint64_t unused = size.total - size.in_use;
+
+    /* The size includes an estimate for queued writes, so it can fall slightly. */
+    if (size.total < policy->suspended_at_bytes / 20 * 19)
+        policy->suspended_at_bytes = 0;
+    if (policy->suspended_at_bytes != 0)
+        return false;
+    if (!defrag_has_room(size.total, policy->quota_bytes) &&
+        unused >= policy->quota_bytes / 10)
+        return true;
+    return now_ns >= policy->pause_until_ns &&
+           unused >> 20 >= policy->threshold_mib && unused > size.total / 4;
+}
+
+bool defrag_policy_done(struct defrag_policy *policy, bool succeeded,
+                        struct store_size before, struct store_size after,
+                        uint64_t now_ns)
+{
+    bool gained = succeeded && after.total < before.total;
+
+    policy->pause_until_ns = now_ns + PAUSE_NS;
+    if (!gained)
+        policy->suspended_at_bytes = after.total;
+    return gained;
+}

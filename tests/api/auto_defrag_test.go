@@ -1,0 +1,140 @@
+package api
+
+// --auto-defrag defragments one member at a time and disarms NOSPACE.
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"chorad.tests/api/harness"
+)
+
+const (
+	autoDefragStarted  = "starting automatic defragmentation"
+	autoDefragFinished = "finished automatic defragmentation"
+)
+
+// autoDefragFill writes up to n values of 256 KiB and returns the first error.
+func autoDefragFill(t *testing.T, client *clientv3.Client, n int) error {
+	t.Helper()
+	for i := range n {
+		if _, err := client.Put(timeout(t), fmt.Sprint("fill/", i), strings.Repeat("x", 256<<10)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// autoDefragFree deletes those values and compacts them away.
+func autoDefragFree(t *testing.T, client *clientv3.Client) {
+	t.Helper()
+	deleted, err := client.Delete(timeout(t), "fill/", clientv3.WithPrefix())
+	if err == nil {
+		_, err = client.Compact(timeout(t), deleted.Header.Revision, clientv3.WithCompactPhysical())
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+// autoDefragTime is the time of the only line with that message.
+func autoDefragTime(t *testing.T, s *harness.Server, message string) time.Time {
+	t.Helper()
+	var times []time.Time
+	for _, line := range strings.Split(s.Log(), "\n") {
+		var entry struct{ Ts, Msg string }
+		if json.Unmarshal([]byte(line), &entry) != nil || entry.Msg != message {
+			continue
+		}
+		at, err := time.Parse("2006-01-02T15:04:05.999999Z0700", entry.Ts)
+		if err != nil {
+			t.Fatal(err)
+		}
+		times = append(times, at)
+	}
+	if len(times) != 1 {
+		t.Fatalf("%s logged %q %d times", s.Name, message, len(times))
+	}
+	return times[0]
+}
+
+func TestAutoDefragTakesTurnsAndDisarms(t *testing.T) {
+	t.Parallel()
+	args := append(newTLSFiles(t).peerArgs("m/peer"), "--auto-defrag", "--quota-backend-bytes=8388608")
+	cluster := harness.StartCluster(t, harness.Options{PeerScheme: "https", Args: args}, three...)
+	lead := leader(t, cluster)
+	down, up := cluster.Others(lead)[0], cluster.Others(lead)[1]
+	recoverEnableAuth(t, lead)
+	client := recoverRootClient(t, lead)
+	first, err := client.Put(timeout(t), "kept", "yes")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := autoDefragFill(t, client, 64); err == nil || !strings.Contains(err.Error(), "space exceeded") {
+		t.Fatal(err)
+	}
+	down.Kill()
+	// Nothing was compacted to make room.
+	if _, err := client.Get(timeout(t), "kept", clientv3.WithRev(first.Header.Revision)); err != nil {
+		t.Fatal(err)
+	}
+	autoDefragFree(t, client)
+	awaitLogs(t, "--auto-defrag is waiting for a member", lead, up)
+	if strings.Contains(lead.Log()+up.Log(), autoDefragStarted) {
+		t.Fatal("defragmented while a member was down")
+	}
+
+	down.Restart(t)
+	awaitLogs(t, autoDefragFinished, cluster.Members...)
+	if !harness.Eventually(harness.Patience(), func() bool {
+		_, err = client.Put(timeout(t), "after", "yes")
+		return err == nil
+	}) {
+		t.Fatal(err)
+	}
+	for i, a := range cluster.Members {
+		for _, b := range cluster.Members[:i] {
+			if autoDefragTime(t, a, autoDefragStarted).Before(autoDefragTime(t, b, autoDefragFinished)) &&
+				autoDefragTime(t, b, autoDefragStarted).Before(autoDefragTime(t, a, autoDefragFinished)) {
+				t.Errorf("%s and %s defragmented at the same time", a.Name, b.Name)
+			}
+		}
+	}
+	status, err := client.Status(timeout(t), lead.Endpoint)
+	if err != nil || status.DbSize > 4<<20 {
+		t.Fatalf("%v, %v", status, err)
+	}
+	if status.RaftTerm == first.Header.RaftTerm &&
+		autoDefragTime(t, lead, autoDefragStarted).Before(autoDefragTime(t, up, autoDefragFinished)) {
+		t.Error("the leader went before a follower")
+	}
+}
+
+func TestAutoDefragThreshold(t *testing.T) {
+	t.Parallel()
+	threshold := "--auto-defrag-threshold-megabytes=2"
+	off := harness.Start(t, harness.Options{Args: []string{threshold}})
+	below := harness.Start(t, harness.Options{Args: []string{"--auto-defrag"}})
+	above := harness.Start(t, harness.Options{Args: []string{"--auto-defrag", threshold}})
+	for _, s := range []*harness.Server{off, below, above} {
+		client := httpClient(t, s)
+		if err := autoDefragFill(t, client, 16); err != nil {
+			t.Fatal(err)
+		}
+		// Only pages that have reached the file can become unused. Hash flushes.
+		if _, err := pb.NewMaintenanceClient(client.ActiveConnection()).Hash(timeout(t), &pb.HashRequest{}); err != nil {
+			t.Fatal(err)
+		}
+		autoDefragFree(t, client)
+	}
+	awaitLogs(t, autoDefragFinished, above)
+	if strings.Contains(off.Log()+below.Log(), autoDefragStarted) {
+		t.Fatal("defragmented without the flag or below the threshold")
+	}
+}
