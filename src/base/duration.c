@@ -8,10 +8,6 @@
 #include <stdio.h>
 #include <string.h>
 
-#define NS_US UINT64_C(1000)
-#define NS_M (60 * NS_PER_S)
-#define NS_H (60 * NS_M)
-
 /* "12.345" for n/scale, without zeros at the end. */
 static char *put_decimal(char *p, uint64_t n, uint64_t scale)
 {
@@ -34,8 +30,8 @@ static char *put_small(char *p, uint64_t n)
 {
     if (n >= NS_PER_MS)
         return stpcpy(put_decimal(p, n, NS_PER_MS), "ms");
-    if (n >= NS_US)
-        return stpcpy(put_decimal(p, n, NS_US), "\xc2\xb5s");
+    if (n >= NS_PER_US)
+        return stpcpy(put_decimal(p, n, NS_PER_US), "\xc2\xb5s");
     if (n > 0)
         return stpcpy(put_decimal(p, n, 1), "ns");
     return stpcpy(p, "0s");
@@ -50,11 +46,12 @@ size_t duration_format(char out[DURATION_TEXT_SIZE], int64_t ns)
         *p++ = '-';
     if (n < NS_PER_S)
         return (size_t)(put_small(p, n) - out);
-    if (n >= NS_H)
-        p += sprintf(p, "%lluh", (unsigned long long)(n / NS_H));
-    if (n >= NS_M)
-        p += sprintf(p, "%llum", (unsigned long long)(n % NS_H / NS_M));
-    p = stpcpy(put_decimal(p, n % NS_M, NS_PER_S), "s");
+    if (n >= NS_PER_HOUR)
+        p += sprintf(p, "%lluh", (unsigned long long)(n / NS_PER_HOUR));
+    if (n >= NS_PER_MIN)
+        p += sprintf(p, "%llum",
+                     (unsigned long long)(n % NS_PER_HOUR / NS_PER_MIN));
+    p = stpcpy(put_decimal(p, n % NS_PER_MIN, NS_PER_S), "s");
     return (size_t)(p - out);
 }
 
@@ -63,13 +60,13 @@ static const struct unit {
     uint64_t ns;
 } units[] = {
     {"ns", 1},
-    {"us", NS_US},
-    {"\xc2\xb5s", NS_US}, /* U+00B5, the micro sign */
-    {"\xce\xbcs", NS_US}, /* U+03BC, the Greek letter */
+    {"us", NS_PER_US},
+    {"\xc2\xb5s", NS_PER_US}, /* U+00B5, the micro sign */
+    {"\xce\xbcs", NS_PER_US}, /* U+03BC, the Greek letter */
     {"ms", NS_PER_MS},
     {"s", NS_PER_S},
-    {"m", NS_M},
-    {"h", NS_H},
+    {"m", NS_PER_MIN},
+    {"h", NS_PER_HOUR},
 };
 
 static bool is_decimal_digit(char c)

@@ -1,5 +1,6 @@
 /* Whole files and directories. */
 #include "chorad/base/file.h"
+#include "chorad/base/units.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -233,7 +234,7 @@ int file_make_dirs(const char *path, struct errmsg *msg)
 /* Where the file system tells the disk of blocks that are free (`discard`), a sync
  * waits for that: 0.3 ms a megabyte, measured on ext4. */
 #define TRUNCATE_STEP_BYTES ((off_t)1 << 20)
-#define TRUNCATE_PAUSE_NS 2000000
+#define TRUNCATE_PAUSE_NS (2 * NS_PER_MS)
 
 /* Removing a large file at once keeps the file system's journal busy, and the
  * log's syncs wait for that. */

@@ -3,6 +3,7 @@
 
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
+#include "chorad/base/units.h"
 #include "log_file.h"
 #include "log_line.h"
 
@@ -118,7 +119,7 @@ static void print_time(char *out, size_t size)
         out[0] = '\0';
         return;
     }
-    (void)snprintf(out, size, "%s.%06ld%s", date, now.tv_nsec / 1000,
+    (void)snprintf(out, size, "%s.%06ld%s", date, now.tv_nsec / (long)NS_PER_US,
                    tm.tm_gmtoff == 0 ? "Z" : zone);
 }
 

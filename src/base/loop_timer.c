@@ -49,7 +49,7 @@ static const char *const texts[] = {
 
 static uint64_t ns_of(struct timeval t)
 {
-    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_usec * 1000;
+    return (uint64_t)t.tv_sec * NS_PER_S + (uint64_t)t.tv_usec * NS_PER_US;
 }
 
 static struct usage usage_at(uint64_t now_ns)
@@ -181,7 +181,7 @@ void loop_timer_end(void)
     now_ns = clock_mono_ns();
     turn.spent_ns[turn.part] += now_ns - turn.marked_ns;
     took_ns = now_ns - turn.began_ns;
-    took_s = (double)took_ns / 1e9;
+    took_s = (double)took_ns / NS_PER_S;
     metric_observe(turn.seconds, took_s);
     if (took_s > turn.longest_s) {
         turn.longest_s = took_s;

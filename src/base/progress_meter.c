@@ -10,8 +10,8 @@
 #include <string.h>
 #include <unistd.h>
 
-#define BAR_EVERY_NS UINT64_C(100000000)
-#define LINE_EVERY_NS UINT64_C(5000000000)
+#define BAR_EVERY_NS (100 * NS_PER_MS)
+#define LINE_EVERY_NS (5 * NS_PER_S)
 #define BAR_COLUMNS 30
 
 enum progress_meter_style progress_meter_style(
@@ -41,15 +41,16 @@ static uint64_t seconds_left(uint64_t done, uint64_t total, uint64_t took_ns)
 {
     if (done == 0 || done >= total)
         return 0;
-    return (uint64_t)((double)took_ns / 1e9 * (double)(total - done) /
+    return (uint64_t)((double)took_ns / NS_PER_S * (double)(total - done) /
                       (double)done) +
            1;
 }
 
 static uint64_t per_second(uint64_t records, uint64_t took_ns)
 {
-    return took_ns == 0 ? 0
-                        : (uint64_t)((double)records * 1e9 / (double)took_ns);
+    return took_ns == 0
+               ? 0
+               : (uint64_t)((double)records * NS_PER_S / (double)took_ns);
 }
 
 void progress_meter_text(char *out, size_t size, uint64_t done, uint64_t total,

@@ -1,6 +1,7 @@
 /* What the kernel says of this process. */
 #include "chorad/base/usage.h"
 
+#include "chorad/base/units.h"
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/resource.h>
@@ -13,7 +14,8 @@ double usage_cpu_seconds(void)
     if (getrusage(RUSAGE_SELF, &usage) != 0)
         return 0;
     return (double)(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
-           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
+           (double)(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) *
+               NS_PER_US / NS_PER_S;
 }
 
 /* /proc/self/statm: the first two numbers are the address space and what of it

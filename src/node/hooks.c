@@ -3,6 +3,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/loop_timer.h"
+#include "chorad/base/units.h"
 #include <stdlib.h>
 
 /* With so many queued bytes behind the disk proposals wait. */
@@ -143,7 +144,7 @@ static void hook_caught_up(void *arg)
     if (lessor_is_primary(node->domain.lessor))
         return;
     lessor_promote(node->domain.lessor, clock_mono_ns(),
-                   node->config.election_ms * 1000000);
+                   node->config.election_ms * NS_PER_MS);
     node->members.version_due_ns = 0;
 }
 

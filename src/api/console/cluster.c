@@ -221,7 +221,8 @@ static void json_out_member(struct json_object *row,
     if (!member_status->reachable && member_status->lost_ms != 0)
         json_out_int(row, "unreachable_since", (int64_t)member_status->lost_ms);
     if (member_status->reachable && member->id != self)
-        json_out_int(row, "rtt_us", (int64_t)(member_status->after_ns / 1000));
+        json_out_int(row, "rtt_us",
+                     (int64_t)(member_status->after_ns / NS_PER_US));
     if (member_status->status.len > 0)
         json_out_status(row, member_status->status);
     else if (member_status->version.len > 0)

@@ -18,7 +18,6 @@
 #define MAX_ELECTION_MS 50000
 #define MAX_PORT 65535
 #define MAX_SAMPLING_PER_MILLION 1000000
-#define NS_PER_HOUR (3600 * (int64_t)NS_PER_S)
 
 static bool is_ip(const char *host)
 {
@@ -232,9 +231,9 @@ static int check_compaction(struct config *config, struct errmsg *msg)
     /* Without a unit it is hours, or revisions. strtoll passes over blanks,
      * which Go refuses. */
     if (*end == '\0' && n >= 0 && text[0] != ' ') {
-        if (periodic && n > INT64_MAX / NS_PER_HOUR)
+        if (periodic && n > INT64_MAX / (int64_t)NS_PER_HOUR)
             return retention_error(text, msg);
-        n = periodic ? n * NS_PER_HOUR : n;
+        n = periodic ? n * (int64_t)NS_PER_HOUR : n;
     } else if (duration_parse(text, &n) < 0) {
         return retention_error(text, msg);
     } else if (n < 0) {

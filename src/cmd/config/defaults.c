@@ -2,13 +2,13 @@
 #include "internal.h"
 
 #include "chorad/base/mem.h"
+#include "chorad/base/units.h"
 #include "chorad/base/url.h"
 #include "chorad/config.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define MS ((int64_t)1000000)
 #define DEFAULT_NAME "default"
 #define DEFAULT_PEER_URL "http://localhost:2380"
 #define DEFAULT_CLIENT_URL "http://localhost:2379"
@@ -16,7 +16,7 @@
 #define QUOTA_DEFAULT ((int64_t)2 << 30)
 #define QUOTA_RECOMMENDED ((int64_t)8 << 30)
 #define REQUEST_RECOMMENDED ((uint64_t)10 << 20)
-#define RAFT_TIMEOUT_MIN (5000 * MS)
+#define RAFT_TIMEOUT_MIN (5 * (int64_t)NS_PER_S)
 
 /* The machine's own address in place of localhost, where the member listens
  * on all addresses and no other was given. Says whether it was used. */
@@ -126,12 +126,14 @@ static void settle_numbers(struct config *config)
         config->snapshot_catchup_entries = 5000;
     if (config->quota_backend_bytes == 0)
         config->quota_backend_bytes = QUOTA_DEFAULT;
-    or_default(&config->backend_batch_interval_ns, 100 * MS);
+    or_default(&config->backend_batch_interval_ns, 100 * (int64_t)NS_PER_MS);
     or_default(&config->backend_batch_limit, 10000);
     or_default(&config->compaction_batch_limit, 1000);
-    or_default(&config->compaction_sleep_interval_ns, 10 * MS);
-    or_default(&config->watch_progress_notify_interval_ns, 600 * 1000 * MS);
-    or_default(&config->warning_unary_request_duration_ns, 300 * MS);
+    or_default(&config->compaction_sleep_interval_ns, 10 * (int64_t)NS_PER_MS);
+    or_default(&config->watch_progress_notify_interval_ns,
+               10 * (int64_t)NS_PER_MIN);
+    or_default(&config->warning_unary_request_duration_ns,
+               300 * (int64_t)NS_PER_MS);
     /* The least that etcd's transport has. */
     if (config->raft_read_timeout_ns < RAFT_TIMEOUT_MIN)
         config->raft_read_timeout_ns = RAFT_TIMEOUT_MIN;

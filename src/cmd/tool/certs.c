@@ -10,6 +10,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
+#include "chorad/base/units.h"
 #include "chorad/tls.h"
 
 #include <stdio.h>
@@ -283,7 +284,7 @@ int certs_run(const struct options *options)
     char *hosts[HOSTS_MAX];
     char *member_text = mem_strdup(options->members);
     char *host_text = mem_strdup(options->host);
-    int64_t now_s = (int64_t)(clock_wall_ns() / 1000000000);
+    int64_t now_s = (int64_t)(clock_wall_ns() / NS_PER_S);
     struct certs certs = {
         .out = options->out,
         .members = {members, 0},

@@ -7,6 +7,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/queue.h"
 #include "chorad/base/size.h"
+#include "chorad/base/units.h"
 #include "inbound.h"
 #include <dirent.h>
 #include <errno.h>
@@ -151,9 +152,9 @@ static void log_saved(const struct download *d)
         metric_histogram_exp("etcd_snap_db_save_total_duration_seconds",
                              "Time to save a received database, in seconds.",
                              (struct metric_steps){0.1, 2, 10}, NULL, 0);
-    double took = (double)(clock_mono_ns() - d->started_ns) / 1e9;
+    double took = (double)(clock_mono_ns() - d->started_ns) / NS_PER_S;
 
-    metric_observe(sync, (double)d->sync_ns / 1e9);
+    metric_observe(sync, (double)d->sync_ns / NS_PER_S);
     metric_observe(save, took);
     metric_inc(d->metrics.success);
     metric_observe(d->metrics.seconds, took);

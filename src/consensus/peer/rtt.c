@@ -4,6 +4,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/queue.h"
+#include "chorad/base/units.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -11,29 +12,28 @@
 
 #define RESPONSE_MAX ((size_t)1024)
 /* Clocks further apart than that are worth a line. */
-#define DRIFT_MAX_NS INT64_C(1000000000)
+#define DRIFT_MAX_NS ((int64_t)NS_PER_S)
 #define LOG_AGAIN_MS 30000
-#define NS_PER_S INT64_C(1000000000)
 
 /* ---- the text: {"OK":true,"Now":"2026-11-25T08:10:21.123456789Z"} -------- */
 
 void rtt_put_health(struct buf *out, uint64_t wall_ns)
 {
-    time_t s = (time_t)(wall_ns / 1000000000);
+    time_t s = (time_t)(wall_ns / NS_PER_S);
     struct tm tm;
     char text[32];
 
     (void)gmtime_r(&s, &tm);
     (void)strftime(text, sizeof(text), "%Y-%m-%dT%H:%M:%S", &tm);
     buf_printf(out, "{\"OK\":true,\"Now\":\"%s.%09uZ\"}\n", text,
-               (unsigned)(wall_ns % 1000000000));
+               (unsigned)(wall_ns % NS_PER_S));
 }
 
 /* ".123456" to nanoseconds; moves on behind it. */
 static int64_t fraction_ns(const char **p)
 {
     int64_t ns = 0;
-    int64_t unit = NS_PER_S;
+    int64_t unit = (int64_t)NS_PER_S;
 
     if (**p != '.')
         return 0;
@@ -87,7 +87,7 @@ bool rtt_parse_health(struct bytes json, uint64_t *wall_ns)
     ns = fraction_ns(&p);
     if (!zone_s(p, &offset))
         return false;
-    ns += ((int64_t)timegm(&tm) - offset) * NS_PER_S;
+    ns += ((int64_t)timegm(&tm) - offset) * (int64_t)NS_PER_S;
     if (ns < 0)
         return false;
     *wall_ns = (uint64_t)ns;
@@ -145,7 +145,7 @@ static void on_probe_done(struct exchange *x, int err)
         /* As TCP does it, RFC 6298. */
         rtt->smoothed_ns =
             rtt->smoothed_ns == 0 ? took : (rtt->smoothed_ns * 7 + took) / 8;
-        metric_observe(rtt->peer->metrics.round_trip, (double)took / 1e9);
+        metric_observe(rtt->peer->metrics.round_trip, (double)took / NS_PER_S);
         rtt->healthy = true;
         rtt->peer->signs_of_life++;
         check_clock(rtt, its_ns);

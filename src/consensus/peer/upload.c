@@ -7,6 +7,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/queue.h"
 #include "chorad/base/size.h"
+#include "chorad/base/units.h"
 #include "chorad/raftpb.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -136,7 +137,7 @@ static void end_upload(struct upload *u, int err, const char *why)
     if (err == 0) {
         metric_inc(u->metrics.success);
         metric_observe(u->metrics.seconds,
-                       (double)(clock_mono_ns() - u->started_ns) / 1e9);
+                       (double)(clock_mono_ns() - u->started_ns) / NS_PER_S);
     } else {
         metric_inc(u->metrics.failures);
     }

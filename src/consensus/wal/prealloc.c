@@ -10,6 +10,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -17,7 +18,6 @@
 
 /* After each piece the disk is left to the log for so many times as long. */
 #define PAUSE_TIMES 4
-#define NS_PER_S UINT64_C(1000000000)
 
 void wal_prealloc_init(struct wal_prealloc *p, const char *dir, int dir_fd,
                        uint64_t size)

@@ -7,6 +7,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -16,7 +17,7 @@
 #define BUF_BYTES ((size_t)64 * 1024)
 /* A buffer that a huge entry has grown beyond this is given back. */
 #define BUF_KEEP_BYTES (4 * 1024 * 1024)
-#define SLOW_SYNC_NS UINT64_C(1000000000)
+#define SLOW_SYNC_NS NS_PER_S
 
 const struct wal_metrics *wal_metrics(void)
 {

@@ -212,7 +212,7 @@ static void observe_turn(const struct shard *shard)
 {
     if (!shard->slept)
         metric_observe(shard->turns,
-                       (double)(clock_mono_ns() - shard->turn_ns) / 1e9);
+                       (double)(clock_mono_ns() - shard->turn_ns) / NS_PER_S);
 }
 
 static void on_prepare(uv_prepare_t *prepare)

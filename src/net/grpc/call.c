@@ -4,6 +4,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/err.h"
+#include "chorad/base/units.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -239,7 +240,8 @@ void rpc_call_handled(struct call *call, int status)
     count(&call->slot->handled[status], 1);
     if (call->slot->seconds != NULL)
         metric_observe(call->slot->seconds,
-                       (double)(clock_mono_ns() - call->pub.start_ns) / 1e9);
+                       (double)(clock_mono_ns() - call->pub.start_ns) /
+                           NS_PER_S);
 }
 
 /* One hold is the call's own life, others are rpc_hold's: the last one to end

@@ -156,7 +156,7 @@ static void wait_quiet(struct rpc_server *server, uint64_t timeout_ms)
     int err = 0;
 
     if (timeout_ms != UINT64_MAX) {
-        uint64_t until_ns = clock_mono_ns() + timeout_ms * 1000000u;
+        uint64_t until_ns = clock_mono_ns() + timeout_ms * NS_PER_MS;
 
         until.tv_sec = (time_t)(until_ns / NS_PER_S);
         until.tv_nsec = (long)(until_ns % NS_PER_S);

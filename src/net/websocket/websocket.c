@@ -11,11 +11,11 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/err.h"
+#include "chorad/base/units.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-#define NS_PER_MS UINT64_C(1000000)
 /* In a close. */
 #define REASON_MAX 123
 /* A look at the time is so many times as often as it says something. */

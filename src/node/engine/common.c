@@ -3,10 +3,11 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 
 /* How long a request may wait beyond two election timeouts (source: etcd's
  * ReqTimeout). */
-#define REQUEST_TIMEOUT_NS UINT64_C(5000000000)
+#define REQUEST_TIMEOUT_NS (5 * NS_PER_S)
 
 /* A dead member is safe, one that goes on with a log it can't write or entries
  * it can't apply isn't. The first reason counts; later ones follow from it. */
@@ -30,7 +31,7 @@ uint64_t engine_next_id(struct engine *engine)
 
 uint64_t engine_timeout_ns(const struct engine *engine)
 {
-    return REQUEST_TIMEOUT_NS + 2 * engine->config.election_ms * 1000000;
+    return REQUEST_TIMEOUT_NS + 2 * engine->config.election_ms * NS_PER_MS;
 }
 
 /* ---- tasks ---- */

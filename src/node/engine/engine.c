@@ -168,7 +168,7 @@ static void engine_tick(uv_timer_t *timer)
  * out 256 ids a millisecond over years (source: etcd's idutil). */
 static void start_ids(struct engine *engine)
 {
-    uint64_t ms = clock_wall_ns() / 1000000;
+    uint64_t ms = clock_wall_ns() / NS_PER_MS;
 
     atomic_store(&engine->next_id, engine->config.member_id << 48 |
                                        (ms & ((UINT64_C(1) << 40) - 1)) << 8);

@@ -12,12 +12,13 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 
 /* Longer than a leader may be silent. */
 static bool slept(const struct engine *engine)
 {
     return clock_mono_ns() - engine->freshness.last_tick_ns >
-           3 * engine->config.heartbeat_ms * 1000000;
+           3 * engine->config.heartbeat_ms * NS_PER_MS;
 }
 
 void engine_lose_freshness(struct engine *engine)

@@ -3,16 +3,16 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include <stdlib.h>
 
-#define MS_NS UINT64_C(1000000)
 /* A member that has just come up and reaches the others need not wait for the
  * whole of an election timeout (source: etcd's adjustTicks). */
-#define SETTLE_NS UINT64_C(5000000000)
+#define SETTLE_NS (5 * NS_PER_S)
 
 static uint64_t election_ns(const struct engine *engine)
 {
-    return engine->config.election_ms * MS_NS;
+    return engine->config.election_ms * NS_PER_MS;
 }
 
 /* ---- changes ---- */

@@ -9,6 +9,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include <stdlib.h>
 
 /* Committed but not applied: beyond that nothing new is taken. */
@@ -100,7 +101,7 @@ static bool was_connected(const struct engine *engine, uint64_t since_ns)
 static int timeout_error(const struct engine *engine,
                          const struct node_request *request)
 {
-    uint64_t before_ns = 2 * engine->config.election_ms * 1000000;
+    uint64_t before_ns = 2 * engine->config.election_ms * NS_PER_MS;
     uint64_t led_ns = engine->leadership.since_ns;
     uint64_t since_ns = request->proposed_ns;
 

@@ -6,12 +6,13 @@
 #include "chorad/base/be.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 
 /* An unanswered round is asked for again after that (source: etcd). */
-#define ROUND_RETRY_NS UINT64_C(500000000)
-#define SLOW_ROUND_NS UINT64_C(1000000000)
+#define ROUND_RETRY_NS (500 * NS_PER_MS)
+#define SLOW_ROUND_NS NS_PER_S
 /* What waits for an index waits for a member that is only just behind. */
-#define AWAIT_NS UINT64_C(1000000000)
+#define AWAIT_NS NS_PER_S
 /* So many at a time: anybody can invent a token that is yet to come, and all that
  * waits is looked at whenever something was applied. */
 #define AWAITING_MAX 1000

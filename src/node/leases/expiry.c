@@ -4,12 +4,14 @@
 
 #include "raft_internal.pb-c.h"
 
+#include "chorad/base/units.h"
+
 /* 1000 revokes a second, as etcd's lessor has them. It looks twice a second, and
  * proposes 500; here each tick has its share, as the loop applies at once what
  * was proposed at once. */
-#define EXPIRY_EACH_NS UINT64_C(1000000)
+#define EXPIRY_EACH_NS NS_PER_MS
 #define EXPIRY_MAX 500
-#define CHECKPOINTS_EVERY_NS UINT64_C(500000000)
+#define CHECKPOINTS_EVERY_NS (500 * NS_PER_MS)
 /* Checkpoints in one request, and requests at a time (source: etcd). */
 #define CHECKPOINTS_MAX 1000
 #define CHECKPOINT_REQUESTS 500

@@ -2,6 +2,7 @@
 #include "node/leases.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include "chorad/codec.h"
 #include "lease.pb-c.h"
 
@@ -20,7 +21,7 @@ static int ask_lessor_info(const struct leases *leases,
         lessor_info(leases->domain->lessor, query->id, clock_mono_ns(), &info);
     if (err < 0)
         return err;
-    query->ttl_s = info.remaining_ns / 1000000000;
+    query->ttl_s = info.remaining_ns / (int64_t)NS_PER_S;
     query->granted_s = info.granted_s;
     query->key_count = 0;
     return query->keys

@@ -1,11 +1,11 @@
 /* When auto-compaction is due, and to which revision. */
 #include "internal.h"
 
+#include "chorad/base/units.h"
 #include <stdlib.h>
 #include <string.h>
 
-#define HOUR_NS UINT64_C(3600000000000)
-#define REVISION_EVERY_NS UINT64_C(300000000000)
+#define REVISION_EVERY_NS (300 * NS_PER_S)
 /* A periodic compactor looks ten times an interval. */
 #define CHECKS 10
 
@@ -44,7 +44,7 @@ struct compactor *compactor_new(enum node_compact_mode mode, int64_t retention,
     c->last_success_ns = now_ns;
     c->every_ns = REVISION_EVERY_NS;
     if (mode == NODE_COMPACT_PERIODIC) {
-        c->interval_ns = period < HOUR_NS ? period : HOUR_NS;
+        c->interval_ns = period < NS_PER_HOUR ? period : NS_PER_HOUR;
         c->first_ns = period;
         c->every_ns = c->interval_ns / CHECKS ? c->interval_ns / CHECKS : 1;
         c->cap = (size_t)(period / c->every_ns) + 1;

@@ -9,6 +9,7 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include "raft_internal.pb-c.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -311,7 +312,7 @@ static void ask_peer(const struct maintenance *maintenance,
                      const struct cluster_member *member, struct bytes request,
                      struct corrupt_response *response)
 {
-    uint64_t timeout_ms = engine_timeout_ns(maintenance->engine) / 1000000;
+    uint64_t timeout_ms = engine_timeout_ns(maintenance->engine) / NS_PER_MS;
 
     for (char **url = member->peer_urls; *url != NULL && !response->known;
          url++) {

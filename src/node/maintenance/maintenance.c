@@ -1,7 +1,9 @@
 /* What of the upkeep is due. */
 #include "internal.h"
 
-#define TOKENS_EVERY_NS UINT64_C(1000000000)
+#include "chorad/base/units.h"
+
+#define TOKENS_EVERY_NS NS_PER_S
 
 void maintenance_open(struct maintenance *maintenance, uint64_t now_ns)
 {

@@ -1,6 +1,7 @@
 /* The same question to all other members at once. */
 #include "internal.h"
 
+#include "chorad/base/units.h"
 #include <stdlib.h>
 
 struct asked_member {
@@ -34,7 +35,7 @@ void members_ask_all(struct members *members, struct ask_all *ask)
     size_t n = 0;
     uint64_t timeout_ms = ask->timeout_ms > 0
                               ? ask->timeout_ms
-                              : engine_timeout_ns(members->engine) / 1000000;
+                              : engine_timeout_ns(members->engine) / NS_PER_MS;
     const struct cluster_member *m =
         cluster_members(members->domain->cluster, &n_members);
 

@@ -9,6 +9,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include <stdio.h>
 #include <stdlib.h>
 
@@ -71,7 +72,7 @@ static void call_leader(struct forward *forward, uint64_t now_ns)
         .body = bytes_of(forward->body.data, forward->body.len),
         .response_max = forward->response_max,
         /* What is left of it: another leader may be asked afterwards. */
-        .timeout_ms = (forward->timeout_ns - now_ns) / 1000000 + 1,
+        .timeout_ms = (forward->timeout_ns - now_ns) / NS_PER_MS + 1,
         .done = on_called,
     };
     peers_call(members->peers, &forward->call);

@@ -3,14 +3,15 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include <stdlib.h>
 #include <string.h>
 
 /* A peer counts as reachable when it has been for that long (source: etcd's
  * HealthInterval). */
-#define HEALTHY_NS UINT64_C(5000000000)
+#define HEALTHY_NS (5 * NS_PER_S)
 /* A removed member stops that long after the change (source: etcd). */
-#define REMOVED_DELAY_NS UINT64_C(1000000000)
+#define REMOVED_DELAY_NS NS_PER_S
 
 /* ---- strict reconfiguration (source: etcd's mayAddMember and others) ---- */
 

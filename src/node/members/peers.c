@@ -16,7 +16,7 @@
 static void watch_heartbeat(struct members *members,
                             const struct raft_message *message, uint64_t now_ns)
 {
-    uint64_t allowed_ns = 2 * members->config->heartbeat_ms * 1000000;
+    uint64_t allowed_ns = 2 * members->config->heartbeat_ms * NS_PER_MS;
     uint64_t since_ns = now_ns - members->last_beat_ns;
 
     if (members->last_beat_ns == 0 || since_ns <= allowed_ns)

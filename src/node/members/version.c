@@ -5,13 +5,14 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include "chorad/json.h"
 #include "raft_internal.pb-c.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define EVERY_NS UINT64_C(4000000000)
+#define EVERY_NS (4 * NS_PER_S)
 #define RESPONSE_MAX ((size_t)64 << 10)
 
 struct version_poll {

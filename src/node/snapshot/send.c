@@ -18,6 +18,7 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
+#include "chorad/base/units.h"
 #include "chorad/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -28,7 +29,7 @@
 
 /* A member that has got one needs the entries behind it next (source: etcd's
  * releaseDelayAfterSnapshot). */
-#define HOLD_NS UINT64_C(30000000000)
+#define HOLD_NS (30 * NS_PER_S)
 /* But not at any price. */
 #define HOLD_ENTRIES UINT64_C(100000)
 #define HOLD_BYTES ((uint64_t)1 << 30)

@@ -3,9 +3,10 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 
 /* Entries that take longer are logged. */
-#define SLOW_APPLY_NS UINT64_C(100000000)
+#define SLOW_APPLY_NS (100 * NS_PER_MS)
 
 /* A series appears with its first request, as in etcd. */
 static struct metric_histogram *new_histogram_of(const char *op, bool success)
@@ -30,7 +31,7 @@ void apply_observe(struct apply *apply, const struct request_type *type,
 
     if (*took == NULL)
         *took = new_histogram_of(type->name, success);
-    metric_observe(*took, (double)took_ns / 1e9);
+    metric_observe(*took, (double)took_ns / NS_PER_S);
     if (took_ns > SLOW_APPLY_NS) {
         metric_inc(apply->slow);
         log_warn("apply request took too long", LOG_NS("took", took_ns),

@@ -2,10 +2,10 @@
  * so what is refused here is what Go's jwt package refuses. */
 #include "jwt.h"
 
+#include "chorad/base/units.h"
 #include "chorad/json.h"
 #include <string.h>
 
-#define NS_PER_S UINT64_C(1000000000)
 /* Doubles from here on are no int64, uint64. */
 #define TWO_63 9223372036854775808.0
 #define TWO_64 18446744073709551616.0

@@ -10,12 +10,12 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/duration.h"
+#include "chorad/base/units.h"
 #include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define DEFAULT_TTL_NS INT64_C(300000000000)
-#define NS_PER_S 1000000000
+#define DEFAULT_TTL_NS (300 * (int64_t)NS_PER_S)
 /* Longer ones are verified each time. */
 #define CACHED_MAX 4096
 

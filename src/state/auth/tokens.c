@@ -3,6 +3,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include "internal.h"
 #include <inttypes.h>
 #include <stdio.h>
@@ -11,7 +12,6 @@
 
 /* As etcd's --auth-token-ttl. */
 #define SIMPLE_TTL_S 300
-#define NS_PER_S UINT64_C(1000000000)
 
 /* Of neither kind: nobody gets a token. */
 struct auth_tokens {

@@ -1,9 +1,9 @@
 /* Checkpoints: what is left of long leases, written down now and then. */
 #include "internal.h"
 
+#include "chorad/base/units.h"
 #include <stddef.h>
 
-#define NS_PER_S UINT64_C(1000000000)
 /* (source: etcd's lessor) */
 #define INTERVAL_S 300
 

@@ -6,10 +6,9 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/pb.h"
+#include "chorad/base/units.h"
 #include <stdlib.h>
 #include <string.h>
-
-#define NS_PER_S UINT64_C(1000000000)
 
 /* leasepb.Lease (proto/lease.proto). */
 enum { LEASE_ID = 1, LEASE_TTL = 2, LEASE_REMAINING_TTL = 3 };

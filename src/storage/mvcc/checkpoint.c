@@ -6,6 +6,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include <stdlib.h>
 
 /* A new one is worth it when so large a part of the keys may have changed: what
@@ -52,8 +53,8 @@ static bool wait_interval(struct mvcc *mvcc)
     struct checkpoint *c = &mvcc->checkpoint;
     uint64_t until = clock_mono_ns() + mvcc->config.checkpoint_ns;
     struct timespec ts = {
-        .tv_sec = (time_t)(until / 1000000000u),
-        .tv_nsec = (long)(until % 1000000000u),
+        .tv_sec = (time_t)(until / NS_PER_S),
+        .tv_nsec = (long)(until % NS_PER_S),
     };
     int err = 0;
 

@@ -19,6 +19,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/size.h"
+#include "chorad/base/units.h"
 #include "record.h"
 #include <stdlib.h>
 
@@ -57,7 +58,7 @@ struct compaction {
 
 static uint64_t ms_since(uint64_t begin_ns)
 {
-    return (clock_mono_ns() - begin_ns) / 1000000;
+    return (clock_mono_ns() - begin_ns) / NS_PER_MS;
 }
 
 /* ---- the index ------------------------------------------------------- */
@@ -269,7 +270,7 @@ static void report_compaction(const struct mvcc *mvcc,
                               const struct compaction *c)
 {
     struct store_size size = store_size(mvcc->store);
-    uint64_t now_s = clock_wall_ns() / 1000000000;
+    uint64_t now_s = clock_wall_ns() / NS_PER_S;
     char *total = size_text(size.total);
     char *in_use = size_text(size.in_use);
 

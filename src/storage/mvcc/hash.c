@@ -6,6 +6,7 @@
 #include "chorad/base/crc32c.h"
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
+#include "chorad/base/units.h"
 #include "record.h"
 #include <string.h>
 
@@ -271,7 +272,7 @@ static int hash_once(struct mvcc *mvcc, int64_t rev, struct mvcc_hash *out)
     unpin_compactions(mvcc, &held);
     mvcc_reader_close(reader);
     metric_observe(metrics_hash_rev_seconds(),
-                   (double)(clock_mono_ns() - begin) / 1e9);
+                   (double)(clock_mono_ns() - begin) / NS_PER_S);
     return err;
 }
 
@@ -295,6 +296,6 @@ int mvcc_hash(struct mvcc *mvcc, uint32_t *hash, int64_t *rev)
 
     *rev = mvcc_revision(mvcc);
     metric_observe(metrics_hash_seconds(),
-                   (double)(clock_mono_ns() - begin) / 1e9);
+                   (double)(clock_mono_ns() - begin) / NS_PER_S);
     return err;
 }

@@ -4,12 +4,13 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include "restore.h"
 #include <stdlib.h>
 
 /* etcd's defaults: a compaction takes its time, so that others get the disk. */
 #define COMPACT_BATCH 1000
-#define COMPACT_PAUSE_NS 10000000
+#define COMPACT_PAUSE_NS (10 * NS_PER_MS)
 
 static struct mvcc *new_mvcc(struct store *store,
                              const struct mvcc_config *config)

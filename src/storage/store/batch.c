@@ -4,6 +4,7 @@
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include <errno.h>
 
 /* What a transaction holds at most, the last atomic unit excepted, which
@@ -180,7 +181,7 @@ int store_commit(struct store *store, MDB_txn *txn, uint64_t flushed_pages,
         err = ENOSPC;
     if (err != 0)
         return store_err(msg, err, "commit to the store");
-    took = (double)(clock_mono_ns() - start) / 1e9;
+    took = (double)(clock_mono_ns() - start) / NS_PER_S;
     metric_observe(store->metrics.commit, took);
     metric_observe(store->metrics.commit_write, took);
     file = store_env_file_size(store->env);

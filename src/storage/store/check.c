@@ -15,11 +15,12 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
+#include "chorad/base/units.h"
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <time.h>
 
-#define FIRST_THROTTLE_NS 50000000u
+#define FIRST_THROTTLE_NS (50 * NS_PER_MS)
 /* The start goes on meanwhile, and needs the disk and the processor first. */
 #define FIRST_THROTTLES 200
 

@@ -12,6 +12,7 @@
 #include "chorad/base/pacing.h"
 #include "chorad/base/progress_meter.h"
 #include "chorad/base/size.h"
+#include "chorad/base/units.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -22,7 +23,7 @@
 #define PIECE_BYTES ((size_t)64 << 10)
 /* Writes queue up during the copy. Beyond this backlog, finish at full speed. */
 #define UNPACED_BACKLOG_BYTES ((uint64_t)64 << 20)
-#define LOG_EVERY_NS ((uint64_t)5 * 1000000000u)
+#define LOG_EVERY_NS (5 * NS_PER_S)
 /* The log isn't written faster than that many times the copy's pace. */
 #define LOG_PACE 4
 

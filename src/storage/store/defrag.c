@@ -5,6 +5,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -12,7 +13,7 @@
 
 /* A compaction just asked for is over in a moment most often, and the copy is
  * the smaller for it; a long one isn't waited for. */
-#define JOBS_WAIT_NS 1000000000u
+#define JOBS_WAIT_NS NS_PER_S
 
 struct defrag {
     struct store *store;
@@ -59,8 +60,8 @@ static void await_jobs(struct store *store)
 {
     uint64_t until = clock_mono_ns() + JOBS_WAIT_NS;
     struct timespec ts = {
-        .tv_sec = (time_t)(until / 1000000000u),
-        .tv_nsec = (long)(until % 1000000000u),
+        .tv_sec = (time_t)(until / NS_PER_S),
+        .tv_nsec = (long)(until % NS_PER_S),
     };
 
     /* The end of each job is told by `parked`, as a parked thread is. */
@@ -265,7 +266,7 @@ int store_defrag(struct store *store, struct errmsg *msg)
         err = run_with_paths(store, msg);
     log_end(store, err, msg, &before, clock_mono_ns() - began);
     metric_observe(store->metrics.defrag,
-                   (double)(clock_mono_ns() - began) / 1e9);
+                   (double)(clock_mono_ns() - began) / NS_PER_S);
     metric_set(store->metrics.defrag_inflight, 0);
     store_release_file(store);
     return err;

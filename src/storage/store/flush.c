@@ -5,10 +5,10 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
+#include "chorad/base/units.h"
 #include <stdlib.h>
 #include <string.h>
 
-#define NS_PER_S 1000000000u
 /* Of what has piled up during a defragmentation: so much goes with each batch, and
  * more than the other doesn't wait. */
 #define BACKLOG_STEP_BYTES ((uint64_t)256 << 10)

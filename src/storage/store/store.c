@@ -5,6 +5,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
+#include "chorad/base/units.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <stdlib.h>
@@ -15,7 +16,7 @@
 #include <unistd.h>
 
 /* As often as etcd commits to its backend, unless it is told otherwise. */
-#define DEFAULT_INTERVAL_NS 100000000u
+#define DEFAULT_INTERVAL_NS (100 * NS_PER_MS)
 #define DEFAULT_FLUSH_OPS 10000
 
 /* LMDB alone would let a second process in. Ours holds parts of the state in

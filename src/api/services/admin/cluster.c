@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include "chorad/base/url.h"
 #include "chorad/codec.h"
 
@@ -232,7 +233,7 @@ static void open_member_add(struct rpc_call *call)
     change =
         new_change(call, NODE_ADD_MEMBER,
                    cluster_added_member_id((const char *const *)(uintptr_t)urls,
-                                           clock_wall_ns() / 1000000000));
+                                           clock_wall_ns() / NS_PER_S));
     set_member(change, urls);
     change->member.is_learner = req->islearner;
     change->pack = pack_add;

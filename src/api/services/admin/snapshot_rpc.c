@@ -207,7 +207,7 @@ static void log_sent(const struct backup *s)
              LOG_U64("total-bytes", s->total), LOG_STR("size", size),
              LOG_NS("took", took_ns), LOG_STR("storage-version", s->version));
     free(size);
-    metric_observe(s->services->admin->backup_took, (double)took_ns / 1e9);
+    metric_observe(s->services->admin->backup_took, (double)took_ns / NS_PER_S);
 }
 
 static void finish_backup(struct backup *s, int err)

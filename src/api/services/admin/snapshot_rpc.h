@@ -14,6 +14,7 @@
 
 #include "internal.h"
 
+#include "chorad/base/units.h"
 #include "chorad/snapshot.h"
 
 /* Pieces, and how many of them wait at most (source: etcd's
@@ -21,9 +22,9 @@
 #define BACKUP_PIECE ((size_t)32 * 1024)
 #define BACKUP_WAITING 4
 /* A client that takes nothing for so long is given up. */
-#define BACKUP_STALL_NS (UINT64_C(120) * 1000000000)
+#define BACKUP_STALL_NS (120 * NS_PER_S)
 /* How often a maker that waits for its client checks the file's growth. */
-#define BACKUP_POLL_NS (UINT64_C(20) * 1000000)
+#define BACKUP_POLL_NS (20 * NS_PER_MS)
 /* At once; each has a thread and a read transaction. */
 #define BACKUPS_MAX 64
 

@@ -4,6 +4,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
+#include "chorad/base/units.h"
 
 #include <stdio.h>
 
@@ -71,7 +72,7 @@ void call_observe(const struct rpc_call *call, enum service_type type,
                                  2);
         atomic_store_explicit(slot, h, memory_order_release);
     }
-    metric_observe(h, (double)took_ns / 1e9);
+    metric_observe(h, (double)took_ns / NS_PER_S);
 }
 
 void call_observe_range(const struct rpc_call *call, bool success,
@@ -91,7 +92,7 @@ void call_observe_range(const struct rpc_call *call, bool success,
                                  1);
         atomic_store_explicit(slot, h, memory_order_release);
     }
-    metric_observe(h, (double)took_ns / 1e9);
+    metric_observe(h, (double)took_ns / NS_PER_S);
 }
 
 static void method_path(const struct rpc_call *call, char *out, size_t size)
