@@ -30,8 +30,9 @@ install_program() {
 # create_host NAME ADDRESS
 create_host() {
     local dir=$SANDBOX/$1 pid
-    mkdir -p "$dir"/{etc/default,lib/dpkg,home}
-    cp -a /etc/{alternatives,ld.so.cache,os-release} "$dir/etc"
+    mkdir -p "$dir"/{etc/default,etc/alternatives,lib,home}
+    cp -P /etc/alternatives/awk "$dir/etc/alternatives"
+    cp /etc/ld.so.cache "$dir/etc"
     cp "$SANDBOX"/{hosts,passwd,group} "$REPOSITORY/packaging/default/chorad" "$dir/etc"
     mv "$dir/etc/chorad" "$dir/etc/default"
     echo 'hosts: files' >"$dir/etc/nsswitch.conf"
