@@ -78,17 +78,17 @@ struct node_task {
     struct queue_node node;
 };
 
-/* Each lane has its own queue and its own share of the threads of libuv's pool, so
- * work never waits behind that of another lane. */
-enum node_lane {
-    NODE_LANE_CLIENT,  /* long reads for clients */
-    NODE_LANE_STORE,   /* hashes or copies the whole store */
-    NODE_LANE_INSTALL, /* installs a snapshot from the leader */
-    NODE_LANE_CLEANUP, /* removes WAL segments and snapshot files */
-    NODE_LANES,
+/* Each queue has its own share of the threads of libuv's pool, so
+ * work never waits behind that of another queue. */
+enum node_queue {
+    NODE_QUEUE_CLIENT,  /* long reads for clients */
+    NODE_QUEUE_STORE,   /* hashes or copies the whole store */
+    NODE_QUEUE_INSTALL, /* installs a snapshot from the leader */
+    NODE_QUEUE_CLEANUP, /* removes WAL segments and snapshot files */
+    NODE_QUEUES,
 };
 
-/* The value of UV_THREADPOOL_SIZE that the lanes need: the sum of their threads, and
+/* The value of UV_THREADPOOL_SIZE that the queues need: the sum of their threads, and
  * one more for certificate reloads and shutdown. */
 #define NODE_POOL_THREADS "8"
 
@@ -97,7 +97,7 @@ enum node_lane {
 struct node_work {
     void (*run)(struct node_work *work);
     void (*done)(struct node_work *work);
-    enum node_lane lane;
+    enum node_queue queue;
 
     /* The node's own. */
     struct list link;

@@ -146,8 +146,8 @@ struct leadership {
     uint64_t opened_ns;
 };
 
-/* work.c: jobs that wait for a thread of the lane. */
-struct work_lane {
+/* work.c: jobs that wait for a thread of the queue. */
+struct work_queue {
     struct list waiting;
     unsigned running;
 };
@@ -197,7 +197,7 @@ struct engine {
     struct queue tasks;     /* node_task.node; from any thread */
     struct queue_node *due; /* taken out of it, to be run next */
     unsigned works;         /* that have to come back before the end */
-    struct work_lane lanes[NODE_LANES];
+    struct work_queue work_queues[NODE_QUEUES];
     atomic_bool stop_works; /* long ones should end */
     void (*ended)(void *arg);
     int handles; /* open ones, while closing */
@@ -272,7 +272,7 @@ uint64_t engine_timeout_ns(const struct engine *engine);
 
 /* Any thread; `run` is called on the loop, in order, also while stopping. */
 void engine_run(struct engine *engine, struct node_task *task);
-/* Runs blocking work on libuv's pool, after earlier work of the same lane. */
+/* Runs blocking work on libuv's pool, after earlier work of the same queue. */
 void engine_work(struct engine *engine, struct node_work *work);
 
 /* ---- pump.c ---- */

@@ -50,8 +50,8 @@ int engine_init(struct engine *engine, uv_loop_t *loop,
     engine->hooks = hooks;
     engine->arg = arg;
     engine->proposals.held_tail = &engine->proposals.held;
-    for (int i = 0; i < NODE_LANES; i++)
-        list_init(&engine->lanes[i].waiting);
+    for (int i = 0; i < NODE_QUEUES; i++)
+        list_init(&engine->work_queues[i].waiting);
     engine->appends.behind_install_tail = &engine->appends.behind_install;
     queue_init(&engine->proposals.queue);
     queue_init(&engine->reads.queue);

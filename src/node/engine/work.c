@@ -1,16 +1,16 @@
 /* Runs blocking work on libuv's pool. The pool has one queue for all of its users, so
- * work waits here, in its lane, and enters the pool only when a thread is free for it. */
+ * work waits here, in its queue, and enters the pool only when a thread is free for it. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/loop_timer.h"
 
 /* NODE_POOL_THREADS has to cover their sum. */
-static const unsigned lane_threads[NODE_LANES] = {
-    [NODE_LANE_CLIENT] = 4,
-    [NODE_LANE_STORE] = 1,
-    [NODE_LANE_INSTALL] = 1,
-    [NODE_LANE_CLEANUP] = 1,
+static const unsigned queue_threads[NODE_QUEUES] = {
+    [NODE_QUEUE_CLIENT] = 4,
+    [NODE_QUEUE_STORE] = 1,
+    [NODE_QUEUE_INSTALL] = 1,
+    [NODE_QUEUE_CLEANUP] = 1,
 };
 
 static void on_pool(uv_work_t *uv)
@@ -22,16 +22,16 @@ static void on_pool(uv_work_t *uv)
 
 static void back_from_pool(uv_work_t *uv, int status);
 
-static void start_next_work(struct engine *engine, enum node_lane which)
+static void start_next_work(struct engine *engine, enum node_queue which)
 {
-    struct work_lane *lane = &engine->lanes[which];
-    struct list *link = list_first(&lane->waiting);
+    struct work_queue *queue = &engine->work_queues[which];
+    struct list *link = list_first(&queue->waiting);
     struct node_work *work;
 
-    if (link == NULL || lane->running == lane_threads[which])
+    if (link == NULL || queue->running == queue_threads[which])
         return;
     list_remove(link);
-    lane->running++;
+    queue->running++;
     work = container_of(link, struct node_work, link);
     work->uv.data = engine;
     CHECK(uv_queue_work(engine->loop, &work->uv, on_pool, back_from_pool) == 0);
@@ -44,8 +44,8 @@ static void back_from_pool(uv_work_t *uv, int status)
 
     (void)status; /* nothing is ever cancelled */
     engine->works--;
-    engine->lanes[work->lane].running--;
-    start_next_work(engine, work->lane);
+    engine->work_queues[work->queue].running--;
+    start_next_work(engine, work->queue);
     loop_timer_part(TURN_TASKS);
     work->done(work);
     loop_timer_part(TURN_OTHER);
@@ -54,6 +54,6 @@ static void back_from_pool(uv_work_t *uv, int status)
 void engine_work(struct engine *engine, struct node_work *work)
 {
     engine->works++;
-    list_add(&engine->lanes[work->lane].waiting, &work->link);
-    start_next_work(engine, work->lane);
+    list_add(&engine->work_queues[work->queue].waiting, &work->link);
+    start_next_work(engine, work->queue);
 }

@@ -184,7 +184,7 @@ static void hash_again(struct node_barrier *barrier)
     }
     c->work.run = hash_after;
     c->work.done = hashed_after;
-    c->work.lane = NODE_LANE_STORE;
+    c->work.queue = NODE_QUEUE_STORE;
     engine_work(c->maintenance->engine, &c->work);
 }
 
@@ -196,7 +196,7 @@ static void start_full(struct maintenance *maintenance)
     maintenance->corrupt_check = c;
     c->work.run = hash_before;
     c->work.done = hashed_before;
-    c->work.lane = NODE_LANE_STORE;
+    c->work.queue = NODE_QUEUE_STORE;
     engine_work(maintenance->engine, &c->work);
 }
 

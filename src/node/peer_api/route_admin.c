@@ -138,7 +138,7 @@ void route_defragment(void *arg, struct peers_request *request,
     d->request = request;
     d->work.run = defragment;
     d->work.done = defragmented;
-    d->work.lane = NODE_LANE_STORE;
+    d->work.queue = NODE_QUEUE_STORE;
     engine_work(api->engine, &d->work);
 }
 

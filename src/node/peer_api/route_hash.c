@@ -111,6 +111,6 @@ void route_hash_kv(void *arg, struct peers_request *request,
     h->rev = rev;
     h->work.run = hash_for_member;
     h->work.done = hash_ready;
-    h->work.lane = NODE_LANE_STORE;
+    h->work.queue = NODE_QUEUE_STORE;
     engine_work(api->engine, &h->work);
 }

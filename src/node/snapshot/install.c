@@ -245,7 +245,7 @@ static void drop_image(struct snapshots *snapshots, const char *path)
 
     in->snapshots = snapshots;
     in->received = mem_strdup(path);
-    in->work.lane = NODE_LANE_CLEANUP;
+    in->work.queue = NODE_QUEUE_CLEANUP;
     clean_up_install(in);
 }
 
@@ -264,7 +264,7 @@ static void start_install(struct snapshots *snapshots,
                            in->snapshot->index);
     in->dir = snapshots_install_dir(snapshots->domain->dir);
     in->began_ns = clock_mono_ns();
-    in->work.lane = NODE_LANE_INSTALL;
+    in->work.queue = NODE_QUEUE_INSTALL;
     in->work.run = prepare_install;
     in->work.done = install_prepared;
     snapshots->install = in;

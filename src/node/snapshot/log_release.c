@@ -67,7 +67,7 @@ void snapshots_release_log(struct snapshots *snapshots, uint64_t index)
     wal_release(snapshots->engine->wal, index);
     p->snapshots = snapshots;
     p->index = index;
-    p->work.lane = NODE_LANE_CLEANUP;
+    p->work.queue = NODE_QUEUE_CLEANUP;
     p->work.run = purge;
     p->work.done = purged;
     engine_work(snapshots->engine, &p->work);

@@ -176,8 +176,8 @@ static void start_slow(struct node_task *task)
 {
     struct member *m = container_of(task, struct member, task);
 
-    slow.works[slow.n] =
-        (struct node_work){.run = run_slow, .done = slow_done, .slow = true};
+    slow.works[slow.n] = (struct node_work){
+        .run = run_slow, .done = slow_done, .queue = NODE_QUEUE_STORE};
     node_work(m->node, &slow.works[slow.n++]);
     uv_sem_post(&m->sem);
 }

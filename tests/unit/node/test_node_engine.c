@@ -951,7 +951,7 @@ static void slow_work_leaves_room_for_others(void **state)
     for (int i = 0; i < 8; i++) {
         slow[i] = (struct slow_work){.work = {.run = on_slow_work,
                                               .done = on_worked,
-                                              .lane = NODE_LANE_STORE},
+                                              .queue = NODE_QUEUE_STORE},
                                      .go = &go,
                                      .running = &running};
         engine_work(&b->engine, &slow[i].work);
@@ -971,14 +971,14 @@ static void on_blocked_work(struct node_work *work)
     (void)sem_wait(container_of(work, struct slow_work, work)->go);
 }
 
-/* All other lanes are blocked, each with more work than the pool has threads. */
-static void snapshot_install_waits_for_no_other_lane(void **state)
+/* All other queues are blocked, each with more work than the pool has threads. */
+static void snapshot_install_waits_for_no_other_queue(void **state)
 {
-    static const enum node_lane others[] = {NODE_LANE_CLIENT, NODE_LANE_STORE,
-                                            NODE_LANE_CLEANUP};
+    static const enum node_queue others[] = {
+        NODE_QUEUE_CLIENT, NODE_QUEUE_STORE, NODE_QUEUE_CLEANUP};
     struct bench *b = *state;
     struct node_work install = {
-        .run = on_work, .done = on_worked, .lane = NODE_LANE_INSTALL};
+        .run = on_work, .done = on_worked, .queue = NODE_QUEUE_INSTALL};
     struct slow_work blocked[48];
     sem_t go;
 
@@ -986,7 +986,7 @@ static void snapshot_install_waits_for_no_other_lane(void **state)
     for (int i = 0; i < 48; i++) {
         blocked[i] = (struct slow_work){.work = {.run = on_blocked_work,
                                                  .done = on_worked,
-                                                 .lane = others[i % 3]},
+                                                 .queue = others[i % 3]},
                                         .go = &go};
         engine_work(&b->engine, &blocked[i].work);
     }
@@ -1019,7 +1019,7 @@ int main(void)
         ALONE(only_so_many_await_an_index),
         ALONE(runs_tasks_and_work),
         ALONE(slow_work_leaves_room_for_others),
-        ALONE(snapshot_install_waits_for_no_other_lane),
+        ALONE(snapshot_install_waits_for_no_other_queue),
         OF_THREE(says_why_it_took_too_long),
         OF_THREE(a_read_asks_whether_it_leads_still),
         OF_THREE(refuses_what_no_member_says),

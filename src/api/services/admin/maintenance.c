@@ -150,7 +150,7 @@ static void open_hash(struct rpc_call *call)
     job = loop_job_new(call);
     job->state = arena_dup(&call->arena, &access, sizeof(access));
     job->worker = run_hash_store;
-    job->work.lane = NODE_LANE_STORE;
+    job->work.queue = NODE_QUEUE_STORE;
     loop_job_start(job, false);
 }
 
@@ -191,7 +191,7 @@ static void open_hash_kv(struct rpc_call *call)
     job = loop_job_new(call);
     job->state = arena_dup(&call->arena, &state, sizeof(state));
     job->worker = run_hash_kv;
-    job->work.lane = NODE_LANE_STORE;
+    job->work.queue = NODE_QUEUE_STORE;
     loop_job_start(job, false);
 }
 
@@ -226,7 +226,7 @@ static void open_defragment(struct rpc_call *call)
         return;
     job = loop_job_new(call);
     job->worker = run_defragment;
-    job->work.lane = NODE_LANE_STORE;
+    job->work.queue = NODE_QUEUE_STORE;
     loop_job_start(job, false);
 }
 
