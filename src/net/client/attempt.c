@@ -1,5 +1,5 @@
-/* One call to one server, as gRPC's C core makes it: what is begun by a batch
- * is waited for by its tag. */
+/* Makes one call to one server through gRPC's C core, waiting for each batch of
+ * operations by its tag. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

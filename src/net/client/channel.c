@@ -1,4 +1,4 @@
-/* Connections as gRPC makes them, and what it says of those that fail. */
+/* Opens gRPC channels and records why their TLS handshakes fail. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

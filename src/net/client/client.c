@@ -1,4 +1,5 @@
-/* A client: which server is asked, for how long, and as whom. */
+/* Implements the outgoing gRPC client: endpoint selection, timeouts and
+ * authentication. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -72,7 +73,7 @@ static int ask_once(struct client *client, const struct client_call *call,
     err = attempt_end(&attempt, msg);
     attempt_close(&attempt);
     if (err == 0 && received < 0)
-        err = err_set(msg, ERR_MALFORMED, "%s: the answer can't be read",
+        err = err_set(msg, ERR_MALFORMED, "%s: cannot decode the response",
                       call->method);
     reason = err == ERR_BUSY ? channel_error() : NULL;
     if (reason != NULL)
@@ -135,7 +136,9 @@ static int take_token(struct client *client, const char *token,
 
     core.grpc_slice_unref(slice);
     if (!legal)
-        return err_set(msg, ERR_MALFORMED, "the token can't be sent");
+        return err_set(
+            msg, ERR_MALFORMED,
+            "the auth token from the server is not a valid header value");
     client->token = mem_strdup(token);
     return 0;
 }
@@ -227,7 +230,8 @@ int client_stream_next(struct client_stream *stream,
     err = attempt_end(&stream->attempt, msg);
     if (is_passing(err))
         leave_server(stream->client);
-    return err < 0 ? err : err_set(msg, ERR_NOTFOUND, "the stream has ended");
+    return err < 0 ? err
+                   : err_set(msg, ERR_NOTFOUND, "the server closed the stream");
 }
 
 void client_stream_close(struct client_stream *stream)

@@ -1,4 +1,4 @@
-/* Finds gRPC's functions. */
+/* Loads the gRPC library at run time and resolves its functions. */
 #include "core.h"
 
 #include <dlfcn.h>
@@ -31,10 +31,11 @@ int core_load(core_log_fn *on_log, struct errmsg *msg)
 
     _Static_assert(sizeof(functions) == sizeof(core), "one each");
     if (library == NULL)
-        return err_set(msg, ERR_IO,
-                       "%s: install gRPC's library, in Debian the package "
-                       "libgrpc" CHORAD_GRPC,
-                       dlerror());
+        return err_set(
+            msg, ERR_IO,
+            "%s: install the gRPC library (Debian package libgrpc" CHORAD_GRPC
+            ")",
+            dlerror());
     for (size_t i = 0; i < NAMES_N; i++) {
         functions[i] = dlsym(library, names[i]);
         if (functions[i] == NULL)

@@ -1,6 +1,6 @@
-/* gRPC C core, loaded with the first client: it and the forty libraries that it
- * needs would double what an idle member's start and memory cost, and few members
- * ever call anybody. */
+/* Declares the functions of gRPC's C core, which is loaded on first use. It and
+ * its forty dependencies would double an idle member's startup time and memory,
+ * and few members make outgoing calls. */
 #ifndef CHORAD_CLIENT_CORE_H
 #define CHORAD_CLIENT_CORE_H
 

@@ -1,5 +1,5 @@
-/* What connections are made with: certificates by files, which gRPC reads again
- * when they have changed. */
+/* Creates gRPC channel credentials from certificate files, which gRPC reloads
+ * when they change. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

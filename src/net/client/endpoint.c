@@ -1,4 +1,4 @@
-/* How the servers to ask are written. Pure. */
+/* Parses the endpoints of outgoing calls. Does no I/O. */
 #include "internal.h"
 
 #include <stdlib.h>
@@ -43,7 +43,9 @@ int endpoint_parse(const char *text, bool tls, struct endpoint *out,
         out->tls = false;
     else if (strstr(rest, "://") != NULL)
         return err_set(msg, ERR_INVALID,
-                       "endpoint \"%s\" is neither http:// nor https://", text);
+                       "endpoint \"%s\" has an unsupported scheme; use http:// "
+                       "or https://",
+                       text);
     if (strcspn(rest, "/") == 0)
         return err_set(msg, ERR_INVALID, "endpoint \"%s\" has no host", text);
     out->target = mem_printf("dns:///%.*s", (int)strcspn(rest, "/"), rest);

@@ -1,4 +1,4 @@
-/* What the files of the client share. */
+/* Declares the internal interfaces of the gRPC client. */
 #ifndef CHORAD_CLIENT_INTERNAL_H
 #define CHORAD_CLIENT_INTERNAL_H
 

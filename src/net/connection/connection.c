@@ -1,4 +1,4 @@
-/* One connection: its socket on the loop, its turns, its end.
+/* Manages one client connection: socket polling, reads, writes and closing.
  *
  *   open --finish--> finishing --all sent--> lingering --.
  *    |                   |                               v

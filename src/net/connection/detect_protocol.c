@@ -1,4 +1,4 @@
-/* What a connection speaks, by its first bytes. */
+/* Detects a connection's protocol from its first bytes. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* The beginning of a connection with TLS, until its protocol can begin.
+/* Drives a client's TLS handshake, then starts the application protocol.
  *
  *   receiving --a record--> at a thread --more needed--> receiving
  *       |                        |--complete--> HTTP/2, or the other protocol
@@ -151,7 +151,7 @@ static void start_job(struct handshake *h, size_t len)
     if (handshake_pool_start(h->connection->shard->shards->pool, &h->job))
         return;
     h->busy = false;
-    refuse_client(h, "too many handshakes at once");
+    refuse_client(h, "too many TLS handshakes are waiting; retry later");
 }
 
 /* What isn't TLS at all is refused at its first byte: it may wait for an

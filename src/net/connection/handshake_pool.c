@@ -1,6 +1,6 @@
-/* Threads for the public-key work of handshakes, which takes up to milliseconds
- * each: on a shard a crowd of new clients would keep all others waiting. They
- * are one less than the cores, and begin with the first handshake.
+/* Runs the public-key work of TLS handshakes on a thread pool. Each takes up to
+ * milliseconds, so on a shard many new clients would delay all others. The
+ * threads start with the first handshake.
  *
  *   start --> waiting --a thread--> run --> done, on the shard */
 #include "internal.h"

@@ -1,4 +1,4 @@
-/* What the connection layer's files share. */
+/* Declares the internal interfaces of the connection layer. */
 #ifndef CHORAD_CONNECTION_INTERNAL_H
 #define CHORAD_CONNECTION_INTERNAL_H
 

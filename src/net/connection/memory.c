@@ -1,5 +1,5 @@
-/* Blocks of a shard, by size: a request needs some dozen of them for a moment,
- * the same ones as the request before. */
+/* Caches a shard's memory blocks by size. Each request briefly needs a few
+ * dozen blocks of the same sizes as the previous one. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

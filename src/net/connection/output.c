@@ -1,5 +1,5 @@
-/* What waits for a socket: small pieces copied together, large ones where they
- * lie, all of it written by one writev where the socket takes it. */
+/* Queues output for a socket. Small pieces are copied together, large ones are
+ * referenced in place, and one writev sends them all. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

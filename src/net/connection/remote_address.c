@@ -1,4 +1,4 @@
-/* Where a connection comes from, as text. */
+/* Formats a connection's remote address. */
 #include "internal.h"
 
 #include "chorad/base/address.h"

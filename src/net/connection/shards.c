@@ -1,4 +1,4 @@
-/* The shards: their threads, and the way of a socket to one of them. */
+/* Starts and stops the shard threads, and assigns each new socket to one. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -80,8 +80,8 @@ struct shards *shards_open(const struct shards_config *config)
         shard_loop_open(shard);
     }
     metric_read(METRIC_GAUGE, "chorad_client_connections",
-                "Connections of clients, the console's among them.", NULL, 0,
-                (struct metric_source){read_connections, shards});
+                "Open client connections, including those of the console.",
+                NULL, 0, (struct metric_source){read_connections, shards});
     return shards;
 }
 

@@ -1,7 +1,6 @@
-/* A connection with TLS, behind its handshake. What the protocol puts is
- * plaintext and waits as on any connection; when the turn comes to write, all
- * of it becomes ciphertext, in as few records as it fits in, which leaves by
- * one writev.
+/* Encrypts and decrypts a connection's data after the TLS handshake. Output is
+ * queued as plaintext, encrypted into as few records as possible at write time,
+ * and sent with one writev.
  *
  *   socket -> shard's input -> session -> shard's plaintext -> protocol
  *   socket <- secure->out <--- session <- connection's output <- protocol */

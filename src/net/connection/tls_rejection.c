@@ -1,5 +1,4 @@
-/* What the log says of clients that TLS doesn't let in, with etcd's message and
- * fields. */
+/* Logs clients that fail the TLS handshake, with etcd's message and fields. */
 #include "internal.h"
 
 #include "chorad/base/address.h"
@@ -87,8 +86,7 @@ void refusal_log_recheck(struct connection *c,
                          const struct tls_session *session, const char *reason)
 {
     log_client(c, session,
-               "ended connection of a client whose certificate is no longer "
-               "good",
+               "closed client connection: certificate is no longer valid",
                reason);
 }
 

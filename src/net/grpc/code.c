@@ -1,4 +1,4 @@
-/* gRPC's codes elsewhere. */
+/* Maps gRPC status codes to HTTP statuses. */
 #include "chorad/grpc.h"
 
 unsigned rpc_http_status(int grpc_code)

@@ -1,5 +1,5 @@
-/* Compressed requests, with an upper limit on what they inflate_into to: two
- * megabytes could become two gigabytes. */
+/* Decompresses requests up to a size limit, because two megabytes can expand to
+ * two gigabytes. */
 #include "internal.h"
 
 #include "chorad/base/err.h"

@@ -1,4 +1,5 @@
-/* What gRPC's files share: calls, and what carries them. */
+/* Declares the internal interfaces of the gRPC server: calls and their
+ * transports. */
 #ifndef CHORAD_GRPC_INTERNAL_H
 #define CHORAD_GRPC_INTERNAL_H
 

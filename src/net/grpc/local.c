@@ -1,5 +1,5 @@
-/* Calls from inside. What waits for the caller is told in the shard's next turn,
- * or for as long as it pauses, later.
+/* Runs in-process calls. The caller is notified of responses in the shard's
+ * next event-loop iteration, or when it resumes.
  *
  *   opened --status--> ended --all taken--> over: on_end
  *      |                 |

@@ -1,4 +1,4 @@
-/* A call from inside, and what of its answer waits for the caller. */
+/* Defines an in-process call and its queue of responses. */
 #ifndef CHORAD_GRPC_LOCAL_H
 #define CHORAD_GRPC_LOCAL_H
 

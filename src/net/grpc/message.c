@@ -1,4 +1,4 @@
-/* Messages out of a request's body: a flag, a length, and as many bytes.
+/* Splits a request body into gRPC messages: a flag, a length and the payload.
  *
  *   prefix --5 bytes--> body --all there--> delivered --> prefix
  *

@@ -1,5 +1,5 @@
-/* What the fields of a request say of the call, and the rules that all calls
- * share. */
+/* Reads a call's metadata from the request headers, and applies the admission
+ * rules that all calls share. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

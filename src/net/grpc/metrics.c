@@ -1,5 +1,5 @@
-/* The grpc_server_* families and their neighbours. A shard's thread counts
- * in numbers that it alone writes; a scrape adds the shards up. */
+/* Exports the grpc_server_* and related metrics. Each shard writes its own
+ * counters, and a scrape sums them. */
 #include "internal.h"
 
 #include <stdlib.h>

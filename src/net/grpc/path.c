@@ -1,4 +1,4 @@
-/* From a request's path to its method. */
+/* Finds the gRPC method for a request path. */
 #include "internal.h"
 
 #include <stdio.h>

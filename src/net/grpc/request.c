@@ -1,4 +1,4 @@
-/* From a stream of HTTP/2 to a call, or to a refusal. */
+/* Turns an HTTP/2 stream into a gRPC call, or rejects it. */
 #include "internal.h"
 
 #include "chorad/base/err.h"

@@ -1,4 +1,4 @@
-/* What a service answers with, on whatever carries its call. */
+/* Sends a service's responses over the call's transport. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

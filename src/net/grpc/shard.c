@@ -1,4 +1,4 @@
-/* gRPC's part of a shard: tasks, the end of calls at a stop. */
+/* Runs gRPC tasks on a shard, and ends the shard's calls at shutdown. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* The end of streams.
+/* Finishes streaming calls.
  *
  *   opened --rpc_finish--> finishing --all sent--> closed: on_done
  *      |                       |                     ^

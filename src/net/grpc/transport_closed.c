@@ -1,5 +1,5 @@
-/* The carrier of calls whose client has gone: what is sent goes nowhere. Their
- * handlers needn't know. */
+/* Discards the responses of calls whose client has disconnected, so that
+ * handlers need not check. */
 #include "internal.h"
 
 static void gone_expect(struct call *call, size_t len)

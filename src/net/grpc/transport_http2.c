@@ -1,6 +1,5 @@
-/* The carrier of calls on HTTP/2's streams. How an answer looks there: fields,
- * messages, and a status behind them in trailers (source: the gRPC project's
- * PROTOCOL-HTTP2). */
+/* Sends gRPC responses on HTTP/2 streams: headers, messages, and the status in
+ * trailers (source: the gRPC project's PROTOCOL-HTTP2). */
 #include "internal.h"
 
 #include <stdlib.h>

@@ -1,5 +1,4 @@
-/* The carrier of calls from inside: what the service sends waits here until the
- * caller takes it. */
+/* Queues the responses of in-process calls until the caller reads them. */
 #include "local.h"
 
 #include "chorad/base/err.h"

@@ -1,4 +1,5 @@
-/* Requests and answers, whatever brings them. */
+/* Implements the request and response interface that HTTP/1.1 and HTTP/2
+ * share. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* What the two versions of HTTP share: the exchange. */
+/* Defines the exchange, which HTTP/1.1 and HTTP/2 share. */
 #ifndef CHORAD_HTTP_INTERNAL_H
 #define CHORAD_HTTP_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* HTTP/1.1 on a connection: one exchange after the other.
+/* Serves the HTTP/1.1 requests of a connection, one at a time.
  *
  *   READING --head--> SERVING --whole answer--> SENDING --sent, read--> READING
  *      |                 |                          |

@@ -1,5 +1,5 @@
-/* The head of an answer of HTTP/1.1, as Go's net/http writes it: its names, its
- * order behind the handler's fields, its texts of statuses. */
+/* Writes the status line and headers of an HTTP/1.1 response, with the names,
+ * order and status texts of Go's net/http. */
 #include "internal.h"
 
 #include <http_parser.h>

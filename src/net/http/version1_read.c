@@ -1,5 +1,5 @@
-/* Requests of HTTP/1.1, as far as they can be read now: their handlers may take
- * no more for a while, or none. */
+/* Reads HTTP/1.1 requests, and pauses while the handler accepts no more
+ * input. */
 #include "internal.h"
 
 #include "chorad/base/units.h"

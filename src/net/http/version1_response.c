@@ -1,4 +1,4 @@
-/* Answers of HTTP/1.1: whole, in chunks, or with another protocol behind. */
+/* Sends HTTP/1.1 responses: complete, chunked, or as a protocol upgrade. */
 #include "internal.h"
 
 #include <stdio.h>

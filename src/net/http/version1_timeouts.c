@@ -1,5 +1,5 @@
-/* Clients of HTTP/1.1 that are too slow: each wait has an end, and bytes buy more
- * time, so that who keeps to 16 KiB a second is never cut off. */
+/* Disconnects slow HTTP/1.1 clients. Each wait has a deadline that transferred
+ * bytes extend, so a client that sustains 16 KiB/s is never disconnected. */
 #include "internal.h"
 
 #include "chorad/base/units.h"

@@ -1,4 +1,4 @@
-/* HTTP/2: an exchange is a stream. */
+/* Serves each HTTP/2 stream as an HTTP exchange. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

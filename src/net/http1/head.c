@@ -1,9 +1,8 @@
-/* What the head of a request must not be, before it is asked what it is for.
- * The order, the statuses and the texts are those of Go's server, which is
- * etcd's. http_parser lets through what RFC 9112 wants refused: codings that it
- * doesn't know (section 6.1), hosts that are missing or several (3.2), white
- * space in names (5.1). Two readers of one message must not come to different
- * ends of it. */
+/* Validates the head of an HTTP/1.1 request before routing. The order of
+ * checks, the statuses and the texts are those of Go's server, which etcd uses.
+ * http_parser accepts input that RFC 9112 forbids: unknown transfer codings
+ * (section 6.1), missing or repeated hosts (3.2), and white space in names
+ * (5.1). Two parsers must never disagree about where a message ends. */
 #include "chorad/http1.h"
 
 #include <string.h>

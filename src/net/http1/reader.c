@@ -1,4 +1,5 @@
-/* A message as http_parser cuts it up, kept as far as it is asked for later. */
+/* Parses HTTP/1.1 messages with http_parser and keeps the parts that callers
+ * need. */
 #include "chorad/http1.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
-/* Answers: fields, a body in pieces, trailers. nghttp2 asks for as much of the
- * body as the client's windows allow; it goes out from where it lies. */
+/* Sends HTTP/2 responses: headers, body and trailers. nghttp2 requests as much
+ * of the body as the client's windows allow, and large pieces are sent without
+ * a copy. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

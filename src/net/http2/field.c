@@ -1,6 +1,6 @@
-/* What the fields of a request may be (RFC 9113, 8.2 and 8.3), as far as etcd's
- * server insists: names in lower case, pseudo fields first and once, no control
- * characters. What else the values mean is the handler's to check. */
+/* Validates request headers (RFC 9113, 8.2 and 8.3) as strictly as etcd does:
+ * lower-case names, pseudo-headers first and once, no control characters.
+ * Handlers check the meaning of the values. */
 #include "internal.h"
 
 #include <string.h>

@@ -1,5 +1,5 @@
-/* Frames that the library passes over, and RFC 9113 doesn't: those for streams
- * that are no more (5.1, 5.1.1), and priorities that lead to themselves.
+/* Rejects frames that nghttp2 ignores but RFC 9113 forbids: frames for closed
+ * streams (5.1, 5.1.1), and streams that depend on themselves.
  *
  * A frame for a stream that the client has ended or reset is an error, as is
  * one for a stream that it skipped; for a stream that we have reset it was only

@@ -1,4 +1,4 @@
-/* What HTTP/2's files share. */
+/* Declares the internal interfaces of the HTTP/2 server. */
 #ifndef CHORAD_HTTP2_INTERNAL_H
 #define CHORAD_HTTP2_INTERNAL_H
 

@@ -1,5 +1,5 @@
-/* A connection's session: bytes to libnghttp2 and from it, and its events to
- * the streams. */
+/* Connects a client connection to its nghttp2 session, and dispatches the
+ * session's events to the streams. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,4 @@
-/* What is said before the first request: to the library, how it shall read, and
- * to the client, what it may send. */
+/* Sets nghttp2's options and sends the server's initial SETTINGS. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

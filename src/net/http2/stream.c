@@ -1,4 +1,4 @@
-/* Streams: their fields, their room, their life. */
+/* Manages HTTP/2 streams: request headers, flow control and memory limits. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

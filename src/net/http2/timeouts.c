@@ -1,5 +1,5 @@
-/* What takes too long, and pings: a client that begins and doesn't go on is
- * let go of, one that has fallen silent is asked whether it is still there. */
+/* Closes stalled HTTP/2 streams and connections, sends keepalive pings, and
+ * enforces gRPC's policy for the client's pings. */
 #include "internal.h"
 
 #include "chorad/base/units.h"

@@ -1,4 +1,4 @@
-/* Accepting, and what happens when there are no more file descriptors. */
+/* Accepts connections, and pauses when file descriptors run out. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -45,7 +45,7 @@ static void pause_accepting(struct listeners *listeners, int error)
     if (listeners->logged_at_ms == 0 ||
         now_ms - listeners->logged_at_ms >= LOG_EVERY_MS) {
         listeners->logged_at_ms = now_ms;
-        log_warn("failed to accept, pausing",
+        log_warn("failed to accept a connection; pausing the listener",
                  LOG_STR("error", strerror(error)));
     }
     listeners->paused = true;

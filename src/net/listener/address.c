@@ -1,4 +1,4 @@
-/* Listen URLs to socket addresses. */
+/* Converts listen URLs to socket addresses. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -16,8 +16,10 @@ static int unix_address(const char *path, struct listener_address *out,
 
     /* The kernel would cut it off, and listen elsewhere. */
     if (len == 0 || len >= sizeof(out->u.un.sun_path))
-        return err_set(msg, ERR_INVALID,
-                       "unix socket path \"%s\" is empty or too long", path);
+        return err_set(
+            msg, ERR_INVALID,
+            "unix socket path \"%s\" is empty or too long; use 1 to 107 bytes",
+            path);
     out->u.un.sun_family = AF_UNIX;
     memcpy(out->u.un.sun_path, path, len + 1);
     out->len = sizeof(out->u.un);
@@ -80,7 +82,8 @@ static int tcp_address(const struct url *url, struct listener_address *out,
     /* Port 0 has to be asked for. */
     if (url->port > UINT16_MAX || url->text[strlen(url->text) - 1] == ':')
         return err_set(msg, ERR_INVALID,
-                       "listen URL \"%s\": want http://host:port", url->text);
+                       "invalid listen URL \"%s\": expected http://host:port",
+                       url->text);
     err = resolve_listen_host(url->host[0] != '\0' ? url->host : "0.0.0.0", out,
                               msg);
     if (err < 0)

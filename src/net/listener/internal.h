@@ -1,4 +1,4 @@
-/* What the module shares. */
+/* Declares the internal interfaces of the listener module. */
 #ifndef CHORAD_LISTENER_INTERNAL_H
 #define CHORAD_LISTENER_INTERNAL_H
 

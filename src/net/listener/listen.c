@@ -1,4 +1,4 @@
-/* Listening sockets, and the limit of open files. */
+/* Opens listening sockets and raises the limit on open files. */
 #include "internal.h"
 
 #include <errno.h>

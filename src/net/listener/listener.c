@@ -1,4 +1,4 @@
-/* The life of all listeners: opened, given listeners, closed. */
+/* Opens, starts and closes the set of listeners. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,6 +1,5 @@
-/* The self-signed certificates of --auto-tls, with etcd's properties, file
- * names and permissions: etcd uses those that chorad has made, and the other
- * way round. */
+/* Creates the self-signed certificates of --auto-tls with etcd's properties,
+ * file names and permissions, so that etcd and chorad can use each other's. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -110,10 +109,9 @@ int tls_make_auto(const char *dir, const struct tls_list *hosts, uint64_t years,
             msg, ERR_INVALID,
             "selfSignedCertValidity is invalid,it should be greater than 0");
     if (years > YEARS_MAX)
-        return err_set(
-            msg, ERR_INVALID,
-            "self-signed certificates are valid for %d years at most",
-            YEARS_MAX);
+        return err_set(msg, ERR_INVALID,
+                       "--self-signed-cert-validity must be at most %d years",
+                       YEARS_MAX);
     err = file_make_dirs(dir, msg);
     if (err < 0)
         return err;

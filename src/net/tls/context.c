@@ -1,6 +1,6 @@
-/* OpenSSL's contexts for the server's and the client's side, with certificate,
- * authorities and revocation lists. Immutable and reference counted: a session
- * keeps the one that it has begun with. */
+/* Builds OpenSSL's server and client contexts from the certificate, CAs and
+ * CRLs. A context is immutable and reference counted: a session keeps the one
+ * it started with. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* Revocation lists: their issuers' signatures, and the certificates on them. A
- * list whose next update is overdue stays in force: refusing every certificate
+/* Verifies the signatures of CRLs and checks certificates against them. A CRL
+ * whose next update is overdue stays in force: refusing every certificate
  * instead would turn a missed update into an outage. */
 #include "internal.h"
 

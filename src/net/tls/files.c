@@ -1,5 +1,5 @@
-/* The content of the files that the settings name. They are read once for each
- * look, so that the same content is compared, checked and used. */
+/* Reads the certificate, key, CA and CRL files. Each reload reads them once, so
+ * that the same content is compared, checked and used. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* Versions and protocols that a ClientHello offers. OpenSSL would refuse the
- * same, but its error doesn't say what was offered. */
+/* Checks the versions and protocols that a ClientHello offers. OpenSSL would
+ * refuse the same clients, but its error does not list the offer. */
 #include "internal.h"
 
 #include <stdlib.h>

@@ -1,4 +1,5 @@
-/* The names in a certificate. */
+/* Extracts the common name and the subject alternative names from a
+ * certificate. */
 #include "internal.h"
 
 #include "chorad/base/quote.h"

@@ -1,4 +1,4 @@
-/* Private to src/net/tls.
+/* Declares the internal interfaces of the TLS module.
  *
  * settings.c  versions, cipher suites, all checks that need no file
  * files.c     the content of the files, and its digests

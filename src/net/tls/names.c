@@ -1,5 +1,5 @@
-/* Whether the names in a certificate match: the host that was dialed, the
- * allowed names, the address that a client connects from. Pure. */
+/* Matches a certificate's names against the dialed host, the allowed names or
+ * the client's address. Does no I/O. */
 #include "internal.h"
 
 #include <arpa/inet.h>
@@ -235,7 +235,8 @@ int tls_check_address(const struct tls_session *session, const char *ip,
                    ? 0
                    : names_check_host(identity, ip, msg);
     if (lookups == NULL)
-        return err_set(msg, ERR_AGAIN, "names have to be looked up");
+        return err_set(msg, ERR_AGAIN,
+                       "the certificate's DNS names must be resolved first");
     for (size_t i = 0; i < lookups->names.n; i++)
         if (covers_name(&identity->dns_names, lookups->names.items[i]))
             return 0;

@@ -1,7 +1,6 @@
-/* A session: OpenSSL's state machine between two streams of bytes. It reads
- * directly from the caller's bytes, record by record, so that at most an
- * incomplete record is buffered inside; what it writes goes directly to the
- * connection's output. */
+/* Runs an OpenSSL session between two byte streams. It reads records directly
+ * from the caller's bytes, so at most one incomplete record is buffered, and
+ * writes directly to the connection's output. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -248,7 +247,9 @@ static int take_resumed(struct tls_session *session)
     session->identity = identity_new(cert);
     if (session->identity != NULL)
         return 0;
-    session_set_reason(session, "tls: the ticket has no good name in it");
+    session_set_reason(
+        session,
+        "tls: the certificate in the session ticket has an invalid name");
     return ERR_INVALID;
 }
 

@@ -1,5 +1,5 @@
-/* Versions, cipher suites, and all other checks of settings that need no
- * file. */
+/* Validates the TLS settings that need no file, such as versions and cipher
+ * suites. */
 #include "internal.h"
 
 #include "chorad/base/quote.h"

@@ -1,4 +1,4 @@
-/* The context now in use, and its replacement when a file has changed. */
+/* Holds the current TLS context and replaces it when a file changes. */
 #include "internal.h"
 
 #include <pthread.h>

@@ -1,5 +1,4 @@
-/* The handshake (RFC 6455, 4.2): a request of HTTP/1.1 that the connection's
- * next protocol begins with. */
+/* Upgrades an HTTP/1.1 request to a WebSocket (RFC 6455, 4.2). */
 #include "internal.h"
 
 #include "chorad/base/base64.h"
@@ -64,12 +63,12 @@ static bool is_ws_key(struct bytes key)
 static const char *handshake_fault(struct http_exchange *x)
 {
     if (strcmp(http_method(x), "GET") != 0)
-        return "a websocket is asked for by GET\n";
+        return "a WebSocket upgrade requires the GET method\n";
     if (!http_wants_upgrade(x) || !websocket_is_asked(x))
-        return "a websocket is asked for over HTTP/1.1, with the fields "
+        return "a WebSocket upgrade requires HTTP/1.1 and the headers "
                "\"Connection: Upgrade\" and \"Upgrade: websocket\"\n";
     if (!is_ws_key(trimmed_value(http_value(x, "sec-websocket-key"))))
-        return "Sec-WebSocket-Key has to be 16 bytes in base64\n";
+        return "Sec-WebSocket-Key must be 16 bytes in base64\n";
     return NULL;
 }
 
@@ -121,7 +120,7 @@ int websocket_accept(struct http_exchange *x,
     if (!is_ws_token(trimmed_value(http_value(x, "sec-websocket-version")),
                      VERSION))
         return refuse_handshake(
-            x, 426, "the version of WebSocket served here is " VERSION "\n");
+            x, 426, "unsupported WebSocket version; use version " VERSION "\n");
     ws = mem_zalloc(sizeof(*ws));
     ws->config = config;
     ws->user = user;

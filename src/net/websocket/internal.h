@@ -1,4 +1,4 @@
-/* What the websocket's files share. */
+/* Declares the internal interfaces of the WebSocket module. */
 #ifndef CHORAD_WEBSOCKET_INTERNAL_H
 #define CHORAD_WEBSOCKET_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* What comes in: frames to libwslay, one at a time, and messages out of it.
+/* Passes incoming frames to libwslay, one at a time, and delivers the messages.
  *
  * The library reads on as long as there are bytes, and can't be stopped between
  * two messages. So it is given a frame's start, and then no more than its
