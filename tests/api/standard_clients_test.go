@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"encoding/base64"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
@@ -98,7 +99,13 @@ func TestStandardClients(t *testing.T) {
 		}
 	})
 	t.Run("cancel 4000 watches", func(t *testing.T) { testCancelWatches(t, s) })
-	t.Run("h2load with 12000 streams", func(t *testing.T) { testH2load(t, s) })
+	t.Run("h2load with 12000 streams", func(t *testing.T) { testH2load(t, s, 12000, 1) })
+	t.Run("h2load with bodies near the window size", func(t *testing.T) {
+		// h2load sends before it has seen the server's smaller window.
+		for _, size := range []int{33000, 40000, 65000, 70000} {
+			testH2load(t, s, 100, size)
+		}
+	})
 	t.Run("pings on an idle connection", func(t *testing.T) {
 		conn, err := net.Dial("tcp", s.Endpoint)
 		if err != nil {
@@ -178,20 +185,22 @@ func testCancelWatches(t *testing.T, s *harness.Server) {
 	roundTrip(survivor)
 }
 
-func testH2load(t *testing.T, s *harness.Server) {
+func testH2load(t *testing.T, s *harness.Server, streams, keySize int) {
 	h2load, err := exec.LookPath("h2load")
 	if err != nil {
 		t.Skip("no h2load: apt-get install nghttp2-client")
 	}
 	body := filepath.Join(harness.TempDir(t), "body")
-	// A serializable RangeRequest for the key "k".
-	if err := os.WriteFile(body, harness.Message(0, []byte("\x0a\x01k\x38\x01")), 0o600); err != nil {
+	// A serializable RangeRequest.
+	request := binary.AppendUvarint([]byte("\x38\x01\x0a"), uint64(keySize))
+	request = append(request, make([]byte, keySize)...)
+	if err := os.WriteFile(body, harness.Message(0, request), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	r := harness.Command(t, 2*time.Minute, "", nil, h2load, "-c1", "-m12000",
-		"-n24000", "-d", body, "-H", "content-type: application/grpc",
+	r := harness.Command(t, 2*time.Minute, "", nil, h2load, "-c1", fmt.Sprint("-m", streams),
+		fmt.Sprint("-n", 2*streams), "-d", body, "-H", "content-type: application/grpc",
 		s.ClientURL+"/etcdserverpb.KV/Range")
-	if !strings.Contains(r.Stdout, "24000 succeeded") {
+	if !strings.Contains(r.Stdout, fmt.Sprintf(" %d succeeded", 2*streams)) {
 		t.Errorf("%s%s", r.Stdout, r.Stderr)
 	}
 }
@@ -236,5 +245,17 @@ func TestRedirects(t *testing.T) {
 	if got := fetch(s, "POST", "//%5Cexample.test/a%0d%0a"); !strings.Contains(got,
 		`"/%5Cexample.test/a%0d%0a"`) {
 		t.Error(got)
+	}
+}
+
+// TestIncompleteRequestsAreBounded opens one stream more than a connection may
+// keep waiting.
+func TestIncompleteRequestsAreBounded(t *testing.T) {
+	h := harness.DialH2(t, harness.Start(t, harness.Options{}).Endpoint)
+	for i := range uint32(32769) {
+		h.Open(2*i+1, false, harness.GRPCHeaders("/etcdserverpb.KV/Put"))
+	}
+	if got := h.Await(1, 30*time.Second); !got.Reset {
+		t.Errorf("the oldest stream: %s", got)
 	}
 }

@@ -226,8 +226,12 @@ static void give_room(struct http2_stream *s)
     session->room_taken += s->expected;
     /* A window stays as large as it once was. A patient stream goes on behind
      * this message, where nobody may be reading: it gets through by the
-     * ordinary window. */
-    if (s->expected > HTTP2_STREAM_WINDOW && !s->patient)
+     * ordinary window. Never shrink a window: it is 64 KiB until the client has
+     * acknowledged our SETTINGS, and shrinking it twice stalls the stream. */
+    if (!s->patient &&
+        (int64_t)s->expected >
+            nghttp2_session_get_stream_effective_local_window_size(session->ng,
+                                                                   s->id))
         (void)nghttp2_session_set_local_window_size(
             session->ng, NGHTTP2_FLAG_NONE, s->id,
             (int32_t)(s->expected < INT32_MAX / 2 ? s->expected
