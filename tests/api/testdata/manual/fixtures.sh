@@ -8,7 +8,6 @@ checkout() {
     mkdir -p "$home/build"
     cp -r "$REPOSITORY/scripts" "$home"
     echo '#!/bin/sh' >"$home/scripts/build"
-    echo 'install_packages() { :; }' >>"$home/scripts/common"
     ln -s "$SANDBOX/bin/chorad" "$home/build/chorad"
 }
 
