@@ -3,6 +3,7 @@
 #include "bootstrap.h"
 
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include "chorad/json.h"
 #include "chorad/peer.h"
 #include "discover_dns.h"
@@ -20,7 +21,7 @@
 #define DOWNGRADE_TIMEOUT_MS 1000
 /* For so long a member that was added isn't known to all of the others. */
 #define JOIN_TRIES 20
-#define JOIN_PAUSE_NS 100000000
+#define JOIN_PAUSE_NS (100 * NS_PER_MS)
 #define RESPONSE_MAX ((size_t)4 << 20)
 
 /* ---- asking the others ---- */

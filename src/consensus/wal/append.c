@@ -12,6 +12,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
@@ -94,7 +95,7 @@ static int publish_segment(struct wal *wal, struct wal_name name,
     if (err < 0)
         return wal_fail(wal, err, &why, msg);
     metric_observe(wal->metrics->fsync,
-                   (double)(clock_mono_ns() - began) * 1e-9);
+                   (double)(clock_mono_ns() - began) / NS_PER_S);
     free(wal->path);
     wal->path = wal_segment_path(wal->dir, name);
     return 0;

@@ -164,7 +164,7 @@ int wal_flush(struct wal *wal, struct errmsg *msg)
     if (err < 0)
         return wal_fail(wal, err, &why, msg);
     metric_observe(wal->metrics->write,
-                   (double)(clock_mono_ns() - began) * 1e-9);
+                   (double)(clock_mono_ns() - began) / NS_PER_S);
     metric_add(wal->metrics->bytes, (double)(wal->len - wal->written));
     forget_written(wal);
     return 0;
@@ -187,7 +187,7 @@ int wal_datasync(struct wal *wal, struct errmsg *msg)
     if (took > SLOW_SYNC_NS)
         log_warn("slow fdatasync", LOG_NS("took", took),
                  LOG_NS("expected-duration", SLOW_SYNC_NS));
-    metric_observe(wal->metrics->fsync, (double)took * 1e-9);
+    metric_observe(wal->metrics->fsync, (double)took / NS_PER_S);
     return 0;
 }
 
