@@ -1,4 +1,5 @@
-/* Errors: one table of codes, and a text that gains context on its way up.
+/* Defines the table of error codes, and error messages that gain context as
+ * they propagate.
  *
  * Every function that can fail returns 0 or a negative `enum chorad_err`.
  * Codes that a client can see carry etcd's gRPC status code and message; the
@@ -126,11 +127,13 @@
     XX(VERIFY_ONLY, -218, 2,                                                   \
        "auth: token signing attempted with verify-only key")                   \
     XX(PASSWORD_TOO_LONG, -219, 2, "bcrypt: password length exceeds 72 bytes") \
-    XX(PASSWORD_ZERO, -220, 3, "chorad: a password can't contain a zero byte") \
+    XX(PASSWORD_ZERO, -220, 3,                                                 \
+       "chorad: a password cannot contain a zero byte")                        \
     XX(NAME_TOO_LONG, -221, 3,                                                 \
        "chorad: the name of a user or role is longer than 511 bytes")          \
     XX(RESPONSE_TOO_LONG, -222, 8,                                             \
-       "chorad: done, but what was to be read for the answer is too much")
+       "chorad: the writes were applied, but the response exceeds the limit "  \
+       "of 32 MB or 1000000 keys; read the data with separate requests")
 
 enum chorad_err {
 #define XX(name, value, grpc, text) ERR_##name = (value),
