@@ -1,35 +1,70 @@
-/* The Raft core: a pure state machine with etcd raft's semantics.
+/* Implements the Raft consensus algorithm as a pure state machine with the
+ * semantics of etcd's raft. It has no clock, does no I/O, and draws random
+ * numbers only from a seed.
  *
- * It has no clock, does no I/O and draws random numbers from a seed only. The
- * caller feeds it events (a tick, a peer's message, proposals, "this is on
- * disk now", ...) and then takes out one `struct raft_update` saying what to
- * persist, send, apply and answer.
+ * Terms
  *
- * One object belongs to one thread. The only things that may cross threads
- * are a `struct raft_append` (a unit of work for the log writer) and
- * references to `struct shared` payloads.
+ *   term        A numbered period with at most one leader.
+ *   entry       An element of the log, identified by its index and term.
+ *   voter       A member that counts towards a quorum. A learner receives the
+ *               log but does not count.
+ *   quorum      A majority of the voters; in a joint configuration, a majority
+ *               of both the old and the new voters.
+ *   hard state  The term, vote and commit index, which are stored on disk.
+ *   committed   An entry that every later leader is guaranteed to have.
+ *   applied     A committed entry that the state machine has executed.
+ *   snapshot    A state machine image that replaces the log up to its index.
+ *   update      The work that the core hands to its caller.
+ *   append      The part of an update that must be written to disk.
+ *
+ * Algorithm
+ *
+ * A voter that hears no leader for a randomized election timeout requests
+ * votes for the next term. With `pre_vote` it first checks that it could win,
+ * without raising its term. With the votes of a quorum it becomes leader and
+ * appends an empty entry. The leader sends its entries to every member. A
+ * follower accepts them if its log contains the entry that precedes them, and
+ * overwrites conflicting entries; otherwise the leader retries from an earlier
+ * index, or sends a snapshot if that index is compacted. An entry of the
+ * leader's term commits, with all entries before it, once a quorum has it on
+ * disk.
+ *
+ * The caller passes in events and then takes one `struct raft_update`, which
+ * lists what to persist, send and apply, and which reads may proceed:
  *
  *       events -> raft_tick, raft_step, raft_propose, raft_read_index, ...
  *                         |
  *                    raft_update()  ------------------------------+
  *                         |                                       |
- *    messages: send now   |  committed: apply, then      append: to the log
+ *    messages: send now   |  committed: apply, then      append: to the WAL
  *                         |  raft_applied()              writer, then
  *                         |                              raft_append_done()
  *                         +---------> next raft_update() <--------+
  *
- * With `async_storage` (what the node uses) several appends may be under way
- * at once; they must reach the disk and come back in the order they were
- * taken out. A leader sends entries to its peers while its own copy is still
- * being written; messages that promise durability (append and vote responses,
- * the leader's own acknowledgement) wait inside `struct raft_append`.
+ * With `async_storage`, which the node uses, several appends may be in flight,
+ * and a leader sends entries while its own copy is still being written.
+ * Without it, the caller completes one update (persist, then send, then apply)
+ * and calls raft_advance().
  *
- * Without it one update is carried out completely (persist, then send, then
- * apply) and followed by raft_advance().
+ * Invariants
+ *
+ * 1. A member votes at most once in a term, and only for a candidate whose log
+ *    is at least as up to date as its own.
+ * 2. Two logs that share an entry are identical up to that entry.
+ * 3. A committed entry is never overwritten, and the commit index of a running
+ *    member never decreases. Only committed entries are applied, in order.
+ * 4. A message that promises durability (an append or vote response, or the
+ *    leader's acknowledgement of its own entries) waits in `struct raft_append`
+ *    until raft_append_done(). Appends must reach the disk and be returned in
+ *    the order in which they were taken.
+ * 5. A configuration change takes effect when it is applied. The leader accepts
+ *    no second change until the first is applied.
+ * 6. One `struct raft` belongs to one thread. Only a `struct raft_append` and
+ *    references to `struct shared` payloads may cross threads.
  *
  * Sources: Ongaro, "Consensus: Bridging Theory and Practice", 2014 (chapter 3
  * basics, 3.10 leader transfer, 4.3 joint consensus, 6.4 ReadIndex, 9.6
- * pre-vote); behaviour and log lines after go.etcd.io/raft/v3 3.6. */
+ * pre-vote). Behaviour and log lines follow go.etcd.io/raft/v3 3.6. */
 #ifndef CHORAD_RAFT_H
 #define CHORAD_RAFT_H
 

@@ -1,29 +1,62 @@
-/* The write-ahead log: etcd's WAL directory, written and read byte for byte.
+/* Writes and reads the write-ahead log (WAL), which makes Raft's state durable.
+ * The format is byte for byte that of etcd's WAL directory.
  *
- * A directory holds segments <seq %016x>-<index %016x>.wal, `index` being
- * that of the first entry that may be inside. A segment is a row of records:
+ * Terms
+ *
+ *   segment          One file of the WAL, <seq %016x>-<index %016x>.wal, where
+ *                    `index` is the first entry index that it may contain.
+ *   record           One checksummed item in a segment.
+ *   snapshot record  Marks that replay needs no entry up to its index. It is
+ *                    valid once a hard state in the WAL commits that index.
+ *   torn write       An incomplete last write, left by a crash.
+ *   damage           Any other invalid content.
+ *
+ * Format
+ *
+ * A segment is a sequence of records:
  *
  *   u64 little endian  bits 0-55 record bytes n; if padded, bit 63 set and
- *                      bits 56-58 pad bytes; 0: end of the log
+ *                      bits 56-58 pad bytes; 0: end of the WAL
  *   n bytes            walpb.Record { type 1, crc 2, data 3 }
  *   pad bytes          zeros up to a multiple of 8
  *
  *   type 1 metadata  etcdserverpb.Metadata { NodeID 1, ClusterID 2 }
  *        2 entry     raftpb.Entry
  *        3 state     raftpb.HardState
- *        4 crc       no data; crc of the segment before goes on from here
+ *        4 crc       no data; carries over the crc of the previous segment
  *        5 snapshot  walpb.Snapshot { index 1, term 2, conf_state 3 }
  *
- * crc is the CRC-32C of the data of all records so far, over all segments. A
- * segment begins with crc, metadata and (but for the first one) state; the
- * first one with crc, metadata and the snapshot 0/0. A segment is allocated
- * and, where the file system writes past its page cache, filled with zeros
- * before it is used; a full one is cut to its length when the next one begins.
+ * crc is the CRC-32C of the data of all records so far, across all segments.
+ * The first segment begins with crc, metadata and the snapshot 0/0; later ones
+ * begin with crc, metadata and state.
  *
- * One thread at a time uses a `struct wal`, but wal_release and wal_purge may
- * be called from any thread meanwhile. A write or a sync that fails is final:
- * the kernel may have dropped the dirty pages, so every later call returns
- * the same error, and the member has to stop. */
+ * Algorithm
+ *
+ * wal_append encodes records into a buffer, and wal_sync writes the buffer and
+ * makes it durable. The writer thread does this for all queued jobs with at
+ * most one sync. A segment is preallocated before use, and filled with zeros
+ * if the file system can bypass its page cache. A full segment is truncated to
+ * its length and synced. The next one is synced under a temporary name and then
+ * renamed.
+ *
+ * wal_open replays from the newest valid snapshot record. An entry replaces an
+ * earlier one with the same index and all entries after that. A torn write is
+ * truncated, and damage fails with ERR_CORRUPT. In the last segment, an invalid
+ * record counts as torn if the file ends inside it or it touches an unwritten
+ * (all-zero) sector, unless its content shows that its length was corrupted.
+ *
+ * Invariants
+ *
+ * 1. Records are only appended. They are durable once wal_sync has returned
+ *    (unless `unsafe_no_fsync` is set).
+ * 2. Only the last segment can end in a torn write, and every named segment has
+ *    its leading records.
+ * 3. Segments are removed oldest first, and only after wal_release.
+ * 4. A failed write or sync is final. The kernel may have dropped the dirty
+ *    pages, so every later call returns the same error, and the member must
+ *    stop.
+ * 5. One thread at a time uses a `struct wal`, except that any thread may call
+ *    wal_release and wal_purge concurrently. */
 #ifndef CHORAD_WAL_H
 #define CHORAD_WAL_H
 

@@ -1,18 +1,51 @@
-/* The engine: carries out what Raft asks for. Takes requests and read barriers
- * from all threads, proposes them, has the log written, hands on what is
- * committed, and answers. What is applied, who the others are and how they are
- * reached it knows by its hooks only.
+/* Drives the Raft core: proposes requests, has entries written to the WAL, has
+ * committed entries applied, and responds to the callers. It reaches the state
+ * machine, the membership and the network only through `struct engine_hooks`.
  *
- *   any thread                         loop                     log's thread
+ * Terms
+ *
+ *   loop     The member's main event loop thread, which owns the engine.
+ *   request  An operation that goes through the Raft log. It is held until Raft
+ *            accepts it, and then waits, indexed by id, until it is applied.
+ *   barrier  A wait until this member has applied everything that was committed
+ *            when the wait began. A read after a barrier is linearizable.
+ *   round    One ReadIndex exchange, which serves a group of barriers.
+ *   append   A unit of work from Raft for the WAL writer thread.
+ *   pump     engine_pump, which carries out Raft's updates.
+ *
+ * Algorithm
+ *
+ *   any thread                         loop                      WAL writer
  *   engine_propose --> requests --> propose.c --> Raft
  *   engine_barrier --> barriers --> read.c -----> Raft
- *                                   pump.c <----- what Raft asks for
+ *                                   pump.c <----- updates
  *                                     |---------- append ----------> wal
  *                                     |---------- appended <--------'
  *                                     |--> hooks: send, apply, install
- *                                     '--> answers
+ *                                     '--> responses
  *
- * All of it belongs to the loop thread but what is marked otherwise. */
+ * The loop drains both queues, proposes the requests in batches, and starts a
+ * round for the barriers. For each update, the pump sends the messages, submits
+ * the append and applies the committed entries; a leader therefore replicates
+ * an entry while it writes its own copy. After about 1 ms of applying, the pump
+ * yields to the loop, so that heartbeats are not delayed. A barrier passes when
+ * its round has returned an index and that index is applied. A leader that is
+ * the cluster's only member needs no round.
+ *
+ * Invariants
+ *
+ * 1. A request succeeds only after its entry is committed and applied. One
+ *    that times out may still be applied later.
+ * 2. Entries are applied in index order, and none twice.
+ * 3. Appends return to Raft in the order of submission, and after the sync that
+ *    they require. Those after a snapshot wait until it is installed.
+ * 4. A request is proposed again only if it can no longer commit: an entry of a
+ *    later term has been applied without it, and no snapshot was installed in
+ *    between. Configuration changes and requests bound to one term are never
+ *    proposed again.
+ * 5. A barrier joins only a round that starts after it has arrived.
+ * 6. After engine_fail, nothing more is applied and the member stops.
+ * 7. Only the loop calls these functions, unless they are marked otherwise. */
 #ifndef CHORAD_NODE_ENGINE_H
 #define CHORAD_NODE_ENGINE_H
 
