@@ -1,5 +1,5 @@
-/* Alarms: which member has raised NOSPACE or CORRUPT. Changed on the loop
- * thread through the log; the mask may be read on any thread. */
+/* Tracks which members have raised NOSPACE or CORRUPT. Alarms change on the
+ * loop thread through the Raft log; any thread may read the mask. */
 #ifndef CHORAD_ALARM_H
 #define CHORAD_ALARM_H
 

@@ -1,6 +1,5 @@
-/* Applying: what a committed raft entry changes, and how a request reads and
- * is answered. Deterministic: the same entries give the same bytes on every
- * member.
+/* Applies committed Raft entries, and builds the responses to requests and
+ * reads. Deterministic: the same entries give the same bytes on every member.
  *
  * Answers are built as encoded response messages straight from stored records,
  * which are encoded already; nothing is decoded to be encoded again. */

@@ -1,5 +1,5 @@
-/* Users, roles, permissions and tokens: who a request comes from, and whether
- * it may do what it asks for.
+/* Manages users, roles, permissions and tokens: identifies the user of a
+ * request and authorizes it.
  *
  * Changes come through the log, on the loop thread, and are deterministic: the
  * same requests leave the same bytes in the store and the same revision.

@@ -1,6 +1,6 @@
-/* The membership: who belongs to the cluster, under which ids and URLs, and
- * the cluster's version. Kept in the buckets members, members_removed and
- * cluster in etcd's JSON. The loop thread only, but for what is marked pure. */
+/* Keeps the membership: the members' ids and URLs, and the cluster version. It
+ * is stored as etcd's JSON in the buckets members, members_removed and cluster.
+ * Only the loop thread may use it, except for functions marked pure. */
 #ifndef CHORAD_CLUSTER_H
 #define CHORAD_CLUSTER_H
 

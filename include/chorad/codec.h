@@ -1,5 +1,5 @@
-/* What protobuf-c lacks for messages from outside: memory from an arena and a
- * bound on nesting. */
+/* Adds what protobuf-c lacks for untrusted messages: arena allocation and a
+ * limit on nesting. */
 #ifndef CHORAD_CODEC_H
 #define CHORAD_CODEC_H
 

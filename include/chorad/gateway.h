@@ -1,7 +1,7 @@
-/* etcd's JSON gateway: the methods of the v3 API by HTTP, and the description of
- * it in OpenAPI. A request's JSON becomes a message, a call from inside
- * (grpc_local.h) answers it, and that becomes JSON again; messages of a stream are
- * lines, or those of a websocket. */
+/* Implements etcd's JSON gateway, which serves the v3 API over HTTP, and its
+ * OpenAPI description. A request's JSON is converted to a message, an
+ * in-process call (grpc_local.h) handles it, and the response is converted back
+ * to JSON. A stream's messages are lines or WebSocket messages. */
 #ifndef CHORAD_GATEWAY_H
 #define CHORAD_GATEWAY_H
 

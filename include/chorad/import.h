@@ -1,5 +1,5 @@
-/* Taking over what etcd left: a store of our own from etcd's database, before
- * the member starts on both.
+/* Imports etcd's database into a chorad store before the member starts on that
+ * store and etcd's WAL.
  *
  *   member/snap/db                 etcd's database ---+
  *   member/snap/<index>.snap.db    one that a leader  +--> member/kv

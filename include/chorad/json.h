@@ -1,5 +1,5 @@
-/* JSON that others have written, read by json-c. What can't be read is NULL or
- * zero, never an abort; texts are bounded by INT_MAX bytes and by their depth.
+/* Reads untrusted JSON with json-c. Unreadable input gives NULL or zero and
+ * never aborts. Texts are limited to INT_MAX bytes and in depth.
  *
  * Objects come with a reference that the caller gives back by json_object_put;
  * what a function finds inside one is borrowed from it. Pure. */

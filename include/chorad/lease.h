@@ -1,5 +1,6 @@
-/* The lessor: leases, their keys and their expiry. The loop thread only; time
- * is handed in (monotonic nanoseconds).
+/* Declares the lessor, which manages leases, their keys and their expiry. Only
+ * the loop thread may use it. The caller passes the time, in monotonic
+ * nanoseconds.
  *
  * Only the leader's lessor is primary: it lets leases expire. Elsewhere they
  * live for ever until a revoke comes through the log. */

@@ -1,6 +1,6 @@
-/* The node: one member. Owns the loop's state: Raft, the log, the store and
- * all that is applied to it; carries out what Raft asks for, talks to the other
- * members.
+/* Declares the node, which is one member. It owns the loop's state (Raft, the
+ * WAL, the store and all applied state), carries out Raft's updates and
+ * communicates with the other members.
  *
  * "The loop" is the thread that runs the uv_loop_t given to node_open. Other
  * threads come in through the functions marked "any thread". */

@@ -1,7 +1,8 @@
-/* What callers ask a member for besides reads and writes: changes of the
- * membership, downgrades, leases renewed and looked at. All of it is the
- * caller's memory until `done`, which is called on the loop, exactly once,
- * maybe from inside. The functions that take it are in chorad/node.h. */
+/* Defines the requests to a member other than reads and writes: membership
+ * changes, downgrades, and lease renewals and queries. The caller owns their
+ * memory and must keep it until `done`, which is called on the loop exactly
+ * once, possibly before the function returns. The functions are in
+ * chorad/node.h. */
 #ifndef CHORAD_NODE_CALLS_H
 #define CHORAD_NODE_CALLS_H
 

@@ -1,4 +1,4 @@
-/* The settings of a member. */
+/* Defines the settings of a member. */
 #ifndef CHORAD_NODE_CONFIG_H
 #define CHORAD_NODE_CONFIG_H
 

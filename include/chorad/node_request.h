@@ -1,6 +1,6 @@
-/* What callers hand to the loop of a member: requests for the log, read
- * barriers, tasks, and work for the pool. All of it is the caller's memory
- * until its callback. The functions that take it are in chorad/node.h. */
+/* Defines what callers submit to a member's loop: requests for the Raft log,
+ * read barriers, tasks, and work for the pool. The caller owns their memory and
+ * must keep it until the callback. The functions are in chorad/node.h. */
 #ifndef CHORAD_NODE_REQUEST_H
 #define CHORAD_NODE_REQUEST_H
 

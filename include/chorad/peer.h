@@ -1,5 +1,6 @@
-/* The peers: Raft's messages to and from the other members, in etcd's rafthttp
- * protocol, and the requests that members make of each other on the same port.
+/* Implements the peer transport: Raft messages to and from other members in
+ * etcd's rafthttp protocol, and the other requests between members on the same
+ * port.
  *
  *   GET  /raft/stream/message/<id>  endless: u64 BE length, raftpb.Message
  *   GET  /raft/stream/msgapp/<id>   endless: msgappv2, drawn in peer/frame.h

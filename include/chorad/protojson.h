@@ -1,7 +1,7 @@
-/* Messages as JSON, by protojson's rules as etcd's gateway sets them: names as
- * declared or in lowerCamel, bytes as base64, 64-bit numbers as texts, unknown
- * fields and enum names dropped, zeros left out. From JSON to wire bytes and back
- * without a struct in between, by protobuf-c's descriptors. Pure.
+/* Converts between JSON and protobuf wire bytes by protojson's rules, as etcd's
+ * gateway configures them: names as declared or in lowerCamel, bytes as base64,
+ * 64-bit numbers as strings, unknown fields and enum names dropped, zero values
+ * omitted. It uses protobuf-c's descriptors and no intermediate struct. Pure.
  *
  * Error texts are those that etcd's gateway answers with. They can quote the whole
  * of what was wrong, and are therefore appended to a buffer, without a NUL.

@@ -1,5 +1,5 @@
-/* Messages of raftpb that the log and the peers write by hand: entries, hard
- * state, configuration and snapshot metadata.
+/* Encodes and decodes, by hand, the raftpb messages of the WAL and the peer
+ * transport: entries, hard state, configuration and snapshot metadata.
  *
  * The bytes are etcd 3.7's: proto2 fields in the order of their numbers,
  * numbers written even when 0 where etcd sets them (term, index, vote,

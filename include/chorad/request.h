@@ -1,6 +1,7 @@
-/* Requests as bytes: decoded without copying, checked, weighed, permitted, and
- * wrapped for the log. Pure: any thread, before anything is proposed or read,
- * and the loop again when an entry is applied. */
+/* Decodes requests without copying, validates them, computes their cost and
+ * required permissions, and wraps them for the Raft log. Pure: any thread uses
+ * it before proposing or reading, and the loop again when it applies an
+ * entry. */
 #ifndef CHORAD_REQUEST_H
 #define CHORAD_REQUEST_H
 

@@ -1,6 +1,6 @@
-/* What is served over HTTP beside gRPC: /health, /livez, /readyz, /version,
- * /metrics and their kin. Requests come from the shards' connections; what
- * belongs to the loop is asked there, and the answer comes back. */
+/* Serves the HTTP endpoints other than gRPC: /health, /livez, /readyz,
+ * /version, /metrics and related paths. Requests arrive on the shards'
+ * connections; state that the loop owns is read by a job on the loop. */
 #ifndef CHORAD_ROUTES_H
 #define CHORAD_ROUTES_H
 

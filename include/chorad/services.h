@@ -1,5 +1,5 @@
-/* The services: what clients can call, and what the server in front of them
- * (chorad/grpc.h) needs to know. */
+/* Declares the services that clients call, and what the gRPC server
+ * (chorad/grpc.h) needs to know about them. */
 #ifndef CHORAD_SERVICES_H
 #define CHORAD_SERVICES_H
 

@@ -1,4 +1,4 @@
-/* Socket addresses as people read them. */
+/* Formats socket addresses as text. */
 #include "chorad/base/address.h"
 
 #include <arpa/inet.h>

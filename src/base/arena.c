@@ -1,4 +1,4 @@
-/* The bump allocator. */
+/* Implements the arena, a bump allocator. */
 #include "chorad/base/mem.h"
 
 #include "chorad/base/check.h"

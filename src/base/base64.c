@@ -1,5 +1,5 @@
-/* Base64 by Go's rules: line breaks are passed over, the padded forms have to be
- * padded, the others must not be. */
+/* Implements Base64 by Go's rules: line breaks are ignored, and padding is
+ * required in the padded forms and rejected in the others. */
 #include "chorad/base/base64.h"
 
 #include <endian.h>

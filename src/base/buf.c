@@ -1,4 +1,4 @@
-/* The growable buffer. */
+/* Implements the growable buffer. */
 #include "chorad/base/mem.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* What happens when an assertion fails. */
+/* Logs a failed assertion and aborts. */
 #include "chorad/base/check.h"
 
 #include "chorad/base/log.h"

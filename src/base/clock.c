@@ -1,4 +1,4 @@
-/* Time and randomness from the kernel. */
+/* Reads time and random bytes from the kernel. */
 #include "chorad/base/clock.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* CRC-32C: by the processor's instruction where there is one, else by eight
- * tables. */
+/* Computes CRC-32C with the CPU's instruction if there is one, and otherwise
+ * with eight tables. */
 #include "chorad/base/crc32c.h"
 
 #include "chorad/base/be.h"

@@ -1,5 +1,5 @@
-/* The path of machines without a CRC instruction, where a test on a machine
- * with one can reach it. Private to base. */
+/* Exposes the table-based CRC-32C, so that it can be tested on a CPU that has
+ * the instruction. Private to base. */
 #ifndef CHORAD_BASE_CRC32C_TABLES_H
 #define CHORAD_BASE_CRC32C_TABLES_H
 

@@ -1,4 +1,4 @@
-/* Go's texts for durations. */
+/* Formats and parses durations in Go's syntax. */
 #include "chorad/base/duration.h"
 
 #include "chorad/base/err.h"

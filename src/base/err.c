@@ -1,4 +1,4 @@
-/* The error table's texts, and messages that gain context. */
+/* Looks up error texts and builds error messages with context. */
 #include "chorad/base/err.h"
 
 #include <errno.h>

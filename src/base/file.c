@@ -1,4 +1,4 @@
-/* Whole files and directories. */
+/* Reads and writes whole files, and manages directories. */
 #include "chorad/base/file.h"
 #include "chorad/base/units.h"
 

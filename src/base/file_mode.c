@@ -1,5 +1,5 @@
-/* Who may read what the server keeps: warnings about directories and keys that
- * are open to others. */
+/* Warns about directories and keys whose permissions give other users
+ * access. */
 #include "chorad/base/file.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,4 @@
-/* Shortest decimal texts of doubles. */
+/* Formats doubles as their shortest decimal text. */
 #include "float_text.h"
 
 #include <float.h>

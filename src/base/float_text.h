@@ -1,5 +1,5 @@
-/* Doubles as Go's strconv prints them: the fewest digits that read back as
- * the same number. */
+/* Formats doubles as Go's strconv does, with the fewest digits that parse back
+ * to the same number. */
 #ifndef CHORAD_BASE_FLOAT_TEXT_H
 #define CHORAD_BASE_FLOAT_TEXT_H
 

@@ -1,4 +1,4 @@
-/* The binary min-heap. */
+/* Implements the binary min-heap. */
 #include "chorad/base/heap.h"
 
 #include "chorad/base/check.h"

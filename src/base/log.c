@@ -1,4 +1,5 @@
-/* Log lines: level, outputs, time and caller. */
+/* Filters log lines by level, adds time and caller, and writes them to the
+ * outputs. */
 #include "chorad/base/log.h"
 
 #include "chorad/base/err.h"

@@ -1,5 +1,5 @@
-/* A log line while it is built, and its two encodings: JSON, byte for byte as
- * zap's, and text for a console. */
+/* Builds a log line in one of two encodings: JSON, byte for byte as zap writes
+ * it, or console text. */
 #include "log_line.h"
 
 #include "chorad/base/duration.h"

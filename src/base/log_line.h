@@ -1,4 +1,4 @@
-/* A log line while it is built, and its two encodings. Private to base. */
+/* Builds a log line in one of its two encodings. Private to base. */
 #ifndef CHORAD_BASE_LOG_LINE_H
 #define CHORAD_BASE_LOG_LINE_H
 

@@ -1,4 +1,4 @@
-/* So many lines of a kind in each second of the clock. */
+/* Limits the number of log lines of one kind in each clock second. */
 #include "chorad/base/log_rate.h"
 
 #include "chorad/base/units.h"

@@ -1,4 +1,4 @@
-/* The loop's turns: what each takes, and a word about those that take long. */
+/* Measures event loop iterations and logs slow ones. */
 #include "chorad/base/loop_timer.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* Hash tables through their items. */
+/* Implements intrusive hash tables. */
 #include "chorad/base/map.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Allocation that can't fail, and borrowed bytes. */
+/* Implements allocation that aborts on failure, and borrowed byte strings. */
 #include "chorad/base/mem.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,4 @@
-/* The metrics registry and the values in it. */
+/* Implements the metrics registry and updates its values. */
 #include "metrics_registry.h"
 
 #include "chorad/base/check.h"

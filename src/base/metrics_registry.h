@@ -1,5 +1,5 @@
-/* The registry's shape, shared by metrics.c, which fills it, and
- * metrics_text.c, which prints it. Private to base. */
+/* Defines the registry's structures for metrics.c, which fills them, and
+ * metrics_text.c, which prints them. Private to base. */
 #ifndef CHORAD_BASE_METRICS_REGISTRY_H
 #define CHORAD_BASE_METRICS_REGISTRY_H
 

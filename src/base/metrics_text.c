@@ -1,5 +1,5 @@
-/* Prometheus' text format 0.0.4, byte for byte as the client library for Go
- * prints it. */
+/* Prints metrics in Prometheus's text format 0.0.4, byte for byte as the Go
+ * client library does. */
 #include "float_text.h"
 
 #include "metrics_registry.h"

@@ -1,4 +1,4 @@
-/* Reading protobuf one field at a time. */
+/* Reads protobuf messages one field at a time. */
 #include "chorad/base/pb.h"
 
 #include "chorad/base/be.h"

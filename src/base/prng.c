@@ -1,4 +1,5 @@
-/* The seeded generator: splitmix64 (Steele, Lea, Flood, OOPSLA 2014). */
+/* Implements the seeded generator, splitmix64 (Steele, Lea, Flood, OOPSLA
+ * 2014). */
 #include "chorad/base/clock.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,5 @@
-/* How far long work is: a bar on a terminal, else lines now and then. */
+/* Reports the progress of long operations: as a bar on a terminal, otherwise as
+ * periodic lines. */
 #include "chorad/base/progress_meter.h"
 
 #include "chorad/base/clock.h"

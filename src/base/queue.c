@@ -1,4 +1,4 @@
-/* The queue from many threads to one. */
+/* Implements the multi-producer, single-consumer queue. */
 #include "chorad/base/queue.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* Texts in quotes, as Go's %q has them for messages that etcd's users know. */
+/* Quotes text as Go's %q does, for messages that must match etcd's. */
 #include "chorad/base/quote.h"
 
 #include "chorad/base/mem.h"

@@ -1,4 +1,4 @@
-/* Reference-counted bytes. */
+/* Implements reference-counted byte buffers. */
 #include "chorad/base/mem.h"
 
 #include "chorad/base/check.h"

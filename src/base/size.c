@@ -1,4 +1,4 @@
-/* Sizes as people read them. */
+/* Formats sizes in human-readable units. */
 #include "chorad/base/size.h"
 
 #include "chorad/base/mem.h"

@@ -1,5 +1,5 @@
-/* URLs of members and clients, with the errors of Go's net/url and of etcd's
- * types.NewURLs, whose texts end up in front of etcd's users. */
+/* Parses peer and client URLs. The errors match those of Go's net/url and
+ * etcd's types.NewURLs, which etcd's users know. */
 #include "chorad/base/url.h"
 
 #include "chorad/base/mem.h"

@@ -1,4 +1,4 @@
-/* What the kernel says of this process. */
+/* Reads this process's resource usage from the kernel. */
 #include "chorad/base/usage.h"
 
 #include "chorad/base/units.h"

@@ -1,4 +1,4 @@
-/* UTF-8 as RFC 3629 has it. */
+/* Implements UTF-8 as RFC 3629 defines it. */
 #include "chorad/base/utf8.h"
 
 size_t utf8_length(const uint8_t *p, size_t left)

@@ -1,5 +1,5 @@
-/* What the rest of the program calls, each handed to the folder that does
- * it. */
+/* Implements the node's public functions by delegating each to its
+ * submodule. */
 #include "internal.h"
 
 /* ---- engine: writes, reads, leadership, tasks ---- */

@@ -1,5 +1,5 @@
-/* Opening what a member has on disk: the directory, the store, the log, and
- * Raft over both. */
+/* Opens a member's on-disk state: the data directory, the store and the WAL,
+ * and then Raft on top of them. */
 #include "internal.h"
 
 #include "chorad/base/file.h"

@@ -1,6 +1,6 @@
-/* What the log's entries are applied to: the store, and what is kept in memory
- * of it. Opened, closed and, when a snapshot takes its place, swapped as
- * one. */
+/* Declares the domain, the state that entries are applied to: the store and its
+ * in-memory state. It is opened, closed and replaced by a snapshot as one
+ * unit. */
 #ifndef CHORAD_NODE_DOMAIN_H
 #define CHORAD_NODE_DOMAIN_H
 

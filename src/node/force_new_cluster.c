@@ -1,6 +1,7 @@
-/* --force-new-cluster: the one member that is left of a cluster goes on alone
- * with its data. What its log holds counts as committed, and what removes the
- * others follows: a majority isn't there to ask (source: etcd). */
+/* Implements --force-new-cluster: the last surviving member continues alone
+ * with its data. Its WAL entries count as committed, and entries that remove
+ * the other members are appended, because no majority is available (source:
+ * etcd). */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,5 @@
-/* What the engine and the domain ask of the rest of the member. */
+/* Implements the callbacks through which the engine and the domain reach the
+ * rest of the member. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

@@ -1,5 +1,5 @@
-/* The member as a whole. What it is made of stands in folders of its own, from
- * below to the top:
+/* Defines the whole member. Each of its parts has its own folder; from the
+ * lowest layer to the highest:
  *
  *   engine     drives Raft: requests, read barriers, the log, leadership
  *   domain     what entries are applied to: store, index, leases, auth

@@ -1,5 +1,5 @@
-/* Leases: renewed, looked at and let expire by the member that leads, on behalf
- * of every member. */
+/* Renews, queries and expires leases on the leader, on behalf of every
+ * member. */
 #ifndef CHORAD_NODE_LEASES_H
 #define CHORAD_NODE_LEASES_H
 

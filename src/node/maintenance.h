@@ -1,5 +1,5 @@
-/* What a member does by itself: publishes its name, raises alarms, compacts,
- * and compares what it stores with the others. */
+/* Runs a member's background tasks: publishing its name, raising alarms,
+ * compacting, and comparing its data with other members. */
 #ifndef CHORAD_NODE_MAINTENANCE_H
 #define CHORAD_NODE_MAINTENANCE_H
 

@@ -1,5 +1,5 @@
-/* The members of the cluster: who belongs to it, how they are reached, what is
- * asked of the one that leads, and which version all of them have. */
+/* Manages the cluster's members: the membership, the transport to them,
+ * requests to the leader, and the cluster version. */
 #ifndef CHORAD_NODE_MEMBERS_H
 #define CHORAD_NODE_MEMBERS_H
 

@@ -1,5 +1,4 @@
-/* A member opened and closed, in the order in which its parts need each
- * other. */
+/* Opens and closes the parts of a member in dependency order. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

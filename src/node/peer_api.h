@@ -1,5 +1,5 @@
-/* What other members say and ask: Raft's messages, snapshots, and their
- * requests over HTTP. */
+/* Handles input from other members: Raft messages, snapshots and HTTP
+ * requests. */
 #ifndef CHORAD_NODE_PEER_API_H
 #define CHORAD_NODE_PEER_API_H
 

@@ -1,6 +1,7 @@
-/* Snapshots: points of the log that the store stands for. Records of them let
- * the log go, members that fell behind are sent the newest, and one that comes
- * from the leader takes the place of all that this member has. */
+/* Manages snapshots, which are log positions that the store has reached. A
+ * snapshot record lets older WAL entries be released, a lagging member is sent
+ * the newest snapshot, and a snapshot from the leader replaces this member's
+ * whole state. */
 #ifndef CHORAD_NODE_SNAPSHOT_H
 #define CHORAD_NODE_SNAPSHOT_H
 

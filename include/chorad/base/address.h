@@ -1,4 +1,4 @@
-/* Socket addresses as people read them. */
+/* Formats socket addresses as text. */
 #ifndef CHORAD_BASE_ADDRESS_H
 #define CHORAD_BASE_ADDRESS_H
 

@@ -1,4 +1,5 @@
-/* Base64 (RFC 4648) in the forms that etcd and its clients use. */
+/* Encodes and decodes Base64 (RFC 4648) in the forms that etcd and its clients
+ * use. */
 #ifndef CHORAD_BASE_BASE64_H
 #define CHORAD_BASE_BASE64_H
 

@@ -1,4 +1,4 @@
-/* Big- and little-endian integers in byte strings. */
+/* Reads and writes big- and little-endian integers in byte strings. */
 #ifndef CHORAD_BASE_BE_H
 #define CHORAD_BASE_BE_H
 

@@ -1,5 +1,5 @@
-/* Assertions that stay on in production: for our own invariants, never for
- * what comes from a client, the network or a disk. */
+/* Defines assertions that stay enabled in production. Use them for internal
+ * invariants, never for input from a client, the network or a disk. */
 #ifndef CHORAD_BASE_CHECK_H
 #define CHORAD_BASE_CHECK_H
 

@@ -1,4 +1,5 @@
-/* Time and randomness, for the edges only: pure modules are handed both. */
+/* Provides time and randomness for I/O code only; pure modules receive both as
+ * arguments. */
 #ifndef CHORAD_BASE_CLOCK_H
 #define CHORAD_BASE_CLOCK_H
 

@@ -1,4 +1,5 @@
-/* The number of CPUs that this process can use, for sizing thread pools. */
+/* Determines the number of CPUs that this process can use, for sizing thread
+ * pools. */
 #ifndef CHORAD_BASE_CPU_H
 #define CHORAD_BASE_CPU_H
 

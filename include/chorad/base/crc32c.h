@@ -1,4 +1,4 @@
-/* CRC-32C (Castagnoli, reflected), as etcd's WAL and hashes use it. */
+/* Computes CRC-32C (Castagnoli, reflected), which etcd's WAL and hashes use. */
 #ifndef CHORAD_BASE_CRC32C_H
 #define CHORAD_BASE_CRC32C_H
 

@@ -1,4 +1,4 @@
-/* Durations as Go's time package writes and reads them: "1h2m3.5s". */
+/* Formats and parses durations as Go's time package does: "1h2m3.5s". */
 #ifndef CHORAD_BASE_DURATION_H
 #define CHORAD_BASE_DURATION_H
 

@@ -1,4 +1,4 @@
-/* Whole files and directories: read, replace for good, make, remove. */
+/* Reads, durably replaces, creates and removes whole files and directories. */
 #ifndef CHORAD_BASE_FILE_H
 #define CHORAD_BASE_FILE_H
 

@@ -1,4 +1,4 @@
-/* An intrusive binary min-heap by a 64-bit key (a time, mostly). */
+/* Declares an intrusive binary min-heap with a 64-bit key, usually a time. */
 #ifndef CHORAD_BASE_HEAP_H
 #define CHORAD_BASE_HEAP_H
 

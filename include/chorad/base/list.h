@@ -1,5 +1,5 @@
-/* Doubly-linked lists through their items: no allocation, and an item leaves
- * without being looked for.
+/* Implements intrusive doubly linked lists, which need no allocation and remove
+ * an item without a search.
  *
  *     struct list waiting;                   list_init(&waiting);
  *     struct call { struct list link; ... }; list_add(&waiting, &call->link);

@@ -1,5 +1,5 @@
-/* Structured log lines: JSON {"level","ts","caller","msg",fields...} or
- * console text, to stderr or files. Any thread may log. */
+/* Writes structured log lines, as JSON {"level","ts","caller","msg",fields...}
+ * or console text, to stderr or files. Any thread may log. */
 #ifndef CHORAD_BASE_LOG_H
 #define CHORAD_BASE_LOG_H
 

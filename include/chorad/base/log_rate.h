@@ -1,6 +1,6 @@
-/* For lines that each request may be worth, when all of them are slow: a log
- * whose reader is slow, too, would hold up the thread that writes to it, which
- * makes more requests slow. */
+/* Limits the rate of per-request log lines. When all requests are slow, a slow
+ * log reader would delay the logging thread and make still more requests
+ * slow. */
 #ifndef CHORAD_BASE_LOG_RATE_H
 #define CHORAD_BASE_LOG_RATE_H
 

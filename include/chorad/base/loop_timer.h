@@ -1,5 +1,5 @@
-/* How long the loop's turns take, and which part of the member takes the time.
- * Nothing else of the loop's goes on meanwhile: heartbeats, above all.
+/* Measures event loop iterations and which part of the member uses the time. A
+ * long iteration delays all other work on the loop, above all heartbeats.
  *
  *    poll | part | part | ... | part | poll
  *         ^ the first loop_timer_part      ^ loop_timer_end

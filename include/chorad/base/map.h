@@ -1,5 +1,5 @@
-/* Hash tables through their items: many items may have one hash, and the caller
- * says which of them it means. Grows with what is in it and never shrinks. */
+/* Declares intrusive hash tables. Several items may share a hash; the caller
+ * picks the one it wants. A table grows with its content and never shrinks. */
 #ifndef CHORAD_BASE_MAP_H
 #define CHORAD_BASE_MAP_H
 

@@ -1,6 +1,6 @@
-/* Memory: allocation that aborts when memory is out (for sizes we choose),
- * one that returns an error (for sizes a client chooses), an arena per
- * request, growable buffers and reference-counted bytes. */
+/* Provides allocation that aborts when memory runs out (for sizes the server
+ * chooses), allocation that returns an error (for sizes a client chooses),
+ * per-request arenas, growable buffers and reference-counted bytes. */
 #ifndef CHORAD_BASE_MEM_H
 #define CHORAD_BASE_MEM_H
 

@@ -1,5 +1,6 @@
-/* The metrics registry: counters, gauges and histograms with labels, printed
- * in Prometheus' text format 0.0.4, families sorted by name, labels by name.
+/* Declares the metrics registry: counters, gauges and histograms with labels.
+ * They are printed in Prometheus's text format 0.0.4, with families and labels
+ * sorted by name.
  *
  * Families and series live for the whole process. Registering is done at
  * start (takes a lock); changing a value is lock-free from any thread. */

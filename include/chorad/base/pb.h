@@ -1,5 +1,5 @@
-/* Writing protobuf by hand where a hot path joins ready-made pieces: a field
- * key, a varint, a length. Everything else goes through protobuf-c. */
+/* Handles protobuf field keys, varints and lengths by hand, for hot paths that
+ * join pre-encoded pieces. All other code uses protobuf-c. */
 #ifndef CHORAD_BASE_PB_H
 #define CHORAD_BASE_PB_H
 

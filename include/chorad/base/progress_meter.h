@@ -1,5 +1,5 @@
-/* How far long work is: told as a bar on a terminal, as lines in the log or on
- * stderr elsewhere. One thread at a time. */
+/* Reports the progress of a long operation: as a bar on a terminal, otherwise
+ * as lines in the server log or on stderr. One thread at a time may use it. */
 #ifndef CHORAD_BASE_PROGRESS_METER_H
 #define CHORAD_BASE_PROGRESS_METER_H
 

@@ -1,5 +1,5 @@
-/* An intrusive queue from many threads to one: a mutex around a list that
- * the consumer takes whole. */
+/* Declares an intrusive multi-producer, single-consumer queue: a mutex around a
+ * list that the consumer takes whole. */
 #ifndef CHORAD_BASE_QUEUE_H
 #define CHORAD_BASE_QUEUE_H
 

@@ -1,4 +1,4 @@
-/* Text in quotes. */
+/* Quotes text for messages. */
 #ifndef CHORAD_BASE_QUOTE_H
 #define CHORAD_BASE_QUOTE_H
 

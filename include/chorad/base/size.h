@@ -1,4 +1,4 @@
-/* Sizes as people read them. */
+/* Formats sizes in human-readable units. */
 #ifndef CHORAD_BASE_SIZE_H
 #define CHORAD_BASE_SIZE_H
 

@@ -1,4 +1,4 @@
-/* URLs of members and clients, as etcd's types.NewURLs takes them. Pure. */
+/* Parses peer and client URLs as etcd's types.NewURLs does. Pure. */
 #ifndef CHORAD_BASE_URL_H
 #define CHORAD_BASE_URL_H
 

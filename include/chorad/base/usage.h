@@ -1,4 +1,4 @@
-/* What this process uses, as the kernel says. */
+/* Reads this process's resource usage from the kernel. */
 #ifndef CHORAD_BASE_USAGE_H
 #define CHORAD_BASE_USAGE_H
 

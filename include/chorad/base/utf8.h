@@ -1,5 +1,5 @@
-/* UTF-8 as RFC 3629 has it: no overlong forms, no surrogates, nothing above
- * U+10FFFF. Pure. */
+/* Implements UTF-8 as RFC 3629 defines it: no overlong forms, no surrogates,
+ * nothing above U+10FFFF. Pure. */
 #ifndef CHORAD_BASE_UTF8_H
 #define CHORAD_BASE_UTF8_H
 

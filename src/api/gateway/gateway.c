@@ -1,4 +1,5 @@
-/* Opening, and which of the ways a request goes. */
+/* Opens the gateway and dispatches each request to the handler for its kind of
+ * call. */
 #include "internal.h"
 
 #include "openapi.h"

@@ -1,4 +1,5 @@
-/* What a request's path and fields say of the call, by grpc-gateway's rules. */
+/* Derives a call's method and metadata from the request's path and headers, by
+ * grpc-gateway's rules. */
 #include "internal.h"
 
 #include <errno.h>

@@ -1,5 +1,5 @@
-/* What the gateway's files share: the head of a request, and the two ways in
- * which a method is called: once, or with a stream of JSON. */
+/* Declares what the gateway's files share: the request head, and the two ways
+ * to call a method: unary, or with a stream of JSON. */
 #ifndef CHORAD_GATEWAY_INTERNAL_H
 #define CHORAD_GATEWAY_INTERNAL_H
 

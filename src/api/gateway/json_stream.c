@@ -1,4 +1,5 @@
-/* From values to messages, from messages to items. */
+/* Converts JSON values to request messages, and response messages to JSON
+ * items. */
 #include "json_stream.h"
 
 #include "chorad/base/json_string.h"

@@ -1,5 +1,5 @@
-/* A method called by a stream of JSON values and answered item by item, whatever
- * brings the values and takes the items.
+/* Calls a method with a stream of JSON values and returns its responses item by
+ * item, independently of the transport.
  *
  *     json_stream_open -> json_stream_input* -> json_stream_input_end ->.
  *          \________ item* _____________________________\-> end

@@ -1,5 +1,5 @@
-/* Streams by HTTP: a JSON value after the other in the body, a line for each item
- * in the answer, both at the same time. */
+/* Serves streams over HTTP. The request body is a sequence of JSON values and
+ * the response has one line for each item; both flow concurrently. */
 #include "json_stream.h"
 
 #include <stdlib.h>

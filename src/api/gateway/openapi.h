@@ -1,5 +1,5 @@
-/* The description of the gateway in OpenAPI 3.0. Its text is made while the
- * server is built, by openapi/make.c. */
+/* Provides the OpenAPI 3.0 description of the gateway. openapi/make.c generates
+ * its text at build time. */
 #ifndef CHORAD_GATEWAY_OPENAPI_H
 #define CHORAD_GATEWAY_OPENAPI_H
 

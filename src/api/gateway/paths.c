@@ -1,4 +1,4 @@
-/* The paths, in the order of their texts. */
+/* Lists the gateway's paths, sorted by their text. */
 #include "paths.h"
 
 #include "election.pb-c.h"

@@ -1,4 +1,4 @@
-/* Which path calls which method, as etcd's descriptors have it. Pure. */
+/* Maps each gateway path to its gRPC method, as etcd's descriptors do. Pure. */
 #ifndef CHORAD_GATEWAY_PATHS_H
 #define CHORAD_GATEWAY_PATHS_H
 

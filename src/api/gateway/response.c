@@ -1,4 +1,4 @@
-/* Answers with the fields and the framing of etcd's. */
+/* Writes gateway responses with etcd's headers and framing. */
 #include "internal.h"
 
 #include <string.h>

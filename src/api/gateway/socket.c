@@ -1,6 +1,7 @@
-/* Streams by WebSocket: a message for each JSON value or item, without newlines.
- * What a browser can't set as a field, the token, comes as a protocol, "Bearer,
- * <token>", or in a cookie, as grpc-websocket-proxy has it. */
+/* Serves streams over WebSocket, with one message for each JSON value or item
+ * and no newlines. A browser cannot set headers, so the token arrives as a
+ * subprotocol, "Bearer, <token>", or in a cookie, as in
+ * grpc-websocket-proxy. */
 #include "json_stream.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Errors as JSON. */
+/* Encodes gRPC errors as JSON. */
 #include "status.h"
 
 #include "chorad/base/json_string.h"

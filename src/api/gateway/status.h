@@ -1,4 +1,4 @@
-/* Errors as etcd's gateway tells them in JSON. Pure. */
+/* Encodes errors as JSON in the format of etcd's gateway. Pure. */
 #ifndef CHORAD_GATEWAY_STATUS_H
 #define CHORAD_GATEWAY_STATUS_H
 

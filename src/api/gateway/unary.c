@@ -1,4 +1,5 @@
-/* Methods that are called once: the body is the message, and so is the answer.
+/* Serves unary methods: the request body and the response body are one message
+ * each.
  *
  *     on_head: take body -> on_request: call -> on_message: answer
  *                                            `-> on_part*, on_message: in parts

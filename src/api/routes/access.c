@@ -1,4 +1,4 @@
-/* Who may ask: --host-whitelist and --cors. */
+/* Enforces --host-whitelist and --cors. */
 #include "internal.h"
 
 #include "chorad/auth.h"

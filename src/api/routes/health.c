@@ -1,4 +1,4 @@
-/* /health, /livez and /readyz: what is looked at, and what is said of it. */
+/* Runs the checks of /health, /livez and /readyz and writes their responses. */
 #include "health.h"
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"

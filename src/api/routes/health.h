@@ -1,4 +1,5 @@
-/* /health, /livez and /readyz: whether the member can do its work. */
+/* Serves /health, /livez and /readyz, which report whether the member can do
+ * its work. */
 #ifndef CHORAD_ROUTES_HEALTH_H
 #define CHORAD_ROUTES_HEALTH_H
 

@@ -1,4 +1,4 @@
-/* The Host header, split as Go splits it. */
+/* Splits the Host header as Go does. */
 #include "host.h"
 #include "chorad/base/mem.h"
 

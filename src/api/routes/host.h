@@ -1,4 +1,4 @@
-/* The Host header. Pure. */
+/* Parses the Host header. Pure. */
 #ifndef CHORAD_ROUTES_HOST_H
 #define CHORAD_ROUTES_HOST_H
 

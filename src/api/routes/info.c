@@ -1,4 +1,4 @@
-/* /version and /debug/vars. */
+/* Serves /version and /debug/vars. */
 #include "internal.h"
 
 #include "chorad/base/json_string.h"

@@ -1,4 +1,4 @@
-/* What the routes' files share: replies, and errands to the loop. */
+/* Declares what the routes' files share: responses, and jobs for the loop. */
 #ifndef CHORAD_ROUTES_INTERNAL_H
 #define CHORAD_ROUTES_INTERNAL_H
 

@@ -1,6 +1,6 @@
-/* Errands: what a request wants to know of the loop. The request may end while
- * its errand is away; a stop waits for those that are, since they point to the
- * routes. */
+/* Runs jobs on the loop for HTTP requests that need its state. A request may
+ * end while its job is pending. Shutdown waits for pending jobs, because they
+ * point to the routes. */
 #include "internal.h"
 
 #include <stdlib.h>

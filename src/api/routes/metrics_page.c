@@ -1,4 +1,4 @@
-/* /metrics: the page that all modules' metrics come to. */
+/* Serves /metrics, which collects the metrics of all modules. */
 #include "metrics_page.h"
 #include "chorad/base/metrics.h"
 #include "process.h"

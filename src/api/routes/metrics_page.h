@@ -1,4 +1,4 @@
-/* /metrics */
+/* Declares the handler of /metrics. */
 #ifndef CHORAD_ROUTES_METRICS_PAGE_H
 #define CHORAD_ROUTES_METRICS_PAGE_H
 

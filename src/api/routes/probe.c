@@ -1,4 +1,4 @@
-/* The checks behind /livez and /readyz, as a table. */
+/* Defines the table of checks for /livez and /readyz. */
 #include "probe.h"
 
 #include <string.h>

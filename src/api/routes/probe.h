@@ -1,5 +1,5 @@
-/* The checks behind /livez and /readyz: names, paths, text of the answer.
- * Pure. */
+/* Defines the checks of /livez and /readyz: their names, paths and response
+ * text. Pure. */
 #ifndef CHORAD_ROUTES_PROBE_H
 #define CHORAD_ROUTES_PROBE_H
 

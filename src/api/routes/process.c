@@ -1,5 +1,5 @@
-/* What the kernel says of this process, under the names that Prometheus's Go
- * client gives it. */
+/* Exports the kernel's statistics for this process under the names that
+ * Prometheus's Go client uses. */
 #include "process.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/usage.h"

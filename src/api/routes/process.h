@@ -1,4 +1,4 @@
-/* The process in numbers, as the kernel tells them. */
+/* Exports the kernel's statistics for this process as metrics. */
 #ifndef CHORAD_ROUTES_PROCESS_H
 #define CHORAD_ROUTES_PROCESS_H
 

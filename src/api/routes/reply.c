@@ -1,4 +1,4 @@
-/* Replies: the headers that all of them have, and the texts of Go's. */
+/* Writes HTTP responses with the common headers and Go's standard texts. */
 #include "internal.h"
 
 #include <string.h>

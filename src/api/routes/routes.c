@@ -1,4 +1,4 @@
-/* Which path is whose; opening and closing. */
+/* Dispatches each HTTP path to its handler, and opens and closes the routes. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,8 +1,7 @@
-/* Families of metrics that etcd prints and that nothing here feeds: of Go's
- * runtime, of etcd's proxy, of its store of version 2, of its snapshot files,
- * of the loops that send its watch events. Dashboards and etcd's own tests look
- * for their names, so they are there, with the types that they have there, and
- * say 0. */
+/* Exports the etcd metric families that chorad has no values for: those of the
+ * Go runtime, etcd's proxy, its v2 store, its snapshot files and its watch send
+ * loops. Dashboards and etcd's own tests look for these names, so they are
+ * exported with etcd's types and the value 0. */
 #include "zero_metrics.h"
 #include "chorad/base/metrics.h"
 

@@ -1,4 +1,4 @@
-/* Families of metrics that nothing in this program feeds. */
+/* Exports the etcd metric families that are always 0 in chorad. */
 #ifndef CHORAD_ROUTES_ABSENT_H
 #define CHORAD_ROUTES_ABSENT_H
 

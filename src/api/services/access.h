@@ -1,6 +1,6 @@
-/* The one way of the services to what the store holds: a reader is to be had
- * only for an access, and an access only for a caller who may read the range
- * that is asked for.
+/* Provides the services' only path to the store's content. A reader requires an
+ * access, and an access is granted only to a caller that may read the requested
+ * range.
  *
  *   access_range, access_txn, access_all --err--> the caller may not
  *        \--0--> struct access --> access_reader and the others below

@@ -1,4 +1,4 @@
-/* What operators ask for: the Cluster, Maintenance and Health services. */
+/* Declares the services for operators: Cluster, Maintenance and Health. */
 #ifndef CHORAD_SERVICES_ADMIN_H
 #define CHORAD_SERVICES_ADMIN_H
 

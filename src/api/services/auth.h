@@ -1,4 +1,5 @@
-/* The Auth service, and the threads that hash and compare its passwords. */
+/* Declares the Auth service and the threads that hash and compare its
+ * passwords. */
 #ifndef CHORAD_SERVICES_AUTH_H
 #define CHORAD_SERVICES_AUTH_H
 

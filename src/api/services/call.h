@@ -1,6 +1,6 @@
-/* What every service uses of a call: who makes it, what it asks for, the ways
- * through the log, to the loop and past a read barrier, and how long it took.
- * It knows no service.
+/* Provides what every service needs for a call: the caller's identity, request
+ * decoding, proposals, loop jobs, read barriers and timing. It depends on no
+ * service.
  *
  * Everything here is called on the thread of the call's shard, unless it says
  * otherwise. What the store holds is behind services/access.h. */

@@ -1,5 +1,5 @@
-/* The changes as one shard sees them, for the services that follow them there:
- * Watch, and the wait queues of Lock and Election.
+/* Delivers key changes to the services that follow them on one shard: Watch,
+ * and the wait queues of Lock and Election.
  *
  *   loop --feed--> shard: changes --batch, gap--> followers
  *

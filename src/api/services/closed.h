@@ -1,7 +1,6 @@
-/* What leads to the content of the store without asking who calls. A file of a
- * service that names one of these doesn't compile: it comes in through
- * services/access.h. The few that may name them say SERVICES_ASK_NOBODY, and
- * why. */
+/* Hides the functions that read the store without a permission check. A service
+ * file that names one of them does not compile; it must use services/access.h.
+ * The few exceptions define SERVICES_ASK_NOBODY and explain why. */
 #ifndef CHORAD_SERVICES_CLOSED_H
 #define CHORAD_SERVICES_CLOSED_H
 

@@ -1,4 +1,4 @@
-/* What the services are told at the start. */
+/* Defines the settings that the services receive at startup. */
 #ifndef CHORAD_SERVICES_CONFIG_H
 #define CHORAD_SERVICES_CONFIG_H
 

@@ -1,4 +1,4 @@
-/* The KV service. */
+/* Declares the KV service. */
 #ifndef CHORAD_SERVICES_KV_H
 #define CHORAD_SERVICES_KV_H
 

@@ -1,4 +1,4 @@
-/* The Lease service. */
+/* Declares the Lease service. */
 #ifndef CHORAD_SERVICES_LEASE_H
 #define CHORAD_SERVICES_LEASE_H
 

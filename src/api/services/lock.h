@@ -1,4 +1,4 @@
-/* The Lock and Election services. */
+/* Declares the Lock and Election services. */
 #ifndef CHORAD_SERVICES_LOCK_H
 #define CHORAD_SERVICES_LOCK_H
 

@@ -1,5 +1,5 @@
-/* Ranges of keys, and which of them hold a key: finds the watchers and the wait
- * queues that a change concerns. Belongs to one thread. */
+/* Indexes key ranges to find the watchers and wait queues that a change
+ * affects. Belongs to one thread. */
 #ifndef CHORAD_SERVICES_RANGE_INDEX_H
 #define CHORAD_SERVICES_RANGE_INDEX_H
 

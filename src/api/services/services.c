@@ -1,4 +1,4 @@
-/* The registry: all services, and what they keep, opened and closed. */
+/* Registers all services, and opens and closes their state. */
 #include "chorad/services.h"
 
 #include "services/access.h"

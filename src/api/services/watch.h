@@ -1,4 +1,4 @@
-/* The Watch service. */
+/* Declares the Watch service. */
 #ifndef CHORAD_SERVICES_WATCH_H
 #define CHORAD_SERVICES_WATCH_H
 

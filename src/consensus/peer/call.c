@@ -1,4 +1,4 @@
-/* Requests that the node makes of other members. */
+/* Sends the node's HTTP requests to other members. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,6 +1,6 @@
-/* A socket on libuv's loop: the one place where bytes of other members enter
- * and leave. libuv has no timeouts for streams, so the limits on a silent peer
- * are kept here. */
+/* Reads and writes a socket on the libuv loop; all peer traffic passes through
+ * here. libuv has no stream timeouts, so this file enforces the limits on a
+ * silent peer. */
 #include "conn.h"
 #include "chorad/base/address.h"
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* One connection on the loop, with TLS or without: what is read and written is
- * plaintext. It knows nothing of what it carries. */
+/* Declares a connection on the loop, with or without TLS. Its user reads and
+ * writes plaintext, and the connection does not interpret it. */
 #ifndef CHORAD_PEER_CONN_H
 #define CHORAD_PEER_CONN_H
 

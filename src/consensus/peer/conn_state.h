@@ -1,4 +1,4 @@
-/* What the files behind conn.h share. */
+/* Declares the state shared by the files that implement conn.h. */
 #ifndef CHORAD_PEER_CONN_STATE_H
 #define CHORAD_PEER_CONN_STATE_H
 

@@ -1,4 +1,5 @@
-/* An open session between a socket and the connection's user.
+/* Moves bytes between a socket and the connection's user through an established
+ * TLS session.
  *
  *   socket -> the net's scratch -> session -> the net's `plain` -> user
  *   socket <-- flying <-- out <--- session <---------------------- user

@@ -1,4 +1,4 @@
-/* TLS inside of a connection: the rest of the module sees plaintext.
+/* Runs TLS inside a connection, so that the rest of the module sees plaintext.
  *
  *   conn.c       the socket; hands over ciphertext, and writes it
  *   conn_tls.c   an open session between the socket and the connection's user

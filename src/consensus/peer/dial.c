@@ -1,4 +1,4 @@
-/* Connecting: a name to addresses, one address after the other.
+/* Connects to a peer: resolves its name, then tries each address in turn.
  *
  *   RESOLVING --addresses--> CONNECTING --> the handshake of TLS --> done
  *        |                     ^    | refused, out of time

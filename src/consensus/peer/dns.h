@@ -1,4 +1,5 @@
-/* Blocking queries to the system's resolver. Any thread may call them. */
+/* Declares blocking queries to the system's resolver. Any thread may call
+ * them. */
 #ifndef CHORAD_PEER_DNS_H
 #define CHORAD_PEER_DNS_H
 

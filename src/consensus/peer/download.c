@@ -1,5 +1,5 @@
-/* A snapshot that comes in. The loop collects a batch while a worker writes the
- * one before, so that a slow disk holds up this connection and nothing else. */
+/* Receives a snapshot. The loop collects one batch while a worker writes the
+ * previous one, so that a slow disk delays only this connection. */
 #include "download.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"

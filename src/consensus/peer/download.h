@@ -1,5 +1,5 @@
-/* A snapshot that comes in: the message, then the database image, which goes to
- * a file. All writing is done by worker threads, one job at a time.
+/* Receives a snapshot: first the Raft message, then the database image, which
+ * is saved to a file. Worker threads do all writing, one job at a time.
  *
  *   HEAD --message--> BODY --last byte--> SYNCING --> `done`
  *    |                 | the disk fails      |

@@ -1,4 +1,5 @@
-/* A slot is a connection of a pool:
+/* Runs HTTP exchanges over a pool of connections. A slot is one connection of a
+ * pool:
  *
  *   DIALING --connected--> BUSY --answered--> IDLE --exchange--> BUSY
  *      | can't             | ended, silent     | ended, too long

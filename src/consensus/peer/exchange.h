@@ -1,4 +1,4 @@
-/* One request and its answer, over connections that are kept for the next.
+/* Sends one request and reads its response, over connections that are reused.
  *
  * A pool has the connections to one member. An exchange takes an idle one or
  * makes a new one; too many of them wait for each other. */

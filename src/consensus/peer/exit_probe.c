@@ -1,7 +1,7 @@
-/* Has a member's process ended? Then its kernel has closed all of its
- * connections, and refuses new ones. Only both together are told: streams alone
- * can be reset by something between, a port alone can be behind a firewall, and
- * silence says nothing.
+/* Detects that a member's process has exited. Its kernel then has closed all of
+ * its connections and refuses new ones. An exit is reported only if both are
+ * seen: a middlebox can reset streams, a firewall can refuse a port, and
+ * silence proves nothing.
  *
  * A proxy that restarts shows both signs too. They count only if the streams that
  * this member dialed are known to have reached the peer's process directly: the peer

@@ -1,4 +1,4 @@
-/* A request before there is a loop: on one of its own. */
+/* Sends a request before the member's loop exists, on a temporary loop. */
 #include "exchange.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,4 @@
-/* How messages are framed in the two streams. Pure: bytes in, messages out,
- * and the reverse.
+/* Encodes and decodes the frames of the two stream types. Pure.
  *
  *   message   u64 BE length, raftpb.Message
  *   msgappv2  0                                  the link is alive

@@ -1,7 +1,7 @@
-/* A frame that lies whole in what has come is read in place; its payloads are
- * copied out at once, into one buffer for all of its entries. The begin of a
- * frame that doesn't is held in a buffer of its own, which then owns the
- * payloads. */
+/* Decodes stream frames. A frame that is complete in the input is read in
+ * place, and its payloads are copied at once into one buffer for all of its
+ * entries. An incomplete frame is collected in its own buffer, which then owns
+ * the payloads. */
 #include "frame.h"
 
 #include "chorad/base/be.h"

@@ -1,5 +1,5 @@
-/* Frames written: what the other side can tell from the frame before isn't sent
- * again. */
+/* Encodes stream frames, omitting what the peer can infer from the previous
+ * frame. */
 #include "frame.h"
 
 #include "chorad/base/be.h"

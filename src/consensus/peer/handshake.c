@@ -1,4 +1,4 @@
-/* The beginning of a connection with TLS.
+/* Runs the TLS handshake of a peer connection.
  *
  *   SHAKING --complete--> LOOKING_UP --fits--> OPEN
  *      |                      |

@@ -1,5 +1,5 @@
-/* The life of an inbound connection: bytes to requests, answers to bytes, and
- * the bounds on how many there are and how long one may take. */
+/* Manages inbound connections: parses requests, writes responses, and limits
+ * their number and duration. */
 #include "inbound.h"
 #include "chorad/base/check.h"
 #include "chorad/base/queue.h"

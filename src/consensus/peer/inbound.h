@@ -1,4 +1,4 @@
-/* A connection that somebody has made to us: its requests, one at a time.
+/* Declares an inbound connection, which serves one request at a time.
  *
  *   HEAD --request line and headers--> BODY --whole--> WAITING --> ANSWERING
  *    ^                                                                |  |

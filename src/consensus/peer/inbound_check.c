@@ -1,4 +1,5 @@
-/* The order of the checks, the statuses and the texts are etcd's. */
+/* Validates the head of an inbound request. The order of the checks, the
+ * statuses and the texts are etcd's. */
 #include "inbound.h"
 
 #include "chorad/base/log.h"

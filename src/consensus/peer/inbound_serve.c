@@ -1,4 +1,4 @@
-/* What is done with a request once it is whole. */
+/* Handles an inbound request once its body is complete. */
 #include "inbound.h"
 
 #include "chorad/base/clock.h"

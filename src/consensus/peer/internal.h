@@ -1,5 +1,5 @@
-/* What the module's files share: the transport, its members, and the channels
- * of each.
+/* Declares what the module's files share: the transport, its peers, and each
+ * peer's channels.
  *
  *   inlet     a stream that we have dialed and receive on
  *   outlet    a stream that the member has dialed and we send on

@@ -1,6 +1,6 @@
-/* Members come, change their URLs and go, with all of their channels. One that
- * has gone is freed before the loop polls: until then it may be on the stack of
- * what has removed it. */
+/* Adds, updates and removes peers with all of their channels. A removed peer is
+ * freed just before the loop polls, because the code that removed it may still
+ * hold it on the stack. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

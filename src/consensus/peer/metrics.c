@@ -1,4 +1,5 @@
-/* etcd_network_*: the names, labels and buckets are etcd's. */
+/* Registers the etcd_network_* metrics with etcd's names, labels and
+ * buckets. */
 #include "internal.h"
 
 #include <inttypes.h>

@@ -1,4 +1,4 @@
-/* Messages that wait for a stream or the pipeline. */
+/* Queues messages for a stream or the pipeline. */
 #include "internal.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* Many timers over one of libuv's, which would have to be closed, later, by
- * each of their owners. */
+/* Multiplexes many timers over one libuv timer, so that their owners need not
+ * close handles asynchronously. */
 #include "net.h"
 #include "chorad/base/check.h"
 #include "chorad/base/mem.h"

@@ -1,5 +1,5 @@
-/* What all connections of one loop share: timers, a buffer to read into, and
- * the count of what has to be closed before the loop can end. */
+/* Declares what all connections of a loop share: timers, a read buffer, and the
+ * count of handles that must close before the loop can exit. */
 #ifndef CHORAD_PEER_NET_H
 #define CHORAD_PEER_NET_H
 

@@ -1,5 +1,5 @@
-/* A writev(2) put together: copying small payloads is cheaper than a piece for
- * each, copying large ones isn't. */
+/* Assembles the vector for writev(2). Copying a small payload is cheaper than
+ * giving it its own element; copying a large one is not. */
 #include "out.h"
 #include <stdlib.h>
 #include <string.h>

@@ -1,5 +1,5 @@
-/* Bytes on their way out: small ones copied one behind the other, large
- * payloads left where they lie. */
+/* Collects outgoing bytes. Small pieces are copied into one buffer, and large
+ * payloads are referenced in place. */
 #ifndef CHORAD_PEER_OUT_H
 #define CHORAD_PEER_OUT_H
 

@@ -1,5 +1,5 @@
-/* The transport as a whole: opened, closed, and the turn before the loop polls
- * in which everything that has queued up is written.
+/* Opens and closes the transport, and writes all queued messages before the
+ * loop polls.
  *
  *   peers_send --> queues --before the loop polls--> one write a stream
  *                    |

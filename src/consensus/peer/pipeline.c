@@ -1,6 +1,6 @@
-/* A POST for each message: slow, but it needs nothing of the other side. It
- * carries what is sent to a member before that has dialed its streams, and all
- * that is sent to one that doesn't know of us yet. */
+/* Sends each message in its own POST. This is slow, but needs no stream from
+ * the peer. It carries messages until the peer has dialed its streams, and all
+ * messages to a peer that does not know this member yet. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,4 @@
-/* Which peers there are, and whether they can be reached. */
+/* Tracks which peers exist and whether they are reachable. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

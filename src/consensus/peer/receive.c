@@ -1,5 +1,5 @@
-/* What is checked of a message before the node sees it: that it is who it says
- * that it is from. What it says is the node's to look at. */
+/* Verifies the sender of a message before the node receives it. The node
+ * validates the content. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,5 +1,5 @@
-/* What is refused of other members: counted by reason, and told of once in a
- * while, as whoever sends it may send it for ever. */
+/* Counts rejected peer messages by reason and logs them at a limited rate,
+ * because a sender may repeat them indefinitely. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,5 @@
-/* Round trips to a member and what its clock says: a GET every few seconds. */
+/* Measures the round-trip time and clock drift of a peer with a GET every few
+ * seconds. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

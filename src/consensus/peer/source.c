@@ -1,5 +1,5 @@
-/* Where an upload's bytes come from. libuv polls pipes; files always look ready
- * to it, so a worker reads them. */
+/* Reads the bytes of an upload. libuv polls pipes; regular files always poll as
+ * ready, so a worker reads them. */
 #include "upload.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* A stream that we dial and receive on.
+/* Dials a stream to a peer and receives messages on it.
  *
  *   WAITING --redial--> DIALING --> ASKING --200--> STREAMING
  *      ^                   |           |                |

@@ -1,5 +1,5 @@
-/* A stream that a member has dialed: what it is sent waits here until the loop
- * is about to poll, then all of it goes out by one writev(2), as one chunk. */
+/* Sends messages on a stream that a peer has dialed. They are queued until the
+ * loop is about to poll, then written as one chunk with one writev(2). */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,5 +1,5 @@
-/* A snapshot that goes out: one chunk is read, sent, and gone before the next
- * is read, so that the other side's pace holds back whoever makes the image. */
+/* Sends a snapshot. Each chunk is fully sent before the next is read, so that a
+ * slow receiver throttles the producer of the image. */
 #include "upload.h"
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* A snapshot on its way to a member: a POST of its own whose body is the
- * message, then what is read from a descriptor, in chunks.
+/* Sends a snapshot to a member in its own POST. The body is the Raft message,
+ * followed by the content of a file descriptor in chunks.
  *
  *   WAITING --first bytes--> DIALING --> SENDING --end--> ANSWER --204--> sent
  *      |                        |           |               |

@@ -1,4 +1,4 @@
-/* URLs of members as etcd's configuration allows them. */
+/* Parses peer URLs in the forms that etcd's configuration allows. */
 #include "urls.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,4 @@
-/* The URLs of a member, one of which is tried next. Pure. */
+/* Holds a member's URLs and selects the one to try next. Pure. */
 #ifndef CHORAD_PEER_URLS_H
 #define CHORAD_PEER_URLS_H
 

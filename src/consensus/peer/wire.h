@@ -1,4 +1,4 @@
-/* HTTP/1.1 as members speak it: what heads say, and heads written. Pure. */
+/* Parses and writes the HTTP/1.1 heads of the peer protocol. Pure. */
 #ifndef CHORAD_PEER_WIRE_H
 #define CHORAD_PEER_WIRE_H
 

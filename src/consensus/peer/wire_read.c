@@ -1,4 +1,4 @@
-/* What the heads of requests say of their sender. */
+/* Extracts the sender's details from a request head. */
 #include "wire.h"
 
 #include <stdlib.h>

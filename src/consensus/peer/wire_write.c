@@ -1,5 +1,5 @@
-/* Heads of requests and answers, with the fields that etcd's rafthttp looks
- * for. */
+/* Writes request and response heads with the headers that etcd's rafthttp
+ * expects. */
 #include "wire.h"
 
 #include <inttypes.h>

@@ -1,5 +1,5 @@
-/* raftpb.ConfChange and raftpb.ConfChangeV2, which are the payload of log
- * entries:
+/* Encodes and decodes raftpb.ConfChange and raftpb.ConfChangeV2, which are the
+ * payload of log entries:
  *
  *   ConfChange       { id = 1, type = 2, node_id = 3, context = 4 }
  *   ConfChangeV2     { transition = 1, changes = 2 (repeated), context = 3 }

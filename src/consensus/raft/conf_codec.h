@@ -1,4 +1,4 @@
-/* Configuration changes as text for the log. */
+/* Formats configuration changes for log lines. */
 #ifndef RAFT_CONF_CODEC_H
 #define RAFT_CONF_CODEC_H
 

@@ -1,7 +1,7 @@
-/* Each change is worked out on a copy, which is checked as a whole before it
- * takes the place of the configuration (dissertation, 4.3; the steps and their
- * order are etcd raft's confchange package, so that members of both kinds end
- * at the same configuration). */
+/* Applies configuration changes. Each is computed on a copy, which is validated
+ * before it replaces the configuration (dissertation, 4.3). The steps and their
+ * order are those of etcd raft's confchange package, so that etcd and chorad
+ * members reach the same configuration. */
 #include "confchange.h"
 #include <inttypes.h>
 #include <stdlib.h>

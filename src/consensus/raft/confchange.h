@@ -1,5 +1,5 @@
-/* From one configuration to the next: simple changes, into a joint
- * configuration and out of it (dissertation, 4.3). */
+/* Computes the next configuration: simple changes, and entering and leaving a
+ * joint configuration (dissertation, 4.3). */
 #ifndef RAFT_CONFCHANGE_H
 #define RAFT_CONFCHANGE_H
 

@@ -1,4 +1,4 @@
-/* Elections: who stands, who gets a vote (dissertation 3.4, 3.6, 9.6). */
+/* Runs elections: campaigns and grants votes (dissertation 3.4, 3.6, 9.6). */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* What a follower does with messages. */
+/* Handles messages on a follower. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,5 @@
-/* Sets of members' ids, sorted, and the configurations made of them. */
+/* Implements sorted sets of member ids, and the configurations built from
+ * them. */
 #include "chorad/raft.h"
 #include <stdlib.h>
 #include <string.h>

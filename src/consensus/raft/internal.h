@@ -1,4 +1,5 @@
-/* The state of a member and the steps its parts share. */
+/* Defines a member's Raft state and the functions that the core's files
+ * share. */
 #ifndef RAFT_INTERNAL_H
 #define RAFT_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* What a leader does with messages. */
+/* Handles messages on the leader. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* What the server around Raft asks of it and reports to it: messages that never
- * travel. */
+/* Handles the server's local requests and reports to Raft, which are messages
+ * that are never sent over the network. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* The log in memory: an array that grows behind and is cut off in front, and
- * the marks that only move on (dissertation, 3.5). */
+/* Stores the in-memory log in an array that grows at the end and is compacted
+ * at the front, with indexes that only advance (dissertation, 3.5). */
 #include "log.h"
 #include "chorad/base/check.h"
 #include <stdlib.h>

@@ -1,5 +1,6 @@
-/* The log in memory: entries from a compaction point on, how far they are
- * committed, applied and on disk, and a snapshot that is being installed.
+/* Defines the in-memory log: the entries since the compaction point, the
+ * committed, applied and durable indexes, and a snapshot that is being
+ * installed.
  *
  *            base      applied  applying committed       last
  *   ----------|-----------|--------|--------|---------------|

@@ -1,4 +1,5 @@
-/* How entries leave the log: to the disk and to the state machine. */
+/* Hands out log entries for writing to disk and for applying to the state
+ * machine. */
 #include "log.h"
 
 #include "chorad/base/check.h"

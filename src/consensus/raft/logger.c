@@ -1,4 +1,4 @@
-/* Log lines go through a callback: the core does no I/O. */
+/* Passes log lines to a callback, because the core does no I/O. */
 #include "logger.h"
 #include "chorad/base/check.h"
 #include <stdarg.h>

@@ -1,4 +1,4 @@
-/* The core's log lines, formatted only if somebody listens at their level. */
+/* Formats the core's log lines, only if their level is enabled. */
 #ifndef RAFT_LOGGER_H
 #define RAFT_LOGGER_H
 

@@ -1,4 +1,4 @@
-/* The active configuration changes, and what follows from it. */
+/* Switches to a new configuration and updates the state that depends on it. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

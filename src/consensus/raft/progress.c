@@ -1,5 +1,5 @@
-/* What the leader knows of one member's log, and how fast it may send. The
- * states are etcd raft's:
+/* Tracks the leader's view of one member's log and limits how fast it sends.
+ * The states are etcd raft's:
  *
  *            has answered                 what it needs is compacted
  *   PROBE -----------------> REPLICATE --------------------> SNAPSHOT

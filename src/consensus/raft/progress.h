@@ -1,5 +1,5 @@
-/* What a leader knows of one member, and the window of appends that are under
- * way to it. */
+/* Defines the leader's view of one member, and the window of appends in flight
+ * to it. */
 #ifndef RAFT_PROGRESS_H
 #define RAFT_PROGRESS_H
 

@@ -1,4 +1,4 @@
-/* A leader takes entries into its log. */
+/* Appends proposed entries to the leader's log. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

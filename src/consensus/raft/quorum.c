@@ -1,5 +1,5 @@
-/* Votes and indexes of a majority. A joint configuration needs both halves
- * (dissertation, 4.3). */
+/* Computes the votes and committed index of a majority. A joint configuration
+ * needs a majority of both halves (dissertation, 4.3). */
 #include "quorum.h"
 #include <stdlib.h>
 

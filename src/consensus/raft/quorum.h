@@ -1,4 +1,5 @@
-/* Majorities, single and joint: what they have committed, how they voted. */
+/* Computes the committed index and vote result of simple and joint
+ * majorities. */
 #ifndef RAFT_QUORUM_H
 #define RAFT_QUORUM_H
 

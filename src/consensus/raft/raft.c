@@ -1,4 +1,4 @@
-/* Starting, stopping and looking at a member. */
+/* Creates and frees a Raft member and reports its status. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* Linearizable reads by ReadIndex (dissertation, 6.4):
+/* Implements linearizable reads with ReadIndex (dissertation, 6.4):
  *
  *   1. the leader notes its commit index, if an entry of its term is committed;
  *   2. it asks the others by a heartbeat whether they follow it still;

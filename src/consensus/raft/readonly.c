@@ -1,4 +1,4 @@
-/* Reads that wait until the leader has proven that it still leads. */
+/* Queues reads until the leader has confirmed its leadership. */
 #include "readonly.h"
 #include <stdlib.h>
 #include <string.h>

@@ -1,4 +1,5 @@
-/* Read requests that wait for the leader to prove it still leads. */
+/* Declares the queue of reads that wait for the leader to confirm its
+ * leadership. */
 #ifndef RAFT_READONLY_H
 #define RAFT_READONLY_H
 

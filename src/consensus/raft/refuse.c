@@ -1,8 +1,7 @@
-/* What no member says that keeps to the rules, whatever may have happened to it
- * and to the network: lost, late, doubled, reordered and old messages are all
- * ordinary. A check here stands in front of what the core holds for certain
- * (CHECK, logger_fatal), and needs a reason why it can't be true of a healthy
- * member. */
+/* Rejects messages that no correct member sends, whatever failures it or the
+ * network had: lost, late, duplicated, reordered and stale messages are all
+ * valid. Each check protects an assertion of the core (CHECK, logger_fatal),
+ * and must state why a correct member cannot trigger it. */
 #include "internal.h"
 
 #include "confchange.h"

@@ -1,4 +1,4 @@
-/* What a leader sends: appends, snapshots, heartbeats. */
+/* Sends the leader's appends, snapshots and heartbeats. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* Who leads: the transitions between the four roles.
+/* Implements the transitions between the four roles.
  *
  *                 +-- a leader or a higher term shows up --+
  *                 v                                        |

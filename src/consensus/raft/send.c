@@ -1,4 +1,5 @@
-/* What goes out: at once, or when the disk has what it promises. */
+/* Queues outgoing messages: for immediate sending, or until the state that they
+ * acknowledge is durable. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

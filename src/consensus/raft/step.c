@@ -1,4 +1,4 @@
-/* What happens to every message: checks, terms, and who handles it. */
+/* Checks each message and its term, and dispatches it to its handler. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

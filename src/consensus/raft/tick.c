@@ -1,5 +1,5 @@
-/* The clock: elections that are due, heartbeats, and a leader that has lost its
- * quorum. */
+/* Handles ticks: election timeouts, heartbeats, and the leader's quorum
+ * check. */
 #include "internal.h"
 
 static void tick_follower(struct raft *r)

@@ -1,5 +1,5 @@
-/* The members as the leader sees them, and what a quorum of them has or
- * wants. */
+/* Tracks the members for the leader, and computes what a quorum has
+ * acknowledged or voted for. */
 #include "tracker.h"
 #include <inttypes.h>
 #include <stdlib.h>

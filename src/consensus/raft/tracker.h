@@ -1,4 +1,4 @@
-/* The active configuration, the progress of its members and their votes. */
+/* Holds the active configuration, and the progress and votes of its members. */
 #ifndef RAFT_TRACKER_H
 #define RAFT_TRACKER_H
 

@@ -1,5 +1,4 @@
-/* Messages, entries and snapshots: copied by references, closed by giving them
- * back. */
+/* Copies and closes messages, entries and snapshots by counting references. */
 #include "types.h"
 #include "chorad/base/check.h"
 #include "chorad/base/pb.h"

@@ -1,4 +1,4 @@
-/* Lists of messages and entries that own what is in them. */
+/* Declares lists of messages and entries that own their elements. */
 #ifndef RAFT_TYPES_H
 #define RAFT_TYPES_H
 

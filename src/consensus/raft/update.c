@@ -1,4 +1,5 @@
-/* Taking out what is to be done, and hearing that it is done. */
+/* Builds the update that tells the caller what to do, and records its
+ * completion. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* Entry and HardState. Every entry is encoded for the disk and for each member
- * that gets it: by hand, so that no payload is copied for it. */
+/* Encodes and decodes Entry and HardState. Every entry is encoded for the disk
+ * and for each peer, so this is done by hand to avoid copying payloads. */
 #include "chorad/raftpb.h"
 
 #include "chorad/base/pb.h"

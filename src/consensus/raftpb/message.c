@@ -1,6 +1,6 @@
-/* Message. It is written in parts, a head, one for each entry and a tail, so
- * that the entries' payloads can be written between them from where they lie in
- * the log's buffers. */
+/* Encodes and decodes Message. It is written in parts (a head, one part for
+ * each entry, and a tail), so that the entries' payloads can be sent directly
+ * from the log's buffers. */
 #include "chorad/raftpb.h"
 
 #include "chorad/base/pb.h"

@@ -1,5 +1,5 @@
-/* ConfState and Snapshot. The database isn't in the message: it follows behind
- * it, see peer/upload.h. */
+/* Encodes and decodes ConfState and Snapshot. The database is not in the
+ * message but follows it; see peer/upload.h. */
 #include "chorad/raftpb.h"
 
 #include "chorad/base/pb.h"

@@ -1,5 +1,5 @@
-/* Batches become records, and a full segment is followed by the next. The order
- * leaves a good log after a crash at any point:
+/* Encodes batches as records and starts a new segment when one is full. This
+ * order leaves a valid WAL after a crash at any point:
  *
  *   the full one cut to its length, synced   it ends here, and is complete
  *   the next one's head written, synced      still under its temporary name

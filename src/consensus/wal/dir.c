@@ -1,4 +1,4 @@
-/* The directory of segments, and what is asked of the file system for them. */
+/* Performs the file system operations on the WAL directory and its segments. */
 #include "dir.h"
 #include "chorad/base/mem.h"
 #include <dirent.h>

@@ -1,4 +1,5 @@
-/* The directory of the log: names, locks, space, durability. */
+/* Manages the WAL directory: segment names, locks, space allocation and
+ * syncs. */
 #ifndef CHORAD_WAL_DIR_H
 #define CHORAD_WAL_DIR_H
 

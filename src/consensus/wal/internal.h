@@ -1,4 +1,4 @@
-/* What the parts of the log's writing side share. */
+/* Declares what the files that write the WAL share. */
 #ifndef CHORAD_WAL_INTERNAL_H
 #define CHORAD_WAL_INTERNAL_H
 

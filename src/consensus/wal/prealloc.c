@@ -1,4 +1,4 @@
-/* The next segment is made by a thread of its own:
+/* Preallocates the next segment on a separate thread:
  *
  *   make, allocate --> wait --log half full--> fill with zeros, sync
  *                        |                           |

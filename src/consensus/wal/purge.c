@@ -1,4 +1,4 @@
-/* Old segments: given up, and taken away. */
+/* Releases and removes old segments. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,7 +1,6 @@
-/* Records read back. The judgement made here decides between a crash in the
- * middle of a write, after which the log ends earlier, and damage, after which
- * the member must not start: whoever cuts off too much loses what was
- * acknowledged. */
+/* Reads records, and distinguishes a torn write from damage. After a torn write
+ * the WAL is truncated. After damage the member must not start, because
+ * truncating would lose acknowledged entries. */
 #include "reader.h"
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"

@@ -1,5 +1,6 @@
-/* Records as bytes. Written by hand rather than by protobuf-c: an entry's
- * payload is copied once, into the place from which it is written. */
+/* Encodes and decodes WAL records. This is done by hand instead of with
+ * protobuf-c, so that an entry's payload is copied only once, into the write
+ * buffer. */
 #include "record.h"
 #include "chorad/base/be.h"
 #include "chorad/base/crc32c.h"

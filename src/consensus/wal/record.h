@@ -1,4 +1,4 @@
-/* Records of the log: frame, walpb.Record, and what is inside. Pure. */
+/* Defines WAL records: the frame, walpb.Record and its content. Pure. */
 #ifndef CHORAD_WAL_RECORD_H
 #define CHORAD_WAL_RECORD_H
 

@@ -1,6 +1,6 @@
-/* Where the reading of a log begins: at its newest snapshot record that is
- * committed. A record is written before what it stands for is, so one beyond
- * the commit index may stand for a snapshot that never was. */
+/* Finds where replay starts: at the newest committed snapshot record. A record
+ * is written before its snapshot is installed, so one beyond the commit index
+ * may refer to a snapshot that never existed. */
 #include "replay.h"
 #include "chorad/base/file.h"
 #include <errno.h>

@@ -1,5 +1,5 @@
-/* Reads a log's directory: finds where to start, then every record from
- * there. */
+/* Replays a WAL directory: finds the starting point, then reads every record
+ * from there. */
 #ifndef CHORAD_WAL_REPLAY_H
 #define CHORAD_WAL_REPLAY_H
 

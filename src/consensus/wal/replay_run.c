@@ -1,6 +1,5 @@
-/* Records taken into account one by one: a later entry of the same index
- * replaces the earlier one and all behind that, as Raft wrote it (dissertation,
- * 3.5). */
+/* Replays records in order. A later entry with the same index replaces the
+ * earlier one and all that follow it, as in Raft (dissertation, 3.5). */
 #include "replay.h"
 
 #include <inttypes.h>

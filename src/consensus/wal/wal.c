@@ -1,4 +1,4 @@
-/* A log made, opened and closed. */
+/* Creates, opens and closes a WAL. */
 #include "chorad/wal.h"
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"

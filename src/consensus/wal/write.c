@@ -1,6 +1,5 @@
-/* The buffer and its way into the file, in whole blocks and past the page
- * cache: nothing has to be read, and a sync finds only its own write to wait
- * for. */
+/* Writes the buffer to the segment in whole blocks, bypassing the page cache.
+ * No block has to be read first, and a sync waits only for its own write. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

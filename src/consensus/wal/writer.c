@@ -1,4 +1,5 @@
-/* The thread that writes the log: everything queued, one write, one sync. */
+/* Runs the WAL writer thread, which handles all queued jobs with one write and
+ * one sync. */
 #include "chorad/wal.h"
 
 #include "chorad/base/check.h"

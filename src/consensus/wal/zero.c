@@ -1,4 +1,4 @@
-/* Zeros written ahead of the log, past the page cache. */
+/* Fills segments with zeros ahead of the WAL, bypassing the page cache. */
 #include "dir.h"
 
 #include "chorad/base/clock.h"

@@ -1,4 +1,4 @@
-/* protobuf-c with memory from an arena. */
+/* Runs protobuf-c with memory from an arena. */
 #include "chorad/codec.h"
 
 static void *arena_alloc_cb(void *arena, size_t size)

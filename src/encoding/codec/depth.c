@@ -1,5 +1,5 @@
-/* How deep transactions are nested, and how much there is in them: looked at
- * before protobuf-c, which recurses for each level, unpacks them. */
+/* Checks the nesting depth and size of transactions before protobuf-c, which
+ * recurses at each level, unpacks them. */
 #include "chorad/codec.h"
 
 #include "chorad/base/pb.h"

@@ -1,4 +1,4 @@
-/* JSON texts to json-c's objects. */
+/* Parses JSON text into json-c objects. */
 #include "chorad/json.h"
 
 #include <limits.h>

@@ -1,5 +1,5 @@
-/* From JSON to wire bytes in one pass. Nesting takes memory of the heap, not of the
- * stack: 40 bytes for each level, and 16 for each message within another. */
+/* Converts JSON to protobuf wire bytes in one pass. Nesting uses the heap, not
+ * the stack: 40 bytes for each level, and 16 for each nested message. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

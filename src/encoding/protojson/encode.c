@@ -1,4 +1,5 @@
-/* From wire bytes to JSON in one pass: fields are written as they come. */
+/* Converts protobuf wire bytes to JSON in one pass, writing fields in the order
+ * read. */
 #include "internal.h"
 
 #include "chorad/base/base64.h"

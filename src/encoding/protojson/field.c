@@ -1,4 +1,4 @@
-/* Fields by their names, and how they stand in the wire's bytes. */
+/* Looks up fields by name and maps them to their wire representation. */
 #include "internal.h"
 
 #include "chorad/base/pb.h"

@@ -1,4 +1,4 @@
-/* What the files of this module share. */
+/* Declares what the files of this module share. */
 #ifndef CHORAD_PROTOJSON_INTERNAL_H
 #define CHORAD_PROTOJSON_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* Numbers of JSON, and which of them are whole. */
+/* Parses JSON numbers and recognizes integers. */
 #include "internal.h"
 
 /* As many digits as the largest 64-bit number has. */

@@ -1,4 +1,4 @@
-/* Texts about what was wrong, with its line and column. */
+/* Builds parse errors with their line and column. */
 #include "internal.h"
 
 #include <string.h>

@@ -1,4 +1,4 @@
-/* Values that are no messages, from JSON to the wire. */
+/* Converts scalar values from JSON to wire bytes. */
 #include "internal.h"
 
 #include "chorad/base/base64.h"

@@ -1,5 +1,5 @@
-/* Where a value ends: the syntax of JSON, byte by byte, with the texts of Go's
- * encoding/json. */
+/* Finds the end of a JSON value by checking its syntax byte by byte. The error
+ * texts are those of Go's encoding/json. */
 #include "internal.h"
 
 #include "chorad/base/json_string.h"

@@ -1,4 +1,4 @@
-/* Texts and numbers as JSON. */
+/* Writes strings and numbers as JSON. */
 #include "internal.h"
 
 #include "chorad/base/json_string.h"

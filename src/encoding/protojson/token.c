@@ -1,4 +1,4 @@
-/* Tokens of JSON: texts with their escapes, numbers, words. */
+/* Reads JSON tokens: strings with their escapes, numbers and literals. */
 #include "internal.h"
 
 #include "chorad/base/json_string.h"

@@ -1,5 +1,5 @@
-/* Messages whose wire bytes come in parts: whole fields are written, and what is
- * left waits for its end. */
+/* Converts a message whose wire bytes arrive in parts. Complete fields are
+ * written, and the remainder is buffered until it is complete. */
 #include "internal.h"
 
 #include "chorad/base/pb.h"

@@ -1,5 +1,4 @@
-/* The store and all that is kept in memory of it, opened in the order in which
- * they need each other. */
+/* Opens the store and its in-memory state in dependency order. */
 #include "node/domain.h"
 
 #include "chorad/base/log.h"

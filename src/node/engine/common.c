@@ -1,4 +1,4 @@
-/* What every part of the engine uses: failing, ids and tasks. */
+/* Provides what all engine files use: fatal errors, request ids and tasks. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

@@ -1,8 +1,7 @@
-/* Proposals of other members that came when nobody could take them: while the
- * leadership is handed on or the configuration changes, or the sender believes
- * this member to lead and it does no more. They came by a message, whose sender
- * waits for what becomes of them. What waits here is what a slow network would
- * do to them, no more. */
+/* Holds proposals from other members that cannot be accepted yet: during a
+ * leadership transfer or a configuration change, or when the sender wrongly
+ * believes that this member is the leader. Their sender waits for the result.
+ * Holding them has no effect that a slow network could not have. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

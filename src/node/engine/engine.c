@@ -1,4 +1,4 @@
-/* The engine's beginning, its turns and ticks, and its end. */
+/* Starts and stops the engine, and runs its loop iterations and ticks. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,9 +1,9 @@
-/* After a leader whose process has ended: its followers know of that at once and
- * needn't wait for an election timeout. Each forgets the leader, so that it no
- * longer refuses others for its sake, and they ask for pre-votes, one after the
- * other. Who hears the leader still refuses as ever: without a majority that has
- * seen the same, nobody enters a new term, and what is left is the election
- * timeout. */
+/* Elects a new leader without waiting for the election timeout when the
+ * followers see that the leader's process has exited. Each forgets the leader,
+ * so that it stops rejecting other candidates, and they request pre-votes one
+ * after another. A member that still hears the leader rejects as usual: unless
+ * a majority has seen the exit, no member enters a new term and the election
+ * timeout applies. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,9 +1,9 @@
-/* Has this member missed something? One that was asleep, or follows a leader it
- * has just heard of, doesn't know how far behind it is, nor whether it reaches
- * who it believes to lead. What it proposed could get lost on a connection that
- * is none any more, or come back to it inside a snapshot, where nobody can say
- * what became of it; what it knows of leases may be old. So it waits for a read
- * barrier first: then it has been answered, and has applied all there was.
+/* Detects that this member may be out of date. After a pause, or with a leader
+ * that it has just learned of, it knows neither how far it lags nor whether it
+ * can reach the leader. A proposal could be lost on a dead connection, or
+ * return inside a snapshot, where its result is unknown, and the lease state
+ * may be stale. The member therefore waits for a read barrier first, which
+ * proves that the leader responds and that all committed entries are applied.
  *
  *   FRESH-- slept, or another leads --> STALE    <-- the barrier failed --.
  *     ^                                   |  (at a tick)                  |

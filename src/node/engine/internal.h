@@ -1,4 +1,4 @@
-/* Between the files of the engine: what nothing outside of it calls. */
+/* Declares the functions that only the engine's files call. */
 #ifndef CHORAD_NODE_ENGINE_INTERNAL_H
 #define CHORAD_NODE_ENGINE_INTERNAL_H
 

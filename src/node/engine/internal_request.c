@@ -1,4 +1,4 @@
-/* Requests that the member makes itself. */
+/* Proposes requests that originate in the member itself. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

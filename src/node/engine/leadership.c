@@ -1,4 +1,4 @@
-/* Who leads: what changes with it, handing it on, and giving it up. */
+/* Handles leader changes, leadership transfers and stepping down. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

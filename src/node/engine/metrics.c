@@ -1,4 +1,4 @@
-/* What the metrics page says of Raft, the log and the requests on their way. */
+/* Exports the metrics of Raft, the WAL and pending requests. */
 #include "internal.h"
 
 static double read_has_leader(void *arg)

@@ -1,4 +1,4 @@
-/* Requests on their way into the log.
+/* Proposes requests to Raft and tracks them until they are applied.
  *
  *   engine_propose -> queue -> (held) -> proposed, waiting -> applied: answered
  *                                ^           |    ^     |

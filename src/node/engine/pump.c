@@ -1,7 +1,7 @@
-/* What Raft asks for, carried out: messages go out, entries go to the log's
- * thread, what is committed is applied, reads are let through. Here a write
- * waits for the disk: its entry is with the log's thread from `submit` on, and
- * counts for Raft in `finish_append`.
+/* Carries out Raft's updates: sends messages, submits entries to the WAL
+ * writer, applies committed entries and releases reads. This is where a write
+ * waits for the disk: the WAL writer has its entry from `submit` on, and Raft
+ * counts it in `finish_append`.
  *
  *   Raft -- update --> submit --> log's thread --> take_back --> Raft
  *                                                     |

@@ -1,6 +1,6 @@
-/* Linearizable reads: a barrier passes once Raft has confirmed that this member
- * knows the newest commit index, and that index is applied. One round of Raft's
- * serves all that wait for it. */
+/* Implements linearizable reads. A barrier passes once Raft has confirmed the
+ * newest commit index and this member has applied it. One ReadIndex round
+ * serves all barriers that wait for it. */
 #include "internal.h"
 
 #include "chorad/base/be.h"

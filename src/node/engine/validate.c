@@ -1,7 +1,7 @@
-/* What another member says, at the door: nothing from the network may end this
- * member. The form is the transport's to check, what Raft takes for granted is
- * checked by raft_refusal, and here are the payloads: a committed entry that
- * can't be understood ends every member, and again at each start. */
+/* Validates messages from other members, so that no network input can stop this
+ * member. The transport checks the encoding, raft_refusal checks Raft's
+ * assumptions, and this file checks the payloads: a committed entry that cannot
+ * be decoded would stop every member, and again at each restart. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,4 @@
-/* Waking the loop.
+/* Wakes the loop from other threads.
  *
  *            other thread: wake_up            loop: before it polls
  *   AWAKE  ------------------------> PENDING

@@ -1,5 +1,5 @@
-/* The database becomes a store: all records as they are, then what the log's
- * replay needs to find. */
+/* Converts etcd's database to a store: copies all records unchanged, then adds
+ * what WAL replay needs. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,5 @@
-/* Which database is to be taken: etcd's own, or one that a leader sent. */
+/* Selects the database to import: etcd's own, or one that it received from a
+ * leader. */
 #include "internal.h"
 
 #include <dirent.h>

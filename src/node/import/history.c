@@ -1,7 +1,7 @@
-/* The membership at the database's end. Up to its version 3.5 etcd kept it in
- * the v2 store, which later ones still write into .snap files. The database's
- * members may be others: 3.4's restore leaves there those of the cluster that
- * the backup is from. */
+/* Reconstructs the membership at the database's last index. Up to version 3.5,
+ * etcd kept it in the v2 store, which later versions still write to .snap
+ * files. The database may list other members: a restore by 3.4 leaves those of
+ * the cluster that was backed up. */
 #include "internal.h"
 
 #include "chorad/base/file.h"

@@ -1,4 +1,4 @@
-/* The steps, in order. */
+/* Imports an etcd data directory into an LMDB store. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

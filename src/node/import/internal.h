@@ -1,4 +1,4 @@
-/* Private to src/node/import.
+/* Declares what the files of src/node/import share.
  *
   * import.c      the steps, in order
  * database.c    which database is to be taken

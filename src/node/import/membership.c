@@ -1,5 +1,4 @@
-/* Members, and how entries of the log change them: the rules are those by which
- * etcd applies them. */
+/* Applies WAL entries to a list of members by etcd's rules. */
 #include "internal.h"
 
 #include "chorad/base/pb.h"

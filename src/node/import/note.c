@@ -1,4 +1,4 @@
-/* The note for whoever looks at the directory later. */
+/* Writes a note for operators into an imported data directory. */
 #include "internal.h"
 
 #include "chorad/base/file.h"

@@ -1,4 +1,4 @@
-/* .snap files: snappb.snapshot { crc 1, data 2 } around raftpb.Snapshot
+/* Decodes .snap files: snappb.snapshot { crc 1, data 2 } around raftpb.Snapshot
  * { data 1, metadata 2 { conf_state 1, index 2, term 3 } }. */
 #include "internal.h"
 

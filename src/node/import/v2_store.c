@@ -1,4 +1,4 @@
-/* The v2 store as etcd wrote it into .snap files: a tree of nodes
+/* Reads the v2 store that etcd wrote into .snap files, a tree of nodes
  *
  *   {"Path":"/0/members", "Value":"", "Children":{"<name>": node, ...}}
  *

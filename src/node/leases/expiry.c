@@ -1,5 +1,5 @@
-/* Where a lease ends: the member that leads proposes to revoke those whose time
- * is over, and their keys go when that is applied. */
+/* Expires leases. The leader proposes to revoke each lease whose TTL has
+ * elapsed, and its keys are deleted when that entry is applied. */
 #include "node/leases.h"
 
 #include "raft_internal.pb-c.h"

@@ -1,4 +1,5 @@
-/* Renewals for which a client has asked a member that doesn't lead.
+/* Forwards lease renewals to the leader when a client sends them to another
+ * member.
  *
  *   leases_pass_on --> waiting --a message at a time--> asked --> done
  *                       ^                                |

@@ -1,4 +1,4 @@
-/* Between the files of the leases' folder. */
+/* Declares what the files of src/node/leases share. */
 #ifndef CHORAD_NODE_LEASES_INTERNAL_H
 #define CHORAD_NODE_LEASES_INTERNAL_H
 

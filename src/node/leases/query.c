@@ -1,4 +1,4 @@
-/* Looking at a lease: what is left of its time, and its keys. */
+/* Looks up a lease's remaining TTL and its keys. */
 #include "node/leases.h"
 
 #include "chorad/base/clock.h"

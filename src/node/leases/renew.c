@@ -1,4 +1,4 @@
-/* Keep-alives: the lessor of the member that leads starts a lease's time again.
+/* Handles keep-alives: the leader's lessor restarts the lease's TTL.
  *
  *   leases_renew --leads--> barrier --> the lessor, for each lease --> done
  *        |                  ^     |       |  ^

@@ -1,4 +1,4 @@
-/* --auto-compaction-retention: compactions that the leader proposes. */
+/* Implements --auto-compaction-retention: the leader proposes compactions. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

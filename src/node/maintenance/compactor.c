@@ -1,4 +1,4 @@
-/* When auto-compaction is due, and to which revision. */
+/* Decides when auto-compaction is due, and to which revision. */
 #include "internal.h"
 
 #include "chorad/base/units.h"

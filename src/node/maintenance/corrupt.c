@@ -1,5 +1,5 @@
-/* Members compared with each other while they run, by the one that leads, and
- * before a start.
+/* Compares the members' hashes: on the leader while the cluster runs, and at
+ * startup.
  *
  *   every corrupt-check-time:       hash -> ask all -> barrier -> hash -> judge
  *   every compact-hash-check-time:  stored hash -> ask all -> judge -.

@@ -1,5 +1,5 @@
-/* What members answer when asked for their hashes, and what follows: as etcd
- * judges (source: its corruption checks). */
+/* Evaluates the hashes that members return, by the rules of etcd's corruption
+ * checks. */
 #include "internal.h"
 
 #include "chorad/json.h"

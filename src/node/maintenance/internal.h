@@ -1,4 +1,4 @@
-/* Between the files of the upkeep's folder. */
+/* Declares what the files of src/node/maintenance share. */
 #ifndef CHORAD_NODE_MAINTENANCE_INTERNAL_H
 #define CHORAD_NODE_MAINTENANCE_INTERNAL_H
 

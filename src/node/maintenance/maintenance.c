@@ -1,4 +1,4 @@
-/* What of the upkeep is due. */
+/* Runs the maintenance tasks that are due. */
 #include "internal.h"
 
 #include "chorad/base/units.h"

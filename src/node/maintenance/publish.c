@@ -1,4 +1,5 @@
-/* The member's name and URLs, told to the cluster: it serves from then on. */
+/* Publishes the member's name and URLs to the cluster. The member serves
+ * clients from then on. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,5 +1,5 @@
-/* What a client has another member do: asked for there, on the port for members,
- * with a token of the client's. */
+/* Forwards a client's admin request to another member's peer port, with a token
+ * for that client. */
 #include "internal.h"
 
 #include "chorad/base/pb.h"

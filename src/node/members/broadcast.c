@@ -1,4 +1,4 @@
-/* The same question to all other members at once. */
+/* Sends one request to all other members concurrently. */
 #include "internal.h"
 
 #include "chorad/base/units.h"

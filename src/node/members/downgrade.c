@@ -1,6 +1,6 @@
-/* Going back one version, as far as the cluster itself is concerned: announced,
- * taken back, and ended by version.c when all members have gone (source: etcd's
- * version manager). */
+/* Implements the cluster's side of a downgrade by one version: enabling and
+ * canceling it. version.c ends it once all members are downgraded (source:
+ * etcd's version manager). */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,4 @@
-/* Requests to the member that leads.
+/* Forwards requests to the leader.
  *
  *   WAITING -- a leader is known --> CALLING -- answered --> over
  *      ^  \                             |

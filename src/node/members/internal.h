@@ -1,4 +1,4 @@
-/* Between the files of the members' folder. */
+/* Declares what the files of src/node/members share. */
 #ifndef CHORAD_NODE_MEMBERS_INTERNAL_H
 #define CHORAD_NODE_MEMBERS_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* The membership: changes proposed, checked and applied. */
+/* Proposes, validates and applies membership changes. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

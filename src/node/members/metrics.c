@@ -1,4 +1,4 @@
-/* What the metrics page says of the members and their versions. */
+/* Exports the metrics about members and their versions. */
 #include "internal.h"
 
 #include <inttypes.h>

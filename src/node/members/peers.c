@@ -1,4 +1,5 @@
-/* The transport to the other members: what goes to them, and whom it knows. */
+/* Connects the node to the peer transport: sends messages and maintains its
+ * list of peers. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,5 @@
-/* Promoting a learner: the leader alone knows how far it is. */
+/* Promotes a learner. Only the leader knows whether the learner has caught
+ * up. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

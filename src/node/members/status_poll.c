@@ -1,4 +1,4 @@
-/* What the members say of themselves, for whoever looks after the cluster. */
+/* Polls the status of all members for the cluster's operator. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

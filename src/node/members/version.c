@@ -1,6 +1,6 @@
-/* The cluster's version: that of its oldest member. The leader asks all of them
- * every few seconds and proposes what has come of it (source: etcd's version
- * monitor). */
+/* Maintains the cluster version, which is that of the oldest member. The leader
+ * polls all members every few seconds and proposes the result (source: etcd's
+ * version monitor). */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

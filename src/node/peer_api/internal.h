@@ -1,4 +1,4 @@
-/* Answering the requests of other members. */
+/* Declares the handlers for requests from other members. */
 #ifndef CHORAD_NODE_PEER_API_INTERNAL_H
 #define CHORAD_NODE_PEER_API_INTERNAL_H
 

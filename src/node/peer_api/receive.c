@@ -1,5 +1,5 @@
-/* What comes from other members besides requests: Raft's messages and
- * snapshots, and what became of those that were sent. */
+/* Receives Raft messages and snapshots from other members, and the results of
+ * those that were sent. */
 #include "internal.h"
 
 static const char *on_received(void *arg, const struct raft_message *message)

@@ -1,5 +1,6 @@
-/* POST /chorad/defragment and /chorad/lead/<id>: what clients of other members
- * have this one do (struct node_admin_request). Answers are empty, or an error's number and text. */
+/* Serves POST /chorad/defragment and /chorad/lead/<id>, which other members
+ * forward for their clients (struct node_admin_request). The response is empty,
+ * or has an error's number and text. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

@@ -1,5 +1,5 @@
-/* GET /members/hashkv: this member's hash of what it stores, for the check of
- * all members against each other. */
+/* Serves GET /members/hashkv, which returns this member's hash for the
+ * cluster's corruption check. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

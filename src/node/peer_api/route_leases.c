@@ -1,5 +1,5 @@
-/* POST /leases, /chorad/leases and /leases/internal: leases renewed, one or many,
- * and looked at for other members. */
+/* Serves POST /leases, /chorad/leases and /leases/internal, which renew one or
+ * many leases and query them for other members. */
 #include "internal.h"
 
 #include "chorad/base/be.h"

@@ -1,5 +1,5 @@
-/* What other members ask on the peer port, besides Raft. Statuses and texts are
- * etcd's: its members look at them. */
+/* Routes requests on the peer port other than Raft's. The statuses and texts
+ * are etcd's, because etcd members match on them. */
 #include "internal.h"
 
 #include "chorad/auth.h"

@@ -1,4 +1,4 @@
-/* A snapshot from the leader in the place of all that this member has.
+/* Installs a snapshot from the leader, replacing this member's whole state.
  *
  *   it is here              the image lies in member/snap/tmp*
  *   worker  build           a store beside ours, and what is in memory of it;

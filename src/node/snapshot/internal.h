@@ -1,4 +1,4 @@
-/* Between the files of the snapshots' folder. */
+/* Declares what the files of src/node/snapshot share. */
 #ifndef CHORAD_NODE_SNAPSHOT_INTERNAL_H
 #define CHORAD_NODE_SNAPSHOT_INTERNAL_H
 

@@ -1,6 +1,5 @@
-/* Taking the log back: a snapshot is a point of the log that the store has on
- * disk; the record in the log says that nothing before it is needed to start
- * again. */
+/* Releases old parts of the log. A snapshot is a log position that the store
+ * has on disk; its WAL record marks that a restart needs no earlier entry. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

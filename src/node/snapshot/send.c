@@ -1,4 +1,4 @@
-/* Snapshots for members that need entries which are no longer in the log.
+/* Sends snapshots to members that need entries which are no longer in the log.
  *
  *   loop                    thread                         peers
  *   SNAP message  --------> flush, read transaction

@@ -1,4 +1,5 @@
-/* Alarms: a short list, kept as the store has it, and a mask for hot paths. */
+/* Keeps the alarms in a short list that mirrors the store, with a mask for hot
+ * paths. */
 #include "chorad/alarm.h"
 
 #include "chorad/base/pb.h"

@@ -1,4 +1,4 @@
-/* The alarms: raised, listed, taken back. */
+/* Applies requests that raise, list and disarm alarms. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

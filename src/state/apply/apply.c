@@ -1,5 +1,5 @@
-/* One committed entry after the other: who may, whether there is room, and
- * which file does it. */
+/* Applies committed entries in order: checks permissions and the quota, and
+ * dispatches by request type. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

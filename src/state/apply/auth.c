@@ -1,4 +1,4 @@
-/* The Auth service's requests. */
+/* Applies the Auth service's requests. */
 #include "internal.h"
 
 #include "encode.h"

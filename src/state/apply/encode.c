@@ -1,5 +1,5 @@
-/* Nested protobuf messages in one buffer: a length is written once it is
- * known. */
+/* Encodes nested protobuf messages in one buffer, writing each length once it
+ * is known. */
 #include "encode.h"
 
 size_t encode_begin(struct buf *out, uint32_t field)

@@ -1,4 +1,4 @@
-/* Building nested protobuf messages in one buffer. */
+/* Builds nested protobuf messages in one buffer. */
 #ifndef CHORAD_APPLY_ENCODE_H
 #define CHORAD_APPLY_ENCODE_H
 

@@ -1,4 +1,4 @@
-/* Inside of apply: what the operations share. */
+/* Declares what the operations of the apply module share. */
 #ifndef CHORAD_APPLY_INTERNAL_H
 #define CHORAD_APPLY_INTERNAL_H
 

@@ -1,4 +1,4 @@
-/* Puts, deletes, transactions and compactions, as the log brings them. */
+/* Applies puts, deletes, transactions and compactions. */
 #include "internal.h"
 
 #include "encode.h"

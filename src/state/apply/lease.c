@@ -1,4 +1,4 @@
-/* Leases: granted, revoked, and what is left of them. */
+/* Applies lease grants, revocations and checkpoints. */
 #include "internal.h"
 
 #include "encode.h"

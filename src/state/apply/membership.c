@@ -1,4 +1,4 @@
-/* What members say of themselves, and the version of the cluster. */
+/* Applies member attributes and the cluster version. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

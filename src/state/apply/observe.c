@@ -1,5 +1,5 @@
-/* How long applying takes: a histogram for each type of request, and a line in
- * the log about what took too long. */
+/* Records apply latency in a histogram for each request type, and logs slow
+ * requests. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,5 +1,6 @@
-/* Ranges: records go into the answer as they come, in key order. What has to be
- * sorted first is in range_sorted.c, what is made later in range_slices.c. */
+/* Encodes the records of a range into the response as they are read, in key
+ * order. range_sorted.c handles ranges that need sorting, and range_slices.c
+ * the parts that are encoded later. */
 #include "range.h"
 
 #include "chorad/base/clock.h"

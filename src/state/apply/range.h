@@ -1,4 +1,4 @@
-/* Ranges: what their files share. */
+/* Declares what the range files share. */
 #ifndef CHORAD_APPLY_RANGE_H
 #define CHORAD_APPLY_RANGE_H
 

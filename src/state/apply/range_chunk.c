@@ -1,4 +1,4 @@
-/* Pieces of a stream of ranges. */
+/* Encodes the chunks of a streamed range. */
 #include "range.h"
 
 #include <stdlib.h>

@@ -1,5 +1,6 @@
-/* Long answers in slices: what apply_range_begin has only measured is read
- * again, at the same revision, when there is room for it. */
+/* Encodes large responses in slices. The part that apply_range_begin only
+ * measured is read again, at the same revision, when there is buffer space for
+ * it. */
 #include "range.h"
 
 #include "chorad/base/pb.h"

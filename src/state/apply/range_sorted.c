@@ -1,5 +1,5 @@
-/* Ranges whose answer isn't in key order or leaves keys out: all of it is
- * collected first. */
+/* Serves ranges that are sorted in another order than by key, or filtered. All
+ * their records are collected first. */
 #include "range.h"
 
 #include "encode.h"

@@ -1,5 +1,5 @@
-/* Transactions: first which branches are taken, then whether all of it can be
- * done, then all of it. */
+/* Applies a transaction in three steps: selects the branches, checks that every
+ * operation can succeed, then executes them. */
 #include "txn.h"
 
 #include "encode.h"

@@ -1,5 +1,5 @@
-/* A transaction: a tree of requests, each with the branch that its compares
- * choose.
+/* Defines a transaction as a tree of requests, each with the branch that its
+ * compares select.
  *
  *   txn_decide -> txn_precheck -> txn_execute
  *

@@ -1,4 +1,4 @@
-/* What a request reads from, see view.h. */
+/* Implements the views that requests read from; see view.h. */
 #include "view.h"
 
 static int range_reader(void *source, const struct mvcc_range *range,

@@ -1,5 +1,6 @@
-/* What a request reads from: a reader at one revision, or the transaction
- * that is being applied. Pieces of requests that work on either. */
+/* Declares a view, which a request reads from: either a reader at one revision
+ * or the transaction being applied. Also declares the parts of requests that
+ * work on both. */
 #ifndef CHORAD_APPLY_VIEW_H
 #define CHORAD_APPLY_VIEW_H
 

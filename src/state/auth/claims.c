@@ -1,5 +1,5 @@
-/* What a signed token says. Members and their tools take each other's tokens,
- * so what is refused here is what Go's jwt package refuses. */
+/* Writes and validates the claims of a signed token. Members and their tools
+ * accept each other's tokens, so this rejects what Go's jwt package rejects. */
 #include "jwt.h"
 
 #include "chorad/base/units.h"

@@ -1,4 +1,4 @@
-/* Inside of auth: what is in memory.
+/* Defines the in-memory state of the auth module.
  *
  * Users and roles are immutable: a change puts a new one in the old one's
  * place. Only the loop changes anything, with the lock held for writing;

@@ -1,5 +1,5 @@
-/* A set of intervals: a red-black tree that grows as etcd's does, see
- * intervals.h. */
+/* Implements a set of intervals as a red-black tree that grows as etcd's does;
+ * see intervals.h. */
 #include "intervals.h"
 
 #include <stdlib.h>

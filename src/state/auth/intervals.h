@@ -1,4 +1,5 @@
-/* A set of key intervals: may a user do this to those keys? Pure.
+/* Declares a set of key intervals, which decides whether a user's permissions
+ * cover a range. Pure.
  *
  * A red-black tree by begin and end in which each node knows the greatest end
  * at or below it (Cormen et al., Introduction to Algorithms, 13 and 14.3).

@@ -1,5 +1,5 @@
-/* Signed tokens: header, claims and signature in base64, with points between
- * (RFC 7519, RFC 7515 section 7.1).
+/* Creates and verifies signed tokens: header, claims and signature in base64,
+ * separated by dots (RFC 7519, RFC 7515 section 7.1).
  *
  * Verifying a signature takes longer than all else about a request, and clients
  * show the same token again and again: those that have been verified are kept

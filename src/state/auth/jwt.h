@@ -1,4 +1,4 @@
-/* Inside of signed tokens: methods, keys, claims. */
+/* Declares the internals of signed tokens: methods, keys and claims. */
 #ifndef CHORAD_AUTH_JWT_H
 #define CHORAD_AUTH_JWT_H
 

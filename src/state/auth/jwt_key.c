@@ -1,4 +1,4 @@
-/* The keys that tokens are signed and verified with. */
+/* Loads the keys that sign and verify tokens. */
 #include "jwt.h"
 
 #include "chorad/base/file.h"

@@ -1,4 +1,5 @@
-/* Signatures (RFC 7515 section 5, RFC 7518 section 3, RFC 8037). */
+/* Creates and verifies signatures (RFC 7515 section 5, RFC 7518 section 3, RFC
+ * 8037). */
 #include "jwt.h"
 
 #include <openssl/bn.h>

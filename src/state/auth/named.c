@@ -1,5 +1,5 @@
-/* Users and roles by name: sorted arrays, as there are few and they seldom
- * change. */
+/* Looks up users and roles by name in sorted arrays, since there are few and
+ * they seldom change. */
 #include "internal.h"
 
 #include <stdlib.h>

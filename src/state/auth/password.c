@@ -1,4 +1,4 @@
-/* Passwords, hashed by bcrypt (Provos, Mazieres, USENIX 1999) in the form of
+/* Hashes passwords with bcrypt (Provos, Mazieres, USENIX 1999) in the format of
  * Go's package: $2a$, two digits of cost, 22 of salt, 31 of hash. */
 #include "chorad/auth.h"
 

@@ -1,5 +1,6 @@
-/* Pattern-defeating quicksort (Peters, arXiv 2106.05123) with the constants and
- * choices of Go's sort package: on equal keys each of them shows. */
+/* Implements pattern-defeating quicksort (Peters, arXiv 2106.05123) with the
+ * constants and choices of Go's sort package, because each of them affects the
+ * order of equal keys. */
 #include "perm_order.h"
 
 /* Shorter stretches are sorted by insertion. */

@@ -1,4 +1,4 @@
-/* The order of a role's permissions. Pure. */
+/* Sorts a role's permissions. Pure. */
 #ifndef CHORAD_AUTH_PERM_ORDER_H
 #define CHORAD_AUTH_PERM_ORDER_H
 

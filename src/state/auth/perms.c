@@ -1,4 +1,4 @@
-/* What a user may do. */
+/* Computes and checks a user's permissions. */
 #include "internal.h"
 
 #include <stdlib.h>

@@ -1,4 +1,4 @@
-/* Users and roles as etcd stores them: the same bytes for the same content. */
+/* Encodes and decodes users and roles byte for byte as etcd stores them. */
 #include "internal.h"
 
 #include "chorad/base/pb.h"

@@ -1,4 +1,4 @@
-/* Roles: changes from the log, and looking at them. */
+/* Applies changes to roles and looks roles up. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,5 @@
-/* The whole: what is read at a start, on and off, the revision. */
+/* Loads the auth state at startup, enables and disables authentication, and
+ * keeps the auth revision. */
 #include "internal.h"
 
 #include "chorad/base/be.h"

@@ -1,4 +1,4 @@
-/* Which kind of token there is, and what --auth-token says about it. */
+/* Parses --auth-token and selects the token type. */
 #include "tokens.h"
 
 #include "chorad/base/clock.h"

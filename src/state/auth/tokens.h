@@ -1,4 +1,4 @@
-/* The kinds of tokens. */
+/* Declares the token types. */
 #ifndef CHORAD_AUTH_TOKENS_H
 #define CHORAD_AUTH_TOKENS_H
 

@@ -1,4 +1,4 @@
-/* Users: changes from the log, and looking at them. */
+/* Applies changes to users and looks users up. */
 #include "internal.h"
 
 #include "chorad/base/base64.h"

@@ -1,4 +1,4 @@
-/* Changes of the membership that the log brings. */
+/* Applies membership changes from the Raft log. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,4 @@
-/* What the store holds of the membership, and looking at it. */
+/* Loads the membership from the store and looks up members. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,5 +1,5 @@
-/* Raft's configuration: who of the members has a vote; and etcd's record of it
- * in the meta bucket, raftpb.ConfState as Go's JSON. */
+/* Derives Raft's configuration (which members vote), and handles etcd's record
+ * of it in the meta bucket: raftpb.ConfState as Go's JSON. */
 #include "internal.h"
 
 #include <inttypes.h>

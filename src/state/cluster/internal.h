@@ -1,4 +1,4 @@
-/* Inside of the membership. */
+/* Defines the internal state of the membership. */
 #ifndef CHORAD_CLUSTER_INTERNAL_H
 #define CHORAD_CLUSTER_INTERNAL_H
 

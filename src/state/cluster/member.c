@@ -1,4 +1,4 @@
-/* A member by itself: its id, and its JSON in both directions. */
+/* Computes a member's id, and encodes and decodes its JSON. */
 #include "member.h"
 
 #include "chorad/base/be.h"

@@ -1,4 +1,4 @@
-/* Members and their JSON. */
+/* Declares the functions for single members and their JSON. */
 #ifndef CHORAD_CLUSTER_MEMBER_H
 #define CHORAD_CLUSTER_MEMBER_H
 

@@ -1,5 +1,5 @@
-/* Whether a change would leave enough started voters for a quorum (source:
- * etcd's RaftCluster.IsReadyTo...). */
+/* Checks whether a change would leave enough started voters for a quorum
+ * (source: etcd's RaftCluster.IsReadyTo...). */
 #include "internal.h"
 
 #include "chorad/base/log.h"

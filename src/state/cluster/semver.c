@@ -1,4 +1,5 @@
-/* Versions of servers and clusters, and what follows from them. Pure. */
+/* Parses and compares server and cluster versions, and makes the decisions that
+ * depend on them. Pure. */
 #include "chorad/cluster.h"
 
 #include <stdlib.h>

@@ -1,5 +1,5 @@
-/* The cluster that a member without data begins in: of --initial-cluster, or
- * one that runs already. */
+/* Builds the initial membership of a member without data, from
+ * --initial-cluster or from a running cluster. */
 #include "member.h"
 
 #include <inttypes.h>

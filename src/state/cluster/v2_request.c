@@ -1,5 +1,5 @@
-/* etcdserverpb.Request, as etcd up to 3.5 had it: ID 1, Method 2, Path 3,
- * Val 4, and more that says nothing about the membership. */
+/* Decodes etcdserverpb.Request of etcd up to 3.5: ID 1, Method 2, Path 3, Val
+ * 4. Its other fields do not affect the membership. */
 #include "chorad/cluster.h"
 
 #include "chorad/base/pb.h"

@@ -1,4 +1,4 @@
-/* The membership as the store of etcd's v2 API saves itself:
+/* Writes the membership in the format in which etcd's v2 store saves itself:
  *
  *   {"Root": node, "CurrentIndex": n, "CurrentVersion": 2}
  *   /0/members/<id>/raftAttributes   {"peerURLs":[...],"isLearner":true}

@@ -1,4 +1,4 @@
-/* The versions of the cluster and of its storage. */
+/* Keeps the cluster version and the storage version. */
 #include "internal.h"
 
 #include "chorad/base/json_string.h"

@@ -1,4 +1,4 @@
-/* Batches and the events in them. */
+/* Implements batches and their events. */
 #include "chorad/feed.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* The loop's side of a watch: each change is encoded once, and every subscriber
- * gets a reference to the batch that has it. */
+/* Implements the loop's side of watches. Each change is encoded once, and every
+ * subscriber gets a reference to the batch that contains it. */
 #include "chorad/feed.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* Checkpoints: what is left of long leases, written down now and then. */
+/* Periodically checkpoints the remaining TTL of long leases. */
 #include "internal.h"
 
 #include "chorad/base/units.h"

@@ -1,4 +1,5 @@
-/* Inside of the lessor: leases in a hash table by id, keys in one by name. */
+/* Defines the lessor's state: a hash table of leases by id, and one of keys by
+ * name. */
 #ifndef CHORAD_LEASE_INTERNAL_H
 #define CHORAD_LEASE_INTERNAL_H
 

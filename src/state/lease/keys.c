@@ -1,4 +1,4 @@
-/* The keys that are attached to leases, and who may write them. */
+/* Tracks the keys attached to leases, and checks who may write them. */
 #include "internal.h"
 
 #include <stdlib.h>

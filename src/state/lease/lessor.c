@@ -1,5 +1,5 @@
-/* Leases: granted and revoked by the log, renewed and let expire by the
- * leader. */
+/* Manages leases. They are granted and revoked through the Raft log, and
+ * renewed and expired by the leader. */
 #include "internal.h"
 
 #include "chorad/base/be.h"

@@ -1,4 +1,4 @@
-/* The hash tables: leases by id, and the keys that are attached to them. */
+/* Implements the hash tables of leases by id and of their attached keys. */
 #include "internal.h"
 
 #include "chorad/base/map.h"

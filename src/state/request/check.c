@@ -1,5 +1,5 @@
-/* What is wrong with a request before anything is done about it, and what it
- * costs against the quota. */
+/* Validates a request before it is processed, and computes its cost against the
+ * quota. */
 #include "chorad/request.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
-/* The requests of hot paths, decoded without copying. Rules as in proto3's
- * reference decoders: the last value of a field counts, unknown fields and
- * known ones of another wire type are passed over. */
+/* Decodes the requests of hot paths without copying. As in proto3's reference
+ * decoders, the last value of a field wins, and unknown fields and fields of
+ * the wrong wire type are skipped. */
 #include "chorad/request.h"
 
 #include "chorad/base/pb.h"

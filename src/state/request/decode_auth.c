@@ -1,5 +1,5 @@
-/* The requests of the Auth service, decoded by hand: protobuf-c ends a string
- * at its first zero byte, and "root\0x" must not be taken for root. */
+/* Decodes the Auth service's requests by hand. protobuf-c ends a string at its
+ * first zero byte, and "root\0x" must not be taken for root. */
 #include "chorad/request.h"
 
 #include "chorad/base/pb.h"

@@ -1,5 +1,5 @@
-/* What other members may have put into the log: apply would end every member
- * with an entry that it can't understand, and again at each start. */
+/* Validates entries that other members propose. An entry that apply cannot
+ * decode would stop every member, and again at each restart. */
 #include "chorad/request.h"
 
 #include "chorad/cluster.h"

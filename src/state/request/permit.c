@@ -1,4 +1,4 @@
-/* What a request needs permission for. */
+/* Determines the permissions that a request needs. */
 #include "chorad/request.h"
 
 int request_permit_put(struct auth *auth, const struct lessor *lessor,

@@ -1,4 +1,5 @@
-/* The types of requests that the log may hold: how each is decoded. */
+/* Lists the request types that the Raft log may contain, and how to decode
+ * each. */
 #include "chorad/request.h"
 
 #include "chorad/codec.h"

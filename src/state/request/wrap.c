@@ -1,5 +1,6 @@
-/* Requests as they stand in the log: InternalRaftRequest
- * (proto/raft_internal.proto) around the bytes of the request itself. */
+/* Converts requests to and from their form in the Raft log: an
+ * InternalRaftRequest (proto/raft_internal.proto) around the request's own
+ * bytes. */
 #include "chorad/request.h"
 
 #include "chorad/base/pb.h"

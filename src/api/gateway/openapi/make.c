@@ -1,6 +1,6 @@
-/* Writes the source file that has the gateway's paths and their messages in OpenAPI
- * 3.0, from the tables and descriptors that the server uses. Runs while that is
- * built. */
+/* Generates the source file that describes the gateway's paths and messages in
+ * OpenAPI 3.0, from the tables and descriptors that the server uses. Runs at
+ * build time. */
 #include "gateway/paths.h"
 
 #include <stdarg.h>

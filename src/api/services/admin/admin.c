@@ -1,4 +1,4 @@
-/* What these services keep for all shards. */
+/* Holds the state that the admin services share across shards. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,6 @@
-/* The Cluster service: the membership looked at and changed. It belongs to the
- * loop, where each answer is made, before the next change can come. */
+/* Implements the Cluster service, which lists and changes the membership. The
+ * loop owns the membership and builds each response before the next change is
+ * applied. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

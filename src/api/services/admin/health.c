@@ -1,5 +1,5 @@
-/* grpc.health.v1.Health: one service is known, the empty name for the whole
- * server. */
+/* Implements grpc.health.v1.Health. The only known service is the empty name,
+ * which stands for the whole server. */
 #include "internal.h"
 
 #include "chorad/base/utf8.h"

@@ -1,4 +1,4 @@
-/* What the Cluster, Maintenance and Health services share. */
+/* Declares what the Cluster, Maintenance and Health services share. */
 #ifndef CHORAD_SERVICES_ADMIN_INTERNAL_H
 #define CHORAD_SERVICES_ADMIN_INTERNAL_H
 

@@ -1,6 +1,6 @@
-/* The Maintenance service: what an operator asks of this one member. Its state
- * is the loop's, so that most of it is looked up there; what takes long is done
- * by workers. */
+/* Implements the Maintenance service for this member. The loop owns the
+ * member's state, so most requests read it there; workers run the long
+ * operations. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -1,4 +1,4 @@
-/* The stream of a backup: pieces from its maker to the client. */
+/* Streams the chunks of a backup from the producer thread to the client. */
 #include "snapshot_rpc.h"
 
 #include "chorad/base/check.h"

@@ -1,5 +1,5 @@
-/* A backup, which is what Maintenance.Snapshot gives: the whole store as a
- * database image, in pieces.
+/* Implements Maintenance.Snapshot, which sends a backup: the whole store as a
+ * database image, in chunks.
  *
  *   shard   open ----- pump, drained ... ----- finish --> done
  *             |          ^ pieces  | room         ^          |

@@ -1,5 +1,5 @@
-/* The maker's work: the image's bytes in pieces, and their sum. On a thread of
- * its own, which may wait for the client and keeps no other waiting. */
+/* Produces the chunks of a backup image and its checksum. Runs on its own
+ * thread, so that waiting for the client blocks nothing else. */
 #include "snapshot_rpc.h"
 
 #include "chorad/base/clock.h"

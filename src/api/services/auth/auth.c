@@ -1,5 +1,6 @@
-/* The Auth service. All of it goes through the log, looking included: what is
- * answered is what all members have agreed on by then. */
+/* Implements the Auth service. Every request goes through the Raft log,
+ * including reads, so each response reflects the state that all members have
+ * agreed on. */
 #include "internal.h"
 #include "password_job.h"
 

@@ -1,4 +1,5 @@
-/* Auth.Authenticate: a token for a name and a password.
+/* Implements Auth.Authenticate, which exchanges a user name and password for a
+ * token.
  *
  *   open --barrier--> look up --> compare (bcrypt) --log--> given out -->
  * answer ^                                      |   |

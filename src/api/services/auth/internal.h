@@ -1,4 +1,4 @@
-/* What the Auth service's files share. */
+/* Declares what the Auth service's files share. */
 #ifndef CHORAD_SERVICES_AUTH_INTERNAL_H
 #define CHORAD_SERVICES_AUTH_INTERNAL_H
 

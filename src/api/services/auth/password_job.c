@@ -1,5 +1,4 @@
-/* A call's work on a password: what was in it is wiped, whatever comes of
- * it. */
+/* Runs a call's password job, and wipes the password whatever the result. */
 #include "password_job.h"
 
 #include "chorad/base/crc32c.h"

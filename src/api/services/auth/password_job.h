@@ -1,4 +1,4 @@
-/* A call's work on a password: bcrypt, on a thread of its own. */
+/* Runs bcrypt for a call on a separate thread. */
 #ifndef CHORAD_SERVICES_AUTH_PASSWORD_JOB_H
 #define CHORAD_SERVICES_AUTH_PASSWORD_JOB_H
 

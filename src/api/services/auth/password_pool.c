@@ -1,4 +1,5 @@
-/* The threads that hash and compare passwords, and who comes next on them. */
+/* Runs the threads that hash and compare passwords, and schedules their
+ * jobs. */
 #include "password_pool.h"
 
 #include "chorad/base/check.h"

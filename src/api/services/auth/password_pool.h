@@ -1,7 +1,7 @@
-/* Work that takes long on purpose: hashing and comparing passwords. On threads
- * of its own, one less than there are cores, so that it keeps nothing else
- * waiting; who finds them at work waits, and callers take turns, however many
- * jobs each has.
+/* Hashes and compares passwords, which is slow by design. The pool has one
+ * thread fewer than there are cores, so that it blocks no other work. Jobs
+ * queue while all threads are busy, and callers take turns regardless of how
+ * many jobs each has.
  *
  *   start --> waiting --> running --> done
  *                |           |

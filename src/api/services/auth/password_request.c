@@ -1,6 +1,5 @@
-/* Requests of the Auth service with a password in them. The member that is
- * asked hashes it; what goes into the log, and to other members, is the hash.
- */
+/* Handles Auth requests that contain a password. The member that receives the
+ * request hashes it; only the hash reaches the Raft log and other members. */
 #include "internal.h"
 #include "password_job.h"
 

@@ -1,5 +1,6 @@
-/* The one way to what the store holds: asked at the door, and inside. It is
- * what closed.h is about. */
+/* Implements the only path to the store's content, which closed.h enforces.
+ * Permissions are checked when access is requested, and can be rechecked during
+ * the read. */
 #define SERVICES_ASK_NOBODY
 #include "services/access.h"
 

@@ -1,4 +1,4 @@
-/* Read barriers.
+/* Makes calls wait for a read barrier.
  *
  *   shard: call_barrier --free--> then
  *              \-- with the others of its turn --> loop: passed --> shard: then

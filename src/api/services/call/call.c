@@ -1,4 +1,4 @@
-/* Requests into messages, and messages into answers. */
+/* Decodes requests into messages and encodes messages into responses. */
 #include "services/call.h"
 
 #include "chorad/codec.h"

@@ -1,5 +1,6 @@
-/* Who a call comes from, and what only some may do. Asked with each request: a
- * token may end, and its user change, while a connection stays. */
+/* Identifies the caller and checks privileged operations. This is repeated for
+ * each request, because a token may expire or its user change while the
+ * connection stays open. */
 #include "services/call.h"
 
 #include "chorad/base/clock.h"

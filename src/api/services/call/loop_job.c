@@ -1,4 +1,5 @@
-/* A unary call's way to the loop and back.
+/* Runs part of a unary call on the loop and returns the result to the call's
+ * shard.
  *
  *   shard --> loop --barrier--> loop --> worker --> loop --> shard: answer
  *

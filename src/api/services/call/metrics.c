@@ -1,4 +1,4 @@
-/* How long requests take: histograms, and lines in the log for slow ones. */
+/* Records request latency in histograms and logs slow requests. */
 #include "services/call.h"
 
 #include "chorad/base/clock.h"

@@ -1,4 +1,4 @@
-/* Requests that go through the log.
+/* Proposes a call's request to the Raft log.
  *
  *   shard: size, identity --> loop: proposed ... applied --post--> shard: done
  *

@@ -1,6 +1,6 @@
-/* Batches from the loop to those who follow the changes on this shard. It names
- * what closed.h keeps from others because all changes come here: whom they may
- * be shown to is for the followers to ask. */
+/* Passes batches of changes from the loop to the subscribers on this shard. It
+ * uses what closed.h hides from other files, because it receives all changes;
+ * the subscribers check who may see them. */
 #define SERVICES_ASK_NOBODY
 #include "services/changes.h"
 

@@ -1,4 +1,5 @@
-/* Inside of the range index: groups of links with the same range. */
+/* Defines the internals of the range index: groups of links with the same
+ * range. */
 #ifndef CHORAD_SERVICES_CHANGES_INTERNAL_H
 #define CHORAD_SERVICES_CHANGES_INTERNAL_H
 

@@ -1,5 +1,5 @@
-/* The range index: groups of links with the same range, single keys by hash and
- * ranges in a treap. */
+/* Implements the range index. Links with the same range form a group; single
+ * keys are in a hash table and ranges in a treap. */
 #include "internal.h"
 
 #include <stdlib.h>

@@ -1,6 +1,6 @@
-/* Ranges in a treap, a tree that is sorted by (key, end) and a heap by random
- * priorities. Each group knows which one below it ends last, so that a search
- * passes over all that end before the key. */
+/* Stores ranges in a treap: a search tree by (key, end) and a heap by random
+ * priority. Each node records the greatest end in its subtree, so that a search
+ * skips subtrees that end before the key. */
 #include "internal.h"
 
 /* By their beginnings, then by their ends; a range without an end is the

@@ -1,6 +1,6 @@
-/* The KV service: reads are read.c's and range_stream.c's; all else is checked
- * here, and answered when it has come through the log and is applied. What goes
- * into the log is the request as its client sent it. */
+/* Implements the KV service; read.c and range_stream.c serve its reads. Other
+ * requests are validated here, proposed exactly as the client sent them, and
+ * receive their response once they are applied. */
 #include "services/kv.h"
 
 #include "range_stream.h"

@@ -1,7 +1,7 @@
-/* The rest of a long answer holds neither the store nor the call: it is read at
- * a revision that a compaction may take away from a client that is slow, whose
- * stream is reset then. What was permitted when the answer began stays so, as
- * for bytes that wait in a socket. */
+/* Sends the remainder of a large Range response without holding the store or
+ * the call. It is read at a fixed revision; if that revision is compacted
+ * before a slow client has finished, the stream is reset. Permissions are
+ * checked only when the response begins, as for bytes that wait in a socket. */
 #include "range_response.h"
 
 #include "chorad/http2.h"

@@ -1,7 +1,7 @@
-/* Answers of Range. What is short is made whole; of a longer one the beginning,
- * and the rest, whose length is known, slice by slice from the store at the
- * same revision as the client takes it: a client that doesn't read holds a
- * slice, whatever it has asked for. */
+/* Builds Range responses. A small response is built whole. A large one is built
+ * only at its beginning; the remainder, whose length is known, is read from the
+ * store at the same revision, slice by slice, as the client consumes it. A
+ * client that does not read holds one slice, however much it requested. */
 #ifndef CHORAD_SERVICES_KV_RANGE_RESPONSE_H
 #define CHORAD_SERVICES_KV_RANGE_RESPONSE_H
 

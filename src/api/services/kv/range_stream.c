@@ -1,4 +1,4 @@
-/* KV.RangeStream: a range in pieces, all at one revision.
+/* Implements KV.RangeStream, which returns a range in chunks at one revision.
  *
  *   open --barrier--> piece --posted, or drained--> piece ... --> finish
  *

@@ -1,4 +1,4 @@
-/* KV.RangeStream: a range in pieces. */
+/* Declares KV.RangeStream, which returns a range in chunks. */
 #ifndef CHORAD_SERVICES_KV_RANGE_STREAM_H
 #define CHORAD_SERVICES_KV_RANGE_STREAM_H
 

@@ -1,4 +1,4 @@
-/* Reads: ranges, and transactions that have nothing else.
+/* Serves ranges and read-only transactions.
  *
  *   Range --one key--> here and now --> answered
  *     |---several-----> a turn of its own on the shard --> answered

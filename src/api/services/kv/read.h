@@ -1,4 +1,5 @@
-/* Reads of the KV service: each answers its call, now or later. */
+/* Declares the reads of the KV service. Each responds to its call, immediately
+ * or later. */
 #ifndef CHORAD_SERVICES_KV_READ_H
 #define CHORAD_SERVICES_KV_READ_H
 

@@ -1,4 +1,5 @@
-/* Lease.LeaseKeepAlive: renewals of one stream, in their order.
+/* Implements Lease.LeaseKeepAlive, which processes the renewals of a stream in
+ * order.
  *
  *   shard:  messages --> waiting   .--> answers
  *                           |      |

@@ -1,4 +1,4 @@
-/* Lease.LeaseKeepAlive. */
+/* Declares Lease.LeaseKeepAlive. */
 #ifndef CHORAD_SERVICES_LEASE_KEEPALIVE_H
 #define CHORAD_SERVICES_LEASE_KEEPALIVE_H
 

@@ -1,6 +1,6 @@
-/* The Lease service but for keeping alive, which is keepalive.c's. Leases are
- * granted and revoked through the log; what is left of their time only the
- * leader knows, so that a look at one is a request to it. */
+/* Implements the Lease service, except for keep-alives (keepalive.c). Leases
+ * are granted and revoked through the Raft log. Only the leader knows the
+ * remaining TTL, so queries go to the leader. */
 #include "services/lease.h"
 
 #include "keepalive.h"

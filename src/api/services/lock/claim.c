@@ -1,4 +1,4 @@
-/* Claims: from the lease to the first place in the wait queue. */
+/* Takes a claim from its lease to the head of the wait queue. */
 #include "claim.h"
 
 #include "chorad/base/check.h"

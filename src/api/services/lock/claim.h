@@ -1,4 +1,5 @@
-/* A claim to a name: what a Lock or a Campaign does until it has it.
+/* Declares claims. A claim is the state of a Lock or Campaign call until it
+ * acquires the name.
  *
  *            lease given
  *   NEW ------------------> CLAIMING ---------------> WAITING --first--> won

@@ -1,4 +1,5 @@
-/* The Election service but for looking at who leads, which is observe.c's. */
+/* Implements the Election service, except for Leader and Observe
+ * (observe.c). */
 #include "claim.h"
 #include "observe.h"
 

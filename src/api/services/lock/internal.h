@@ -1,6 +1,6 @@
-/* The wait queues of a shard: for candidates, who wait until all keys of a
- * prefix that were created before their own are gone, and for observers, who
- * want to know what the first key holds.
+/* Defines the wait queues of a shard. Candidates wait until all keys of a
+ * prefix that were created before their own are deleted. Observers follow the
+ * value of the first key.
  *
  * A queue is what the shard knows of the keys of one prefix. It is made by a
  * scan of the store when the first waiter comes, kept true by the changes,

@@ -1,4 +1,4 @@
-/* Keys in the order of their creation, found by hash. */
+/* Keeps keys in creation order, with a hash table for lookup. */
 #include "key_order.h"
 
 #include "chorad/base/queue.h"

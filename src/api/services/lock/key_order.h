@@ -1,4 +1,4 @@
-/* Keys in the order of their creation, each with the waiters that have it. */
+/* Keeps keys in creation order, each with the waiters that own it. */
 #ifndef CHORAD_SERVICES_LOCK_KEY_ORDER_H
 #define CHORAD_SERVICES_LOCK_KEY_ORDER_H
 

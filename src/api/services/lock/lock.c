@@ -1,5 +1,5 @@
-/* The Lock service. A lock is held with the oldest key below its name, so that
- * Lock is a claim that waits to be the first, and Unlock deletes a key. */
+/* Implements the Lock service. The oldest key under a lock's name holds the
+ * lock, so Lock is a claim that waits to be first, and Unlock deletes a key. */
 #include "claim.h"
 
 #include "chorad/codec.h"

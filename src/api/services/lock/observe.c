@@ -1,7 +1,8 @@
-/* Election.Leader and Observe: who is the first in the wait queue, once and
- * from now on. Whether the caller may know is asked before each look at the
- * queue, as etcd does: Leader's one, and Observe's whenever it needs another
- * leader. While one leads, its values are told to whom they were when it began.
+/* Implements Election.Leader and Observe, which report the head of the wait
+ * queue, once or continuously. As in etcd, permissions are checked before each
+ * read of the queue: once for Leader, and for Observe whenever it needs a new
+ * leader. One leader's values go to every observer that was permitted when that
+ * leadership began.
  *
  *   open --barrier--> in queue --news--> Leader: answered
  *                         ^  \--news--> Observe: sent, if it is new

@@ -1,4 +1,4 @@
-/* Election's methods that look at who leads. */
+/* Declares Election.Leader and Election.Observe. */
 #ifndef CHORAD_SERVICES_LOCK_OBSERVE_H
 #define CHORAD_SERVICES_LOCK_OBSERVE_H
 

@@ -1,4 +1,4 @@
-/* What a wait queue knows of its keys.
+/* Tracks the keys of a wait queue.
  *
  *          few keys                    a change
  *   read -----------------------> known --------> known

@@ -1,5 +1,5 @@
-/* What the first key of a queue holds, for its observers. It is encoded
- * once for all of them. */
+/* Builds the update that reports a queue's first key to its observers. It is
+ * encoded once for all of them. */
 #include "internal.h"
 
 #include "chorad/apply.h"

@@ -1,4 +1,4 @@
-/* Sub-requests, and how the calls that make them end. */
+/* Runs sub-requests and finishes the calls that make them. */
 #include "subrequest.h"
 
 #include "chorad/base/clock.h"

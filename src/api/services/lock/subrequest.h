@@ -1,5 +1,5 @@
-/* Requests that the server makes by itself in the course of a call: what the
- * Lock and Election services do for their callers.
+/* Declares sub-requests, which the Lock and Election services make on behalf of
+ * their callers during a call.
  *
  * They go through the same checks as if the caller had sent them, and through
  * the log by call_proposal_start, which knows the call: its caller's identity

@@ -1,5 +1,5 @@
-/* The transactions that locks and elections consist of, and what they come
- * to. */
+/* Builds the transactions of locks and elections and interprets their
+ * results. */
 #include "txn.h"
 
 #include "chorad/base/pb.h"

@@ -1,5 +1,5 @@
-/* What locks and elections are made of, as etcd's clients make them, too. A
- * claim to a name is a key
+/* Defines the transactions of locks and elections, which match those of etcd's
+ * clients. A claim to a name is a key
  *
  *     <name> "/" <lease in hex, "-" before a negative one>
  *

@@ -1,4 +1,4 @@
-/* Wait queues: their waiters, and when these are told.
+/* Manages the waiters of wait queues and decides when to notify them.
  *
  *   changes --batch--> the queues that have its keys: taken in (queue_keys.c)
  *                          \--> unsettled --all is taken in--> settled: told

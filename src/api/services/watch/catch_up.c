@@ -1,5 +1,6 @@
-/* Catching up: watchers that start in the past, or whose stream was slow, read
- * the store. One scan serves many; other calls of the shard come in between. */
+/* Reads past events from the store for watchers that start at an earlier
+ * revision or whose stream was slow. One scan serves many watchers, and the
+ * shard's other calls run in between. */
 #include "internal.h"
 
 /* Behind are streams, each with those of its watchers: one that is over its

@@ -1,4 +1,4 @@
-/* Rounds: which watchers of the shard the events of a batch go to.
+/* Delivers the events of a batch to the shard's matching watchers, in rounds.
  *
  *   batch --event by event, by key--> deliveries, chained for each watcher
  *         --watcher by watcher-----> responses, or it falls behind */

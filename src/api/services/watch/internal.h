@@ -1,4 +1,4 @@
-/* The Watch service of one shard.
+/* Defines the state of the Watch service on one shard.
  *
  * A shard has seen all changes up to `seen` (changes.h). A watcher is
  *

@@ -1,5 +1,5 @@
-/* Progress: what a client hears when nothing happens to its watchers, because
- * it has asked now, or for an answer every so often. */
+/* Sends progress notifications for idle watchers, on request or
+ * periodically. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

@@ -1,5 +1,5 @@
-/* WatchResponses: a small header of their own around events that are encoded
- * once for all. */
+/* Builds WatchResponses: each has its own small header around events that are
+ * encoded once for all watchers. */
 #include "internal.h"
 
 #include "chorad/apply.h"

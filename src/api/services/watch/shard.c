@@ -1,5 +1,5 @@
-/* A shard's part of the Watch service: made with its first stream, and there
- * until all shards' threads are gone. */
+/* Manages a shard's Watch state, which is created with its first stream and
+ * lives until all shard threads have exited. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"

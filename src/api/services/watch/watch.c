@@ -1,5 +1,5 @@
-/* The Watch service: streams, and their requests to create and to cancel
- * watchers.
+/* Implements the Watch service: its streams, and their requests to create and
+ * cancel watchers.
  *
  * A stream may have any number of them, which the shard's range index finds by
  * key; by their ids only the stream itself does. */
