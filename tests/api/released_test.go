@@ -129,9 +129,11 @@ func TestReleasedCluster(t *testing.T) {
 		}
 		awaitWrites()
 		for _, s := range slices.Clone(cluster.Members) {
-			mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
-			s.SetBinary(harness.Chorad(t))
-			s.Restart(t)
+			disrupting(t, cluster, load, s, func() {
+				mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
+				s.SetBinary(harness.Chorad(t))
+				s.Restart(t)
+			})
 			// Both versions lead both mixtures, and a leader is upgraded too.
 			for _, leads := range []*harness.Server{s, cluster.Members[2]} {
 				lead(t, cluster, leads)
