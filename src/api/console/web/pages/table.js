@@ -111,10 +111,10 @@ export default function TablePage() {
   const head = (/** @type {string} */ name) => {
     const { sort = "" } = place.params;
     const [up, down] = [sort === "+" + name, sort === "-" + name];
-    return m("a.cut", {
+    return m("a.cut.start", {
       href: here({ sort: up ? "-" + name : down ? "" : "+" + name }), "aria-pressed": String(up || down),
       title: columnName(name) || t.value,
-    }, [columnName(name) || t.value, up ? " ↑" : down ? " ↓" : ""]);
+    }, m("bdi[dir=ltr]", [columnName(name) || t.value, up ? " ↑" : down ? " ↓" : ""]));
   };
 
   return {
