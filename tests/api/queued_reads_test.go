@@ -38,7 +38,7 @@ func putManyKeys(t *testing.T, client *clientv3.Client, count int) {
 	for i := 0; i < count; i += 125 {
 		var puts []clientv3.Op
 		for j := i; j < i+125; j++ {
-			puts = append(puts, clientv3.OpPut(fmt.Sprint("k", j), fmt.Sprint(j*7919%count)))
+			puts = append(puts, clientv3.OpPut(fmt.Sprint("k", j), "v"))
 		}
 		if _, err := client.Txn(timeout(t)).Then(puts...).Commit(); err != nil {
 			t.Fatal(err)
@@ -46,11 +46,11 @@ func putManyKeys(t *testing.T, client *clientv3.Client, count int) {
 	}
 }
 
-// sortAllKeys is a long read with a small response.
-func sortAllKeys(ctx context.Context, client *clientv3.Client) error {
-	_, err := client.Get(ctx, "k", clientv3.WithPrefix(), clientv3.WithLimit(1),
-		clientv3.WithSerializable(),
-		clientv3.WithSort(clientv3.SortByValue, clientv3.SortDescend))
+// scanAllKeys is a long read with an empty response. Without a limit it runs on
+// a worker thread.
+func scanAllKeys(ctx context.Context, client *clientv3.Client) error {
+	_, err := client.Get(ctx, "k", clientv3.WithPrefix(),
+		clientv3.WithSerializable(), clientv3.WithMinModRev(1<<40))
 	return err
 }
 
@@ -59,15 +59,16 @@ func sortAllKeys(ctx context.Context, client *clientv3.Client) error {
 func TestCancelledReadsAreSkipped(t *testing.T) {
 	t.Parallel()
 	const reads = 1000
+	const completed = `etcd_server_request_duration_seconds_count{success="true",type="Range"}`
 	s := harness.Start(t, harness.Options{})
 	client := httpClient(t, s)
 	putManyKeys(t, client, 50000)
-	before := seriesValue(t, s, "etcd_mvcc_range_total")
+	before := seriesValue(t, s, completed)
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
 	var readers sync.WaitGroup
 	for range reads {
-		readers.Go(func() { _ = sortAllKeys(ctx, client) })
+		readers.Go(func() { _ = scanAllKeys(ctx, client) })
 	}
 	if !harness.Eventually(harness.Patience(), func() bool {
 		return seriesValue(t, s, `grpc_server_started_total{grpc_method="Range"`) >= reads
@@ -77,10 +78,10 @@ func TestCancelledReadsAreSkipped(t *testing.T) {
 	cancel()
 	readers.Wait()
 	// This one is queued after all of them.
-	if err := sortAllKeys(t.Context(), client); err != nil {
+	if err := scanAllKeys(t.Context(), client); err != nil {
 		t.Fatal(err)
 	}
-	ran := seriesValue(t, s, "etcd_mvcc_range_total") - before
+	ran := seriesValue(t, s, completed) - before
 	t.Logf("%v of %d reads ran", ran, reads)
 	if ran < 1 || ran > reads*9/10 {
 		t.Error("cancelled reads were not skipped")

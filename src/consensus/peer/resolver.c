@@ -148,19 +148,23 @@ static struct resolver_entry *find_entry(const struct resolver *resolver,
     return NULL;
 }
 
+static void evict_idle_entries(struct resolver *resolver)
+{
+    LIST_FOR_EACH (link, &resolver->entries) {
+        struct resolver_entry *old = entry_at(link);
+
+        if (resolver->count <= ENTRIES_KEPT)
+            break;
+        if (!old->running && list_is_empty(&old->waiting))
+            evict_entry(old);
+    }
+}
+
 static struct resolver_entry *new_entry(struct resolver *resolver,
                                         enum dns_kind kind, const char *subject)
 {
     struct resolver_entry *e = mem_zalloc(sizeof(*e));
 
-    LIST_FOR_EACH (link, &resolver->entries) {
-        struct resolver_entry *old = entry_at(link);
-
-        if (resolver->count < ENTRIES_KEPT)
-            break;
-        if (!old->running && list_is_empty(&old->waiting))
-            evict_entry(old);
-    }
     e->resolver = resolver;
     e->kind = kind;
     e->subject = mem_strdup(subject);
@@ -205,6 +209,7 @@ void resolver_ask(struct resolver *resolver, struct resolver_wait *wait,
     wait->waiting = true;
     list_add(&e->waiting, &wait->link);
     start_queries(resolver);
+    evict_idle_entries(resolver);
 }
 
 void resolver_cancel(struct resolver_wait *wait)

@@ -1,5 +1,5 @@
-/* Runs blocking work on libuv's pool. The pool has one queue for all of its users, so
- * work waits here, in its queue, and enters the pool only when a thread is free for it. */
+/* Runs blocking work on libuv's pool. The pool serves all users in one order, so work
+ * waits in the engine's queues and enters the pool only when a thread is free for it. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
