@@ -59,7 +59,7 @@ def _run(ctx: Context, log: str, build: Path, names: list[str], options: Sequenc
             # Only CTest's own output names the signal or the timeout.
             how = re.findall(rf"(?m)^.*Test +#\d+: {re.escape(name)} .*$", done.output)
             result = Result(False, result.seconds, result.output + "".join(
-                f"error: {' '.join(line.split()[3:])}\n" for line in how))
+                f"\nerror: {' '.join(line.split()[3:])}\n" for line in how))
         results[name] = result
     if done.status != 0 and all(result.passed for result in results.values()):
         ctx.report.fail(f"{log} ctest", f"{done.output}exit status {done.status}")
