@@ -1,4 +1,4 @@
-/* The loop of a shard, a turn at a time:
+/* Runs a shard's event loop. One iteration is:
  *
  *   poll: sockets are read -> check: posted tasks run, outputs are written
  *     ^                                                          |
@@ -260,11 +260,11 @@ void shard_loop_open(struct shard *shard)
     shard->clock_at_ns = UINT64_MAX;
     shard->now_ns = clock_mono_ns();
     shard->slept = true;
-    shard->turns = metric_histogram_exp(
-        "chorad_shard_turn_seconds",
-        "How long the turns of the threads that serve clients take, from one "
-        "poll to the next.",
-        (struct metric_steps){0.0001, 2, 14}, NULL, 0);
+    shard->turns =
+        metric_histogram_exp("chorad_shard_turn_seconds",
+                             "Duration of one event-loop iteration of the "
+                             "threads that serve clients.",
+                             (struct metric_steps){0.0001, 2, 14}, NULL, 0);
     list_init(&shard->all);
     shard->dirty_tail = &shard->dirty;
     shard->input = mem_alloc(INPUT_BYTES);

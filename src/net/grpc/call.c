@@ -1,4 +1,4 @@
-/* Calls: their pool, their life, their deadlines. */
+/* Allocates and frees calls, and enforces their deadlines. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

@@ -1,4 +1,4 @@
-/* The server: its shards, its connections, its start and its stop. */
+/* Starts and stops the gRPC server on all shards. */
 #include "internal.h"
 
 #include "chorad/base/check.h"

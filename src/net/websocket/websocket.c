@@ -1,5 +1,5 @@
-/* A websocket on its connection: what goes out, the close, and who takes too
- * long.
+/* Sends WebSocket messages, closes the connection, and disconnects slow
+ * clients.
  *
  *   open --websocket_close--> closing --client's close--> over
  *    |                           `------- too late ------> gone
