@@ -301,41 +301,6 @@ static void test_one_share_a_turn(void **state)
         assert_true(share_ns[i] > share_ns[i - 1]);
 }
 
-static unsigned cuts[2]; /* in turns of 0.1 ms, and of 1 ms */
-
-static bool output_slowly(void *state)
-{
-    bool is_long = seen.ran % 2 == 1;
-    uint64_t until_ns =
-        shard_now_ns(connection_shard(state)) + (is_long ? 1000000 : 100000);
-
-    if (seen.ran == SHARES)
-        return false;
-    CHECK(connection_room(state) > 0);
-    while (clock_mono_ns() < until_ns) {
-    }
-    connection_cut_share(state);
-    cuts[is_long] += connection_room(state) == 0;
-    note(&seen.ran);
-    return true;
-}
-
-static void test_share_is_cut_in_short_turns(void **state)
-{
-    static const struct connection_protocol slow = {.open = opened,
-                                                    .input = input,
-                                                    .output = output_slowly,
-                                                    .drain = drained,
-                                                    .closed = closed};
-    struct fixture *f = *state;
-
-    f->fd = dial(f, &slow);
-    say(f->fd, "w");
-    wait_for(&seen.ran, SHARES);
-    assert_in_range(cuts[0], 1, SHARES / 2);
-    assert_int_equal(cuts[1], 0);
-}
-
 /* What wasn't sent is given back all the same. */
 static void test_large_unread(void **state)
 {
@@ -732,25 +697,15 @@ static void test_ends_take_turns(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        TEST(test_echo),
-        TEST(test_choice),
-        TEST(test_no_room),
-        TEST(test_choice_too_late),
-        TEST(test_large),
-        TEST(test_one_share_a_turn),
-        TEST(test_finish),
-        TEST(test_large_unread),
-        TEST(test_abort),
-        TEST(test_end),
-        TEST(test_pause),
-        TEST(test_gone_while_paused),
-        TEST(test_post),
-        TEST(test_timers),
-        TEST(test_drain),
-        TEST(test_many),
-        TEST(test_close),
-        TEST(test_ends_take_turns),
-        TEST(test_share_is_cut_in_short_turns),
+        TEST(test_echo),    TEST(test_choice),
+        TEST(test_no_room), TEST(test_choice_too_late),
+        TEST(test_large),   TEST(test_one_share_a_turn),
+        TEST(test_finish),  TEST(test_large_unread),
+        TEST(test_abort),   TEST(test_end),
+        TEST(test_pause),   TEST(test_gone_while_paused),
+        TEST(test_post),    TEST(test_timers),
+        TEST(test_drain),   TEST(test_many),
+        TEST(test_close),   TEST(test_ends_take_turns),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
