@@ -73,6 +73,7 @@ static void make_world(struct world *w, struct kv *kv, uint64_t seed)
     w->node.domain.mvcc = kv->mvcc;
     w->node.domain.feed = feed_new();
     queue_init(&w->node.engine.tasks);
+    list_init(&w->node.engine.work_queues[NODE_QUEUE_CLIENT].waiting);
     w->services.node = &w->node;
     w->services.mvcc = kv->mvcc;
     w->services.auth_on = &w->auth_on;
