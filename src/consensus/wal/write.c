@@ -1,12 +1,12 @@
-/* The buffer and its way into the file, in whole blocks and past the page
- * cache: nothing has to be read, and a sync finds only its own write to wait
- * for. */
+/* Writes the buffer to the segment in whole blocks, bypassing the page cache.
+ * No block has to be read first, and a sync waits only for its own write. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -16,7 +16,7 @@
 #define BUF_BYTES ((size_t)64 * 1024)
 /* A buffer that a huge entry has grown beyond this is given back. */
 #define BUF_KEEP_BYTES (4 * 1024 * 1024)
-#define SLOW_SYNC_NS UINT64_C(1000000000)
+#define SLOW_SYNC_NS NS_PER_S
 
 const struct wal_metrics *wal_metrics(void)
 {
@@ -163,7 +163,7 @@ int wal_flush(struct wal *wal, struct errmsg *msg)
     if (err < 0)
         return wal_fail(wal, err, &why, msg);
     metric_observe(wal->metrics->write,
-                   (double)(clock_mono_ns() - began) * 1e-9);
+                   (double)(clock_mono_ns() - began) / NS_PER_S);
     metric_add(wal->metrics->bytes, (double)(wal->len - wal->written));
     forget_written(wal);
     return 0;
@@ -186,7 +186,7 @@ int wal_datasync(struct wal *wal, struct errmsg *msg)
     if (took > SLOW_SYNC_NS)
         log_warn("slow fdatasync", LOG_NS("took", took),
                  LOG_NS("expected-duration", SLOW_SYNC_NS));
-    metric_observe(wal->metrics->fsync, (double)took * 1e-9);
+    metric_observe(wal->metrics->fsync, (double)took / NS_PER_S);
     return 0;
 }
 

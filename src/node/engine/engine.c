@@ -1,4 +1,4 @@
-/* The engine's beginning, its turns and ticks, and its end. */
+/* Starts and stops the engine, and runs its loop iterations and ticks. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -50,8 +50,8 @@ int engine_init(struct engine *engine, uv_loop_t *loop,
     engine->hooks = hooks;
     engine->arg = arg;
     engine->proposals.held_tail = &engine->proposals.held;
-    for (int i = 0; i < NODE_LANES; i++)
-        list_init(&engine->lanes[i].waiting);
+    for (int i = 0; i < NODE_QUEUES; i++)
+        list_init(&engine->work_queues[i].waiting);
     engine->appends.behind_install_tail = &engine->appends.behind_install;
     queue_init(&engine->proposals.queue);
     queue_init(&engine->reads.queue);
@@ -168,7 +168,7 @@ static void engine_tick(uv_timer_t *timer)
  * out 256 ids a millisecond over years (source: etcd's idutil). */
 static void start_ids(struct engine *engine)
 {
-    uint64_t ms = clock_wall_ns() / 1000000;
+    uint64_t ms = clock_wall_ns() / NS_PER_MS;
 
     atomic_store(&engine->next_id, engine->config.member_id << 48 |
                                        (ms & ((UINT64_C(1) << 40) - 1)) << 8);

@@ -1,5 +1,5 @@
-/* Members compared with each other while they run, by the one that leads, and
- * before a start.
+/* Compares the members' hashes: on the leader while the cluster runs, and at
+ * startup.
  *
  *   every corrupt-check-time:       hash -> ask all -> barrier -> hash -> judge
  *   every compact-hash-check-time:  stored hash -> ask all -> judge -.
@@ -9,6 +9,7 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include "raft_internal.pb-c.h"
 #include <inttypes.h>
 #include <stdlib.h>
@@ -183,7 +184,7 @@ static void hash_again(struct node_barrier *barrier)
     }
     c->work.run = hash_after;
     c->work.done = hashed_after;
-    c->work.lane = NODE_LANE_STORE;
+    c->work.queue = NODE_QUEUE_STORE;
     engine_work(c->maintenance->engine, &c->work);
 }
 
@@ -195,7 +196,7 @@ static void start_full(struct maintenance *maintenance)
     maintenance->corrupt_check = c;
     c->work.run = hash_before;
     c->work.done = hashed_before;
-    c->work.lane = NODE_LANE_STORE;
+    c->work.queue = NODE_QUEUE_STORE;
     engine_work(maintenance->engine, &c->work);
 }
 
@@ -311,7 +312,7 @@ static void ask_peer(const struct maintenance *maintenance,
                      const struct cluster_member *member, struct bytes request,
                      struct corrupt_response *response)
 {
-    uint64_t timeout_ms = engine_timeout_ns(maintenance->engine) / 1000000;
+    uint64_t timeout_ms = engine_timeout_ns(maintenance->engine) / NS_PER_MS;
 
     for (char **url = member->peer_urls; *url != NULL && !response->known;
          url++) {

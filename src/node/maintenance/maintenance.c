@@ -1,9 +1,11 @@
-/* What of the upkeep is due. */
+/* Runs the maintenance tasks that are due. */
 #include "internal.h"
+
+#include "chorad/base/units.h"
 
 #include <stdlib.h>
 
-#define TOKENS_EVERY_NS UINT64_C(1000000000)
+#define TOKENS_EVERY_NS NS_PER_S
 
 void maintenance_open(struct maintenance *maintenance, uint64_t now_ns)
 {

@@ -1,4 +1,5 @@
-/* The transport to the other members: what goes to them, and whom it knows. */
+/* Connects the node to the peer transport: sends messages and maintains its
+ * list of peers. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -16,7 +17,7 @@
 static void watch_heartbeat(struct members *members,
                             const struct raft_message *message, uint64_t now_ns)
 {
-    uint64_t allowed_ns = 2 * members->config->heartbeat_ms * 1000000;
+    uint64_t allowed_ns = 2 * members->config->heartbeat_ms * NS_PER_MS;
     uint64_t since_ns = now_ns - members->last_beat_ns;
 
     if (members->last_beat_ns == 0 || since_ns <= allowed_ns)

@@ -1,17 +1,18 @@
-/* The cluster's version: that of its oldest member. The leader asks all of them
- * every few seconds and proposes what has come of it (source: etcd's version
- * monitor). */
+/* Maintains the cluster version, which is that of the oldest member. The leader
+ * polls all members every few seconds and proposes the result (source: etcd's
+ * version monitor). */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 #include "chorad/json.h"
 #include "raft_internal.pb-c.h"
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
-#define EVERY_NS UINT64_C(4000000000)
+#define EVERY_NS (4 * NS_PER_S)
 #define RESPONSE_MAX ((size_t)64 << 10)
 
 struct version_poll {

@@ -1,5 +1,6 @@
-/* POST /chorad/defragment and /chorad/lead/<id>: what clients of other members
- * have this one do (struct node_admin_request). Answers are empty, or an error's number and text. */
+/* Serves POST /chorad/defragment and /chorad/lead/<id>, which other members
+ * forward for their clients (struct node_admin_request). The response is empty,
+ * or has an error's number and text. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -138,7 +139,7 @@ void route_defragment(void *arg, struct peers_request *request,
     d->request = request;
     d->work.run = defragment;
     d->work.done = defragmented;
-    d->work.lane = NODE_LANE_STORE;
+    d->work.queue = NODE_QUEUE_STORE;
     engine_work(api->engine, &d->work);
 }
 

@@ -1,6 +1,5 @@
-/* Taking the log back: a snapshot is a point of the log that the store has on
- * disk; the record in the log says that nothing before it is needed to start
- * again. */
+/* Releases old parts of the log. A snapshot is a log position that the store
+ * has on disk; its WAL record marks that a restart needs no earlier entry. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -67,7 +66,7 @@ void snapshots_release_log(struct snapshots *snapshots, uint64_t index)
     wal_release(snapshots->engine->wal, index);
     p->snapshots = snapshots;
     p->index = index;
-    p->work.lane = NODE_LANE_CLEANUP;
+    p->work.queue = NODE_QUEUE_CLEANUP;
     p->work.run = purge;
     p->work.done = purged;
     engine_work(snapshots->engine, &p->work);

@@ -1,11 +1,11 @@
-/* What a signed token says. Members and their tools take each other's tokens,
- * so what is refused here is what Go's jwt package refuses. */
+/* Writes and validates the claims of a signed token. Members and their tools
+ * accept each other's tokens, so this rejects what Go's jwt package rejects. */
 #include "jwt.h"
 
+#include "chorad/base/units.h"
 #include "chorad/json.h"
 #include <string.h>
 
-#define NS_PER_S UINT64_C(1000000000)
 /* Doubles from here on are no int64, uint64. */
 #define TWO_63 9223372036854775808.0
 #define TWO_64 18446744073709551616.0

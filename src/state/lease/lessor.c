@@ -1,15 +1,14 @@
-/* Leases: granted and revoked by the log, renewed and let expire by the
- * leader. */
+/* Manages leases. They are granted and revoked through the Raft log, and
+ * renewed and expired by the leader. */
 #include "internal.h"
 
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/pb.h"
+#include "chorad/base/units.h"
 #include <stdlib.h>
 #include <string.h>
-
-#define NS_PER_S UINT64_C(1000000000)
 
 /* leasepb.Lease (proto/lease.proto). */
 enum { LEASE_ID = 1, LEASE_TTL = 2, LEASE_REMAINING_TTL = 3 };
