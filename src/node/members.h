@@ -37,7 +37,6 @@ struct members {
     uint64_t waiting_log_ns;
     /* For node/rejoin.h. */
     bool awaits_admission; /* trusts no peer's identity before the leader's */
-    bool has_conflict;     /* with some peer, since startup */
     bool refused_as_replaced; /* a peer knows another directory for it */
 
     uint64_t leader_seen_ns;

@@ -79,14 +79,20 @@ func requireStartupFailure(t *testing.T, s *harness.Server, texts ...string) {
 	}
 }
 
-func requireRejoinMetric(t *testing.T, s *harness.Server, line string) {
+func rejoinPage(t *testing.T, url string) string {
 	t.Helper()
-	response, err := http.Get(s.ClientURL + "/metrics")
+	response, err := http.Get(url)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer response.Body.Close()
-	if body, _ := io.ReadAll(response.Body); !strings.Contains(string(body), "\n"+line+"\n") {
+	body, _ := io.ReadAll(response.Body)
+	return string(body)
+}
+
+func requireRejoinMetric(t *testing.T, s *harness.Server, line string) {
+	t.Helper()
+	if !strings.Contains(rejoinPage(t, s.ClientURL+"/metrics"), "\n"+line+"\n") {
 		t.Errorf("the metrics of %s lack %q", s.Name, line)
 	}
 }
@@ -281,6 +287,9 @@ func TestRejoinKeepsAcknowledgedWrite(t *testing.T) {
 			}
 			awaitLogs(t, noQuorumLog, b)
 			requireRejoinMetric(t, b, "chorad_rejoin_in_progress 1")
+			if status := rejoinPage(t, b.PeerURL+"/chorad/status"); !strings.Contains(status, `"role":"rejoining"`) {
+				t.Error(status)
+			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
 			if _, err := httpClient(t, b).Get(ctx, "before", clientv3.WithSerializable()); err == nil {

@@ -122,7 +122,6 @@ static void note_conflict(struct members *members, const struct identity *peer)
     uint64_t known = identity_directory(peer, self);
 
     metric_inc(members->metrics.identity_conflicts);
-    members->has_conflict = true;
     if (known != 0 && known != identity_directory(&members->identity, self))
         members->refused_as_replaced = true;
 }

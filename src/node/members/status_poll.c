@@ -92,6 +92,8 @@ void members_status_poll(struct members *members,
 
 static const char *role_of(const struct members *members)
 {
+    if (members->awaits_admission)
+        return "rejoining";
     if (atomic_load(&members->is_learner))
         return "learner";
     switch (members->engine->role) {

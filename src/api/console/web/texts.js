@@ -490,7 +490,7 @@ export const texts = {
   },
   cluster: {
     title: "Members",
-    roles: { leader: "leader", follower: "follower", learner: "learner", candidate: "candidate" },
+    roles: { leader: "leader", follower: "follower", learner: "learner", candidate: "candidate", rejoining: "rejoining" },
     away: "unreachable",
     self: "this member",
     console: "Open console",
