@@ -32,6 +32,9 @@ struct members {
     struct forward *forwards;
 
     struct identity identity;
+    struct identity saved_identity; /* what the file is known to hold */
+    bool identity_changed;          /* since the last save began */
+    bool saving_identity;           /* on a worker */
     char *identity_path;
     uint64_t conflict_log_ns; /* when each may be logged again */
     uint64_t waiting_log_ns;
@@ -98,7 +101,10 @@ int members_load_identity(struct members *members, const char *wal_dir,
                           const struct cluster_start *start, uint64_t term,
                           struct errmsg *msg);
 int members_save_identity(struct members *members, struct errmsg *msg);
-/* Chooses a new history id and saves the identity. */
+/* Saves a changed identity on a worker, so that a slow disk does not stall the loop. */
+void members_save_identity_later(struct members *members);
+void members_choose_history(struct members *members, uint64_t term);
+/* At startup: chooses a new history id and saves the identity. */
 int members_begin_history(struct members *members, uint64_t term,
                           struct errmsg *msg);
 
@@ -107,7 +113,8 @@ int members_begin_history(struct members *members, uint64_t term,
 /* The transport's `admit`. */
 bool members_admit_peer(struct members *members, uint64_t from,
                         const char *text);
-/* The same, also while this member awaits its admission. */
+/* The same, also while this member awaits its admission. True means that all of the
+ * identity is on disk. */
 bool members_record_peer(struct members *members, uint64_t from,
                          struct bytes text);
 /* Gives the current identity to the transport. */

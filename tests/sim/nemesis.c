@@ -61,7 +61,8 @@ static bool is_known_to_all(const struct member *m)
 
         if (i != m->slot && member_counts(member_at(i)) &&
             (life == NULL ||
-             identity_directory(&life->node->members.identity, m->id) == 0))
+             identity_directory(&life->node->members.saved_identity, m->id) ==
+                 0))
             return false;
     }
     return true;

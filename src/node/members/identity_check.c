@@ -1,6 +1,6 @@
 /* Checks the identity that each peer presents, and records its directory ids
- * (chorad/identity.h). The file is written on the loop, before the peer's first
- * message is accepted. That happens about once for each member that is added. */
+ * (chorad/identity.h). A peer's own id is saved on the loop, before its first message is
+ * accepted; that happens once for each member. Other changes are saved by a worker. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -106,14 +106,17 @@ static bool learn_identity(struct members *members, const struct identity *peer)
     return changed;
 }
 
-static bool store_identity(struct members *members, int err,
-                           const struct errmsg *msg)
+/* While a worker writes the file, the peer has to try again. */
+static bool save_identity_now(struct members *members)
 {
-    if (err < 0)
-        engine_fail(members->engine, "writing the identity file", msg->text);
-    else
-        members_publish_identity(members);
-    return err == 0;
+    struct errmsg msg = {""};
+
+    if (members->saving_identity)
+        return false;
+    if (members_save_identity(members, &msg) == 0)
+        return true;
+    engine_fail(members->engine, "writing the identity file", msg.text);
+    return false;
 }
 
 static void note_conflict(struct members *members, const struct identity *peer)
@@ -126,10 +129,9 @@ static void note_conflict(struct members *members, const struct identity *peer)
         members->refused_as_replaced = true;
 }
 
-bool members_record_peer(struct members *members, uint64_t from,
-                         struct bytes text)
+static bool merge_identity(struct members *members, uint64_t from,
+                           struct bytes text)
 {
-    struct errmsg msg = {""};
     struct identity peer;
     uint64_t member;
 
@@ -141,18 +143,31 @@ bool members_record_peer(struct members *members, uint64_t from,
             log_conflict(members, from, &peer, member);
         return false;
     }
-    if (!raft_ids_has(&members->peer_ids, from) ||
-        !learn_identity(members, &peer))
-        return true;
-    return store_identity(members, members_save_identity(members, &msg), &msg);
+    if (raft_ids_has(&members->peer_ids, from) &&
+        learn_identity(members, &peer)) {
+        members->identity_changed = true;
+        members_publish_identity(members);
+    }
+    return true;
+}
+
+bool members_record_peer(struct members *members, uint64_t from,
+                         struct bytes text)
+{
+    return merge_identity(members, from, text) && save_identity_now(members);
 }
 
 bool members_admit_peer(struct members *members, uint64_t from,
                         const char *text)
 {
     /* etcd and chorad 0.1 send none. Before the admission, messages are dropped. */
-    return text[0] == '\0' || members->awaits_admission ||
-           members_record_peer(members, from, bytes_of_string(text));
+    if (text[0] == '\0' || members->awaits_admission)
+        return true;
+    if (!merge_identity(members, from, bytes_of_string(text)))
+        return false;
+    return identity_directory(&members->identity, from) == 0 ||
+           identity_directory(&members->saved_identity, from) != 0 ||
+           save_identity_now(members);
 }
 
 bool members_await_founders(const struct members *members)
@@ -164,15 +179,13 @@ bool members_await_founders(const struct members *members)
 void members_check_identity(struct members *members)
 {
     struct engine *engine = members->engine;
-    struct errmsg msg = {""};
 
     if (members->peers == NULL)
         return;
     if (engine->role == RAFT_LEADER && members->identity.history == 0)
-        (void)store_identity(
-            members, members_begin_history(members, engine->term, &msg), &msg);
-    else
-        members_publish_identity(members);
+        members_choose_history(members, engine->term);
+    members_publish_identity(members);
+    members_save_identity_later(members);
     if (identity_awaited(&members->identity) != 0 &&
         identity_log_is_due(&members->waiting_log_ns))
         log_info(

@@ -3,6 +3,7 @@
  * the directory id stands for. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
@@ -18,16 +19,77 @@ static uint64_t random_id(void)
     return random_u64() | 1;
 }
 
-int members_save_identity(struct members *members, struct errmsg *msg)
+static int write_identity(const struct identity *identity, const char *path,
+                          struct errmsg *msg)
 {
     struct buf text = {0};
     int err;
 
-    identity_format_file(&members->identity, &text);
-    err = file_write_atomic(members->identity_path, text.data, text.len, 0600,
-                            msg);
+    identity_format_file(identity, &text);
+    err = file_write_atomic(path, text.data, text.len, 0600, msg);
     buf_close(&text);
     return err;
+}
+
+int members_save_identity(struct members *members, struct errmsg *msg)
+{
+    int err;
+
+    CHECK(!members->saving_identity);
+    err = write_identity(&members->identity, members->identity_path, msg);
+    if (err == 0) {
+        members->saved_identity = members->identity;
+        members->identity_changed = false;
+    }
+    return err;
+}
+
+struct identity_save {
+    struct node_work work;
+    struct members *members;
+    struct identity identity;
+    int err;
+    struct errmsg msg;
+};
+
+static void run_identity_save(struct node_work *work)
+{
+    struct identity_save *save = container_of(work, struct identity_save, work);
+
+    save->err = write_identity(&save->identity, save->members->identity_path,
+                               &save->msg);
+}
+
+static void end_identity_save(struct node_work *work)
+{
+    struct identity_save *save = container_of(work, struct identity_save, work);
+    struct members *members = save->members;
+
+    members->saving_identity = false;
+    if (save->err < 0)
+        engine_fail(members->engine, "writing the identity file",
+                    save->msg.text);
+    else
+        members->saved_identity = save->identity;
+    free(save);
+}
+
+void members_save_identity_later(struct members *members)
+{
+    struct identity_save *save;
+
+    if (!members->identity_changed || members->saving_identity ||
+        members->engine->stopping)
+        return;
+    save = mem_alloc(sizeof(*save));
+    *save = (struct identity_save){
+        .work = {run_identity_save, end_identity_save, NODE_QUEUE_CLEANUP},
+        .members = members,
+        .identity = members->identity,
+    };
+    members->identity_changed = false;
+    members->saving_identity = true;
+    engine_work(members->engine, &save->work);
 }
 
 int members_drop_identity(const char *wal_dir, struct errmsg *msg)
@@ -112,16 +174,23 @@ int members_load_identity(struct members *members, const char *wal_dir,
         identity->forced = false;
         changed = true;
     }
+    members->saved_identity = *identity;
     return changed ? members_save_identity(members, msg) : 0;
 }
 
-int members_begin_history(struct members *members, uint64_t term,
-                          struct errmsg *msg)
+void members_choose_history(struct members *members, uint64_t term)
 {
+    members->identity_changed = true;
     members->identity.history = random_id();
     members->identity.history_term = term;
     log_info("starting a new history",
              LOG_HEX("history-id", members->identity.history),
              LOG_U64("term", term));
+}
+
+int members_begin_history(struct members *members, uint64_t term,
+                          struct errmsg *msg)
+{
+    members_choose_history(members, term);
     return members_save_identity(members, msg);
 }
