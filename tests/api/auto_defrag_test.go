@@ -66,7 +66,8 @@ func autoDefragTime(t *testing.T, s *harness.Server, message string) time.Time {
 
 func TestAutoDefragTakesTurnsAndDisarms(t *testing.T) {
 	t.Parallel()
-	args := append(newTLSFiles(t).peerArgs("m/peer"), "--auto-defrag", "--quota-backend-bytes=8388608")
+	args := append(newTLSFiles(t).peerArgs("m/peer"), "--auto-defrag", "--quota-backend-bytes=8388608",
+		"--auto-defrag-threshold-megabytes=2")
 	cluster := harness.StartCluster(t, harness.Options{PeerScheme: "https", Args: args}, three...)
 	lead := leader(t, cluster)
 	down, up := cluster.Others(lead)[0], cluster.Others(lead)[1]

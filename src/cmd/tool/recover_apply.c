@@ -113,7 +113,7 @@ static int apply_plan(const struct options *options, struct recovery_plan *plan,
                       struct check *check, struct errmsg *msg)
 {
     bool has_file = options->n_args > 0;
-    struct recovery_report found;
+    struct recovery_report found = {0};
     int err = has_file ? read_plan_file(options->args[0], plan, msg) : 0;
 
     if (err == 0)

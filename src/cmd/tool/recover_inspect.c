@@ -169,7 +169,7 @@ int recover_write_result(struct buf *text, struct errmsg *msg)
 
 int recover_inspect_run(const struct options *options)
 {
-    struct recovery_report report;
+    struct recovery_report report = {0};
     struct errmsg msg = {""};
     struct buf text = {0};
     struct check check;
