@@ -122,7 +122,7 @@ static void check_store(bool gone_on)
     uint64_t term;
 
     int err = store_open(&config, &store, &msg);
-    if (err != 0)
+    if (err < 0)
         (void)fprintf(stderr, "%s\n", msg.text);
     REQUIRE(err == 0);
     store_consistent_index(store, &index, &term);

@@ -94,7 +94,7 @@ static void start_auto_defrag(struct auto_defrag *d)
              LOG_U64("size-in-use-bytes", d->before.in_use));
     d->work = (struct node_work){.run = run_auto_defrag,
                                  .done = finish_auto_defrag,
-                                 .lane = NODE_LANE_STORE};
+                                 .queue = NODE_QUEUE_STORE};
     engine_work(d->maintenance->engine, &d->work);
 }
 

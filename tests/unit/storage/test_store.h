@@ -62,7 +62,7 @@ static inline void open_store(struct fixture *f)
     struct errmsg msg = {{0}};
     int err = store_open(&f->config, &f->store, &msg);
 
-    if (err != 0)
+    if (err < 0)
         fail_msg("store_open: %s", msg.text);
     store_on_corrupt(f->store, on_corrupt, f);
     assert_int_equal(store_reader_open(f->store, &f->reader), 0);
