@@ -189,7 +189,7 @@ static void on_removed(void *arg)
 
     SIM_RULE(!member_settings.auto_rejoin || members[life->slot].emptied,
              "%u was removed although it has its data", life->slot);
-    /* An emptied member that has reached nobody tries again after a restart. */
+    /* An emptied member that has reached no peer tries again after a restart. */
     members[life->slot].removed = !member_settings.auto_rejoin;
     sim_say("%u was removed", life->slot);
     sim_at(SIM_US, NULL, die, life);

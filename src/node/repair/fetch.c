@@ -225,7 +225,7 @@ static void on_image_used(uv_work_t *work, int status)
     }
     log_warn("discarded an image for the repair",
              LOG_STR("error", repair->msg.text));
-    /* Also bounds the images that nobody asked for. */
+    /* Also bounds images that were not requested. */
     if (++repair->transfers >= TRANSFERS_MAX)
         end_repair(repair, ERR_NOTFOUND);
     else
