@@ -291,8 +291,8 @@ int config_check_bootstrap(const struct config *config,
                            const struct config_resolver *resolver,
                            struct errmsg *msg)
 {
-    struct config_member *members;
-    size_t n;
+    struct config_member *members = NULL;
+    size_t n = 0;
     int err = legacy_check_bootstrap(config, msg);
 
     if (err == 0)

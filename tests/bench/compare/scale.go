@@ -80,15 +80,15 @@ func (z dbSizes) rows() []row {
 		{name: "disk", title: "disk used", unit: "MB"},
 		{name: "memory", title: "anonymous memory", unit: "MB",
 			aims: []aim{{of: "value", atMost: 0.25}}},
-		{name: "memory-key", title: "of that for each key", unit: "B"},
+		{name: "memory-key", title: "anonymous memory per key", unit: "B"},
 		{name: "stop", title: "a clean stop", unit: "s"},
 		{name: "start", title: "start from a cold disk until a linearizable " +
-			"read answers", unit: "s", aims: start},
-		{name: "start-cpu", title: "its processor time", unit: "s"},
-		{name: "start-read", title: "read from disk for it", unit: "MB"},
-		{name: "start-memory", title: "anonymous memory then", unit: "MB"},
+			"read succeeds", unit: "s", aims: start},
+		{name: "start-cpu", title: "CPU time of that startup", unit: "s"},
+		{name: "start-read", title: "read from disk during that startup", unit: "MB"},
+		{name: "start-memory", title: "anonymous memory after that startup", unit: "MB"},
 		{name: "put", title: fmt.Sprintf("%d puts a second", scaleRate)},
-		{name: "get", title: "as many linearizable gets beside them"},
+		{name: "get", title: "concurrent linearizable gets at the same rate"},
 		{name: "page", title: "a page of 500 keys from the middle"},
 		{name: "count", title: "the number of all keys"},
 		{name: "snapshot", title: "streaming a snapshot" + beside,
@@ -393,7 +393,7 @@ func (z dbSizes) defrag(ctx context.Context, b *bench, s *server,
 func (z *scale) table(b *bench, all results) string {
 	var t strings.Builder
 	for _, w := range b.works {
-		fmt.Fprintf(&t, "| %s | chorad | etcd | chorad/etcd | aim | met |\n"+
+		fmt.Fprintf(&t, "| %s | chorad | etcd | chorad/etcd | target | met |\n"+
 			"|---|---|---|---|---|---|\n", w.name)
 		for _, r := range w.rows {
 			chorad := middle(all[r.name]["chorad"])
