@@ -75,6 +75,16 @@ func ofCluster(w work) work {
 	return w
 }
 
+// slowestPut marks a put that ran into the servers' default request timeout.
+func slowestPut(seconds []float64) sample {
+	const requestTimeout = 7
+	s := sample{value: slices.Max(seconds)}
+	if s.value >= requestTimeout {
+		s.short = "timed out"
+	}
+	return s
+}
+
 // failover kills the leader again and again.
 func failover(ctx context.Context, b *bench, s *server) (samples, error) {
 	took, slowest, err := endLeaders(ctx, b, s, os.Kill)
@@ -86,7 +96,7 @@ func failover(ctx context.Context, b *bench, s *server) (samples, error) {
 		len(took)))
 	return samples{"failover": {value: median(took)},
 		"failover-worst": {value: slices.Max(took)},
-		"failover-put":   {value: slices.Max(slowest)}}, nil
+		"failover-put":   slowestPut(slowest)}, nil
 }
 
 // handover is the same with leaders that stop in order.
@@ -99,7 +109,7 @@ func handover(ctx context.Context, b *bench, s *server) (samples, error) {
 	b.note(s.program, "handover", fmt.Sprintf("had its leader stopped %d times; "+
 		"the median of the slowest puts is %s s", len(slowest),
 		number(median(slowest))))
-	return samples{"handover": {value: slices.Max(slowest)}}, nil
+	return samples{"handover": slowestPut(slowest)}, nil
 }
 
 // endLeaders says how long each time another member took no put, and how long
