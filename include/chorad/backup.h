@@ -1,0 +1,260 @@
+/* Defines the format of continuous backups, and decides from a listing what can be
+ * restored and what has expired. Pure: callers do the I/O, zstd and age.
+ *
+ * Terms
+ *   history    One cluster's log from its founding, restore or recovery; see identity.h.
+ *   base       The state at one Raft index: an etcd snapshot with its SHA-256 trailer.
+ *   manifest   Describes a base and is written after it. A base without one is ignored.
+ *   segment    Consecutive committed Raft entries of all types, empty ones included.
+ *   mark       An index, the revision after it, and a time by which it was applied.
+ *   chain      A base and the segments up to the next base.
+ *   range      Consecutive chains without a gap: every index in it can be restored.
+ *
+ * Names, relative to the backup URL. Numbers are 16 lower-case hexadecimal digits, and
+ * times are milliseconds since 1970. The catalogue is built from the names alone.
+ *
+ *   HISTORY/base/FIRST-LAST-REVISION-TIME.v1.db.zst[.age]   FIRST = LAST = its index
+ *   HISTORY/base/FIRST-LAST-REVISION-TIME.v1.manifest       the numbers of its base
+ *   HISTORY/base/FIRST-LAST-REVISION-TIME.v1.verified       base FIRST was replayed up
+ *                                                           to LAST; TIME says when
+ *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.log             the numbers of its last mark
+ *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.gap             entries that were given up
+ *
+ * A base is a zstd stream, optionally inside an age file. Every other object is an
+ * envelope. Its integers are big-endian u64:
+ *
+ *     0  "CHORADBK"      48  last           96  HashKV revision (0: none)
+ *     8  version         56  revision      104  HashKV compact revision
+ *    16  kind            64  time          112  plain size
+ *    24  flags (1: age)  72  previous term 120  stored size
+ *    32  history         80  term          128  number of marks
+ *    40  first           88  HashKV        136  SHA-256 of the base, 32 bytes
+ *   168  marks: index, revision, time
+ *        body: a segment's entries as a zstd stream, optionally inside an age file
+ *        SHA-256 of all preceding bytes
+ *
+ *   entry:  term u64 | type u8 | length u32 | data
+ *
+ * Invariants
+ *   1. An object never changes. Keys, values and users appear only in bases and bodies.
+ *   2. Segments continue across bases. They may overlap if the shared entries are equal.
+ *   3. A segment's marks ascend, and only its last mark is at or after its last entry.
+ *      That mark may lie beyond the segment, so a writer can cut between two marks.
+ *   4. Later formats keep the first 16 bytes and the ".vN" in the names. */
+#ifndef CHORAD_BACKUP_H
+#define CHORAD_BACKUP_H
+
+#include "chorad/base/err.h"
+#include "chorad/base/mem.h"
+#include "chorad/raft.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#define BACKUP_VERSION 1
+#define BACKUP_NAME_MAX 128
+#define BACKUP_SHA256_SIZE 32
+/* A member takes a mark at most this long after it applied an entry. */
+#define BACKUP_MARK_INTERVAL_MS 100
+/* Readers hold one envelope and its entries in memory, and refuse more than this. A
+ * writer should end a segment after a few megabytes. */
+#define BACKUP_ENVELOPE_MAX ((size_t)2 << 30)
+
+/* ---- name.c ---- */
+
+/* The numbers are stored. */
+enum backup_kind {
+    BACKUP_BASE = 1,
+    BACKUP_MANIFEST = 2,
+    BACKUP_VERIFIED = 3,
+    BACKUP_SEGMENT = 4,
+    BACKUP_GAP = 5,
+};
+
+/* What a name specifies. All numbers but the history are below 2^63. */
+struct backup_object {
+    enum backup_kind kind;
+    bool encrypted; /* part of the name for bases only */
+    uint64_t history;
+    uint64_t first;
+    uint64_t last;
+    uint64_t revision;
+    uint64_t time_ms;
+    uint64_t size; /* from the listing; not part of the name */
+};
+
+struct backup_name {
+    char text[BACKUP_NAME_MAX];
+};
+
+struct backup_name backup_name_of(const struct backup_object *object);
+
+/* The prefix that lists a history's objects of that kind, and the others in the same
+ * folder: "HISTORY/base/" or "HISTORY/log/". Kind 0 gives "HISTORY/". */
+struct backup_name backup_prefix_of(uint64_t history, enum backup_kind kind);
+
+/* ERR_NOTFOUND: not an object of this location, for example one of a nested location.
+ * ERR_UNSUPPORTED: a newer format; only out->history is set. */
+int backup_name_parse(const char *name, struct backup_object *out);
+
+/* ---- envelope.c ---- */
+
+struct backup_mark {
+    uint64_t index;
+    uint64_t revision;
+    uint64_t time_ms;
+};
+
+/* A result of mvcc_hash_kv, or one of mvcc_hashes. Verification compares it if the
+ * replayed store computes that revision's hash with the same compact revision. */
+struct backup_hash {
+    uint32_t hash;
+    int64_t revision; /* 0: none */
+    int64_t compact_revision;
+};
+
+/* Markers need only `object`. Fields that a kind does not use are zero. */
+struct backup_envelope {
+    struct backup_object
+        object;              /* `encrypted`: the body, or the manifest's base */
+    uint64_t previous_term;  /* segment: of entry first - 1; 0 if unknown */
+    uint64_t term;           /* of entry `last` */
+    struct backup_hash hash; /* manifest; optional in a segment */
+    uint64_t
+        plain_size; /* of the entries, or of the snapshot with its trailer */
+    uint64_t stored_size;               /* manifest: of the base object */
+    uint8_t sha256[BACKUP_SHA256_SIZE]; /* manifest: of the base object */
+    struct bytes marks;                 /* segment: from backup_put_mark */
+    struct bytes body; /* segment: from backup_put_entry, then zstd, then age */
+};
+
+void backup_put_mark(struct buf *marks, struct backup_mark mark);
+void backup_put_entry(struct buf *entries, const struct raft_entry *entry);
+
+/* Appends the object. ERR_INVALID if backup_decode would refuse it. */
+int backup_encode(const struct backup_envelope *envelope, struct buf *out,
+                  struct errmsg *msg);
+
+/* Checks the object, and that it is the one that `expected` names. `out` borrows from
+ * `data`. ERR_CORRUPT, or ERR_UNSUPPORTED for a newer format. The caller adds the name
+ * to the message. */
+int backup_decode(struct bytes data, const struct backup_object *expected,
+                  struct backup_envelope *out, struct errmsg *msg);
+
+size_t backup_mark_count(const struct backup_envelope *segment);
+struct backup_mark backup_mark_at(const struct backup_envelope *segment,
+                                  size_t i);
+
+/* Checks a segment's decompressed body: its size, the number of entries and their
+ * terms. ERR_CORRUPT. */
+int backup_check_entries(const struct backup_envelope *segment,
+                         struct bytes entries, struct errmsg *msg);
+
+/* Takes the first entry off `entries`. The entry borrows its data and has no index.
+ * False if no whole entry is left. */
+bool backup_take_entry(struct bytes *entries, struct raft_entry *out);
+
+/* ---- catalog.c ---- */
+
+struct backup_chain {
+    struct backup_object base;
+    struct backup_mark end; /* of the range that the chain is part of */
+    uint64_t verified_ms;   /* of its newest verification; 0: none */
+    uint64_t verified_index;
+};
+
+enum backup_gap_cause {
+    BACKUP_GAP_NONE,
+    BACKUP_GAP_RECORDED, /* the leader gave the entries up */
+    BACKUP_GAP_EXPIRED,  /* retention kept only the verified chain before it */
+    BACKUP_GAP_MISSING,  /* an object was lost */
+};
+
+struct backup_range {
+    struct backup_mark from;
+    struct backup_mark to;
+    /* Whether the history continues after `to`, and the object that shows it: the gap
+     * marker, or the next segment or base. */
+    enum backup_gap_cause gap;
+    struct backup_object after_gap;
+};
+
+/* All arrays ascend by index. */
+struct backup_history {
+    uint64_t id;
+    const struct backup_object *objects; /* of all kinds */
+    size_t object_count;
+    struct backup_chain *chains;
+    size_t chain_count;
+    struct backup_range *ranges;
+    size_t range_count;
+    /* The highest index, revision and time of any segment, gap or complete base. */
+    struct backup_mark head;
+    uint64_t verified_ms; /* the newest of its chains */
+    uint64_t bytes;
+    struct backup_name newer; /* an object in a newer format, or "" */
+};
+
+/* Zeroed memory is an empty catalogue. It takes 56 bytes per object. */
+struct backup_catalog {
+    struct backup_history *histories; /* by head.time_ms, oldest first */
+    size_t history_count;
+    struct buf objects;
+};
+
+/* Adds one name of a listing, in any order. Ignores names that are not objects.
+ * ERR_TOOBIG beyond 4 million objects or 4,096 histories. */
+int backup_catalog_add(struct backup_catalog *catalog, const char *name,
+                       uint64_t size, struct errmsg *msg);
+/* Fills in the histories. Call it once, after the last name. */
+void backup_catalog_finish(struct backup_catalog *catalog);
+void backup_catalog_close(struct backup_catalog *catalog);
+
+/* With id 0, the history that was written last among those with a base or a newer
+ * format. NULL if there is none. */
+const struct backup_history *backup_catalog_find(
+    const struct backup_catalog *catalog, uint64_t id);
+
+/* ---- plan.c ---- */
+
+struct backup_target {
+    enum {
+        BACKUP_TO_LATEST,
+        BACKUP_TO_INDEX,
+        BACKUP_TO_REVISION,
+        BACKUP_TO_TIME, /* milliseconds since 1970 */
+    } kind;
+    uint64_t value;
+};
+
+/* Chooses the newest chain from which the target can be reached. ERR_NOTFOUND: it is
+ * outside the history. ERR_CORRUPT: it is in or after a gap. ERR_UNSUPPORTED. */
+int backup_plan(const struct backup_history *history,
+                struct backup_target target, const struct backup_chain **out,
+                struct errmsg *msg);
+
+/* ERR_CORRUPT, with a message that names the object after the range's gap. */
+int backup_describe_gap(const struct backup_range *range, struct errmsg *msg);
+
+/* The revision at which a restored cluster starts: a multiple of 10^9, and at least
+ * 10^9 above every revision in the catalogue, to cover writes that were not shipped. */
+uint64_t backup_raised_revision(const struct backup_catalog *catalog);
+
+/* "2026-01-31T12:00:00.000Z" */
+struct backup_name backup_time_text(uint64_t time_ms);
+
+/* Reads an RFC 3339 time, or a negative duration such as "-15m". ERR_INVALID, also for
+ * a time after `now_ms`. */
+int backup_time_parse(const char *text, uint64_t now_ms, uint64_t *time_ms,
+                      struct errmsg *msg);
+
+/* ---- retention.c ---- */
+
+/* Lists the objects that are not needed to restore any time from `cutoff_ms` on. The
+ * newest chain and the newest verified chain always stay, and so does a whole history
+ * that has a newer format. Delete them in the given order and stop at the first error:
+ * no chain is then left with a manifest but without its data. The caller frees *out. */
+size_t backup_expired(const struct backup_history *history, uint64_t cutoff_ms,
+                      struct backup_object **out);
+
+#endif
