@@ -3,8 +3,8 @@
 #include "repair_phase.h"
 
 #include "chorad/base/check.h"
-#include "chorad/listener.h"
 #include "chorad/repair.h"
+#include "listen.h"
 
 #include <unistd.h>
 
@@ -46,24 +46,6 @@ static void on_repair_ended(void *arg, int err)
     listeners_close(phase->listeners, on_repair_listeners_closed, NULL);
 }
 
-static int listen_for_sources(struct repair_phase *phase,
-                              const struct url_list *urls, struct errmsg *msg)
-{
-    int err = 0;
-
-    for (size_t i = 0; i < urls->n && err == 0; i++) {
-        enum url_scheme scheme = urls->items[i].scheme;
-        bool secure = scheme == URL_HTTPS || scheme == URL_UNIXS;
-        struct listener_target target = {.take = secure ? on_secure_repair_peer
-                                                        : on_plain_repair_peer,
-                                         .arg = phase};
-
-        err =
-            listeners_add(phase->listeners, urls->items[i].text, &target, msg);
-    }
-    return err;
-}
-
 int app_repair(const struct config *config, struct node_config *node,
                struct errmsg *msg)
 {
@@ -74,12 +56,11 @@ int app_repair(const struct config *config, struct node_config *node,
     if (!repair_is_pending(node))
         return 0;
     CHECK(uv_loop_init(&loop) == 0);
-    phase.listeners = listeners_open(&(struct listener_config){
-        .loop = &loop,
-        .reuse_port = config->socket_reuse_port,
-        .reuse_address = config->socket_reuse_address,
-    });
-    err = listen_for_sources(&phase, &config->listen_peer_urls, msg);
+    phase.listeners = app_open_listeners(config, &loop);
+    err = app_listen_for_peers(
+        config, phase.listeners,
+        (struct listener_target){on_plain_repair_peer, &phase},
+        (struct listener_target){on_secure_repair_peer, &phase}, msg);
     if (err < 0 ||
         repair_start(&loop, node, on_repair_ended, &phase, &phase.repair) < 0)
         on_repair_ended(&phase, ERR_CANCELED);

@@ -1,0 +1,110 @@
+/* Opens and closes the shards, the gRPC server, the HTTP routes, the gateway and the
+ * console, in the order of their dependencies. */
+#include "client_server.h"
+
+#include "settings.h"
+
+/* Calls in flight get that long when the member stops. */
+#define DRAIN_MS 1000
+/* Descriptors that clients don't get: the log's, the store's and those of
+ * connections to members; and those of connections that claim to come from one,
+ * of which the port for members takes a quarter of all at most. */
+#define FDS_RESERVED 150
+#define PEER_FDS_MAX 4096
+
+static struct rpc_server *open_rpc(const struct client_server *server)
+{
+    struct rpc_config config = settings_for_rpc(server->config);
+
+    config.services = services_all;
+    config.shards = server->shards;
+    config.has_leader = services_has_leader;
+    config.admit = services_admit;
+    config.is_learner = services_is_learner;
+    config.is_repairing = services_is_repairing;
+    config.open_local = services_open_local;
+    config.close_local = services_close_local;
+    config.ctx = server->services;
+    if (server->config->listen_client_http_urls.n == 0) {
+        /* Unless HTTP has a port of its own. */
+        config.other = &http2_exchanges;
+        config.other_arg = routes_service(server->routes, ROUTES_CLIENT);
+    }
+    return rpc_open(&config);
+}
+
+static struct routes *open_routes(const struct client_server *server)
+{
+    struct routes_config config = settings_for_routes(server->config);
+
+    config.node = server->node;
+    config.shards = server->shards;
+    return routes_open(&config);
+}
+
+static struct console *open_console(const struct client_server *server)
+{
+    struct console_config config = settings_for_console(server->config);
+
+    config.node = server->node;
+    config.rpc = server->rpc;
+    config.gateway = gateway_service(server->gateway);
+    return console_open(&config);
+}
+
+static size_t connections_max(uint64_t fd_limit)
+{
+    uint64_t peers = fd_limit / 4 < PEER_FDS_MAX ? fd_limit / 4 : PEER_FDS_MAX;
+    uint64_t reserved = FDS_RESERVED + peers;
+
+    /* With a low limit the reserve would leave nothing for clients. */
+    return fd_limit > 2 * reserved ? fd_limit - reserved : fd_limit / 3;
+}
+
+void client_server_open(struct client_server *server)
+{
+    const struct config *c = server->config;
+    bool has_console = c->listen_console_urls.n > 0;
+
+    server->shards = shards_open(&(struct shards_config){
+        .name = "shard", .max_connections = connections_max(server->fd_limit)});
+    /* Routes before RPC, which hands them the requests that are not gRPC. */
+    server->routes = open_routes(server);
+    server->rpc = open_rpc(server);
+    /* The console's page uses the gateway even if clients may not. */
+    if (c->enable_grpc_gateway || has_console)
+        server->gateway =
+            gateway_open(server->rpc, settings_for_rpc(c).max_recv_bytes);
+    if (c->enable_grpc_gateway)
+        routes_set_gateway(server->routes, server->gateway);
+    if (has_console)
+        server->console = open_console(server);
+    server->ports = client_ports_new(&(struct client_ports_config){
+        .config = c,
+        .shards = server->shards,
+        .rpc = server->rpc,
+        .routes = server->routes,
+        .console = server->console,
+        .tls = server->tls,
+    });
+    /* Last: from here on the threads use all of the above. */
+    shards_start(server->shards);
+}
+
+void client_server_stop(struct client_server *server)
+{
+    /* First: its streams would delay the others. */
+    console_stop(server->console);
+    rpc_stop(server->rpc, DRAIN_MS);
+    routes_stop(server->routes);
+    shards_close(server->shards);
+}
+
+void client_server_close(struct client_server *server)
+{
+    client_ports_free(server->ports);
+    console_close(server->console);
+    gateway_close(server->gateway);
+    rpc_close(server->rpc);
+    routes_close(server->routes);
+}

@@ -1,0 +1,52 @@
+/* Declares the state that startup, the timers and shutdown share. */
+#ifndef CHORAD_APP_INTERNAL_H
+#define CHORAD_APP_INTERNAL_H
+
+#include "certificates.h"
+#include "chorad/app.h"
+#include "client_server.h"
+#include "loop_timing.h"
+#include "signals.h"
+
+struct app {
+    const struct config *config;
+    uv_loop_t loop;
+    struct signals signals;
+    struct app_turns turns;
+    uv_timer_t watch_tick;
+    uv_timer_t leader_tick;
+    unsigned leaderless; /* ticks in a row */
+    uv_work_t stopping_shards;
+    struct auth_tokens *auth_tokens;
+    unsigned bcrypt_cost;
+    struct node *node;
+    struct services *services;
+    struct client_server clients;
+    struct certificates *client_tls; /* NULL: no URL has TLS */
+    struct certificates *peer_tls;
+    struct listeners *listeners;
+    const char **peer_urls;
+    const char **client_urls;
+    const char **console_urls;
+    struct node_transfer handing_over;
+    bool first_start;
+    bool discovering; /* its first start, not done yet */
+    bool was_ready;
+    int exit_status;
+    bool stopping;
+    bool restarts;        /* in place, once it has stopped */
+    uint64_t stopping_ms; /* since when, by the loop */
+};
+
+/* ---- timers.c ---- */
+
+/* Starts the periodic work of the main loop, and the handling of signals. */
+void app_start_timers(struct app *app);
+
+/* ---- shutdown.c: callbacks whose `arg` is the app ---- */
+
+void app_on_stop_signal(void *arg, int signum);
+void app_on_removed(void *arg);
+void app_on_repair_restart(void *arg, bool orderly);
+
+#endif
