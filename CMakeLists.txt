@@ -85,6 +85,7 @@ chorad_module(auth store json base PkgConfig::OPENSSL PkgConfig::CRYPT)
 chorad_module(request lease auth cluster raft codec)
 chorad_module(apply request mvcc alarm)
 chorad_module(feed mvcc base)
+chorad_module(backup raft base PkgConfig::OPENSSL)
 
 # The engine drives Raft and reaches the other parts only through hooks; node connects
 # them.

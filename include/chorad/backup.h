@@ -28,7 +28,7 @@
  *    16  kind            64  time          112  plain size
  *    24  flags (1: age)  72  previous term 120  stored size
  *    32  history         80  term          128  number of marks
- *    40  first           88  HashKV        136  SHA-256 of the base, 32 bytes
+ *    40  first           88  HashKV        136  SHA-256 of the contents, 32 bytes
  *   168  marks: index, revision, time
  *        body: a segment's entries as a zstd stream, optionally inside an age file
  *        SHA-256 of all preceding bytes
@@ -122,9 +122,11 @@ struct backup_envelope {
     struct backup_hash hash; /* manifest; optional in a segment */
     uint64_t
         plain_size; /* of the entries, or of the snapshot with its trailer */
-    uint64_t stored_size;               /* manifest: of the base object */
-    uint8_t sha256[BACKUP_SHA256_SIZE]; /* manifest: of the base object */
-    struct bytes marks;                 /* segment: from backup_put_mark */
+    uint64_t stored_size; /* manifest: of the base object */
+    /* Manifest: of the base object. Segment: of the entries before compression, so that
+     * a leader without the private key can compare them with its log. */
+    uint8_t sha256[BACKUP_SHA256_SIZE];
+    struct bytes marks; /* segment: from backup_put_mark */
     struct bytes body; /* segment: from backup_put_entry, then zstd, then age */
 };
 
@@ -145,8 +147,8 @@ size_t backup_mark_count(const struct backup_envelope *segment);
 struct backup_mark backup_mark_at(const struct backup_envelope *segment,
                                   size_t i);
 
-/* Checks a segment's decompressed body: its size, the number of entries and their
- * terms. ERR_CORRUPT. */
+/* Checks a segment's decompressed body: its size and SHA-256, the number of entries
+ * and their terms. ERR_CORRUPT. */
 int backup_check_entries(const struct backup_envelope *segment,
                          struct bytes entries, struct errmsg *msg);
 
@@ -239,6 +241,8 @@ int backup_describe_gap(const struct backup_range *range, struct errmsg *msg);
 /* The revision at which a restored cluster starts: a multiple of 10^9, and at least
  * 10^9 above every revision in the catalogue, to cover writes that were not shipped. */
 uint64_t backup_raised_revision(const struct backup_catalog *catalog);
+
+/* ---- time.c ---- */
 
 /* "2026-01-31T12:00:00.000Z" */
 struct backup_name backup_time_text(uint64_t time_ms);

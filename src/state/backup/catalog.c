@@ -1,0 +1,280 @@
+/* Groups the names of a listing into histories, and finds their chains and ranges in
+ * one pass over each history's objects in index order. */
+#include "chorad/backup.h"
+
+#include <stdlib.h>
+
+#define OBJECTS_MAX 4000000
+#define HISTORIES_MAX 4096
+
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
+static int order_of(uint64_t a, uint64_t b)
+{
+    return (a > b) - (a < b);
+}
+
+/* Searches backwards, because a listing has each history's names together. */
+static struct backup_history *history_with_id(const struct backup_catalog *c,
+                                              uint64_t id)
+{
+    for (size_t i = c->history_count; i > 0; i--)
+        if (c->histories[i - 1].id == id)
+            return &c->histories[i - 1];
+    return NULL;
+}
+
+int backup_catalog_add(struct backup_catalog *catalog, const char *name,
+                       uint64_t size, struct errmsg *msg)
+{
+    struct backup_history *history;
+    struct backup_object object;
+    int err = backup_name_parse(name, &object);
+
+    if (err == ERR_NOTFOUND)
+        return 0;
+    history = history_with_id(catalog, object.history);
+    if (catalog->objects.len / sizeof(object) >= OBJECTS_MAX ||
+        (history == NULL && catalog->history_count >= HISTORIES_MAX))
+        return err_set(msg, ERR_TOOBIG,
+                       "the location has more than %d objects or %d histories: "
+                       "move old histories elsewhere",
+                       OBJECTS_MAX, HISTORIES_MAX);
+    if (history == NULL) {
+        catalog->histories =
+            mem_realloc(catalog->histories,
+                        (catalog->history_count + 1) * sizeof(*history));
+        history = &catalog->histories[catalog->history_count++];
+        *history = (struct backup_history){.id = object.history};
+    }
+    history->bytes += size;
+    if (err == ERR_UNSUPPORTED) {
+        memset(&history->newer, 0, sizeof(history->newer));
+        memcpy(history->newer.text, name, strnlen(name, BACKUP_NAME_MAX - 1));
+        return 0;
+    }
+    object.size = size;
+    buf_append(&catalog->objects, &object, sizeof(object));
+    history->object_count++;
+    return 0;
+}
+
+/* ---- chains and ranges ---- */
+
+struct scan {
+    struct backup_history *history;
+    struct backup_range *open;   /* may still grow; NULL after a gap */
+    struct backup_mark furthest; /* of the segments so far */
+    struct backup_object gap;    /* the gap marker so far that ends last */
+    size_t chains_closed;
+};
+
+static void extend_mark(struct backup_mark *mark, struct backup_mark other)
+{
+    mark->index = larger(mark->index, other.index);
+    mark->revision = larger(mark->revision, other.revision);
+    mark->time_ms = larger(mark->time_ms, other.time_ms);
+}
+
+static struct backup_mark end_of(const struct backup_object *object)
+{
+    return (struct backup_mark){object->last, object->revision,
+                                object->time_ms};
+}
+
+/* `next` is the first object that the range does not reach, or NULL. */
+static void close_range(struct scan *scan, const struct backup_object *next)
+{
+    struct backup_history *h = scan->history;
+    struct backup_range *range = scan->open;
+    const struct backup_chain *chain;
+
+    if (range == NULL)
+        return;
+    chain = &h->chains[h->chain_count - 1];
+    if (scan->gap.last > range->to.index) {
+        range->gap = BACKUP_GAP_RECORDED;
+        range->after_gap = scan->gap;
+    } else if (next != NULL) {
+        /* Retention leaves an old verified chain as the oldest range. */
+        bool expired = h->range_count == 1 && chain->verified_ms != 0 &&
+                       chain->verified_index <= range->to.index;
+
+        range->gap = expired ? BACKUP_GAP_EXPIRED : BACKUP_GAP_MISSING;
+        range->after_gap = *next;
+    }
+    while (scan->chains_closed < h->chain_count)
+        h->chains[scan->chains_closed++].end = range->to;
+    scan->open = NULL;
+}
+
+static void scan_base(struct scan *scan, const struct backup_object *base)
+{
+    struct backup_history *h = scan->history;
+
+    if (scan->open != NULL && base->first > scan->open->to.index)
+        close_range(scan, base);
+    if (scan->open == NULL) {
+        scan->open = &h->ranges[h->range_count++];
+        scan->open->from = end_of(base);
+        if (scan->furthest.index > base->first)
+            scan->open->to = scan->furthest;
+    }
+    extend_mark(&scan->open->to, end_of(base));
+    extend_mark(&h->head, end_of(base));
+    h->chains[h->chain_count++].base = *base;
+}
+
+static void scan_log(struct scan *scan, const struct backup_object *object)
+{
+    struct backup_history *h = scan->history;
+
+    if (scan->open != NULL && object->first > scan->open->to.index + 1)
+        close_range(scan, object);
+    extend_mark(&h->head, end_of(object));
+    if (object->kind == BACKUP_GAP) {
+        if (object->last > scan->gap.last)
+            scan->gap = *object;
+        return;
+    }
+    extend_mark(&scan->furthest, end_of(object));
+    if (scan->open != NULL)
+        extend_mark(&scan->open->to, end_of(object));
+}
+
+static void scan_verified(struct scan *scan, const struct backup_object *marker)
+{
+    struct backup_history *h = scan->history;
+
+    for (size_t i = h->chain_count;
+         i > 0 && h->chains[i - 1].base.first == marker->first; i--) {
+        struct backup_chain *chain = &h->chains[i - 1];
+
+        chain->verified_ms = larger(chain->verified_ms, marker->time_ms);
+        chain->verified_index = larger(chain->verified_index, marker->last);
+        h->verified_ms = larger(h->verified_ms, marker->time_ms);
+    }
+}
+
+/* The sort order puts a manifest right after its base. */
+static bool completes_base(const struct backup_object *objects, size_t i)
+{
+    return i > 0 && objects[i].kind == BACKUP_MANIFEST &&
+           objects[i - 1].kind == BACKUP_BASE &&
+           objects[i - 1].first == objects[i].first &&
+           objects[i - 1].revision == objects[i].revision &&
+           objects[i - 1].time_ms == objects[i].time_ms;
+}
+
+static void scan_history(struct backup_history *h)
+{
+    struct scan scan = {.history = h};
+    size_t bases = 1;
+
+    for (size_t i = 0; i < h->object_count; i++)
+        bases += completes_base(h->objects, i);
+    h->chains = mem_zalloc(bases * sizeof(h->chains[0]));
+    h->ranges = mem_zalloc(bases * sizeof(h->ranges[0]));
+    for (size_t i = 0; i < h->object_count; i++) {
+        const struct backup_object *object = &h->objects[i];
+
+        if (completes_base(h->objects, i))
+            scan_base(&scan, object - 1);
+        else if (object->kind == BACKUP_VERIFIED)
+            scan_verified(&scan, object);
+        else if (object->kind >= BACKUP_SEGMENT)
+            scan_log(&scan, object);
+    }
+    close_range(&scan, NULL);
+    /* After such a hole, retention leaves a base or the segment around a base. */
+    if (h->ranges[0].gap == BACKUP_GAP_EXPIRED &&
+        (h->range_count == 1 ||
+         h->ranges[0].after_gap.last < h->ranges[1].from.index))
+        h->ranges[0].gap = BACKUP_GAP_MISSING;
+}
+
+/* ---- the catalogue ---- */
+
+static uint64_t rank_of(const struct backup_object *object)
+{
+    return object->kind == BACKUP_MANIFEST ? BACKUP_BASE : object->kind;
+}
+
+static int compare_objects(const void *a, const void *b)
+{
+    const struct backup_object *x = a;
+    const struct backup_object *y = b;
+    const uint64_t keys[][2] = {
+        {x->history, y->history}, {x->first, y->first},
+        {rank_of(x), rank_of(y)}, {x->last, y->last},
+        {x->time_ms, y->time_ms}, {x->revision, y->revision},
+        {x->kind, y->kind},       {x->encrypted, y->encrypted},
+    };
+
+    for (size_t i = 0; i < sizeof(keys) / sizeof(keys[0]); i++)
+        if (keys[i][0] != keys[i][1])
+            return order_of(keys[i][0], keys[i][1]);
+    return 0;
+}
+
+static int compare_histories(const void *a, const void *b)
+{
+    const struct backup_history *x = a;
+    const struct backup_history *y = b;
+
+    return x->head.time_ms != y->head.time_ms
+               ? order_of(x->head.time_ms, y->head.time_ms)
+               : order_of(x->id, y->id);
+}
+
+void backup_catalog_finish(struct backup_catalog *catalog)
+{
+    struct backup_object *objects = (void *)catalog->objects.data;
+    size_t count = catalog->objects.len / sizeof(objects[0]);
+
+    if (count > 0)
+        qsort(objects, count, sizeof(objects[0]), compare_objects);
+    for (size_t i = 0; i < count;) {
+        struct backup_history *h = history_with_id(catalog, objects[i].history);
+
+        h->objects = &objects[i];
+        scan_history(h);
+        i += h->object_count;
+    }
+    if (catalog->history_count > 0)
+        qsort(catalog->histories, catalog->history_count,
+              sizeof(catalog->histories[0]), compare_histories);
+}
+
+void backup_catalog_close(struct backup_catalog *catalog)
+{
+    for (size_t i = 0; i < catalog->history_count; i++) {
+        free(catalog->histories[i].chains);
+        free(catalog->histories[i].ranges);
+    }
+    free(catalog->histories);
+    buf_close(&catalog->objects);
+    *catalog = (struct backup_catalog){0};
+}
+
+const struct backup_history *backup_catalog_find(
+    const struct backup_catalog *catalog, uint64_t id)
+{
+    const struct backup_history *found = NULL;
+
+    if (id != 0)
+        return history_with_id(catalog, id);
+    for (size_t i = 0; i < catalog->history_count; i++) {
+        const struct backup_history *h = &catalog->histories[i];
+
+        /* Its times cannot be read, so it may be the newest. */
+        if (h->newer.text[0] != '\0')
+            return h;
+        if (h->chain_count > 0)
+            found = h;
+    }
+    return found;
+}

@@ -1,0 +1,101 @@
+/* Chooses the chain from which a target is restored, and explains why there is none. */
+#include "chorad/backup.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+#define REVISION_STEP UINT64_C(1000000000)
+
+static uint64_t position_of(struct backup_mark mark,
+                            struct backup_target target)
+{
+    switch (target.kind) {
+    case BACKUP_TO_REVISION:
+        return mark.revision;
+    case BACKUP_TO_TIME:
+        return mark.time_ms;
+    default:
+        return mark.index;
+    }
+}
+
+int backup_describe_gap(const struct backup_range *range, struct errmsg *msg)
+{
+    const char *cause =
+        range->gap == BACKUP_GAP_RECORDED  ? "the leader recorded a gap in"
+        : range->gap == BACKUP_GAP_EXPIRED ? "retention removed the log before"
+                                           : "a segment is missing before";
+
+    return err_set(msg, ERR_CORRUPT,
+                   "the backup has a gap after revision %" PRIu64
+                   " (%s): %s %s; to restore the last state before the gap, "
+                   "use --to-index %" PRIu64,
+                   range->to.revision, backup_time_text(range->to.time_ms).text,
+                   cause, backup_name_of(&range->after_gap).text,
+                   range->to.index);
+}
+
+static int refuse_target(const char *side, struct backup_mark limit,
+                         struct errmsg *msg)
+{
+    return err_set(msg, ERR_NOTFOUND,
+                   "the target is %s of the backup, which is revision %" PRIu64
+                   " at %s (index %" PRIu64
+                   "); \"chorad backup list\" shows what can be restored",
+                   side, limit.revision, backup_time_text(limit.time_ms).text,
+                   limit.index);
+}
+
+static const struct backup_chain *newest_chain_before(
+    const struct backup_history *history, struct backup_target target)
+{
+    for (size_t i = history->chain_count; i > 0; i--) {
+        const struct backup_object *base = &history->chains[i - 1].base;
+        struct backup_mark at = {base->first, base->revision, base->time_ms};
+
+        if (position_of(at, target) <= target.value)
+            return &history->chains[i - 1];
+    }
+    return NULL;
+}
+
+int backup_plan(const struct backup_history *history,
+                struct backup_target target, const struct backup_chain **out,
+                struct errmsg *msg)
+{
+    const struct backup_range *range = history->ranges;
+
+    if (history->newer.text[0] != '\0')
+        return err_set(msg, ERR_UNSUPPORTED,
+                       "%s has a newer format than %d: use a newer chorad",
+                       history->newer.text, BACKUP_VERSION);
+    if (history->chain_count == 0)
+        return err_set(msg, ERR_NOTFOUND,
+                       "history %016" PRIx64 " has no complete base snapshot",
+                       history->id);
+    if (target.kind == BACKUP_TO_LATEST)
+        target.value = UINT64_MAX;
+    *out = newest_chain_before(history, target);
+    if (*out == NULL)
+        return refuse_target("before the start", range->from, msg);
+    while (range->to.index != (*out)->end.index)
+        range++;
+    if (target.value <= position_of(range->to, target))
+        return 0;
+    if (range->gap != BACKUP_GAP_NONE)
+        return backup_describe_gap(range, msg);
+    /* An idle cluster ships nothing, so its last state is also that of later times. */
+    if (target.kind == BACKUP_TO_LATEST || target.kind == BACKUP_TO_TIME)
+        return 0;
+    return refuse_target("after the end", range->to, msg);
+}
+
+uint64_t backup_raised_revision(const struct backup_catalog *catalog)
+{
+    uint64_t highest = 0;
+
+    for (size_t i = 0; i < catalog->history_count; i++)
+        if (catalog->histories[i].head.revision > highest)
+            highest = catalog->histories[i].head.revision;
+    return (highest / REVISION_STEP + 2) * REVISION_STEP;
+}

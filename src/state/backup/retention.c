@@ -1,0 +1,79 @@
+/* Decides which objects of a history have expired. It keeps everything from one base
+ * on, and the newest verified chain if that is older. */
+#include "chorad/backup.h"
+
+struct kept {
+    uint64_t from;                       /* the index of that base */
+    const struct backup_chain *verified; /* NULL unless it is before `from` */
+    uint64_t verified_to;                /* the index of the base after it */
+};
+
+static struct kept choose_kept(const struct backup_history *h,
+                               uint64_t cutoff_ms)
+{
+    struct kept kept = {.from = h->chains[0].base.first};
+
+    /* The state at the cutoff needs the last base before it. */
+    for (size_t i = 0;
+         i < h->chain_count && h->chains[i].base.time_ms <= cutoff_ms; i++)
+        kept.from = h->chains[i].base.first;
+    for (size_t i = h->chain_count; i > 0; i--) {
+        const struct backup_chain *chain = &h->chains[i - 1];
+
+        if (chain->verified_ms == 0)
+            continue;
+        if (chain->base.first < kept.from) {
+            kept.verified = chain;
+            kept.verified_to = chain[1].base.first;
+        }
+        break;
+    }
+    return kept;
+}
+
+/* A later marker of the same base replaces this one. */
+static bool is_superseded(const struct backup_history *h, size_t i)
+{
+    const struct backup_object *marker = &h->objects[i];
+
+    return marker->kind == BACKUP_VERIFIED && i + 1 < h->object_count &&
+           marker[1].kind == BACKUP_VERIFIED &&
+           marker[1].first == marker->first &&
+           marker[1].time_ms >= marker->time_ms;
+}
+
+static bool is_kept(const struct kept *kept, const struct backup_object *o)
+{
+    const struct backup_chain *verified = kept->verified;
+
+    if (o->kind >= BACKUP_SEGMENT)
+        return o->last > kept->from ||
+               (verified != NULL && o->last > verified->base.first &&
+                o->first <= kept->verified_to);
+    return o->first >= kept->from ||
+           (verified != NULL && o->first == verified->base.first);
+}
+
+size_t backup_expired(const struct backup_history *history, uint64_t cutoff_ms,
+                      struct backup_object **out)
+{
+    struct buf expired = {0};
+    struct kept kept;
+
+    *out = NULL;
+    if (history->chain_count == 0 || history->newer.text[0] != '\0')
+        return 0;
+    kept = choose_kept(history, cutoff_ms);
+    /* Manifests go first. */
+    for (int pass = 0; pass < 2; pass++) {
+        for (size_t i = 0; i < history->object_count; i++) {
+            const struct backup_object *object = &history->objects[i];
+
+            if ((object->kind == BACKUP_MANIFEST) == (pass == 0) &&
+                (!is_kept(&kept, object) || is_superseded(history, i)))
+                buf_append(&expired, object, sizeof(*object));
+        }
+    }
+    *out = (void *)expired.data;
+    return expired.len / sizeof(**out);
+}
