@@ -1,0 +1,97 @@
+/* Stores immutable objects in a directory or an S3 bucket.
+ *
+ * All calls block, so they belong on a background thread or in a tool. One thread at
+ * a time may use a store and its streams; open a second store for a second thread.
+ * Several streams of a store may be open at once.
+ *
+ * An object name is relative to the store's URL. It consists of components separated
+ * by "/". A component is not empty and does not start with ".".
+ *
+ * Every call can return ERR_CANCELED after objstore_cancel, and ERR_IO when the target
+ * is unreachable or rejects the request. Error messages contain the object's URL and
+ * never a credential. */
+#ifndef CHORAD_OBJSTORE_H
+#define CHORAD_OBJSTORE_H
+
+#include "chorad/base/byte_stream.h"
+
+#define OBJSTORE_NAME_MAX 512
+
+/* Zeroed memory selects the defaults. An empty string counts as NULL. The strings are
+ * copied. Only s3:// uses these options. */
+struct objstore_options {
+    const char
+        *endpoint; /* AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or AWS itself */
+    const char *region;  /* AWS_REGION, AWS_DEFAULT_REGION, or us-east-1 */
+    const char *ca_file; /* AWS_CA_BUNDLE, or the system's CAs */
+    /* In the format of ~/.aws/credentials, and read again for each request. Without
+     * it: AWS_ACCESS_KEY_ID, then AWS_SHARED_CREDENTIALS_FILE, then
+     * ~/.aws/credentials. */
+    const char *credentials_file;
+    /* A failed request is retried for this long. Default: 30 s. */
+    uint32_t retry_ms;
+    /* An attempt fails after this long without progress. Default: 15 s. */
+    uint32_t stall_ms;
+};
+
+struct objstore;
+
+/* Opens "file:///dir" or "s3://bucket/prefix". Checks the URL, the options and the
+ * presence of credentials (ERR_INVALID), but does not access the target. The first
+ * write creates a missing directory. */
+int objstore_open(struct objstore **store, const char *url,
+                  const struct objstore_options *options, struct errmsg *msg);
+/* Close the store's streams first. Accepts NULL. */
+void objstore_close(struct objstore *store);
+
+/* The URL without trailing slashes. The store owns it. */
+const char *objstore_url(const struct objstore *store);
+
+/* Makes the current call and all later ones return ERR_CANCELED within about 100 ms,
+ * unless a file system call is blocked. Safe from any thread or signal handler. */
+void objstore_cancel(struct objstore *store);
+
+/* Starts a new object, which appears, complete and durable, when byte_sink_finish
+ * succeeds. That call returns ERR_EXISTS if another writer created the name; the
+ * existing object is unchanged. A retry after a lost response is not a conflict.
+ * After any other error from that call, the object may or may not exist.
+ * An S3 sink buffers up to 16 MiB and accepts up to 156 GiB. */
+int objstore_create(struct objstore *store, const char *name,
+                    struct byte_sink **sink, struct errmsg *msg);
+/* Creates an object from memory, with the same results. */
+int objstore_put(struct objstore *store, const char *name, struct bytes data,
+                 struct errmsg *msg);
+
+/* Opens an object for reading, or returns ERR_NOTFOUND. `size` may be NULL. An S3
+ * source buffers up to 8 MiB and resumes after a broken connection. */
+int objstore_read(struct objstore *store, const char *name,
+                  struct byte_source **source, uint64_t *size,
+                  struct errmsg *msg);
+/* Appends a whole object to `out`. ERR_NOTFOUND; ERR_TOOBIG beyond `max` bytes. */
+int objstore_get(struct objstore *store, const char *name, size_t max,
+                 struct buf *out, struct errmsg *msg);
+
+struct objstore_entry {
+    const char *name; /* valid during the callback */
+    uint64_t size;
+};
+
+/* Returns false to stop the listing. It may call the store. */
+typedef bool objstore_list_fn(void *arg, const struct objstore_entry *entry);
+
+/* Visits, in strcmp order, the objects whose names start with `prefix` and sort after
+ * `after`. Both may be "". Fetches one page of 1,000 names at a time. A missing
+ * directory is empty; a missing bucket is ERR_IO. */
+int objstore_list(struct objstore *store, const char *prefix, const char *after,
+                  objstore_list_fn *visit, void *arg, struct errmsg *msg);
+
+/* Succeeds if the object does not exist. */
+int objstore_delete(struct objstore *store, const char *name,
+                    struct errmsg *msg);
+
+/* Discards unfinished uploads whose names start with `prefix` and that are at least
+ * `min_age_s` old. A writer whose upload is discarded fails with ERR_IO. */
+int objstore_abort_uploads(struct objstore *store, const char *prefix,
+                           uint32_t min_age_s, struct errmsg *msg);
+
+#endif

@@ -1,0 +1,18 @@
+/* Declares the parts of the backend for file:// URLs.
+ *
+ * An object is a file. An upload is a hidden file in the same directory, named
+ * DIR_UPLOAD_PREFIX, 16 random hex digits, and the object's last component. */
+#ifndef CHORAD_OBJSTORE_DIR_H
+#define CHORAD_OBJSTORE_DIR_H
+
+#include "internal.h"
+
+#define DIR_UPLOAD_PREFIX ".upload-"
+#define DIR_UPLOAD_PREFIX_LEN (sizeof(DIR_UPLOAD_PREFIX) - 1 + 16)
+
+int objstore_dir_list(struct objstore *store, struct objstore_listing *listing,
+                      struct errmsg *msg);
+int objstore_dir_abort_uploads(struct objstore *store, const char *prefix,
+                               uint32_t min_age_s, struct errmsg *msg);
+
+#endif

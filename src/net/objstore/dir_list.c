@@ -1,0 +1,186 @@
+/* Walks a store's directory tree, to list objects in S3's order and to remove
+ * unfinished uploads. */
+#include "dir.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <time.h>
+#include <unistd.h>
+
+/* A listing, or if `listing->visit` is NULL, a removal of uploads. */
+struct dir_walk {
+    struct objstore *store;
+    struct objstore_listing *listing;
+    time_t upload_cutoff;
+    struct buf
+        pending; /* a stack of names (char *); directories end with "/" */
+};
+
+static void push_name(struct dir_walk *walk, char *name)
+{
+    buf_append(&walk->pending, &name, sizeof(name));
+}
+
+static char *pop_name(struct dir_walk *walk)
+{
+    char *name;
+
+    walk->pending.len -= sizeof(name);
+    memcpy(&name, walk->pending.data + walk->pending.len, sizeof(name));
+    return name;
+}
+
+static int compare_descending(const void *a, const void *b)
+{
+    return strcmp(*(char *const *)b, *(char *const *)a);
+}
+
+static bool is_directory(DIR *dir, const struct dirent *entry)
+{
+    struct stat st;
+
+    if (entry->d_type != DT_UNKNOWN && entry->d_type != DT_LNK)
+        return entry->d_type == DT_DIR;
+    return fstatat(dirfd(dir), entry->d_name, &st, 0) == 0 &&
+           S_ISDIR(st.st_mode);
+}
+
+/* The limit on the length also ends a loop of symbolic links. */
+static bool may_contain_objects(const struct objstore_listing *listing,
+                                const char *dir)
+{
+    return strlen(dir) < OBJSTORE_NAME_MAX && strcmp(dir, "lost+found/") != 0 &&
+           (objstore_has_prefix(dir, listing->prefix) ||
+            objstore_has_prefix(listing->prefix, dir)) &&
+           strncmp(dir, listing->after, strlen(dir)) >= 0;
+}
+
+static int remove_if_old_upload(const struct dir_walk *walk, DIR *dir,
+                                const char *parent, const char *file,
+                                struct errmsg *msg)
+{
+    struct stat st;
+    char *name;
+    int err = 0;
+
+    if (!objstore_has_prefix(file, DIR_UPLOAD_PREFIX) ||
+        strlen(file) <= DIR_UPLOAD_PREFIX_LEN)
+        return 0;
+    name = mem_printf("%s%s", parent, file + DIR_UPLOAD_PREFIX_LEN);
+    if (objstore_has_prefix(name, walk->listing->prefix) &&
+        fstatat(dirfd(dir), file, &st, 0) == 0 &&
+        st.st_mtime <= walk->upload_cutoff &&
+        unlinkat(dirfd(dir), file, 0) != 0 && errno != ENOENT)
+        err = err_errno(msg, errno, "delete %s/%s%s", walk->store->location,
+                        parent, file);
+    free(name);
+    return err;
+}
+
+static int add_dir_entry(struct dir_walk *walk, DIR *dir, const char *parent,
+                         const struct dirent *entry, struct errmsg *msg)
+{
+    const struct objstore_listing *listing = walk->listing;
+    bool is_dir;
+    char *name;
+
+    if (entry->d_name[0] == '.')
+        return listing->visit != NULL
+                   ? 0
+                   : remove_if_old_upload(walk, dir, parent, entry->d_name,
+                                          msg);
+    is_dir = is_directory(dir, entry);
+    name = mem_printf("%s%s%s", parent, entry->d_name, is_dir ? "/" : "");
+    if (is_dir ? may_contain_objects(listing, name)
+               : listing->visit != NULL &&
+                     objstore_has_prefix(name, listing->prefix) &&
+                     strcmp(name, listing->after) > 0)
+        push_name(walk, name);
+    else
+        free(name);
+    return 0;
+}
+
+static int walk_directory(struct dir_walk *walk, const char *name,
+                          const char *path, struct errmsg *msg)
+{
+    size_t start = walk->pending.len;
+    DIR *dir = opendir(path);
+    int err = 0;
+
+    if (dir == NULL)
+        return errno == ENOENT ? 0 : err_errno(msg, errno, "list %s", path);
+    while (err == 0) {
+        const struct dirent *entry;
+
+        errno = 0;
+        entry = readdir(dir);
+        if (entry == NULL) {
+            err = errno != 0 ? err_errno(msg, errno, "list %s", path) : 0;
+            break;
+        }
+        err = add_dir_entry(walk, dir, name, entry, msg);
+    }
+    (void)closedir(dir);
+    if (walk->pending.len > start)
+        qsort(walk->pending.data + start,
+              (walk->pending.len - start) / sizeof(char *), sizeof(char *),
+              compare_descending);
+    return err;
+}
+
+static int walk_name(struct dir_walk *walk, const char *name,
+                     struct errmsg *msg)
+{
+    char *path = mem_printf("%s/%s", walk->store->location, name);
+    struct stat st;
+    int err = 0;
+
+    if (path[strlen(path) - 1] == '/')
+        err = walk_directory(walk, name, path, msg);
+    else if (stat(path, &st) != 0)
+        err = errno == ENOENT ? 0 : err_errno(msg, errno, "stat %s", path);
+    else if (S_ISREG(st.st_mode))
+        objstore_listing_offer(walk->listing, name, (uint64_t)st.st_size);
+    free(path);
+    return err;
+}
+
+static int run_walk(struct dir_walk *walk, struct errmsg *msg)
+{
+    int err = 0;
+
+    push_name(walk, mem_strdup(""));
+    while (walk->pending.len > 0) {
+        char *name = pop_name(walk);
+
+        if (err == 0 && !walk->listing->stopped) {
+            err = objstore_check_canceled(walk->store, msg);
+            if (err == 0)
+                err = walk_name(walk, name, msg);
+        }
+        free(name);
+    }
+    buf_close(&walk->pending);
+    return err;
+}
+
+int objstore_dir_list(struct objstore *store, struct objstore_listing *listing,
+                      struct errmsg *msg)
+{
+    return run_walk(&(struct dir_walk){.store = store, .listing = listing},
+                    msg);
+}
+
+int objstore_dir_abort_uploads(struct objstore *store, const char *prefix,
+                               uint32_t min_age_s, struct errmsg *msg)
+{
+    struct objstore_listing listing = {.prefix = prefix, .after = ""};
+    /* A file system's clock may be slightly ahead of time(). */
+    time_t cutoff = min_age_s == 0 ? INT64_MAX : time(NULL) - min_age_s;
+
+    return run_walk(&(struct dir_walk){store, &listing, cutoff, {0}}, msg);
+}
