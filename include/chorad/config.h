@@ -24,6 +24,19 @@ struct config_strs {
     size_t n;
 };
 
+struct config_backup {
+    char *url;
+    int64_t segment_interval_ns;
+    int64_t base_interval_ns;
+    int64_t retention_ns;
+    uint64_t max_wal_bytes;
+    char *s3_endpoint;
+    char *s3_region;
+    char *s3_ca_file;
+    char *s3_credentials_file;
+    struct config_strs encrypt_to;
+};
+
 /* XX(name, default, stage): the feature gates that --feature-gates knows. */
 #define CONFIG_GATE_MAP(XX)                                                    \
     XX(AllAlpha, false, "ALPHA")                                               \
@@ -219,6 +232,8 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     int64_t downgrade_check_time_ns;
     uint64_t snapshot_catchup_entries;
     int64_t index_checkpoint_interval_ns;
+
+    struct config_backup backup;
 
     /* unsafe */
     bool force_new_cluster;

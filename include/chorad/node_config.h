@@ -12,6 +12,21 @@ struct tls;
 
 enum node_compact_mode { NODE_COMPACT_PERIODIC, NODE_COMPACT_REVISION };
 
+struct node_backup_config {
+    const char *url; /* NULL: no continuous backup */
+    /* These four are NULL for the default. */
+    const char *s3_endpoint;
+    const char *s3_region;
+    const char *s3_ca_file;
+    const char *s3_credentials_file;
+    const char *const *recipients; /* age public keys */
+    size_t recipient_count;
+    uint64_t segment_interval_ns;
+    uint64_t base_interval_ns;
+    uint64_t retention_ns; /* 0: nothing is pruned */
+    uint64_t max_wal_bytes;
+};
+
 struct node_config {
     const char *name;
     const char *data_dir;           /* made 0700 */
@@ -74,6 +89,8 @@ struct node_config {
     bool repaired;
     bool repair_failed;
     uint64_t scrub_interval_ns; /* 0: no scrub */
+
+    struct node_backup_config backup;
 
     uint64_t warn_apply_ns;
     bool lease_checkpoint;         /* write down what is left of leases */

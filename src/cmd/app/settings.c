@@ -24,12 +24,35 @@ static uint64_t ms_of(int64_t ns)
     return (uint64_t)ns / NS_PER_MS;
 }
 
+static const char *null_if_empty(const char *text)
+{
+    return text[0] != '\0' ? text : NULL;
+}
+
+static struct node_backup_config settings_for_backup(
+    const struct config_backup *c)
+{
+    return (struct node_backup_config){
+        .url = null_if_empty(c->url),
+        .s3_endpoint = null_if_empty(c->s3_endpoint),
+        .s3_region = null_if_empty(c->s3_region),
+        .s3_ca_file = null_if_empty(c->s3_ca_file),
+        .s3_credentials_file = null_if_empty(c->s3_credentials_file),
+        .recipients = (const char *const *)c->encrypt_to.items,
+        .recipient_count = c->encrypt_to.n,
+        .segment_interval_ns = (uint64_t)c->segment_interval_ns,
+        .base_interval_ns = (uint64_t)c->base_interval_ns,
+        .retention_ns = (uint64_t)c->retention_ns,
+        .max_wal_bytes = c->max_wal_bytes,
+    };
+}
+
 struct node_config settings_for_node(const struct config *c)
 {
     return (struct node_config){
         .name = c->name,
         .data_dir = c->data_dir,
-        .wal_dir = c->wal_dir[0] ? c->wal_dir : NULL,
+        .wal_dir = null_if_empty(c->wal_dir),
         .heartbeat_ms = c->heartbeat_interval_ms,
         .election_ms = c->election_timeout_ms,
         .peer_read_timeout_ms = ms_of(c->raft_read_timeout_ns),
@@ -70,6 +93,7 @@ struct node_config settings_for_node(const struct config *c)
         .repair_limit = c->auto_repair ? c->auto_repair_limit : 0,
         .scrub_interval_ns =
             c->scrub_interval_ns > 0 ? (uint64_t)c->scrub_interval_ns : 0,
+        .backup = settings_for_backup(&c->backup),
         .initial_check = config_gate(c, CONFIG_GATE_InitialCorruptCheck),
         .warn_apply_ns = (uint64_t)c->warning_apply_duration_ns,
         .lease_checkpoint = config_gate(c, CONFIG_GATE_LeaseCheckpoint),

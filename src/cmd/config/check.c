@@ -302,6 +302,28 @@ static int check_tls(const struct config *config, struct errmsg *msg)
     return tls_check_settings(&settings, msg);
 }
 
+static int check_backup(struct config *config, struct errmsg *msg)
+{
+    const struct config_backup *backup = &config->backup;
+
+    if (backup->segment_interval_ns <= 0)
+        return err_set(msg, ERR_INVALID,
+                       "--backup-segment-interval must be greater than 0");
+    if (backup->base_interval_ns <= 0)
+        return err_set(msg, ERR_INVALID,
+                       "--backup-base-interval must be greater than 0");
+    if (backup->retention_ns < 0)
+        return err_set(msg, ERR_INVALID,
+                       "--backup-retention must not be negative");
+    if (backup->url[0] == '\0' &&
+        (backup->s3_endpoint[0] != '\0' || backup->encrypt_to.n > 0))
+        config_note(config, LOG_WARN,
+                    "backup flags are set, but no backups are taken without "
+                    "--backup-url",
+                    NULL, NULL);
+    return 0;
+}
+
 int config_check(struct config *config, struct errmsg *msg)
 {
     /* The order decides which of several mistakes is told, and scripts look for
@@ -316,7 +338,7 @@ int config_check(struct config *config, struct errmsg *msg)
                        "--advertise-client-urls is required when "
                        "--listen-client-urls is set explicitly");
     if (check_compaction(config, msg) < 0 || check_features(config, msg) < 0 ||
-        check_tls(config, msg) < 0)
+        check_tls(config, msg) < 0 || check_backup(config, msg) < 0)
         return ERR_INVALID;
     if (strcmp(config->metrics, "basic") != 0 &&
         strcmp(config->metrics, "extensive") != 0)
