@@ -40,7 +40,7 @@ type call struct {
 	path      string
 	began     time.Time
 	onMessage func([]byte)
-	onData    func(int) // instead, for what is too long to be kept
+	onData    func([]byte) // instead, for what is too long to be kept
 	onEnd     func(*call, error)
 	id        uint32
 	status    string
@@ -57,7 +57,10 @@ type outgoing struct {
 
 var errGone = errors.New("the connection has ended")
 
-const receiveWindow = 1 << 30
+const (
+	receiveWindow = 1 << 30
+	maxFrame      = 16 << 10
+)
 
 func dial(addr string) (*conn, error) {
 	return dialSized(addr, 256<<10, 64<<10)
@@ -169,7 +172,11 @@ func (c *conn) write(o outgoing) {
 	}
 	message := make([]byte, 5, 5+len(o.body))
 	binary.BigEndian.PutUint32(message[1:], uint32(len(o.body)))
-	_ = c.framer.WriteData(o.call.id, o.end, append(message, o.body...))
+	message = append(message, o.body...)
+	for ; len(message) > maxFrame; message = message[maxFrame:] {
+		_ = c.framer.WriteData(o.call.id, false, message[:maxFrame])
+	}
+	_ = c.framer.WriteData(o.call.id, o.end, message)
 }
 
 func (c *conn) read() {
@@ -251,7 +258,7 @@ func (c *conn) open(f *http2.DataFrame) {
 func (c *conn) data(f *http2.DataFrame) {
 	k := c.find(f.StreamID)
 	if k != nil && k.onData != nil {
-		k.onData(len(f.Data()))
+		k.onData(f.Data())
 	}
 	if k == nil || k.onMessage == nil {
 		return
@@ -346,7 +353,7 @@ func (c *conn) swallow(ctx context.Context, path string, body []byte) (int64,
 	error) {
 	var size int64
 	ended := make(chan error, 1)
-	c.submit(&call{path: path, onData: func(n int) { size += int64(n) },
+	c.submit(&call{path: path, onData: func(b []byte) { size += int64(len(b)) },
 		onEnd: func(_ *call, err error) { ended <- err }}, body, true)
 	c.flush()
 	select {

@@ -28,6 +28,7 @@ type bench struct {
 	others           samples           // of chorad, measured in a run of etcd
 	began            time.Time
 	scale            scale
+	overload         overloadOptions
 
 	puts, ranges, txns   int
 	lonePuts, loneRanges int
@@ -110,6 +111,12 @@ func (b *bench) once(ctx context.Context, w work, program string) (samples,
 		defer os.RemoveAll(dir)
 		all = append(all, &server{program: program, binary: binary, dir: dir,
 			name: fmt.Sprintf("m%d", i), more: w.flags})
+		if limit := b.overload.memoryLimitMB; limit > 0 {
+			if all[i].cgroup, err = newCgroup(filepath.Base(dir), limit); err != nil {
+				return nil, err
+			}
+			defer all[i].cgroup.remove()
+		}
 	}
 	s := all[0]
 	s.others = all[1:]
@@ -183,6 +190,9 @@ func (b *bench) report(all results, failures map[string]string,
 	fmt.Fprintf(&t, "- %s; %d repetitions, medians; the load generators run "+
 		"on the same cores; other programs took %.0f %% of the CPU time\n",
 		b.began.UTC().Format("2006-01-02"), b.reps, share*100)
+	if limit := b.overload.memoryLimitMB; limit > 0 {
+		fmt.Fprintf(&t, "- each member is limited to %d MB of memory\n", limit)
+	}
 	for _, about := range slices.Sorted(maps.Keys(b.notes)) {
 		fmt.Fprintf(&t, "- %s\n", b.notes[about])
 	}
@@ -190,6 +200,8 @@ func (b *bench) report(all results, failures map[string]string,
 		fmt.Fprintf(&t, "\n%s", b.scale.table(b, all))
 	} else if b.section() == "tails" {
 		fmt.Fprintf(&t, "\n%s", tailTable(b, all))
+	} else if strings.HasPrefix(b.section(), "overload") {
+		fmt.Fprintf(&t, "\n%s", overloadTable(b, all))
 	} else {
 		fmt.Fprintf(&t, "\n%s", b.table(all, failures))
 	}
@@ -242,12 +254,16 @@ func main() {
 	flag.StringVar(&disturb, "disturb", "", "only be this disturbance of tails")
 	flag.StringVar(&at, "at", "", "with -disturb: the server's address")
 	b.scale.flags()
+	b.overload.flags()
 	flag.Parse()
 	b.programs = []string{"chorad", "etcd"}
 	if alone {
 		b.programs = b.programs[:1]
 	}
 	b.sizes(short)
+	if short {
+		b.overload.size /= 5
+	}
 	if disturb != "" {
 		if err := b.disturbAt(disturb, at); err != nil {
 			fmt.Fprintln(os.Stderr, err)

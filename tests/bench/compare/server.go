@@ -25,6 +25,7 @@ type server struct {
 	others    []*server // of its cluster
 	more      []string  // flags
 	elsewhere bool      // it gets only what others leave of the processors
+	cgroup    cgroup
 	cmd       *exec.Cmd
 	exited    chan struct{}
 }
@@ -78,7 +79,8 @@ func (s *server) launch() error {
 		return err
 	}
 	defer log.Close()
-	s.cmd = exec.Command(s.binary, s.flags()...)
+	args := s.cgroup.wrap(append([]string{s.binary}, s.flags()...))
+	s.cmd = exec.Command(args[0], args[1:]...)
 	if s.elsewhere {
 		s.cmd = exec.Command("chrt", append([]string{"--idle", "0"}, s.cmd.Args...)...)
 	}

@@ -15,6 +15,8 @@ type sample struct {
 	quiet float64 // of a tail: the p99 without the disturbance
 	took  float64 // and how many seconds that lasted
 
+	damage damage // of an overload
+
 	failed int
 	over   bool   // value is how long it was waited for, in vain
 	short  string // how far it came, where its time was over before
@@ -173,5 +175,6 @@ func works(b *bench) []work {
 		}},
 		listWork(),
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
-		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube))...)
+		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
+		overloadWorks(b.overload))...)
 }
