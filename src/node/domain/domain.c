@@ -78,6 +78,37 @@ static double read_quota(void *arg)
     return (double)domain->quota_bytes;
 }
 
+static double read_nospace(void *arg)
+{
+    const struct domain *domain = arg;
+
+    return alarms_active(domain->alarms, ALARM_NOSPACE);
+}
+
+static double read_corrupt(void *arg)
+{
+    const struct domain *domain = arg;
+
+    return alarms_active(domain->alarms, ALARM_CORRUPT);
+}
+
+/* etcd's alarm metric counts applied entries, so it is wrong after a restart.
+ * chorad_alarm_active reports the stored alarms. */
+static void register_domain_metrics(struct domain *domain)
+{
+    static const char help[] = "1 while any member has raised this alarm.";
+    const struct metric_label nospace = {"alarm", "NOSPACE"};
+    const struct metric_label corrupt = {"alarm", "CORRUPT"};
+
+    metric_read(METRIC_GAUGE, "etcd_server_quota_backend_bytes",
+                "Current backend storage quota size in bytes.", NULL, 0,
+                (struct metric_source){read_quota, domain});
+    metric_read(METRIC_GAUGE, "chorad_alarm_active", help, &nospace, 1,
+                (struct metric_source){read_nospace, domain});
+    metric_read(METRIC_GAUGE, "chorad_alarm_active", help, &corrupt, 1,
+                (struct metric_source){read_corrupt, domain});
+}
+
 /* ---- opening ---- */
 
 static struct store_config store_settings(const struct domain *domain,
@@ -222,9 +253,7 @@ int domain_open(struct domain *domain, char *dir, struct errmsg *msg)
     if (err < 0)
         return add_recovery_advice(err, msg);
     mark_new_store(domain);
-    metric_read(METRIC_GAUGE, "etcd_server_quota_backend_bytes",
-                "Current backend storage quota size in bytes.", NULL, 0,
-                (struct metric_source){read_quota, domain});
+    register_domain_metrics(domain);
     return 0;
 }
 
