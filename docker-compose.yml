@@ -6,6 +6,10 @@
 #   docker-compose exec etcd1 etcdctl endpoint health --cluster
 #   docker-compose down       # stop the cluster and keep its data
 #
+# The monitoring profile adds Prometheus, with alert rules, at http://localhost:9090:
+#
+#   docker-compose --profile monitoring up -d
+#
 # This file's directory is mounted read-only as each member's working directory,
 # so commands in a container can read a backup that is stored here:
 #
@@ -27,6 +31,8 @@ x-settings: &settings
   ETCD_LISTEN_CLIENT_URLS: http://0.0.0.0:2379
   ETCD_LISTEN_PEER_URLS: http://0.0.0.0:2380
   ETCD_LISTEN_CONSOLE_URLS: http://0.0.0.0:8080
+  # For Prometheus, also when clients need certificates. The port is not published.
+  ETCD_LISTEN_METRICS_URLS: http://0.0.0.0:2381
   ETCD_DATA_DIR: /etcd-data
 
 x-member: &member
@@ -86,7 +92,21 @@ services:
     ports: ["127.0.0.1:2399:2379", "127.0.0.1:2400:2380", "127.0.0.1:8082:8080"]
     volumes: [etcd3-data:/etcd-data, ".:/host:ro"]
 
+  prometheus:
+    profiles: [monitoring]
+    image: chorad-prometheus
+    build:
+      context: docker
+      dockerfile: Dockerfile.prometheus
+    command: ["--config.file=/etc/chorad-prometheus/prometheus.yml"]
+    restart: unless-stopped
+    ports: ["127.0.0.1:9090:9090"]
+    volumes:
+      - prometheus-data:/var/lib/prometheus
+      - ./packaging/prometheus:/etc/chorad-prometheus:ro
+
 volumes:
+  prometheus-data:
   etcd1-data:
   etcd2-data:
   etcd3-data:

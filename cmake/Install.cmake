@@ -26,3 +26,5 @@ install(FILES packaging/systemd/sysusers.conf RENAME chorad.conf
   DESTINATION lib/sysusers.d)
 install(FILES docs/chorad.conf.yml.sample RENAME chorad.yml
   DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)
+install(FILES packaging/prometheus/alerts.yml packaging/prometheus/prometheus.yml
+  packaging/grafana/chorad.json DESTINATION ${CMAKE_INSTALL_DOCDIR}/examples)

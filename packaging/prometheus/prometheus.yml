@@ -1,0 +1,11 @@
+# The configuration of the compose file's Prometheus. For another cluster, change the targets.
+global:
+  scrape_interval: 10s
+  evaluation_interval: 10s
+
+rule_files: [alerts.yml]
+
+scrape_configs:
+  - job_name: chorad
+    static_configs:
+      - targets: ["etcd1:2381", "etcd2:2381", "etcd3:2381"]
