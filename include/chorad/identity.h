@@ -1,4 +1,5 @@
-/* Decides whether two members belong to the same history. Pure.
+/* Decides whether two members belong to the same history. Only
+ * identity_read_file does I/O.
  *
  * Member and cluster ids are derived from flags, so a member that lost its data, or a
  * cluster that was founded again, has the same ids as before. Raft would count its
@@ -33,6 +34,7 @@
 #ifndef CHORAD_IDENTITY_H
 #define CHORAD_IDENTITY_H
 
+#include "chorad/base/err.h"
 #include "chorad/base/mem.h"
 
 #include <stdbool.h>
@@ -94,5 +96,10 @@ int identity_parse(struct bytes text, struct identity *out);
 /* The same for the file. ERR_CORRUPT; ERR_UNSUPPORTED for a newer version. */
 void identity_format_file(const struct identity *identity, struct buf *out);
 int identity_parse_file(struct bytes text, struct identity *out);
+
+/* Reads the identity file of `member`. ERR_NOTFOUND: there is none. ERR_CORRUPT: it is
+ * damaged or belongs to another member. *out is zeroed after any error. */
+int identity_read_file(const char *wal_dir, uint64_t member,
+                       struct identity *out, struct errmsg *msg);
 
 #endif

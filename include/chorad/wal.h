@@ -121,6 +121,10 @@ struct wal_contents {
  * zeroed by whoever took them. */
 void wal_contents_close(struct wal_contents *contents);
 
+/* The member's WAL directory: `wal_dir`, or the default in `data_dir` if that is NULL
+ * or empty. The caller frees it. */
+char *wal_dir_path(const char *data_dir, const char *wal_dir);
+
 /* Is there a segment in the directory? No directory is no log; one that can't be
  * read is an error, as there may be one in it. */
 int wal_exists(const char *dir, bool *exists, struct errmsg *msg);

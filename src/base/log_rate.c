@@ -1,4 +1,4 @@
-/* Limits the number of log lines of one kind in each clock second. */
+/* Limits the number of log lines of one kind in each clock second or interval. */
 #include "chorad/base/log_rate.h"
 
 #include "chorad/base/units.h"
@@ -18,5 +18,13 @@ bool log_rate_allows(struct log_rate *rate, uint64_t now_ns, uint64_t *others)
         return false;
     }
     *others = atomic_exchange(&rate->suppressed, 0);
+    return true;
+}
+
+bool log_rate_is_due(uint64_t *due_ns, uint64_t now_ns, uint64_t interval_ns)
+{
+    if (now_ns < *due_ns)
+        return false;
+    *due_ns = now_ns + interval_ns;
     return true;
 }

@@ -327,13 +327,10 @@ static int import_data(struct node *node, const char *kv_dir,
 static int open_dirs(struct node *node, char **kv_dir, struct errmsg *msg)
 {
     const struct node_config *config = &node->config;
-    char *member = mem_printf("%s/member", config->data_dir);
 
-    *kv_dir = mem_printf("%s/kv", member);
-    node->snapshots.dir = mem_printf("%s/snap", member);
-    node->wal_dir = config->wal_dir != NULL ? mem_strdup(config->wal_dir)
-                                            : mem_printf("%s/wal", member);
-    free(member);
+    *kv_dir = mem_printf("%s/member/kv", config->data_dir);
+    node->snapshots.dir = mem_printf("%s/member/snap", config->data_dir);
+    node->wal_dir = wal_dir_path(config->data_dir, config->wal_dir);
     return file_make_dirs(node->snapshots.dir, msg);
 }
 

@@ -167,8 +167,12 @@ static void hook_tick(void *arg, uint64_t now_ns)
     maintenance_check(&node->maintenance, now_ns);
     if (repairs_check(&node->repairs, now_ns))
         maintenance_raise_alarm(&node->maintenance, ALARM_CORRUPT);
-    if (atomic_load(&node->maintenance.published))
-        repairs_disarm(&node->repairs, now_ns);
+    if (atomic_load(&node->maintenance.published) &&
+        repairs_alarm_is_stale(&node->repairs))
+        maintenance_disarm(
+            &node->maintenance,
+            (struct alarm){node->domain.member_id, ALARM_CORRUPT},
+            "disarming this member's CORRUPT alarm after the repair");
     scrub_check(&node->scrub, node->snapshots.index, now_ns);
     loop_timer_part(TURN_LEASES);
     if (node->engine.role == RAFT_LEADER)

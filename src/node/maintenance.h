@@ -54,6 +54,11 @@ void maintenance_publish(struct maintenance *maintenance);
 void maintenance_raise_alarm(struct maintenance *maintenance,
                              enum alarm_type type);
 
+/* Logs `message` and proposes to disarm the alarm, unless there is no leader or an
+ * earlier proposal is pending. The caller repeats the call until the alarm is gone. */
+void maintenance_disarm(struct maintenance *maintenance, struct alarm alarm,
+                        const char *message);
+
 /* On the leader: disarms one alarm of a member that was removed. */
 void maintenance_disarm_removed(struct maintenance *maintenance);
 

@@ -40,8 +40,7 @@ struct repairs {
     uint64_t peers_key; /* changes when member/repair/peers may have to */
     bool has_peers;
     bool peers_warned;
-    bool disarms;       /* an alarm from before the repair may be active */
-    uint64_t disarm_ns; /* when to check again */
+    bool disarms; /* an alarm from before the repair may be active */
 
     struct ask_all ask;
     struct buf request;
@@ -71,8 +70,9 @@ bool repairs_check(struct repairs *repairs, uint64_t now_ns);
 
 /* ---- disarm.c ---- */
 
-/* Called on every tick once the member has caught up with the log. */
-void repairs_disarm(struct repairs *repairs, uint64_t now_ns);
+/* Called on every tick once the member has caught up with the log. True: its
+ * CORRUPT alarm is from before the repair, so the caller disarms it. */
+bool repairs_alarm_is_stale(struct repairs *repairs);
 
 /* ---- serve.c ---- */
 

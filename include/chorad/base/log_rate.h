@@ -1,4 +1,4 @@
-/* Limits the rate of per-request log lines. When all requests are slow, a slow
+/* Limits the rate of repeated log lines. When all requests are slow, a slow
  * log reader would delay the logging thread and make still more requests
  * slow. */
 #ifndef CHORAD_BASE_LOG_RATE_H
@@ -21,5 +21,9 @@ struct log_rate {
 /* Whether this one may be written now; then *others is how many weren't since
  * the last one that was. */
 bool log_rate_allows(struct log_rate *rate, uint64_t now_ns, uint64_t *others);
+
+/* For a line that reports a lasting condition from one thread: true at most once in
+ * `interval_ns`. *due_ns holds the state, and starts at 0. */
+bool log_rate_is_due(uint64_t *due_ns, uint64_t now_ns, uint64_t interval_ns);
 
 #endif

@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/file.h"
+#include "chorad/wal.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -22,9 +23,7 @@ int place_name(struct place *place, const struct options *options,
         return err_set(msg, ERR_INVALID, "--data-dir is required");
     place->data_dir = mem_strdup(options->data_dir);
     place->kv_dir = mem_printf("%s/member/kv", options->data_dir);
-    place->wal_dir = options->wal_dir != NULL && options->wal_dir[0] != '\0'
-                         ? mem_strdup(options->wal_dir)
-                         : mem_printf("%s/member/wal", options->data_dir);
+    place->wal_dir = wal_dir_path(options->data_dir, options->wal_dir);
     /* Only a member of chorad's has that one. */
     if (file_exists(place->kv_dir))
         return 0;

@@ -4,7 +4,6 @@
 #include "chorad/base/file.h"
 #include "chorad/cluster.h"
 
-#include <stdlib.h>
 #include <unistd.h>
 
 /* Adds it as a learner if it is new. NULL if the list is full. */
@@ -108,22 +107,12 @@ static void inspect_log(struct check *c, struct recovery_report *report)
 /* A directory that only chorad 0.1 has used has no identity. */
 static void inspect_identity(struct check *c, struct recovery_report *report)
 {
-    char *path = mem_printf("%s/" IDENTITY_FILE, c->place.wal_dir);
     struct errmsg msg = {""};
-    struct buf text = {0};
-    int err = file_read(path, IDENTITY_TEXT_MAX, &text, &msg);
+    int err = identity_read_file(c->place.wal_dir, report->member_id,
+                                 &report->identity, &msg);
 
     if (err < 0 && err != ERR_NOTFOUND)
         check_found(c, "%s", msg.text);
-    if (err == 0 &&
-        (identity_parse_file(bytes_of(text.data, text.len), &report->identity) <
-             0 ||
-         identity_directory(&report->identity, report->member_id) == 0)) {
-        report->identity = (struct identity){0};
-        check_found(c, "%s is damaged or belongs to another member", path);
-    }
-    buf_close(&text);
-    free(path);
 }
 
 int recover_inspect(struct check *c, const struct options *options,

@@ -109,11 +109,6 @@ static void name_members(struct restore *r)
 
 /* ---- the store ---- */
 
-static struct bytes bytes_of_text(const char *s)
-{
-    return bytes_of(s, strlen(s));
-}
-
 struct deletion {
     struct store *store;
     enum store_bucket bucket;
@@ -148,8 +143,8 @@ static int put_new_members(const struct restore *r, struct store *store)
         char *json = cluster_member_json(&r->members[i]);
 
         (void)snprintf(key, sizeof(key), "%" PRIx64, r->members[i].id);
-        (void)store_put(store, STORE_MEMBERS, bytes_of_text(key),
-                        bytes_of_text(json));
+        (void)store_put(store, STORE_MEMBERS, bytes_of_string(key),
+                        bytes_of_string(json));
         free(json);
     }
     return 0;
@@ -189,8 +184,8 @@ static int bump_revision(const struct restore *r, struct store *store)
     be_put_u64(key, (uint64_t)newest + by);
     key[8] = '_';
     (void)store_put(store, STORE_KEY, bytes_of(key, sizeof(key)),
-                    bytes_of_text(""));
-    (void)store_put(store, STORE_META, bytes_of_text("scheduledCompactRev"),
+                    bytes_of_string(""));
+    (void)store_put(store, STORE_META, bytes_of_string("scheduledCompactRev"),
                     bytes_of(key, sizeof(key)));
     return 0;
 }
@@ -269,7 +264,7 @@ static int write_first_log(const struct restore *r, const char *dir)
             .v1 = true,
             .change_count = 1,
             .changes = {{RAFT_CONF_ADD_NODE, r->ids[i]}},
-            .context = bytes_of_text(json),
+            .context = bytes_of_string(json),
         };
 
         entries[i] = raft_conf_change_entry(&cc);

@@ -12,6 +12,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
 #include "chorad/base/units.h"
 #include "chorad/json.h"
 
@@ -166,12 +167,11 @@ static void on_defrag_poll_ended(struct ask_all *ask)
         d->maintenance->members->defrag_state = WANTED;
     else if (may_act && d->all_have_room)
         disarm_nospace(d);
-    if (d->unhealthy != 0 && !engine_ends(engine) && now_ns >= d->log_ns) {
-        d->log_ns = now_ns + LOG_EVERY_NS;
+    if (d->unhealthy != 0 && !engine_ends(engine) &&
+        log_rate_is_due(&d->log_ns, now_ns, LOG_EVERY_NS))
         log_warn("--auto-defrag is waiting for a member that is unreachable, "
                  "lags or runs etcd",
                  LOG_HEX("member-id", d->unhealthy));
-    }
 }
 
 static void poll_for_defrag(struct auto_defrag *d, bool claim)

@@ -1,4 +1,4 @@
-/* Raises alarms about this member, and disarms those of removed members. */
+/* Raises alarms about this member, and disarms alarms that no longer apply. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
@@ -82,6 +82,19 @@ void maintenance_raise_alarm(struct maintenance *maintenance,
         (struct alarm){maintenance->domain->member_id, (int32_t)type}, bit);
 }
 
+void maintenance_disarm(struct maintenance *maintenance, struct alarm alarm,
+                        const char *message)
+{
+    if (maintenance->engine->leader == RAFT_NONE ||
+        (atomic_fetch_or(&maintenance->alarm_raising, DISARMING_BIT) &
+         DISARMING_BIT))
+        return;
+    log_info(message, LOG_HEX("member-id", alarm.member_id));
+    propose_alarm(maintenance,
+                  ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE, alarm,
+                  DISARMING_BIT);
+}
+
 /* This is an ordinary request rather than a side effect of the removal, so that etcd
  * members and older releases apply it too. */
 void maintenance_disarm_removed(struct maintenance *maintenance)
@@ -90,19 +103,11 @@ void maintenance_disarm_removed(struct maintenance *maintenance)
     struct alarm alarms[ALARMS_CHECKED];
     size_t n;
 
-    if (maintenance->engine->role != RAFT_LEADER ||
-        (atomic_load(&maintenance->alarm_raising) & DISARMING_BIT))
+    if (maintenance->engine->role != RAFT_LEADER)
         return;
     n = alarms_list(domain->alarms, ALARM_NONE, alarms, ALARMS_CHECKED);
-    for (size_t i = 0; i < n && i < ALARMS_CHECKED; i++) {
-        if (!cluster_is_removed(domain->cluster, alarms[i].member_id))
-            continue;
-        log_info("disarming the alarm of a removed member",
-                 LOG_HEX("member-id", alarms[i].member_id));
-        atomic_fetch_or(&maintenance->alarm_raising, DISARMING_BIT);
-        propose_alarm(maintenance,
-                      ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE,
-                      alarms[i], DISARMING_BIT);
-        return;
-    }
+    for (size_t i = 0; i < n && i < ALARMS_CHECKED; i++)
+        if (cluster_is_removed(domain->cluster, alarms[i].member_id))
+            maintenance_disarm(maintenance, alarms[i],
+                               "disarming the alarm of a removed member");
 }

@@ -66,24 +66,19 @@ bool members_versions_known(const struct members *members)
 
 /* ---- the v2 requests that etcd 3.4 uses instead ---- */
 
-static struct bytes bytes_of_text(const char *text)
-{
-    return bytes_of(text, strlen(text));
-}
-
 static void rewrite_as_v2_put(struct node_request *request, const char *path,
                               const char *value)
 {
     struct shared *entry =
         shared_new(pb_u64_size(V2_ID, request->id) +
-                   pb_bytes_size(V2_METHOD, bytes_of_text("PUT")) +
-                   pb_bytes_size(V2_PATH, bytes_of_text(path)) +
-                   pb_bytes_size(V2_VALUE, bytes_of_text(value)));
+                   pb_bytes_size(V2_METHOD, bytes_of_string("PUT")) +
+                   pb_bytes_size(V2_PATH, bytes_of_string(path)) +
+                   pb_bytes_size(V2_VALUE, bytes_of_string(value)));
     uint8_t *at = pb_put_u64(entry->data, V2_ID, request->id);
 
-    at = pb_put_bytes(at, V2_METHOD, bytes_of_text("PUT"));
-    at = pb_put_bytes(at, V2_PATH, bytes_of_text(path));
-    (void)pb_put_bytes(at, V2_VALUE, bytes_of_text(value));
+    at = pb_put_bytes(at, V2_METHOD, bytes_of_string("PUT"));
+    at = pb_put_bytes(at, V2_PATH, bytes_of_string(path));
+    (void)pb_put_bytes(at, V2_VALUE, bytes_of_string(value));
     shared_unref(request->entry);
     request->entry = entry;
 }

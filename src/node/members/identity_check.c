@@ -5,6 +5,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
 #include "chorad/base/units.h"
 
 #include <inttypes.h>
@@ -12,36 +13,40 @@
 
 #define LOG_EVERY_NS (10 * NS_PER_S)
 
-void members_publish_identity(struct members *members)
+/* Returns whether the identity changed. */
+static bool refresh_identity(struct members *members)
 {
     struct identity *identity = &members->identity;
-    struct buf text = {0};
+    uint64_t revision = (uint64_t)mvcc_revision(members->domain->mvcc);
+    uint64_t unapplied =
+        raft_last_index(members->engine->raft) - members->engine->applied;
+    bool changed =
+        identity->revision != revision || identity->unapplied != unapplied;
 
+    identity->revision = revision;
+    identity->unapplied = unapplied;
     /* Removed members are refused by their id, which is never used again. */
     for (size_t i = identity->n; i-- > 0;) {
         uint64_t id = identity->entries[i].member;
 
         if (id != members->domain->member_id &&
-            cluster_is_removed(members->domain->cluster, id))
+            cluster_is_removed(members->domain->cluster, id)) {
             identity_remove(identity, id);
+            changed = true;
+        }
     }
-    identity->revision = (uint64_t)mvcc_revision(members->domain->mvcc);
-    identity->unapplied =
-        raft_last_index(members->engine->raft) - members->engine->applied;
-    identity_format(identity, &text);
+    return changed;
+}
+
+void members_publish_identity(struct members *members)
+{
+    struct buf text = {0};
+
+    (void)refresh_identity(members);
+    identity_format(&members->identity, &text);
     buf_append(&text, "", 1);
     peers_set_identity(members->peers, (const char *)text.data);
     buf_close(&text);
-}
-
-static bool identity_log_is_due(uint64_t *next_ns)
-{
-    uint64_t now_ns = clock_mono_ns();
-
-    if (now_ns < *next_ns)
-        return false;
-    *next_ns = now_ns + LOG_EVERY_NS;
-    return true;
 }
 
 /* Revision 1 is an empty store. Without a leader, a member cannot know whether its
@@ -139,7 +144,8 @@ static bool merge_identity(struct members *members, uint64_t from,
         return false;
     if (identity_compare(&members->identity, &peer, &member) != IDENTITY_SAME) {
         note_conflict(members, &peer);
-        if (identity_log_is_due(&members->conflict_log_ns))
+        if (log_rate_is_due(&members->conflict_log_ns, clock_mono_ns(),
+                            LOG_EVERY_NS))
             log_conflict(members, from, &peer, member);
         return false;
     }
@@ -184,10 +190,12 @@ void members_check_identity(struct members *members)
         return;
     if (engine->role == RAFT_LEADER && members->identity.history == 0)
         members_choose_history(members, engine->term);
-    members_publish_identity(members);
+    if (members->identity_changed || refresh_identity(members))
+        members_publish_identity(members);
     members_save_identity_later(members);
     if (identity_awaited(&members->identity) != 0 &&
-        identity_log_is_due(&members->waiting_log_ns))
+        log_rate_is_due(&members->waiting_log_ns, clock_mono_ns(),
+                        LOG_EVERY_NS))
         log_info(
             "waiting for every initial member to start with an empty data "
             "directory (--bootstrap-require-all)",

@@ -106,28 +106,17 @@ int members_drop_identity(const char *wal_dir, struct errmsg *msg)
     return err;
 }
 
-static int read_identity(struct members *members, struct errmsg *msg)
+static int read_identity(struct members *members, const char *wal_dir,
+                         struct errmsg *msg)
 {
-    const char *path = members->identity_path;
-    struct buf text = {0};
-    int err = file_read(path, IDENTITY_TEXT_MAX, &text, msg);
+    struct errmsg why = {""};
+    int err = identity_read_file(wal_dir, members->domain->member_id,
+                                 &members->identity, &why);
 
     if (err == 0)
-        err = identity_parse_file(bytes_of(text.data, text.len),
-                                  &members->identity);
-    buf_close(&text);
-    if (err == 0 &&
-        identity_directory(&members->identity, members->domain->member_id) == 0)
-        return err_set(msg, ERR_CORRUPT,
-                       "%s belongs to another member: " REPLACE_MEMBER, path);
-    if (err == ERR_CORRUPT || err == ERR_TOOBIG)
-        return err_set(msg, ERR_CORRUPT, "%s is damaged: " REPLACE_MEMBER,
-                       path);
-    if (err == ERR_UNSUPPORTED)
-        return err_set(msg, err,
-                       "%s was written by a newer chorad: upgrade this member",
-                       path);
-    return err;
+        return 0;
+    return err_set(msg, err, "%s%s", why.text,
+                   err == ERR_CORRUPT ? ": " REPLACE_MEMBER : "");
 }
 
 static void create_identity(struct members *members,
@@ -159,7 +148,7 @@ int members_load_identity(struct members *members, const char *wal_dir,
     int err;
 
     members->identity_path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
-    err = read_identity(members, msg);
+    err = read_identity(members, wal_dir, msg);
     if (err < 0 && err != ERR_NOTFOUND)
         return err;
     changed = err == ERR_NOTFOUND;

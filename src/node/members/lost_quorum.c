@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
 #include "chorad/base/units.h"
 
 #define QUIET_ELECTION_TIMEOUTS 10
@@ -19,9 +20,8 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
         members->leader_seen_ns == 0)
         members->leader_seen_ns = now_ns;
     if (now_ns - members->leader_seen_ns < quiet_ns ||
-        now_ns < members->quorum_log_ns)
+        !log_rate_is_due(&members->quorum_log_ns, now_ns, LOG_EVERY_NS))
         return;
-    members->quorum_log_ns = now_ns + LOG_EVERY_NS;
     log_warn(
         "this member has no leader; the cluster may have lost its quorum",
         LOG_NS("duration", now_ns - members->leader_seen_ns),

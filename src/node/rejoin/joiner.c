@@ -3,6 +3,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -17,16 +18,15 @@
 
 static void log_waiting(struct rejoin *rejoin, struct bytes reason)
 {
-    uint64_t now_ns = clock_mono_ns();
     struct errmsg text;
 
     (void)err_set(&text, 0, "%.*s", (int)reason.len, (const char *)reason.data);
-    if (strcmp(text.text, rejoin->reason.text) == 0 &&
-        now_ns < rejoin->reason_log_ns)
-        return;
+    if (strcmp(text.text, rejoin->reason.text) != 0)
+        rejoin->reason_log_ns = 0;
     rejoin->reason = text;
-    rejoin->reason_log_ns = now_ns + REJOIN_LOG_EVERY_NS;
-    log_warn("waiting to rejoin the cluster", LOG_STR("reason", text.text));
+    if (log_rate_is_due(&rejoin->reason_log_ns, clock_mono_ns(),
+                        REJOIN_LOG_EVERY_NS))
+        log_warn("waiting to rejoin the cluster", LOG_STR("reason", text.text));
 }
 
 static void know_members(struct members *members,

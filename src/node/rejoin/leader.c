@@ -4,6 +4,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -41,13 +42,10 @@ static void end_job(struct rejoin_job *job, unsigned status, const char *text)
 
 static void note_refusal(struct rejoin *rejoin, const char *reason)
 {
-    uint64_t now_ns = clock_mono_ns();
-
     metric_inc(rejoin->refused);
-    if (now_ns < rejoin->refusal_log_ns)
-        return;
-    rejoin->refusal_log_ns = now_ns + REJOIN_LOG_EVERY_NS;
-    log_warn("refused a rejoin request", LOG_STR("reason", reason));
+    if (log_rate_is_due(&rejoin->refusal_log_ns, clock_mono_ns(),
+                        REJOIN_LOG_EVERY_NS))
+        log_warn("refused a rejoin request", LOG_STR("reason", reason));
 }
 
 /* Frees `reason`. */

@@ -1,10 +1,6 @@
-/* Disarms this member's CORRUPT alarm after a repair. The alarm exists if the damage was
- * found while no source was available; it refers to the store that has been replaced. */
+/* Decides when this member's CORRUPT alarm is disarmed after a repair. The alarm exists if
+ * the damage was found while no source was available; it refers to the replaced store. */
 #include "internal.h"
-
-#include "chorad/base/log.h"
-#include "chorad/base/units.h"
-#include "raft_internal.pb-c.h"
 
 #define ALARMS_CHECKED 64
 
@@ -20,21 +16,10 @@ bool repair_is_alarmed(const struct domain *domain, uint64_t member_id)
     return false;
 }
 
-void repairs_disarm(struct repairs *repairs, uint64_t now_ns)
+bool repairs_alarm_is_stale(struct repairs *repairs)
 {
-    Etcdserverpb__AlarmRequest req = ETCDSERVERPB__ALARM_REQUEST__INIT;
-
-    if (!repairs->disarms || now_ns < repairs->disarm_ns)
-        return;
     repairs->disarms =
-        repairs->state == REPAIR_SOUND &&
+        repairs->disarms && repairs->state == REPAIR_SOUND &&
         repair_is_alarmed(repairs->domain, repairs->domain->member_id);
-    if (!repairs->disarms)
-        return;
-    log_info("disarming this member's CORRUPT alarm after the repair");
-    repairs->disarm_ns = now_ns + NS_PER_S;
-    req.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE;
-    req.memberid = repairs->domain->member_id;
-    req.alarm = ETCDSERVERPB__ALARM_TYPE__CORRUPT;
-    engine_propose_internal(repairs->engine, REQUEST_ALARM, &req.base, 0);
+    return repairs->disarms;
 }

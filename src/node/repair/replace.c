@@ -22,21 +22,6 @@ struct replacement {
     struct raft_conf_state conf;
 };
 
-static int read_target_identity(struct repair_target *target,
-                                const char *wal_dir, struct errmsg *msg)
-{
-    char *path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
-    struct buf text = {0};
-    int err = file_read(path, IDENTITY_TEXT_MAX, &text, msg);
-
-    if (err == 0 && identity_parse_file(bytes_of(text.data, text.len),
-                                        &target->identity) < 0)
-        err = err_set(msg, ERR_CORRUPT, "%s is damaged", path);
-    buf_close(&text);
-    free(path);
-    return err;
-}
-
 /* Frees space before a source checks it. If a crash came between the two renames, the
  * damaged copy is that of this repair and stays. */
 static int remove_old_copies(const struct node_config *config,
@@ -59,13 +44,13 @@ int repair_target_open(struct repair_target *target, struct errmsg *msg)
 {
     const struct node_config *config = target->config;
     struct wal_options options = {.unsafe_no_fsync = config->unsafe_no_fsync};
-    char *wal_dir = config->wal_dir != NULL ? mem_strdup(config->wal_dir)
-                                            : repair_path(config, "wal");
+    char *wal_dir = wal_dir_path(config->data_dir, config->wal_dir);
     /* The WAL's lock keeps other processes out of the data directory. */
     int err = wal_open(&target->wal, wal_dir, &options, &target->log, msg);
 
     if (err == 0)
-        err = read_target_identity(target, wal_dir, msg);
+        err = identity_read_file(wal_dir, target->log.metadata.node_id,
+                                 &target->identity, msg);
     if (err == 0 && config->force_new_cluster && !target->identity.forced)
         err = err_set(msg, ERR_INVALID, "--force-new-cluster is set");
     if (err == 0)

@@ -1,0 +1,30 @@
+/* Reads a member's identity file. */
+#include "chorad/identity.h"
+
+#include "chorad/base/file.h"
+
+#include <stdlib.h>
+
+int identity_read_file(const char *wal_dir, uint64_t member,
+                       struct identity *out, struct errmsg *msg)
+{
+    char *path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
+    struct buf text = {0};
+    int err = file_read(path, IDENTITY_TEXT_MAX, &text, msg);
+
+    if (err == 0)
+        err = identity_parse_file(bytes_of(text.data, text.len), out);
+    if (err == 0 && identity_directory(out, member) == 0)
+        err = err_set(msg, ERR_CORRUPT, "%s belongs to another member", path);
+    else if (err == ERR_CORRUPT || err == ERR_TOOBIG)
+        err = err_set(msg, ERR_CORRUPT, "%s is damaged", path);
+    else if (err == ERR_UNSUPPORTED)
+        err = err_set(msg, err,
+                      "%s was written by a newer chorad: upgrade this member",
+                      path);
+    if (err < 0)
+        *out = (struct identity){0};
+    buf_close(&text);
+    free(path);
+    return err;
+}
