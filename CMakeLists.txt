@@ -140,9 +140,10 @@ chorad_group(cmd)
 chorad_module(logrotate base PkgConfig::ZLIB)
 chorad_module(config logrotate tls json base PkgConfig::YAML)
 chorad_module(discovery client config codec base)
+chorad_module(undo client proto base)
 chorad_module(app config listener services routes console node peer tls json
   discovery resolv)
-chorad_module(tool app config tls snapshot bbolt mvcc lease alarm cluster wal raft
+chorad_module(tool undo app config tls snapshot bbolt mvcc lease alarm cluster wal raft
   recovery store PkgConfig::OPENSSL PkgConfig::JSONC)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)

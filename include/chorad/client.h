@@ -33,6 +33,7 @@ struct client_config {
     int64_t connect_timeout_ns; /* of one attempt; 0: 20 s */
     int64_t keepalive_time_ns;  /* 10 s at least, which etcd's servers bear */
     int64_t keepalive_timeout_ns;
+    size_t max_response_bytes; /* 0: 4 MiB */
 };
 
 /* Connects to nobody yet. The files are checked here, and read for each
@@ -54,7 +55,8 @@ struct client_call {
  * a request has to bear being carried out twice. *answer is set on success.
  *
  * An error that the server has answered is the one of the table with that text,
- * else ERR_IO. ERR_DEADLINE: nobody could answer; the text has the cause.
+ * else ERR_TOOBIG for a message over either side's limit, else ERR_IO.
+ * ERR_DEADLINE: nobody could answer; the text has the cause.
  * ERR_AUTH_FAILED: of whichever call, the name or the password is wrong. */
 int client_call(struct client *client, const struct client_call *call,
                 ProtobufCMessage **response, struct errmsg *msg);

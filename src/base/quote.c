@@ -1,7 +1,7 @@
-/* Quotes text as Go's %q does, for messages that must match etcd's. */
+/* Quotes text and arbitrary bytes for messages, terminals and shells. */
 #include "chorad/base/quote.h"
 
-#include "chorad/base/mem.h"
+#include "chorad/base/utf8.h"
 
 #include <string.h>
 
@@ -27,4 +27,82 @@ char *quote_text(const char *text)
     }
     buf_append(&buf, "\"", 2); /* with its NUL */
     return (char *)buf.data;
+}
+
+/* Returns the length of the first character, or 0 if it is not printable. */
+static size_t printable_length(const uint8_t *at, size_t left)
+{
+    static const uint32_t hidden[][2] = {
+        {0x00, 0x1f},     {0x7f, 0x9f},     {0x061c, 0x061c}, {0x200b, 0x200f},
+        {0x2028, 0x202e}, {0x2060, 0x206f}, {0xfeff, 0xfeff},
+    };
+    size_t len = utf8_length(at, left);
+    uint32_t code = len > 1 ? at[0] & (0x7fU >> len) : at[0];
+
+    for (size_t i = 1; i < len; i++)
+        code = code << 6 | (at[i] & 0x3fU);
+    for (size_t i = 0; i < sizeof(hidden) / sizeof(hidden[0]); i++)
+        if (code >= hidden[i][0] && code <= hidden[i][1])
+            return 0;
+    return len;
+}
+
+bool quote_is_printable(struct bytes bytes)
+{
+    size_t len = 1;
+
+    for (size_t at = 0; at < bytes.len && len > 0; at += len)
+        len = printable_length(bytes.data + at, bytes.len - at);
+    return len > 0;
+}
+
+static void append_escaped(struct buf *out, struct bytes bytes, uint8_t quote)
+{
+    buf_append(out, &quote, 1);
+    for (size_t at = 0; at < bytes.len;) {
+        const uint8_t *next = bytes.data + at;
+        size_t len = printable_length(next, bytes.len - at);
+
+        if (*next == quote || *next == '\\')
+            buf_append(out, "\\", 1);
+        if (len == 0)
+            buf_printf(out, "\\x%02x", *next);
+        buf_append(out, next, len);
+        at += len > 0 ? len : 1;
+    }
+    buf_append(out, &quote, 1);
+}
+
+void quote_bytes(struct buf *out, struct bytes bytes)
+{
+    append_escaped(out, bytes, '"');
+}
+
+static bool is_plain_word(struct bytes bytes)
+{
+    static const char plain[] = "abcdefghijklmnopqrstuvwxyz0123456789"
+                                "ABCDEFGHIJKLMNOPQRSTUVWXYZ/._-:+@";
+
+    for (size_t i = 0; i < bytes.len; i++)
+        if (memchr(plain, bytes.data[i], sizeof(plain) - 1) == NULL)
+            return false;
+    return bytes.len > 0;
+}
+
+void quote_shell_word(struct buf *out, struct bytes bytes)
+{
+    if (is_plain_word(bytes)) {
+        buf_append(out, bytes.data, bytes.len);
+    } else if (quote_is_printable(bytes)) {
+        buf_append(out, "'", 1);
+        for (size_t i = 0; i < bytes.len; i++) {
+            if (bytes.data[i] == '\'')
+                buf_append(out, "'\\'", 3);
+            buf_append(out, &bytes.data[i], 1);
+        }
+        buf_append(out, "'", 1);
+    } else {
+        buf_append(out, "$", 1);
+        append_escaped(out, bytes, '\'');
+    }
 }

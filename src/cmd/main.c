@@ -55,9 +55,7 @@ static int act_on_settings(enum config_action action, struct config *config,
         return start_member(config);
     case CONFIG_PRINT_HELP:
         config_print_usage(stderr);
-        (void)fputs("\nOffline commands, for a stopped member's data directory "
-                    "or a file:\n\n",
-                    stderr);
+        (void)fputs("\nCommands:\n\n", stderr);
         tool_print_commands(stderr);
         config_print_help(stdout);
         return 0;

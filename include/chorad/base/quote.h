@@ -2,7 +2,20 @@
 #ifndef CHORAD_BASE_QUOTE_H
 #define CHORAD_BASE_QUOTE_H
 
+#include "chorad/base/mem.h"
+
 /* As Go's strconv.Quote, into fresh memory that the caller frees. */
 char *quote_text(const char *text);
+
+/* Whether the bytes are UTF-8 that a terminal shows as it is: no control
+ * characters, and none that are invisible or change the writing direction. */
+bool quote_is_printable(struct bytes bytes);
+
+/* Appends the bytes in double quotes. Each unprintable byte becomes \xNN. */
+void quote_bytes(struct buf *out, struct bytes bytes);
+
+/* Appends the bytes as one shell word, quoted only if necessary. Unprintable
+ * bytes use the $'\xNN' form of bash. */
+void quote_shell_word(struct buf *out, struct bytes bytes);
 
 #endif

@@ -10,6 +10,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
+#include "chorad/base/quote.h"
 #include "chorad/base/units.h"
 #include "chorad/tls.h"
 
@@ -229,21 +230,12 @@ static int issue_all(struct certs *certs)
 
 /* ---- what to do with them ------------------------------------------------ */
 
-/* Returns `text` as one shell word, quoted only if needed. Caller frees. */
 static char *shell_word(const char *text)
 {
-    bool quote =
-        text[strspn(text, "abcdefghijklmnopqrstuvwxyz0123456789"
-                          "ABCDEFGHIJKLMNOPQRSTUVWXYZ/._-:+@")] != '\0';
     struct buf word = {0};
 
-    if (!quote)
-        return mem_strdup(text);
-    buf_append(&word, "'", 1);
-    for (; *text != '\0'; text++)
-        buf_append(&word, *text == '\'' ? "'\\''" : text,
-                   *text == '\'' ? 4 : 1);
-    buf_append(&word, "'", 2);
+    quote_shell_word(&word, bytes_of_string(text));
+    buf_append(&word, "", 1);
     return (char *)word.data;
 }
 

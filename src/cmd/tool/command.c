@@ -66,6 +66,14 @@ const struct command tool_commands[] = {
      "startup removes all other members and starts a new history, once.\n"
      "It refuses a directory that has changed since it was inspected.",
      recover_apply_run},
+    {"undo", "", 0, 0, F_UNDO | F_TARGET | F_REPORT_OUT | F_CONNECTION,
+     "return the keys under a prefix of a running cluster to an earlier state",
+     "By default, it restores deleted keys and changes no existing key. To\n"
+     "revert puts as well, add --until-revision or --overwrite. Without "
+     "--yes,\n"
+     "it only lists the changes. If it is interrupted, run it again.\n"
+     "Exit status: 0 success, 1 failure, 3 some keys were skipped.",
+     undo_command_run},
     {"certs", "", 0, 0, F_CERTS, "generate TLS certificates for a cluster",
      "Generates a CA, a server and a peer certificate for each member, and\n"
      "one client certificate, then prints the settings that use them.\n"

@@ -3,6 +3,7 @@
 
 #include "chorad/base/check.h"
 
+#include <ctype.h>
 #include <errno.h>
 #include <getopt.h>
 #include <stddef.h>
@@ -61,12 +62,49 @@ const struct flag_info tool_flags[] = {
      "Validity in days. The CA is valid ten times as long."},
     {F_CONFIRM, "confirm", 0, FLAG_IS_BOOL, AT(confirm), NULL, NULL,
      "Apply the plan. Without this flag, the command is a dry run."},
+    {F_UNDO, "prefix", 0, FLAG_IS_TEXT, AT(prefix), "PREFIX", NULL,
+     "Prefix of the keys. An empty prefix selects all keys."},
+    {F_TARGET, "to-revision", 0, FLAG_IS_NUMBER, AT(to_revision), "N", NULL,
+     "Return to the state at this revision."},
+    {F_TARGET, "to-time", 0, FLAG_IS_TEXT, AT(to_time), "TIME", NULL,
+     "Return to the state at this time, given in RFC 3339 format or as a\n"
+     "negative duration such as -15m."},
+    {F_UNDO, "until-revision", 0, FLAG_IS_NUMBER, AT(until_revision), "N", NULL,
+     "The last revision of the mistake. Reverts all puts and deletes up to\n"
+     "this revision, and keeps the keys that were written later."},
+    {F_UNDO, "overwrite", 0, FLAG_IS_BOOL, AT(overwrite), NULL, NULL,
+     "Revert all puts and deletes up to the current revision."},
+    {F_UNDO, "yes", 0, FLAG_IS_BOOL, AT(yes), NULL, NULL,
+     "Apply the changes. Without this flag, the command is a preview."},
+    {F_REPORT_OUT, "write-out", 'w', FLAG_IS_TEXT, AT(write_out), "simple|json",
+     "simple", "Output format."},
+    {F_CONNECTION, "endpoints", 0, FLAG_IS_TEXT, AT(endpoints), "URL,...",
+     "127.0.0.1:2379",
+     "Client URLs of the cluster. This flag and the following ones default to\n"
+     "etcdctl's variables, such as ETCDCTL_ENDPOINTS."},
+    {F_CONNECTION, "cacert", 0, FLAG_IS_TEXT, AT(cacert), "FILE", NULL,
+     "CA certificates that verify the servers."},
+    {F_CONNECTION, "cert", 0, FLAG_IS_TEXT, AT(cert), "FILE", NULL,
+     "Client certificate."},
+    {F_CONNECTION, "key", 0, FLAG_IS_TEXT, AT(key), "FILE", NULL,
+     "Private key of the client certificate."},
+    {F_CONNECTION, "insecure-skip-tls-verify", 0, FLAG_IS_BOOL,
+     AT(insecure_skip_tls_verify), NULL, NULL,
+     "Accept any server certificate."},
+    {F_CONNECTION, "user", 0, FLAG_IS_TEXT, AT(user), "NAME[:PASSWORD]", NULL,
+     "User name. Without a password, the command prompts for it."},
+    {F_CONNECTION, "password", 0, FLAG_IS_TEXT, AT(password), "PASSWORD", NULL,
+     "Password. With this flag, --user is only the name."},
+    {F_CONNECTION, "dial-timeout", 0, FLAG_IS_TEXT, AT(dial_timeout),
+     "DURATION", "2s", "Timeout of one connection attempt."},
+    {F_CONNECTION, "command-timeout", 0, FLAG_IS_TEXT, AT(command_timeout),
+     "DURATION", "5s", "Timeout of one request, including its retries."},
     {F_HELP, "help", 'h', FLAG_IS_BOOL, AT(help), NULL, NULL,
      "Print this help."},
 };
 const size_t tool_flag_count = sizeof(tool_flags) / sizeof(tool_flags[0]);
 
-#define FLAGS_MAX 24
+#define FLAGS_MAX 64
 
 static char program[] = "chorad";
 
@@ -86,10 +124,12 @@ static bool take_flag_value(const struct flag_info *info,
     }
     if (info->type == FLAG_IS_BOOL) {
         /* With or without a value, as etcdutl's flags are. */
-        bool off = value != NULL && strcmp(value, "false") == 0;
+        bool off = value != NULL &&
+                   (strcmp(value, "false") == 0 || strcmp(value, "0") == 0);
 
         *(bool *)option_field(info, options) = !off;
-        return value == NULL || off || strcmp(value, "true") == 0;
+        return value == NULL || off || strcmp(value, "true") == 0 ||
+               strcmp(value, "1") == 0;
     }
     errno = 0;
     *(uint64_t *)option_field(info, options) = strtoull(value, &end, 10);
@@ -135,6 +175,40 @@ static const struct flag_info *find_flag(int c)
     return NULL;
 }
 
+/* As etcdctl does, reads ETCDCTL_DIAL_TIMEOUT for --dial-timeout. */
+static bool take_variable(const struct flag_info *info, struct options *options)
+{
+    char *name = mem_printf("ETCDCTL_%s", info->name);
+    const char *value;
+    bool valid;
+
+    for (char *c = name; *c != '\0'; c++)
+        *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
+    value = getenv(name);
+    valid = value == NULL || value[0] == '\0' ||
+            take_flag_value(info, options, value);
+    if (!valid)
+        (void)fprintf(stderr, "Error: %s must be true or false\n", name);
+    free(name);
+    return valid;
+}
+
+static bool take_defaults(const struct command *command,
+                          struct options *options)
+{
+    *options = (struct options){0};
+    for (size_t i = 0; i < tool_flag_count; i++) {
+        const struct flag_info *info = &tool_flags[i];
+
+        if (info->fallback != NULL)
+            (void)take_flag_value(info, options, info->fallback);
+        if ((command->flags & (unsigned)info->flag) == F_CONNECTION &&
+            !take_variable(info, options))
+            return false;
+    }
+    return true;
+}
+
 bool flags_read(const struct command *command, int argc, char *argv[],
                 int first, struct options *options)
 {
@@ -142,11 +216,8 @@ bool flags_read(const struct command *command, int argc, char *argv[],
     char letters[2 * FLAGS_MAX + 1];
     int c;
 
-    *options = (struct options){0};
-    for (size_t i = 0; i < tool_flag_count; i++)
-        if (tool_flags[i].fallback != NULL)
-            (void)take_flag_value(&tool_flags[i], options,
-                                  tool_flags[i].fallback);
+    if (!take_defaults(command, options))
+        return false;
     make_table(command, table, letters);
     /* getopt takes the word before the flags for the program's name. */
     argv += first - 1;

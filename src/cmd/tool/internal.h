@@ -42,6 +42,18 @@ struct options {
     const char *out;
     const char *members;
     const char *host;
+    const char *endpoints;
+    const char *cacert;
+    const char *cert;
+    const char *key;
+    const char *user;
+    const char *password;
+    const char *dial_timeout;
+    const char *command_timeout;
+    const char *prefix;
+    const char *to_time;
+    uint64_t to_revision;
+    uint64_t until_revision;
     uint64_t days;
     uint64_t rev;
     uint64_t bump_revision;
@@ -49,6 +61,9 @@ struct options {
     bool mark_compacted;
     bool progress;
     bool confirm;
+    bool insecure_skip_tls_verify;
+    bool overwrite;
+    bool yes;
     bool help;
     char **args; /* what isn't a flag */
     int n_args;
@@ -66,6 +81,10 @@ enum flag {
     F_HELP = 1 << 8,
     F_CERTS = 1 << 9, /* folder, members, hosts, days */
     F_CONFIRM = 1 << 10,
+    F_CONNECTION = 1 << 11, /* etcdctl's, each with its ETCDCTL_ variable */
+    F_TARGET = 1 << 12,     /* --to-revision, --to-time */
+    F_UNDO = 1 << 13,
+    F_REPORT_OUT = 1 << 14, /* -w simple|json */
 };
 
 struct flag_info {
@@ -111,6 +130,7 @@ int certs_run(const struct options *options);
 int recover_inspect_run(const struct options *options);
 int recover_plan_run(const struct options *options);
 int recover_apply_run(const struct options *options);
+int undo_command_run(const struct options *options);
 
 /* ---- results ---- */
 
@@ -124,11 +144,15 @@ struct print_field {
 
 /* Is it a format? Says so if it isn't. To be asked before long work. */
 bool print_knows(const char *format);
+/* The same for F_REPORT_OUT. */
+bool print_knows_report(const char *format);
 /* Prints them in that format; EXIT_OK. */
 int print_fields(const char *format, const struct print_field *fields,
                  size_t n);
 /* "Error: <text>" on stderr; EXIT_FAILED. */
 int tool_fail(const struct errmsg *msg);
+/* The same for wrong usage; EXIT_BAD_USAGE. */
+int tool_misuse(const char *text);
 
 /* The bar on a terminal, else lines if --progress was given. */
 void tool_progress_meter(struct progress_meter *meter,

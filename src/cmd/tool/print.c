@@ -99,6 +99,16 @@ bool print_knows(const char *format)
     return false;
 }
 
+bool print_knows_report(const char *format)
+{
+    if (strcmp(format, "simple") == 0 || strcmp(format, "json") == 0)
+        return true;
+    (void)fprintf(
+        stderr, "Error: unsupported output format \"%s\"; use simple or json\n",
+        format);
+    return false;
+}
+
 int print_fields(const char *format, const struct print_field *fields, size_t n)
 {
     for (size_t i = 0; i < sizeof(formats) / sizeof(formats[0]); i++)
@@ -127,4 +137,10 @@ int tool_fail(const struct errmsg *msg)
 {
     (void)fprintf(stderr, "Error: %s\n", msg->text);
     return EXIT_FAILED;
+}
+
+int tool_misuse(const char *text)
+{
+    (void)fprintf(stderr, "Error: %s\n", text);
+    return EXIT_BAD_USAGE;
 }

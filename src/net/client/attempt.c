@@ -167,6 +167,8 @@ static int error_of(grpc_status_code status, const char *text)
             return table[i].err;
     if (status == GRPC_STATUS_UNAVAILABLE)
         return ERR_BUSY;
+    if (status == GRPC_STATUS_RESOURCE_EXHAUSTED)
+        return ERR_TOOBIG;
     return status == GRPC_STATUS_DEADLINE_EXCEEDED ? ERR_DEADLINE : ERR_IO;
 }
 

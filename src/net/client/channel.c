@@ -58,6 +58,10 @@ grpc_channel *channel_open(const struct client_config *config,
                 every_ms),
         int_arg(GRPC_ARG_MIN_RECONNECT_BACKOFF_MS,
                 connect_ns / (int64_t)NS_PER_MS),
+        int_arg(GRPC_ARG_MAX_RECEIVE_MESSAGE_LENGTH,
+                config->max_response_bytes > 0
+                    ? (int64_t)config->max_response_bytes
+                    : (int64_t)GRPC_DEFAULT_MAX_RECV_MESSAGE_LENGTH),
         /* The next one with the same server shall try it afresh. */
         int_arg(GRPC_ARG_USE_LOCAL_SUBCHANNEL_POOL, 1),
         /* etcd's clients go past proxies, too. */

@@ -1,0 +1,65 @@
+/* Declares the batch of guarded writes and the requests that undo sends. */
+#ifndef CHORAD_UNDO_INTERNAL_H
+#define CHORAD_UNDO_INTERNAL_H
+
+#include "chorad/undo.h"
+#include "rpc_kv.pb-c.h"
+
+/* The default of --max-txn-ops. */
+#define UNDO_BATCH_KEYS 128
+
+struct undo_change {
+    enum undo_action action;
+    struct undo_kv kv;      /* to write; only the key if nothing is put */
+    int64_t guard_revision; /* the key's current revision; 0: it is absent */
+};
+
+/* Collects changes, applies them, and reports them in order. */
+struct undo_batch {
+    const struct undo_run *run;
+    struct undo_result *result;
+    struct undo_change changes[UNDO_BATCH_KEYS];
+    size_t count;
+    size_t bytes;
+    size_t max_ops; /* lowered when the server refuses a transaction */
+    struct arena arena;
+};
+
+/* Copies the change, after flushing the batch if it is full. */
+int undo_batch_add(struct undo_batch *batch, const struct undo_change *change,
+                   struct errmsg *msg);
+int undo_batch_flush(struct undo_batch *batch, struct errmsg *msg);
+
+/* The responses are allocated in `arena`. */
+int undo_send_range(const struct undo_cluster *cluster,
+                    const Etcdserverpb__RangeRequest *request,
+                    struct arena *arena, Etcdserverpb__RangeResponse **response,
+                    struct errmsg *msg);
+/* Writes all changes and sets *revision. ERR_AGAIN: a guard failed, and nothing
+ * was written. */
+int undo_send_txn(const struct undo_cluster *cluster,
+                  struct undo_change *const *changes, size_t count,
+                  int64_t *revision, struct errmsg *msg);
+int undo_lease_exists(const struct undo_cluster *cluster, int64_t lease,
+                      bool *exists, struct errmsg *msg);
+
+static inline bool undo_writes(enum undo_action action)
+{
+    return action == UNDO_RESTORE || action == UNDO_REVERT ||
+           action == UNDO_DELETE;
+}
+
+static inline ProtobufCBinaryData undo_binary(struct bytes bytes)
+{
+    return (ProtobufCBinaryData){bytes.len, (uint8_t *)(uintptr_t)bytes.data};
+}
+
+static inline struct undo_kv undo_kv_of(const Mvccpb__KeyValue *kv)
+{
+    return (struct undo_kv){.key = bytes_of(kv->key.data, kv->key.len),
+                            .value = bytes_of(kv->value.data, kv->value.len),
+                            .mod_revision = kv->mod_revision,
+                            .lease = kv->lease};
+}
+
+#endif
