@@ -179,6 +179,7 @@ static ssize_t write_file(struct handle *h, const void *data, size_t len,
 
     if (sim_chance(faults->fail_write)) {
         sim_say("%u: a write fails", h->file->slot);
+        sim.life->io_failed = true;
         return fail(sim_chance(500) ? EIO : ENOSPC);
     }
     if (h->direct && (len % DISK_SECTOR || offset % DISK_SECTOR))
@@ -278,6 +279,7 @@ int __wrap_fdatasync(int fd)
     wait_for_disk(file->slot);
     if (sim_chance(disk_faults(file->slot)->fail_sync) && !file->is_dir) {
         sim_say("%u: a sync fails", file->slot);
+        sim.life->io_failed = true;
         disk_lose(file);
         disk_unref(file);
         return fail(EIO);

@@ -110,11 +110,19 @@ static void close_connections(const struct member *m)
             net_reset(m->slot, m->id, i, members[i].id);
 }
 
+static const char *activity_of(const struct life *life)
+{
+    if (life->repairing)
+        return " during its repair";
+    return life->up && life->node->rejoin.active ? " during its rejoin" : "";
+}
+
 void member_crash(struct member *m, bool power)
 {
     if (m->life == NULL)
         return;
-    sim_say("%u crashes%s", m->slot, power ? " (power)" : "");
+    sim_say("%u crashes%s%s", m->slot, power ? " (power)" : "",
+            activity_of(m->life));
     end_life(m->life);
     if (power)
         disk_crash(m->slot);
@@ -176,9 +184,8 @@ static void on_fatal(void *arg, const char *why)
     struct life *life = arg;
 
     sim_say("%u gives up: %s", life->slot, why);
-    SIM_RULE(disk_faults(life->slot)->fail_sync ||
-                 disk_faults(life->slot)->fail_write ||
-                 members[life->slot].flipped || members[life->slot].damaged,
+    SIM_RULE(life->io_failed || members[life->slot].flipped ||
+                 members[life->slot].damaged,
              "%u gives up: %s", life->slot, why);
     sim_at(SIM_US, NULL, die, life);
 }
@@ -278,15 +285,13 @@ static void first_turn(void *arg)
 static void start_failed(struct life *life, const struct errmsg *msg)
 {
     struct member *m = &members[life->slot];
-    const struct disk_faults *faults = disk_faults(m->slot);
 
     sim_say("%u doesn't start: %s", m->slot, msg->text);
-    SIM_RULE(!m->repaired || faults->fail_sync || faults->fail_write,
+    SIM_RULE(!m->repaired || life->io_failed,
              "%u does not start after its repair: %s", m->slot, msg->text);
     if (life->restarts)
         return;
-    SIM_RULE(m->flipped || m->damaged || faults->fail_sync ||
-                 faults->fail_write,
+    SIM_RULE(m->flipped || m->damaged || life->io_failed,
              "%u doesn't start: %s", m->slot, msg->text);
     m->lost = m->flipped && !member_settings.auto_rejoin;
     end_life(life);
@@ -438,6 +443,20 @@ static bool runs(const struct member *m)
 struct life *member_life(unsigned slot)
 {
     return runs(&members[slot]) ? members[slot].life : NULL;
+}
+
+bool member_is_known_to_all(const struct member *m)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        const struct life *life = member_life(i);
+
+        if (i != m->slot && member_counts(member_at(i)) &&
+            (life == NULL ||
+             identity_directory(&life->node->members.saved_identity, m->id) ==
+                 0))
+            return false;
+    }
+    return true;
 }
 
 struct life *member_random_life(void)

@@ -60,6 +60,8 @@ struct member *member_newest(void);
 /* Belongs to the cluster as far as we know, and could run. */
 bool member_counts(const struct member *m);
 unsigned member_count(void);
+/* All others run and have saved its directory id, so they notice when it changes. */
+bool member_is_known_to_all(const struct member *m);
 
 /* A slot for a new one; NULL: all are used. */
 struct member *member_free_slot(void);

@@ -53,21 +53,6 @@ static bool may_flip(const struct member *m)
     return damaged == 0 && healthy >= 2 && member_at(m->slot)->started;
 }
 
-/* Only members that have learned a directory id notice when it changes. */
-static bool is_known_to_all(const struct member *m)
-{
-    for (unsigned i = 0; i < SIM_SLOTS; i++) {
-        const struct life *life = member_life(i);
-
-        if (i != m->slot && member_counts(member_at(i)) &&
-            (life == NULL ||
-             identity_directory(&life->node->members.saved_identity, m->id) ==
-                 0))
-            return false;
-    }
-    return true;
-}
-
 static void crash(void)
 {
     struct life *leader = member_leader();
@@ -83,7 +68,8 @@ static void crash(void)
         m->flipped = true;
         sim_say("%u: a bit flips", m->slot);
     }
-    if (sim_chance(nemesis_settings.empty) && may_flip(m) && is_known_to_all(m))
+    if (sim_chance(nemesis_settings.empty) && may_flip(m) &&
+        member_is_known_to_all(m))
         member_empty(m);
     sim_at(sim_between(SIM_MS, 3 * SIM_S), NULL, restart, m);
 }
@@ -280,6 +266,7 @@ static void repair_disk(void *arg)
 {
     struct disk_faults *faults = arg;
 
+    sim_say("a disk works again");
     faults->fail_sync = faults->fail_write = 0;
 }
 

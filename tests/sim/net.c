@@ -7,6 +7,7 @@
 #include "chorad/raftpb.h"
 #include "disk.h"
 #include "nemesis.h"
+#include "refound.h"
 #include "rejoin.h"
 #include "rules.h"
 #include "wraps.h"
@@ -214,6 +215,7 @@ static void deliver(void *arg)
         admits(to, parcel->from)) {
         CHECK(unpack(&m, parcel) == 0);
         rules_arrived(to->life, &m);
+        refound_check_message(parcel->from_slot, to->life->slot);
         learn(to, m.from);
         sim_note((uint64_t)m.type << 32 ^ m.from ^ m.index ^ m.term << 8);
         if (parcel->image != NULL) {

@@ -39,6 +39,7 @@ enum plant {
     PROPOSED_TWICE,
     EMPTIED_COUNTED,
     REPAIR_STALE,
+    HISTORIES_MERGED,
 };
 
 static const struct {
@@ -87,6 +88,8 @@ static const struct {
      "the votes and acknowledgements of an emptied member count"},
     {REPAIR_STALE, "repair-stale",
      "a store is repaired from a source that is older than the WAL's start"},
+    {HISTORIES_MERGED, "histories-merged",
+     "a member accepts a peer that has founded another history"},
     {PROPOSED_TWICE, "proposed-twice",
      "what goes to a leader may get into its successor's log, too"},
 };
@@ -333,7 +336,8 @@ WRAP(void, feed_add, struct feed *feed, int64_t rev,
 WRAP(enum identity_verdict, identity_compare, const struct identity *own,
      const struct identity *peer, uint64_t *member)
 {
-    if (chosen == EMPTIED_COUNTED)
+    if (chosen == EMPTIED_COUNTED ||
+        (chosen == HISTORIES_MERGED && own->history != 0 && peer->history != 0))
         return IDENTITY_SAME;
     return __real_identity_compare(own, peer, member);
 }

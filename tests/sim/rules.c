@@ -13,6 +13,13 @@
 #include <stdlib.h>
 #include <string.h>
 
+static bool one_history = true;
+
+void rules_end(void)
+{
+    one_history = false;
+}
+
 /* ---- the committed log -------------------------------------------------- */
 
 struct committed {
@@ -142,7 +149,7 @@ int __wrap_wal_append(struct wal *wal, const struct wal_batch *batch,
 int __wrap_wal_append(struct wal *wal, const struct wal_batch *batch,
                       struct errmsg *msg)
 {
-    for (size_t i = 0; i < batch->entry_count; i++)
+    for (size_t i = 0; one_history && i < batch->entry_count; i++)
         check_logged(&batch->entries[i]);
     check_changes(batch);
     return __real_wal_append(wal, batch, msg);
@@ -268,8 +275,8 @@ static void check_unseated(const struct life *life,
     const struct raft_ids *voters;
     size_t hear_it = 0;
 
-    if (!member_settings.pre_vote || m->context != NULL || leads == NULL ||
-        !heard_it(leader, leader, m->term - 1, since_ns))
+    if (!one_history || !member_settings.pre_vote || m->context != NULL ||
+        leads == NULL || !heard_it(leader, leader, m->term - 1, since_ns))
         return;
     voters = &raft_conf_state(leads->node->engine.raft)->voters;
     /* What it sent before it was removed still arrives, but isn't listened to. */

@@ -14,6 +14,8 @@
 struct raft_message;
 
 void rules_init(void);
+/* A second history begins, so logs and terms are no longer compared across members. */
+void rules_end(void);
 
 /* After each event of the life. */
 void rules_step(struct life *life);

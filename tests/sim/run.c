@@ -8,6 +8,7 @@
 #include "nemesis.h"
 #include "net.h"
 #include "node/internal.h"
+#include "refound.h"
 #include "rejoin.h"
 #include "rules.h"
 #include "watcher.h"
@@ -223,6 +224,7 @@ struct run_result run(uint64_t seed, bool verbose)
     sim_init(seed, verbose);
     rules_init();
     choose_settings();
+    sim_say("%u members", member_settings.first_members);
     make_roots();
     member_start_cluster();
     client_start();
@@ -233,6 +235,7 @@ struct run_result run(uint64_t seed, bool verbose)
     settle();
     compare_members();
     judge();
+    refound_run();
     return (struct run_result){
         .trace = sim.trace,
         .steps = sim.steps,

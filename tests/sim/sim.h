@@ -10,6 +10,7 @@
  *   net*.c     the transport's interface on a network that loses and delays
  *   member.c   members: started, crashed, stopped, replaced
  *   rejoin.c   members that replace themselves after losing their data
+ *   refound.c  a second cluster with the same ids, beside the survivors
  *   client.c   clients and what they were told; watcher.c those who watch
  *   rules.c    what must hold at every step; history.c what clients may see
  *   nemesis.c  the faults
@@ -48,6 +49,7 @@ struct life {
     bool stopping;
     bool repairing; /* only the transport runs */
     bool restarts;  /* at once, when it has stopped */
+    bool io_failed; /* the disk has failed one of its writes or syncs */
     bool blocked;   /* the loop waits for a thread */
     uint64_t paused_until;
     struct node *node;

@@ -1,0 +1,92 @@
+/* Empties a majority of the members, which then found a second cluster with the same
+ * ids, and checks that the survivors of the first stay apart from it. */
+#include "refound.h"
+
+#include "member.h"
+#include "node/internal.h"
+#include "rules.h"
+
+#define REFOUND_NS (8 * SIM_S)
+
+static bool refounded[SIM_SLOTS];
+
+/* The flags found the same cluster again only if the membership has not changed. */
+static bool has_only_founders(void)
+{
+    if (member_count() != member_settings.first_members)
+        return false;
+    for (unsigned i = 0; i < member_settings.first_members; i++) {
+        const struct member *m = member_at(i);
+
+        if (member_life(i) == NULL || m->flipped || m->damaged ||
+            m->id != cluster_member_id(member_urls(i), "sim") ||
+            !member_is_known_to_all(m))
+            return false;
+    }
+    return true;
+}
+
+static void restart_member(void *arg)
+{
+    member_crash(arg, sim_chance(500));
+    member_start(arg);
+}
+
+static void empty_majority(unsigned n)
+{
+    unsigned first = (unsigned)sim_below(n);
+    unsigned count = (unsigned)sim_between(n / 2 + 1, n - 1);
+
+    for (unsigned i = 0; i < n; i++) {
+        struct member *m = member_at((first + i) % n);
+
+        member_crash(m, false);
+        refounded[m->slot] = i < count;
+        if (refounded[m->slot]) {
+            member_empty(m);
+            m->emptied = false; /* no survivor offers it a rejoin */
+        }
+        /* A survivor returns before or after the second cluster's first election. */
+        sim_at(sim_below(i < count ? SIM_S / 2 : 3 * SIM_S), NULL,
+               restart_member, m);
+    }
+}
+
+static void check_apart(unsigned slot)
+{
+    const struct life *life = member_life(slot);
+
+    SIM_RULE(life != NULL, "%u does not run beside the other history", slot);
+    if (refounded[slot]) {
+        SIM_RULE(mvcc_revision(life->node->domain.mvcc) == 1,
+                 "%u has data of the first history", slot);
+        return;
+    }
+    SIM_RULE(life->node->engine.leader == RAFT_NONE,
+             "%u has a leader although its majority is lost", slot);
+}
+
+void refound_run(void)
+{
+    unsigned n = member_settings.first_members;
+    uint64_t end_ns = sim.now_ns + REFOUND_NS;
+
+    if (!sim_chance(300) || !has_only_founders())
+        return;
+    sim_say("a majority founds the cluster again");
+    rules_end();
+    empty_majority(n);
+    sim_at(sim_between(3 * SIM_S, 5 * SIM_S), NULL, restart_member,
+           member_at((unsigned)sim_below(n)));
+    while (sim.now_ns < end_ns && sim_step())
+        continue;
+    for (unsigned i = 0; i < n; i++)
+        check_apart(i);
+}
+
+void refound_check_message(unsigned from, unsigned to)
+{
+    SIM_RULE(refounded[from] == refounded[to],
+             "%u accepts a message from %u, which has another history", to,
+             from);
+}

@@ -1,0 +1,13 @@
+/* Ends a run with two histories that have the same cluster and member ids. */
+#ifndef SIM_REFOUND_H
+#define SIM_REFOUND_H
+
+#include "sim.h"
+
+/* After the verdict, in some runs: a majority loses its disks and founds the cluster
+ * again. Fails the run if the survivors merge with it. */
+void refound_run(void);
+/* Before a Raft message is passed from one slot to another. */
+void refound_check_message(unsigned from, unsigned to);
+
+#endif
