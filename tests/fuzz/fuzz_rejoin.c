@@ -1,16 +1,48 @@
-/* Fuzzes the member and the member list that rejoin requests and offers carry. */
+/* Fuzzes the member and the member list in rejoin requests and offers, and the rejoin
+ * file. */
 #include "chorad/cluster.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/checked_text.h"
+#include "node/rejoin/state.h"
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+/* A file that is accepted has to survive being written and read again. */
+static void fuzz_state(struct bytes file)
+{
+    struct cluster_start first;
+    struct cluster_start second;
+    struct buf text = {0};
+    bool keep;
+    bool keep_again;
+
+    if (rejoin_state_parse(file, &first, &keep) < 0)
+        return;
+    rejoin_state_format(&first, keep, &text);
+    CHECK(rejoin_state_parse(bytes_of(text.data, text.len), &second,
+                             &keep_again) == 0);
+    CHECK(second.self == first.self);
+    CHECK(second.cluster_id == first.cluster_id);
+    CHECK(second.list.n == first.list.n);
+    CHECK(keep_again == keep);
+    cluster_start_close(&first);
+    cluster_start_close(&second);
+    buf_close(&text);
+}
 
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     char *own_urls[] = {(char[]){"a"}, NULL};
     struct cluster_member member = {0};
     struct cluster_start start = {0};
+    struct buf file = {0};
 
+    fuzz_state(bytes_of(data, size));
+    /* The fuzzer would rarely find a valid checksum. */
+    checked_text_format(1, bytes_of(data, size), &file);
+    fuzz_state(bytes_of(file.data, file.len));
+    buf_close(&file);
     (void)cluster_member_read(bytes_of(data, size), &member);
     cluster_member_close(&member);
     if (cluster_start_rejoin(&start, bytes_of(data, size), 1, own_urls) == 0)

@@ -4,9 +4,9 @@
  *   <data-dir>/member/rejoin    the same file, renamed once the new WAL exists
  *   <data-dir>/lost/member      the old data; <wal-dir>/lost for a separate WAL
  *
- * The file has the cluster id, the new member id and whether the old data is still to
- * be kept, as hexadecimal numbers on one line, followed by the list of the others. */
+ * state.h describes the content of the file. */
 #include "internal.h"
+#include "state.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
@@ -14,7 +14,6 @@
 
 #include <dirent.h>
 #include <errno.h>
-#include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,13 +28,12 @@ static int write_pending(const struct node_config *config,
                          struct errmsg *msg)
 {
     char *path = mem_printf(PENDING_FILE, config->data_dir);
-    char *list = cluster_list_json(start->list.members, start->list.n);
-    char *text = mem_printf("%" PRIx64 " %" PRIx64 " %d\n%s", start->cluster_id,
-                            start->self, keep, list);
-    int err = file_write_atomic(path, text, strlen(text), 0600, msg);
+    struct buf text = {0};
+    int err;
 
-    free(text);
-    free(list);
+    rejoin_state_format(start, keep, &text);
+    err = file_write_atomic(path, text.data, text.len, 0600, msg);
+    buf_close(&text);
     free(path);
     return err;
 }
@@ -44,23 +42,21 @@ static int read_rejoin_file(const char *path, struct cluster_start *start,
                             bool *keep, struct errmsg *msg)
 {
     struct buf text = {0};
-    char *at;
     int err = file_read(path, 2 * REJOIN_BODY_MAX, &text, msg);
 
-    if (err == 0) {
-        buf_append(&text, "", 1);
-        *start = (struct cluster_start){.join = true, .rejoin = true};
-        start->cluster_id = strtoull((const char *)text.data, &at, 16);
-        start->self = strtoull(at, &at, 16);
-        *keep = strtoull(at, &at, 16) != 0;
-        if (start->self == 0 || *at != '\n' ||
-            cluster_list_read(bytes_of_string(at), &start->list) < 0)
-            err = err_set(msg, ERR_INVALID,
-                          "%s is damaged: empty the data directory and start "
-                          "the member again",
-                          path);
-    }
+    if (err == 0)
+        err = rejoin_state_parse(bytes_of(text.data, text.len), start, keep);
     buf_close(&text);
+    /* Not ERR_CORRUPT, which would start a repair or another rejoin. */
+    if (err == ERR_CORRUPT || err == ERR_TOOBIG)
+        return err_set(msg, ERR_INVALID,
+                       "%s is damaged: empty the data directory and start the "
+                       "member again",
+                       path);
+    if (err == ERR_UNSUPPORTED)
+        return err_set(msg, err,
+                       "%s was written by a newer chorad: upgrade this member",
+                       path);
     return err;
 }
 

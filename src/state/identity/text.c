@@ -1,14 +1,13 @@
 /* Writes and parses the text form of an identity, for peers and for its file. */
 #include "chorad/identity.h"
 
-#include "chorad/base/crc32c.h"
+#include "chorad/base/checked_text.h"
 #include "chorad/base/err.h"
 
 #include <inttypes.h>
 #include <string.h>
 
-#define FILE_VERSION "version=1 "
-#define CRC_FIELD_LEN (sizeof("crc=01234567\n") - 1)
+#define FILE_VERSION 1
 
 void identity_format(const struct identity *identity, struct buf *out)
 {
@@ -24,13 +23,13 @@ void identity_format(const struct identity *identity, struct buf *out)
 
 void identity_format_file(const struct identity *identity, struct buf *out)
 {
-    size_t begin = out->len;
+    struct buf body = {0};
 
-    buf_printf(out, FILE_VERSION "forced=%d ", identity->forced);
-    identity_format(identity, out);
-    buf_printf(out, " ");
-    buf_printf(out, "crc=%08" PRIx32 "\n",
-               crc32c(0, out->data + begin, out->len - begin));
+    buf_printf(&body, "forced=%d ", identity->forced);
+    identity_format(identity, &body);
+    buf_printf(&body, " ");
+    checked_text_format(FILE_VERSION, bytes_of(body.data, body.len), out);
+    buf_close(&body);
 }
 
 static bool parse_hex(struct bytes text, uint64_t *out)
@@ -108,15 +107,10 @@ int identity_parse(struct bytes text, struct identity *out)
 
 int identity_parse_file(struct bytes text, struct identity *out)
 {
-    size_t len = text.len - CRC_FIELD_LEN;
-    uint64_t crc;
+    struct bytes body;
+    int err = checked_text_parse(FILE_VERSION, text, &body);
 
-    if (text.len < strlen(FILE_VERSION) + CRC_FIELD_LEN ||
-        memcmp(text.data + len, "crc=", 4) != 0 ||
-        !parse_hex(bytes_of(text.data + len + 4, 8), &crc) ||
-        text.data[text.len - 1] != '\n' || crc != crc32c(0, text.data, len))
-        return ERR_CORRUPT;
-    if (memcmp(text.data, FILE_VERSION, strlen(FILE_VERSION)) != 0)
-        return ERR_UNSUPPORTED;
-    return identity_parse(bytes_of(text.data, len), out) < 0 ? ERR_CORRUPT : 0;
+    if (err < 0)
+        return err;
+    return identity_parse(body, out) < 0 ? ERR_CORRUPT : 0;
 }
