@@ -175,3 +175,24 @@ int node_force_alone(struct node *node, struct wal_contents *log,
                  LOG_U64("commit-index", log->hard_state.commit));
     return err;
 }
+
+/* A flag that was left in the settings must not remove the members that have joined
+ * since. A crash before the identity is saved only repeats the removal. */
+int node_force_once(struct node *node, struct wal_contents *contents,
+                    uint64_t applied, struct errmsg *msg)
+{
+    int err;
+
+    if (node->members.identity.forced) {
+        log_warn("ignoring --force-new-cluster because it was already applied; "
+                 "remove it from the settings. To force a new cluster again, "
+                 "first start once without it");
+        return 0;
+    }
+    err = node_force_alone(node, contents, applied, msg);
+    if (err < 0)
+        return err;
+    node->members.identity.forced = true;
+    return members_begin_history(&node->members, contents->hard_state.term + 1,
+                                 msg);
+}

@@ -57,8 +57,29 @@ extern const struct domain_hooks node_domain_hooks;
 int node_boot(struct node *node, struct errmsg *msg);
 void node_shut(struct node *node);
 
+/* ---- open_log.c ---- */
+
+/* Called once the store is open. Fills in `start` if this is the first startup. */
+int node_open_log(struct node *node, struct cluster_start *start,
+                  struct errmsg *msg);
+
+/* ---- first_start.c ---- */
+
+/* Fills in `start` for a member that has no WAL. */
+int node_start_without_wal(struct node *node, struct cluster_start *start,
+                           struct errmsg *msg);
+/* The same if the WAL is empty; the settings have to give the WAL's ids. */
+int node_confirm_start(struct node *node, struct cluster_start *start,
+                       struct errmsg *msg);
+/* Appends the entries that name the founders. */
+int node_bootstrap(struct node *node, const struct cluster_start *start,
+                   struct errmsg *msg);
+
 /* ---- lost_data.c ---- */
 
+/* Takes the result of opening the store. If that is ERR_CORRUPT and a repair is possible,
+ * the member restarts; otherwise the result is returned. */
+int node_repair_after(struct node *node, int err, struct errmsg *msg);
 /* Takes the result of opening the WAL or the identity. If that is ERR_CORRUPT and the
  * member may rejoin, it restarts; otherwise the result is returned. */
 int node_rejoin_after(struct node *node, int err, struct errmsg *msg);
@@ -82,5 +103,8 @@ int node_recover(struct node *node, struct wal_contents *log, uint64_t applied,
  * cluster's only one, and to `log` the same. */
 int node_force_alone(struct node *node, struct wal_contents *log,
                      uint64_t applied, struct errmsg *msg);
+/* The same with a new history id, unless --force-new-cluster has already acted. */
+int node_force_once(struct node *node, struct wal_contents *contents,
+                    uint64_t applied, struct errmsg *msg);
 
 #endif

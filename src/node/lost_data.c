@@ -1,8 +1,16 @@
-/* Turns a startup that finds its WAL or identity unusable into a rejoin
- * (node/rejoin.h). The store may be open, so the next startup moves it aside. */
+/* Turns a startup that finds damage into a repair of the store (chorad/repair.h), or into
+ * a rejoin if the WAL or identity is unusable (node/rejoin.h). The store may be open, so
+ * the next startup moves it aside. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
+
+int node_repair_after(struct node *node, int err, struct errmsg *msg)
+{
+    if (err == ERR_CORRUPT && !node->config.repair_failed)
+        (void)repairs_restart_now(&node->repairs, msg->text);
+    return err;
+}
 
 int node_restart_to_rejoin(struct node *node, struct cluster_start *start,
                            bool keep, struct errmsg *msg)
