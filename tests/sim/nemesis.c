@@ -34,7 +34,8 @@ static struct member *random_member(void)
 
 static bool is_healthy(const struct member *m)
 {
-    return member_counts(m) && !m->learner && !m->flipped;
+    return member_counts(m) && !m->learner && !m->flipped && !m->emptied &&
+           !m->damaged;
 }
 
 /* One disk may lose data for good, as long as a quorum has its own. */
@@ -50,7 +51,8 @@ static bool may_flip(const struct member *m)
     if (member_settings.auto_rejoin &&
         2 * healthy <= member_settings.first_members)
         return false;
-    return damaged == 0 && healthy >= 2 && member_at(m->slot)->started;
+    return damaged == 0 && healthy >= 2 && !m->damaged &&
+           member_at(m->slot)->started;
 }
 
 static void crash(void)
@@ -91,7 +93,9 @@ static bool may_damage(const struct member *m)
     unsigned damaged = 0;
 
     for (unsigned i = 0; i < SIM_SLOTS; i++)
-        damaged += member_at(i)->damaged;
+        damaged += member_settings.auto_rejoin ? member_counts(member_at(i)) &&
+                                                     !is_healthy(member_at(i))
+                                               : member_at(i)->damaged;
     return !over && member_life(m->slot) != NULL &&
            node_repairs_damage(m->life->node) && knows_all(m) &&
            2 * (damaged + 1) < member_count();

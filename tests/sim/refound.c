@@ -44,7 +44,7 @@ static void empty_majority(unsigned n)
         refounded[m->slot] = i < count;
         if (refounded[m->slot]) {
             member_empty(m);
-            m->emptied = false; /* no survivor offers it a rejoin */
+            m->emptied = false; /* it starts as a founder, without an offer */
         }
         /* A survivor returns before or after the second cluster's first election. */
         sim_at(sim_below(i < count ? SIM_S / 2 : 3 * SIM_S), NULL,
@@ -82,6 +82,11 @@ void refound_run(void)
         continue;
     for (unsigned i = 0; i < n; i++)
         check_apart(i);
+}
+
+bool refound_has_emptied(unsigned slot)
+{
+    return refounded[slot];
 }
 
 void refound_check_message(unsigned from, unsigned to)

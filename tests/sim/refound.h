@@ -7,6 +7,8 @@
 /* After the verdict, in some runs: a majority loses its disks and founds the cluster
  * again. Fails the run if the survivors merge with it. */
 void refound_run(void);
+/* With --auto-rejoin, such a member may begin to rejoin once a survivor refuses it. */
+bool refound_has_emptied(unsigned slot);
 /* Before a Raft message is passed from one slot to another. */
 void refound_check_message(unsigned from, unsigned to);
 

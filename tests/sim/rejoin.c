@@ -5,6 +5,7 @@
 #include "chorad/base/check.h"
 #include "nemesis.h"
 #include "node/internal.h"
+#include "refound.h"
 #include "rules.h"
 
 #include <stdlib.h>
@@ -65,8 +66,8 @@ void sim_rejoin_booted(struct member *m, const struct node *node)
     former[former_count++].slot = m->slot;
     if (!node->rejoin.active)
         return;
-    SIM_RULE(m->emptied || m->flipped, "%u rejoins although its data is sound",
-             m->slot);
+    SIM_RULE(m->emptied || m->flipped || refound_has_emptied(m->slot),
+             "%u rejoins although its data is sound", m->slot);
     sim_say("%u rejoins", m->slot);
     rules_forget(m->slot);
     m->emptied = m->flipped = false;

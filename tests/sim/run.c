@@ -42,8 +42,10 @@ static void choose_extremes(void)
         member_settings.snapshot_count = 10;
     if (nemesis_settings.flip + nemesis_settings.empty > 0 && sim_chance(500)) {
         member_settings.auto_rejoin = true;
-        nemesis_settings.moment = sim_chance(600) ? 200 : 0;
+        nemesis_settings.damage = sim_chance(400) ? 15 : 0;
     }
+    if (member_settings.auto_rejoin || nemesis_settings.damage > 0)
+        nemesis_settings.moment = sim_chance(600) ? 200 : 0;
     for (unsigned i = 0; i < SIM_SLOTS; i++)
         *disk_faults(i) = (struct disk_faults){
             .sync_ns = sim_chance(700) ? 2 * SIM_MS : 50 * SIM_MS,
