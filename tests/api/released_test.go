@@ -158,3 +158,45 @@ func TestReleasedCluster(t *testing.T) {
 		})
 	}
 }
+
+// A release without --auto-rejoin applies a rejoin's entries, but cannot lead one.
+func TestReleasedClusterRejoin(t *testing.T) {
+	old := releasedBinary(t, "36d8719")
+	t.Parallel()
+	cluster := harness.NewCluster(t, harness.Options{}, "", old, old)
+	lost, upgraded, released := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	lost.SetArgs(autoRejoin)
+	mustCall(t)(nil, cluster.Run())
+	putOnce(t, lost, "before")
+	id := memberID(t, lost)
+	emptyMembers(t, lost)
+	survivors := &harness.Cluster{Members: cluster.Others(lost)}
+	requireUnharmed := func(key string) {
+		t.Helper()
+		putOnce(t, released, key)
+		for _, s := range survivors.Members {
+			requireKey(t, s, "before")
+			requireMember(t, s, id, true)
+		}
+	}
+	requireUnharmed("emptied")
+
+	// No other member can offer a rejoin.
+	launchMembers(t, lost)
+	requireStartupFailure(t, lost, "do not support --auto-rejoin", "etcdctl member remove")
+	requireUnharmed("refused")
+
+	// An upgraded follower offers it, but the leader cannot carry it out.
+	upgraded.Kill()
+	upgraded.SetBinary(harness.Chorad(t))
+	upgraded.SetArgs(autoRejoin)
+	upgraded.Restart(t)
+	leadAt(t, survivors, released)
+	launchMembers(t, lost)
+	awaitLogs(t, "older chorad; use `etcdctl move-leader`", lost)
+	requireUnharmed("waiting")
+
+	leadAt(t, survivors, upgraded)
+	requireRejoined(t, cluster, "waiting", lost)
+	requireMember(t, released, id, false)
+}
