@@ -43,7 +43,8 @@ static bool parse_state_body(char *at, struct cluster_start *start, bool *keep)
         return false;
     *keep = keeps != 0;
     return start->cluster_id != 0 && start->self != 0 && *at == '\n' &&
-           cluster_list_read(bytes_of_string(at), &start->list) == 0;
+           cluster_list_read(bytes_of_string(at), &start->list) == 0 &&
+           start->list.n > 0;
 }
 
 int rejoin_state_parse(struct bytes text, struct cluster_start *start,
@@ -58,10 +59,12 @@ int rejoin_state_parse(struct bytes text, struct cluster_start *start,
         return err;
     buf_append(&terminated, body.data, body.len);
     buf_append(&terminated, "", 1);
-    if (parse_state_body((char *)terminated.data, &parsed, keep))
+    if (parse_state_body((char *)terminated.data, &parsed, keep)) {
         *start = parsed;
-    else
+    } else {
+        cluster_start_close(&parsed);
         err = ERR_CORRUPT;
+    }
     buf_close(&terminated);
     return err;
 }

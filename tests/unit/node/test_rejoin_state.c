@@ -76,6 +76,8 @@ static void test_intact_but_unusable_files_are_refused(void **state)
     assert_int_equal(parse_body(2, BODY), ERR_UNSUPPORTED);
     assert_int_equal(parse_body(10, BODY), ERR_UNSUPPORTED);
     assert_int_equal(parse_body(1, ""), ERR_CORRUPT);
+    assert_int_equal(parse_body(1, "cluster=1 member=1 keep=0\n[]"),
+                     ERR_CORRUPT);
     assert_int_equal(parse_body(1, "cluster=1 member=0 keep=0\n" OTHERS),
                      ERR_CORRUPT);
     assert_int_equal(parse_body(1, "cluster=1 member=1 keep=0\n[{"),
