@@ -169,6 +169,7 @@ enum backup_gap_cause {
     BACKUP_GAP_NONE,
     BACKUP_GAP_RECORDED, /* the leader gave the entries up */
     BACKUP_GAP_EXPIRED,  /* retention kept only the verified chain before it */
+    BACKUP_GAP_PENDING,  /* a base was uploaded before the log reached it */
     BACKUP_GAP_MISSING,  /* an object was lost */
 };
 
@@ -217,7 +218,20 @@ void backup_catalog_close(struct backup_catalog *catalog);
 const struct backup_history *backup_catalog_find(
     const struct backup_catalog *catalog, uint64_t id);
 
+/* Whether history->objects[i] is a manifest whose base exists. */
+bool backup_has_base(const struct backup_history *history, size_t i);
+
 /* ---- plan.c ---- */
+
+/* ERR_UNSUPPORTED if the history has an object in a newer format. */
+int backup_check_format(const struct backup_history *history,
+                        struct errmsg *msg);
+/* The same, and ERR_NOTFOUND if it has no chain. */
+int backup_check_restorable(const struct backup_history *history,
+                            struct errmsg *msg);
+
+const struct backup_range *backup_range_of(const struct backup_history *history,
+                                           const struct backup_chain *chain);
 
 struct backup_target {
     enum {
@@ -235,6 +249,8 @@ int backup_plan(const struct backup_history *history,
                 struct backup_target target, const struct backup_chain **out,
                 struct errmsg *msg);
 
+/* Words that go before the name of `after_gap`. */
+const char *backup_gap_text(enum backup_gap_cause cause);
 /* ERR_CORRUPT, with a message that names the object after the range's gap. */
 int backup_describe_gap(const struct backup_range *range, struct errmsg *msg);
 

@@ -160,8 +160,10 @@ static void scan_verified(struct scan *scan, const struct backup_object *marker)
 }
 
 /* The sort order puts a manifest right after its base. */
-static bool completes_base(const struct backup_object *objects, size_t i)
+bool backup_has_base(const struct backup_history *history, size_t i)
 {
+    const struct backup_object *objects = history->objects;
+
     return i > 0 && objects[i].kind == BACKUP_MANIFEST &&
            objects[i - 1].kind == BACKUP_BASE &&
            objects[i - 1].first == objects[i].first &&
@@ -175,13 +177,13 @@ static void scan_history(struct backup_history *h)
     size_t bases = 1;
 
     for (size_t i = 0; i < h->object_count; i++)
-        bases += completes_base(h->objects, i);
+        bases += backup_has_base(h, i);
     h->chains = mem_zalloc(bases * sizeof(h->chains[0]));
     h->ranges = mem_zalloc(bases * sizeof(h->ranges[0]));
     for (size_t i = 0; i < h->object_count; i++) {
         const struct backup_object *object = &h->objects[i];
 
-        if (completes_base(h->objects, i))
+        if (backup_has_base(h, i))
             scan_base(&scan, object - 1);
         else if (object->kind == BACKUP_VERIFIED)
             scan_verified(&scan, object);
@@ -194,12 +196,20 @@ static void scan_history(struct backup_history *h)
         (h->range_count == 1 ||
          h->ranges[0].after_gap.last < h->ranges[1].from.index))
         h->ranges[0].gap = BACKUP_GAP_MISSING;
+    /* No segment follows these holes, so the log has not got there yet. */
+    for (size_t i = 0; i < h->range_count; i++)
+        if (h->ranges[i].gap == BACKUP_GAP_MISSING &&
+            h->ranges[i].to.index >= scan.furthest.index)
+            h->ranges[i].gap = BACKUP_GAP_PENDING;
 }
 
 /* ---- the catalogue ---- */
 
+/* A segment that starts at a base's index leads up to that base, so it comes first. */
 static uint64_t rank_of(const struct backup_object *object)
 {
+    if (object->kind >= BACKUP_SEGMENT)
+        return 0;
     return object->kind == BACKUP_MANIFEST ? BACKUP_BASE : object->kind;
 }
 

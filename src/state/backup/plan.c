@@ -19,20 +19,29 @@ static uint64_t position_of(struct backup_mark mark,
     }
 }
 
+const char *backup_gap_text(enum backup_gap_cause cause)
+{
+    switch (cause) {
+    case BACKUP_GAP_RECORDED:
+        return "the leader could not upload the log and recorded";
+    case BACKUP_GAP_EXPIRED:
+        return "retention removed the log before";
+    case BACKUP_GAP_PENDING:
+        return "the log has not been uploaded up to";
+    default:
+        return "a segment is missing before";
+    }
+}
+
 int backup_describe_gap(const struct backup_range *range, struct errmsg *msg)
 {
-    const char *cause =
-        range->gap == BACKUP_GAP_RECORDED  ? "the leader recorded a gap in"
-        : range->gap == BACKUP_GAP_EXPIRED ? "retention removed the log before"
-                                           : "a segment is missing before";
-
     return err_set(msg, ERR_CORRUPT,
                    "the backup has a gap after revision %" PRIu64
                    " (%s): %s %s; to restore the last state before the gap, "
                    "use --to-index %" PRIu64,
                    range->to.revision, backup_time_text(range->to.time_ms).text,
-                   cause, backup_name_of(&range->after_gap).text,
-                   range->to.index);
+                   backup_gap_text(range->gap),
+                   backup_name_of(&range->after_gap).text, range->to.index);
 }
 
 static int refuse_target(const char *side, struct backup_mark limit,
@@ -59,27 +68,53 @@ static const struct backup_chain *newest_chain_before(
     return NULL;
 }
 
-int backup_plan(const struct backup_history *history,
-                struct backup_target target, const struct backup_chain **out,
-                struct errmsg *msg)
+int backup_check_format(const struct backup_history *history,
+                        struct errmsg *msg)
 {
-    const struct backup_range *range = history->ranges;
-
     if (history->newer.text[0] != '\0')
         return err_set(msg, ERR_UNSUPPORTED,
                        "%s has a newer format than %d: use a newer chorad",
                        history->newer.text, BACKUP_VERSION);
-    if (history->chain_count == 0)
+    return 0;
+}
+
+int backup_check_restorable(const struct backup_history *history,
+                            struct errmsg *msg)
+{
+    int err = backup_check_format(history, msg);
+
+    if (err == 0 && history->chain_count == 0)
         return err_set(msg, ERR_NOTFOUND,
                        "history %016" PRIx64 " has no complete base snapshot",
                        history->id);
+    return err;
+}
+
+const struct backup_range *backup_range_of(const struct backup_history *history,
+                                           const struct backup_chain *chain)
+{
+    const struct backup_range *range = history->ranges;
+
+    while (range->to.index != chain->end.index)
+        range++;
+    return range;
+}
+
+int backup_plan(const struct backup_history *history,
+                struct backup_target target, const struct backup_chain **out,
+                struct errmsg *msg)
+{
+    const struct backup_range *range;
+    int err = backup_check_restorable(history, msg);
+
+    if (err < 0)
+        return err;
     if (target.kind == BACKUP_TO_LATEST)
         target.value = UINT64_MAX;
     *out = newest_chain_before(history, target);
     if (*out == NULL)
-        return refuse_target("before the start", range->from, msg);
-    while (range->to.index != (*out)->end.index)
-        range++;
+        return refuse_target("before the start", history->ranges[0].from, msg);
+    range = backup_range_of(history, *out);
     if (target.value <= position_of(range->to, target))
         return 0;
     if (range->gap != BACKUP_GAP_NONE)
