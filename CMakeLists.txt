@@ -93,6 +93,8 @@ chorad_module(request lease auth cluster raft codec)
 chorad_module(apply request mvcc alarm)
 chorad_module(feed mvcc base)
 chorad_module(backup raft base PkgConfig::OPENSSL)
+chorad_module(backup_io backup objstore)
+chorad_module(replay backup_io filter apply snapshot)
 
 # The engine drives Raft and reaches the other parts only through hooks; node connects
 # them.
@@ -144,7 +146,7 @@ chorad_module(undo client proto base)
 chorad_module(app config listener services routes console node peer tls json
   discovery resolv)
 chorad_module(tool undo app config tls snapshot bbolt mvcc lease alarm cluster wal raft
-  recovery store PkgConfig::OPENSSL PkgConfig::JSONC)
+  recovery replay store PkgConfig::OPENSSL PkgConfig::JSONC)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)
   add_executable(chorad src/cmd/main.c)

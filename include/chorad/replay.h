@@ -1,0 +1,70 @@
+/* Rebuilds a past state from a continuous backup: loads a base into a new store and
+ * applies the segments after it with the member's own apply code.
+ *
+ * Time does not pass during a replay, so a lease ends only where the log revokes it.
+ * Alarms and permissions are replayed, because they decide which entries took effect.
+ * Membership changes are skipped. Besides the store's index, memory holds one segment
+ * and a bounded number of unflushed writes. All calls block. */
+#ifndef CHORAD_REPLAY_H
+#define CHORAD_REPLAY_H
+
+#include "chorad/backup_io.h"
+#include "chorad/mvcc.h"
+
+struct replay;
+
+struct replay_config {
+    struct objstore *objects;
+    const struct backup_history *history;
+    const char *identity_file; /* for age; NULL if there is none */
+    /* An existing directory. The store is built in <dir>/kv, and the base is kept in
+     * <dir>/base.db meanwhile. The caller removes the directory. */
+    const char *dir;
+    bool durable;      /* sync the store */
+    bool check_hashes; /* compare the HashKV values that the leader recorded */
+    /* Optional. `step` is a string constant; `done` and `total` have no unit. */
+    void (*progress)(void *arg, const char *step, uint64_t done, uint64_t total,
+                     uint64_t records);
+    void *arg;
+};
+
+struct replay_status {
+    /* The last applied entry, the revision after it, and a time by which the cluster had
+     * applied it. */
+    struct backup_mark at;
+    uint64_t entries;
+    uint64_t segments;
+    uint64_t hashes_compared;
+};
+
+/* Plans, opens and runs a replay. What the config points to must outlive it. Close
+ * `*out` after an error too. */
+int replay_to_target(const struct replay_config *config,
+                     struct backup_target target, struct replay **out,
+                     struct errmsg *msg);
+
+/* Loads the chain's base. Close `*out` after an error too. */
+int replay_open(const struct replay_config *config,
+                const struct backup_chain *chain, struct replay **out,
+                struct errmsg *msg);
+
+/* Applies entries up to the target and flushes the store. For a revision, the last entry
+ * is the one that created it. For a time, it is that of the last mark up to that time.
+ * ERR_CORRUPT and ERR_UNSUPPORTED name the object. After an error, only close. */
+int replay_run(struct replay *replay, struct backup_target target,
+               struct errmsg *msg);
+
+/* Replays up to a later base of the same range, and compares the result with that base's
+ * manifest. It continues past the base if the manifest's HashKV requires that. */
+int replay_to_base(struct replay *replay, const struct backup_chain *next,
+                   struct errmsg *msg);
+
+struct replay_status replay_status(const struct replay *replay);
+
+/* For mvcc_reader_open. Close the readers before the replay. */
+struct mvcc *replay_mvcc(const struct replay *replay);
+
+/* Closes the store and leaves its files. Accepts NULL. */
+void replay_close(struct replay *replay);
+
+#endif

@@ -1,0 +1,76 @@
+/* Declares the state of a replay.
+ *
+ * base.c     downloads a base and builds the store
+ * machine.c  the state machine that entries are applied to
+ * log.c      reads segments and checks their continuity
+ * replay.c   the public functions, and the HashKV comparisons */
+#ifndef CHORAD_REPLAY_INTERNAL_H
+#define CHORAD_REPLAY_INTERNAL_H
+
+#include "chorad/apply.h"
+#include "chorad/replay.h"
+
+/* The base's, the next base's and a segment's. */
+enum { HASH_OF_BASE, HASH_OF_NEXT_BASE, HASH_OF_SEGMENT, HASH_SLOTS };
+
+struct expected_hash {
+    struct backup_hash hash;
+    struct backup_object source;
+};
+
+struct machine {
+    struct store *store;
+    struct mvcc *mvcc;
+    struct lessor *lessor;
+    struct alarms *alarms;
+    struct cluster *cluster;
+    struct auth *auth;
+    struct apply *apply;
+    struct errmsg failure; /* set by the flush thread before a wait fails */
+};
+
+struct replay {
+    struct replay_config config;
+    const struct backup_chain *chain;
+    struct machine machine;
+    struct replay_status status;
+    uint64_t term; /* of the last applied entry */
+    struct expected_hash expected[HASH_SLOTS];
+};
+
+/* ---- base.c ---- */
+
+/* Builds the store in `kv_dir` from the base that the manifest describes. */
+int replay_load_base(const struct replay *replay,
+                     const struct backup_envelope *manifest, const char *kv_dir,
+                     struct errmsg *msg);
+/* Wraps a base or a segment's body in the filters that restore its contents. */
+int replay_add_filters(const struct replay *replay, bool encrypted,
+                       struct byte_source **source, struct errmsg *msg);
+
+/* ---- machine.c ---- */
+
+/* Close it after an error too. */
+int machine_open(struct machine *machine, const char *dir, bool durable,
+                 struct errmsg *msg);
+/* Returns after the compaction that the entry may have started. */
+int machine_apply(struct machine *machine, const struct raft_entry *entry,
+                  struct errmsg *msg);
+/* Waits until all writes and compactions are in the store's file. */
+int machine_settle(struct machine *machine, struct errmsg *msg);
+void machine_close(struct machine *machine);
+
+/* ---- log.c ---- */
+
+/* Stops at the target or at the end of the range. */
+int replay_segments(struct replay *replay, struct backup_target target,
+                    struct errmsg *msg);
+
+/* ---- replay.c ---- */
+
+/* Compares the expected hashes whose revision has been reached. */
+int replay_compare_hashes(struct replay *replay, struct errmsg *msg);
+void replay_report(const struct replay *replay, const char *step, uint64_t done,
+                   uint64_t total, uint64_t records);
+
+#endif

@@ -1,0 +1,191 @@
+/* Opens and runs a replay, and compares its state with the recorded HashKV values. */
+#include "internal.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+void replay_report(const struct replay *replay, const char *step, uint64_t done,
+                   uint64_t total, uint64_t records)
+{
+    if (replay->config.progress != NULL)
+        replay->config.progress(replay->config.arg, step, done, total, records);
+}
+
+/* ---- hashes ---- */
+
+static int compare_hash(struct replay *replay,
+                        const struct expected_hash *expected,
+                        struct errmsg *msg)
+{
+    const struct backup_hash *recorded = &expected->hash;
+    struct mvcc_hash hash;
+    int err = mvcc_hash_kv(replay->machine.mvcc, recorded->revision, &hash);
+
+    /* Hashes with different compact revisions cover different records. */
+    if (err == ERR_COMPACTED ||
+        (err == 0 && hash.compact_rev != recorded->compact_revision))
+        return 0;
+    if (err < 0)
+        return err_set(msg, err, "failed to compute HashKV: %s", err_text(err));
+    if (hash.hash != recorded->hash)
+        return err_set(msg, ERR_CORRUPT,
+                       "HashKV at revision %" PRId64
+                       " is %u, but the cluster recorded %u in %s",
+                       recorded->revision, hash.hash, recorded->hash,
+                       backup_name_of(&expected->source).text);
+    replay->status.hashes_compared++;
+    return 0;
+}
+
+int replay_compare_hashes(struct replay *replay, struct errmsg *msg)
+{
+    const struct mvcc *mvcc = replay->machine.mvcc;
+    int err = 0;
+
+    for (size_t i = 0; i < HASH_SLOTS && err == 0; i++) {
+        struct backup_hash *hash = &replay->expected[i].hash;
+
+        if (!replay->config.check_hashes || hash->revision <= 0 ||
+            hash->revision > mvcc_revision(mvcc) ||
+            hash->compact_revision > mvcc_compacted(mvcc))
+            continue;
+        err = compare_hash(replay, &replay->expected[i], msg);
+        hash->revision = 0;
+    }
+    return err;
+}
+
+/* ---- bases ---- */
+
+/* A manifest has no marks and no body, so it borrows nothing. */
+static int read_manifest(struct replay *replay,
+                         const struct backup_chain *chain, size_t hash_slot,
+                         struct backup_envelope *manifest, struct errmsg *msg)
+{
+    struct backup_object object = chain->base;
+    struct buf data = {0};
+    int err;
+
+    object.kind = BACKUP_MANIFEST;
+    err = backup_get(replay->config.objects, &object, &data, manifest, msg);
+    buf_close(&data);
+    if (err == 0)
+        replay->expected[hash_slot] =
+            (struct expected_hash){manifest->hash, object};
+    return err;
+}
+
+static int compare_with_manifest(struct replay *replay,
+                                 const struct backup_envelope *manifest,
+                                 struct errmsg *msg)
+{
+    const struct backup_mark *at = &replay->status.at;
+
+    if (at->revision != manifest->object.revision ||
+        replay->term != manifest->term)
+        return err_set(msg, ERR_CORRUPT,
+                       "index %" PRIu64 " has revision %" PRIu64
+                       " and term %" PRIu64 ", which differs from %s",
+                       at->index, at->revision, replay->term,
+                       backup_name_of(&manifest->object).text);
+    return replay_compare_hashes(replay, msg);
+}
+
+int replay_open(const struct replay_config *config,
+                const struct backup_chain *chain, struct replay **out,
+                struct errmsg *msg)
+{
+    struct replay *replay = mem_zalloc(sizeof(*replay));
+    struct machine *machine = &replay->machine;
+    struct backup_mark *at = &replay->status.at;
+    struct backup_envelope manifest;
+    char *kv_dir;
+    int err;
+
+    *replay = (struct replay){.config = *config, .chain = chain};
+    *out = replay;
+    err = read_manifest(replay, chain, HASH_OF_BASE, &manifest, msg);
+    if (err < 0)
+        return err;
+    kv_dir = mem_printf("%s/kv", config->dir);
+    err = replay_load_base(replay, &manifest, kv_dir, msg);
+    if (err == 0)
+        err = machine_open(machine, kv_dir, config->durable, msg);
+    free(kv_dir);
+    if (err < 0)
+        return err_wrap(msg, err, "%s", backup_name_of(&chain->base).text);
+    store_consistent_index(machine->store, &at->index, &replay->term);
+    at->revision = (uint64_t)mvcc_revision(machine->mvcc);
+    at->time_ms = chain->base.time_ms;
+    return compare_with_manifest(replay, &manifest, msg);
+}
+
+/* ---- targets ---- */
+
+int replay_run(struct replay *replay, struct backup_target target,
+               struct errmsg *msg)
+{
+    const struct backup_mark *at = &replay->status.at;
+    int err = replay_segments(replay, target, msg);
+
+    if (err < 0)
+        return err;
+    /* The last segment's name may announce a revision that was not shipped yet. */
+    if ((target.kind == BACKUP_TO_REVISION && at->revision < target.value) ||
+        (target.kind == BACKUP_TO_INDEX && at->index < target.value))
+        return err_set(msg, ERR_NOTFOUND,
+                       "the log ends before the target, at revision %" PRIu64
+                       " (index %" PRIu64 ")",
+                       at->revision, at->index);
+    return machine_settle(&replay->machine, msg);
+}
+
+int replay_to_base(struct replay *replay, const struct backup_chain *next,
+                   struct errmsg *msg)
+{
+    const struct backup_hash *hash = &replay->expected[HASH_OF_NEXT_BASE].hash;
+    struct backup_target target = {BACKUP_TO_INDEX, next->base.first};
+    struct backup_envelope manifest;
+    int err = read_manifest(replay, next, HASH_OF_NEXT_BASE, &manifest, msg);
+
+    if (err == 0)
+        err = replay_run(replay, target, msg);
+    if (err == 0)
+        err = compare_with_manifest(replay, &manifest, msg);
+    if (err < 0 || hash->revision <= 0)
+        return err;
+    target =
+        (struct backup_target){BACKUP_TO_REVISION, (uint64_t)hash->revision};
+    return replay_segments(replay, target, msg);
+}
+
+int replay_to_target(const struct replay_config *config,
+                     struct backup_target target, struct replay **out,
+                     struct errmsg *msg)
+{
+    const struct backup_chain *chain;
+    int err = backup_plan(config->history, target, &chain, msg);
+
+    *out = NULL;
+    if (err == 0)
+        err = replay_open(config, chain, out, msg);
+    return err < 0 ? err : replay_run(*out, target, msg);
+}
+
+struct replay_status replay_status(const struct replay *replay)
+{
+    return replay->status;
+}
+
+struct mvcc *replay_mvcc(const struct replay *replay)
+{
+    return replay->machine.mvcc;
+}
+
+void replay_close(struct replay *replay)
+{
+    if (replay == NULL)
+        return;
+    machine_close(&replay->machine);
+    free(replay);
+}
