@@ -8,7 +8,8 @@
  * Terms
  *   directory id   A random number, created with a member's WAL.
  *   origin         The revision at which a history began: 1 if the cluster was founded
- *                  empty, or the revision of the restored snapshot. 0 is unknown.
+ *                  empty, or the revision of the restored snapshot. `chorad backup
+ *                  restore` stores a hash of its target instead. 0 is unknown.
  *   history id     A random name for the history, chosen by its first leader. It is
  *                  shown to operators and plays no part in the decision.
  *

@@ -20,6 +20,34 @@ const struct command tool_commands[] = {
      "and the same --initial-cluster. The data directory must be new or\n"
      "empty. If the command is interrupted, run it again.",
      restore_run},
+    {"backup list", "", 0, 0, F_BACKUP | F_REPORT_OUT,
+     "show the times and revisions that a continuous backup can restore",
+     "Reads only the names of the objects, and needs no private key.",
+     backup_list_run},
+    {"backup verify", "", 0, 0,
+     F_BACKUP | F_HISTORY | F_DECRYPT | F_VERIFY | F_DRY_RUN | F_REPORT_OUT |
+         F_PROGRESS,
+     "replay a continuous backup and compare it with the cluster's hashes",
+     "Restores each base in $TMPDIR, which needs twice the database's size,\n"
+     "replays the log after it and records the success in the location. Exit\n"
+     "status: 0 no problems, 1 the check could not run, 3 problems found.",
+     backup_verify_run},
+    {"backup restore", "", 0, 0,
+     F_BACKUP | F_HISTORY | F_DECRYPT | F_TARGET | F_BACKUP_RESTORE |
+         F_DATA_DIR | F_WAL_DIR | F_MEMBER | F_REPORT_OUT | F_PROGRESS,
+     "create the data directory of a new member from a continuous backup",
+     "Restores keys, leases, users and roles, by default in their latest\n"
+     "state. Run it once for each member of the new cluster. The first run\n"
+     "prints the flags that give the other members the same state; members\n"
+     "with different states refuse each other. The data directory must be\n"
+     "new or empty. If the command is interrupted, run it again.",
+     backup_restore_run},
+    {"backup prune", "", 0, 0,
+     F_BACKUP | F_HISTORY | F_PRUNE | F_DRY_RUN | F_REPORT_OUT | F_PROGRESS,
+     "remove the expired objects of one history from a continuous backup",
+     "The leader does this for its own history. The newest base and the\n"
+     "newest verified base always stay, each with the log after it.",
+     backup_prune_run},
     {"hashkv", "<file or data directory>", 1, 1,
      F_WRITE_OUT | F_REV | F_PROGRESS,
      "print the hash of all keys and revisions, as the HashKV RPC does",

@@ -120,6 +120,21 @@ int place_prepare(const char *dir, struct errmsg *msg)
     return err;
 }
 
+int tool_make_temp_dir(const char *purpose, char **dir, struct errmsg *msg)
+{
+    const char *tmp = getenv("TMPDIR");
+    int err;
+
+    *dir = mem_printf("%s/chorad-%s-XXXXXX",
+                      tmp != NULL && tmp[0] != '\0' ? tmp : "/tmp", purpose);
+    if (mkdtemp(*dir) != NULL)
+        return 0;
+    err = err_errno(msg, errno, "%s", *dir);
+    free(*dir);
+    *dir = NULL;
+    return err;
+}
+
 int place_finish(const char *dir, struct errmsg *msg)
 {
     char *tmp = mem_printf("%s/" UNFINISHED, dir);

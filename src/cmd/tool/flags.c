@@ -43,8 +43,9 @@ const struct flag_info tool_flags[] = {
      NULL,
      "Mark all earlier revisions as compacted, which cancels old watches.\n"
      "Requires --bump-revision."},
-    {F_RESTORE, "initial-memory-map-size", 0, FLAG_IS_TEXT, AT(map_size), "N",
-     NULL, "[no effect] Accepted for compatibility with etcdutl."},
+    {F_RESTORE | F_BACKUP_RESTORE, "initial-memory-map-size", 0, FLAG_IS_TEXT,
+     AT(map_size), "N", NULL,
+     "[no effect] Accepted for compatibility with etcdutl."},
     {F_REV, "rev", 0, FLAG_IS_NUMBER, AT(rev), "N", NULL,
      "Highest revision to hash. The default is the latest."},
     {F_WRITE_OUT, "write-out", 'w', FLAG_IS_TEXT, AT(write_out),
@@ -64,7 +65,7 @@ const struct flag_info tool_flags[] = {
      "Apply the plan. Without this flag, the command is a dry run."},
     {F_UNDO, "prefix", 0, FLAG_IS_TEXT, AT(prefix), "PREFIX", NULL,
      "Prefix of the keys. An empty prefix selects all keys."},
-    {F_TARGET, "to-revision", 0, FLAG_IS_NUMBER, AT(to_revision), "N", NULL,
+    {F_TARGET, "to-revision", 0, FLAG_IS_POSITIVE, AT(to_revision), "N", NULL,
      "Return to the state at this revision."},
     {F_TARGET, "to-time", 0, FLAG_IS_TEXT, AT(to_time), "TIME", NULL,
      "Return to the state at this time, given in RFC 3339 format or as a\n"
@@ -76,6 +77,50 @@ const struct flag_info tool_flags[] = {
      "Revert all puts and deletes up to the current revision."},
     {F_UNDO, "yes", 0, FLAG_IS_BOOL, AT(yes), NULL, NULL,
      "Apply the changes. Without this flag, the command is a preview."},
+    {F_BACKUP_RESTORE, "to-index", 0, FLAG_IS_POSITIVE, AT(backup.to_index),
+     "N", NULL, "Return to the state after this Raft entry."},
+    {F_BACKUP_RESTORE, "bump-revision", 0, FLAG_IS_TEXT,
+     AT(backup.bump_revision), "N", NULL,
+     "Increase the restored revision by N. 0 keeps it, and the keys' history.\n"
+     "By default, it rises at least 10^9 above every revision in the "
+     "location."},
+    {F_BACKUP_RESTORE, "mark-compacted", 0, FLAG_IS_BOOL,
+     AT(backup.mark_compacted), NULL, "true",
+     "Mark all earlier revisions as compacted, which cancels old watches.\n"
+     "An increased revision always implies it."},
+    {F_BACKUP_RESTORE, "skip-hash-check", 0, FLAG_IS_BOOL, AT(skip_hash_check),
+     NULL, NULL,
+     "Do not compare HashKV with the values that the cluster recorded. The\n"
+     "objects' checksums are still verified."},
+    {F_BACKUP, "backup-url", 0, FLAG_IS_TEXT, AT(backup.url), "URL", NULL,
+     "The backup location: file:///dir or s3://bucket/prefix. This flag and\n"
+     "the S3 flags default to the server's variables, such as "
+     "ETCD_BACKUP_URL."},
+    {F_BACKUP, "backup-s3-endpoint", 0, FLAG_IS_TEXT, AT(backup.s3_endpoint),
+     "URL", NULL, "URL of an S3-compatible server. The default is Amazon S3."},
+    {F_BACKUP, "backup-s3-region", 0, FLAG_IS_TEXT, AT(backup.s3_region),
+     "REGION", NULL,
+     "Region of the bucket. The default is AWS_REGION or us-east-1."},
+    {F_BACKUP, "backup-s3-ca-file", 0, FLAG_IS_TEXT, AT(backup.s3_ca_file),
+     "FILE", NULL, "CA certificates that verify the S3 server."},
+    {F_BACKUP, "backup-s3-credentials-file", 0, FLAG_IS_TEXT,
+     AT(backup.s3_credentials_file), "FILE", NULL,
+     "S3 credentials in the format of ~/.aws/credentials. By default, they\n"
+     "come from the AWS_* variables."},
+    {F_DECRYPT, "backup-identity-file", 0, FLAG_IS_TEXT,
+     AT(backup.identity_file), "FILE", NULL,
+     "The age private key that decrypts the backup."},
+    {F_HISTORY, "history", 0, FLAG_IS_TEXT, AT(backup.history), "ID", NULL,
+     "A history from \"chorad backup list\". The default is the one that was\n"
+     "written last."},
+    {F_VERIFY, "newest", 0, FLAG_IS_BOOL, AT(backup.newest), NULL, NULL,
+     "Verify only the newest base and the log after it."},
+    {F_PRUNE, "backup-retention", 0, FLAG_IS_TEXT, AT(backup.retention),
+     "DURATION", NULL,
+     "How far back a restore stays possible; 0 keeps everything. The default\n"
+     "is ETCD_BACKUP_RETENTION or 168h."},
+    {F_DRY_RUN, "dry-run", 0, FLAG_IS_BOOL, AT(backup.dry_run), NULL, NULL,
+     "Change nothing in the backup location."},
     {F_REPORT_OUT, "write-out", 'w', FLAG_IS_TEXT, AT(write_out), "simple|json",
      "simple", "Output format."},
     {F_CONNECTION, "endpoints", 0, FLAG_IS_TEXT, AT(endpoints), "URL,...",
@@ -113,10 +158,19 @@ static void *option_field(const struct flag_info *info, struct options *options)
     return (char *)options + info->at;
 }
 
+bool flags_parse_number(const char *text, uint64_t *out)
+{
+    char *end;
+
+    errno = 0;
+    *out = strtoull(text, &end, 10);
+    return errno == 0 && *text >= '0' && *text <= '9' && *end == '\0';
+}
+
 static bool take_flag_value(const struct flag_info *info,
                             struct options *options, const char *value)
 {
-    char *end;
+    uint64_t *number;
 
     if (info->type == FLAG_IS_TEXT) {
         *(const char **)option_field(info, options) = value;
@@ -131,9 +185,9 @@ static bool take_flag_value(const struct flag_info *info,
         return value == NULL || off || strcmp(value, "true") == 0 ||
                strcmp(value, "1") == 0;
     }
-    errno = 0;
-    *(uint64_t *)option_field(info, options) = strtoull(value, &end, 10);
-    return errno == 0 && *value >= '0' && *value <= '9' && *end == '\0';
+    number = option_field(info, options);
+    return flags_parse_number(value, number) &&
+           (info->type == FLAG_IS_NUMBER || *number > 0);
 }
 
 /* Those that the command takes, for getopt; *letters gets the short ones. */
@@ -234,8 +288,9 @@ bool flags_read(const struct command *command, int argc, char *argv[],
             (void)fprintf(
                 stderr, "Error: invalid value \"%s\" for --%s: expected %s\n",
                 optarg, info->name,
-                info->type == FLAG_IS_BOOL ? "true or false"
-                                           : "a non-negative integer");
+                info->type == FLAG_IS_BOOL       ? "true or false"
+                : info->type == FLAG_IS_POSITIVE ? "a positive integer"
+                                                 : "a non-negative integer");
             return false;
         }
     }

@@ -66,16 +66,14 @@ static int hash_built(const char *dir, const struct options *options,
 static int hash_file(const struct options *options, struct mvcc_hash *out,
                      struct errmsg *msg)
 {
-    const char *tmp = getenv("TMPDIR");
-    char *dir = mem_printf("%s/chorad-hashkv-XXXXXX",
-                           tmp != NULL && tmp[0] != '\0' ? tmp : "/tmp");
+    char *dir = NULL;
     struct progress_meter meter;
     struct snapshot_info info;
     struct bbolt_file image;
     int err = bbolt_file_open(&image, options->args[0], msg);
 
-    if (err == 0 && mkdtemp(dir) == NULL)
-        err = err_errno(msg, errno, "%s", dir);
+    if (err == 0)
+        err = tool_make_temp_dir("hashkv", &dir, msg);
     if (err == 0) {
         struct snapshot_build build = {image.file, dir, tool_report, &meter};
 

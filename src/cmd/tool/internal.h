@@ -28,8 +28,26 @@ enum exit_code {
 
 /* ---- commands and flags ---- */
 
+/* A NULL text was not given. */
+struct backup_options {
+    const char *url;
+    const char *s3_endpoint;
+    const char *s3_region;
+    const char *s3_ca_file;
+    const char *s3_credentials_file;
+    const char *identity_file;
+    const char *history;
+    const char *retention;
+    const char *bump_revision;
+    uint64_t to_index;
+    bool mark_compacted;
+    bool newest;
+    bool dry_run;
+};
+
 /* Every flag of every command; commands name those they take. */
 struct options {
+    struct backup_options backup;
     const char *data_dir;
     const char *wal_dir;
     const char *to;
@@ -85,13 +103,20 @@ enum flag {
     F_TARGET = 1 << 12,     /* --to-revision, --to-time */
     F_UNDO = 1 << 13,
     F_REPORT_OUT = 1 << 14, /* -w simple|json */
+    F_BACKUP = 1 << 15,     /* the location */
+    F_HISTORY = 1 << 16,
+    F_DECRYPT = 1 << 17,
+    F_BACKUP_RESTORE = 1 << 18,
+    F_VERIFY = 1 << 19,
+    F_PRUNE = 1 << 20,
+    F_DRY_RUN = 1 << 21,
 };
 
 struct flag_info {
     enum flag flag;
     const char *name;
     char letter; /* 0: none */
-    enum { FLAG_IS_TEXT, FLAG_IS_BOOL, FLAG_IS_NUMBER } type;
+    enum { FLAG_IS_TEXT, FLAG_IS_BOOL, FLAG_IS_NUMBER, FLAG_IS_POSITIVE } type;
     size_t at;         /* in struct options */
     const char *value; /* what stands for it in the help; NULL for bools */
     const char *fallback;
@@ -117,6 +142,9 @@ extern const size_t tool_command_count;
 bool flags_read(const struct command *command, int argc, char *argv[],
                 int first, struct options *options);
 
+/* Reads a decimal number without a sign. */
+bool flags_parse_number(const char *text, uint64_t *out);
+
 void help_print(FILE *out, const struct command *command);
 int completion_run(const struct options *options);
 
@@ -130,6 +158,10 @@ int certs_run(const struct options *options);
 int recover_inspect_run(const struct options *options);
 int recover_plan_run(const struct options *options);
 int recover_apply_run(const struct options *options);
+int backup_list_run(const struct options *options);
+int backup_verify_run(const struct options *options);
+int backup_restore_run(const struct options *options);
+int backup_prune_run(const struct options *options);
 int undo_command_run(const struct options *options);
 
 /* ---- results ---- */
@@ -186,6 +218,10 @@ void place_close(struct place *place);
 int place_prepare(const char *dir, struct errmsg *msg);
 /* <dir>/member.tmp becomes <dir>/member, for good. */
 int place_finish(const char *dir, struct errmsg *msg);
+
+/* Creates a private directory in $TMPDIR or /tmp. The caller removes it and frees *dir,
+ * which is NULL after an error. */
+int tool_make_temp_dir(const char *purpose, char **dir, struct errmsg *msg);
 
 /* ---- a new log ---- */
 

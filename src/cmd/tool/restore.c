@@ -1,5 +1,4 @@
-/* Implements "chorad snapshot restore", which turns a snapshot file into the
- * data directory of a member of a new cluster.
+/* Turns a restored store into the data directory of a member of a new cluster.
  *
  *   <data-dir>/member.tmp/kv    the store, with the new members
  *              member.tmp/wal   their additions to the cluster, committed
@@ -7,13 +6,15 @@
  * When all of it is on disk member.tmp becomes member. A log elsewhere
  * (--wal-dir) is finished before; should the command be cut off in between,
  * member.tmp/wal-dir says whose it is. */
-#include "internal.h"
+#include "restore.h"
 
 #include "chorad/base/be.h"
+#include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/cluster.h"
 #include "chorad/config.h"
+#include "chorad/identity.h"
 #include "chorad/mvcc.h"
 #include "chorad/raft.h"
 
@@ -35,8 +36,8 @@ struct restore {
     uint64_t cluster_id;
     char *data_dir;
     char *tmp;
-    struct bbolt_file image;
-    struct progress_meter meter;
+    const struct restore_source *source;
+    struct restore_edits edits;
     struct errmsg *msg;
 };
 
@@ -163,12 +164,24 @@ static int note_newest(void *arg, struct bytes key, struct bytes value)
     return 0;
 }
 
-/* An empty record at the new revision, and a compaction asked for up to there,
- * which the member carries out (source: etcdutl). */
+/* An empty record at the new revision, and a compaction up to there, which the member
+ * carries out (source: etcdutl). Clients that have seen later revisions of the old
+ * cluster must not meet them again with other contents. */
+static void raise_revision(struct store *store, uint64_t revision)
+{
+    uint8_t key[17] = {0};
+
+    be_put_u64(key, revision);
+    key[8] = '_';
+    (void)store_put(store, STORE_KEY, bytes_of(key, sizeof(key)),
+                    bytes_of_string(""));
+    (void)store_put(store, STORE_META, bytes_of_string("scheduledCompactRev"),
+                    bytes_of(key, sizeof(key)));
+}
+
 static int bump_revision(const struct restore *r, struct store *store)
 {
-    uint64_t by = r->options->bump_revision;
-    uint8_t key[17] = {0};
+    uint64_t by = r->edits.bump_by;
     int64_t newest = 0;
     int err = store_load(store, STORE_KEY, note_newest, &newest);
 
@@ -179,15 +192,17 @@ static int bump_revision(const struct restore *r, struct store *store)
                        "--bump-revision: revision %" PRId64
                        " would overflow; use a smaller value",
                        newest);
-    /* Clients that have seen revisions after the snapshot must not meet them
-     * again with other contents. */
-    be_put_u64(key, (uint64_t)newest + by);
-    key[8] = '_';
-    (void)store_put(store, STORE_KEY, bytes_of(key, sizeof(key)),
-                    bytes_of_string(""));
-    (void)store_put(store, STORE_META, bytes_of_string("scheduledCompactRev"),
-                    bytes_of(key, sizeof(key)));
+    raise_revision(store, (uint64_t)newest + by);
     return 0;
+}
+
+static int clear_alarms(const struct restore *r, struct store *store)
+{
+    struct deletion alarms = {store, STORE_ALARM};
+    int err = store_load(store, STORE_ALARM, delete_record, &alarms);
+
+    return err < 0 ? err_set(r->msg, err, "bucket alarm: %s", err_text(err))
+                   : 0;
 }
 
 /* All of them vote: a new cluster has no learners. */
@@ -209,10 +224,14 @@ static int edit_store(const struct restore *r, struct store *store)
 
     if (err == 0)
         err = put_new_members(r, store);
-    if (err == 0 && r->options->bump_revision > 0)
+    if (err == 0 && r->edits.clear_alarms)
+        err = clear_alarms(r, store);
+    if (err == 0 && r->edits.bump_by > 0)
         err = bump_revision(r, store);
     if (err < 0)
         return err;
+    if (r->edits.bump_to > 0)
+        raise_revision(store, r->edits.bump_to);
     /* As if the entries that add the members had been applied. */
     store_mark(store, r->n, TERM);
     err = store_flush_wait(store);
@@ -224,26 +243,39 @@ static int edit_store(const struct restore *r, struct store *store)
 static int build_restored_store(struct restore *r)
 {
     char *dir = mem_printf("%s/kv", r->tmp);
-    struct snapshot_build build = {r->image.file, dir, tool_report, &r->meter};
     struct store_config config = {.dir = dir};
-    struct snapshot_info info;
     struct store *store;
-    int err;
+    int err = r->source->build(r->source->arg, r->tmp, &r->edits, r->msg);
 
-    tool_progress_meter(&r->meter, r->options, "restoring");
-    err = snapshot_build(&build, &info, r->msg);
-    progress_meter_end(&r->meter);
     if (err == 0)
         err = store_open(&config, &store, r->msg);
     if (err == 0) {
         err = edit_store(r, store);
         store_close(store);
     }
+    if (err < 0)
+        (void)file_remove_tree(r->tmp, NULL);
     free(dir);
     return err;
 }
 
 /* ---- the log ---- */
+
+static int write_origin(const struct restore *r, const char *wal_dir)
+{
+    struct identity identity = {.origin = r->edits.origin};
+    char *path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
+    struct buf text = {0};
+    int err;
+
+    (void)identity_add(&identity,
+                       (struct identity_entry){r->own_id, random_u64() | 1});
+    identity_format_file(&identity, &text);
+    err = file_write_atomic(path, text.data, text.len, 0600, r->msg);
+    buf_close(&text);
+    free(path);
+    return err;
+}
 
 static int write_first_log(const struct restore *r, const char *dir)
 {
@@ -276,6 +308,8 @@ static int write_first_log(const struct restore *r, const char *dir)
     }
     log.after = raft_snapshot_new(r->n, TERM, &conf, NULL);
     err = new_log_write(&log, r->msg);
+    if (err == 0 && r->edits.origin != 0)
+        err = write_origin(r, dir);
     raft_snapshot_unref(log.after);
     raft_conf_state_close(&conf);
     for (size_t i = 0; i < r->n; i++)
@@ -365,20 +399,6 @@ static int restore_all(struct restore *r)
                                                  : make_within(r);
 }
 
-static int check_image(struct restore *r)
-{
-    const struct options *o = r->options;
-    int err = bbolt_file_open(&r->image, o->args[0], r->msg);
-
-    /* A copy of etcd's own database file has no checksum behind it. */
-    if (err < 0 || o->skip_hash_check)
-        return err;
-    if (!r->image.has_sum)
-        return err_set(r->msg, ERR_INVALID,
-                       "snapshot missing hash but --skip-hash-check=false");
-    return bbolt_file_check_sum(&r->image, r->msg);
-}
-
 /* Also after a start that failed half way: zeroed fields are fine. */
 static void close_restore(struct restore *r)
 {
@@ -388,37 +408,31 @@ static void close_restore(struct restore *r)
     free(r->ids);
     free(r->data_dir);
     free(r->tmp);
-    bbolt_file_close(&r->image);
     config_close(&r->config);
 }
 
-int restore_run(const struct options *options)
+char *restore_data_dir(const struct options *options)
 {
-    struct errmsg msg = {""};
-    struct restore r = {
-        .options = options, .image = {.file = {.fd = -1}}, .msg = &msg};
+    return options->data_dir != NULL && options->data_dir[0] != '\0'
+               ? mem_strdup(options->data_dir)
+               : mem_printf("%s.etcd", options->name);
+}
+
+int restore_member(const struct options *options,
+                   const struct restore_source *source, struct errmsg *msg)
+{
+    struct restore r = {.options = options, .source = source, .msg = msg};
     int err;
 
-    if ((options->bump_revision > 0) != options->mark_compacted) {
-        (void)fputs("Error: --bump-revision and --mark-compacted must be used "
-                    "together\n",
-                    stderr);
-        return EXIT_BAD_USAGE;
-    }
-    r.data_dir = options->data_dir != NULL && options->data_dir[0] != '\0'
-                     ? mem_strdup(options->data_dir)
-                     : mem_printf("%s.etcd", options->name);
+    r.data_dir = restore_data_dir(options);
     r.tmp = mem_printf("%s/member.tmp", r.data_dir);
     err = read_settings(&r);
     if (err == 0) {
         name_members(&r);
-        err = check_image(&r);
+        err = source->check(source->arg, msg);
     }
     if (err == 0)
         err = restore_all(&r);
-    if (err == 0)
-        (void)printf("restored %s: start chorad --name %s with --data-dir %s\n",
-                     options->args[0], options->name, r.data_dir);
     close_restore(&r);
-    return err == 0 ? EXIT_OK : tool_fail(&msg);
+    return err;
 }

@@ -67,8 +67,10 @@ static const char *side_with_data(const struct identity *own,
 static char *conflict_remedy(const struct members *members, uint64_t member)
 {
     if (member == 0)
-        return mem_strdup("restore the same snapshot on every member with "
-                          "`chorad snapshot restore`");
+        return mem_strdup(
+            "restore the same snapshot on every member with "
+            "`chorad snapshot restore`, or use the same --history, "
+            "--to-index and --bump-revision with `chorad backup restore`");
     return mem_printf(
         "if a majority of the members kept their data, run `etcdctl member "
         "remove %" PRIx64 "`, empty the data directory of %s and add it again; "
