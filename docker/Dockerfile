@@ -1,10 +1,12 @@
-# chorad and etcdctl on debian:bookworm-slim. Build from the repository's root:
+# Build from the repository's root. The default image has chorad, etcdctl and a shell.
+# The minimal one has only chorad, its libraries, age and CA certificates.
 #   docker build -t chorad -f docker/Dockerfile .
+#   docker build -t chorad:minimal --target minimal -f docker/Dockerfile .
 FROM debian:bookworm-slim AS build
 WORKDIR /src
 # The packages change rarely: a layer of their own.
 COPY scripts/common scripts/
-RUN bash -c '. scripts/common && install_packages "${BUILD_PACKAGES[@]}"' \
+RUN bash -c '. scripts/common && install_packages "${BUILD_PACKAGES[@]}" age ca-certificates' \
     && rm -rf /var/lib/apt/lists/*
 COPY CMakeLists.txt ./
 COPY cmake cmake
@@ -14,16 +16,25 @@ COPY scripts scripts
 COPY src src
 RUN scripts/build \
     && install -D -s build/chorad /out/chorad \
-    # What the program links, or loads for discovery, is what the image needs.
+    # The image needs the libraries that chorad links or loads on first use.
     && { ldd build/chorad | awk '$3 ~ "^/" {print $3}'; \
-        ls /usr/lib/*/libgrpc.so; } | xargs realpath \
+        ls /usr/lib/*/libgrpc.so /usr/lib/*/libcurl.so; } | xargs realpath \
         | xargs dpkg -S | cut -d: -f1 | sort -u >/out/packages
+COPY docker/minimal-root docker/
+RUN docker/minimal-root /out/chorad /out/minimal
+
+FROM scratch AS minimal
+COPY --from=build /out/minimal /
+ENV PATH=/usr/local/bin:/usr/bin
+EXPOSE 2379 2380
+USER 2379:2379
+ENTRYPOINT ["chorad"]
 
 FROM debian:bookworm-slim
 COPY --from=build /out/packages /tmp/packages
 RUN apt-get update -qq \
     && DEBIAN_FRONTEND=noninteractive apt-get install -y -qq \
-        --no-install-recommends $(cat /tmp/packages) etcd-client \
+        --no-install-recommends $(cat /tmp/packages) etcd-client age ca-certificates \
     && apt-get clean && rm -rf /var/lib/apt/lists/* /tmp/packages \
     && groupadd --system --gid 2379 chorad \
     && useradd --system --uid 2379 --gid chorad --home-dir /etcd-data \

@@ -10,6 +10,7 @@ from .context import ASAN, CHORAD, TOOLS, TSAN, Context, Tree
 from .files import ROOT, project_files
 from .gotest import Package
 from .process import Env
+from .script_steps import minimal_image
 
 # The part of tests/api in the quick run. Every other test runs with --extended.
 QUICK = ["TestAuth", "TestAuthEtcdctl", "TestCluster", "TestDifferential", "TestEtcdctl",
@@ -26,6 +27,7 @@ ENV = {"CHORAD": str(CHORAD), "TOOLS": str(TOOLS)}
 API_OPTIONS = ["-timeout", "30m", "-parallel", "4"]
 API = Package("api", ROOT / "tests/api", ENV, API_OPTIONS)
 CONSOLE = Package("console", ROOT / "tests/console", ENV, ["-timeout", "15m", "-parallel", "3"])
+HELM = Package("kubernetes", ROOT / "tests/helm", ENV)
 
 
 def _ready(ctx: Context, step: str) -> bool:
@@ -85,10 +87,15 @@ def console_long(ctx: Context) -> None:
         gotest.run_tests(ctx, package, select(ctx, package, ["TestHeap", "TestWake"]))
 
 
+def kubernetes(ctx: Context) -> None:
+    if ctx.go("kubernetes") and ctx.tools() and minimal_image(ctx, "kubernetes"):
+        gotest.run_tests(ctx, HELM, gotest.list_tests(ctx, HELM))
+
+
 def vet(ctx: Context) -> None:
     """Also the only step that compiles the benchmark."""
     if ctx.go("vet"):
-        for module in ("api", "console", "abuse", "bench/compare"):
+        for module in ("api", "console", "abuse", "bench/compare", "helm"):
             ctx.check(f"vet {module}", ["go", "vet", "./..."], ROOT / "tests" / module)
         ctx.check("bench/compare build", ["go", "build", "-o", os.devnull, "."],
                   ROOT / "tests/bench/compare")
@@ -100,7 +107,7 @@ def harness(ctx: Context) -> None:
         return
     folders = {Path(file).parent for file in project_files() if file.endswith("_test.go")}
     for folder in sorted(folders):
-        if ROOT / folder in (API.folder, CONSOLE.folder) or "testdata" in folder.parts:
+        if ROOT / folder in (API.folder, CONSOLE.folder, HELM.folder) or "testdata" in folder.parts:
             continue
         if not folder.is_relative_to("tests/interop"):
             package = Package(f"harness {folder}", ROOT / folder, ENV)

@@ -41,6 +41,7 @@ STEPS: dict[str, tuple[Step, str]] = {
     "faults": (script_steps.faults, "kills, partitions and disk faults (scripts/faults)"),
     "image": (script_steps.image, "only Debian's base image, for docker and package"),
     "docker": (script_steps.docker, "the compose cluster and its documented commands"),
+    "kubernetes": (go_steps.kubernetes, "the Helm chart and the kubeadm pod, in containers"),
     "package": (script_steps.package, "the Debian package: build, install, purge"),
     "patroni": (script_steps.patroni, "PostgreSQL under Patroni (only when named)"),
     "console-long": (go_steps.console_long, "the console for 60 $MINUTES (only when named)"),
@@ -104,6 +105,6 @@ def extended(ctx: Context) -> None:
     run(ctx, ("asan", partial(c_steps.asan, select=["-LE", "patient"])),
         ("tsan", partial(c_steps.tsan, select=["-LE", "patient"])))
     # These mostly wait, as docker does by now.
-    threads += [_start(ctx, step) for step in ("api-asan", "api-tsan", "package")]
+    threads += [_start(ctx, step) for step in ("api-asan", "api-tsan", "package", "kubernetes")]
     for thread in threads:
         thread.join()

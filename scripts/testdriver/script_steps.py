@@ -105,13 +105,24 @@ def image(ctx: Context) -> None:
         ctx.report.ok("image")
 
 
+def minimal_image(ctx: Context, step: str) -> bool:
+    """Builds it once. The compose image then finds its compiler stage in Docker's cache."""
+    def build() -> bool:
+        if ctx.run("minimal image", [ROOT / "tests/docker/base_image"]).status != 0:
+            ctx.report.skip(step, "Docker or Debian's image is not available")
+            return False
+        return ctx.check("minimal image", ["docker", "build", "--target", "minimal",
+                                           "-t", "chorad:minimal", "-f", "docker/Dockerfile", "."])
+    return ctx.once.run("minimal image", ROOT / "docker", build)
+
+
 def _container_suite(ctx: Context, step: str) -> None:
     done = ctx.run(step, [ROOT / "tests" / step / "run"])
     count(ctx, step, done, ok_lines(done.output))
 
 
 def docker(ctx: Context) -> None:
-    if ctx.go("docker") and ctx.server() and ctx.tools():
+    if ctx.go("docker") and ctx.server() and ctx.tools() and minimal_image(ctx, "docker"):
         _container_suite(ctx, "docker")
 
 

@@ -37,6 +37,9 @@ def lint(ctx: Context) -> None:
         name = f"lint {linter}"
         if linter.startswith("go") and not ctx.go(name):
             continue
+        if linter == "go-vet":
+            # Compiling Helm takes minutes, so the extended run's `vet` step checks that folder.
+            files = [file for file in files if not file.startswith("tests/helm/")]
         if linter == "clang-tidy" and not (_has_version_14(ctx, name, linter)
                                            and ctx.build(UNIT, "proto")):
             continue

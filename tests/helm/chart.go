@@ -1,0 +1,106 @@
+// Package helm checks the Helm chart and the kubeadm manifest without a Kubernetes cluster.
+package helm
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/common/util"
+	"helm.sh/helm/v4/pkg/chart/v2/loader"
+	"helm.sh/helm/v4/pkg/engine"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/runtime/schema"
+	"k8s.io/apimachinery/pkg/runtime/serializer"
+	"k8s.io/apimachinery/pkg/util/yaml"
+	"k8s.io/client-go/dynamic"
+	"k8s.io/client-go/dynamic/fake"
+	"k8s.io/client-go/kubernetes/scheme"
+)
+
+const chartDir = "../../packaging/helm/chorad"
+
+// release is one `helm install` or `helm upgrade`.
+type release struct {
+	name, namespace string
+	values          string           // YAML, as in a file given with --values
+	existing        []runtime.Object // what the chart's lookups find
+}
+
+// GetClientFor implements engine.ClientProvider.
+func (r release) GetClientFor(apiVersion, kind string) (dynamic.NamespaceableResourceInterface, bool, error) {
+	resource, _ := meta.UnsafeGuessKindToResource(schema.FromAPIVersionAndKind(apiVersion, kind))
+	return fake.NewSimpleDynamicClient(scheme.Scheme, r.existing...).Resource(resource), true, nil
+}
+
+// render validates the values and returns the objects of the release.
+func (r release) render() ([]runtime.Object, error) {
+	chart, err := loader.Load(chartDir)
+	if err != nil {
+		return nil, err
+	}
+	given, err := loader.LoadValues(strings.NewReader(r.values))
+	if err != nil {
+		return nil, err
+	}
+	values, err := util.ToRenderValues(chart, given, common.ReleaseOptions{Name: r.name, Namespace: r.namespace}, nil)
+	if err != nil {
+		return nil, err
+	}
+	files, err := engine.RenderWithClientProvider(chart, values, r)
+	if err != nil {
+		return nil, err
+	}
+	var objects []runtime.Object
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		if !strings.HasSuffix(name, ".yaml") {
+			continue
+		}
+		decoded, err := decode(files[name])
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		objects = append(objects, decoded...)
+	}
+	return objects, nil
+}
+
+// decode reads YAML documents into Kubernetes' API types. Unknown and duplicate fields are errors.
+func decode(text string) ([]runtime.Object, error) {
+	decoder := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
+	documents := yaml.NewYAMLReader(bufio.NewReader(strings.NewReader(text)))
+	var objects []runtime.Object
+	for {
+		document, err := documents.Read()
+		if errors.Is(err, io.EOF) {
+			return objects, nil
+		} else if err != nil {
+			return nil, err
+		}
+		if strings.TrimSpace(string(document)) == "" {
+			continue
+		}
+		object, _, err := decoder.Decode(document, nil, nil)
+		if err != nil {
+			return nil, err
+		}
+		objects = append(objects, object)
+	}
+}
+
+// ofType selects the objects of one API type.
+func ofType[T runtime.Object](objects []runtime.Object) []T {
+	var selected []T
+	for _, object := range objects {
+		if typed, ok := object.(T); ok {
+			selected = append(selected, typed)
+		}
+	}
+	return selected
+}

@@ -1,0 +1,152 @@
+package helm
+
+import (
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"helm.sh/helm/v4/pkg/chart/common"
+	"helm.sh/helm/v4/pkg/chart/v2/lint"
+	"helm.sh/helm/v4/pkg/chart/v2/lint/support"
+	appsv1 "k8s.io/api/apps/v1"
+	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"k8s.io/apimachinery/pkg/runtime"
+	"k8s.io/apimachinery/pkg/util/validation"
+)
+
+const everyValue = `
+replicas: 5
+image: {repository: example.test/chorad, tag: "1.0", pullSecrets: [pull]}
+storage: {size: 40Gi, className: ssd}
+quota: 8589934592
+compactionRetention: 0
+tls: {clientSecret: client, peerSecret: peer}
+backup: {url: "s3://bucket/a: b", credentialsSecret: s3, encryptTo: age1key}
+console: {enabled: true}
+antiAffinity: {required: false, topologyKey: topology.kubernetes.io/zone}
+nodeSelector: {disk: ssd}
+tolerations: [{key: dedicated, operator: Exists}]
+priorityClassName: high
+podAnnotations: {note: "a: b"}
+extraArgs: [--auto-defrag]
+`
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
+
+func mustRender(t *testing.T, r release) []runtime.Object {
+	t.Helper()
+	objects, err := r.render()
+	must(t, err)
+	return objects
+}
+
+func readFile(t *testing.T, path string) string {
+	t.Helper()
+	content, err := os.ReadFile(path)
+	must(t, err)
+	return string(content)
+}
+
+func TestChartLint(t *testing.T) {
+	version, err := common.ParseKubeVersion("1.25.0")
+	must(t, err)
+	for _, message := range lint.RunAll(chartDir, nil, "default", lint.WithKubeVersion(version)).Messages {
+		if message.Severity > support.InfoSev {
+			t.Error(message)
+		}
+	}
+	project := regexp.MustCompile(`project\(chorad VERSION (\S+)`).FindStringSubmatch(readFile(t, "../../CMakeLists.txt"))
+	if !strings.Contains(readFile(t, chartDir+"/Chart.yaml"), "appVersion: "+project[1]+"\n") {
+		t.Errorf("the chart's appVersion is not %s", project[1])
+	}
+}
+
+// The API server accepts a selector that matches nothing, so the test checks each one.
+func TestChartSelectorsMatchTheMembers(t *testing.T) {
+	for _, values := range []string{"", everyValue} {
+		objects := mustRender(t, release{name: "store", namespace: "apps", values: values})
+		set := ofType[*appsv1.StatefulSet](objects)[0]
+		selectors := []map[string]string{set.Spec.Selector.MatchLabels,
+			ofType[*policyv1.PodDisruptionBudget](objects)[0].Spec.Selector.MatchLabels}
+		headless := false
+		for _, service := range ofType[*corev1.Service](objects) {
+			selectors = append(selectors, service.Spec.Selector)
+			if service.Name == set.Spec.ServiceName {
+				headless = service.Spec.ClusterIP == corev1.ClusterIPNone && service.Spec.PublishNotReadyAddresses
+			}
+		}
+		if !headless {
+			t.Error("the members have no DNS names before they are ready")
+		}
+		spread := set.Spec.Template.Spec.Affinity.PodAntiAffinity
+		if values == "" {
+			selectors = append(selectors, spread.RequiredDuringSchedulingIgnoredDuringExecution[0].LabelSelector.MatchLabels)
+		} else {
+			selectors = append(selectors, spread.PreferredDuringSchedulingIgnoredDuringExecution[0].PodAffinityTerm.LabelSelector.MatchLabels)
+		}
+		for _, selector := range selectors {
+			if len(selector) == 0 || !labels.SelectorFromSet(selector).Matches(labels.Set(set.Spec.Template.Labels)) {
+				t.Errorf("%v does not select the members", selector)
+			}
+		}
+	}
+}
+
+func TestChartKeepsValuesIntact(t *testing.T) {
+	set := ofType[*appsv1.StatefulSet](mustRender(t, release{name: "store", namespace: "apps", values: everyValue}))[0]
+	args := set.Spec.Template.Spec.Containers[0].Args
+	for _, want := range []string{"--quota-backend-bytes=8589934592", "--auto-compaction-retention=0",
+		"--backup-url=s3://bucket/a: b", "--auto-defrag"} {
+		if !slices.Contains(args, want) {
+			t.Errorf("%q is not in %q", want, args)
+		}
+	}
+	if mode := *set.Spec.Template.Spec.Volumes[0].Secret.DefaultMode; mode != 0o440 {
+		t.Errorf("the keys have mode %o", mode)
+	}
+}
+
+func TestChartNamesFit(t *testing.T) {
+	objects := mustRender(t, release{name: strings.Repeat("a", 53), namespace: "apps",
+		values: everyValue + "restore: {toRevision: 20000000}"})
+	for _, object := range objects {
+		name := object.(interface{ GetName() string }).GetName()
+		if problems := validation.IsDNS1035Label(name); problems != nil {
+			t.Errorf("%s: %v", name, problems)
+		}
+	}
+	jobs := ofType[*batchv1.Job](objects)
+	if len(jobs) != 5 || !slices.Contains(jobs[0].Spec.Template.Spec.Containers[0].Args, "--to-revision=20000000") {
+		t.Errorf("restore Jobs: %v", jobs)
+	}
+}
+
+func TestChartRefusesMistakes(t *testing.T) {
+	installed := mustRender(t, release{name: "store", namespace: "apps"})
+	ofType[*appsv1.StatefulSet](installed)[0].Namespace = "apps"
+	for values, want := range map[string]string{
+		"replicas: 2":                   "replicas",
+		"replicas: 1":                   "cannot change replicas from 3 to 1",
+		"replicaCount: 3":               "replicaCount",
+		"tls: {clientSecrets: a}":       "clientSecrets",
+		"backup: {url: 'file:///data'}": "s3://",
+		"restore: {toRevision: 5}":      "needs backup.url",
+		"tolerations: [{keys: a}]":      "unknown field",
+	} {
+		_, err := release{"store", "apps", values, installed}.render()
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: error %v, want %q", values, err, want)
+		}
+	}
+	mustRender(t, release{"store", "apps", "quota: 1000000000", installed})
+}
