@@ -21,6 +21,8 @@ struct rpc_server;
 /* All of it outlives the console. */
 struct console_config {
     struct node *node;
+    /* Instead of `node`: why there is none. Only the page's files are served. */
+    const char *unavailable;
     struct rpc_server *rpc;             /* for what etcd's own calls answer */
     const struct http_service *gateway; /* what serves /v3/; NULL: nothing */
     const char *name;                   /* the member's */

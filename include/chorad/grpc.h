@@ -270,6 +270,9 @@ struct rpc_config {
     /* The member is about to repair its store: ERR_CORRUPT is reported as
      * UNAVAILABLE, so that clients try another member. NULL: never. Any thread. */
     bool (*is_repairing)(void *ctx);
+    /* Not NULL: every call fails with UNAVAILABLE before its handler runs, for this
+     * reason. */
+    const char *unavailable;
     /* What the services find by rpc_local: made and given back on the
      * shard's thread. Both may be NULL. */
     void *(*open_local)(void *ctx, unsigned shard);

@@ -98,7 +98,9 @@ struct peers_config {
      * is taken yet. Optional. */
     const char *(*snapshot_announced)(void *arg,
                                       const struct raft_message *message);
-    /* The same with its image at `path`, a file that is the callee's from now
+    /* The number of bytes of that image that have arrived so far. Optional. */
+    void (*snapshot_progress)(void *arg, uint64_t bytes);
+    /* The SNAP message with its image at `path`, a file that is the callee's from now
      * on. Its sender waits for the answer to `request`: 204, or an error with
      * its text, by peers_respond. */
     void (*snapshot_received)(void *arg, struct peers_request *request,

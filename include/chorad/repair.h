@@ -46,6 +46,9 @@ int repair_start(uv_loop_t *loop, const struct node_config *config,
                  void (*done)(void *arg, int err), void *arg,
                  struct repair **out);
 
+/* Registers the progress metrics and resets them. The repair updates the byte counts. */
+void repair_progress_reset(bool repairing);
+
 /* Takes over a non-blocking connection to the peer port. */
 void repair_add_connection(struct repair *repair, int fd, bool secure);
 

@@ -13,7 +13,10 @@
 struct routes;
 
 struct routes_config {
-    struct node *node;     /* outlives the routes */
+    struct node *node; /* outlives the routes */
+    /* Instead of `node`: why there is none. Only /livez and /metrics succeed. The text
+     * must not need JSON escapes. */
+    const char *unavailable;
     struct shards *shards; /* whose connections ask; not started yet */
     /* --cors and --host-whitelist: none or "*" is any. Borrowed. */
     const char *const *cors;

@@ -34,7 +34,7 @@ void snapshots_release_log(struct snapshots *snapshots, uint64_t index);
 void snapshots_send(struct snapshots *snapshots, struct raft_message *message);
 /* Sends the store to a member that is repairing its own; this member need not lead. The
  * SNAP message has term 0, so that Raft can never take it for a leader's. Its log_term is
- * this member's term. */
+ * this member's term, and its index is the image's size in bytes. */
 void snapshots_send_for_repair(struct snapshots *snapshots, uint64_t to);
 static inline bool snapshots_is_for_repair(const struct raft_message *message)
 {

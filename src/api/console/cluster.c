@@ -157,7 +157,7 @@ static void json_out_status(struct json_object *row, struct bytes json)
     static const char *const texts[] = {"server", "version", "chorad", "role"};
     static const char *const numbers[] = {"term",  "index",   "applied",
                                           "rev",   "db_size", "db_in_use",
-                                          "quota", "started"};
+                                          "quota", "started", "repair_percent"};
     struct json_object *status = json_read(json, json_type_object);
 
     for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
@@ -207,6 +207,18 @@ static void json_out_alarms(struct json_object *row,
                                                                   : "CORRUPT"));
 }
 
+/* Such a member responds to the poll, but does not count toward the quorum. */
+static bool is_repairing(const struct member_status *member_status)
+{
+    struct json_object *status =
+        json_read(member_status->status, json_type_object);
+    bool repairing =
+        json_member(status, "repair_percent", json_type_int) != NULL;
+
+    json_object_put(status);
+    return repairing;
+}
+
 static void json_out_member(struct json_object *row,
                             const struct census *census, size_t i,
                             const struct node_status *status)
@@ -214,6 +226,7 @@ static void json_out_member(struct json_object *row,
     uint64_t self = status->member_id;
     const struct cluster_member *member = &census->members[i];
     const struct member_status *member_status = &census->member_status[i];
+    bool reachable = member_status->reachable && !is_repairing(member_status);
 
     json_out_id(row, "id", member->id);
     json_out_text(row, "name", member->name != NULL ? member->name : "");
@@ -222,10 +235,10 @@ static void json_out_member(struct json_object *row,
     json_out_urls(row, "peer_urls", member->peer_urls);
     json_out_urls(row, "client_urls", member->client_urls);
     json_out_alarms(row, census, member->id);
-    json_out_true(row, "reachable", member_status->reachable);
-    if (!member_status->reachable && member_status->lost_ms != 0)
+    json_out_true(row, "reachable", reachable);
+    if (!reachable && member_status->lost_ms != 0)
         json_out_int(row, "unreachable_since", (int64_t)member_status->lost_ms);
-    if (member_status->reachable && member->id != self)
+    if (reachable && member->id != self)
         json_out_int(row, "rtt_us",
                      (int64_t)(member_status->after_ns / NS_PER_US));
     if (member_status->status.len > 0)

@@ -85,6 +85,9 @@ static void on_console_head(struct http_exchange *x)
     respond_secure(x);
     if (refusal.status != 0) {
         respond_error(x, refusal.status, refusal.grpc_code, refusal.why);
+    } else if (console->config.unavailable != NULL &&
+               (gateway || strncmp(path, OWN, strlen(OWN)) == 0)) {
+        respond_unavailable(x, console->config.unavailable);
     } else if (changes && console->config.read_only) {
         respond_error(
             x, 403, GRPC_PERMISSION_DENIED,
@@ -164,6 +167,8 @@ struct console *console_open(const struct console_config *config)
                                           .hosts = config->hosts,
                                           .n_hosts = config->n_hosts};
     console->service = (struct http_service){&handler, console};
+    if (config->node == NULL)
+        return console;
     console->mvcc = node_mvcc(config->node);
     console->auth = node_auth(config->node);
     open_memory(console);
@@ -180,7 +185,7 @@ struct http_service *console_service(struct console *console)
 
 void console_stop(struct console *console)
 {
-    if (console == NULL)
+    if (console == NULL || console->config.node == NULL)
         return;
     jobs_stop(console);
     /* Behind the jobs: one of them may have begun a stream. */
@@ -189,8 +194,10 @@ void console_stop(struct console *console)
 
 void console_close(struct console *console)
 {
-    if (console == NULL)
+    if (console == NULL || console->config.node == NULL) {
+        free(console);
         return;
+    }
     live_close(console->live);
     times_free(console->times);
     samples_free(console->samples);

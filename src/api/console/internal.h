@@ -263,6 +263,8 @@ void respond_error(struct http_exchange *x, unsigned status, int grpc_code,
                    const char *text);
 void respond_failure(struct http_exchange *x, int err,
                      const struct errmsg *msg);
+/* 503 with the reason, and with `repair_percent` during a repair. */
+void respond_unavailable(struct http_exchange *x, const char *reason);
 void respond_json(struct http_exchange *x, struct bytes json);
 
 #endif

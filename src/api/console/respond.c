@@ -2,6 +2,8 @@
  * gateway's format. */
 #include "internal.h"
 
+#include "chorad/base/metrics.h"
+
 #include <string.h>
 
 /* Whatever a key or a value holds, the page runs no script but its own, and no
@@ -43,18 +45,45 @@ void respond_json(struct http_exchange *x, struct bytes json)
     respond_data(x, 200, json);
 }
 
-void respond_error(struct http_exchange *x, unsigned status, int grpc_code,
-                   const char *text)
+static struct json_object *error_object(int grpc_code, const char *text)
 {
     struct json_object *object = json_object_new_object();
-    struct buf json = {0};
 
     json_out_int(object, "code", grpc_code);
     json_out_text(object, "message", text);
+    return object;
+}
+
+/* Frees the object. */
+static void respond_object(struct http_exchange *x, unsigned status,
+                           struct json_object *object)
+{
+    struct buf json = {0};
+
     json_out_json(&json, object);
     respond_data(x, status, bytes_of(json.data, json.len));
     buf_close(&json);
     json_object_put(object);
+}
+
+void respond_error(struct http_exchange *x, unsigned status, int grpc_code,
+                   const char *text)
+{
+    respond_object(x, status, error_object(grpc_code, text));
+}
+
+/* No login is possible without a node, so the store's size is not disclosed. */
+void respond_unavailable(struct http_exchange *x, const char *reason)
+{
+    struct json_object *object = error_object(GRPC_UNAVAILABLE, reason);
+    double fetched = metrics_total("chorad_store_repair_fetched_bytes", "").sum;
+    double total = metrics_total("chorad_store_repair_size_bytes", "").sum;
+
+    json_out_true(object, "standby", true);
+    if (total > 0)
+        json_out_int(object, "repair_percent",
+                     fetched < total ? (int64_t)(100 * fetched / total) : 100);
+    respond_object(x, 503, object);
 }
 
 void respond_failure(struct http_exchange *x, int err, const struct errmsg *msg)

@@ -84,7 +84,7 @@ bool access_check_gateway(struct http_exchange *x)
     struct node *node = surface_of(x)->routes->config.node;
     struct reply reply = {.is_private = true};
 
-    if (connection_common_name(http_connection(x)).len == 0 ||
+    if (node == NULL || connection_common_name(http_connection(x)).len == 0 ||
         !auth_enabled(node_auth(node)))
         return true;
     reply_error(&reply, 400,

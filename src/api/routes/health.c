@@ -94,6 +94,22 @@ static void start_read(struct inquiry *inquiry, bool linearizable)
         on_barrier(barrier);
 }
 
+/* Without a node there is no loop to ask, so `refuse` fills the reply at once. */
+static void start_inquiry(struct inquiry *inquiry, struct http_exchange *x,
+                          void (*refuse)(struct inquiry *inquiry,
+                                         const char *reason))
+{
+    const char *unavailable = surface_of(x)->routes->config.unavailable;
+
+    if (unavailable == NULL) {
+        route_job_start(&inquiry->job, x);
+        return;
+    }
+    refuse(inquiry, unavailable);
+    reply_send(x, &inquiry->job.reply);
+    free(inquiry);
+}
+
 /* ---- /health ---- */
 
 /* In etcd's bytes, down to the empty reason. */
@@ -186,6 +202,11 @@ static void run_health(struct route_job *job)
     route_job_done(job);
 }
 
+static void refuse_health(struct inquiry *inquiry, const char *reason)
+{
+    put_health(inquiry, "NOT READY: ", reason);
+}
+
 void health_run(struct http_exchange *x)
 {
     struct inquiry *inquiry = mem_zalloc(sizeof(*inquiry));
@@ -193,7 +214,7 @@ void health_run(struct http_exchange *x)
     inquiry->job.run = run_health;
     inquiry->conclude = conclude_health;
     http_query(x, on_health_parameter, inquiry);
-    route_job_start(&inquiry->job, x);
+    start_inquiry(inquiry, x, refuse_health);
 }
 
 /* ---- /livez, /readyz ---- */
@@ -267,6 +288,14 @@ static void run_probes(struct route_job *job)
                          PROBE_BIT(PROBE_LINEARIZABLE_READ)) != 0);
 }
 
+/* A restart would not help such a member, so /livez passes. */
+static void refuse_probes(struct inquiry *inquiry, const char *reason)
+{
+    for (int i = 0; inquiry->type == PROBE_READYZ && i < PROBE_COUNT; i++)
+        inquiry->results.errors[i] = reason;
+    conclude_probes(inquiry, 0);
+}
+
 /* `verbose` needs no value (source: etcd, which looks whether the name is
  * there). */
 static void on_probe_parameter(void *arg, const char *name, const char *value)
@@ -293,5 +322,5 @@ void health_run_probes(struct http_exchange *x, enum probe_type type)
         inquiry->results.ran = PROBE_BIT(named);
     else
         inquiry->results.ran = probe_all(type) & ~inquiry->excluded;
-    route_job_start(&inquiry->job, x);
+    start_inquiry(inquiry, x, refuse_probes);
 }

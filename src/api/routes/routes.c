@@ -23,14 +23,15 @@ static const struct route {
     const char *path;
     bool client_only;
     bool any_method; /* else GET alone */
+    bool needs_node;
     void (*run)(struct http_exchange *x);
 } table[] = {
-    {"/health", false, false, health_run},
-    {"/livez", false, false, livez},
-    {"/readyz", false, false, readyz},
-    {"/metrics", false, true, metrics_page_run},
-    {"/version", true, false, info_version},
-    {"/debug/vars", true, false, info_vars},
+    {"/health", false, false, false, health_run},
+    {"/livez", false, false, false, livez},
+    {"/readyz", false, false, false, readyz},
+    {"/metrics", false, true, false, metrics_page_run},
+    {"/version", true, false, true, info_version},
+    {"/debug/vars", true, false, true, info_vars},
 };
 
 /* A port for metrics alone has no paths but those of monitoring: to it the
@@ -66,6 +67,7 @@ static void route_request(struct http_exchange *x)
 {
     bool is_client = surface_of(x)->which == ROUTES_CLIENT;
     bool has_gateway = is_client && surface_of(x)->routes->gateway != NULL;
+    const char *unavailable = surface_of(x)->routes->config.unavailable;
     const struct route *route = find_route(x);
     struct reply reply = {.status = 200};
 
@@ -87,6 +89,9 @@ static void route_request(struct http_exchange *x)
     } else if (!route->any_method && strcmp(http_method(x), "GET") != 0) {
         reply.allow = "GET";
         reply_error(&reply, 405, "Method Not Allowed");
+        reply_send(x, &reply);
+    } else if (route->needs_node && unavailable != NULL) {
+        reply_error(&reply, 503, unavailable);
         reply_send(x, &reply);
     } else {
         route->run(x);
@@ -119,7 +124,8 @@ struct routes *routes_open(const struct routes_config *config)
     err = pthread_cond_init(&routes->returned, NULL);
     CHECK(err == 0);
     /* One is enough: errands read on the loop, one after the other. */
-    err = mvcc_reader_open(node_mvcc(config->node), &routes->reader);
+    if (config->node != NULL)
+        err = mvcc_reader_open(node_mvcc(config->node), &routes->reader);
     CHECK(err == 0);
     metrics_page_open();
     health_metrics_open();
@@ -153,7 +159,8 @@ void routes_close(struct routes *routes)
     for (unsigned i = 0; i < routes->shards_n; i++)
         shared_unref(routes->pages[i].text);
     free(routes->pages);
-    mvcc_reader_close(routes->reader);
+    if (routes->reader != NULL)
+        mvcc_reader_close(routes->reader);
     (void)pthread_cond_destroy(&routes->returned);
     (void)pthread_mutex_destroy(&routes->lock);
     free(routes);

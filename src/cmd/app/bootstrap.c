@@ -404,8 +404,8 @@ static int begin_empty(const struct config *config, struct tls *tls,
 /* A founder does not wait for the others, as they may be starting for the first time
  * too. If they are not, it finds out later (src/node/rejoin/detect.c). */
 static int rejoin_or_begin(const struct config *config, struct tls *tls,
-                           struct cluster_start *start, bool joins,
-                           struct errmsg *msg)
+                           struct standby *standby, struct cluster_start *start,
+                           bool joins, struct errmsg *msg)
 {
     struct errmsg why = {""};
     unsigned failures = 0;
@@ -425,13 +425,15 @@ static int rejoin_or_begin(const struct config *config, struct tls *tls,
             log_warn("cannot rejoin the cluster", LOG_STR("reason", why.text));
             return err;
         }
+        standby_set(standby, STANDBY_REJOIN);
         app_wait_to_rejoin(start, attempt, why.text);
     }
 }
 
 /* Founds or joins what the initial cluster of the settings says. */
 static int found_or_join(const struct config *config, struct tls *tls,
-                         struct cluster_start *start, struct errmsg *msg)
+                         struct standby *standby, struct cluster_start *start,
+                         struct errmsg *msg)
 {
     bool joins = strcmp(config->initial_cluster_state, "existing") == 0;
     int err = config_check_bootstrap(config, NULL, msg);
@@ -440,13 +442,14 @@ static int found_or_join(const struct config *config, struct tls *tls,
         err = add_members(config, start, msg);
     if (err == 0)
         err = config->auto_rejoin
-                  ? rejoin_or_begin(config, tls, start, joins, msg)
+                  ? rejoin_or_begin(config, tls, standby, start, joins, msg)
                   : begin_empty(config, tls, start, joins, msg);
     return err;
 }
 
 int app_begin(const struct config *config, struct tls *tls,
-              struct cluster_start *start, struct errmsg *msg)
+              struct standby *standby, struct cluster_start *start,
+              struct errmsg *msg)
 {
     const struct config_discovery *discovery = &config->discovery;
     /* A shallow copy: all but the one text is still the caller's. */
@@ -454,7 +457,7 @@ int app_begin(const struct config *config, struct tls *tls,
     int err;
 
     if (discovery->srv[0] == '\0' && discovery->endpoints.n == 0)
-        return found_or_join(config, tls, start, msg);
+        return found_or_join(config, tls, standby, start, msg);
     if (discovery->endpoints.n > 0) {
         discovered.initial_cluster_token = discovery->token;
         err = discover_by_service(config, &discovered.initial_cluster, msg);
@@ -462,7 +465,7 @@ int app_begin(const struct config *config, struct tls *tls,
         err = discover_cluster(config, NULL, &discovered.initial_cluster, msg);
     }
     if (err == 0)
-        err = found_or_join(&discovered, tls, start, msg);
+        err = found_or_join(&discovered, tls, standby, start, msg);
     free(discovered.initial_cluster);
     return err;
 }

@@ -5,11 +5,13 @@
 #include "chorad/cluster.h"
 #include "chorad/config.h"
 #include "chorad/tls.h"
+#include "standby.h"
 
 /* The cluster of the settings: a new one, or one that runs already, of which
  * its members are asked, with `tls` (or NULL) those that have https URLs.
- * Blocks. ERR_* with etcd's text. */
+ * Blocks, and opens `standby` if it has to wait for a rejoin. ERR_* with etcd's text. */
 int app_begin(const struct config *config, struct tls *tls,
-              struct cluster_start *start, struct errmsg *msg);
+              struct standby *standby, struct cluster_start *start,
+              struct errmsg *msg);
 
 #endif

@@ -18,13 +18,16 @@ static struct rpc_server *open_rpc(const struct client_server *server)
 
     config.services = services_all;
     config.shards = server->shards;
-    config.has_leader = services_has_leader;
-    config.admit = services_admit;
-    config.is_learner = services_is_learner;
-    config.is_repairing = services_is_repairing;
-    config.open_local = services_open_local;
-    config.close_local = services_close_local;
-    config.ctx = server->services;
+    config.unavailable = server->unavailable;
+    if (server->services != NULL) {
+        config.has_leader = services_has_leader;
+        config.admit = services_admit;
+        config.is_learner = services_is_learner;
+        config.is_repairing = services_is_repairing;
+        config.open_local = services_open_local;
+        config.close_local = services_close_local;
+        config.ctx = server->services;
+    }
     if (server->config->listen_client_http_urls.n == 0) {
         /* Unless HTTP has a port of its own. */
         config.other = &http2_exchanges;
@@ -38,6 +41,7 @@ static struct routes *open_routes(const struct client_server *server)
     struct routes_config config = settings_for_routes(server->config);
 
     config.node = server->node;
+    config.unavailable = server->unavailable;
     config.shards = server->shards;
     return routes_open(&config);
 }
@@ -47,6 +51,7 @@ static struct console *open_console(const struct client_server *server)
     struct console_config config = settings_for_console(server->config);
 
     config.node = server->node;
+    config.unavailable = server->unavailable;
     config.rpc = server->rpc;
     config.gateway = gateway_service(server->gateway);
     return console_open(&config);

@@ -12,6 +12,7 @@ struct client_server {
     struct tls *tls; /* NULL: no URL has TLS */
     struct node *node;
     struct services *services;
+    const char *unavailable; /* instead of those two: why there is no node */
 
     struct shards *shards;
     struct rpc_server *rpc;

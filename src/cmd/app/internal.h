@@ -7,6 +7,7 @@
 #include "client_server.h"
 #include "loop_timing.h"
 #include "signals.h"
+#include "standby.h"
 
 struct app {
     const struct config *config;
@@ -22,6 +23,7 @@ struct app {
     struct node *node;
     struct services *services;
     struct client_server clients;
+    struct standby standby; /* has their ports until the node is open */
     struct certificates *client_tls; /* NULL: no URL has TLS */
     struct certificates *peer_tls;
     struct listeners *listeners;

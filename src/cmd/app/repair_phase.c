@@ -1,5 +1,4 @@
-/* Runs a pending repair of the store on an event loop of its own. The client ports stay
- * closed meanwhile, so clients use other members. */
+/* Runs a pending repair of the store on an event loop of its own. */
 #include "repair_phase.h"
 
 #include "chorad/base/check.h"
@@ -53,8 +52,6 @@ int app_repair(const struct config *config, struct node_config *node,
     uv_loop_t loop;
     int err;
 
-    if (!repair_is_pending(node))
-        return 0;
     CHECK(uv_loop_init(&loop) == 0);
     phase.listeners = app_open_listeners(config, &loop);
     err = app_listen_for_peers(
@@ -66,6 +63,8 @@ int app_repair(const struct config *config, struct node_config *node,
         on_repair_ended(&phase, ERR_CANCELED);
     CHECK(uv_run(&loop, UV_RUN_DEFAULT) == 0);
     CHECK(uv_loop_close(&loop) == 0);
+    if (phase.err < 0)
+        repair_progress_reset(false);
     node->repaired = phase.err == 0;
     node->repair_failed = phase.err < 0;
     return err;

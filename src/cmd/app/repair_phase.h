@@ -5,9 +5,8 @@
 #include "chorad/config.h"
 #include "chorad/node_config.h"
 
-/* Does nothing unless a repair is pending. Otherwise listens on the peer URLs and blocks
- * until the repair has ended. Records the outcome in `node`. An error means
- * that a peer URL is unusable. */
+/* Listens on the peer URLs and blocks until the repair has ended. Records the outcome in
+ * `node`. An error means that a peer URL is unusable. */
 int app_repair(const struct config *config, struct node_config *node,
                struct errmsg *msg);
 

@@ -5,6 +5,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
+#include "chorad/repair.h"
 #include "client_tls.h"
 #include "dirs.h"
 #include "listen.h"
@@ -70,7 +71,8 @@ static int on_first_start(void *arg, struct cluster_start *start,
 
     app->first_start = true;
     app->discovering = true;
-    err = app_begin(app->config, certificates_tls(app->peer_tls), start, msg);
+    err = app_begin(app->config, certificates_tls(app->peer_tls), &app->standby,
+                    start, msg);
     app->discovering = err < 0 && start->damage == NULL;
     return err;
 }
@@ -159,7 +161,11 @@ static int open_member(struct app *app, struct errmsg *msg)
         return err;
     app->bcrypt_cost = bcrypt_cost(c);
     settings = node_settings(app);
-    err = app_repair(c, &settings, msg);
+    repair_progress_reset(false);
+    if (repair_is_pending(&settings)) {
+        standby_set(&app->standby, STANDBY_REPAIR);
+        err = app_repair(c, &settings, msg);
+    }
     if (err == 0)
         err = node_open(&app->loop, &settings, &app->node, msg);
     if (err == 0 && !app->first_start && c->discovery.endpoints.n > 0)
@@ -170,6 +176,8 @@ static int open_member(struct app *app, struct errmsg *msg)
         err = lock_memory(c, msg);
     if (err < 0)
         return err;
+    standby_set(&app->standby, STANDBY_OFF);
+    repair_progress_reset(false);
     /* Clients come last, when there is a member to ask. */
     app->services = open_services(app);
     config_gates_metrics(&app->config->gates);
@@ -187,6 +195,7 @@ static void open_certificates(struct app *app)
         client_tls_open(app->config, &app->client_tls, &stage, &msg) < 0)
         log_fatal(stage, LOG_STR("error", msg.text));
     app->clients.tls = certificates_tls(app->client_tls);
+    app->standby.server = app->clients;
 }
 
 int app_run(const struct config *config)

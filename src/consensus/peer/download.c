@@ -322,6 +322,8 @@ unsigned download_take(struct download *d, struct bytes in, const char **text)
     }
     buf_append(&d->filling, in.data, in.len);
     d->bytes += in.len;
+    if (d->peers->config.snapshot_progress != NULL)
+        d->peers->config.snapshot_progress(d->peers->config.arg, d->bytes);
     write_more(d);
     /* The disk is slower than the network. TCP then holds back the sender. */
     if (d->working && d->filling.len >= BATCH && !d->holding) {

@@ -170,12 +170,23 @@ void rpc_admit(struct rpc_call *pub)
     rpc_release(pub);
 }
 
+/* etcd's Go client retries a write at another endpoint only after this exact text
+ * (source: isSafeRetryMutableRPC). That is safe here, because no handler has run. */
+#define RETRY_ELSEWHERE "there is no connection available"
+
 void rpc_call_begin(struct call *call)
 {
     const struct rpc_config *config = &call->pub.shard->server->config;
     int err;
 
     deadline_watch(call);
+    if (config->unavailable != NULL) {
+        rpc_fail_text(&call->pub, GRPC_UNAVAILABLE,
+                      call->transport == &transport_http2
+                          ? RETRY_ELSEWHERE
+                          : config->unavailable);
+        return;
+    }
     err = metadata_check(call);
     if (err == 0 && call->pub.shard->draining &&
         call->pub.method->kind != RPC_UNARY)

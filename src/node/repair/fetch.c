@@ -8,6 +8,7 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
+#include "progress.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -293,7 +294,8 @@ static bool none_is_removed(void *arg, uint64_t id)
  * as down. */
 static void open_repair_transport(struct repair *repair)
 {
-    static const struct peers_route no_routes[] = {{NULL, NULL}};
+    static const struct peers_route routes[] = {
+        {"/chorad/status", repair_progress_serve}, {NULL, NULL}};
     const struct repair_target *target = &repair->target;
     struct buf identity = {0};
 
@@ -311,10 +313,11 @@ static void open_repair_transport(struct repair *repair)
         .read_timeout_ms = target->config->peer_read_timeout_ms,
         .write_timeout_ms = target->config->peer_write_timeout_ms,
         .snap_dir = repair->snap_dir,
-        .routes = no_routes,
+        .routes = routes,
         .received = ignore_message,
         .received_all = ignore_event,
-        .snapshot_announced = ignore_message,
+        .snapshot_announced = repair_progress_begin,
+        .snapshot_progress = repair_progress_update,
         .snapshot_received = on_repair_image,
         .unreachable = ignore_member,
         .died = ignore_member,
@@ -353,6 +356,7 @@ int repair_start(uv_loop_t *loop, const struct node_config *config,
     log_info("repairing the store from another member",
              LOG_HEX("local-member-id", repair->target.log.metadata.node_id),
              LOG_U64("oldest-usable-index", repair->target.log.snapshot.index));
+    repair_progress_reset(true);
     open_repair_transport(repair);
     extend_deadline(repair);
     CHECK(uv_timer_init(loop, &repair->timer) == 0);

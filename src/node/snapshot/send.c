@@ -51,6 +51,7 @@ struct snapshot_send {
     struct node_task begin;
     struct node_task end;
     struct raft_snapshot *snapshot;
+    uint64_t image_bytes;
     int err;
 
     int pipe[2]; /* to read: the loop's, to write: the thread's */
@@ -97,6 +98,7 @@ static int on_image_begin(void *arg, const struct snapshot_info *info)
                        &conf.learners.ids, &conf.learners.count);
     s->snapshot = raft_snapshot_new(info->index, info->term, &conf,
                                     shared_text(cluster_v2_store(cluster)));
+    s->image_bytes = info->bytes;
     raft_conf_state_close(&conf);
     cluster_close(cluster);
     engine_run(s->snapshots->engine, &s->begin);
@@ -228,8 +230,10 @@ static void send_begun(struct node_task *task)
     raft_snapshot_unref(s->message.snapshot);
     s->message.snapshot = s->snapshot;
     s->snapshot = NULL;
-    if (for_repair)
+    if (for_repair) {
         s->message.log_term = snapshots->engine->term;
+        s->message.index = s->image_bytes;
+    }
     s->with_peers = true;
     s->owed = false;
     peers_send_snapshot(snapshots->members->peers, &s->message, s->pipe[0],

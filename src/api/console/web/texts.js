@@ -87,6 +87,8 @@ export const texts = {
     noLeader: "No leader: the cluster has lost its quorum. Reads from this member may be stale. Writes fail until a majority of the members is available. If a majority is permanently lost, use the chorad recover command.",
     seeMembers: "View members",
     offline: (/** @type {number} */ seconds) => `This member is not responding. Retrying in ${seconds} s.`,
+    standby: (/** @type {string} */ reason, /** @type {number | undefined} */ percent) =>
+      `Unavailable: ${reason}${percent === undefined ? "" : ` (${percent}% received)`}.`,
     others: "Switch to another member:",
     readOnly: "read-only",
     past: (/** @type {string} */ rev) => `Viewing revision ${rev} (read-only).`,
@@ -490,7 +492,8 @@ export const texts = {
   },
   cluster: {
     title: "Members",
-    roles: { leader: "leader", follower: "follower", learner: "learner", candidate: "candidate", rejoining: "rejoining" },
+    roles: { leader: "leader", follower: "follower", learner: "learner", candidate: "candidate", rejoining: "rejoining", repairing: "repairing" },
+    received: (/** @type {number} */ percent) => `${percent}% received`,
     away: "unreachable",
     self: "this member",
     console: "Open console",

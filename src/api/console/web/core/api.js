@@ -29,6 +29,8 @@ const TOKEN = "chorad.token";
 export const link = {
   /** Without a leader only this member's own data can be read. */
   local: false,
+  /** Set while the member repairs its store or waits to rejoin. @type {{message: string, repair_percent?: number} | undefined} */
+  standby: undefined,
   /** Called when a token is missing or no longer good. */
   onlogin: () => {},
   /** Called with false when no answer came, true with the next that did. */
@@ -45,7 +47,8 @@ export const token = {
 async function failureOf(answer) {
   const text = await answer.text();
   try {
-    const { code, message } = JSON.parse(text);
+    const { code, message, standby, repair_percent } = JSON.parse(text);
+    if (standby) link.standby = { message, repair_percent };
     if (message !== undefined) return new Failure(code ?? 2, message, answer.status);
   } catch { /* not the gateway's JSON: a proxy, or another server */ }
   return new Failure(-1, text.trim().slice(0, 300) || answer.statusText, answer.status);
@@ -67,12 +70,14 @@ export async function open(path, body, signal) {
     });
   } catch (error) {
     if (signal?.aborted) throw error;
+    link.standby = undefined;
     link.onreach(false);
     throw new Failure(14, "no response from the server");
   }
-  link.onreach(true);
-  if (answer.ok) return answer;
-  const failure = await failureOf(answer);
+  link.standby = undefined;
+  const failure = answer.ok ? undefined : await failureOf(answer);
+  link.onreach(!link.standby);
+  if (!failure) return answer;
   if (failure.needsLogin) link.onlogin();
   throw failure;
 }

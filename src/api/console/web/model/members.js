@@ -4,7 +4,7 @@ import { remember } from "../core/consoles.js";
 
 /**
  * @typedef {{id: string, name: string, self: boolean, learner: boolean, peer_urls: string[], client_urls: string[],
- *   reachable?: boolean, unreachable_since?: number, rtt_us?: number,
+ *   reachable?: boolean, unreachable_since?: number, rtt_us?: number, repair_percent?: number,
  *   server?: string, version?: string, chorad?: string, role?: string, term?: number, index?: number, applied?: number, rev?: number,
  *   db_size?: number, db_in_use?: number, quota?: number, alarms?: string[], started?: number, console_urls?: string[]}} Member
  * @typedef {{quorum?: boolean, now: number, members: Member[]}} Cluster

@@ -69,7 +69,8 @@ const Card = {
         one.role && m(
           "span.tag", { class: one.role === "leader" ? "lead" : "" }, t.roles[one.role] ?? one.role,
         ),
-        one.self && m("span.dim", t.self), away && started && m("span.bad", t.away), m(".gap"),
+        one.self && m("span.dim", t.self),
+        away && started && m("span.bad", one.repair_percent === undefined ? t.away : t.received(one.repair_percent)), m(".gap"),
         !one.self && consoleOf(one) && m("a", { href: consoleOf(one), "aria-label": texts.inRow(t.console, one.name) }, t.console),
         menuButton([
           {

@@ -47,7 +47,7 @@ async function look() {
     await refresh().then(pollMembers, () => {}); // what fails has been told to `reach`
     m.redraw();
   }
-  state.wait = state.reached ? 1 : Math.min(state.wait * 2, 8);
+  state.wait = state.reached || link.standby ? 1 : Math.min(state.wait * 2, 8);
   if (!state.reached) lookIn(state.wait * 1000);
   else lookIn(session.leader === "0" ? LOOK_FOR_LEADER : LOOK_EVERY);
 }
@@ -98,7 +98,10 @@ function skipToContent() {
 const Told = {
   view: () => m(".told", { role: "status" }, [
     !state.reached && m(".bad", [
-      texts.frame.offline(Math.max(0, Math.ceil((state.next - Date.now()) / 1000))), m(".gap"),
+      link.standby
+        ? texts.frame.standby(link.standby.message, link.standby.repair_percent)
+        : texts.frame.offline(Math.max(0, Math.ceil((state.next - Date.now()) / 1000))),
+      m(".gap"),
       others().length > 0 && m("span", texts.frame.others),
       others().map((one) => m("a", { href: consoleOf(one) }, one.name)),
     ]),

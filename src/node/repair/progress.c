@@ -1,0 +1,66 @@
+/* Reports the progress of a repair: as metrics, and to the other members' consoles. */
+#include "progress.h"
+
+#include "chorad/base/metrics.h"
+
+#include <stdlib.h>
+
+static struct metric *in_progress;
+static struct metric *fetched;
+static struct metric *size;
+
+void repair_progress_reset(bool repairing)
+{
+    in_progress = metric_gauge(
+        "chorad_store_repair_in_progress",
+        "1 while this member is repairing its store, 0 otherwise.", NULL, 0);
+    fetched = metric_gauge(
+        "chorad_store_repair_fetched_bytes",
+        "Bytes of the database that the current repair has received.", NULL, 0);
+    size = metric_gauge(
+        "chorad_store_repair_size_bytes",
+        "Size of the database that the current repair is receiving, or 0.",
+        NULL, 0);
+    metric_set(in_progress, repairing);
+    metric_set(fetched, 0);
+    metric_set(size, 0);
+}
+
+const char *repair_progress_begin(void *arg, const struct raft_message *message)
+{
+    (void)arg;
+    metric_set(fetched, 0);
+    metric_set(size,
+               snapshots_is_for_repair(message) ? (double)message->index : 0);
+    return NULL;
+}
+
+void repair_progress_update(void *arg, uint64_t bytes)
+{
+    (void)arg;
+    metric_set(fetched, (double)bytes);
+}
+
+static unsigned repair_percent(void)
+{
+    double done = metric_value(fetched);
+    double total = metric_value(size);
+
+    if (total <= 0)
+        return 0;
+    return done < total ? (unsigned)(100 * done / total) : 100;
+}
+
+void repair_progress_serve(void *arg, struct peers_request *request,
+                           const struct peers_query *query)
+{
+    char *json =
+        mem_printf("{\"server\":\"chorad\",\"chorad\":\"" CHORAD_VERSION
+                   "\",\"role\":\"repairing\",\"repair_percent\":%u}",
+                   repair_percent());
+
+    (void)arg;
+    (void)query;
+    peers_respond(request, 200, "application/json", bytes_of_string(json));
+    free(json);
+}
