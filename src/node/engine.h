@@ -245,6 +245,9 @@ struct engine {
     bool pumping;
     bool replacing; /* a snapshot of the leader's takes the state's place:
                        nothing is applied from its append on */
+    /* The store is unusable and the process is about to restart. Raft still runs, so
+     * that leadership can be handed over, but nothing is applied any more. */
+    bool halted;
     atomic_bool failed;
     _Atomic uint64_t next_id;
 

@@ -69,11 +69,11 @@ static void apply_normal(struct node *node, const struct raft_entry *entry,
     /* Answers carry the term of now, not that of the entry. */
     apply_set_term(node->domain.apply, engine->term);
     err = apply_entry(node->domain.apply, &job, &result);
-    if (err == ERR_CORRUPT)
-        (void)repairs_restart_now(&node->repairs,
-                                  "an entry met damage while it was applied");
     if (err < 0) {
-        engine_fail(engine, "applying an entry", err_text(err));
+        if (err != ERR_CORRUPT ||
+            !repairs_halt(&node->repairs,
+                          "an entry met damage while it was applied"))
+            engine_fail(engine, "applying an entry", err_text(err));
         free(c);
         return;
     }
@@ -123,7 +123,8 @@ static void hook_install(void *arg, const struct raft_snapshot *snapshot)
 {
     struct node *node = arg;
 
-    snapshots_install(&node->snapshots, snapshot);
+    if (!node->engine.halted)
+        snapshots_install(&node->snapshots, snapshot);
 }
 
 /* ---- leadership ---- */
@@ -157,6 +158,8 @@ static void hook_tick(void *arg, uint64_t now_ns)
 {
     struct node *node = arg;
 
+    if (node->engine.halted)
+        return;
     members_check_forwards(&node->members, now_ns);
     members_check_identity(&node->members);
     members_check_quorum(&node->members, now_ns);
@@ -165,6 +168,9 @@ static void hook_tick(void *arg, uint64_t now_ns)
         members_check_removed(&node->members, now_ns);
     members_check_versions(&node->members, now_ns);
     maintenance_check(&node->maintenance, now_ns);
+    if (maintenance_check_own_hash(
+            &node->maintenance, repairs_is_suspected(&node->repairs), now_ns))
+        (void)repairs_report(&node->repairs, false);
     if (repairs_check(&node->repairs, now_ns))
         maintenance_raise_alarm(&node->maintenance, ALARM_CORRUPT);
     if (atomic_load(&node->maintenance.published) &&

@@ -24,6 +24,10 @@ struct maintenance {
 
     struct corrupt_check *corrupt_check; /* under way, or NULL */
     struct corrupt_check *compact_check;
+    struct corrupt_check *own_check;
+    bool outvoted; /* the result of own_check */
+    struct metric *mismatches;
+    uint64_t own_due_ns;
     uint64_t corrupt_due_ns;
     uint64_t compact_due_ns;
     int64_t compact_checked_rev;
@@ -63,6 +67,13 @@ void maintenance_disarm(struct maintenance *maintenance, struct alarm alarm,
 void maintenance_disarm_removed(struct maintenance *maintenance);
 
 /* ---- corrupt.c ---- */
+
+/* Called on every tick. While this member is `suspected`, it compares its hashes with
+ * those of the others from time to time. True, once: a majority agrees on another hash. */
+bool maintenance_check_own_hash(struct maintenance *maintenance, bool suspected,
+                                uint64_t now_ns);
+
+/* ---- corrupt_initial.c ---- */
 
 /* Before a start: blocks; ERR_CORRUPT: another member's hash differs from this
  * one's. */

@@ -42,6 +42,8 @@ struct repairs {
     bool peers_warned;
     bool disarms; /* an alarm from before the repair may be active */
 
+    struct node_transfer hand_over;
+
     struct ask_all ask;
     struct buf request;
     bool asking;
@@ -64,11 +66,19 @@ bool repairs_report(struct repairs *repairs, bool failed);
  * config's `restart_to_repair`. False if no repair is possible. */
 bool repairs_restart_now(struct repairs *repairs, const char *reason);
 
+/* The loop: like repairs_restart_now, but a leader first hands over leadership. It halts
+ * the engine meanwhile, for at most one election timeout. */
+bool repairs_halt(struct repairs *repairs, const char *reason);
+
 /* Called on every tick. True: reported damage cannot be repaired, so the caller raises
  * the CORRUPT alarm. */
 bool repairs_check(struct repairs *repairs, uint64_t now_ns);
 
 /* ---- disarm.c ---- */
+
+/* Whether a CORRUPT alarm names this member although it has found no damage, and a repair
+ * would be possible. */
+bool repairs_is_suspected(const struct repairs *repairs);
 
 /* Called on every tick once the member has caught up with the log. True: its
  * CORRUPT alarm is from before the repair, so the caller disarms it. */

@@ -232,6 +232,8 @@ static uint64_t apply_committed(struct engine *engine,
         if (entry->index <= engine->applied)
             continue;
         engine->hooks->apply(engine->arg, entry, now_ns);
+        if (engine->halted)
+            break;
         engine->applied = entry->index;
         if (entry->term > engine->applied_term)
             engine_lose_before(engine, entry->term);
@@ -336,11 +338,11 @@ void engine_pump(struct engine *engine)
     while (!engine->failed && !more && raft_has_update(engine->raft)) {
         loop_timer_part(TURN_RAFT);
         carry_out_update(engine, &update);
-        if (update.committed_count > 0) {
+        if (update.committed_count > 0 && !engine->halted) {
             loop_timer_part(TURN_APPLY);
             upto = apply_committed(engine, &update);
-            if (engine->failed)
-                break;
+            if (engine->failed || engine->halted)
+                continue;
             follow_committed(engine, &update, upto);
             more = raft_has_committed(engine->raft);
         } else {
@@ -354,7 +356,8 @@ void engine_pump(struct engine *engine)
     loop_timer_part(TURN_READS);
     engine_release_barriers(engine);
     loop_timer_part(TURN_SNAPSHOT);
-    engine->hooks->idle(engine->arg);
+    if (!engine->halted)
+        engine->hooks->idle(engine->arg);
     loop_timer_part(before);
     engine->pumping = false;
     /* Thousands may be committed together. Heartbeats, votes and other clients'

@@ -1,9 +1,10 @@
-/* Compares the members' hashes: on the leader while the cluster runs, and at
- * startup.
+/* Compares the members' hashes: on the leader while the cluster runs, and on a
+ * member that a CORRUPT alarm names.
  *
  *   every corrupt-check-time:       hash -> ask all -> barrier -> hash -> judge
  *   every compact-hash-check-time:  stored hash -> ask all -> judge -.
  *                                        ^---- not all had it -------'
+ *   on the named member:            hash, then each stored hash -> ask all -> judge
  *
  * Hashing is a worker's job. */
 #include "internal.h"
@@ -11,16 +12,15 @@
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 #include "raft_internal.pb-c.h"
-#include <inttypes.h>
 #include <stdlib.h>
 
 #define HASHES_MAX 10
-#define RESPONSE_MAX ((size_t)4096)
-#define PATH "/members/hashkv"
+/* The pause between two checks of a suspected member, in election timeouts. */
+#define OWN_CHECK_ELECTIONS 15
 
 struct corrupt_check {
     struct maintenance *maintenance;
-    bool compacted; /* of stored hashes */
+    struct corrupt_check **slot; /* in `maintenance`; gives the kind of check */
     struct node_work work;
     struct node_barrier barrier;
     int err;
@@ -39,12 +39,7 @@ struct corrupt_check {
 
 static void end_check(struct corrupt_check *c)
 {
-    struct maintenance *maintenance = c->maintenance;
-
-    if (c->compacted)
-        maintenance->compact_check = NULL;
-    else
-        maintenance->corrupt_check = NULL;
+    *c->slot = NULL;
     buf_close(&c->body);
     free(c->responses);
     free(c);
@@ -54,7 +49,8 @@ static bool check_goes_on(const struct corrupt_check *c)
 {
     const struct maintenance *maintenance = c->maintenance;
 
-    return maintenance->engine->role == RAFT_LEADER &&
+    return (maintenance->engine->role == RAFT_LEADER ||
+            c->slot == &maintenance->own_check) &&
            !engine_ends(maintenance->engine);
 }
 
@@ -107,10 +103,10 @@ static void ask_for_hashes(struct corrupt_check *c)
     corrupt_put_request(&c->body, c->before.hash_rev);
     c->ask = (struct ask_all){
         .method = "GET",
-        .path = PATH,
+        .path = CORRUPT_PATH,
         .content_type = "application/json",
         .body = bytes_of(c->body.data, c->body.len),
-        .response_max = RESPONSE_MAX,
+        .response_max = CORRUPT_RESPONSE_MAX,
         .responded = hash_responded,
         .ended = all_responded,
     };
@@ -163,6 +159,7 @@ static void hashed_after(struct node_work *work)
                   LOG_I64("revision", c->before.hash_rev),
                   LOG_I64("compact-revision", c->before.compact_rev),
                   LOG_U64("leader-hash", c->before.hash));
+        metric_inc(maintenance->mismatches);
         raise_corrupt_alarm(maintenance, id);
     }
     log_info("finished peer corruption check",
@@ -188,12 +185,23 @@ static void hash_again(struct node_barrier *barrier)
     engine_work(c->maintenance->engine, &c->work);
 }
 
-static void start_full(struct maintenance *maintenance)
+static struct corrupt_check *new_check(struct maintenance *maintenance,
+                                       struct corrupt_check **slot)
 {
     struct corrupt_check *c = mem_zalloc(sizeof(*c));
 
     c->maintenance = maintenance;
-    maintenance->corrupt_check = c;
+    c->slot = slot;
+    c->n_stored = mvcc_hashes(maintenance->domain->mvcc, c->stored, HASHES_MAX);
+    *slot = c;
+    return c;
+}
+
+static void start_full(struct maintenance *maintenance,
+                       struct corrupt_check **slot)
+{
+    struct corrupt_check *c = new_check(maintenance, slot);
+
     c->work.run = hash_before;
     c->work.done = hashed_before;
     c->work.queue = NODE_QUEUE_STORE;
@@ -230,6 +238,7 @@ static void judge_stored(struct corrupt_check *c)
         ids[0] = 0;
         n = 1;
     }
+    metric_add(maintenance->mismatches, n > 0);
     for (size_t i = 0; i < n; i++) {
         log_error("Detected compaction hash mismatch",
                   LOG_HEX("member-id", ids[i]),
@@ -249,15 +258,29 @@ static void judge_stored(struct corrupt_check *c)
     end_check(c);
 }
 
-static void start_stored(struct maintenance *maintenance)
-{
-    struct corrupt_check *c = mem_zalloc(sizeof(*c));
+/* ---- this member against the majority ---- */
 
-    c->maintenance = maintenance;
-    c->compacted = true;
-    maintenance->compact_check = c;
-    c->n_stored = mvcc_hashes(maintenance->domain->mvcc, c->stored, HASHES_MAX);
-    next_stored(c);
+/* A difference may exist only in history that has been compacted since. */
+static void judge_own(struct corrupt_check *c)
+{
+    struct maintenance *maintenance = c->maintenance;
+    uint64_t self = maintenance->domain->member_id;
+    uint64_t *ids = mem_zalloc((c->n + 1) * sizeof(*ids));
+    size_t n;
+
+    (void)corrupt_compare(self, &c->before, c->responses, c->n, ids, &n);
+    maintenance->outvoted = n > 0 && ids[0] == self;
+    free(ids);
+    if (maintenance->outvoted)
+        log_error("this member's hash differs from that of the majority",
+                  LOG_I64("revision", c->before.hash_rev),
+                  LOG_U64("local-member-hash", c->before.hash));
+    if (maintenance->outvoted || c->n_stored == 0) {
+        end_check(c);
+        return;
+    }
+    c->before = c->stored[--c->n_stored];
+    ask_for_hashes(c);
 }
 
 static void all_responded(struct ask_all *ask)
@@ -266,7 +289,9 @@ static void all_responded(struct ask_all *ask)
 
     if (!check_goes_on(c)) {
         end_check(c);
-    } else if (c->compacted) {
+    } else if (c->slot == &c->maintenance->own_check) {
+        judge_own(c);
+    } else if (c->slot == &c->maintenance->compact_check) {
         judge_stored(c);
     } else {
         c->barrier.done = hash_again;
@@ -297,84 +322,31 @@ void maintenance_check_corruption(struct maintenance *maintenance,
                now_ns) &&
         maintenance->engine->role == RAFT_LEADER &&
         maintenance->corrupt_check == NULL)
-        start_full(maintenance);
+        start_full(maintenance, &maintenance->corrupt_check);
     if (config->compact_check_ns > 0 &&
         is_due(&maintenance->compact_due_ns, config->compact_check_ns,
                now_ns) &&
         maintenance->engine->role == RAFT_LEADER &&
         maintenance->compact_check == NULL)
-        start_stored(maintenance);
+        next_stored(new_check(maintenance, &maintenance->compact_check));
 }
 
-/* ---- before a start ---- */
-
-static void ask_peer(const struct maintenance *maintenance,
-                     const struct cluster_member *member, struct bytes request,
-                     struct corrupt_response *response)
+/* The alarm alone does not justify a repair: an operator may have raised it, or a leader
+ * that had no majority. */
+bool maintenance_check_own_hash(struct maintenance *maintenance, bool suspected,
+                                uint64_t now_ns)
 {
-    uint64_t timeout_ms = engine_timeout_ns(maintenance->engine) / NS_PER_MS;
+    bool outvoted = maintenance->outvoted;
 
-    for (char **url = member->peer_urls; *url != NULL && !response->known;
-         url++) {
-        struct errmsg why = {""};
-        struct peer_fetch f = {.url = *url,
-                               .tls = maintenance->config->peer_tls,
-                               .path = PATH,
-                               .request = request,
-                               .timeout_ms = timeout_ms,
-                               .response_max = RESPONSE_MAX};
-        int err = peer_fetch(&f, &why);
-
-        if (err < 0 || f.status != 200 ||
-            f.cluster_id != maintenance->domain->cluster_id ||
-            corrupt_read_response(bytes_of(f.body.data, f.body.len), response) <
-                0)
-            log_warn("cannot fetch hash from remote peer",
-                     LOG_HEX("remote-peer-id", member->id),
-                     LOG_STR("remote-peer-endpoint", *url),
-                     LOG_U64("status", f.status), LOG_STR("error", why.text));
-        buf_close(&f.body);
+    maintenance->outvoted = false;
+    if (!suspected) {
+        maintenance->own_due_ns = 0;
+    } else if (maintenance->own_check == NULL &&
+               now_ns >= maintenance->own_due_ns) {
+        maintenance->own_due_ns =
+            now_ns +
+            OWN_CHECK_ELECTIONS * maintenance->config->election_ms * NS_PER_MS;
+        start_full(maintenance, &maintenance->own_check);
     }
-}
-
-int maintenance_check_initially(struct maintenance *maintenance,
-                                struct errmsg *msg)
-{
-    struct mvcc_hash own;
-    struct buf request = {0};
-    size_t differing = 0;
-    size_t n;
-    const struct cluster_member *m =
-        cluster_members(maintenance->domain->cluster, &n);
-    int err = mvcc_hash_kv(maintenance->domain->mvcc, 0, &own);
-
-    if (err < 0)
-        return err_set(msg, err, "failed to hash the store: %s", err_text(err));
-    log_info("starting initial corruption check",
-             LOG_HEX("local-member-id", maintenance->domain->member_id));
-    corrupt_put_request(&request, own.hash_rev);
-    for (size_t i = 0; i < n; i++) {
-        struct corrupt_response response = {.id = m[i].id};
-
-        if (m[i].id == maintenance->domain->member_id)
-            continue;
-        ask_peer(maintenance, &m[i], bytes_of(request.data, request.len),
-                 &response);
-        if (!corrupt_differs(&own, &response))
-            continue;
-        log_warn("found different hash values from remote peer",
-                 LOG_HEX("remote-peer-id", m[i].id),
-                 LOG_I64("revision", own.hash_rev),
-                 LOG_U64("local-member-hash", own.hash),
-                 LOG_U64("remote-peer-hash", response.hash.hash));
-        differing++;
-    }
-    buf_close(&request);
-    if (differing > 0)
-        return err_set(msg, ERR_CORRUPT,
-                       "%" PRIx64 " found data inconsistency with peers",
-                       maintenance->domain->member_id);
-    log_info("initial corruption checking passed; no corruption",
-             LOG_HEX("local-member-id", maintenance->domain->member_id));
-    return 0;
+    return outvoted;
 }

@@ -22,6 +22,9 @@ void compactor_done(struct compactor *compactor, bool ok);
 
 /* ---- corrupt.c: do all members store the same? ---- */
 
+#define CORRUPT_PATH "/members/hashkv"
+#define CORRUPT_RESPONSE_MAX ((size_t)4096)
+
 void maintenance_check_corruption(struct maintenance *maintenance,
                                   uint64_t now_ns);
 

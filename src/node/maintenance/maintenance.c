@@ -11,6 +11,11 @@ void maintenance_open(struct maintenance *maintenance, uint64_t now_ns)
 {
     const struct node_config *config = maintenance->config;
 
+    maintenance->mismatches =
+        metric_counter("chorad_hash_mismatches_total",
+                       "Hash checks in which this member, as leader, found "
+                       "that members differ.",
+                       NULL, 0);
     maintenance->compactor =
         compactor_new(config->compact_mode, config->compact_retention, now_ns);
 }

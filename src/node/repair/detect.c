@@ -114,8 +114,7 @@ static void give_up_repair(struct repairs *repairs, const char *why)
     atomic_store(&repairs->reported, false);
 }
 
-static bool restart_for_repair(struct repairs *repairs, const char *reason,
-                               bool orderly)
+static bool request_repair(struct repairs *repairs, const char *reason)
 {
     const struct node_config *config = repairs->config;
     struct errmsg msg = {""};
@@ -128,7 +127,34 @@ static bool restart_for_repair(struct repairs *repairs, const char *reason,
     log_warn("restarting to repair the damaged store",
              LOG_STR("reason", reason));
     repairs->state = REPAIR_RESTARTING;
-    config->restart_to_repair(config->arg, orderly);
+    return true;
+}
+
+static bool restart_for_repair(struct repairs *repairs, const char *reason,
+                               bool orderly)
+{
+    if (!request_repair(repairs, reason))
+        return false;
+    repairs->config->restart_to_repair(repairs->config->arg, orderly);
+    return true;
+}
+
+/* The restart returns if the member is already shutting down. */
+static void on_halted_hand_over(struct node_transfer *transfer)
+{
+    struct repairs *repairs = container_of(transfer, struct repairs, hand_over);
+
+    repairs->config->restart_to_repair(repairs->config->arg, false);
+    engine_fail(repairs->engine, "using the store", err_text(ERR_CORRUPT));
+}
+
+bool repairs_halt(struct repairs *repairs, const char *reason)
+{
+    if (!request_repair(repairs, reason))
+        return false;
+    repairs->engine->halted = true;
+    repairs->hand_over.done = on_halted_hand_over;
+    engine_hand_over(repairs->engine, &repairs->hand_over);
     return true;
 }
 
@@ -211,7 +237,10 @@ static bool search_source(struct repairs *repairs, uint64_t now_ns)
                                                 NS_PER_MS;
     }
     if (repairs->has_source)
-        return restart_for_repair(repairs, "a record is damaged", true);
+        return restart_for_repair(
+            repairs,
+            "a record is damaged, or the hash differs from the majority's",
+            true);
     if (repairs->asking)
         return true;
     if (now_ns >= repairs->search_until_ns) {
@@ -236,8 +265,8 @@ bool repairs_check(struct repairs *repairs, uint64_t now_ns)
         repairs->config->repair_limit > 0 && repairs->has_peers && !waits;
     atomic_store(&repairs->possible, possible);
     if (atomic_load(&repairs->store_failed)) {
-        (void)repairs_restart_now(repairs, failed);
-        engine_fail(repairs->engine, "writing the store", failed);
+        if (!repairs_halt(repairs, failed))
+            engine_fail(repairs->engine, "writing the store", failed);
         return false;
     }
     reported = atomic_load(&repairs->reported);

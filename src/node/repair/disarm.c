@@ -16,6 +16,13 @@ bool repair_is_alarmed(const struct domain *domain, uint64_t member_id)
     return false;
 }
 
+bool repairs_is_suspected(const struct repairs *repairs)
+{
+    return repairs->state == REPAIR_SOUND && !repairs->disarms &&
+           atomic_load(&repairs->possible) &&
+           repair_is_alarmed(repairs->domain, repairs->domain->member_id);
+}
+
 bool repairs_alarm_is_stale(struct repairs *repairs)
 {
     repairs->disarms =

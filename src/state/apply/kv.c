@@ -246,6 +246,10 @@ int apply_txn_request(struct apply_context *ctx,
         err = txn_precheck(&run, req);
     if (err == 0)
         err = txn_execute(&run, req, apply->header, &ctx->result->body);
+    /* Damage may have interrupted the writes. The transaction stays open, so that no
+     * reader sees a part of it; the member applies nothing further. */
+    if (err == ERR_CORRUPT)
+        return err;
     apply_commit(apply);
     if (err == 0)
         err = after_response(ctx, &response);
