@@ -52,7 +52,7 @@ func newCluster(t *testing.T) *harness.Cluster {
 
 func memberStatus(s *harness.Server) (*clientv3.StatusResponse, error) {
 	client, err := clientv3.New(clientv3.Config{
-		Endpoints: []string{s.Endpoint}, Logger: quiet})
+		Endpoints: []string{s.Endpoint}, TLS: s.TLS(), Logger: quiet})
 	if err != nil {
 		return nil, err
 	}

@@ -116,7 +116,7 @@ func TestCorruptMember(t *testing.T) {
 		t.Helper()
 		cluster.Kill()
 		for _, s := range cluster.Members {
-			s.SetArgs(args...)
+			s.SetArgs(append(args, "--auto-repair=false")...)
 		}
 		if err := cluster.Run(); err != nil {
 			t.Fatal(err)
@@ -159,6 +159,76 @@ func TestCorruptMember(t *testing.T) {
 	// From time to time: whoever leads believes itself.
 	restart("--corrupt-check-time", "1s")
 	alarmed(t, cluster, 0)
+}
+
+func TestRepairOutvotedMember(t *testing.T) {
+	t.Parallel()
+	const mismatches = "chorad_hash_mismatches_total"
+	periodic := []string{"--corrupt-check-time=200ms"}
+	requireRepair := func(t *testing.T, cluster *harness.Cluster) {
+		awaitRepairs(t, cluster.Members[2], 1)
+		putOnce(t, cluster.Members[2], "after the alarm")
+		sameHashes(t, cluster)
+		for _, s := range cluster.Members[:2] {
+			if n := repairMetric(t, s, "chorad_store_repairs_total"); n != 0 {
+				t.Errorf("%s was repaired %v times", s.Name, n)
+			}
+		}
+	}
+	t.Run("leader", func(t *testing.T) {
+		t.Parallel()
+		cluster, _ := strangeMember(t)
+		cluster.Members[2].SetArgs(periodic...)
+		// Both others must respond to the first check, or it finds no majority.
+		launchMembers(t, cluster.Members[:2]...)
+		putOnce(t, cluster.Members[0], "before")
+		cluster.Members[2].Restart(t)
+		sameRevision(t, cluster)
+		mustCall(t)(httpClient(t, leader(t, cluster)).MoveLeader(timeout(t), memberID(t, cluster.Members[2])))
+		requireRepair(t, cluster)
+	})
+	t.Run("follower, in compacted history", func(t *testing.T) {
+		t.Parallel()
+		cluster, _ := strangeMember(t)
+		checker := cluster.Members[0]
+		checker.SetArgs("--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=200ms")
+		launchMembers(t, cluster.Members...)
+		// It leads only once all members have the compaction's hash.
+		leadAt(t, cluster, cluster.Members[1])
+		mustCall(t)(httpClient(t, checker).Compact(timeout(t), sameRevision(t, cluster)))
+		awaitLogs(t, "finished scheduled compaction", cluster.Members...)
+		mustCall(t)(httpClient(t, leader(t, cluster)).MoveLeader(timeout(t), memberID(t, checker)))
+		requireRepair(t, cluster)
+	})
+	t.Run("no majority", func(t *testing.T) {
+		t.Parallel()
+		cluster, id := strangeMember(t)
+		sound, strange := cluster.Members[0], cluster.Members[2]
+		sound.SetArgs(periodic...)
+		launchMembers(t, sound, strange)
+		leadAt(t, cluster, sound)
+		awaitRepairMetric(t, sound, mismatches, 1)
+		alarmed(t, cluster, 0)
+		// Naming the member does not replace a majority.
+		mustCall(t)(pb.NewMaintenanceClient(plain(t, sound)).Alarm(timeout(t), &pb.AlarmRequest{
+			Action: pb.AlarmRequest_ACTIVATE, MemberID: id, Alarm: pb.AlarmType_CORRUPT}))
+		awaitLogs(t, "failed hash kv request", strange)
+		awaitRepairMetric(t, sound, mismatches, int(repairMetric(t, sound, mismatches))+5)
+		if n := repairMetric(t, strange, "chorad_store_damage_found_total"); n != 0 {
+			t.Errorf("the member considers itself damaged\n%s", strange.LogTail(10))
+		}
+	})
+}
+
+// sameRevision waits until all members have applied what was written before.
+func sameRevision(t *testing.T, cluster *harness.Cluster) (revision int64) {
+	t.Helper()
+	for _, s := range cluster.Members {
+		got, err := httpClient(t, s).Get(timeout(t), "key")
+		mustCall(t)(got, err)
+		revision = got.Header.Revision
+	}
+	return revision
 }
 
 // TestCorruptChecks lets all checks look at a sound cluster that is busy.

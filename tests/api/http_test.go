@@ -87,7 +87,7 @@ func httpClient(t *testing.T, s *harness.Server) *clientv3.Client {
 	t.Helper()
 	client, err := clientv3.New(clientv3.Config{
 		Endpoints: []string{s.Endpoint}, DialTimeout: 10 * time.Second,
-		Logger: quiet})
+		TLS: s.TLS(), Logger: quiet})
 	if err != nil {
 		t.Fatal(err)
 	}

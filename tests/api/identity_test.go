@@ -89,7 +89,7 @@ func requireNoReads(t *testing.T, members ...*harness.Server) {
 	defer cancel()
 	served := make(chan string, len(members))
 	for _, s := range members {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.Endpoint}})
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.Endpoint}, TLS: s.TLS(), Logger: quiet})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -115,6 +115,12 @@ func requireNoReads(t *testing.T, members ...*harness.Server) {
 func foundedCluster(t *testing.T, args ...string) *harness.Cluster {
 	t.Helper()
 	cluster := harness.StartCluster(t, harness.Options{Args: args}, three...)
+	awaitFounded(t, cluster)
+	return cluster
+}
+
+func awaitFounded(t *testing.T, cluster *harness.Cluster) {
+	t.Helper()
 	for _, s := range cluster.Members {
 		if !harness.Eventually(harness.Patience(), func() bool {
 			text, _ := os.ReadFile(filepath.Join(s.DataDir, "member/wal/identity"))
@@ -123,12 +129,11 @@ func foundedCluster(t *testing.T, args ...string) *harness.Cluster {
 			t.Fatalf("%s has not recorded its peers", s.Name)
 		}
 	}
-	return cluster
 }
 
 func TestIdentityEmptiedMemberHasNoVote(t *testing.T) {
 	t.Parallel()
-	cluster := foundedCluster(t)
+	cluster := startSecured(t)
 	a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
 	c.Kill()
 	putOnce(t, a, "acknowledged")
@@ -146,7 +151,7 @@ func TestIdentityEmptiedMemberHasNoVote(t *testing.T) {
 
 func TestIdentityHistoriesDoNotMerge(t *testing.T) {
 	t.Parallel()
-	cluster := foundedCluster(t)
+	cluster := startSecured(t)
 	a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
 	putOnce(t, a, "old")
 	a.Kill()
@@ -167,7 +172,7 @@ func TestIdentityHistoriesDoNotMerge(t *testing.T) {
 
 func TestIdentityBootstrapRequireAll(t *testing.T) {
 	t.Parallel()
-	cluster := foundedCluster(t, "--bootstrap-require-all")
+	cluster := startSecured(t, "--bootstrap-require-all")
 	a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
 	putOnce(t, a, "old")
 	a.Kill()

@@ -16,6 +16,7 @@ import (
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials"
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
@@ -691,8 +692,12 @@ func noLeader(r *rehearsal) {
 // plain is a connection on which nothing is tried again.
 func plain(t *testing.T, s *harness.Server) *grpc.ClientConn {
 	t.Helper()
+	creds := insecure.NewCredentials()
+	if s.TLS() != nil {
+		creds = credentials.NewTLS(s.TLS())
+	}
 	conn, err := grpc.NewClient("passthrough:///"+s.Endpoint,
-		grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithTransportCredentials(creds),
 		grpc.WithDisableRetry())
 	if err != nil {
 		t.Fatal(err)

@@ -157,12 +157,10 @@ func TestRecoverChoosesTheBestLog(t *testing.T) {
 
 func TestRecoverSingleSurvivorWithTLSAndAuth(t *testing.T) {
 	t.Parallel()
-	args := append(newTLSFiles(t).peerArgs("m/peer"), "--auto-rejoin", "--bootstrap-require-all")
-	cluster := harness.StartCluster(t, harness.Options{PeerScheme: "https", Args: args}, three...)
-	survivor := leader(t, cluster)
+	cluster := startSecured(t, "--auto-rejoin", "--bootstrap-require-all")
+	survivor := leader(t, cluster.Cluster)
 	others := cluster.Others(survivor)
-	recoverEnableAuth(t, survivor)
-	client := recoverRootClient(t, survivor)
+	client := httpClient(t, survivor)
 	if _, err := client.Put(timeout(t), "acknowledged", "yes"); err != nil {
 		t.Fatal(err)
 	}
@@ -173,7 +171,7 @@ func TestRecoverSingleSurvivorWithTLSAndAuth(t *testing.T) {
 	recoverCommand(t, 0, "MAY BE LOST", "apply", "--data-dir", survivor.DataDir, "--confirm")
 	survivor.Restart(t)
 
-	client = recoverRootClient(t, survivor)
+	client = httpClient(t, survivor)
 	voters := 0
 	if !harness.Eventually(3*harness.Patience(), func() bool {
 		list, err := client.MemberList(timeout(t))
@@ -188,11 +186,10 @@ func TestRecoverSingleSurvivorWithTLSAndAuth(t *testing.T) {
 		t.Fatalf("%d voters\n%s\n%s", voters, others[0].LogTail(10), others[1].LogTail(10))
 	}
 	for _, s := range cluster.Members {
-		got, err := recoverRootClient(t, s).Get(timeout(t), "acknowledged")
-		if err != nil || got.Count != 1 {
-			t.Fatalf("%s: %v, %v", s.Name, got, err)
-		}
+		requireKey(t, s, "acknowledged")
 	}
+	sameHashes(t, cluster.Cluster)
+	cluster.requireAuth(t, cluster.Members...)
 }
 
 func TestRecoverIsNamedWithoutALeaderAndKeepsTheTail(t *testing.T) {

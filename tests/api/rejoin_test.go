@@ -92,7 +92,7 @@ func rejoinPage(t *testing.T, url string) string {
 
 func requireRejoinMetric(t *testing.T, s *harness.Server, line string) {
 	t.Helper()
-	if !strings.Contains(rejoinPage(t, s.ClientURL+"/metrics"), "\n"+line+"\n") {
+	if _, page := clientPage(s, "/metrics"); !strings.Contains(page, "\n"+line+"\n") {
 		t.Errorf("the metrics of %s lack %q", s.Name, line)
 	}
 }
@@ -125,51 +125,19 @@ func TestRejoinLostDirectory(t *testing.T) {
 
 func TestRejoinWithTLSAndAuth(t *testing.T) {
 	t.Parallel()
-	options := shortLog
-	options.PeerScheme = "https"
-	options.Args = append(newTLSFiles(t).peerArgs("m/peer", autoRejoin), options.Args...)
-	cluster := harness.StartCluster(t, options, three...)
+	cluster := startSecured(t, append([]string{autoRejoin}, shortLog.Args...)...)
 	client := httpClient(t, cluster.Members[0])
 	const keys = 300
 	for i := range keys {
-		if _, err := client.Put(timeout(t), fmt.Sprint("key", i), "yes"); err != nil {
-			t.Fatal(err)
-		}
-	}
-	for _, args := range []string{"user add root:secret", "user grant-role root root", "auth enable"} {
-		got := harness.Command(t, time.Minute, "", nil, harness.Tool(t, "etcdctl"),
-			append([]string{"--endpoints", cluster.Members[0].ClientURL}, strings.Fields(args)...)...)
-		if got.Code != 0 {
-			t.Fatalf("%s: %s", args, got.Stderr)
-		}
+		mustCall(t)(client.Put(timeout(t), fmt.Sprint("key", i), "yes"))
 	}
 	lost := cluster.Members[1]
 	emptyMembers(t, lost)
 	launchMembers(t, lost)
-	awaitLogs(t, rejoinedLog, lost)
+	requireRejoined(t, cluster.Cluster, fmt.Sprint("key", keys-1), lost)
 	cluster.Members[0].Kill()
-	var count int64
-	var err error
-	harness.Eventually(harness.Patience(), func() bool {
-		var root *clientv3.Client
-		root, err = clientv3.New(clientv3.Config{Endpoints: []string{lost.Endpoint},
-			Username: "root", Password: "secret", DialTimeout: 5 * time.Second, Logger: quiet})
-		if err != nil {
-			return false
-		}
-		defer root.Close()
-		var got *clientv3.GetResponse
-		if got, err = root.Get(timeout(t), "key", clientv3.WithPrefix()); err == nil {
-			count = got.Count
-		}
-		return err == nil
-	})
-	if count != keys {
-		t.Fatalf("%d keys, %v", count, err)
-	}
-	if _, err := httpClient(t, lost).Get(timeout(t), "key0"); err == nil {
-		t.Error("the member serves a client without credentials")
-	}
+	putOnce(t, lost, "after")
+	cluster.requireAuth(t, lost)
 }
 
 func TestRejoinAfterDamage(t *testing.T) {
@@ -257,11 +225,14 @@ func TestRejoinLeavesDataInPlaceWithoutQuorum(t *testing.T) {
 	awaitLogs(t, "serving peer traffic", a)
 	launchMembers(t, b)
 	awaitLogs(t, rejoinWaitLog, b)
+	requireStandby(t, b, "waiting to rejoin")
+	requireRejoinMetric(t, b, "chorad_rejoin_in_progress 1")
 	if _, err := os.Stat(filepath.Join(b.DataDir, "lost")); err == nil {
 		t.Fatal("the data was moved aside")
 	}
 	launchMembers(t, cluster.Members[2])
 	requireRejoined(t, cluster, "before", b)
+	requireRejoinMetric(t, b, "chorad_rejoin_in_progress 0")
 }
 
 // Only a and b have acknowledged the write, and b forgets it.
@@ -270,7 +241,7 @@ func TestRejoinKeepsAcknowledgedWrite(t *testing.T) {
 	for _, first := range []string{"emptied", "lagging"} {
 		t.Run(first+" member starts first", func(t *testing.T) {
 			t.Parallel()
-			cluster := foundedCluster(t, autoRejoin, "--bootstrap-require-all")
+			cluster := startSecured(t, autoRejoin, "--bootstrap-require-all")
 			a, b, c := cluster.Members[0], cluster.Members[1], cluster.Members[2]
 			putOnce(t, c, "before")
 			c.Kill()
@@ -287,7 +258,7 @@ func TestRejoinKeepsAcknowledgedWrite(t *testing.T) {
 			}
 			awaitLogs(t, noQuorumLog, b)
 			requireRejoinMetric(t, b, "chorad_rejoin_in_progress 1")
-			if status := rejoinPage(t, b.PeerURL+"/chorad/status"); !strings.Contains(status, `"role":"rejoining"`) {
+			if status := cluster.peerPage(t, b, "/chorad/status"); !strings.Contains(status, `"role":"rejoining"`) {
 				t.Error(status)
 			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
@@ -298,7 +269,7 @@ func TestRejoinKeepsAcknowledgedWrite(t *testing.T) {
 			id := memberID(t, b)
 			b.Kill()
 			launchMembers(t, b, a)
-			requireRejoined(t, cluster, "acknowledged", b)
+			requireRejoined(t, cluster.Cluster, "acknowledged", b)
 			requireMember(t, a, id, true)
 		})
 	}

@@ -5,6 +5,7 @@ package api
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -30,9 +31,9 @@ const (
 // repairMetric is -1 while the member does not serve its metrics.
 func repairMetric(t *testing.T, s *harness.Server, series string) float64 {
 	t.Helper()
-	page := harness.Command(t, time.Minute, "", nil, "curl", "-sm10", s.ClientURL+"/metrics")
+	_, page := clientPage(s, "/metrics")
 	found := regexp.MustCompile(`(?m)^` + regexp.QuoteMeta(series) + ` (\S+)$`).
-		FindStringSubmatch(page.Stdout)
+		FindStringSubmatch(page)
 	if found == nil {
 		return -1
 	}
@@ -59,6 +60,12 @@ func awaitRepairs(t *testing.T, s *harness.Server, n int) {
 func repairCluster(t *testing.T, opts harness.Options) *harness.Cluster {
 	t.Helper()
 	cluster := harness.StartCluster(t, opts, three...)
+	awaitSources(t, cluster)
+	return cluster
+}
+
+func awaitSources(t *testing.T, cluster *harness.Cluster) {
+	t.Helper()
 	for _, s := range cluster.Members {
 		if !harness.Eventually(harness.Patience(), func() bool {
 			text, _ := os.ReadFile(filepath.Join(s.DataDir, "member/repair/peers"))
@@ -67,7 +74,6 @@ func repairCluster(t *testing.T, opts harness.Options) *harness.Cluster {
 			t.Fatalf("%s has not saved its sources", s.Name)
 		}
 	}
-	return cluster
 }
 
 func repairValue(key string) string { return "value of " + key + " to be damaged" }
@@ -145,6 +151,17 @@ func requireNoAlarm(t *testing.T, cluster *harness.Cluster) {
 	}
 }
 
+// requireHandOver fails if the member restarted as leader, after that offset of its log.
+func requireHandOver(t *testing.T, s *harness.Server, offset int) {
+	t.Helper()
+	before, _, restarted := strings.Cut(s.Log()[offset:], "restarting in place")
+	earlier := s.Log()[:offset] + before
+	changes := regexp.MustCompile(`became (leader|follower)|leadership transfer finished`).FindAllString(earlier, -1)
+	if !restarted || changes[len(changes)-1] == "became leader" {
+		t.Errorf("%s did not hand over leadership before it restarted\n%s", s.Name, before)
+	}
+}
+
 func TestRepairUnderLoad(t *testing.T) {
 	t.Parallel()
 	finders := map[string]func(t *testing.T, victim, other *harness.Server, key string){
@@ -169,17 +186,17 @@ func TestRepairUnderLoad(t *testing.T) {
 	}
 	rounds := 2
 	if harness.Slow() {
-		rounds = 8
+		rounds = 20
 	}
 	for name, find := range finders {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			// A snapshot from the leader would replace a running member's damaged store.
-			opts := harness.Options{}
+			args := []string{"--auto-repair-limit=20"}
 			if name == "startup" {
-				opts = shortLog
+				args = append(args, shortLog.Args...)
 			}
-			cluster := repairCluster(t, opts)
+			cluster := startSecured(t, args...).Cluster
 			repairs := map[string]int{}
 			for round := range rounds {
 				victim := leader(t, cluster)
@@ -189,6 +206,7 @@ func TestRepairUnderLoad(t *testing.T) {
 				others := cluster.Others(victim)
 				key := fmt.Sprint("key", round)
 				storeKey(t, httpClient(t, others[0]), key, victim)
+				logged := len(victim.Log())
 				stop := busy(t, others)
 				func() {
 					defer stop()
@@ -196,6 +214,9 @@ func TestRepairUnderLoad(t *testing.T) {
 					repairs[victim.Name]++
 					awaitRepairs(t, victim, repairs[victim.Name])
 				}()
+				if name != "startup" {
+					requireHandOver(t, victim, logged)
+				}
 				requireRepairedValue(t, httpClient(t, victim), key)
 				sameHashes(t, cluster)
 				kept, err := os.ReadFile(filepath.Join(victim.DataDir, "member/kv.damaged/data.mdb"))
@@ -243,22 +264,9 @@ func TestRepairSurvivesKills(t *testing.T) {
 // The only sound member has no quorum while it serves both repairs.
 func TestRepairTwoOfThreeWithTLSAndAuth(t *testing.T) {
 	t.Parallel()
-	must := mustCall(t)
-	cluster := repairCluster(t, harness.Options{PeerScheme: "https",
-		Args: newTLSFiles(t).peerArgs("m/peer")})
-	victims := cluster.Others(follower(t, cluster))
-	admin := httpClient(t, cluster.Members[0])
-	must(admin.UserAdd(timeout(t), "root", "secret"))
-	must(admin.UserGrantRole(timeout(t), "root", "root"))
-	must(admin.AuthEnable(timeout(t)))
-	root := func(s *harness.Server) *clientv3.Client {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.Endpoint},
-			Username: "root", Password: "secret", DialTimeout: harness.Patience(), Logger: quiet})
-		must(client, err)
-		t.Cleanup(func() { client.Close() })
-		return client
-	}
-	storeKey(t, root(cluster.Members[0]), "key", cluster.Members...)
+	cluster := startSecured(t)
+	victims := cluster.Others(follower(t, cluster.Cluster))
+	storeKey(t, httpClient(t, cluster.Members[0]), "key", cluster.Members...)
 	for _, s := range victims {
 		damageStopped(t, s, "key")
 	}
@@ -270,12 +278,10 @@ func TestRepairTwoOfThreeWithTLSAndAuth(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, s := range victims {
-		requireRepairedValue(t, root(s), "key")
-		if _, err := httpClient(t, s).Get(timeout(t), "key"); err == nil {
-			t.Errorf("%s no longer requires authentication", s.Name)
-		}
+		requireRepairedValue(t, httpClient(t, s), "key")
 	}
-	requireNoAlarm(t, cluster)
+	cluster.requireAuth(t, victims...)
+	requireNoAlarm(t, cluster.Cluster)
 }
 
 // Startup with an index checkpoint leaves this page to the background check. The etcd
@@ -412,6 +418,38 @@ func TestRepairOnceASourceReturns(t *testing.T) {
 	awaitRepairs(t, victim, 1)
 	putOnce(t, victim, "after the alarm")
 	sameHashes(t, cluster)
+}
+
+func TestRepairNeedsFreeSpace(t *testing.T) {
+	t.Parallel()
+	disk := smallDisk(t, 256)
+	cluster := harness.NewCluster(t, harness.Options{Args: []string{
+		"--heartbeat-interval=30", "--election-timeout=300"}}, three...)
+	victim := cluster.Members[2]
+	victim.DataDir = filepath.Join(disk, "data")
+	if err := cluster.Run(); err != nil {
+		t.Fatal(err)
+	}
+	awaitSources(t, cluster)
+	storeKey(t, httpClient(t, victim), "key", victim)
+	var space syscall.Statfs_t
+	ballast, err := os.Create(filepath.Join(disk, "ballast"))
+	mustCall(t)(ballast, errors.Join(err, syscall.Statfs(disk, &space)))
+	defer ballast.Close()
+	mustCall(t)(nil, syscall.Fallocate(int(ballast.Fd()), 0, 0, int64(space.Bavail)*space.Bsize-8<<20))
+
+	damageKey(t, victim, "key")
+	readCode(t, victim, "key")
+	requireNoRepair(t, victim, "needs free disk space")
+	alarmed(t, cluster, memberID(t, victim))
+	if strings.Contains(victim.Log(), "restarting in place") {
+		t.Error("the member restarted without room for a repair")
+	}
+
+	mustCall(t)(nil, ballast.Truncate(0))
+	awaitRepairs(t, victim, 1)
+	putOnce(t, victim, "after the alarm")
+	requireRepairedValue(t, httpClient(t, victim), "key")
 }
 
 func TestRepairRouteRefusesStrangers(t *testing.T) {

@@ -5,12 +5,14 @@ package harness
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -30,6 +32,8 @@ type Options struct {
 	Ready   time.Duration // how long to wait for readiness, default 20 s
 	// PeerScheme is that of the URL for members, default "http".
 	PeerScheme string
+	// ClientTLS makes the client URL https, and is what clients connect with.
+	ClientTLS *tls.Config
 	// HTTPURL is polled for readiness; default the client URL.
 	HTTPURL string
 	// Host is the address that it listens on, default 127.0.0.1; Wrap is put
@@ -106,6 +110,9 @@ func New(t testing.TB, opts Options) *Server {
 		LogPath:   filepath.Join(TempDir(t), "server.log"),
 		t:         t,
 		opts:      opts,
+	}
+	if opts.ClientTLS != nil {
+		s.ClientURL = "https://" + s.Endpoint
 	}
 	s.Cluster = s.Name + "=" + s.PeerURL
 	t.Cleanup(s.end)
@@ -193,13 +200,24 @@ func (s *Server) Launch() error {
 	return nil
 }
 
+// TLS is the configuration for clients, or nil.
+func (s *Server) TLS() *tls.Config { return s.opts.ClientTLS.Clone() }
+
+// HTTP returns a new client for the client URL.
+func (s *Server) HTTP(timeout time.Duration) *http.Client {
+	return &http.Client{Timeout: timeout, Transport: &http.Transport{TLSClientConfig: s.TLS()}}
+}
+
+// AddArgs appends to the arguments of the next startup.
+func (s *Server) AddArgs(args ...string) { s.opts.Args = slices.Concat(s.opts.Args, args) }
+
 // WaitReady waits until /health says that the server takes requests.
 func (s *Server) WaitReady() error {
 	url := s.opts.HTTPURL
 	if url == "" {
 		url = s.ClientURL
 	}
-	client := &http.Client{Timeout: 2 * time.Second}
+	client := s.HTTP(2 * time.Second)
 	defer client.CloseIdleConnections()
 	deadline := time.Now().Add(s.opts.Ready)
 	last := errors.New("no answer")

@@ -1,0 +1,148 @@
+package api
+
+// The client, metrics and console ports stay open during a repair.
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"google.golang.org/grpc/codes"
+
+	"chorad.tests/api/harness"
+)
+
+// requireStandby checks the client port of a member that has no node.
+func requireStandby(t *testing.T, s *harness.Server, reason string) {
+	t.Helper()
+	for path, want := range map[string]int{"/livez": 200, "/livez/serializable_read": 200, "/readyz": 503,
+		"/health": 503, "/health?serializable=true": 503, "/version": 503, "/debug/vars": 503} {
+		if status, body := clientPage(s, path); status != want || want != 200 && !strings.Contains(body, reason) {
+			t.Errorf("%s: %d %s", path, status, body)
+		}
+	}
+	if code := readCode(t, s, "key"); code != codes.Unavailable {
+		t.Errorf("a read returns %v", code)
+	}
+	response, err := s.HTTP(harness.Patience()).Post(s.ClientURL+"/v3/kv/range", "application/json",
+		strings.NewReader(`{"key":"a2V5"}`))
+	mustCall(t)(response, err)
+	defer response.Body.Close()
+	body, _ := io.ReadAll(response.Body)
+	if response.StatusCode != 503 || !strings.Contains(string(body), reason) {
+		t.Errorf("the gateway returns %d %s", response.StatusCode, body)
+	}
+}
+
+// throttlePeerPort puts a proxy before the member's peer port. While the result is set, a
+// connection only trickles after its first 2 MiB.
+func throttlePeerPort(t *testing.T, s *harness.Server) *atomic.Bool {
+	t.Helper()
+	scheme, front, _ := strings.Cut(s.PeerURL, "://")
+	back := fmt.Sprint("127.0.0.1:", harness.FreePorts(t, 1)[0])
+	s.AddArgs("--listen-peer-urls", scheme+"://"+back)
+	listener, err := net.Listen("tcp", front)
+	mustCall(t)(listener, err)
+	throttled := new(atomic.Bool)
+	t.Cleanup(func() { throttled.Store(false); listener.Close() })
+	forward := func(from net.Conn) {
+		defer from.Close()
+		to, err := net.Dial("tcp", back)
+		if err != nil {
+			return
+		}
+		defer to.Close()
+		go func() { _, _ = io.Copy(from, to); from.Close() }()
+		for _, err = io.CopyN(to, from, 2<<20); err == nil; _, err = io.CopyN(to, from, 20<<10) {
+			if throttled.Load() {
+				time.Sleep(200 * time.Millisecond)
+			}
+		}
+	}
+	go func() {
+		for from, err := listener.Accept(); err == nil; from, err = listener.Accept() {
+			go forward(from)
+		}
+	}()
+	return throttled
+}
+
+func TestRepairKeepsPortsOpen(t *testing.T) {
+	t.Parallel()
+	cluster := newSecured(t, "--bcrypt-cost=4")
+	other, victim := cluster.Members[0], cluster.Members[2]
+	var urls []string
+	for _, port := range harness.FreePorts(t, 3) {
+		urls = append(urls, fmt.Sprint("http://127.0.0.1:", port))
+	}
+	victim.AddArgs("--listen-console-urls", urls[0], "--listen-metrics-urls", urls[1])
+	other.AddArgs("--listen-console-urls", urls[2])
+	throttled := throttlePeerPort(t, victim)
+	cluster.start(t)
+	client := httpClient(t, other)
+	const size = 16 << 20
+	for i := range size >> 20 {
+		mustCall(t)(client.Put(timeout(t), fmt.Sprint("large", i), strings.Repeat("x", 1<<20)))
+	}
+	storeKey(t, client, "key", victim)
+	damageStopped(t, victim, "key")
+	throttled.Store(true)
+	launchMembers(t, victim)
+
+	awaitRepairMetric(t, victim, "chorad_store_repair_fetched_bytes", 1<<20)
+	if total := repairMetric(t, victim, "chorad_store_repair_size_bytes"); total < size || total > 2*size {
+		t.Errorf("the size is %v", total)
+	}
+	requireRejoinMetric(t, victim, "chorad_store_repair_in_progress 1")
+	requireStandby(t, victim, "repairing its store")
+	for _, url := range []string{urls[0] + "/", urls[1] + "/livez", urls[1] + "/metrics"} {
+		response, err := http.Get(url)
+		mustCall(t)(response, err)
+		if response.Body.Close(); response.StatusCode != 200 {
+			t.Errorf("%s: %s", url, response.Status)
+		}
+	}
+	anonymous := &http.Client{Transport: &http.Transport{TLSClientConfig: cluster.files.client("")}}
+	if response, err := anonymous.Get(victim.ClientURL + "/livez"); err == nil {
+		t.Errorf("a client without a certificate gets %s", response.Status)
+	}
+
+	// Round robin sends a third of these to the member that is being repaired.
+	all := clientWithTLS(t, victim.TLS(), cluster.Endpoints()...)
+	for range 30 {
+		ctx, cancel := context.WithTimeout(context.Background(), harness.Patience())
+		mustCall(t)(all.Put(ctx, "during", ""))
+		cancel()
+	}
+
+	status, own := (&console{t: t, url: urls[0]}).try("session", object{})
+	if percent, _ := own["repair_percent"].(float64); status != 503 || percent < 1 || percent > 99 {
+		t.Errorf("the member's console returns %d %v", status, own)
+	}
+	login, err := client.Authenticate(timeout(t), "root", "secret")
+	mustCall(t)(login, err)
+	var row object
+	if !harness.Eventually(harness.Patience(), func() bool {
+		for _, member := range (&console{t: t, url: urls[2], token: login.Token}).ask("cluster", object{})["members"].([]any) {
+			if member.(object)["name"] == victim.Name {
+				row = member.(object)
+			}
+		}
+		percent, _ := row["repair_percent"].(float64)
+		return row["role"] == "repairing" && row["reachable"] == false && percent >= 1
+	}) {
+		t.Errorf("another member's console shows %v", row)
+	}
+
+	throttled.Store(false)
+	awaitRepairs(t, victim, 1)
+	requireRepairedValue(t, httpClient(t, victim), "key")
+	requireRejoinMetric(t, victim, "chorad_store_repair_in_progress 0")
+	cluster.requireAuth(t, victim)
+}
