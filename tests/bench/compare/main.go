@@ -37,6 +37,7 @@ type bench struct {
 	idleWatchers         int
 	keys                 int
 	tailKeys, tailLeases int
+	repairKeys           int
 	steadyRate           int
 	failovers            int
 	loginFor             time.Duration
@@ -84,7 +85,9 @@ func (b *bench) sizes(short bool) {
 	b.tailKeys, b.tailLeases, b.tailFor = 500000, 100000, 5*time.Second
 	b.failovers, b.loginFor = 10, 8*time.Second
 	b.neighbourFor = 30 * time.Minute
+	b.repairKeys = 250000
 	if short {
+		b.repairKeys = 20000
 		b.neighbourFor = time.Minute
 		b.failovers, b.loginFor = 3, 4*time.Second
 		b.puts, b.ranges, b.txns = 20000, 30000, 15000
@@ -148,6 +151,9 @@ func (b *bench) run(ctx context.Context) (results, map[string]string) {
 				slices.Reverse(programs)
 			}
 			for _, program := range programs {
+				if w.choradOnly && program != "chorad" {
+					continue
+				}
 				out, err := b.once(ctx, w, program)
 				if ctx.Err() != nil {
 					return all, failures

@@ -49,11 +49,12 @@ type row struct {
 
 // work is run on a fresh server, once for each repetition or only once.
 type work struct {
-	name  string
-	group string
-	once  bool
-	asked bool // not without being named
-	rows  []row
+	name       string
+	group      string
+	once       bool
+	asked      bool // not without being named
+	rows       []row
+	choradOnly bool // etcd has no such feature
 	// Of the cluster, where it isn't one.
 	members int
 	flags   []string // of the server, beside its defaults
@@ -174,6 +175,7 @@ func works(b *bench) []work {
 				"with 1 M keys", unit: "records/s"},
 		}},
 		listWork(),
+		repairWork(b.repairKeys),
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
 		overloadWorks(b.overload))...)
