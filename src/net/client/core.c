@@ -6,13 +6,6 @@
 
 struct core core;
 
-static const char *const names[] = {
-#define CORE_NAME(name) #name,
-    CORE_FUNCTIONS(CORE_NAME)
-#undef CORE_NAME
-};
-#define NAMES_N (sizeof(names) / sizeof(names[0]))
-
 static void redirect_log(void *library, core_log_fn *on_log)
 {
     void *symbol = dlsym(library, "gpr_set_log_function");
@@ -26,22 +19,12 @@ static void redirect_log(void *library, core_log_fn *on_log)
 
 int core_load(core_log_fn *on_log, struct errmsg *msg)
 {
-    void *library = dlopen("libgrpc.so." CHORAD_GRPC, RTLD_NOW | RTLD_LOCAL);
-    void *functions[NAMES_N];
+    static const char *const names[] = {CORE_FUNCTIONS(LIBRARY_NAME) NULL};
+    struct library library = {"libgrpc.so." CHORAD_GRPC, "libgrpc" CHORAD_GRPC,
+                              names, NULL};
+    int err = library_load(&library, &core, msg);
 
-    _Static_assert(sizeof(functions) == sizeof(core), "one each");
-    if (library == NULL)
-        return err_set(
-            msg, ERR_IO,
-            "%s: install the gRPC library (Debian package libgrpc" CHORAD_GRPC
-            ")",
-            dlerror());
-    for (size_t i = 0; i < NAMES_N; i++) {
-        functions[i] = dlsym(library, names[i]);
-        if (functions[i] == NULL)
-            return err_set(msg, ERR_IO, "%s", dlerror());
-    }
-    memcpy(&core, functions, sizeof(core));
-    redirect_log(library, on_log);
-    return 0;
+    if (err == 0)
+        redirect_log(library.handle, on_log);
+    return err;
 }

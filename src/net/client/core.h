@@ -4,7 +4,7 @@
 #ifndef CHORAD_CLIENT_CORE_H
 #define CHORAD_CLIENT_CORE_H
 
-#include "chorad/base/err.h"
+#include "chorad/base/library.h"
 
 #include <grpc/grpc.h>
 #include <grpc/grpc_security.h>
@@ -53,9 +53,7 @@
     X(grpc_tls_credentials_options_watch_root_certs)
 
 struct core {
-#define CORE_MEMBER(name) __typeof__(name) *name;
-    CORE_FUNCTIONS(CORE_MEMBER)
-#undef CORE_MEMBER
+    CORE_FUNCTIONS(LIBRARY_POINTER)
 };
 
 extern struct core core;
