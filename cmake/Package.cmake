@@ -19,8 +19,8 @@ set(CPACK_DEBIAN_PACKAGE_SHLIBDEPS ON)
 # Makes the user. systemd brings it along; where that isn't, the small one does.
 set(CPACK_DEBIAN_PACKAGE_DEPENDS
   "init-system-helpers (>= 1.52), systemd-standalone-sysusers | systemd-sysusers")
-# For discovery.
-set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libgrpc${grpc_major}")
+# For discovery, backups to S3 and encrypted backups.
+set(CPACK_DEBIAN_PACKAGE_RECOMMENDS "libgrpc${grpc_major}, libcurl4, ca-certificates, age")
 set(CPACK_DEBIAN_PACKAGE_SUGGESTS etcd-client)
 set(CPACK_PACKAGE_DESCRIPTION_SUMMARY
   "replicated key-value store compatible with etcd")

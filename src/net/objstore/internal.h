@@ -37,6 +37,11 @@ struct objstore {
 
 extern const struct objstore_backend objstore_dir_backend;
 
+/* Sets the store's backend. The store must be closed even after an error. */
+int objstore_s3_open(struct objstore *store,
+                     const struct objstore_options *options,
+                     struct errmsg *msg);
+
 /* ERR_CANCELED after objstore_cancel. */
 int objstore_check_canceled(const struct objstore *store, struct errmsg *msg);
 

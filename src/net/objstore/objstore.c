@@ -12,7 +12,10 @@ static int select_backend(struct objstore *store,
                           const struct objstore_options *options,
                           struct errmsg *msg)
 {
-    (void)options;
+    if (objstore_has_prefix(store->url, "s3://")) {
+        store->location = store->url + strlen("s3://");
+        return objstore_s3_open(store, options, msg);
+    }
     if (objstore_has_prefix(store->url, "file:///")) {
         store->location = store->url + strlen("file://");
         store->backend = &objstore_dir_backend;

@@ -1,0 +1,80 @@
+/* Declares the parts of the backend for s3:// URLs. A request is one S3 operation. An
+ * attempt is one HTTP exchange; a request makes several if they fail transiently. */
+#ifndef CHORAD_OBJSTORE_S3_H
+#define CHORAD_OBJSTORE_S3_H
+
+#include "internal.h"
+#include "libcurl.h"
+#include "s3_config.h"
+#include "s3_credentials.h"
+#include "s3_xml.h"
+
+/* The longest time for which a cancellation can go unnoticed. */
+#define S3_POLL_MS 50
+/* The limit on a response body, and the size of one ranged read. */
+#define S3_BODY_MAX ((size_t)8 << 20)
+#define S3_HEADER_MAX 256
+
+struct s3 {
+    struct s3_config config;
+    CURLM *multi; /* keeps the connection between requests */
+    CURL *easy;
+};
+
+struct s3_request {
+    const char *method;
+    const char *name; /* NULL for the bucket */
+    struct buf query; /* built with s3_query_add */
+    const char *headers[2];
+    struct bytes body;
+    const char
+        *xml_root; /* the root element of a successful response, or NULL */
+    uint32_t extra_wait_ms; /* added to the timeouts, for a slow operation */
+    bool accept_partial;    /* a range that was cut short counts as success */
+    bool best_effort;       /* make one short attempt */
+};
+
+/* A missing header is "". Zeroed memory can be closed. */
+struct s3_response {
+    CURLcode transport;
+    char transport_text[CURL_ERROR_SIZE];
+    long status; /* 0 without a response */
+    char etag[S3_HEADER_MAX];
+    char content_range[S3_HEADER_MAX];
+    char date[S3_HEADER_MAX];
+    char bucket_region[S3_HEADER_MAX];
+    char writer[S3_HEADER_MAX]; /* S3_WRITER_HEADER */
+    struct buf body;
+    struct s3_document document; /* of an error, or if `xml_root` is set */
+};
+
+/* Metadata that identifies the sink that created an object. */
+#define S3_WRITER_HEADER "x-amz-meta-chorad-writer"
+
+/* Makes one attempt and stores its outcome in `response`, except for the document.
+ * Fails only if the store is canceled. */
+int s3_attempt(struct objstore *store, const struct s3_request *request,
+               const struct s3_credentials *credentials,
+               struct s3_response *response, struct errmsg *msg);
+
+/* Performs a request, with retries, and frees its query. Returns ERR_NOTFOUND for a
+ * missing object or upload, ERR_EXISTS for a failed precondition, and ERR_IO for other
+ * failures. `response` must be zeroed or previously used, and must be closed. */
+int s3_perform(struct objstore *store, struct s3_request *request,
+               struct s3_response *response, struct errmsg *msg);
+void s3_response_close(struct s3_response *response);
+
+/* Succeeds if the upload no longer exists. */
+int s3_abort_upload(struct objstore *store, const char *name,
+                    const char *upload_id, bool best_effort,
+                    struct errmsg *msg);
+
+/* The functions of struct objstore_backend. */
+int s3_create(struct objstore *store, const char *name, struct byte_sink **out,
+              struct errmsg *msg);
+int s3_list(struct objstore *store, struct objstore_listing *listing,
+            struct errmsg *msg);
+int s3_abort_uploads(struct objstore *store, const char *prefix,
+                     uint32_t min_age_s, struct errmsg *msg);
+
+#endif

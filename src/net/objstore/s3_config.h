@@ -1,0 +1,29 @@
+/* Derives the S3 settings from the URL, the options and the environment. */
+#ifndef CHORAD_OBJSTORE_S3_CONFIG_H
+#define CHORAD_OBJSTORE_S3_CONFIG_H
+
+#include "chorad/objstore.h"
+
+struct s3_config {
+    char *bucket_url; /* "https://bucket.host" or "https://host/bucket" */
+    char *key_prefix; /* "" or "prefix/" */
+    char *region;
+    char *ca_file;          /* may be NULL */
+    char *credentials_file; /* may be NULL */
+    uint32_t retry_ms;
+    uint32_t stall_ms;
+};
+
+/* `location` is "bucket" or "bucket/prefix". Close `config` even after ERR_INVALID. */
+int s3_config_init(struct s3_config *config, const char *location,
+                   const struct objstore_options *options, struct errmsg *msg);
+void s3_config_close(struct s3_config *config);
+
+/* Appends `text` in SigV4's canonical percent-encoding, because libcurl 7.88 signs the
+ * URL as it is. Only a path keeps its slashes. `out` stays NUL-terminated. */
+void s3_escape(struct buf *out, const char *text, bool is_path);
+
+/* Appends "name=value" to a query. SigV4 needs the names in ascending order. */
+void s3_query_add(struct buf *query, const char *name, const char *value);
+
+#endif

@@ -1,0 +1,229 @@
+/* Classifies the outcome of each attempt, explains failures, and retries transient
+ * ones with exponential backoff and jitter. */
+#include "s3.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#define BACKOFF_FIRST_MS 100
+#define BACKOFF_MAX_MS 3000
+/* S3 servers tolerate 15 minutes, some only 5. */
+#define SKEW_SUSPECT_S 300
+
+static bool code_is(const struct s3_response *response, const char *code)
+{
+    return strcmp(response->document.code, code) == 0;
+}
+
+/* Returns ERR_AGAIN for a transient failure, here and below. */
+static int transport_error(const struct s3_config *config,
+                           const struct s3_response *response,
+                           struct errmsg *msg)
+{
+    const char *text = response->transport_text[0] != '\0'
+                           ? response->transport_text
+                           : libcurl.curl_easy_strerror(response->transport);
+
+    switch (response->transport) {
+    case CURLE_PEER_FAILED_VERIFICATION:
+    case CURLE_SSL_CACERT_BADFILE:
+        return err_set(msg, ERR_IO,
+                       "%s: %s: check the endpoint's host name and the CA "
+                       "file (AWS_CA_BUNDLE)",
+                       config->bucket_url, text);
+    case CURLE_WRITE_ERROR:
+        return err_set(msg, ERR_IO, "the response exceeds %zu bytes",
+                       S3_BODY_MAX);
+    case CURLE_URL_MALFORMAT:
+        return err_set(msg, ERR_IO, "%s: %s", config->bucket_url, text);
+    default:
+        return err_set(msg, ERR_AGAIN, "%s: %s", config->bucket_url, text);
+    }
+}
+
+static bool reports_missing_object(const struct s3_response *response)
+{
+    return code_is(response, "NoSuchKey") || code_is(response, "NoSuchUpload");
+}
+
+static int classify_status(const struct s3_request *request,
+                           const struct s3_response *response)
+{
+    long status = response->status;
+
+    /* The status alone is ambiguous: some servers use 404 for an unknown access key.
+     * The response to HEAD has no code. */
+    if (reports_missing_object(response) ||
+        (status == 404 && strcmp(request->method, "HEAD") == 0))
+        return ERR_NOTFOUND;
+    if (status == 412)
+        return ERR_EXISTS;
+    /* 200 is an error that occurred after S3 had sent the status. 409 is a concurrent
+     * conditional write. */
+    if (status == 200 || status == 408 || status == 409 || status == 429 ||
+        (status >= 500 && status != 501) ||
+        code_is(response, "RequestTimeout") ||
+        code_is(response, "IncompleteBody"))
+        return ERR_AGAIN;
+    return ERR_IO;
+}
+
+/* Returns advice for the operator, or "", in memory that the caller frees. */
+static char *make_advice(const struct s3_config *config,
+                         const struct s3_response *response)
+{
+    time_t date = libcurl.curl_getdate(response->date, NULL);
+    long long skew_s = date > 0 ? (long long)(time(NULL) - date) : 0;
+
+    if (response->status == 403 && llabs(skew_s) > SKEW_SUSPECT_S)
+        return mem_printf("; this host's clock is %lld s %s the S3 server's: "
+                          "synchronize the clocks",
+                          llabs(skew_s), skew_s > 0 ? "ahead of" : "behind");
+    if (code_is(response, "RequestTimeTooSkewed"))
+        return mem_strdup(
+            "; synchronize the clocks of this host and the S3 server");
+    if (response->bucket_region[0] != '\0' &&
+        strcmp(response->bucket_region, config->region) != 0)
+        return mem_printf("; the bucket is in region %.64s: set AWS_REGION",
+                          response->bucket_region);
+    if (response->status / 100 == 3)
+        return mem_strdup(
+            "; redirects are not followed: check the endpoint and the region");
+    if (response->status == 403)
+        return mem_strdup("; check the credentials and their permissions");
+    if (code_is(response, "NoSuchBucket"))
+        return mem_strdup("; create the bucket or correct the URL");
+    if (response->status == 404 && !reports_missing_object(response))
+        return mem_strdup("; check the endpoint and the access key ID");
+    return mem_strdup("");
+}
+
+/* Some servers quote the request in their message. */
+static const char *without_credentials(const char *text,
+                                       const struct s3_credentials *credentials)
+{
+    if (strstr(text, credentials->key_id) != NULL ||
+        strstr(text, credentials->secret) != NULL ||
+        (credentials->token != NULL &&
+         strstr(text, credentials->token) != NULL))
+        return "message omitted: it contains a credential";
+    return text;
+}
+
+static int status_error(const struct s3_config *config,
+                        const struct s3_request *request,
+                        const struct s3_credentials *credentials,
+                        const struct s3_response *response, struct errmsg *msg)
+{
+    const struct s3_document *document = &response->document;
+    char *advice = make_advice(config, response);
+    char *detail =
+        document->code[0] == '\0'
+            ? mem_strdup("")
+            : mem_printf(" %.64s (%.160s)", document->code,
+                         without_credentials(document->message, credentials));
+    int err = err_set(msg, classify_status(request, response), "HTTP %ld%s%s",
+                      response->status, detail, advice);
+
+    for (char *c = msg != NULL ? msg->text : detail; *c != '\0'; c++)
+        if (*c < ' ' || *c > '~')
+            *c = '?';
+    free(detail);
+    free(advice);
+    return err;
+}
+
+static int check_response(const struct s3_config *config,
+                          const struct s3_request *request,
+                          const struct s3_credentials *credentials,
+                          struct s3_response *response, struct errmsg *msg)
+{
+    bool success = response->status / 100 == 2;
+    /* The body of a ranged read is the object itself. */
+    bool is_xml = !success || !request->accept_partial;
+    int err;
+
+    if (request->accept_partial && response->status == 206 &&
+        response->body.len > 0)
+        return 0;
+    if (response->transport != CURLE_OK && response->status < 300)
+        return transport_error(config, response, msg);
+    err = s3_document_parse(
+        &response->document,
+        bytes_of(response->body.data, is_xml ? response->body.len : 0));
+    if (!success || strcmp(response->document.root, "Error") == 0)
+        return status_error(config, request, credentials, response, msg);
+    if (request->xml_root != NULL &&
+        (err < 0 || strcmp(response->document.root, request->xml_root) != 0))
+        return err_set(
+            msg, ERR_AGAIN,
+            "the response is not a valid %s: check that %s is an S3 endpoint",
+            request->xml_root, config->bucket_url);
+    return 0;
+}
+
+/* Reads the credentials again each time, so that they can be rotated. */
+static int try_request(struct objstore *store, const struct s3_request *request,
+                       struct s3_response *response, struct errmsg *msg)
+{
+    const struct s3_config *config = &store->s3->config;
+    struct s3_credentials credentials;
+    int err = s3_credentials_load(&credentials, config->credentials_file, msg);
+
+    s3_document_close(&response->document);
+    *response = (struct s3_response){
+        .body = {response->body.data, 0, response->body.cap}};
+    if (err < 0)
+        err = ERR_AGAIN;
+    if (err == 0)
+        err = s3_attempt(store, request, &credentials, response, msg);
+    if (err == 0)
+        err = check_response(config, request, &credentials, response, msg);
+    s3_credentials_close(&credentials);
+    return err;
+}
+
+static int sleep_until(struct objstore *store, uint64_t until_ns,
+                       struct errmsg *msg)
+{
+    const struct timespec step = {0, S3_POLL_MS * NS_PER_MS};
+
+    while (clock_mono_ns() < until_ns && !atomic_load(&store->canceled))
+        (void)nanosleep(&step, NULL);
+    return objstore_check_canceled(store, msg);
+}
+
+int s3_perform(struct objstore *store, struct s3_request *request,
+               struct s3_response *response, struct errmsg *msg)
+{
+    int err = try_request(store, request, response, msg);
+    uint64_t deadline_ns =
+        clock_mono_ns() + store->s3->config.retry_ms * NS_PER_MS;
+    uint64_t backoff_ms = BACKOFF_FIRST_MS;
+
+    while (err == ERR_AGAIN && !request->best_effort &&
+           clock_mono_ns() < deadline_ns) {
+        uint64_t delay_ms = backoff_ms / 2 + random_u64() % (backoff_ms / 2);
+
+        backoff_ms =
+            2 * backoff_ms < BACKOFF_MAX_MS ? 2 * backoff_ms : BACKOFF_MAX_MS;
+        err = sleep_until(store, clock_mono_ns() + delay_ms * NS_PER_MS, msg);
+        if (err == 0)
+            err = try_request(store, request, response, msg);
+    }
+    buf_close(&request->query);
+    if (err == 0)
+        return 0;
+    return err_wrap(msg, err == ERR_AGAIN ? ERR_IO : err, "%s %s/%s",
+                    request->method, store->url,
+                    request->name != NULL ? request->name : "");
+}
+
+void s3_response_close(struct s3_response *response)
+{
+    s3_document_close(&response->document);
+    buf_close(&response->body);
+}
