@@ -56,7 +56,7 @@
  *    pages, so every later call returns the same error, and the member must
  *    stop.
  * 5. One thread at a time uses a `struct wal`, except that any thread may call
- *    wal_release and wal_purge concurrently. */
+ *    wal_release, wal_hold, wal_purge and wal_purged_before concurrently. */
 #ifndef CHORAD_WAL_H
 #define CHORAD_WAL_H
 
@@ -177,6 +177,31 @@ struct wal_scrub {
  * names the file. */
 int wal_scrub(const struct wal_scrub *scrub, struct errmsg *msg);
 
+/* ---- reading committed entries ------------------------------------------ */
+
+/* Reads a WAL that may be in use. Its memory is 1 MB, plus the entries that were not
+ * yet committed at some point of the WAL. One thread at a time may use it. */
+struct wal_cursor;
+
+struct wal_position {
+    uint64_t index;
+    uint64_t term;
+};
+
+/* `dir` must outlive the cursor. `first` is at least 1. */
+struct wal_cursor *wal_cursor_open(const char *dir, uint64_t first);
+/* Accepts NULL. */
+void wal_cursor_close(struct wal_cursor *cursor);
+/* The index of the entry that wal_cursor_next returns next. */
+uint64_t wal_cursor_index(const struct wal_cursor *cursor);
+
+/* Returns the next entry, which is valid until the next call. `commit` is a committed
+ * entry at or after it. Blocks. ERR_AGAIN: it is not written yet. After any other error
+ * only close is valid. ERR_NOTFOUND: it was purged, or a snapshot took its place.
+ * ERR_CORRUPT, ERR_IO. */
+int wal_cursor_next(struct wal_cursor *cursor, struct wal_position commit,
+                    struct raft_entry *out, struct errmsg *msg);
+
 /* ---- appending ---------------------------------------------------------- */
 
 /* What one raft_append asks for; all borrowed for the call. */
@@ -211,6 +236,13 @@ void wal_release(struct wal *wal, uint64_t index);
  * `max_segments` in the directory; 0 means never. Takes its time, so that the
  * log doesn't feel it: a worker's work. */
 int wal_purge(struct wal *wal, size_t max_segments, struct errmsg *msg);
+
+/* Makes wal_purge keep the segments with the entries from `index` on, or the newest of
+ * them that together fit into `max_bytes`. Replaces the previous hold. */
+void wal_hold(struct wal *wal, uint64_t index, uint64_t max_bytes);
+
+/* The entries before this index have been purged; 0 if none has since the open. */
+uint64_t wal_purged_before(const struct wal *wal);
 
 /* ---- the writer thread -------------------------------------------------- */
 

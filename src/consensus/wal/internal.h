@@ -73,6 +73,11 @@ struct wal {
     struct wal_segment *segments;
     size_t count;
 
+    /* Any thread; see wal_hold. */
+    _Atomic uint64_t hold_index;
+    _Atomic uint64_t hold_bytes;
+    _Atomic uint64_t purged_before;
+
     /* The last segment, kept apart from the lock. */
     int fd;
     char *path;

@@ -9,6 +9,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 void wal_release(struct wal *wal, uint64_t index)
@@ -24,6 +25,40 @@ void wal_release(struct wal *wal, uint64_t index)
     memmove(wal->segments, wal->segments + done,
             wal->count * sizeof(wal->segments[0]));
     CHECK(pthread_mutex_unlock(&wal->lock) == 0);
+}
+
+void wal_hold(struct wal *wal, uint64_t index, uint64_t max_bytes)
+{
+    atomic_store(&wal->hold_index, index);
+    atomic_store(&wal->hold_bytes, max_bytes);
+}
+
+uint64_t wal_purged_before(const struct wal *wal)
+{
+    return atomic_load(&wal->purged_before);
+}
+
+/* The position in `names` of the oldest segment that the hold keeps. The segment that
+ * is being written does not count towards the limit. */
+static size_t first_held(const struct wal *wal, const struct wal_name *names,
+                         size_t count)
+{
+    uint64_t index = atomic_load(&wal->hold_index);
+    uint64_t left = atomic_load(&wal->hold_bytes);
+    size_t first = count > 0 ? count - 1 : 0;
+
+    while (left > 0 && first > 0 && names[first].index > index) {
+        char *path = wal_segment_path(wal->dir, names[first - 1]);
+        struct stat st;
+        bool fits = stat(path, &st) == 0 && (uint64_t)st.st_size <= left;
+
+        free(path);
+        if (!fits)
+            break;
+        left -= (uint64_t)st.st_size;
+        first--;
+    }
+    return first;
 }
 
 /* Takes the name away; the open file, or -1, is the caller's. */
@@ -79,15 +114,18 @@ int wal_purge(struct wal *wal, size_t max_segments, struct errmsg *msg)
     if (err < 0)
         return err;
     int *fds = mem_alloc((count + 1) * sizeof(*fds));
+    size_t held = first_held(wal, names, count);
     /* Oldest first, and only what wal_release has given up: what is left has no
      * gap. */
-    while (err == 0 && n < count && count - n > max_segments &&
+    while (err == 0 && n < held && count - n > max_segments &&
            names[n].seq < first) {
         err = unlink_segment(wal, names[n], &fds[n], msg);
         n += err == 0;
     }
-    if (n > 0)
+    if (n > 0) {
+        atomic_store(&wal->purged_before, names[n].index);
         truncate_segment(wal, fds, n);
+    }
     free(fds);
     free(names);
     return err;
