@@ -112,9 +112,11 @@ chorad_module(node_snapshot node_members snapshot DIR snapshot HEADERS node/snap
 chorad_module(node_maintenance node_members json
   DIR maintenance HEADERS node/maintenance.h)
 chorad_module(node_repair node_snapshot DIR repair HEADERS node/repair.h chorad/repair.h)
+chorad_module(node_backup node_members backup_io filter snapshot
+  DIR backup HEADERS node/backup.h)
 chorad_module(node_peer_api node_leases node_repair node_rejoin json
   DIR peer_api HEADERS node/peer_api.h)
-chorad_module(node node_peer_api node_maintenance import recovery DIR .)
+chorad_module(node node_peer_api node_maintenance node_backup import recovery DIR .)
 
 # services_call is shared by all gRPC services; services registers them.
 chorad_group(api)

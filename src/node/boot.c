@@ -105,14 +105,20 @@ static int open_all(struct node *node, struct cluster_start *start,
 int node_boot(struct node *node, struct errmsg *msg)
 {
     struct cluster_start start = {0};
-    int err = open_all(node, &start, msg);
+    /* First, so that a wrong backup flag leaves no data directory. */
+    int err = uploader_open(&node->uploader, &node->members, msg);
 
+    if (err == 0)
+        err = open_all(node, &start, msg);
+    if (err == 0)
+        uploader_start(node->uploader, node->wal_dir);
     cluster_start_close(&start);
     return err;
 }
 
 void node_shut(struct node *node)
 {
+    uploader_close(node->uploader);
     engine_shut(&node->engine);
     snapshots_shut(&node->snapshots);
     domain_close(&node->domain);

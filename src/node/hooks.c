@@ -107,6 +107,7 @@ static void hook_applied(void *arg)
     struct node *node = arg;
 
     feed_flush(node->domain.feed);
+    uploader_note_applied(node->uploader);
     /* A member that joins right after the start asks for the version. */
     if (node->members.version_due_ns == 0)
         members_check_versions(&node->members, clock_mono_ns());
@@ -180,6 +181,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
             (struct alarm){node->domain.member_id, ALARM_CORRUPT},
             "disarming this member's CORRUPT alarm after the repair");
     scrub_check(&node->scrub, node->snapshots.index, now_ns);
+    uploader_check(node->uploader, now_ns);
     loop_timer_part(TURN_LEASES);
     if (node->engine.role == RAFT_LEADER)
         leases_check_expiry(&node->leases, now_ns);

@@ -9,6 +9,7 @@
  *   snapshot   the log let go, snapshots sent and installed
  *   upkeep     name published, alarms raised, compaction, corruption checks
  *   repair     damage in the store found, and repaired from another member
+ *   backup     bases and log segments uploaded
  *   peer_api   what other members say and ask
  *
  * The files beside them open all of it and tie it together. */
@@ -16,6 +17,7 @@
 #define CHORAD_NODE_INTERNAL_H
 
 #include "chorad/node.h"
+#include "node/backup.h"
 #include "node/domain.h"
 #include "node/engine.h"
 #include "node/leases.h"
@@ -40,6 +42,7 @@ struct node {
     struct maintenance maintenance;
     struct repairs repairs;
     struct scrub scrub;
+    struct uploader *uploader; /* NULL without a backup URL */
     struct peer_api peer_api;
 
     void (*closed)(void *arg);

@@ -47,6 +47,9 @@ struct members {
     struct raft_ids leaving_ids; /* see members_is_leaving */
     uint64_t leaving_index;      /* of the last of those removals */
     const char *defrag_state;    /* of --auto-defrag, for the status; or NULL */
+    /* Appends a JSON object for the status. NULL without a backup URL. */
+    void (*put_backup_status)(const void *arg, struct buf *out);
+    const void *backup_arg;
 
     uint64_t conf_index;    /* of the newest configuration change */
     atomic_bool is_learner; /* this member */

@@ -140,5 +140,9 @@ void members_put_status(const struct members *members, struct buf *out)
     put_urls(out, members->config->console_urls);
     if (members->defrag_state != NULL)
         buf_printf(out, ",\"defrag\":\"%s\"", members->defrag_state);
+    if (members->put_backup_status != NULL) {
+        buf_printf(out, ",\"backup\":");
+        members->put_backup_status(members->backup_arg, out);
+    }
     buf_append(out, "}", 1);
 }

@@ -1,0 +1,47 @@
+/* Uploads continuous backups (chorad/backup.h) from a running member.
+ *
+ * Terms
+ *   shipped   The index up to which the history's log is in the backup.
+ *   join      A new leader lists the history to find that index.
+ *   check     A listing that finds segments from another writer. The newest of them is
+ *             compared with the WAL. They come from a previous leader if it is equal, and
+ *             from a clone of this cluster if it is not.
+ *
+ * Algorithm
+ *   Every member takes time marks as it applies entries, and holds the WAL from the
+ *   shipped index on, up to a size limit. Followers poll the leader for that index.
+ *
+ *   The leader runs two blocking jobs at most, each on its own thread: one that ships a
+ *   segment from the WAL, and one that uploads a base or prunes. planner.h decides when.
+ *   Entries that have left the WAL are recorded as a gap, and a new base follows.
+ *
+ *   A member that stops or loses its leadership ships what it has applied once more.
+ *
+ * Invariants
+ *   1. Only committed entries are uploaded, so segments of one cluster never disagree.
+ *   2. The main loop never waits for the target, and an idle cluster sends it nothing.
+ *   3. A leader that finds a clone's segments confirms its leadership with a quorum. It
+ *      then deletes its own segments that overlap them, and starts a new history. */
+#ifndef CHORAD_NODE_BACKUP_H
+#define CHORAD_NODE_BACKUP_H
+
+#include "node/members.h"
+
+struct uploader;
+
+/* Checks the settings, without accessing the target. *out is NULL if there is no backup
+ * URL; all functions below accept that. */
+int uploader_open(struct uploader **out, struct members *members,
+                  struct errmsg *msg);
+/* Called once the WAL is open. `wal_dir` must outlive the uploader's jobs. */
+void uploader_start(struct uploader *uploader, const char *wal_dir);
+/* Called after each batch of applied entries. */
+void uploader_note_applied(struct uploader *uploader);
+/* Called on every tick. */
+void uploader_check(struct uploader *uploader, uint64_t now_ns);
+/* Called after engine_stop. The engine does not close until the pending entries are
+ * shipped or a short deadline has passed. */
+void uploader_stop(struct uploader *uploader);
+void uploader_close(struct uploader *uploader);
+
+#endif

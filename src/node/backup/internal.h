@@ -1,0 +1,188 @@
+/* Declares what the uploader's files share. */
+#ifndef CHORAD_NODE_BACKUP_INTERNAL_H
+#define CHORAD_NODE_BACKUP_INTERNAL_H
+
+#include "node/backup.h"
+
+#include "chorad/backup_io.h"
+#include "marks.h"
+#include "planner.h"
+
+#include <pthread.h>
+
+/* A check is due after this many segments at the latest. */
+#define UNCHECKED_MAX 64
+
+/* What the jobs need; constant while they run. */
+struct upload_settings {
+    const struct node_backup_config *config;
+    char *recipients; /* comma-separated; NULL: no encryption */
+    const char *wal_dir;
+    struct metric *bytes;
+};
+
+struct upload_thread {
+    pthread_t id;
+    bool running;
+    bool joinable;
+    struct node_task ended;
+    int err;
+    struct errmsg msg;
+};
+
+/* Ships segments. It belongs to its thread while that runs. */
+struct log_job {
+    struct upload_thread thread;
+    const struct upload_settings *settings;
+    struct objstore *store;
+
+    /* Input. */
+    enum planner_log_step step;
+    uint64_t history;
+    struct wal_position commit; /* the last applied entry */
+    struct buf marks; /* of struct backup_mark; the last one is at `commit` */
+    struct backup_hash hash; /* cleared once a segment has it */
+
+    /* Kept from one step to the next. */
+    uint64_t shipped;
+    uint64_t shipped_term; /* 0: unknown */
+    uint64_t time_ms;      /* the latest in the history's log */
+    struct wal_cursor *cursor;
+    uint64_t checked; /* `shipped` at the latest check */
+    struct backup_object unchecked[UNCHECKED_MAX]; /* own objects since then */
+    size_t unchecked_count;
+    /* Set by the loop after a conflict: delete those that reach this index. */
+    uint64_t withdraw_from;
+
+    /* Output. */
+    struct planner_log_result result;
+    uint64_t conflict_from; /* the first index from a suspected clone, or 0 */
+    bool gap;
+};
+
+/* Uploads a base or takes a hash, then prunes. */
+struct store_job {
+    struct upload_thread thread;
+    const struct upload_settings *settings;
+    struct domain *domain;
+    /* Opened by the thread and closed by the loop, because a cancellation is final. */
+    struct objstore *_Atomic store;
+    atomic_bool canceled;
+    atomic_bool reading; /* a read transaction is open */
+
+    /* Input. */
+    enum planner_store_step step;
+    uint64_t history;
+    int64_t revision; /* applied before the job began */
+    struct store_long_read read;
+
+    /* Output. */
+    struct backup_hash hash;
+    struct backup_object base; /* zeroed unless one was completed */
+    uint64_t verified_ms;
+
+    /* The loop's. */
+    uint64_t deadline_ns; /* of the read transaction */
+    struct errmsg
+        cancel_reason; /* empty unless the cancellation is a failure */
+};
+
+struct upload_metrics {
+    struct metric *lag_seconds;
+    struct metric *lag_entries;
+    struct metric *last_base;
+    struct metric *last_verification;
+    struct metric *gaps;
+    struct metric *conflicts;
+    struct metric *failures;
+};
+
+struct uploader {
+    struct members *members;
+    struct engine *engine;
+    struct upload_settings settings;
+    struct upload_metrics metrics;
+    struct planner planner;
+    struct log_job log;
+    struct store_job store;
+    struct backup_hash hash; /* for the next segment */
+
+    bool in_gap;             /* it has been counted, and is not recorded yet */
+    struct errmsg log_error; /* each is empty after a success */
+    struct errmsg store_error;
+    uint64_t error_logged_ns;
+
+    struct node_barrier confirmation; /* of the leadership, after a conflict */
+    bool confirming;
+    uv_timer_t stop_timer;
+    bool flushing; /* that timer is open */
+
+    /* follow.c */
+    bool polling;
+    uint64_t polled_ns;
+    uint64_t polled_leader;
+    bool
+        leader_takes_none; /* it runs etcd or an older chorad, or has no backup URL */
+    bool leader_fails;
+
+    struct marks marks;
+};
+
+/* ---- uploader.c ---- */
+
+int uploader_open_target(const struct node_backup_config *config,
+                         struct objstore **out, struct errmsg *msg);
+/* Lets the shutdown continue. */
+void uploader_end_flush(struct uploader *uploader);
+
+/* ---- jobs.c ---- */
+
+/* Starts the jobs that are due, and cancels a base that must not continue. */
+void uploader_run_jobs(struct uploader *uploader, uint64_t now_ns);
+/* Counts a gap once, although it may be found several times. */
+void uploader_count_gap(struct uploader *uploader, const char *reason);
+
+/* ---- status.c ---- */
+
+/* Registers the metrics, also if backups are off. Returns that of the bytes. */
+struct metric *uploader_register_metrics(struct upload_metrics *metrics,
+                                         bool enabled);
+void uploader_update_metrics(struct uploader *uploader);
+/* The members' `put_backup_status`. */
+void uploader_put_status(const void *arg, struct buf *out);
+
+/* ---- follow.c ---- */
+
+/* Called on every tick of a member that does not lead. */
+void uploader_follow(struct uploader *uploader, uint64_t now_ns);
+
+/* ---- join.c: the log job's thread ---- */
+
+/* Both return ERR_EXISTS and set `conflict_from` if they suspect a clone. */
+int log_job_join(struct log_job *job, struct errmsg *msg);
+int log_job_check(struct log_job *job, struct errmsg *msg);
+
+/* ---- segment.c: the log job's thread ---- */
+
+int log_job_run(struct log_job *job, struct errmsg *msg);
+
+/* ---- listing.c ---- */
+
+/* Adds to the catalogue the history's segments and gaps whose first index is in the
+ * range, limits included. */
+int uploader_list_log(struct objstore *store, uint64_t history,
+                      const uint64_t range[2], struct backup_catalog *catalog,
+                      struct errmsg *msg);
+/* The same for all its bases, manifests and verification markers. */
+int uploader_list_bases(struct objstore *store, uint64_t history,
+                        struct backup_catalog *catalog, struct errmsg *msg);
+/* Finds some other history at the location; *other is 0 if there is none. */
+int uploader_find_other_history(struct objstore *store, uint64_t history,
+                                uint64_t *other, struct errmsg *msg);
+
+/* ---- base.c, maintain.c: the store job's thread ---- */
+
+int store_job_upload_base(struct store_job *job, struct errmsg *msg);
+int store_job_run(struct store_job *job, struct errmsg *msg);
+
+#endif

@@ -1,0 +1,287 @@
+/* Starts the uploader's two jobs when the planner asks for them, and takes their results
+ * back on the main loop. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/pacing.h"
+#include "chorad/base/units.h"
+
+#include <string.h>
+
+#define ERROR_LOG_INTERVAL_NS (10 * NS_PER_S)
+/* A base's read transaction ends after this time, plus that for its size at this rate,
+ * or once it has made the store's file grow this much. */
+#define READ_TIME_MIN_NS (10 * NS_PER_MIN)
+#define READ_BYTES_PER_S_MIN ((uint64_t)256 << 10)
+#define READ_GROWTH_BYTES ((uint64_t)1 << 30)
+
+static struct planner_view planner_view_of(const struct uploader *u,
+                                           uint64_t now_ns)
+{
+    const struct engine *engine = u->engine;
+    uint64_t history = u->members->identity.history;
+
+    return (struct planner_view){
+        .now_ns = now_ns,
+        .now_ms = clock_wall_ns() / NS_PER_MS,
+        .leads = engine->role == RAFT_LEADER && !engine_ends(engine) &&
+                 engine->applied_term == engine->term && history != 0,
+        .term = engine->term,
+        .history = history,
+        .applied = engine->applied,
+        .db_bytes = store_size(u->members->domain->store).in_use,
+    };
+}
+
+/* ---- threads ---- */
+
+/* A thread that cannot be created counts as a failed job. */
+static void start_upload_thread(struct uploader *u,
+                                struct upload_thread *thread,
+                                void *(*run)(void *arg))
+{
+    int code;
+
+    thread->running = true;
+    thread->msg.text[0] = '\0';
+    u->engine->works++;
+    code = pthread_create(&thread->id, NULL, run, u);
+    thread->joinable = code == 0;
+    if (code == 0)
+        return;
+    thread->err = err_errno(&thread->msg, code, "create a thread");
+    engine_run(u->engine, &thread->ended);
+}
+
+static void end_upload_thread(struct uploader *u, struct upload_thread *thread)
+{
+    if (thread->joinable)
+        CHECK(pthread_join(thread->id, NULL) == 0);
+    thread->running = false;
+    u->engine->works--;
+}
+
+static void report_upload_failure(struct uploader *u, struct errmsg *error,
+                                  const struct errmsg *why, uint64_t now_ns)
+{
+    bool is_new = error->text[0] == '\0';
+
+    *error = *why;
+    metric_inc(u->metrics.failures);
+    if (!is_new && now_ns - u->error_logged_ns < ERROR_LOG_INTERVAL_NS)
+        return;
+    u->error_logged_ns = now_ns;
+    log_warn("backup failed; retrying", LOG_STR("error", why->text),
+             LOG_U64("shipped-index", u->planner.progress.shipped),
+             LOG_U64("applied-index", u->engine->applied));
+}
+
+/* ---- the store job ---- */
+
+static void *run_store_job(void *arg)
+{
+    struct uploader *u = arg;
+
+    (void)pthread_setname_np(pthread_self(), "backup-base");
+    pacing_mark_background();
+    u->store.thread.err = store_job_run(&u->store, &u->store.thread.msg);
+    engine_run(u->engine, &u->store.thread.ended);
+    return NULL;
+}
+
+static void on_store_job_ended(struct node_task *task)
+{
+    struct uploader *u =
+        container_of(task, struct uploader, store.thread.ended);
+    struct store_job *job = &u->store;
+    uint64_t now_ns = clock_mono_ns();
+
+    end_upload_thread(u, &job->thread);
+    objstore_close(atomic_exchange(&job->store, NULL));
+    if (job->base.first != 0)
+        log_info("uploaded a backup base", LOG_U64("index", job->base.first),
+                 LOG_U64("revision", job->base.revision),
+                 LOG_U64("bytes", job->base.size));
+    if (job->history != u->planner.history)
+        return;
+    if (job->step == PLANNER_STORE_BASE)
+        planner_base_done(&u->planner, job->base.first, job->base.time_ms,
+                          now_ns);
+    else
+        u->hash = job->hash;
+    if (job->verified_ms != 0)
+        u->planner.progress.verified_ms = job->verified_ms;
+    if (job->thread.err == 0 && u->planner.base_failures == 0)
+        u->store_error.text[0] = '\0';
+    else if (job->cancel_reason.text[0] != '\0')
+        report_upload_failure(u, &u->store_error, &job->cancel_reason, now_ns);
+    else if (job->thread.err < 0 && job->thread.err != ERR_STOPPED &&
+             !atomic_load(&job->canceled))
+        report_upload_failure(u, &u->store_error, &job->thread.msg, now_ns);
+}
+
+static void start_store_job(struct uploader *u, const struct planner_view *view)
+{
+    enum planner_store_step step = planner_next_store_step(&u->planner, view);
+    struct domain *domain = u->members->domain;
+
+    if (step == PLANNER_STORE_WAIT)
+        return;
+    u->store = (struct store_job){
+        .thread.ended.run = on_store_job_ended,
+        .settings = &u->settings,
+        .domain = domain,
+        .step = step,
+        .history = view->history,
+        .revision = mvcc_revision(domain->mvcc),
+        .read = {store_size(domain->store).file, READ_GROWTH_BYTES},
+        .deadline_ns = view->now_ns + READ_TIME_MIN_NS +
+                       view->db_bytes / READ_BYTES_PER_S_MIN * NS_PER_S,
+    };
+    start_upload_thread(u, &u->store.thread, run_store_job);
+}
+
+/* The loop watches the read transaction, because the thread may be waiting for the
+ * target. */
+static void watch_store_job(struct uploader *u, const struct planner_view *view)
+{
+    struct store_job *job = &u->store;
+    struct objstore *target;
+    int err = 0;
+
+    if (atomic_load(&job->reading) && !atomic_load(&job->canceled))
+        err = view->now_ns > job->deadline_ns
+                  ? err_set(&job->cancel_reason, ERR_TIMEOUT,
+                            "the target accepts less than 256 KiB/s")
+                  : store_check_long_read(job->domain->store, &job->read,
+                                          &job->cancel_reason);
+    if (err < 0)
+        err_wrap(&job->cancel_reason, err, "canceled the upload of a base");
+    if (err == 0 && view->leads && view->history == job->history)
+        return;
+    atomic_store(&job->canceled, true);
+    target = atomic_load(&job->store);
+    if (target != NULL)
+        objstore_cancel(target);
+}
+
+/* ---- a clone ---- */
+
+/* The segments may have come from a newer leader. If this member still leads after it
+ * has seen them, there is none. */
+static void on_leadership_confirmed(struct node_barrier *barrier)
+{
+    struct uploader *u = container_of(barrier, struct uploader, confirmation);
+    struct planner_view view = planner_view_of(u, clock_mono_ns());
+    uint64_t term = u->members->identity.history_term + 1;
+
+    u->confirming = false;
+    if (barrier->err < 0 || !view.leads || view.term != u->planner.term ||
+        view.history != u->log.history)
+        return;
+    metric_inc(u->metrics.conflicts);
+    log_error("another cluster writes backups under this cluster's history id; "
+              "this cluster continues in a new history",
+              LOG_HEX("history-id", view.history),
+              LOG_STR("error", u->log.thread.msg.text),
+              LOG_STR("remedy",
+                      "one cluster is a copy or an earlier state of the other; "
+                      "give each its own --backup-url, and see `chorad backup "
+                      "list` before a restore"));
+    u->log.withdraw_from = u->log.conflict_from;
+    /* Members adopt the history id with the highest term. */
+    members_choose_history(u->members, term > view.term ? term : view.term);
+}
+
+/* ---- the log job ---- */
+
+void uploader_count_gap(struct uploader *u, const char *reason)
+{
+    if (u->in_gap)
+        return;
+    u->in_gap = true;
+    metric_inc(u->metrics.gaps);
+    log_error("the backup has a gap, and continues with a new base",
+              LOG_STR("reason", reason),
+              LOG_U64("shipped-index", u->planner.progress.shipped),
+              LOG_U64("applied-index", u->engine->applied));
+}
+
+static void *run_log_job(void *arg)
+{
+    struct uploader *u = arg;
+
+    (void)pthread_setname_np(pthread_self(), "backup-log");
+    u->log.thread.err = log_job_run(&u->log, &u->log.thread.msg);
+    engine_run(u->engine, &u->log.thread.ended);
+    return NULL;
+}
+
+static void on_log_job_ended(struct node_task *task)
+{
+    struct uploader *u = container_of(task, struct uploader, log.thread.ended);
+    struct log_job *job = &u->log;
+    uint64_t now_ns = clock_mono_ns();
+
+    end_upload_thread(u, &job->thread);
+    if (job->gap)
+        uploader_count_gap(u, "the entries are not in this member's WAL");
+    planner_log_done(&u->planner, &job->result, now_ns);
+    if (job->result.joined)
+        log_info("shipping the WAL to the backup",
+                 LOG_STR("url", objstore_url(job->store)),
+                 LOG_HEX("history-id", job->history),
+                 LOG_U64("shipped-index", job->shipped));
+    if (job->thread.err == 0) {
+        u->in_gap = false;
+        u->log_error.text[0] = '\0';
+    } else if (job->conflict_from == 0) {
+        report_upload_failure(u, &u->log_error, &job->thread.msg, now_ns);
+    } else if (u->planner.led) {
+        u->confirming = true;
+        u->confirmation.done = on_leadership_confirmed;
+        engine_barrier(u->engine, &u->confirmation);
+    }
+    uploader_run_jobs(u, now_ns);
+}
+
+static void start_log_job(struct uploader *u, const struct planner_view *view)
+{
+    enum planner_log_step step = planner_next_log_step(&u->planner, view);
+    struct log_job *job = &u->log;
+
+    if (step == PLANNER_LOG_WAIT)
+        return;
+    uploader_note_applied(u);
+    job->thread.ended.run = on_log_job_ended;
+    job->step = step;
+    job->history = u->planner.history;
+    job->commit = (struct wal_position){view->applied, u->engine->applied_term};
+    job->marks.len = 0;
+    buf_append(&job->marks, u->marks.items,
+               u->marks.count * sizeof(u->marks.items[0]));
+    if (u->hash.revision != 0 || step == PLANNER_LOG_JOIN)
+        job->hash = u->hash;
+    u->hash = (struct backup_hash){0};
+    job->result = (struct planner_log_result){.failed = true,
+                                              .progress.shipped = job->shipped};
+    job->conflict_from = 0;
+    job->gap = false;
+    start_upload_thread(u, &job->thread, run_log_job);
+}
+
+void uploader_run_jobs(struct uploader *u, uint64_t now_ns)
+{
+    struct planner_view view = planner_view_of(u, now_ns);
+
+    if (u->store.thread.running)
+        watch_store_job(u, &view);
+    else
+        start_store_job(u, &view);
+    if (!u->log.thread.running && !u->confirming && !u->engine->failed)
+        start_log_job(u, &view);
+    if (u->flushing && !u->log.thread.running)
+        uploader_end_flush(u);
+}

@@ -1,0 +1,263 @@
+/* Finds where the history's log ends, and whether other writers' segments are this
+ * cluster's. Runs on the log job's thread. */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+
+#include <inttypes.h>
+#include <openssl/evp.h>
+#include <string.h>
+
+/* ---- comparing a segment with the WAL ---- */
+
+/* The SHA-256 that a segment with these entries would have. */
+static int hash_wal_entries(const struct log_job *job,
+                            const struct backup_object *segment,
+                            uint8_t sum[BACKUP_SHA256_SIZE], struct errmsg *msg)
+{
+    struct wal_cursor *cursor =
+        wal_cursor_open(job->settings->wal_dir, segment->first);
+    EVP_MD_CTX *sha = EVP_MD_CTX_new();
+    bool ok = sha != NULL && EVP_DigestInit(sha, EVP_sha256()) == 1;
+    struct buf encoded = {0};
+    struct raft_entry entry;
+    int err = 0;
+
+    while (ok && wal_cursor_index(cursor) <= segment->last &&
+           (err = wal_cursor_next(cursor, job->commit, &entry, msg)) == 0) {
+        encoded.len = 0;
+        backup_put_entry(&encoded, &entry);
+        ok = EVP_DigestUpdate(sha, encoded.data, encoded.len) == 1;
+    }
+    ok = ok && EVP_DigestFinal(sha, sum, NULL) == 1;
+    buf_close(&encoded);
+    EVP_MD_CTX_free(sha);
+    wal_cursor_close(cursor);
+    return ok ? err : err_set(msg, ERR_NOMEM, "cannot compute a SHA-256");
+}
+
+/* A segment that cannot be compared counts as equal. A damaged one also needs a base. */
+static int compare_with_wal(struct log_job *job,
+                            const struct backup_object *segment, bool *equal,
+                            struct errmsg *msg)
+{
+    struct backup_envelope envelope;
+    uint8_t sum[BACKUP_SHA256_SIZE];
+    struct buf data = {0};
+    int err = backup_get(job->store, segment, &data, &envelope, msg);
+
+    *equal = true;
+    if (err == ERR_CORRUPT) {
+        log_error("the newest backup segment is damaged; taking a new base",
+                  LOG_STR("error", msg->text));
+        job->result.base_needed = segment->last;
+    }
+    if (err == 0)
+        err = hash_wal_entries(job, segment, sum, msg);
+    if (err == 0)
+        *equal = memcmp(sum, envelope.sha256, sizeof(sum)) == 0;
+    buf_close(&data);
+    return err == ERR_NOTFOUND || err == ERR_CORRUPT ? 0 : err;
+}
+
+/* ---- other writers ---- */
+
+static bool is_own_object(const struct log_job *job,
+                          const struct backup_object *object)
+{
+    for (size_t i = 0; i < job->unchecked_count; i++) {
+        const struct backup_object *own = &job->unchecked[i];
+
+        if (own->first == object->first && own->last == object->last &&
+            own->revision == object->revision &&
+            own->time_ms == object->time_ms)
+            return true;
+    }
+    return false;
+}
+
+/* Continues after the other writers' objects, unless they contradict the WAL. */
+static int adopt_listed_log(struct log_job *job,
+                            const struct backup_history *history,
+                            struct errmsg *msg)
+{
+    const struct backup_object *tip = NULL;
+    uint64_t first = 0;
+    bool equal = true;
+    int err = 0;
+
+    for (size_t i = 0; history != NULL && i < history->object_count; i++) {
+        const struct backup_object *object = &history->objects[i];
+
+        if (object->kind < BACKUP_SEGMENT || is_own_object(job, object))
+            continue;
+        if (tip == NULL)
+            first = object->first;
+        if (tip == NULL || object->last >= tip->last)
+            tip = object;
+    }
+    if (tip == NULL)
+        return 0;
+    if (tip->last <= job->commit.index && tip->kind == BACKUP_SEGMENT)
+        err = compare_with_wal(job, tip, &equal, msg);
+    if (err < 0)
+        return err;
+    if (!equal || tip->last > job->commit.index) {
+        job->conflict_from = first;
+        return err_set(msg, ERR_EXISTS,
+                       "%s/%s does not match this member's WAL",
+                       objstore_url(job->store), backup_name_of(tip).text);
+    }
+    if (tip->last > job->shipped) {
+        job->shipped = tip->last;
+        job->shipped_term = 0;
+    }
+    if (tip->time_ms > job->time_ms)
+        job->time_ms = tip->time_ms;
+    return 0;
+}
+
+int log_job_check(struct log_job *job, struct errmsg *msg)
+{
+    const uint64_t range[2] = {job->checked + 1, UINT64_MAX};
+    struct backup_catalog catalog = {0};
+    int err = uploader_list_log(job->store, job->history, range, &catalog, msg);
+
+    backup_catalog_finish(&catalog);
+    if (err == 0)
+        err = adopt_listed_log(job, backup_catalog_find(&catalog, job->history),
+                               msg);
+    backup_catalog_close(&catalog);
+    if (err == 0) {
+        job->checked = job->shipped;
+        job->unchecked_count = 0;
+    }
+    return err;
+}
+
+/* ---- joining ---- */
+
+/* Newest first, so that an interruption leaves no hole. */
+static int withdraw_unchecked(struct log_job *job, struct errmsg *msg)
+{
+    while (job->withdraw_from != 0 && job->unchecked_count > 0) {
+        const struct backup_object *own =
+            &job->unchecked[job->unchecked_count - 1];
+        int err =
+            own->last >= job->withdraw_from
+                ? objstore_delete(job->store, backup_name_of(own).text, msg)
+                : 0;
+
+        if (err < 0)
+            return err;
+        job->unchecked_count--;
+    }
+    job->withdraw_from = 0;
+    job->unchecked_count = 0;
+    return 0;
+}
+
+/* The segment around the newest base starts before it, so the listing starts at the
+ * base before that one. */
+static int list_recent_objects(struct log_job *job,
+                               struct backup_catalog *catalog,
+                               struct errmsg *msg)
+{
+    uint64_t range[2] = {0, UINT64_MAX};
+    struct backup_catalog bases = {0};
+    const struct backup_history *history;
+    int err = uploader_list_bases(job->store, job->history, &bases, msg);
+
+    backup_catalog_finish(&bases);
+    history = backup_catalog_find(&bases, job->history);
+    if (history != NULL && history->chain_count >= 2)
+        range[0] = history->chains[history->chain_count - 2].base.first;
+    backup_catalog_close(&bases);
+    if (err == 0)
+        err = uploader_list_bases(job->store, job->history, catalog, msg);
+    if (err == 0)
+        err = uploader_list_log(job->store, job->history, range, catalog, msg);
+    backup_catalog_finish(catalog);
+    return err;
+}
+
+static void adopt_listed_base(struct log_job *job,
+                              const struct backup_history *history)
+{
+    const struct backup_chain *chain =
+        &history->chains[history->chain_count - 1];
+    struct planner_log_result *result = &job->result;
+
+    result->progress.base_index = chain->base.first;
+    result->progress.base_ms = chain->base.time_ms;
+    result->progress.verified_ms = history->verified_ms;
+    if (job->shipped == 0)
+        job->shipped = chain->base.first;
+    if (chain->end.index < job->shipped)
+        result->base_needed = job->shipped;
+    for (size_t i = 0; i < history->object_count; i++)
+        if (history->objects[i].first > chain->base.first)
+            result->log_bytes += history->objects[i].size;
+}
+
+static int warn_about_other_history(struct log_job *job, struct errmsg *msg)
+{
+    uint64_t other;
+    int err =
+        uploader_find_other_history(job->store, job->history, &other, msg);
+
+    if (err == 0 && other != 0)
+        log_warn(
+            "the backup location already holds another history, which is "
+            "kept and never pruned by this cluster",
+            LOG_STR("url", objstore_url(job->store)),
+            LOG_HEX("history-id", job->history),
+            LOG_HEX("other-history-id", other),
+            LOG_STR("remedy",
+                    "this is expected after a restore or recovery; "
+                    "otherwise see `chorad backup list`, because this "
+                    "cluster may have lost its data or share the location"));
+    return err;
+}
+
+static int join_listed(struct log_job *job,
+                       const struct backup_history *history, struct errmsg *msg)
+{
+    int err;
+
+    if (history != NULL && history->newer.text[0] != '\0')
+        return err_set(msg, ERR_UNSUPPORTED,
+                       "%s has a newer format: upgrade this member",
+                       history->newer.text);
+    err = history != NULL ? adopt_listed_log(job, history, msg)
+                          : warn_about_other_history(job, msg);
+    if (err < 0)
+        return err;
+    if (history != NULL && history->chain_count > 0)
+        adopt_listed_base(job, history);
+    else
+        job->result.base_needed = job->commit.index;
+    /* The log of a new history starts with one entry, which a clone can compare. */
+    if (job->shipped == 0)
+        job->shipped = job->commit.index - 1;
+    job->checked = job->shipped;
+    job->result.joined = true;
+    return 0;
+}
+
+int log_job_join(struct log_job *job, struct errmsg *msg)
+{
+    struct backup_catalog catalog = {0};
+    int err = withdraw_unchecked(job, msg);
+
+    job->shipped = 0;
+    job->shipped_term = 0;
+    job->time_ms = 0;
+    if (err == 0)
+        err = list_recent_objects(job, &catalog, msg);
+    if (err == 0)
+        err =
+            join_listed(job, backup_catalog_find(&catalog, job->history), msg);
+    backup_catalog_close(&catalog);
+    return err;
+}

@@ -1,0 +1,106 @@
+/* Runs the store job on its thread: a HashKV, a base if one is due, and pruning. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/units.h"
+
+/* Only a previous leader can have left an upload, and it cancels its own at once. */
+#define ABANDONED_UPLOAD_S 600
+
+/* The hash of the live store, which verification compares with the replayed one. A
+ * compaction can overtake it; the next job then takes one. */
+static int take_live_hash(struct store_job *job, struct errmsg *msg)
+{
+    struct mvcc_hash hash;
+    int err = mvcc_hash_kv(job->domain->mvcc, job->revision, &hash);
+
+    if (err == 0)
+        job->hash =
+            (struct backup_hash){hash.hash, hash.hash_rev, hash.compact_rev};
+    if (err < 0 && err != ERR_COMPACTED)
+        return err_set(msg, err, "hash the store: %s", err_text(err));
+    return 0;
+}
+
+/* Sets *before to the index before which objects may have expired, or to 0. */
+static int inspect_bases(struct store_job *job, uint64_t cutoff_ms,
+                         uint64_t *before, struct errmsg *msg)
+{
+    struct backup_catalog catalog = {0};
+    const struct backup_history *history;
+    int err = uploader_list_bases(job->store, job->history, &catalog, msg);
+
+    backup_catalog_finish(&catalog);
+    history = backup_catalog_find(&catalog, job->history);
+    *before = 0;
+    if (err == 0 && history != NULL) {
+        job->verified_ms = history->verified_ms;
+        for (size_t i = 0; i < history->chain_count; i++)
+            if (history->chains[i].base.time_ms <= cutoff_ms)
+                *before = history->chains[i].base.first;
+    }
+    backup_catalog_close(&catalog);
+    return err;
+}
+
+/* Retention depends only on the bases, so the segments that stay need not be listed. */
+static int prune_before(struct store_job *job, uint64_t cutoff_ms,
+                        uint64_t before, struct errmsg *msg)
+{
+    const uint64_t range[2] = {0, before};
+    struct backup_pruning pruning = {.cutoff_ms = cutoff_ms};
+    struct backup_catalog catalog = {0};
+    const struct backup_history *history;
+    int err = uploader_list_bases(job->store, job->history, &catalog, msg);
+
+    if (err == 0)
+        err = uploader_list_log(job->store, job->history, range, &catalog, msg);
+    backup_catalog_finish(&catalog);
+    history = backup_catalog_find(&catalog, job->history);
+    if (err == 0 && history != NULL)
+        err = backup_prune(job->store, history, &pruning, msg);
+    backup_catalog_close(&catalog);
+    if (pruning.objects > 0)
+        log_info("pruned expired backups", LOG_U64("objects", pruning.objects),
+                 LOG_U64("bytes", pruning.bytes));
+    return err;
+}
+
+static int prune_history(struct store_job *job, struct errmsg *msg)
+{
+    uint64_t retention_ms = job->settings->config->retention_ns / NS_PER_MS;
+    uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
+    bool prunes =
+        job->settings->config->retention_ns > 0 && retention_ms < now_ms;
+    uint64_t cutoff_ms = prunes ? now_ms - retention_ms : 0;
+    uint64_t before;
+    int err = inspect_bases(job, cutoff_ms, &before, msg);
+
+    if (err == 0 && before > 0)
+        err = prune_before(job, cutoff_ms, before, msg);
+    if (err == 0)
+        err = objstore_abort_uploads(job->store,
+                                     backup_prefix_of(job->history, 0).text,
+                                     ABANDONED_UPLOAD_S, msg);
+    return err < 0 ? err_wrap(msg, err, "prune") : 0;
+}
+
+int store_job_run(struct store_job *job, struct errmsg *msg)
+{
+    struct objstore *store;
+    int err = uploader_open_target(job->settings->config, &store, msg);
+
+    if (err < 0)
+        return err;
+    atomic_store(&job->store, store);
+    if (atomic_load(&job->canceled))
+        return ERR_CANCELED;
+    err = take_live_hash(job, msg);
+    if (err == 0 && job->step == PLANNER_STORE_BASE)
+        err = store_job_upload_base(job, msg);
+    /* The store reports a wrong checksum itself, but not a damaged page. */
+    if (err == ERR_CORRUPT)
+        job->domain->hooks->corrupt(job->domain->arg);
+    return err < 0 ? err : prune_history(job, msg);
+}

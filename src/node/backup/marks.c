@@ -1,0 +1,65 @@
+/* Implements the bounded list of time marks. */
+#include "marks.h"
+
+#include <string.h>
+
+/* Keeps every second mark of the older half, including the first: it gives the lag. */
+static void thin_marks(struct marks *marks)
+{
+    size_t kept = 0;
+
+    for (size_t i = 0; i < marks->count; i++)
+        if (i % 2 == 0 || i >= marks->count / 2)
+            marks->items[kept++] = marks->items[i];
+    marks->count = kept;
+}
+
+void marks_add(struct marks *marks, struct backup_mark mark)
+{
+    if (marks->count > 0) {
+        struct backup_mark *last = &marks->items[marks->count - 1];
+
+        if (mark.index <= last->index)
+            return;
+        if (mark.time_ms < last->time_ms)
+            mark.time_ms = last->time_ms;
+        if (mark.time_ms - marks->opened_ms < BACKUP_MARK_INTERVAL_MS) {
+            *last = mark;
+            return;
+        }
+    }
+    if (marks->count == MARKS_MAX)
+        thin_marks(marks);
+    marks->items[marks->count++] = mark;
+    marks->opened_ms = mark.time_ms;
+}
+
+size_t marks_find(const struct marks *marks, uint64_t index)
+{
+    size_t i = 0;
+
+    while (i < marks->count && marks->items[i].index < index)
+        i++;
+    return i;
+}
+
+void marks_drop(struct marks *marks, uint64_t index)
+{
+    size_t first = marks_find(marks, index + 1);
+
+    if (first > 0 && first == marks->count)
+        first--;
+    marks->count -= first;
+    memmove(marks->items, marks->items + first,
+            marks->count * sizeof(marks->items[0]));
+}
+
+uint64_t marks_lag_ms(const struct marks *marks, uint64_t shipped,
+                      uint64_t now_ms)
+{
+    size_t i = marks_find(marks, shipped + 1);
+
+    return i < marks->count && marks->items[i].time_ms < now_ms
+               ? now_ms - marks->items[i].time_ms
+               : 0;
+}

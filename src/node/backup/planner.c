@@ -1,0 +1,151 @@
+/* Implements the uploader's schedule. */
+#include "planner.h"
+
+#include "chorad/base/units.h"
+
+/* A clone can join the history only while this cluster has shipped nothing since it was
+ * copied. A pause of this many segment intervals is therefore followed by a check. */
+#define PAUSE_INTERVALS 5
+/* Retries wait for at most 2 to the power of these segment intervals. */
+#define LOG_BACKOFF_SHIFT_MAX 1
+#define BASE_BACKOFF_SHIFT_MAX 7
+/* Replay stays short if a base follows a log that exceeds both of these. */
+#define LOG_BYTES_MIN ((uint64_t)64 << 20)
+#define LOG_BYTES_PER_DB_BYTE 2
+#define MAINTENANCES_PER_BASE_INTERVAL 6
+
+static uint64_t retry_due_ns(const struct planner *p, unsigned shift,
+                             unsigned shift_max, uint64_t now_ns)
+{
+    uint64_t unit_ns = p->segment_interval_ns < NS_PER_MIN
+                           ? p->segment_interval_ns
+                           : NS_PER_MIN;
+
+    return now_ns + (unit_ns << (shift < shift_max ? shift : shift_max));
+}
+
+static bool has_paused(const struct planner *p, const struct planner_view *view)
+{
+    return (view->now_ns - p->log_ended_ns) / PAUSE_INTERVALS >=
+           p->segment_interval_ns;
+}
+
+static void begin_leadership(struct planner *p, const struct planner_view *view)
+{
+    *p = (struct planner){
+        .segment_interval_ns = p->segment_interval_ns,
+        .base_interval_ns = p->base_interval_ns,
+        .progress = p->progress,
+        .term = view->term,
+        .history = view->history,
+        .maintained_ns = view->now_ns,
+    };
+}
+
+/* Notes how far this member is responsible for the log. */
+static void track_leadership(struct planner *p, const struct planner_view *view)
+{
+    if (view->leads && (view->term != p->term || view->history != p->history))
+        begin_leadership(p, view);
+    if (view->leads || (p->led && view->history == p->history))
+        p->owed = view->applied;
+    if (!view->leads && p->led)
+        p->log_due_ns = 0;
+    p->led = view->leads;
+}
+
+enum planner_log_step planner_next_log_step(struct planner *p,
+                                            const struct planner_view *view)
+{
+    bool paused = has_paused(p, view);
+
+    track_leadership(p, view);
+    if (p->owed == 0 || view->now_ns < p->log_due_ns ||
+        (p->joined && p->owed <= p->progress.shipped && p->log_failures == 0))
+        return PLANNER_LOG_WAIT;
+    p->log_started_ns = view->now_ns;
+    p->log_running = true;
+    if (!p->joined)
+        return PLANNER_LOG_JOIN;
+    return paused || p->log_failures > 0 || !view->leads ? PLANNER_LOG_CHECK
+                                                         : PLANNER_LOG_SHIP;
+}
+
+void planner_log_done(struct planner *p,
+                      const struct planner_log_result *result, uint64_t now_ns)
+{
+    p->log_running = false;
+    p->log_ended_ns = now_ns;
+    if (result->joined) {
+        p->joined = true;
+        p->progress = result->progress;
+    }
+    if (p->joined)
+        p->progress.shipped = result->progress.shipped;
+    if (result->base_needed > p->base_needed)
+        p->base_needed = result->base_needed;
+    p->log_bytes += result->log_bytes;
+    if (result->failed) {
+        p->log_due_ns =
+            retry_due_ns(p, p->log_failures++, LOG_BACKOFF_SHIFT_MAX, now_ns);
+    } else {
+        p->log_failures = 0;
+        p->log_due_ns = result->has_backlog
+                            ? 0
+                            : p->log_started_ns + p->segment_interval_ns;
+    }
+    /* After its leadership, a member makes one attempt. */
+    if (!p->led && (result->failed || !result->has_backlog ||
+                    p->progress.shipped >= p->owed))
+        p->owed = 0;
+}
+
+static bool is_base_due(const struct planner *p,
+                        const struct planner_view *view)
+{
+    /* Also true if the newest base seems to be that far in the future. */
+    uint64_t age_ms = view->now_ms > p->progress.base_ms
+                          ? view->now_ms - p->progress.base_ms
+                          : p->progress.base_ms - view->now_ms;
+
+    return p->base_needed > p->progress.base_index ||
+           (view->applied > p->progress.base_index &&
+            (age_ms >= p->base_interval_ns / NS_PER_MS ||
+             (p->log_bytes > LOG_BYTES_MIN &&
+              p->log_bytes / LOG_BYTES_PER_DB_BYTE > view->db_bytes)));
+}
+
+enum planner_store_step planner_next_store_step(struct planner *p,
+                                                const struct planner_view *view)
+{
+    uint64_t interval_ns = p->base_interval_ns / MAINTENANCES_PER_BASE_INTERVAL;
+    bool base_due = is_base_due(p, view) && view->now_ns >= p->base_due_ns;
+
+    if (!view->leads || view->term != p->term || view->history != p->history ||
+        !p->joined || p->log_failures > 0)
+        return PLANNER_STORE_WAIT;
+    /* A clone may have joined during a pause, so the check comes first. */
+    if (p->log_running ||
+        (has_paused(p, view) && view->applied > p->progress.shipped))
+        return PLANNER_STORE_WAIT;
+    if (!base_due && (view->applied <= p->maintained_index ||
+                      view->now_ns - p->maintained_ns < interval_ns))
+        return PLANNER_STORE_WAIT;
+    p->maintained_ns = view->now_ns;
+    p->maintained_index = view->applied;
+    return base_due ? PLANNER_STORE_BASE : PLANNER_STORE_MAINTAIN;
+}
+
+void planner_base_done(struct planner *p, uint64_t index, uint64_t time_ms,
+                       uint64_t now_ns)
+{
+    if (index == 0) {
+        p->base_due_ns =
+            retry_due_ns(p, p->base_failures++, BASE_BACKOFF_SHIFT_MAX, now_ns);
+        return;
+    }
+    p->base_failures = 0;
+    p->progress.base_index = index;
+    p->progress.base_ms = time_ms;
+    p->log_bytes = 0;
+}

@@ -1,0 +1,182 @@
+/* Ships the next entries of the WAL as one segment. Runs on the log job's thread. */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+#include "chorad/filter.h"
+
+#include <openssl/sha.h>
+
+/* A segment ends with the entry that reaches this size. */
+#define SEGMENT_BYTES ((size_t)4 << 20)
+
+static void close_wal_cursor(struct log_job *job)
+{
+    wal_cursor_close(job->cursor);
+    job->cursor = NULL;
+}
+
+/* Sets the segment's last index and term. ERR_AGAIN: the WAL has no new entry yet. */
+static int read_segment_entries(struct log_job *job,
+                                struct backup_envelope *segment,
+                                struct buf *entries, struct errmsg *msg)
+{
+    struct raft_entry entry;
+    int err = 0;
+
+    if (job->cursor != NULL &&
+        wal_cursor_index(job->cursor) != job->shipped + 1)
+        close_wal_cursor(job);
+    if (job->cursor == NULL)
+        job->cursor = wal_cursor_open(job->settings->wal_dir, job->shipped + 1);
+    while (entries->len < SEGMENT_BYTES &&
+           wal_cursor_index(job->cursor) <= job->commit.index &&
+           (err = wal_cursor_next(job->cursor, job->commit, &entry, msg)) ==
+               0) {
+        backup_put_entry(entries, &entry);
+        segment->object.last = entry.index;
+        segment->term = entry.term;
+    }
+    if (err < 0 && err != ERR_AGAIN)
+        close_wal_cursor(job);
+    /* The next step meets the error again. */
+    return entries->len > 0 ? 0 : err;
+}
+
+/* Gives the object the revision and time of the first mark at or after its end. */
+static void take_object_marks(const struct log_job *job,
+                              struct backup_object *object, struct buf *out)
+{
+    const struct backup_mark *marks = (const void *)job->marks.data;
+
+    for (size_t i = 0; i < job->marks.len / sizeof(*marks); i++) {
+        struct backup_mark mark = marks[i];
+
+        if (mark.index < object->first)
+            continue;
+        /* The previous leader's clock may have been ahead. */
+        if (mark.time_ms < job->time_ms)
+            mark.time_ms = job->time_ms;
+        backup_put_mark(out, mark);
+        object->revision = mark.revision;
+        object->time_ms = mark.time_ms;
+        if (mark.index >= object->last)
+            return;
+    }
+}
+
+static int pack_entries(const struct log_job *job, const struct buf *entries,
+                        struct buf *body, struct errmsg *msg)
+{
+    struct byte_sink *sink = byte_sink_to_buf(body);
+    const char *recipients = job->settings->recipients;
+    int err = recipients != NULL ? filter_encrypt(&sink, recipients, msg) : 0;
+
+    if (err == 0)
+        err = filter_compress(&sink, msg);
+    if (err == 0)
+        err = byte_sink_write(sink, entries->data, entries->len, msg);
+    if (err == 0)
+        err = byte_sink_finish(sink, msg);
+    byte_sink_close(sink);
+    return err;
+}
+
+/* An existing name has the same range, revision and millisecond. It was written by an
+ * attempt whose response was lost, or by a previous leader with the same mark. */
+static int put_log_object(struct log_job *job, struct backup_envelope *envelope,
+                          struct errmsg *msg)
+{
+    struct buf marks = {0};
+    int err;
+
+    take_object_marks(job, &envelope->object, &marks);
+    if (envelope->object.kind == BACKUP_SEGMENT)
+        envelope->marks = bytes_of(marks.data, marks.len);
+    if (envelope->object.kind == BACKUP_SEGMENT &&
+        envelope->object.last == job->commit.index)
+        envelope->hash = job->hash;
+    err = backup_put(job->store, envelope, msg);
+    buf_close(&marks);
+    if (err < 0 && err != ERR_EXISTS)
+        return err;
+    metric_add(job->settings->bytes,
+               (double)(envelope->marks.len + envelope->body.len));
+    if (envelope->hash.revision != 0)
+        job->hash = (struct backup_hash){0};
+    job->unchecked[job->unchecked_count++] = envelope->object;
+    job->shipped = envelope->object.last;
+    job->shipped_term = envelope->term;
+    job->time_ms = envelope->object.time_ms;
+    return 0;
+}
+
+/* Gives up everything that is applied. The base that follows covers it. */
+static int record_gap(struct log_job *job, struct errmsg *msg)
+{
+    struct backup_envelope gap = {.object = {.kind = BACKUP_GAP,
+                                             .history = job->history,
+                                             .first = job->shipped + 1,
+                                             .last = job->commit.index}};
+    int err;
+
+    log_warn("cannot read the entries for the next backup segment",
+             LOG_U64("first-index", gap.object.first),
+             LOG_STR("error", msg->text));
+    job->gap = true;
+    err = put_log_object(job, &gap, msg);
+    if (err == 0)
+        job->result.base_needed = gap.object.last;
+    return err;
+}
+
+static int ship_segment(struct log_job *job, struct errmsg *msg)
+{
+    struct backup_envelope segment = {
+        .object = {.kind = BACKUP_SEGMENT,
+                   .encrypted = job->settings->recipients != NULL,
+                   .history = job->history,
+                   .first = job->shipped + 1},
+        .previous_term = job->shipped_term};
+    struct buf entries = {0};
+    struct buf body = {0};
+    int err = read_segment_entries(job, &segment, &entries, msg);
+
+    if (err == ERR_NOTFOUND || err == ERR_CORRUPT)
+        return record_gap(job, msg);
+    if (err < 0)
+        return err == ERR_AGAIN ? 0 : err;
+    SHA256(entries.data, entries.len, segment.sha256);
+    segment.plain_size = entries.len;
+    err = pack_entries(job, &entries, &body, msg);
+    buf_close(&entries);
+    segment.body = bytes_of(body.data, body.len);
+    if (err == 0)
+        err = put_log_object(job, &segment, msg);
+    buf_close(&body);
+    if (err == 0) {
+        job->result.log_bytes += segment.plain_size;
+        job->result.has_backlog = job->shipped < job->commit.index;
+    }
+    return err;
+}
+
+/* Two writers that both find nothing before their uploads cannot both find nothing
+ * after them. */
+int log_job_run(struct log_job *job, struct errmsg *msg)
+{
+    bool checks =
+        job->step != PLANNER_LOG_SHIP || job->unchecked_count == UNCHECKED_MAX;
+    int err = 0;
+
+    if (job->step == PLANNER_LOG_JOIN)
+        err = log_job_join(job, msg);
+    else if (checks)
+        err = log_job_check(job, msg);
+    if (err == 0 && job->shipped < job->commit.index)
+        err = ship_segment(job, msg);
+    if (err == 0 && checks && job->unchecked_count > 0)
+        err = log_job_check(job, msg);
+    job->result.progress.shipped = job->shipped;
+    job->result.failed = err < 0;
+    return err;
+}

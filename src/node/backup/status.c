@@ -1,0 +1,121 @@
+/* Reports the state of the backup as metrics and as JSON. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/json_string.h"
+#include "chorad/base/units.h"
+
+#include <inttypes.h>
+
+#define MS_PER_S 1000.0
+
+struct metric *uploader_register_metrics(struct upload_metrics *m, bool enabled)
+{
+    metric_set(metric_gauge("chorad_backup_enabled",
+                            "1 if this member has a backup URL.", NULL, 0),
+               enabled);
+    m->lag_seconds = metric_gauge(
+        "chorad_backup_lag_seconds",
+        "Age of the oldest committed entry that is not known to be backed up.",
+        NULL, 0);
+    m->lag_entries = metric_gauge(
+        "chorad_backup_lag_entries",
+        "Committed entries that are not known to be backed up.", NULL, 0);
+    m->last_base = metric_gauge("chorad_backup_last_base_timestamp_seconds",
+                                "Unix time of the newest base, or 0.", NULL, 0);
+    m->last_verification = metric_gauge(
+        "chorad_backup_last_verification_timestamp_seconds",
+        "Unix time of the latest verification of the backup, or 0.", NULL, 0);
+    m->gaps = metric_counter(
+        "chorad_backup_gaps_total",
+        "Times that entries were given up before they were backed up.", NULL,
+        0);
+    m->conflicts = metric_counter(
+        "chorad_backup_conflicts_total",
+        "Times that another cluster was found writing to this history.", NULL,
+        0);
+    m->failures =
+        metric_counter("chorad_backup_failures_total",
+                       "Failed uploads, listings and deletions.", NULL, 0);
+    return metric_counter("chorad_backup_uploaded_bytes_total",
+                          "Bytes that this member has uploaded.", NULL, 0);
+}
+
+static uint64_t backup_lag_ms(const struct uploader *u)
+{
+    return marks_lag_ms(&u->marks, u->planner.progress.shipped,
+                        clock_wall_ns() / NS_PER_MS);
+}
+
+static uint64_t backup_lag_entries(const struct uploader *u)
+{
+    uint64_t shipped = u->planner.progress.shipped;
+
+    return u->engine->applied > shipped ? u->engine->applied - shipped : 0;
+}
+
+void uploader_update_metrics(struct uploader *u)
+{
+    const struct planner_progress *progress = &u->planner.progress;
+
+    metric_set(u->metrics.lag_seconds, (double)backup_lag_ms(u) / MS_PER_S);
+    metric_set(u->metrics.lag_entries, (double)backup_lag_entries(u));
+    metric_set(u->metrics.last_base, (double)progress->base_ms / MS_PER_S);
+    metric_set(u->metrics.last_verification,
+               (double)progress->verified_ms / MS_PER_S);
+}
+
+/* A member that does not lead has no error of its own. */
+static const char *backup_error_of(const struct uploader *u)
+{
+    if (u->engine->role != RAFT_LEADER)
+        return "";
+    return u->log_error.text[0] != '\0' ? u->log_error.text
+                                        : u->store_error.text;
+}
+
+static const char *backup_state_of(const struct uploader *u)
+{
+    const struct planner *planner = &u->planner;
+    bool leads = u->engine->role == RAFT_LEADER;
+
+    if (u->engine->leader == RAFT_NONE)
+        return "no-leader";
+    if (!leads && u->leader_takes_none)
+        return "leader-takes-none";
+    if (leads ? backup_error_of(u)[0] != '\0' : u->leader_fails)
+        return "failing";
+    if (planner->progress.base_index == 0 ||
+        (leads && planner->base_needed > planner->progress.base_index))
+        return "needs-base";
+    return "ok";
+}
+
+void uploader_put_status(const void *arg, struct buf *out)
+{
+    const struct uploader *u = arg;
+    const struct planner_progress *progress = &u->planner.progress;
+    const struct identity *identity = &u->members->identity;
+    const char *error = backup_error_of(u);
+
+    buf_printf(out,
+               "{\"state\":\"%s\",\"history\":\"%016" PRIx64
+               "\",\"history_term\":%" PRIu64 ",\"shipped_index\":%" PRIu64
+               ",\"lag_entries\":%" PRIu64 ",\"lag_ms\":%" PRIu64
+               ",\"base_index\":%" PRIu64 ",\"base_time\":%" PRIu64
+               ",\"verified_time\":%" PRIu64
+               ",\"gaps\":%.0f,\"conflicts\":%.0f,\"encrypted\":%s,\"url\":",
+               backup_state_of(u), identity->history, identity->history_term,
+               progress->shipped, backup_lag_entries(u), backup_lag_ms(u),
+               progress->base_index, progress->base_ms, progress->verified_ms,
+               metric_value(u->metrics.gaps),
+               metric_value(u->metrics.conflicts),
+               u->settings.recipients != NULL ? "true" : "false");
+    (void)json_append_string(out, bytes_of_string(objstore_url(u->log.store)),
+                             JSON_PLAIN);
+    if (error[0] != '\0') {
+        buf_printf(out, ",\"error\":");
+        (void)json_append_string(out, bytes_of_string(error), JSON_PLAIN);
+    }
+    buf_append(out, "}", 1);
+}

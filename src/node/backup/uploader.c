@@ -1,0 +1,169 @@
+/* Opens, ticks and stops the uploader. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/units.h"
+#include "chorad/filter.h"
+
+#include <stdlib.h>
+
+/* At shutdown, pending entries are shipped for this long. */
+#define FLUSH_MS 3000
+/* A failed request is retried for this long before the job fails and is reported. */
+#define RETRY_MS 10000
+
+int uploader_open_target(const struct node_backup_config *config,
+                         struct objstore **out, struct errmsg *msg)
+{
+    const struct objstore_options options = {
+        .endpoint = config->s3_endpoint,
+        .region = config->s3_region,
+        .ca_file = config->s3_ca_file,
+        .credentials_file = config->s3_credentials_file,
+        .retry_ms = RETRY_MS,
+    };
+
+    return objstore_open(out, config->url, &options, msg);
+}
+
+static int open_recipients(struct upload_settings *settings, struct errmsg *msg)
+{
+    const struct node_backup_config *config = settings->config;
+    struct buf list = {0};
+    int err;
+
+    if (config->recipient_count == 0)
+        return 0;
+    for (size_t i = 0; i < config->recipient_count; i++)
+        buf_printf(&list, "%s%s", i > 0 ? "," : "", config->recipients[i]);
+    buf_append(&list, "", 1);
+    settings->recipients = (char *)list.data;
+    err = filter_check_recipients(settings->recipients, msg);
+    return err < 0 ? err_wrap(msg, err, "--backup-encrypt-to") : 0;
+}
+
+int uploader_open(struct uploader **out, struct members *members,
+                  struct errmsg *msg)
+{
+    const struct node_backup_config *config = &members->config->backup;
+    struct upload_metrics metrics;
+    struct metric *bytes =
+        uploader_register_metrics(&metrics, config->url != NULL);
+    struct uploader *u;
+    int err;
+
+    *out = NULL;
+    if (config->url == NULL)
+        return 0;
+    u = mem_zalloc(sizeof(*u));
+    u->members = members;
+    u->engine = members->engine;
+    u->metrics = metrics;
+    u->settings = (struct upload_settings){.config = config, .bytes = bytes};
+    u->planner.segment_interval_ns = config->segment_interval_ns;
+    u->planner.base_interval_ns = config->base_interval_ns;
+    u->log.settings = &u->settings;
+    err = uploader_open_target(config, &u->log.store, msg);
+    err = err < 0 ? err_wrap(msg, err, "--backup-url")
+                  : open_recipients(&u->settings, msg);
+    if (err < 0) {
+        uploader_close(u);
+        return err;
+    }
+    members->put_backup_status = uploader_put_status;
+    members->backup_arg = u;
+    *out = u;
+    return 0;
+}
+
+/* The shipped entry itself is held too: a new leader compares its segment. */
+static void hold_unshipped(struct uploader *u)
+{
+    wal_hold(u->engine->wal, u->planner.progress.shipped,
+             u->settings.config->max_wal_bytes);
+}
+
+void uploader_start(struct uploader *u, const char *wal_dir)
+{
+    if (u == NULL)
+        return;
+    u->settings.wal_dir = wal_dir;
+    hold_unshipped(u);
+}
+
+void uploader_note_applied(struct uploader *u)
+{
+    if (u != NULL)
+        marks_add(&u->marks, (struct backup_mark){u->engine->applied,
+                                                  (uint64_t)mvcc_revision(
+                                                      u->members->domain->mvcc),
+                                                  clock_wall_ns() / NS_PER_MS});
+}
+
+void uploader_check(struct uploader *u, uint64_t now_ns)
+{
+    uint64_t shipped;
+
+    if (u == NULL || engine_ends(u->engine))
+        return;
+    shipped = u->planner.progress.shipped;
+    if (u->engine->role != RAFT_LEADER)
+        uploader_follow(u, now_ns);
+    else if (shipped != 0 && u->log_error.text[0] != '\0' &&
+             wal_purged_before(u->engine->wal) > shipped + 1)
+        uploader_count_gap(u, "the WAL has reached --backup-max-wal-bytes");
+    uploader_run_jobs(u, now_ns);
+    hold_unshipped(u);
+    marks_drop(&u->marks, shipped);
+    uploader_update_metrics(u);
+}
+
+/* ---- shutdown ---- */
+
+static void on_stop_timer_closed(uv_handle_t *handle)
+{
+    struct uploader *u = handle->data;
+
+    u->engine->works--;
+}
+
+void uploader_end_flush(struct uploader *u)
+{
+    u->flushing = false;
+    uv_close((uv_handle_t *)&u->stop_timer, on_stop_timer_closed);
+}
+
+static void on_flush_deadline(uv_timer_t *timer)
+{
+    struct uploader *u = timer->data;
+
+    log_warn("shutting down before all entries are in the backup",
+             LOG_U64("shipped-index", u->planner.progress.shipped),
+             LOG_U64("applied-index", u->engine->applied));
+    objstore_cancel(u->log.store);
+}
+
+void uploader_stop(struct uploader *u)
+{
+    if (u == NULL)
+        return;
+    CHECK(uv_timer_init(u->engine->loop, &u->stop_timer) == 0);
+    u->stop_timer.data = u;
+    CHECK(uv_timer_start(&u->stop_timer, on_flush_deadline, FLUSH_MS, 0) == 0);
+    u->engine->works++;
+    u->flushing = true;
+    uploader_run_jobs(u, clock_mono_ns());
+}
+
+void uploader_close(struct uploader *u)
+{
+    if (u == NULL)
+        return;
+    wal_cursor_close(u->log.cursor);
+    buf_close(&u->log.marks);
+    objstore_close(u->log.store);
+    free(u->settings.recipients);
+    free(u);
+}
