@@ -241,7 +241,6 @@ static int join_listed(struct log_job *job,
     if (job->shipped == 0)
         job->shipped = job->commit.index - 1;
     job->checked = job->shipped;
-    job->result.joined = true;
     return 0;
 }
 

@@ -80,11 +80,12 @@ void planner_log_done(struct planner *p,
         p->joined = true;
         p->progress = result->progress;
     }
-    if (p->joined)
+    if (p->joined) {
         p->progress.shipped = result->progress.shipped;
-    if (result->base_needed > p->base_needed)
-        p->base_needed = result->base_needed;
-    p->log_bytes += result->log_bytes;
+        p->log_bytes += result->log_bytes;
+        if (result->base_needed > p->base_needed)
+            p->base_needed = result->base_needed;
+    }
     if (result->failed) {
         p->log_due_ns =
             retry_due_ns(p, p->log_failures++, LOG_BACKOFF_SHIFT_MAX, now_ns);

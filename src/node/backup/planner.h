@@ -41,7 +41,7 @@ enum planner_store_step {
 
 struct planner_log_result {
     bool failed;
-    bool joined; /* also if it failed later; `progress` is complete only then */
+    bool joined;      /* only then does `progress` have more than `shipped` */
     bool has_backlog; /* it stopped before the last entry that it was given */
     struct planner_progress progress;
     uint64_t

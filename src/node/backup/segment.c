@@ -178,5 +178,7 @@ int log_job_run(struct log_job *job, struct errmsg *msg)
         err = log_job_check(job, msg);
     job->result.progress.shipped = job->shipped;
     job->result.failed = err < 0;
+    /* A target that refuses writes may also have given an incomplete listing. */
+    job->result.joined = job->step == PLANNER_LOG_JOIN && err == 0;
     return err;
 }

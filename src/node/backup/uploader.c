@@ -111,7 +111,8 @@ void uploader_check(struct uploader *u, uint64_t now_ns)
     shipped = u->planner.progress.shipped;
     if (u->engine->role != RAFT_LEADER)
         uploader_follow(u, now_ns);
-    else if (shipped != 0 && u->log_error.text[0] != '\0' &&
+    else if (shipped != 0 &&
+             (u->planner.joined || u->log_error.text[0] != '\0') &&
              wal_purged_before(u->engine->wal) > shipped + 1)
         uploader_count_gap(u, "the WAL has reached --backup-max-wal-bytes");
     uploader_run_jobs(u, now_ns);
