@@ -39,7 +39,7 @@ RUN apt-get update -qq \
     && groupadd --system --gid 2379 chorad \
     && useradd --system --uid 2379 --gid chorad --home-dir /etcd-data \
         --shell /usr/sbin/nologin chorad \
-    && install -d -o chorad -g chorad -m 0700 /etcd-data
+    && install -d -o chorad -g chorad -m 0700 /etcd-data /backups
 COPY --from=build /out/chorad /usr/local/bin/
 COPY docker/entrypoint docker/etcdctl /usr/local/bin/
 RUN ln -s chorad /usr/local/bin/etcd
