@@ -11,6 +11,8 @@
 #include <stdlib.h>
 #include <unistd.h>
 
+#define HISTORIES_REPORTED 5
+
 const char *location_setting(const char *flag, const char *variable)
 {
     const char *value = flag != NULL ? flag : getenv(variable);
@@ -57,6 +59,28 @@ void location_close(struct backup_location *location)
     objstore_close(location->store);
 }
 
+/* The newest one may be that of an empty cluster that replaced a lost one, so the
+ * operator needs to see the others' revisions. */
+static void report_histories(const struct backup_location *location)
+{
+    const struct backup_catalog *catalog = &location->catalog;
+    size_t count = catalog->history_count;
+
+    (void)fprintf(stderr,
+                  "%s has %zu histories; --history chooses among them:\n",
+                  objstore_url(location->store), count);
+    for (size_t i = count; i > 0; i--) {
+        const struct backup_history *h = &catalog->histories[i - 1];
+        bool chosen = h == location->history;
+
+        if (chosen || count - i < HISTORIES_REPORTED)
+            (void)fprintf(
+                stderr, "  %016" PRIx64 " ends at %s, revision %" PRIu64 "%s\n",
+                h->id, backup_time_text(h->head.time_ms).text, h->head.revision,
+                chosen ? " (using this one)" : "");
+    }
+}
+
 int location_choose_history(struct backup_location *location,
                             struct errmsg *msg)
 {
@@ -80,11 +104,7 @@ int location_choose_history(struct backup_location *location,
         return err_set(msg, ERR_NOTFOUND, "%s has no complete base snapshot",
                        url);
     if (id == 0 && location->catalog.history_count > 1)
-        (void)fprintf(stderr,
-                      "%s has %zu histories; using %016" PRIx64
-                      ", the newest with a base. --history chooses another.\n",
-                      url, location->catalog.history_count,
-                      location->history->id);
+        report_histories(location);
     return 0;
 }
 

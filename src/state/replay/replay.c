@@ -167,8 +167,9 @@ int replay_to_target(const struct replay_config *config,
     int err = backup_plan(config->history, target, &chain, msg);
 
     *out = NULL;
-    if (err == 0)
-        err = replay_open(config, chain, out, msg);
+    if (err < 0)
+        return err;
+    err = replay_open(config, chain, out, msg);
     return err < 0 ? err : replay_run(*out, target, msg);
 }
 
