@@ -3,7 +3,7 @@
 #include "chorad/backup.h"
 
 struct kept {
-    uint64_t from;                       /* the index of that base */
+    uint64_t from;                       /* the index of that base; 0: all stay */
     const struct backup_chain *verified; /* NULL unless it is before `from` */
     uint64_t verified_to;                /* the index of the base after it */
 };
@@ -11,7 +11,7 @@ struct kept {
 static struct kept choose_kept(const struct backup_history *h,
                                uint64_t cutoff_ms)
 {
-    struct kept kept = {.from = h->chains[0].base.first};
+    struct kept kept = {0};
 
     /* The state at the cutoff needs the last base before it. */
     for (size_t i = 0;

@@ -226,6 +226,8 @@ static void test_retention(void **state)
     require_expired(THREE "b30", 9999, "m5 m12 b5 S6 S10 b12 S16 ");
     require_expired(THREE "V5-9", 9999, "m12 b12 S16 ");
     require_expired(THREE "V5-12 V12-16 V12-22", 9999, "m5 b5 V5 S6 V12 ");
+    require_expired("b2 S1-5 B5", 49, "");
+    require_expired("b2 S1-5 B5", 50, "S1 b2 ");
     require_expired("b5 S6-9", 9999, "");
 }
 
