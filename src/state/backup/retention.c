@@ -3,7 +3,7 @@
 #include "chorad/backup.h"
 
 struct kept {
-    uint64_t from;                       /* the index of that base; 0: all stay */
+    uint64_t from; /* the index of that base; 0: all stay */
     const struct backup_chain *verified; /* NULL unless it is before `from` */
     uint64_t verified_to;                /* the index of the base after it */
 };
