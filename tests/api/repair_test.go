@@ -229,6 +229,33 @@ func TestRepairUnderLoad(t *testing.T) {
 	}
 }
 
+// The damage interrupts the transaction between its two writes.
+func TestRepairHidesInterruptedTransaction(t *testing.T) {
+	t.Parallel()
+	cluster := repairCluster(t, harness.Options{})
+	victim := leader(t, cluster)
+	client := httpClient(t, victim)
+	storeKey(t, client, "key", victim)
+	damageKey(t, victim, "key")
+	txn := client.Txn(timeout(t)).Then(clientv3.OpPut("pair/a", ""), clientv3.OpGet("key"),
+		clientv3.OpPut("pair/b", ""))
+	go func() { _, _ = txn.Commit() }()
+	reader := pb.NewKVClient(plain(t, victim))
+	request := &pb.RangeRequest{Key: []byte("pair/"), RangeEnd: []byte("pair0"), Serializable: true}
+	var count int64
+	for until := time.Now().Add(3 * harness.Patience()); count == 0 && time.Now().Before(until); {
+		if got, err := reader.Range(timeout(t), request); err == nil {
+			count = got.Count
+		} else {
+			time.Sleep(10 * time.Millisecond)
+		}
+	}
+	if count != 2 {
+		t.Errorf("the member serves %d of the transaction's 2 writes", count)
+	}
+	awaitRepairs(t, victim, 1)
+}
+
 func TestRepairSurvivesKills(t *testing.T) {
 	t.Parallel()
 	cluster := repairCluster(t, harness.Options{})

@@ -2,6 +2,7 @@ package console
 
 import (
 	"fmt"
+	"net"
 	"testing"
 	"time"
 
@@ -60,4 +61,40 @@ func TestDegradedCluster(t *testing.T) {
 	victim.again()
 	victim.await()
 	u.until(`document.querySelector(".top").innerText.includes("3 of 3 healthy") && !document.querySelector(".degraded")`)
+}
+
+// The page loads from a member that has no data yet, shows why, and recovers by itself.
+func TestStandby(t *testing.T) {
+	t.Parallel()
+	peer := freePort()
+	alone := fmt.Sprintf("m1=http://127.0.0.1:%d", peer)
+	// The other member's port closes every connection.
+	other, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer other.Close()
+	go func() {
+		for conn, err := other.Accept(); err == nil; conn, err = other.Accept() {
+			conn.Close()
+		}
+	}()
+	m := begin(t, t.TempDir(), "m1", peer, "--auto-rejoin", "--initial-cluster-state=existing",
+		"--initial-cluster", alone+",m2=http://"+other.Addr().String())
+	t.Cleanup(m.stop)
+	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(50 * time.Millisecond) {
+		if response, err := m.web.Get(m.console); err == nil {
+			response.Body.Close()
+			break
+		}
+	}
+	u := visit(t, m, "#/keys")
+	u.expected = append([]string{"503"}, away...)
+	u.see("Unavailable: this member is waiting to rejoin the cluster")
+
+	m.kill()
+	m.arguments = append(m.arguments, "--initial-cluster-state=new", "--initial-cluster", alone)
+	m.again()
+	m.await()
+	u.until(`!document.querySelector(".frame.offline") && !document.body.innerText.includes("waiting to rejoin")`)
 }
