@@ -45,6 +45,7 @@ type bench struct {
 	neighbourFor         time.Duration
 	many                 manySizes
 	kube                 kubeSizes
+	backup               backupSizes
 }
 
 func (b *bench) tool(name string) string {
@@ -86,7 +87,9 @@ func (b *bench) sizes(short bool) {
 	b.failovers, b.loginFor = 10, 8*time.Second
 	b.neighbourFor = 30 * time.Minute
 	b.repairKeys = 250000
+	b.backup = backupSizes{puts: 300000, megabytes: 200}
 	if short {
+		b.backup = backupSizes{puts: 20000, megabytes: 10}
 		b.repairKeys = 20000
 		b.neighbourFor = time.Minute
 		b.failovers, b.loginFor = 3, 4*time.Second
@@ -208,6 +211,8 @@ func (b *bench) report(all results, failures map[string]string,
 		fmt.Fprintf(&t, "\n%s", tailTable(b, all))
 	} else if strings.HasPrefix(b.section(), "overload") {
 		fmt.Fprintf(&t, "\n%s", overloadTable(b, all))
+	} else if strings.HasPrefix(b.section(), "backup") {
+		fmt.Fprintf(&t, "\n%s", backupTable(b, all))
 	} else {
 		fmt.Fprintf(&t, "\n%s", b.table(all, failures))
 	}

@@ -178,5 +178,5 @@ func works(b *bench) []work {
 		repairWork(b.repairKeys),
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
-		overloadWorks(b.overload))...)
+		overloadWorks(b.overload), backupWorks(b.backup))...)
 }
