@@ -204,7 +204,7 @@ int store_job_upload_base(struct store_job *job, struct errmsg *msg)
                      .hash = job->hash},
         .msg = msg,
     };
-    struct store_reader *reader;
+    struct store_reader *reader = NULL;
     int err = store_flush_wait(job->domain->store);
 
     if (err == 0)
