@@ -15,7 +15,9 @@
  *   segment from the WAL, and one that uploads a base or prunes. planner.h decides when.
  *   Entries that have left the WAL are recorded as a gap, and a new base follows.
  *
- *   A member that stops or loses its leadership ships what it has applied once more.
+ *   Checks surround each pause in the writes, precede each base, and otherwise follow every
+ *   64th segment. A member that stops or loses its leadership ships what it has
+ *   applied once more.
  *
  * Invariants
  *   1. Only committed entries are uploaded, so segments of one cluster never disagree.

@@ -26,7 +26,7 @@ static uint64_t retry_due_ns(const struct planner *p, unsigned shift,
 
 static bool has_paused(const struct planner *p, const struct planner_view *view)
 {
-    return (view->now_ns - p->log_ended_ns) / PAUSE_INTERVALS >=
+    return (view->now_ns - p->shipped_ns) / PAUSE_INTERVALS >=
            p->segment_interval_ns;
 }
 
@@ -35,7 +35,10 @@ static void begin_leadership(struct planner *p, const struct planner_view *view)
     *p = (struct planner){
         .segment_interval_ns = p->segment_interval_ns,
         .base_interval_ns = p->base_interval_ns,
-        .progress = p->progress,
+        .progress =
+            view->history == p->history || p->history == 0
+                ? p->progress
+                : (struct planner_progress){.shipped = p->progress.shipped},
         .term = view->term,
         .history = view->history,
         .maintained_ns = view->now_ns,
@@ -54,28 +57,63 @@ static void track_leadership(struct planner *p, const struct planner_view *view)
     p->led = view->leads;
 }
 
+static bool is_base_due(const struct planner *p,
+                        const struct planner_view *view)
+{
+    /* Also true if the newest base seems to be that far in the future. */
+    uint64_t age_ms = view->now_ms > p->progress.base_ms
+                          ? view->now_ms - p->progress.base_ms
+                          : p->progress.base_ms - view->now_ms;
+
+    if (view->now_ns < p->base_due_ns)
+        return false;
+    return p->base_needed > p->progress.base_index ||
+           (view->applied > p->progress.base_index &&
+            (age_ms >= p->base_interval_ns / NS_PER_MS ||
+             (p->log_bytes > LOG_BYTES_MIN &&
+              p->log_bytes / LOG_BYTES_PER_DB_BYTE > view->db_bytes)));
+}
+
+/* A pause is checked at its start, if a segment was shipped without a check, and again at
+ * its end. A base follows a check, so that it never enters a clone's history. */
+static bool is_check_due(const struct planner *p,
+                         const struct planner_view *view)
+{
+    if (p->log_failures > 0)
+        return true;
+    if (view->applied > p->progress.shipped &&
+        (!view->leads || has_paused(p, view)))
+        return true;
+    return p->unchecked &&
+           (has_paused(p, view) || (!p->base_running && is_base_due(p, view)));
+}
+
 enum planner_log_step planner_next_log_step(struct planner *p,
                                             const struct planner_view *view)
 {
-    bool paused = has_paused(p, view);
+    enum planner_log_step step = PLANNER_LOG_SHIP;
 
     track_leadership(p, view);
-    if (p->owed == 0 || view->now_ns < p->log_due_ns ||
-        (p->joined && p->owed <= p->progress.shipped && p->log_failures == 0))
+    if (p->owed == 0 || view->now_ns < p->log_due_ns)
+        return PLANNER_LOG_WAIT;
+    if (!p->joined)
+        step = PLANNER_LOG_JOIN;
+    else if (is_check_due(p, view))
+        step = PLANNER_LOG_CHECK;
+    else if (p->owed <= p->progress.shipped)
         return PLANNER_LOG_WAIT;
     p->log_started_ns = view->now_ns;
     p->log_running = true;
-    if (!p->joined)
-        return PLANNER_LOG_JOIN;
-    return paused || p->log_failures > 0 || !view->leads ? PLANNER_LOG_CHECK
-                                                         : PLANNER_LOG_SHIP;
+    p->unchecked = step == PLANNER_LOG_SHIP;
+    return step;
 }
 
 void planner_log_done(struct planner *p,
                       const struct planner_log_result *result, uint64_t now_ns)
 {
     p->log_running = false;
-    p->log_ended_ns = now_ns;
+    if (result->progress.shipped != p->progress.shipped)
+        p->shipped_ns = now_ns;
     if (result->joined) {
         p->joined = true;
         p->progress = result->progress;
@@ -101,45 +139,28 @@ void planner_log_done(struct planner *p,
         p->owed = 0;
 }
 
-static bool is_base_due(const struct planner *p,
-                        const struct planner_view *view)
-{
-    /* Also true if the newest base seems to be that far in the future. */
-    uint64_t age_ms = view->now_ms > p->progress.base_ms
-                          ? view->now_ms - p->progress.base_ms
-                          : p->progress.base_ms - view->now_ms;
-
-    return p->base_needed > p->progress.base_index ||
-           (view->applied > p->progress.base_index &&
-            (age_ms >= p->base_interval_ns / NS_PER_MS ||
-             (p->log_bytes > LOG_BYTES_MIN &&
-              p->log_bytes / LOG_BYTES_PER_DB_BYTE > view->db_bytes)));
-}
-
 enum planner_store_step planner_next_store_step(struct planner *p,
                                                 const struct planner_view *view)
 {
     uint64_t interval_ns = p->base_interval_ns / MAINTENANCES_PER_BASE_INTERVAL;
-    bool base_due = is_base_due(p, view) && view->now_ns >= p->base_due_ns;
+    bool base_due = is_base_due(p, view);
 
     if (!view->leads || view->term != p->term || view->history != p->history ||
-        !p->joined || p->log_failures > 0)
-        return PLANNER_STORE_WAIT;
-    /* A clone may have joined during a pause, so the check comes first. */
-    if (p->log_running ||
-        (has_paused(p, view) && view->applied > p->progress.shipped))
+        !p->joined || p->log_running || is_check_due(p, view))
         return PLANNER_STORE_WAIT;
     if (!base_due && (view->applied <= p->maintained_index ||
                       view->now_ns - p->maintained_ns < interval_ns))
         return PLANNER_STORE_WAIT;
     p->maintained_ns = view->now_ns;
     p->maintained_index = view->applied;
+    p->base_running = base_due;
     return base_due ? PLANNER_STORE_BASE : PLANNER_STORE_MAINTAIN;
 }
 
 void planner_base_done(struct planner *p, uint64_t index, uint64_t time_ms,
                        uint64_t now_ns)
 {
+    p->base_running = false;
     if (index == 0) {
         p->base_due_ns =
             retry_due_ns(p, p->base_failures++, BASE_BACKOFF_SHIFT_MAX, now_ns);

@@ -63,13 +63,15 @@ struct planner {
     bool joined;
 
     bool log_running;
+    bool unchecked; /* the latest log step had no check */
     uint64_t log_started_ns;
-    uint64_t log_ended_ns;
+    uint64_t shipped_ns; /* when `shipped` last changed */
     uint64_t log_due_ns;
     unsigned log_failures; /* in a row */
 
     uint64_t base_needed;
     uint64_t log_bytes;
+    bool base_running;
     uint64_t base_due_ns;
     unsigned base_failures;
     uint64_t maintained_ns;

@@ -86,7 +86,8 @@ static const char *backup_state_of(const struct uploader *u)
     if (leads ? backup_error_of(u)[0] != '\0' : u->leader_fails)
         return "failing";
     if (planner->progress.base_index == 0 ||
-        (leads && planner->base_needed > planner->progress.base_index))
+        (leads && (planner->history != u->members->identity.history ||
+                   planner->base_needed > planner->progress.base_index)))
         return "needs-base";
     return "ok";
 }

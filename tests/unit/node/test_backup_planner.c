@@ -101,6 +101,22 @@ static void ships_once_per_interval_unless_it_has_a_backlog(void **state)
     assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
 }
 
+static void checks_once_when_the_writes_end(void **state)
+{
+    struct scene s = leading();
+
+    (void)state;
+    s.view.applied++;
+    pass(&s, 2 * NS_PER_S);
+    ship(&s, PLANNER_LOG_SHIP, 100);
+    pass(&s, 10 * NS_PER_S);
+    ship(&s, PLANNER_LOG_CHECK, 0);
+    pass(&s, 2 * NS_PER_S);
+    assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
+    s.view.applied++;
+    assert_int_equal(log_step(&s), PLANNER_LOG_CHECK);
+}
+
 static void checks_after_a_failure_and_takes_no_base_meanwhile(void **state)
 {
     struct scene s = leading();
@@ -125,8 +141,8 @@ static void a_base_from_before_a_gap_does_not_close_it(void **state)
 
     (void)state;
     s.view.applied = 90;
-    pass(&s, 2 * NS_PER_S);
-    assert_int_equal(log_step(&s), PLANNER_LOG_SHIP);
+    pass(&s, 10 * NS_PER_S);
+    assert_int_equal(log_step(&s), PLANNER_LOG_CHECK);
     log_done(&s, (struct planner_log_result){.progress.shipped = 90,
                                              .base_needed = 90});
     planner_base_done(&s.planner, 50, s.view.now_ms, s.view.now_ns);
@@ -150,6 +166,9 @@ static void a_large_log_brings_a_base_forward(void **state)
         pass(&s, 2 * NS_PER_S);
         ship(&s, PLANNER_LOG_SHIP, 100 << 20);
     }
+    assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+    pass(&s, 2 * NS_PER_S);
+    ship(&s, PLANNER_LOG_CHECK, 0);
     take_base(&s);
     s.view.applied++;
     pass(&s, NS_PER_HOUR);
@@ -223,6 +242,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(an_idle_leader_does_nothing),
         cmocka_unit_test(ships_once_per_interval_unless_it_has_a_backlog),
+        cmocka_unit_test(checks_once_when_the_writes_end),
         cmocka_unit_test(checks_after_a_failure_and_takes_no_base_meanwhile),
         cmocka_unit_test(a_base_from_before_a_gap_does_not_close_it),
         cmocka_unit_test(a_large_log_brings_a_base_forward),
