@@ -1,6 +1,7 @@
 /* Reads this process's resource usage from the kernel. */
 #include "chorad/base/usage.h"
 
+#include "cgroup.h"
 #include "chorad/base/units.h"
 #include <fcntl.h>
 #include <stdlib.h>
@@ -18,8 +19,8 @@ double usage_cpu_seconds(void)
                NS_PER_US / NS_PER_S;
 }
 
-/* /proc/self/statm: the first two numbers are the address space and what of it
- * is in RAM, in pages. */
+/* /proc/self/statm: the first numbers are the address space, the resident pages,
+ * and the resident pages of files. */
 struct usage_memory usage_memory(void)
 {
     double page = (double)sysconf(_SC_PAGESIZE);
@@ -32,8 +33,28 @@ struct usage_memory usage_memory(void)
         return memory;
     if (read(fd, text, sizeof(text) - 1) > 0) {
         memory.address_space = strtod(text, &end) * page;
-        memory.resident = strtod(end, NULL) * page;
+        memory.resident = strtod(end, &end) * page;
+        memory.anonymous = memory.resident - strtod(end, NULL) * page;
     }
     (void)close(fd);
     return memory;
+}
+
+static uint64_t memory_limit_of_group(const char *dir, bool v2)
+{
+    long long limit =
+        cgroup_read_field(dir, v2 ? "memory.max" : "memory.limit_in_bytes", 0);
+
+    return limit > 0 ? (uint64_t)limit : UINT64_MAX;
+}
+
+double usage_memory_limit(const char *proc)
+{
+    static const struct cgroup_controller memory = {"memory",
+                                                    memory_limit_of_group};
+    double limit = (double)cgroup_limit(proc, &memory);
+    double ram =
+        (double)sysconf(_SC_PHYS_PAGES) * (double)sysconf(_SC_PAGESIZE);
+
+    return limit < ram ? limit : ram;
 }

@@ -1,6 +1,7 @@
 /* CPU counts from the affinity mask and from cgroup files as Linux writes them. */
 #include "chorad/base/cpu.h"
 #include "chorad/base/file.h"
+#include "chorad/base/usage.h"
 #include <limits.h>
 #include <sched.h>
 #include <setjmp.h>
@@ -67,6 +68,22 @@ static void test_cgroup_v2(void **state)
     assert_int_equal(cpu_quota(root), 1);
 }
 
+static void test_memory_limit(void **state)
+{
+    const char *root = *state;
+
+    put_file(root, "cgroup", "5:memory:/old\n0::/a\n");
+    put_file(root, "mountinfo",
+             "30 22 0:26 / @/v2 rw - cgroup2 cgroup2 rw\n"
+             "31 22 0:27 / @/v1 rw - cgroup cgroup rw,memory\n");
+    put_file(root, "v2/a/memory.max", "max\n");
+    assert_true(usage_memory_limit(root) > 8192);
+    put_file(root, "v2/memory.max", "8192\n");
+    assert_true(usage_memory_limit(root) == 8192);
+    put_file(root, "v1/old/memory.limit_in_bytes", "4096\n");
+    assert_true(usage_memory_limit(root) == 4096);
+}
+
 static void test_cgroup_v1(void **state)
 {
     const char *root = *state;
@@ -127,6 +144,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_cgroup_v2, make_root, remove_root),
         cmocka_unit_test_setup_teardown(test_cgroup_v1, make_root, remove_root),
         cmocka_unit_test_setup_teardown(test_malformed_files, make_root,
+                                        remove_root),
+        cmocka_unit_test_setup_teardown(test_memory_limit, make_root,
                                         remove_root),
         cmocka_unit_test(test_affinity),
     };

@@ -1,0 +1,11 @@
+/* Identifies the kind of file system that holds a path. */
+#ifndef CHORAD_BASE_FILE_SYSTEM_H
+#define CHORAD_BASE_FILE_SYSTEM_H
+
+#include <stdbool.h>
+
+/* Whether it is NFS, SMB, CephFS or a similar one. False if the path does not exist,
+ * and for FUSE, which can be either local or remote. May block. */
+bool file_system_is_network(const char *path);
+
+#endif
