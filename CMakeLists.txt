@@ -67,8 +67,9 @@ chorad_module(client codec tls base grpc_core)
 string(REGEX MATCH "^[0-9]+" grpc_major "${GRPC_VERSION}")
 target_compile_definitions(client PRIVATE CHORAD_GRPC="${grpc_major}")
 # libcurl is loaded on first use, so only its headers are needed.
-chorad_module(objstore base PkgConfig::OPENSSL PkgConfig::EXPAT)
-target_include_directories(objstore SYSTEM PRIVATE ${CURL_INCLUDE_DIRS})
+chorad_module(curl_client base DIR curl HEADERS chorad/libcurl.h chorad/http_get.h)
+target_include_directories(curl_client SYSTEM PUBLIC ${CURL_INCLUDE_DIRS})
+chorad_module(objstore curl_client base PkgConfig::OPENSSL PkgConfig::EXPAT)
 
 chorad_group(consensus)
 chorad_module(raft base)
@@ -92,6 +93,7 @@ chorad_module(auth store json base PkgConfig::OPENSSL PkgConfig::CRYPT)
 chorad_module(request lease auth cluster raft codec)
 chorad_module(apply request mvcc alarm)
 chorad_module(feed mvcc base)
+chorad_module(doctor json base m)
 chorad_module(backup raft base PkgConfig::OPENSSL)
 chorad_module(backup_io backup objstore)
 chorad_module(replay backup_io filter apply snapshot)
@@ -104,7 +106,7 @@ chorad_module(node_engine request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
 chorad_module(node_domain apply feed
   DIR domain HEADERS node/domain.h chorad/node_config.h)
-chorad_module(node_members node_domain node_engine peer identity json
+chorad_module(node_members node_domain node_engine peer identity doctor json
   DIR members HEADERS node/members.h chorad/node_calls.h)
 chorad_module(node_rejoin node_members DIR rejoin HEADERS node/rejoin.h)
 chorad_module(node_leases node_members codec DIR leases HEADERS node/leases.h)
@@ -147,7 +149,7 @@ chorad_module(discovery client config codec base)
 chorad_module(undo client proto base)
 chorad_module(app config listener services routes console node peer tls json
   discovery resolv)
-chorad_module(tool undo app config tls snapshot bbolt mvcc lease alarm cluster wal raft
+chorad_module(tool undo doctor curl_client app config tls snapshot bbolt mvcc lease alarm cluster wal raft
   recovery replay store PkgConfig::OPENSSL PkgConfig::JSONC)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)

@@ -33,6 +33,7 @@ struct client_config {
     int64_t connect_timeout_ns; /* of one attempt; 0: 20 s */
     int64_t keepalive_time_ns;  /* 10 s at least, which etcd's servers bear */
     int64_t keepalive_timeout_ns;
+    bool no_retry;             /* a call fails with its first error */
     size_t max_response_bytes; /* 0: 4 MiB */
 };
 

@@ -76,14 +76,8 @@ struct undo_cluster {
     struct bytes prefix;
 };
 
-struct undo_header {
-    uint64_t cluster_id;
-    int64_t revision;
-};
-
-/* Reads the cluster's ID and current revision. */
-int undo_read_header(const struct undo_cluster *cluster,
-                     struct undo_header *header, struct errmsg *msg);
+int undo_read_revision(const struct undo_cluster *cluster, int64_t *revision,
+                       struct errmsg *msg);
 
 /* Opens the cluster's own history at a revision and reads the first page.
  * ERR_COMPACTED: the cluster no longer has that revision. */
@@ -100,7 +94,7 @@ struct undo_run {
     int64_t target_revision;
     int64_t until_revision;
     bool apply; /* false: a preview, which writes nothing */
-    /* Called in key order with the outcome for each key that differs. */
+    /* Optional. Receives the outcome for each key that differs, in key order. */
     void (*report)(void *arg, enum undo_action action, struct bytes key,
                    int64_t lease);
     void *arg;
@@ -113,7 +107,8 @@ struct undo_result {
     int64_t last_revision;
 };
 
-/* Consumes the sources. After an error, `result` covers the keys that were
+/* Consumes the sources. ERR_CORRUPT: undo_is_consistent failed.
+ * After an error, `result` covers the keys that were
  * reported, and the transaction that failed may also have been applied. */
 int undo_execute(const struct undo_run *run, struct undo_result *result,
                  struct errmsg *msg);

@@ -170,6 +170,7 @@ void process_metrics_open(void)
                         : metric_gauge(table[i].name, table[i].help, NULL, 0);
     }
     metric_set(values[START], start_time());
+    process_metrics_update();
 }
 
 static void update_memory(void)

@@ -1,4 +1,5 @@
 /* Starts the server's components in order, and runs the main loop. */
+#include "host_metrics.h"
 #include "internal.h"
 
 #include "bootstrap.h"
@@ -181,6 +182,7 @@ static int open_member(struct app *app, struct errmsg *msg)
     /* Clients come last, when there is a member to ask. */
     app->services = open_services(app);
     config_gates_metrics(&app->config->gates);
+    host_metrics_open(c);
     return open_ports(app, msg);
 }
 

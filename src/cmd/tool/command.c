@@ -94,14 +94,24 @@ const struct command tool_commands[] = {
      "startup removes all other members and starts a new history, once.\n"
      "It refuses a directory that has changed since it was inspected.",
      recover_apply_run},
-    {"undo", "", 0, 0, F_UNDO | F_TARGET | F_REPORT_OUT | F_CONNECTION,
+    {"undo", "", 0, 0,
+     F_UNDO | F_TARGET | F_BACKUP | F_HISTORY | F_DECRYPT | F_PROGRESS |
+         F_REPORT_OUT | F_CONNECTION,
      "return the keys under a prefix of a running cluster to an earlier state",
      "By default, it restores deleted keys and changes no existing key. To\n"
      "revert puts as well, add --until-revision or --overwrite. Without "
      "--yes,\n"
      "it only lists the changes. If it is interrupted, run it again.\n"
+     "A compacted revision and --to-time need --backup-url.\n"
      "Exit status: 0 success, 1 failure, 3 some keys were skipped.",
      undo_command_run},
+    {"doctor", "", 0, 0, F_DATA_DIR | F_WAL_DIR | F_REPORT_OUT | F_CONNECTION,
+     "diagnose a running cluster or a data directory, and suggest remedies",
+     "Examines every member of a chorad or etcd cluster, or with --data-dir a\n"
+     "stopped member. It changes nothing. With authentication, the user needs\n"
+     "the root role. Exit status: 0 no problems, 1 the checks could not run,\n"
+     "3 warnings, 4 critical problems.",
+     doctor_run},
     {"certs", "", 0, 0, F_CERTS, "generate TLS certificates for a cluster",
      "Generates a CA, a server and a peer certificate for each member, and\n"
      "one client certificate, then prints the settings that use them.\n"

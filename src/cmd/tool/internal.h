@@ -22,7 +22,8 @@
 enum exit_code {
     EXIT_OK = 0,
     EXIT_FAILED = 1,
-    EXIT_DAMAGED = 3,
+    EXIT_DAMAGED = 3, /* also: skipped keys, warnings */
+    EXIT_CRITICAL = 4,
     EXIT_BAD_USAGE = 128,
 };
 
@@ -162,6 +163,7 @@ int backup_list_run(const struct options *options);
 int backup_verify_run(const struct options *options);
 int backup_restore_run(const struct options *options);
 int backup_prune_run(const struct options *options);
+int doctor_run(const struct options *options);
 int undo_command_run(const struct options *options);
 
 /* ---- results ---- */

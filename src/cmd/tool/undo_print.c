@@ -51,6 +51,7 @@ static void append_bytes_field(struct buf *out, const char *name,
 void undo_print_begin(const struct undo_printer *printer)
 {
     const struct undo_run *run = printer->run;
+    const char *source = printer->from_backup ? "backup" : "history";
     struct buf out = {0};
 
     if (printer->json) {
@@ -61,7 +62,7 @@ void undo_print_begin(const struct undo_printer *printer)
                    ",\"start_revision\":%" PRId64
                    ",\"source\":\"%s\",\"applied\":%s,\"keys\":[",
                    run->target_revision, run->until_revision,
-                   printer->start_revision, printer->source,
+                   printer->start_revision, source,
                    run->apply ? "true" : "false");
     } else {
         buf_printf(&out, "Comparing prefix ");
@@ -69,8 +70,7 @@ void undo_print_begin(const struct undo_printer *printer)
         buf_printf(&out,
                    " at revision %" PRId64
                    " (from the %s) with the current revision %" PRId64 ".\n",
-                   run->target_revision, printer->source,
-                   printer->start_revision);
+                   run->target_revision, source, printer->start_revision);
     }
     write_and_close(&out);
     /* The start revision is needed to reverse a run that is killed. */

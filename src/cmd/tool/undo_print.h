@@ -8,7 +8,7 @@
 struct undo_printer {
     const struct undo_run *run;
     bool json;
-    const char *source; /* "history" or "backup" */
+    bool from_backup; /* the target revision */
     int64_t start_revision;
     uint64_t printed_keys;
 };

@@ -114,7 +114,9 @@ int undo_batch_flush(struct undo_batch *batch, struct errmsg *msg)
     for (const struct undo_change *change = batch->changes;
          change < writes[done]; change++) {
         batch->result->counts[change->action]++;
-        run->report(run->arg, change->action, change->kv.key, change->kv.lease);
+        if (run->report != NULL)
+            run->report(run->arg, change->action, change->kv.key,
+                        change->kv.lease);
     }
     batch->count = 0;
     batch->bytes = 0;

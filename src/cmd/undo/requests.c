@@ -39,8 +39,8 @@ int undo_send_range(const struct undo_cluster *cluster,
 }
 
 /* The key is within the prefix, so no further permission is needed. */
-int undo_read_header(const struct undo_cluster *cluster,
-                     struct undo_header *header, struct errmsg *msg)
+int undo_read_revision(const struct undo_cluster *cluster, int64_t *revision,
+                       struct errmsg *msg)
 {
     Etcdserverpb__RangeRequest request = ETCDSERVERPB__RANGE_REQUEST__INIT;
     Etcdserverpb__RangeResponse *response;
@@ -52,9 +52,7 @@ int undo_read_header(const struct undo_cluster *cluster,
     request.count_only = true;
     err = undo_send_range(cluster, &request, &arena, &response, msg);
     if (err == 0)
-        *header =
-            (struct undo_header){.cluster_id = response->header->cluster_id,
-                                 .revision = response->header->revision};
+        *revision = response->header->revision;
     arena_close(&arena);
     return err;
 }

@@ -103,7 +103,7 @@ static int ask(struct client *client, const struct client_call *call,
 
         if (err == 0)
             return 0;
-        if (!is_passing(err)) {
+        if (!is_passing(err) || client->config->no_retry) {
             err_set(msg, err, "%s", why.text);
             return err;
         }

@@ -3,8 +3,8 @@
 #ifndef CHORAD_OBJSTORE_S3_H
 #define CHORAD_OBJSTORE_S3_H
 
+#include "chorad/libcurl.h"
 #include "internal.h"
-#include "libcurl.h"
 #include "s3_config.h"
 #include "s3_credentials.h"
 #include "s3_xml.h"

@@ -1,5 +1,5 @@
 /* Loads and initializes libcurl once per process. */
-#include "libcurl.h"
+#include "chorad/libcurl.h"
 
 #include <pthread.h>
 

@@ -1,7 +1,7 @@
 /* Declares the functions of libcurl, which is loaded on first use because it has
  * about thirty dependencies. */
-#ifndef CHORAD_OBJSTORE_LIBCURL_H
-#define CHORAD_OBJSTORE_LIBCURL_H
+#ifndef CHORAD_LIBCURL_H
+#define CHORAD_LIBCURL_H
 
 #include "chorad/base/library.h"
 
@@ -14,6 +14,7 @@
     X(curl_easy_getinfo)                                                       \
     X(curl_easy_header)                                                        \
     X(curl_easy_init)                                                          \
+    X(curl_easy_perform)                                                       \
     X(curl_easy_reset)                                                         \
     X(curl_easy_setopt)                                                        \
     X(curl_easy_strerror)                                                      \

@@ -1,0 +1,84 @@
+/* Collects the facts of "chorad doctor" that a member serves over HTTP. */
+#include "doctor.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
+#include "chorad/http_get.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#define METRICS_BYTES_MAX ((size_t)16 * 1024 * 1024)
+
+static int get_from_member(const struct tool_connection *connection,
+                           const struct doctor_member *member, const char *path,
+                           bool with_certificate,
+                           struct http_get_result *result, struct errmsg *msg)
+{
+    const struct client_config *config = &connection->config;
+    const char *endpoint = member->endpoint.text;
+    int len = (int)strlen(endpoint);
+    char *url = mem_printf(
+        "%.*s%s", len - (len > 0 && endpoint[len - 1] == '/'), endpoint, path);
+    const struct http_get request = {
+        .url = url,
+        .ca_file = config->ca_file,
+        .cert_file = with_certificate ? config->cert_file : NULL,
+        .key_file = with_certificate ? config->key_file : NULL,
+        .skip_verify = config->skip_verify,
+        .timeout_ms = connection->timeout_ns / (int64_t)NS_PER_MS + 1,
+        .max_bytes = METRICS_BYTES_MAX};
+    int err = http_get(&request, result, msg);
+
+    free(url);
+    return err;
+}
+
+static void take_scrape(struct doctor_member *member,
+                        const struct http_get_result *result, double sent_s)
+{
+    struct bytes page = bytes_of(result->body.data, result->body.len);
+    double now_s = (double)clock_wall_ns() / NS_PER_S;
+
+    doctor_read_metrics(member->facts, page);
+    member->version = doctor_read_release(page);
+    if (result->certificate_expiry_s > 0)
+        member->facts[DOCTOR_CERT_EXPIRY] =
+            fmin(member->facts[DOCTOR_CERT_EXPIRY],
+                 (double)result->certificate_expiry_s - now_s);
+    /* The Date header is rounded down to a second. */
+    member->has_clock = result->date_s > 0;
+    member->clock_min_s = (double)result->date_s - now_s;
+    member->clock_max_s = (double)result->date_s + 1 - sent_s;
+}
+
+void doctor_scrape(const struct tool_connection *connection,
+                   struct doctor_member *member)
+{
+    double sent_s = (double)clock_wall_ns() / NS_PER_S;
+    struct http_get_result result;
+    struct errmsg msg = {""};
+    int err =
+        get_from_member(connection, member, "/metrics", true, &result, &msg);
+
+    if (err == 0 && result.status != 200)
+        err = err_set(&msg, ERR_IO, "HTTP status %ld", result.status);
+    if (err == 0) {
+        take_scrape(member, &result, sent_s);
+    } else {
+        (void)err_wrap(&msg, err, "cannot read /metrics");
+        member->error = doctor_text_of(msg.text);
+    }
+    buf_close(&result.body);
+}
+
+void doctor_probe_client_auth(const struct tool_connection *connection,
+                              struct doctor_member *member)
+{
+    struct http_get_result result;
+
+    member->facts[DOCTOR_CLIENT_CAS] =
+        get_from_member(connection, member, "/version", false, &result, NULL) <
+        0;
+    buf_close(&result.body);
+}

@@ -1,0 +1,201 @@
+/* Runs every rule, and collects the findings and the skipped checks as JSON. */
+#include "internal.h"
+
+#include "chorad/base/quote.h"
+#include "chorad/base/size.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define TEXT_BYTES 1024
+
+enum scope {
+    EACH_MEMBER = 1, /* runs once for each reachable member */
+    NEEDS_RUNNING = 2,
+    NEEDS_DIRECTORY = 4,
+};
+
+static const struct rule {
+    const char *check;
+    void (*run)(struct diagnosis *d);
+    unsigned scope;
+} rules[] = {
+    {"quorum", rule_quorum, NEEDS_RUNNING},
+    {"tolerance", rule_tolerance, 0},
+    {"integrity", rule_integrity, NEEDS_DIRECTORY},
+    {"alarms", rule_alarms, 0},
+    {"hashes", rule_hashes, NEEDS_RUNNING},
+    {"versions", rule_versions, NEEDS_RUNNING},
+    {"quota", rule_quota, EACH_MEMBER | NEEDS_RUNNING},
+    {"fragmentation", rule_fragmentation, EACH_MEMBER},
+    {"fsync", rule_fsync, EACH_MEMBER | NEEDS_RUNNING},
+    {"round-trip", rule_round_trip, EACH_MEMBER | NEEDS_RUNNING},
+    {"clock", rule_clock, EACH_MEMBER | NEEDS_RUNNING},
+    {"descriptors", rule_descriptors, EACH_MEMBER | NEEDS_RUNNING},
+    {"memory", rule_memory, EACH_MEMBER | NEEDS_RUNNING},
+    {"file-system", rule_file_system, EACH_MEMBER},
+    {"certificates", rule_certificates, EACH_MEMBER | NEEDS_RUNNING},
+    {"tls", rule_tls, 0},
+    {"authentication", rule_authentication, NEEDS_RUNNING},
+    {"backup", rule_backup, NEEDS_RUNNING},
+};
+
+static const char *const severity_names[] = {"ok", "warning", "critical"};
+
+const char *diagnosis_format(struct diagnosis *d, const char *format, ...)
+{
+    char *text = arena_alloc(&d->arena, TEXT_BYTES);
+    va_list args;
+
+    va_start(args, format);
+    (void)vsnprintf(text, TEXT_BYTES, format, args);
+    va_end(args);
+    return text;
+}
+
+const char *diagnosis_size(struct diagnosis *d, double bytes)
+{
+    char *size = size_text(bytes > 0 && bytes < 1e18 ? (uint64_t)bytes : 0);
+    const char *text = diagnosis_format(d, "%s", size);
+
+    free(size);
+    return text;
+}
+
+const char *diagnosis_shell_word(struct diagnosis *d,
+                                 const struct doctor_text *text)
+{
+    struct buf word = {0};
+    const char *copy;
+
+    quote_shell_word(&word, bytes_of_string(text->text));
+    buf_append(&word, "", 1);
+    copy = arena_dup(&d->arena, word.data, word.len);
+    buf_close(&word);
+    return copy;
+}
+
+const char *diagnosis_name(struct diagnosis *d,
+                           const struct doctor_member *member)
+{
+    return member->name.text[0] != '\0'
+               ? member->name.text
+               : diagnosis_format(d, "%" PRIx64, member->id);
+}
+
+static void add_text_field(struct json_object *object, const char *name,
+                           const char *text)
+{
+    json_object_object_add(object, name, json_object_new_string(text));
+}
+
+void diagnosis_report(struct diagnosis *d, struct finding finding)
+{
+    struct json_object *item = json_object_new_object();
+
+    add_text_field(item, "severity", severity_names[finding.severity]);
+    add_text_field(item, "check", d->check);
+    if (d->member != NULL)
+        add_text_field(item, "member", diagnosis_name(d, d->member));
+    add_text_field(item, "problem", finding.problem);
+    add_text_field(item, "remedy", finding.remedy);
+    add_text_field(item, "command", finding.command);
+    json_object_array_add(d->findings[finding.severity], item);
+}
+
+static bool has_text_field(const struct json_object *object, const char *name,
+                           const char *text)
+{
+    struct json_object *field = json_member(object, name, json_type_string);
+
+    return field != NULL && strcmp(json_object_get_string(field), text) == 0;
+}
+
+/* Members that skip a check for the same reason share one entry. */
+void diagnosis_skip(struct diagnosis *d, const char *reason)
+{
+    size_t count = json_object_array_length(d->skipped);
+    struct json_object *item =
+        count > 0 ? json_object_array_get_idx(d->skipped, count - 1) : NULL;
+
+    if (!has_text_field(item, "check", d->check) ||
+        !has_text_field(item, "reason", reason)) {
+        item = json_object_new_object();
+        add_text_field(item, "check", d->check);
+        add_text_field(item, "reason", reason);
+        json_object_object_add(item, "members", json_object_new_array());
+        json_object_array_add(d->skipped, item);
+    }
+    if (d->member != NULL)
+        json_object_array_add(
+            json_member(item, "members", json_type_array),
+            json_object_new_string(diagnosis_name(d, d->member)));
+}
+
+bool diagnosis_knows(struct diagnosis *d, enum doctor_fact fact)
+{
+    if (!isnan(d->member->facts[fact]))
+        return true;
+    if (d->cluster->offline)
+        diagnosis_skip(d, d->cluster->unverified.text);
+    else if (d->member->error.text[0] != '\0')
+        diagnosis_skip(d, d->member->error.text);
+    else
+        diagnosis_skip(d, diagnosis_format(d, "the metric %s is not available",
+                                           doctor_metric_names[fact]));
+    return false;
+}
+
+static void run_rule(struct diagnosis *d, const struct rule *rule)
+{
+    const struct doctor_cluster *cluster = d->cluster;
+
+    d->check = rule->check;
+    d->member = NULL;
+    if ((rule->scope & NEEDS_DIRECTORY) && !cluster->offline)
+        return;
+    if ((rule->scope & NEEDS_RUNNING) && cluster->offline) {
+        diagnosis_skip(d, "the check needs a running member");
+        return;
+    }
+    if (!(rule->scope & EACH_MEMBER)) {
+        rule->run(d);
+        return;
+    }
+    for (size_t i = 0; i < cluster->member_count; i++) {
+        d->member = &cluster->members[i];
+        if (d->member->reachable)
+            rule->run(d);
+    }
+}
+
+enum doctor_severity doctor_diagnose(const struct doctor_cluster *cluster,
+                                     struct json_object *out)
+{
+    struct json_object *all = json_object_new_array();
+    struct json_object *warnings = json_object_new_array();
+    struct diagnosis d = {
+        .cluster = cluster,
+        .findings = {[DOCTOR_WARNING] = warnings, [DOCTOR_CRITICAL] = all},
+        .skipped = json_object_new_array()};
+    enum doctor_severity worst = DOCTOR_OK;
+
+    for (size_t i = 0; i < sizeof(rules) / sizeof(rules[0]); i++)
+        run_rule(&d, &rules[i]);
+    if (json_object_array_length(all) > 0)
+        worst = DOCTOR_CRITICAL;
+    else if (json_object_array_length(warnings) > 0)
+        worst = DOCTOR_WARNING;
+    for (size_t i = 0; i < json_object_array_length(warnings); i++)
+        json_object_array_add(
+            all, json_object_get(json_object_array_get_idx(warnings, i)));
+    json_object_put(warnings);
+    add_text_field(out, "status", severity_names[worst]);
+    json_object_object_add(out, "findings", all);
+    json_object_object_add(out, "skipped", d.skipped);
+    arena_close(&d.arena);
+    return worst;
+}

@@ -1,0 +1,98 @@
+/* Builds the list of members, and converts their facts to and from JSON. */
+#include "chorad/doctor.h"
+
+#include <math.h>
+#include <stdio.h>
+
+static const char *const fact_names[DOCTOR_FACT_COUNT] = {
+#define X(name, metric, combine, label) #name,
+    DOCTOR_FACTS(X)
+#undef X
+};
+
+struct doctor_text doctor_text_of(const char *text)
+{
+    struct doctor_text out = {""};
+
+    (void)snprintf(out.text, sizeof(out.text), "%s", text != NULL ? text : "");
+    for (char *c = out.text; *c != '\0'; c++)
+        if (*c < ' ' || *c > '~')
+            *c = '?';
+    return out;
+}
+
+struct doctor_member *doctor_add_member(struct doctor_cluster *cluster,
+                                        uint64_t id, const char *name)
+{
+    struct doctor_member *member;
+
+    if (cluster->member_count == DOCTOR_MEMBERS_MAX)
+        return NULL;
+    member = &cluster->members[cluster->member_count++];
+    *member = (struct doctor_member){.id = id, .name = doctor_text_of(name)};
+    doctor_read_facts(member->facts, NULL);
+    return member;
+}
+
+static bool has_url_prefix(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+static bool is_loopback_host(const char *host)
+{
+    if (has_url_prefix(host, "127."))
+        return strchr(":/", host[strspn(host, "0123456789.")]) != NULL;
+    return has_url_prefix(host, "localhost:") || has_url_prefix(host, "[::1]");
+}
+
+void doctor_add_url(struct doctor_member *member, const char *url, bool peer)
+{
+    bool plain = has_url_prefix(url, "http://");
+
+    if (!peer && member->endpoint.text[0] == '\0')
+        member->endpoint = doctor_text_of(url);
+    if ((!plain && !has_url_prefix(url, "https://")) ||
+        is_loopback_host(strchr(url, '/') + 2))
+        return;
+    if (!peer)
+        member->public_url = doctor_text_of(url);
+    if (plain && peer)
+        member->plain_peer_url = doctor_text_of(url);
+    else if (plain)
+        member->plain_client_url = doctor_text_of(url);
+}
+
+void doctor_add_urls(struct doctor_member *member, char *const *client_urls,
+                     char *const *peer_urls)
+{
+    for (; client_urls != NULL && *client_urls != NULL; client_urls++)
+        doctor_add_url(member, *client_urls, false);
+    for (; peer_urls != NULL && *peer_urls != NULL; peer_urls++)
+        doctor_add_url(member, *peer_urls, true);
+}
+
+void doctor_put_facts(struct buf *out, const double facts[DOCTOR_FACT_COUNT])
+{
+    const char *separator = "";
+
+    buf_append(out, "{", 1);
+    for (int i = 0; i < DOCTOR_FACT_COUNT; i++) {
+        if (!isfinite(facts[i]))
+            continue;
+        buf_printf(out, "%s\"%s\":%.16e", separator, fact_names[i], facts[i]);
+        separator = ",";
+    }
+    buf_append(out, "}", 1);
+}
+
+void doctor_read_facts(double facts[DOCTOR_FACT_COUNT],
+                       const struct json_object *object)
+{
+    for (int i = 0; i < DOCTOR_FACT_COUNT; i++) {
+        const struct json_object *number =
+            json_member(object, fact_names[i], json_type_double);
+
+        facts[i] = number != NULL ? json_object_get_double(number) : NAN;
+    }
+}

@@ -1,0 +1,152 @@
+/* Extracts a member's facts from Prometheus's text format.
+ *
+ * A quantile is the highest bucket bound that a share of the samples exceeds.
+ * It also needs a minimum number of such samples, so that a few outliers soon
+ * after startup are not taken for a slow disk or network. */
+#include "chorad/doctor.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+#define LINE_BYTES_MAX 8192
+#define BUCKETS_MAX 64
+
+enum combine { MAX, MIN, COUNT, P99, MEDIAN };
+
+const char *const doctor_metric_names[] = {
+#define X(name, metric, combine, label) metric,
+    DOCTOR_FACTS(X)
+#undef X
+        NULL};
+
+static const struct {
+    enum combine combine;
+    const char *label;
+} fact_sources[DOCTOR_FACT_COUNT] = {
+#define X(name, metric, combine, label) {combine, label},
+    DOCTOR_FACTS(X)
+#undef X
+};
+
+struct sample {
+    const char *name;
+    const char *labels;
+    double value;
+};
+
+/* The buckets of the series that is being read; +Inf ends a series. */
+struct buckets {
+    double bounds[BUCKETS_MAX];
+    double counts[BUCKETS_MAX];
+    size_t n;
+};
+
+/* line: NAME[{LABELS}] VALUE [TIMESTAMP] */
+static bool split_sample(char *line, struct sample *sample)
+{
+    char *name_end = line + strcspn(line, "{ ");
+    char *value = *name_end == '{' ? strrchr(name_end, '}') : name_end;
+    char *end;
+
+    if (value == NULL || *value == '\0')
+        return false;
+    sample->name = line;
+    sample->labels = *name_end == '{' ? name_end + 1 : "";
+    *name_end = '\0';
+    *value++ = '\0';
+    sample->value = strtod(value, &end);
+    return end != value && isfinite(sample->value);
+}
+
+/* Returns the quantile at the end of a series, and NAN before. */
+static double add_bucket(struct buckets *buckets, const struct sample *sample,
+                         enum combine combine)
+{
+    const char *le = strstr(sample->labels, "le=\"");
+    double bound = le != NULL ? strtod(le + 4, NULL) : 0;
+    double share = combine == P99 ? 0.01 : 0.5;
+    double minimum = combine == P99 ? 10 : 3;
+    double quantile = 0;
+
+    if (isfinite(bound)) {
+        if (buckets->n < BUCKETS_MAX) {
+            buckets->bounds[buckets->n] = bound;
+            buckets->counts[buckets->n++] = sample->value;
+        }
+        return NAN;
+    }
+    for (size_t i = 0; i < buckets->n; i++) {
+        double above = sample->value - buckets->counts[i];
+
+        if (above >= minimum && above > share * sample->value)
+            quantile = buckets->bounds[i];
+    }
+    buckets->n = 0;
+    return quantile;
+}
+
+static void add_sample(double *fact, enum combine combine, double value)
+{
+    if (combine == COUNT)
+        *fact = isnan(*fact) ? 1 : *fact + 1;
+    else if (isnan(*fact) || (combine == MIN ? value < *fact : value > *fact))
+        *fact = value;
+}
+
+static void read_sample(double facts[DOCTOR_FACT_COUNT],
+                        struct buckets *buckets, const struct sample *sample)
+{
+    for (int i = 0; i < DOCTOR_FACT_COUNT; i++) {
+        enum combine combine = fact_sources[i].combine;
+        bool histogram = combine == P99 || combine == MEDIAN;
+        size_t len = strlen(doctor_metric_names[i]);
+
+        if (strncmp(sample->name, doctor_metric_names[i], len) != 0 ||
+            strcmp(sample->name + len, histogram ? "_bucket" : "") != 0 ||
+            strstr(sample->labels, fact_sources[i].label) == NULL)
+            continue;
+        add_sample(&facts[i], combine,
+                   histogram ? add_bucket(buckets, sample, combine)
+                             : sample->value);
+    }
+}
+
+void doctor_read_metrics(double facts[DOCTOR_FACT_COUNT], struct bytes page)
+{
+    struct buckets buckets = {0};
+    char line[LINE_BYTES_MAX];
+
+    doctor_read_facts(facts, NULL);
+    for (size_t at = 0; at < page.len;) {
+        const uint8_t *start = page.data + at;
+        const uint8_t *end = memchr(start, '\n', page.len - at);
+        size_t len = end != NULL ? (size_t)(end - start) : page.len - at;
+        struct sample sample;
+
+        at += len + 1;
+        if (len >= sizeof(line))
+            continue;
+        memcpy(line, start, len);
+        line[len] = '\0';
+        if (split_sample(line, &sample))
+            read_sample(facts, &buckets, &sample);
+    }
+}
+
+struct doctor_text doctor_read_release(struct bytes page)
+{
+    static const char start[] = "\nchorad_build_info{version=\"";
+    const uint8_t *found =
+        page.len > 0 ? memmem(page.data, page.len, start, strlen(start)) : NULL;
+    char release[32] = "";
+    size_t left;
+
+    if (found != NULL) {
+        found += strlen(start);
+        left = page.len - (size_t)(found - page.data);
+        memcpy(release, found,
+               left < sizeof(release) ? left : sizeof(release) - 1);
+        release[strcspn(release, "\"")] = '\0';
+    }
+    return doctor_text_of(release);
+}

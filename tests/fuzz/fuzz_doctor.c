@@ -1,0 +1,44 @@
+/* Fuzzes the doctor with a member's metrics page, facts, name and URL. */
+#include "chorad/doctor.h"
+
+#include "chorad/base/check.h"
+
+#include <stdlib.h>
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size);
+
+static struct doctor_cluster cluster;
+
+static struct doctor_member *add_member(const char *text)
+{
+    struct doctor_member *member =
+        doctor_add_member(&cluster, cluster.member_count, text);
+
+    member->reachable = true;
+    doctor_add_url(member, text, false);
+    return member;
+}
+
+int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
+{
+    struct bytes input = bytes_of(data, size);
+    char *text = mem_printf("%.*s", (int)size, (const char *)data);
+    struct json_object *facts = json_read(input, json_type_object);
+    struct json_object *report = json_object_new_object();
+    struct doctor_member *scraped;
+
+    cluster.member_count = 0;
+    cluster.auth = DOCTOR_AUTH_OFF;
+    scraped = add_member(text);
+    doctor_read_metrics(scraped->facts, input);
+    scraped->version = doctor_read_release(input);
+    doctor_read_facts(add_member(text)->facts, facts);
+    (void)doctor_diagnose(&cluster, report);
+    /* json-c would escape a control character in this way. */
+    CHECK(strstr(text, "u00") != NULL ||
+          strstr(json_object_to_json_string(report), "\\u00") == NULL);
+    json_object_put(report);
+    json_object_put(facts);
+    free(text);
+    return 0;
+}
