@@ -267,6 +267,11 @@ func TestRestoreEncrypted(t *testing.T) {
 	a.run(t, 0, "removed 0", "prune")
 	a.refuses(t, "--backup-identity-file")
 	a.refuses(t, base, "--backup-identity-file", keys.path("wrong"))
+	a.run(t, 1, "does not decrypt", "verify", "--backup-identity-file", keys.path("wrong"))
+	altered, data := a.copyTo(newArchive(t)), a.read(base)
+	data[len(data)-1]++
+	altered.write(base, data)
+	altered.run(t, 3, "it is altered", "verify", "--backup-identity-file", keys.path("right"))
 	a.run(t, 0, "0 problem(s)", "verify", "--backup-identity-file", keys.path("right"))
 	if _, hash := a.restoredHash(t, "--backup-identity-file", keys.path("right")); hash != want {
 		t.Fatalf("want HashKV %d, got %d", want, hash)

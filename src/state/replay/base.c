@@ -31,7 +31,16 @@ int replay_add_filters(const struct replay *replay, bool encrypted,
     return err < 0 ? err : filter_decompress(source, msg);
 }
 
-/* Computes the SHA-256 of what is read through it. Its owner frees the context. */
+int replay_blame_key(int err, bool encrypted, struct errmsg *msg)
+{
+    if (err != ERR_CORRUPT || !encrypted)
+        return err;
+    return err_wrap(
+        msg, ERR_INVALID,
+        "it is intact, but --backup-identity-file does not decrypt it");
+}
+
+/* Computes the SHA-256 of what is read through it. Its owner frees its parts. */
 struct hashing_source {
     struct byte_source source;
     struct byte_source *object;
@@ -49,9 +58,29 @@ static int read_and_hash(struct byte_source *source, void *out, size_t cap,
     return err;
 }
 
-static void close_hashed_object(struct byte_source *source)
+static void keep_hashed_object(struct byte_source *source)
 {
-    byte_source_close(((struct hashing_source *)source)->object);
+    (void)source;
+}
+
+/* Reads the part that the filters left, and compares the whole object's SHA-256. */
+static int check_object_sum(struct hashing_source *hashing,
+                            const struct backup_envelope *manifest,
+                            struct errmsg *msg)
+{
+    uint8_t *chunk = mem_alloc(CHUNK_BYTES);
+    uint8_t sum[BACKUP_SHA256_SIZE];
+    size_t len = CHUNK_BYTES;
+    int err = 0;
+
+    while (err == 0 && len == CHUNK_BYTES)
+        err = read_and_hash(&hashing->source, chunk, CHUNK_BYTES, &len, msg);
+    free(chunk);
+    CHECK(EVP_DigestFinal_ex(hashing->sha256, sum, NULL) == 1);
+    if (err == 0 && memcmp(sum, manifest->sha256, sizeof(sum)) != 0)
+        return err_set(msg, ERR_CORRUPT,
+                       "its SHA-256 differs from the manifest: it is altered");
+    return err;
 }
 
 static int copy_to_file(const struct replay *replay, struct byte_source *source,
@@ -80,16 +109,33 @@ static int copy_to_file(const struct replay *replay, struct byte_source *source,
     return err;
 }
 
+static int unpack_base(const struct replay *replay,
+                       struct hashing_source *hashing,
+                       const struct backup_envelope *manifest,
+                       const struct snapshot_file *file, struct errmsg *msg)
+{
+    bool encrypted = replay->chain->base.encrypted;
+    struct byte_source *source = &hashing->source;
+    int err = replay_add_filters(replay, encrypted, &source, msg);
+    int sum_err;
+
+    if (err == 0)
+        err = copy_to_file(replay, source, manifest->plain_size, file, msg);
+    byte_source_close(source);
+    if (err < 0 && err != ERR_CORRUPT)
+        return err;
+    sum_err = check_object_sum(hashing, manifest, msg);
+    return sum_err < 0 ? sum_err : replay_blame_key(err, encrypted, msg);
+}
+
 static int download_base(const struct replay *replay,
                          const struct backup_envelope *manifest,
                          const struct snapshot_file *file, struct errmsg *msg)
 {
-    const struct backup_object *base = &replay->chain->base;
-    struct hashing_source hashing = {{read_and_hash, close_hashed_object}};
-    struct byte_source *source = &hashing.source;
-    uint8_t sum[BACKUP_SHA256_SIZE];
+    struct hashing_source hashing = {{read_and_hash, keep_hashed_object}};
     uint64_t size;
-    int err = objstore_read(replay->config.objects, backup_name_of(base).text,
+    int err = objstore_read(replay->config.objects,
+                            backup_name_of(&replay->chain->base).text,
                             &hashing.object, &size, msg);
 
     if (err < 0)
@@ -102,16 +148,10 @@ static int download_base(const struct replay *replay,
                       "it has %" PRIu64 " bytes instead of %" PRIu64
                       ": it is truncated or altered",
                       size, manifest->stored_size);
-    if (err == 0)
-        err = replay_add_filters(replay, base->encrypted, &source, msg);
-    if (err == 0)
-        err = copy_to_file(replay, source, manifest->plain_size, file, msg);
-    byte_source_close(source);
-    CHECK(EVP_DigestFinal_ex(hashing.sha256, sum, NULL) == 1);
+    else
+        err = unpack_base(replay, &hashing, manifest, file, msg);
+    byte_source_close(hashing.object);
     EVP_MD_CTX_free(hashing.sha256);
-    if (err == 0 && memcmp(sum, manifest->sha256, sizeof(sum)) != 0)
-        return err_set(msg, ERR_CORRUPT,
-                       "its SHA-256 differs from the manifest: it is altered");
     return err;
 }
 

@@ -163,7 +163,7 @@ static int unpack_entries(struct log_reader *r,
             byte_source_read_all(source, segment->plain_size, &r->entries, msg);
     byte_source_close(source);
     if (err < 0)
-        return err;
+        return replay_blame_key(err, segment->object.encrypted, msg);
     return backup_check_entries(segment,
                                 bytes_of(r->entries.data, r->entries.len), msg);
 }
