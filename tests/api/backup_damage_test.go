@@ -108,6 +108,16 @@ func TestRestoreRefusesDamage(t *testing.T) {
 			t.Fatalf("%+v", got)
 		}
 	})
+	t.Run("interrupted restore", func(t *testing.T) {
+		s := harness.New(t, harness.Options{})
+		archive(s.DataDir).write("member.tmp/kv/data.mdb", []byte("partial"))
+		if s.Run() == nil || !strings.Contains(s.Log(), "unfinished restore") {
+			t.Fatal("the member started without its data")
+		}
+		sound.restoreInto(t, s)
+		s.Restart(t)
+		requireKey(t, s, "c")
+	})
 	t.Run("equal overlap", func(t *testing.T) {
 		a := sound.copyTo(newArchive(t))
 		a.overlappingCopy(t, middle, "", "")

@@ -62,12 +62,27 @@ static void name_strange_files(const struct config *config)
         free(entries);
 }
 
+/* Without this check, the member would found an empty cluster. */
+static void refuse_unfinished_restore(const struct config *config)
+{
+    char *unfinished = mem_printf("%s/member.tmp", config->data_dir);
+    char *member = mem_printf("%s/member", config->data_dir);
+
+    if (file_exists(unfinished) && !file_exists(member))
+        log_fatal("the data directory holds an unfinished restore; run the "
+                  "restore again, or remove this path to start without data",
+                  LOG_STR("path", unfinished));
+    free(unfinished);
+    free(member);
+}
+
 void app_check_dirs(const struct config *config)
 {
     static const char *const below[] = {"", "/member", "/member/snap",
                                         "/member/kv", "/member/wal"};
     size_t n = sizeof(below) / sizeof(below[0]);
 
+    refuse_unfinished_restore(config);
     name_strange_files(config);
     for (size_t i = 0; i < n; i++) {
         char *path = mem_printf("%s%s", config->data_dir, below[i]);
