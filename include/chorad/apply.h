@@ -38,12 +38,16 @@ int apply_range(struct mvcc_reader *reader,
                 const Etcdserverpb__RangeRequest *req,
                 struct apply_header header, struct buf *out);
 
-/* What of a long answer hasn't been made yet: kvs in key order at one revision,
- * and the fields behind them. Zeroed but for the limits at first;
- * apply_rest_close gives its memory back. */
+/* The part of a long response that is not encoded yet: kvs at one revision, and the
+ * bytes that follow them. A transaction has one for each long range, in a chain. Zeroed
+ * except for `max` at first; apply_rest_close frees it. */
 struct apply_rest {
-    size_t max;      /* bytes that are made at first: the caller's choice */
-    size_t len;      /* bytes that are left, known before they are made */
+    size_t max; /* bytes that are made at first: the caller's choice */
+    size_t len; /* bytes that are left, those of the chain included */
+    struct apply_rest *next;
+    struct buf
+        order; /* if not in key order: each key after its uint32_t length */
+    size_t order_at;
     struct buf from; /* where the next kv is looked for */
     struct buf end;  /* of the range */
     struct buf tail; /* the fields behind the kvs, encoded */
@@ -53,8 +57,8 @@ struct apply_rest {
     enum mvcc_want want;
 };
 
-/* As apply_range; but of an answer in key order the kvs that don't fit into
- * rest->max bytes are measured only, and left to the rest. In another order
+/* As apply_range; but the kvs that don't fit into
+ * rest->max bytes are measured only, and left to the rest. When sorted by value,
  * everything is made, and rest->len stays 0. */
 int apply_range_begin(struct mvcc_reader *reader,
                       const Etcdserverpb__RangeRequest *req,
@@ -64,6 +68,8 @@ int apply_range_begin(struct mvcc_reader *reader,
  * many. ERR_COMPACTED: its revision is gone; ERR_CORRUPT. */
 int apply_range_rest(struct mvcc_reader *reader, struct apply_rest *rest,
                      size_t max, struct buf *out);
+/* The memory that the rest holds. */
+size_t apply_rest_bytes(const struct apply_rest *rest);
 void apply_rest_close(struct apply_rest *rest);
 
 /* The keys from `req` on, at most `limit`, as the kvs of a RangeResponse
@@ -93,6 +99,16 @@ int apply_txn_read(struct mvcc *mvcc, struct mvcc_reader *reader,
                    const Etcdserverpb__TxnRequest *req,
                    struct apply_header header, struct arena *arena,
                    struct buf *out);
+/* The same with a rest, as apply_range_begin. The header's revision is ignored. */
+struct apply_txn_reader {
+    struct mvcc *mvcc;
+    struct mvcc_reader *reader;
+    struct arena *arena;
+};
+int apply_txn_begin(const struct apply_txn_reader *from,
+                    const Etcdserverpb__TxnRequest *req,
+                    struct apply_header header, struct buf *out,
+                    struct apply_rest *rest);
 
 /* ---- applying: the loop thread ---- */
 
@@ -110,7 +126,8 @@ struct apply_config {
     uint64_t quota_bytes; /* 0: none */
     /* What is left of leases is kept even in a cluster before 3.6. */
     bool checkpoint_persist;
-    /* A revision was made; the changes are valid during the call. */
+    /* A revision was made; the changes are valid during the call. They are NULL if
+     * there are more than MVCC_LISTED_MAX. */
     void (*changed)(void *arg, int64_t rev, const struct mvcc_change *changes,
                     size_t n);
     void *arg;
@@ -131,6 +148,7 @@ struct apply_job {
      * compaction are gone. */
     void (*compacted)(void *arg, int err);
     void *arg;
+    size_t slice; /* about how many keys one call may touch; 0: no limit */
 };
 
 /* What one entry came to. */
@@ -147,8 +165,15 @@ struct apply_result {
 };
 
 /* Applies the entry and marks the store. A damaged one is fatal to the member:
- * ERR_CORRUPT. */
+ * ERR_CORRUPT.
+ *
+ * ERR_AGAIN: the slice is used up. Call again with the same entry, whose data must stay
+ * valid; only the job's slice may change. Until the last call, readers of mvcc see
+ * nothing of the entry, the keys of leases are in flux, and the caller must neither
+ * write to the store nor mark it. */
 int apply_entry(struct apply *apply, const struct apply_job *job,
                 struct apply_result *result);
+/* At shutdown: completes a half-applied entry, if any, and discards its result. */
+void apply_finish(struct apply *apply);
 
 #endif

@@ -70,6 +70,8 @@ void feed_encode_event(struct buf *out, bool tombstone, struct bytes record,
  * it. */
 void feed_event_add_prev(struct buf *out, struct bytes event,
                          struct bytes prev);
+/* How many bytes that appends for a `prev` of that length. */
+size_t feed_event_size_with_prev(struct bytes event, size_t prev_len);
 
 /* A tombstone's record as clients see it: key and mod_revision. */
 void feed_tombstone_record(struct buf *out, struct bytes key, int64_t rev);
@@ -79,6 +81,7 @@ void feed_tombstone_record(struct buf *out, struct bytes key, int64_t rev);
 /* A batch being made; zeroed memory is an empty one. */
 struct feed_builder {
     struct buf bytes;
+    struct buf tombstone; /* scratch */
     struct feed_event *events;
     size_t n;
     size_t cap;
@@ -125,7 +128,8 @@ void feed_subscribe(struct feed *feed, struct feed_subscriber *subscriber);
 /* The loop: subscribers are about to go, nothing is handed out any more. */
 void feed_stop(struct feed *feed);
 
-/* The changes of one revision. */
+/* The changes of one revision. NULL stands for a large revision: subscribers see a gap,
+ * and read it from the store. */
 void feed_add(struct feed *feed, int64_t rev, const struct mvcc_change *changes,
               size_t n);
 /* Hands out what was added. */

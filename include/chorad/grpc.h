@@ -220,6 +220,10 @@ struct rpc_piece {
  * references of its own to shared bytes. Never calls back. One longer than
  * RPC_MESSAGE_MAX ends the stream with ResourceExhausted instead. */
 void rpc_send(struct rpc_call *call, const struct rpc_piece *pieces, size_t n);
+/* One message of the buffer's bytes and those that the source makes, as with
+ * rpc_reply_source. Takes both over. */
+void rpc_send_source(struct rpc_call *call, struct buf *buf,
+                     struct http2_source *source);
 /* One message that is copied. */
 void rpc_send_copy(struct rpc_call *call, struct bytes message);
 

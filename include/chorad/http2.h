@@ -136,7 +136,7 @@ void http2_put_ref(struct http2_stream *stream, struct bytes bytes,
 /* The message put last, of one byte at least, ends here: what
  * http2_queued_messages counts. */
 void http2_message_end(struct http2_stream *stream);
-/* The rest of a body, which is made while the client takes it: a slice once
+/* A part of a body, which is made while the client takes it: a slice once
  * everything before it is on its way, and the client's windows are open. */
 struct http2_source {
     /* Appends the next slice, one byte at least and about `max` at most; on the
@@ -145,9 +145,10 @@ struct http2_source {
     /* It has been read to its end, or never will be. */
     void (*release)(struct http2_source *source);
     size_t left; /* bytes; `read` lets it fall */
+    size_t held; /* bytes of memory, counted in http2_backlog; constant */
 };
 
-/* Takes the source over. Behind it nothing but http2_finish. */
+/* Takes the source over. What is put afterwards waits until it has been read. */
 void http2_put_source(struct http2_stream *stream, struct http2_source *source);
 /* The body is complete; `n` trailers, or none. */
 void http2_finish(struct http2_stream *stream,

@@ -33,10 +33,17 @@ void lessor_use_store(struct lessor *lessor, struct store *store);
 int lessor_grant(struct lessor *lessor, int64_t id, int64_t ttl_s,
                  uint64_t now_ns, int64_t *granted_s);
 
-/* The lease's keys in byte order, in the arena: what a revoke deletes first.
- * ERR_LEASE_NOT_FOUND. */
+/* Copies the lease's keys, in no order, to the arena. ERR_LEASE_NOT_FOUND. */
 int lessor_keys(const struct lessor *lessor, int64_t id, struct arena *arena,
                 struct bytes **keys, size_t *n);
+/* Sorts such a copy in byte order. Any thread. */
+void lease_sort_keys(struct bytes *keys, size_t n);
+
+/* Passes the lease's keys to `take` in byte order, and detaches each afterwards.
+ * ERR_LEASE_NOT_FOUND. This and the next two functions call fiber_spend; keys must not
+ * be attached or detached while one of them is suspended. */
+int lessor_take_keys(struct lessor *lessor, int64_t id,
+                     void (*take)(void *arg, struct bytes key), void *arg);
 
 /* Visits the lease's keys, in no order, until visit returns other than 0, which
  * is returned. ERR_LEASE_NOT_FOUND. */
@@ -70,6 +77,9 @@ void lessor_attach(struct lessor *lessor, int64_t id, struct bytes key);
 /* Becomes primary: every lease gets its full (or checkpointed) TTL and
  * `extend_ns` more; where very many would end together they are spread. */
 void lessor_promote(struct lessor *lessor, uint64_t now_ns, uint64_t extend_ns);
+/* Gives every lease back the `delay_ns` before `now_ns`, up to its full TTL. A lease that
+ * had expired before that stays expired. */
+void lessor_postpone(struct lessor *lessor, uint64_t now_ns, uint64_t delay_ns);
 /* Leases live for ever again; waiting renewals get ERR_NOT_LEADER. */
 void lessor_demote(struct lessor *lessor);
 bool lessor_is_primary(const struct lessor *lessor);

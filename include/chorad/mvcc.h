@@ -214,19 +214,22 @@ struct mvcc_past {
     /* No revision begins behind as many bytes of records; 0: no bound. The first
      * one is visited whole in any case. */
     size_t max_bytes;
+    int64_t from_sub; /* the changes of `from` before this one are skipped */
 };
 
 /* Visits them; sets *next to the first main revision not visited (to + 1 when
  * all were; those after the current one don't count). ERR_COMPACTED when `from`
  * is below the compacted revision, also if that happens meanwhile: then what
- * was visited may have gaps. For watchers that start in the past. */
+ * was visited may have gaps. If `visit` returns MVCC_ENOUGH, so does this, and *next
+ * is undefined. For watchers that start in the past. */
 int mvcc_changes(struct mvcc_reader *reader, const struct mvcc_past *past,
                  mvcc_change_cb visit, void *arg, int64_t *next);
 
 /* ---- writing: the loop thread only ------------------------------------ */
 
 /* One transaction at a time: all its changes share main = revision + 1.
- * Readers see nothing of it before mvcc_txn_end. */
+ * Readers see nothing of it before mvcc_txn_end. Ranges and deletes report their
+ * work with fiber_spend, while they hold no lock. */
 void mvcc_txn_begin(struct mvcc *mvcc);
 
 /* A range as the transaction sees it: earlier writes of its own included;
@@ -245,9 +248,18 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
 /* Deletes the live keys of [key, end) (forms as in struct mvcc_range) in key
  * order; returns how many. */
 int64_t mvcc_txn_delete(struct mvcc *mvcc, struct bytes key, struct bytes end);
+/* The same, and calls `deleted` with each key. */
+int64_t mvcc_txn_delete_each(struct mvcc *mvcc, struct bytes key,
+                             struct bytes end,
+                             void (*deleted)(void *arg, struct bytes key),
+                             void *arg);
+
+/* A revision with more changes is large: they are not listed in memory. */
+#define MVCC_LISTED_MAX 4096
 
 /* The changes so far, in order; their bytes stay valid until the store
- * operation behind them is flushed, the array until the next begin. */
+ * operation behind them is flushed, the array until the next begin. Returns NULL for
+ * a large revision, whose changes mvcc_changes can read. */
 const struct mvcc_change *mvcc_txn_changes(const struct mvcc *mvcc, size_t *n);
 
 /* Publishes; returns the current revision: one more than before if anything

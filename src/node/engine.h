@@ -28,7 +28,8 @@
  * round for the barriers. For each update, the pump sends the messages, submits
  * the append and applies the committed entries; a leader therefore replicates
  * an entry while it writes its own copy. After about 1 ms of applying, the pump
- * yields to the loop, so that heartbeats are not delayed. A barrier passes when
+ * yields to the loop, even in the middle of an entry, so that heartbeats are not
+ * delayed. A barrier passes when
  * its round has returned an index and that index is applied. A leader that is
  * the cluster's only member needs no round.
  *
@@ -71,9 +72,10 @@ struct engine_config {
 struct engine_hooks {
     /* Raft's messages for other members, which are taken over. */
     void (*send)(void *arg, struct raft_message *messages, size_t n);
-    /* An entry is committed, and is applied before this returns. Whoever waits
-     * for it is found by engine_waiting, and answered by engine_respond. */
-    void (*apply)(void *arg, const struct raft_entry *entry, uint64_t now_ns);
+    /* Applies a committed entry. Whoever waits for it is found by engine_waiting, and
+     * answered by engine_respond. False: only a part is applied, and the engine calls
+     * again with the same entry after the loop has served its other work. */
+    bool (*apply)(void *arg, const struct raft_entry *entry, uint64_t now_ns);
     /* All that one update of Raft's has committed is applied. */
     void (*applied)(void *arg);
     /* Raft asks for nothing more for now. */
@@ -243,6 +245,7 @@ struct engine {
     bool stopping;
     bool detached; /* from the other members: about to close */
     bool pumping;
+    bool applying;  /* the entry after `applied` is half applied */
     bool replacing; /* a snapshot of the leader's takes the state's place:
                        nothing is applied from its append on */
     /* The store is unusable and the process is about to restart. Raft still runs, so

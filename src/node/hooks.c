@@ -13,6 +13,9 @@
 
 /* ---- applying ---- */
 
+/* About a millisecond of work. */
+#define APPLY_SLICE_KEYS 4096
+
 /* A physical compaction is through: its answer goes out from the loop. */
 struct compacted {
     struct node_task task;
@@ -52,7 +55,9 @@ static struct compacted *await_compaction(struct node *node,
     return c;
 }
 
-static void apply_normal(struct node *node, const struct raft_entry *entry,
+/* Returns false if the entry needs another slice. The request is looked up for each
+ * slice, because it may time out in between. */
+static bool apply_normal(struct node *node, const struct raft_entry *entry,
                          uint64_t now_ns)
 {
     struct engine *engine = &node->engine;
@@ -62,20 +67,25 @@ static void apply_normal(struct node *node, const struct raft_entry *entry,
                             .now_ns = now_ns,
                             .wanted = request != NULL,
                             .compacted = c != NULL ? on_compacted : NULL,
-                            .arg = c};
+                            .arg = c,
+                            .slice = engine->stopping ? 0 : APPLY_SLICE_KEYS};
     struct apply_result result = {0};
     int err;
 
     /* Answers carry the term of now, not that of the entry. */
     apply_set_term(node->domain.apply, engine->term);
     err = apply_entry(node->domain.apply, &job, &result);
+    if (err == ERR_AGAIN) {
+        free(c);
+        return false;
+    }
     if (err < 0) {
         if (err != ERR_CORRUPT ||
             !repairs_halt(&node->repairs,
                           "an entry met damage while it was applied"))
             engine_fail(engine, "applying an entry", err_text(err));
         free(c);
-        return;
+        return true;
     }
     /* Else it is the store's until the records are gone. */
     if (!result.deferred)
@@ -89,17 +99,18 @@ static void apply_normal(struct node *node, const struct raft_entry *entry,
     else if (request != NULL)
         engine_respond(engine, request, result.err, &result.body);
     buf_close(&result.body);
+    return true;
 }
 
-static void hook_apply(void *arg, const struct raft_entry *entry,
+static bool hook_apply(void *arg, const struct raft_entry *entry,
                        uint64_t now_ns)
 {
     struct node *node = arg;
 
     if (entry->type == RAFT_ENTRY_NORMAL)
-        apply_normal(node, entry, now_ns);
-    else
-        members_apply(&node->members, entry);
+        return apply_normal(node, entry, now_ns);
+    members_apply(&node->members, entry);
+    return true;
 }
 
 static void hook_applied(void *arg)

@@ -18,6 +18,7 @@ struct leases {
     uint64_t one_by_one; /* the term whose leader takes one lease a message */
 
     uint64_t last_expiry_ns;
+    uint64_t last_commit; /* the commit index at that time */
     uint64_t last_checkpoint_ns;
     struct metric *expired;
 };

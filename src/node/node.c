@@ -132,6 +132,8 @@ static void on_peers_closed(void *arg)
 
     node->members.peers = NULL;
     snapshots_forget_sends(&node->snapshots);
+    /* Workers that wait for a flush need the entry's mark. */
+    apply_finish(node->domain.apply);
     engine_detach(&node->engine, on_works_ended);
 }
 

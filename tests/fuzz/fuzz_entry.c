@@ -208,6 +208,7 @@ static void read_all(struct env *env, struct buf *out)
         size_t count;
         CHECK(lessor_keys(env->lessor, leases[i].id, &arena, &keys, &count) ==
               0);
+        lease_sort_keys(keys, count);
         buf_append(out, &leases[i].id, sizeof(leases[i].id));
         for (size_t j = 0; j < count; j++)
             buf_append(out, keys[j].data, keys[j].len);

@@ -306,9 +306,14 @@ WRAP(int, apply_entry, struct apply *apply, const struct apply_job *job,
 {
     struct apply_job again = {.entry = job->entry, .now_ns = job->now_ns};
     struct apply_result unwanted = {0};
-    int err = __real_apply_entry(apply, job, result);
+    struct apply_job sliced = *job;
+    int err;
 
-    if (chosen == APPLIED_TWICE && sim.life->slot == 1 &&
+    /* A run has few keys. Tiny slices put other events in the middle of entries. */
+    if (job->slice > 0)
+        sliced.slice = 1 + (sim.seed + job->entry->index) % 3;
+    err = __real_apply_entry(apply, &sliced, result);
+    if (err == 0 && chosen == APPLIED_TWICE && sim.life->slot == 1 &&
         job->entry->index % 16 == 0) {
         (void)__real_apply_entry(apply, &again, &unwanted);
         buf_close(&unwanted.body);

@@ -78,21 +78,23 @@ static size_t whole_fields(struct bytes message)
  * stays, and is given by on_message once the source is at its end. */
 static void notify_part(struct rpc_local *local)
 {
-    struct buf *body = &first_message(local)->body;
-    size_t before = body->len;
+    struct local_message *message = first_message(local);
+    struct buf *body = &message->body;
     size_t whole;
-    int err = local->source->read(local->source, SLICE_BYTES, body);
+    int err = message->source->read(message->source, SLICE_BYTES, body);
 
-    local->bytes += body->len - before;
     if (err < 0) {
+        /* A stream must not send further messages after a lost one. */
+        close_local_call(local, false);
         local_fail(local, err);
         return;
     }
-    if (local->source->left == 0) {
-        local_drop_source(local);
+    if (message->source->left == 0) {
+        local_drop_source(local, message);
         return;
     }
-    if (local->handler->on_part == NULL)
+    /* Only the response of a unary call, which has ended by now, comes in parts. */
+    if (local->handler->on_part == NULL || local->call != NULL)
         return;
     whole = whole_fields(bytes_of(body->data, body->len));
     if (whole == 0)
@@ -111,7 +113,7 @@ static void notify_next(struct rpc_local *local)
             local->handler->on_ready(local->user);
     } else if (list_is_empty(&local->messages)) {
         notify_end(local);
-    } else if (local->source != NULL) {
+    } else if (first_message(local)->source != NULL) {
         notify_part(local);
     } else {
         notify_message(local);

@@ -8,6 +8,7 @@
 struct local_message {
     struct list link;
     struct buf body;
+    struct http2_source *source; /* of what follows the body, or NULL */
 };
 
 struct rpc_local {
@@ -19,8 +20,7 @@ struct rpc_local {
     struct shard_task task;
     struct shard_timer due;
     struct list messages;
-    struct http2_source *source; /* of what comes behind the message, or NULL */
-    size_t bytes;                /* of the messages */
+    size_t bytes; /* of the messages, their sources included */
     size_t messages_n;
     size_t sent; /* messages of the caller's */
     int code;
@@ -44,7 +44,7 @@ void local_post_events(struct rpc_local *local);
 
 /* Takes it out of the queue; the body is the caller's to close. */
 struct buf local_take(struct rpc_local *local, struct local_message *message);
-void local_drop_source(struct rpc_local *local);
+void local_drop_source(struct rpc_local *local, struct local_message *message);
 /* All that waits. */
 void local_drop(struct rpc_local *local);
 /* The same, with a status in its place. */

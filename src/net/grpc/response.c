@@ -146,6 +146,26 @@ void rpc_send(struct rpc_call *pub, const struct rpc_piece *pieces, size_t n)
     call->transport->send(call, pieces, n, len);
 }
 
+void rpc_send_source(struct rpc_call *pub, struct buf *buf,
+                     struct http2_source *source)
+{
+    struct call *call = call_of(pub);
+    struct buf taken = *buf;
+    size_t len = taken.len + source->left;
+
+    CHECK(pub->method->kind != RPC_UNARY);
+    *buf = (struct buf){0};
+    if (len > RPC_MESSAGE_MAX)
+        fail_too_long(call, len);
+    if (!stream_is_open(call)) {
+        transport_gone.send_taken(call, taken, source);
+        return;
+    }
+    count(&call->slot->sent, 1);
+    count(&pub->shard->bytes_out, len);
+    call->transport->send_taken(call, taken, source);
+}
+
 void rpc_send_copy(struct rpc_call *pub, struct bytes message)
 {
     struct rpc_piece piece = {.bytes = message};

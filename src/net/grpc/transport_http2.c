@@ -169,10 +169,14 @@ static void carry_taken(struct call *call, struct buf taken,
     begin_messages(call);
     put_prefix(prefix, taken.len + (source != NULL ? source->left : 0));
     http2_put(call->stream, prefix, sizeof(prefix));
-    http2_put_ref(call->stream, bytes_of(taken.data, taken.len), mem_free_large,
-                  taken.data);
+    if (taken.len > 0)
+        http2_put_ref(call->stream, bytes_of(taken.data, taken.len),
+                      mem_free_large, taken.data);
+    else
+        buf_close(&taken);
     if (source != NULL)
         http2_put_source(call->stream, source);
+    http2_message_end(call->stream);
 }
 
 /* Behind messages. */

@@ -27,14 +27,16 @@ void local_post_events(struct rpc_local *local)
         local_post(local);
 }
 
-/* Takes the body over. */
-static void queue_message(struct rpc_local *local, struct buf body)
+/* Takes the body and the source, which may be NULL, over. */
+static void queue_message(struct rpc_local *local, struct buf body,
+                          struct http2_source *source)
 {
     struct local_message *message = mem_alloc(sizeof(*message));
 
     message->body = body;
+    message->source = source;
     list_add(&local->messages, &message->link);
-    local->bytes += body.len;
+    local->bytes += body.len + (source != NULL ? source->left : 0);
     local->messages_n++;
     if (local->bytes >= RPC_DRAIN_BYTES ||
         local->messages_n >= RPC_DRAIN_MESSAGES)
@@ -46,6 +48,7 @@ struct buf local_take(struct rpc_local *local, struct local_message *message)
 {
     struct buf body = message->body;
 
+    local_drop_source(local, message);
     list_remove(&message->link);
     free(message);
     local->bytes -= body.len;
@@ -53,18 +56,19 @@ struct buf local_take(struct rpc_local *local, struct local_message *message)
     return body;
 }
 
-void local_drop_source(struct rpc_local *local)
+void local_drop_source(struct rpc_local *local, struct local_message *message)
 {
-    struct http2_source *source = local->source;
+    struct http2_source *source = message->source;
 
-    local->source = NULL;
-    if (source != NULL)
-        source->release(source);
+    if (source == NULL)
+        return;
+    message->source = NULL;
+    local->bytes -= source->left;
+    source->release(source);
 }
 
 void local_drop(struct rpc_local *local)
 {
-    local_drop_source(local);
     LIST_FOR_EACH (link, &local->messages) {
         struct buf body =
             local_take(local, container_of(link, struct local_message, link));
@@ -115,14 +119,13 @@ static void local_send(struct call *call, const struct rpc_piece *pieces,
     for (size_t i = 0; i < n; i++)
         if (pieces[i].bytes.len > 0)
             buf_append(&body, pieces[i].bytes.data, pieces[i].bytes.len);
-    queue_message(call->local, body);
+    queue_message(call->local, body, NULL);
 }
 
 static void local_send_taken(struct call *call, struct buf taken,
                              struct http2_source *source)
 {
-    call->local->source = source;
-    queue_message(call->local, taken);
+    queue_message(call->local, taken, source);
 }
 
 static void local_end(struct call *call, int code, const char *text)

@@ -90,17 +90,23 @@ static void resume_body(struct http2_stream *s)
 
 static void queue_piece(struct http2_stream *s, struct piece *piece)
 {
-    piece->next = NULL;
-    piece->refs = 1;
-    piece->ends_message = false;
     *s->tail = piece;
     s->tail = &piece->next;
     s->last = piece;
     s->bytes += piece->len;
     s->session->backlog += piece->len;
-    if (s->bytes >= HTTP2_LOW_BYTES)
+    if (http2_queued_bytes(s) >= HTTP2_LOW_BYTES)
         s->above = true;
     resume_body(s);
+}
+
+static struct piece *new_piece(struct http2_stream *s, size_t copy_len)
+{
+    struct piece *piece =
+        shard_alloc(http2_shard(s), sizeof(*piece) + copy_len);
+
+    *piece = (struct piece){.shard = http2_shard(s), .refs = 1};
+    return piece;
 }
 
 void http2_put(struct http2_stream *s, const void *data, size_t len)
@@ -109,22 +115,18 @@ void http2_put(struct http2_stream *s, const void *data, size_t len)
 
     if (len == 0)
         return;
-    piece = shard_alloc(http2_shard(s), sizeof(*piece) + len);
-    piece->shard = http2_shard(s);
+    piece = new_piece(s, len);
     memcpy(piece->copy, data, len);
     piece->data = piece->copy;
     piece->len = len;
-    piece->release = NULL;
-    piece->owner = NULL;
     queue_piece(s, piece);
 }
 
 void http2_put_ref(struct http2_stream *s, struct bytes bytes,
                    void (*release)(void *owner), void *owner)
 {
-    struct piece *piece = shard_alloc(http2_shard(s), sizeof(*piece));
+    struct piece *piece = new_piece(s, 0);
 
-    piece->shard = http2_shard(s);
     piece->data = bytes.data;
     piece->len = bytes.len;
     piece->release = release;
@@ -132,25 +134,55 @@ void http2_put_ref(struct http2_stream *s, struct bytes bytes,
     queue_piece(s, piece);
 }
 
-static void drop_source(struct http2_stream *s)
+static void drop_source(struct http2_stream *s, struct piece *piece)
 {
-    struct http2_source *source = s->source;
+    struct http2_source *source = piece->source;
 
-    s->source = NULL;
+    piece->source = NULL;
+    s->unread -= source->left;
+    s->session->backlog -= source->held;
     source->release(source);
 }
 
 void http2_put_source(struct http2_stream *s, struct http2_source *source)
 {
-    CHECK(s->source == NULL && source->left > 0);
-    s->source = source;
-    resume_body(s);
+    struct piece *piece = new_piece(s, 0);
+
+    CHECK(source->left > 0);
+    /* An empty piece would never be sent, and hide the source. */
+    CHECK(s->last == NULL || s->last->len > 0 || s->last->source != NULL);
+    piece->source = source;
+    s->unread += source->left;
+    s->session->backlog += source->held;
+    queue_piece(s, piece);
+}
+
+/* Puts a slice in front of the source at the head. The last slice replaces it. */
+static void queue_slice(struct http2_stream *s, struct buf slice)
+{
+    struct piece *piece = s->head;
+
+    if (piece->source->left == 0) {
+        drop_source(s, piece);
+    } else {
+        piece = new_piece(s, 0);
+        piece->next = s->head;
+        s->head = piece;
+    }
+    piece->data = slice.data;
+    piece->len = slice.len;
+    piece->release = free;
+    piece->owner = slice.data;
+    s->bytes += slice.len;
+    s->session->backlog += slice.len;
 }
 
 /* As much as the client lets go out now, where that is less than a frame: what
  * is made beyond may lie there for long. */
 static int read_source(struct http2_stream *s, size_t len)
 {
+    struct http2_source *source = s->head->source;
+    size_t left = source->left;
     struct buf slice = {0};
     int err;
 
@@ -158,15 +190,14 @@ static int read_source(struct http2_stream *s, size_t len)
         len = SLICE_MAX;
     else if (len < SLICE_MIN)
         len = SLICE_MIN;
-    err = s->source->read(s->source, len, &slice);
+    err = source->read(source, len, &slice);
+    s->unread -= left - source->left;
     if (err < 0) {
         buf_close(&slice);
         return err;
     }
     CHECK(slice.len > 0);
-    http2_put_ref(s, bytes_of(slice.data, slice.len), free, slice.data);
-    if (s->source->left == 0)
-        drop_source(s);
+    queue_slice(s, slice);
     return 0;
 }
 
@@ -215,6 +246,8 @@ static void drop_head(struct http2_stream *s)
         s->tail = &s->head;
         s->last = NULL;
     }
+    if (piece->source != NULL)
+        drop_source(s, piece);
     if (piece->ends_message)
         s->messages--;
     unref_piece(piece);
@@ -226,8 +259,6 @@ void body_close(struct http2_stream *s)
     s->bytes = 0;
     while (s->head != NULL)
         drop_head(s);
-    if (s->source != NULL)
-        drop_source(s);
 }
 
 size_t http2_backlog(const struct http2_stream *s)
@@ -237,7 +268,7 @@ size_t http2_backlog(const struct http2_stream *s)
 
 size_t http2_queued_bytes(const struct http2_stream *s)
 {
-    return s->bytes;
+    return s->bytes + s->unread;
 }
 
 size_t http2_queued_messages(const struct http2_stream *s)
@@ -246,6 +277,17 @@ size_t http2_queued_messages(const struct http2_stream *s)
 }
 
 /* ---- what nghttp2 asks for ------------------------------------------- */
+
+/* How many of `max` bytes come before the first source. */
+static size_t bytes_ready(const struct http2_stream *s, size_t max)
+{
+    size_t ready = s->unread == 0 ? s->bytes : 0;
+
+    for (const struct piece *p = s->head;
+         s->unread > 0 && ready < max && p->source == NULL; p = p->next)
+        ready += p->len;
+    return ready < max ? ready : max;
+}
 
 /* The type is nghttp2's. NOLINTNEXTLINE(readability-non-const-parameter) */
 static ssize_t body_read(nghttp2_session *ng, int32_t id, uint8_t *to,
@@ -258,7 +300,7 @@ static ssize_t body_read(nghttp2_session *ng, int32_t id, uint8_t *to,
     (void)source;
     if (s == NULL)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
-    if (s->bytes == 0 && s->source != NULL && read_source(s, len) < 0)
+    if (s->head != NULL && s->head->source != NULL && read_source(s, len) < 0)
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     /* nghttp2 passes the stream over until resume_body. */
     if (s->bytes == 0 && !s->finished) {
@@ -267,9 +309,8 @@ static ssize_t body_read(nghttp2_session *ng, int32_t id, uint8_t *to,
     }
     /* body_send puts it out from where it lies. */
     *flags |= NGHTTP2_DATA_FLAG_NO_COPY;
-    if (len > s->bytes)
-        len = s->bytes;
-    if (!s->finished || len < s->bytes || s->source != NULL)
+    len = bytes_ready(s, len);
+    if (!s->finished || len < http2_queued_bytes(s))
         return (ssize_t)len;
     *flags |= NGHTTP2_DATA_FLAG_EOF;
     if (s->trailers_n > 0) {
@@ -304,7 +345,7 @@ static void notify_drained(struct http2_stream *s)
 {
     const struct http2_handler *handler = s->handler;
 
-    if (!s->above || s->bytes >= HTTP2_LOW_BYTES ||
+    if (!s->above || http2_queued_bytes(s) >= HTTP2_LOW_BYTES ||
         s->messages >= HTTP2_LOW_PIECES)
         return;
     /* Told once for each time that it was above: else each frame of a long body

@@ -114,6 +114,8 @@ struct piece {
     size_t len;
     void (*release)(void *owner); /* NULL: `copy` */
     void *owner;
+    struct http2_source
+        *source;   /* not NULL: it makes the bytes, and `len` is 0 */
     unsigned refs; /* one for the queue, one for each part on its way */
     bool ends_message;
     uint8_t copy[];
@@ -155,8 +157,8 @@ struct http2_stream {
     struct piece *head;
     struct piece **tail;
     struct piece *last;
-    struct http2_source *source; /* of what comes behind the pieces, or NULL */
     size_t bytes;
+    size_t unread; /* bytes that sources have yet to make */
     size_t messages;
     nghttp2_nv trailers[TRAILERS_MAX];
     size_t trailers_n;

@@ -213,8 +213,7 @@ void engine_jump(struct engine *engine, const struct raft_snapshot *snapshot,
 /* For entries in a turn: heartbeats, votes and other clients wait meanwhile. */
 #define APPLY_NS NS_PER_MS
 
-/* Returns up to where it has come: what one entry may ask for is bounded, but a
- * few hundred of them could take the loop for seconds. */
+/* Returns the index of the last entry that there was time to apply completely. */
 static uint64_t apply_committed(struct engine *engine,
                                 const struct raft_update *update)
 {
@@ -231,7 +230,10 @@ static uint64_t apply_committed(struct engine *engine,
         /* An image may hold more than its message says. */
         if (entry->index <= engine->applied)
             continue;
-        engine->hooks->apply(engine->arg, entry, now_ns);
+        engine->applying = !engine->hooks->apply(engine->arg, entry, now_ns);
+        /* Raft hands the entry out again with its next update. */
+        if (engine->applying)
+            return entry->index - 1;
         if (engine->halted)
             break;
         engine->applied = entry->index;

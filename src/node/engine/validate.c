@@ -87,6 +87,10 @@ const char *engine_hear(struct engine *engine,
     if (engine_ends(engine) || engine->raft == NULL ||
         engine->hooks->is_removed(engine->arg, message->from))
         return NULL;
+    /* A snapshot cannot replace the state in the middle of an entry. To Raft this is a
+     * lost message, and the leader sends another. */
+    if (message->type == RAFT_MSG_SNAP && engine->applying)
+        return NULL;
     why = engine_refusal(engine, message);
     if (why != NULL)
         return why;

@@ -62,13 +62,27 @@ static bool write_checkpoints(struct leases *leases, uint64_t now_ns)
     return n == CHECKPOINTS_MAX;
 }
 
+/* A renewal waits until everything committed before it is applied. While that takes
+ * longer than a tick, clients cannot renew, so the time does not count. */
+static void postpone_while_lagging(struct leases *leases, uint64_t now_ns)
+{
+    const struct engine *engine = leases->engine;
+
+    if (engine->applied < leases->last_commit)
+        lessor_postpone(leases->domain->lessor, now_ns,
+                        now_ns - leases->last_expiry_ns);
+    leases->last_commit = atomic_load(&engine->status.commit);
+}
+
 void leases_check_expiry(struct leases *leases, uint64_t now_ns)
 {
     int64_t ids[EXPIRY_MAX];
     uint64_t due = (now_ns - leases->last_expiry_ns) / EXPIRY_EACH_NS;
-    size_t n = lessor_expired(leases->domain->lessor, now_ns, ids,
-                              due < EXPIRY_MAX ? (size_t)due : EXPIRY_MAX);
+    size_t n;
 
+    postpone_while_lagging(leases, now_ns);
+    n = lessor_expired(leases->domain->lessor, now_ns, ids,
+                       due < EXPIRY_MAX ? (size_t)due : EXPIRY_MAX);
     /* The lessor names a lease again whose revocation got lost. */
     leases->last_expiry_ns = now_ns;
     for (size_t i = 0; i < n; i++)

@@ -36,6 +36,26 @@ static void finish_query(struct node_lease_query *query, int err)
     query->done(query);
 }
 
+static void query_again(struct node_barrier *barrier)
+{
+    struct node_lease_query *query =
+        container_of(barrier, struct node_lease_query, barrier);
+
+    if (barrier->err < 0 && barrier->err != ERR_TIMEOUT)
+        finish_query(query, barrier->err);
+    else
+        leases_query_here(query->leases, query);
+}
+
+/* A half-applied entry may have detached some of the keys. */
+static void await_entry(struct node_lease_query *query)
+{
+    struct engine *engine = query->leases->engine;
+
+    query->barrier.done = query_again;
+    engine_await_index(engine, &query->barrier, engine->applied + 1);
+}
+
 static void query_confirmed(struct node_barrier *barrier)
 {
     struct node_lease_query *query =
@@ -45,6 +65,8 @@ static void query_confirmed(struct node_barrier *barrier)
         finish_query(query, ERR_TIMEOUT_APPLIED);
     else if (barrier->err < 0)
         finish_query(query, barrier->err);
+    else if (query->keys && query->leases->engine->applying)
+        await_entry(query);
     else
         finish_query(query, ask_lessor_info(query->leases, query));
 }

@@ -146,10 +146,11 @@ static void start_poll(struct members *members)
 
 /* At once when the first entry of a leader's term is applied, then every few
  * seconds. The storage's version follows the cluster's on every member, but not
- * in a store that a snapshot is about to replace. */
+ * in a store that a snapshot is about to replace. A mark in the middle of an entry would
+ * let half of it reach the disk. */
 void members_check_versions(struct members *members, uint64_t now_ns)
 {
-    if (members->version_due_ns > now_ns)
+    if (members->version_due_ns > now_ns || members->engine->applying)
         return;
     members->version_due_ns = now_ns + EVERY_NS;
     if (!members->engine->replacing &&

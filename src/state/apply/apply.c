@@ -25,6 +25,7 @@ void apply_free(struct apply *apply)
 {
     if (apply == NULL)
         return;
+    fiber_free(apply->sliced.fiber);
     arena_close(&apply->arena);
     free(apply);
 }
@@ -215,8 +216,8 @@ static int apply_request(struct apply_context *ctx)
     return is_fatal(err) ? err : 0;
 }
 
-int apply_entry(struct apply *apply, const struct apply_job *job,
-                struct apply_result *result)
+int apply_whole_entry(struct apply *apply, const struct apply_job *job,
+                      struct apply_result *result)
 {
     const struct raft_entry *entry = job->entry;
     struct apply_context ctx;

@@ -12,10 +12,10 @@ size_t encode_begin(struct buf *out, uint32_t field)
 }
 
 /* Most messages inside of others are short, and need no move. */
-void encode_end(struct buf *out, size_t mark)
+size_t encode_end_partial(struct buf *out, size_t mark, size_t elsewhere)
 {
     size_t len = out->len - mark;
-    size_t extra = pb_varint_size(len) - 1;
+    size_t extra = pb_varint_size(len + elsewhere) - 1;
 
     /* Longer than 127 bytes: the content makes room. */
     if (extra > 0) {
@@ -23,7 +23,13 @@ void encode_end(struct buf *out, size_t mark)
         memmove(out->data + mark + extra, out->data + mark, len);
         out->len += extra;
     }
-    pb_put_varint(out->data + mark - 1, len);
+    pb_put_varint(out->data + mark - 1, len + elsewhere);
+    return extra;
+}
+
+void encode_end(struct buf *out, size_t mark)
+{
+    (void)encode_end_partial(out, mark, 0);
 }
 
 void encode_u64(struct buf *out, uint32_t field, uint64_t value)

@@ -9,6 +9,9 @@
  * length; a longer length moves the content. */
 size_t encode_begin(struct buf *out, uint32_t field);
 void encode_end(struct buf *out, size_t mark);
+/* The same for a message with `elsewhere` more bytes that are not in `out`. Returns how
+ * far the content has moved. */
+size_t encode_end_partial(struct buf *out, size_t mark, size_t elsewhere);
 
 void encode_u64(struct buf *out, uint32_t field, uint64_t value);
 void encode_bytes(struct buf *out, uint32_t field, struct bytes value);

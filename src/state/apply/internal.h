@@ -3,15 +3,26 @@
 #define CHORAD_APPLY_INTERNAL_H
 
 #include "chorad/apply.h"
+#include "chorad/base/fiber.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/pb.h"
 #include "raft_internal.pb-c.h"
 #include "view.h"
 
+/* An entry that is applied in slices: copies of the first call's arguments. */
+struct sliced_entry {
+    struct fiber *fiber;
+    struct raft_entry entry;
+    struct apply_job job;
+    struct apply_result result;
+    int err;
+};
+
 struct apply {
     struct apply_config config;
     struct apply_header header; /* revision 0 */
     struct arena arena;         /* of the entry being applied */
+    struct sliced_entry sliced;
     struct metric *slow;
     struct metric_histogram *took[REQUEST_TYPES][2]; /* failed, succeeded */
 };
@@ -24,6 +35,12 @@ struct apply_context {
     struct auth_who who; /* read only then */
     struct apply_result *result;
 };
+
+/* ---- apply.c ---- */
+
+/* As apply_entry, but to the end. */
+int apply_whole_entry(struct apply *apply, const struct apply_job *job,
+                      struct apply_result *result);
 
 /* ---- observe.c ---- */
 

@@ -101,6 +101,11 @@ static int visit_prev(void *arg, const struct mvcc_kv *kv)
     return 0;
 }
 
+static void detach_key(void *lessor, struct bytes key)
+{
+    lessor_attach(lessor, 0, key);
+}
+
 int delete_execute(struct apply *apply, const struct view *responses,
                    const Etcdserverpb__DeleteRangeRequest *req,
                    const struct apply_header *header, struct buf *out)
@@ -110,10 +115,7 @@ int delete_execute(struct apply *apply, const struct view *responses,
     struct mvcc_range range = {.key = request_bytes(req->key),
                                .end = request_bytes(req->range_end),
                                .want = MVCC_RECORDS};
-    const struct mvcc_change *changes;
     struct mvcc_range_result result;
-    size_t before;
-    size_t after;
     size_t start = out->len;
 
     /* Before they are gone. */
@@ -123,13 +125,8 @@ int delete_execute(struct apply *apply, const struct view *responses,
         if (err < 0 && err != ERR_TOOBIG)
             return err;
     }
-    /* The transaction may have deleted others already: only the new ones are
-     * let go of here. */
-    mvcc_txn_changes(mvcc, &before);
-    int64_t deleted = mvcc_txn_delete(mvcc, range.key, range.end);
-    changes = mvcc_txn_changes(mvcc, &after);
-    for (size_t i = before; i < after; i++)
-        lessor_attach(apply->config.lessor, 0, changes[i].key);
+    int64_t deleted = mvcc_txn_delete_each(mvcc, range.key, range.end,
+                                           detach_key, apply->config.lessor);
 
     struct buf head = {0};
     full.revision = apply_txn_revision(apply);

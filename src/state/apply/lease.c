@@ -35,24 +35,27 @@ int apply_lease_grant(struct apply_context *ctx,
     return 0;
 }
 
+static void delete_leased_key(void *mvcc, struct bytes key)
+{
+    mvcc_txn_delete(mvcc, key, bytes_of(NULL, 0));
+}
+
 int apply_lease_revoke(struct apply_context *ctx,
                        const Etcdserverpb__LeaseRevokeRequest *req)
 {
     struct apply *apply = ctx->apply;
-    struct bytes *keys;
-    size_t n;
-    int err =
-        lessor_keys(apply->config.lessor, req->id, &apply->arena, &keys, &n);
+    int err;
 
-    if (err < 0)
-        return err;
+    if (!lessor_has(apply->config.lessor, req->id))
+        return ERR_LEASE_NOT_FOUND;
     /* One transaction: all that the lease held ends at one revision. */
     mvcc_txn_begin(apply->config.mvcc);
-    for (size_t i = 0; i < n; i++)
-        mvcc_txn_delete(apply->config.mvcc, keys[i], bytes_of(NULL, 0));
+    err = lessor_take_keys(apply->config.lessor, req->id, delete_leased_key,
+                           apply->config.mvcc);
     /* Keys and lease go by one entry, and so with one batch to the disk: no
      * crash leaves a key whose lease is gone. */
-    err = lessor_revoke(apply->config.lessor, req->id);
+    if (err == 0)
+        err = lessor_revoke(apply->config.lessor, req->id);
     apply_commit(apply);
     response_header(ctx);
     return err;

@@ -78,6 +78,24 @@ void range_put_tail(struct buf *out, bool more, int64_t count)
     encode_u64(out, RANGE_COUNT, (uint64_t)count);
 }
 
+void range_end_response(const struct mvcc_range *range,
+                        const struct mvcc_range_result *result, bool more,
+                        struct buf *out, struct apply_rest *rest)
+{
+    /* Everything has gone out. */
+    if (rest == NULL || rest->keys == 0) {
+        range_put_tail(out, more, result->count);
+        return;
+    }
+    range_put_tail(&rest->tail, more, result->count);
+    rest->len += rest->tail.len;
+    /* What is made later is made of the same revision, whatever is written
+     * meanwhile. */
+    rest->rev = range->rev > 0 ? range->rev : result->rev;
+    rest->want = range->want;
+    buf_append(&rest->end, range->end.data, range->end.len);
+}
+
 /* ---- in key order ---- */
 
 struct emit {
@@ -136,7 +154,8 @@ static int respond_in_order(const struct view *view,
      * known only how long it is. */
     if (rest != NULL && range->want == MVCC_RECORDS) {
         asked.want = MVCC_MEASURE;
-        asked.bytes = rest->max;
+        asked.bytes =
+            rest->max > emit->out->len ? rest->max - emit->out->len : 0;
     }
     err = view->range(view->source, &asked, visit_emit, emit, &emit->result);
     if (err < 0)
@@ -146,18 +165,7 @@ static int respond_in_order(const struct view *view,
         begin_kvs(emit);
     more =
         !req->count_only && req->limit > 0 && emit->result.count > req->limit;
-    /* Everything has gone out. */
-    if (rest == NULL || rest->keys == 0) {
-        range_put_tail(emit->out, more, emit->result.count);
-        return 0;
-    }
-    range_put_tail(&rest->tail, more, emit->result.count);
-    rest->len += rest->tail.len;
-    /* What is made later is made of the same revision, whatever is written
-     * meanwhile. */
-    rest->rev = range->rev > 0 ? range->rev : emit->result.rev;
-    rest->want = range->want;
-    buf_append(&rest->end, range->end.data, range->end.len);
+    range_end_response(range, &emit->result, more, emit->out, rest);
     return 0;
 }
 
@@ -206,11 +214,10 @@ struct mvcc_range range_of(const Etcdserverpb__RangeRequest *req)
     };
 }
 
-/* With `rest` as apply_range_begin. */
-static int respond_range(const struct view *view,
-                         const Etcdserverpb__RangeRequest *req,
-                         struct apply_header header, struct buf *out,
-                         struct apply_rest *rest)
+int range_respond(const struct view *view,
+                  const Etcdserverpb__RangeRequest *req,
+                  struct apply_header header, struct buf *out,
+                  struct apply_rest *rest)
 {
     struct mvcc_range range = range_of(req);
     struct emit emit = {.out = out, .header = header, .rest = rest};
@@ -220,18 +227,11 @@ static int respond_range(const struct view *view,
 
     if (req->count_only || range_in_key_order(req))
         return respond_in_order(view, req, &range, &emit);
-    kvs = (struct sorted_kvs){.arena = &arena, .req = req};
+    kvs = (struct sorted_kvs){.arena = &arena, .req = req, .rest = rest};
     err = range_respond_sorted(view, range, &kvs, header, out);
     free(kvs.items);
     arena_close(&arena);
     return err;
-}
-
-int range_respond(const struct view *view,
-                  const Etcdserverpb__RangeRequest *req,
-                  struct apply_header header, struct buf *out)
-{
-    return respond_range(view, req, header, out, NULL);
 }
 
 bool range_may_begin_anew(uint64_t *until_ns)
@@ -261,7 +261,7 @@ int apply_range_begin(struct mvcc_reader *reader,
     int err;
 
     for (;;) {
-        err = respond_range(&view, req, header, out, rest);
+        err = range_respond(&view, req, header, out, rest);
         /* Nobody has asked for the revision that was current as a long range
          * began, and has been compacted since: there is a newer one. */
         if (err != ERR_COMPACTED || req->revision > 0 ||

@@ -18,6 +18,10 @@ size_t range_kv_size(const struct mvcc_kv *kv);
 
 /* The fields behind the kvs. */
 void range_put_tail(struct buf *out, bool more, int64_t count);
+/* Appends those fields to `out`, or to the rest if that has kvs, and completes it. */
+void range_end_response(const struct mvcc_range *range,
+                        const struct mvcc_range_result *result, bool more,
+                        struct buf *out, struct apply_rest *rest);
 
 /* What the request wants of mvcc. */
 struct mvcc_range range_of(const Etcdserverpb__RangeRequest *req);
@@ -29,6 +33,8 @@ bool range_in_key_order(const Etcdserverpb__RangeRequest *req);
 
 /* As it was before apply_range_begin. */
 void apply_rest_reset(struct apply_rest *rest);
+/* Adds a kv to a rest that is not in key order. */
+void apply_rest_add(struct apply_rest *rest, const struct mvcc_kv *kv);
 
 /* ---- range_sorted.c ---- */
 
@@ -47,7 +53,8 @@ struct sorted_kvs {
     struct sorted_kv *items;
     size_t len;
     size_t cap;
-    size_t seen; /* that no filter left out, kept here or not */
+    struct apply_rest *rest; /* as for apply_range_begin, or NULL */
+    size_t seen;             /* that no filter left out, kept here or not */
 };
 
 /* An mvcc_visit_cb on struct sorted_kvs: adds what no filter leaves out. */

@@ -4,6 +4,8 @@
 #include "range.h"
 
 #include "chorad/base/pb.h"
+#include <stdlib.h>
+#include <string.h>
 
 struct slice {
     struct apply_rest *rest;
@@ -64,20 +66,26 @@ static int visit_slice(void *arg, const struct mvcc_kv *kv)
     return slice->room == 0 ? MVCC_ENOUGH : 0;
 }
 
+/* Bytes of the rest without its tail and its chain. */
+static size_t kvs_len(const struct apply_rest *rest)
+{
+    return rest->len - rest->tail.len -
+           (rest->next != NULL ? rest->next->len : 0);
+}
+
 /* About as many as fit: keys are found before they are visited. */
 static int64_t keys_for(const struct apply_rest *rest, size_t max)
 {
-    size_t each = (rest->skip + rest->len) / (size_t)rest->keys + 1;
+    size_t each = (rest->skip + kvs_len(rest)) / (size_t)rest->keys + 1;
     int64_t keys = (int64_t)(max / each) + 2;
 
     return keys < rest->keys ? keys : rest->keys;
 }
 
-int apply_range_rest(struct mvcc_reader *reader, struct apply_rest *rest,
-                     size_t max, struct buf *out)
+static int slice_in_key_order(struct mvcc_reader *reader, struct slice *slice)
 {
-    struct slice slice = {rest, out, max, rest->skip};
-    int64_t keys = keys_for(rest, max);
+    struct apply_rest *rest = slice->rest;
+    int64_t keys = keys_for(rest, slice->room);
     int64_t left = rest->keys - keys;
     /* `from` moves on while it is read. */
     struct buf from = rest->from;
@@ -90,25 +98,101 @@ int apply_range_rest(struct mvcc_reader *reader, struct apply_rest *rest,
         .want = rest->want,
     };
     struct mvcc_range_result result;
-    size_t before = out->len;
     int err;
 
     rest->from = (struct buf){0};
-    /* At once: it would grow to twice as much, and lie there with it. */
-    (void)buf_reserve(out,
-                      (max < rest->len ? max : rest->len) + rest->tail.len);
-    err = mvcc_range(reader, &range, visit_slice, &slice, &result);
+    err = mvcc_range(reader, &range, visit_slice, slice, &result);
     buf_close(&from);
+    return err == 0 && rest->keys > left ? ERR_CORRUPT : err;
+}
+
+void apply_rest_add(struct apply_rest *rest, const struct mvcc_kv *kv)
+{
+    uint32_t len = (uint32_t)kv->key.len;
+
+    buf_append(&rest->order, &len, sizeof(len));
+    buf_append(&rest->order, kv->key.data, len);
+    rest->keys++;
+    rest->len += range_kv_size(kv);
+}
+
+static int slice_in_listed_order(struct mvcc_reader *reader,
+                                 struct slice *slice)
+{
+    struct apply_rest *rest = slice->rest;
+    struct mvcc_range range = {.rev = rest->rev, .want = rest->want};
+    struct mvcc_range_result result;
+    int err = 0;
+
+    while (err == 0 && rest->keys > 0) {
+        const uint8_t *at = rest->order.data + rest->order_at;
+        int64_t before = rest->keys;
+        uint32_t len;
+
+        memcpy(&len, at, sizeof(len));
+        range.key = bytes_of(at + sizeof(len), len);
+        err = mvcc_range(reader, &range, visit_slice, slice, &result);
+        if (rest->keys < before)
+            rest->order_at += sizeof(len) + len;
+        else if (err == 0)
+            err = ERR_CORRUPT;
+    }
+    return err;
+}
+
+static void close_link(struct apply_rest *rest)
+{
+    buf_close(&rest->order);
+    buf_close(&rest->from);
+    buf_close(&rest->end);
+    buf_close(&rest->tail);
+}
+
+static void advance_chain(struct apply_rest *rest)
+{
+    struct apply_rest *next = rest->next;
+
+    close_link(rest);
+    *rest = *next;
+    free(next);
+}
+
+int apply_range_rest(struct mvcc_reader *reader, struct apply_rest *rest,
+                     size_t max, struct buf *out)
+{
+    struct slice slice = {rest, out, max, rest->skip};
+    size_t measured = kvs_len(rest);
+    size_t before = out->len;
+    size_t made;
+    int err;
+
+    /* At once: it would grow to twice as much, and lie there with it. */
+    (void)buf_reserve(out, max < measured ? max : measured + rest->tail.len);
+    err = rest->order.len > 0 ? slice_in_listed_order(reader, &slice)
+                              : slice_in_key_order(reader, &slice);
     if (err < 0)
         return err;
-    if (rest->keys == 0)
-        buf_append(out, rest->tail.data, rest->tail.len);
     /* At the same revision there is the same to be read. What the client was
      * told of the length can't be taken back. */
-    if (out->len - before > rest->len || (err == 0 && rest->keys > left))
+    made = out->len - before;
+    if (made > measured || (rest->keys == 0) != (made == measured))
         return ERR_CORRUPT;
+    if (rest->keys == 0)
+        buf_append(out, rest->tail.data, rest->tail.len);
     rest->len -= out->len - before;
-    return rest->keys == 0 && rest->len > 0 ? ERR_CORRUPT : 0;
+    if (rest->keys == 0 && rest->next != NULL)
+        advance_chain(rest);
+    return 0;
+}
+
+size_t apply_rest_bytes(const struct apply_rest *rest)
+{
+    size_t bytes = 0;
+
+    for (; rest != NULL; rest = rest->next)
+        bytes += sizeof(*rest) + rest->order.len + rest->from.len +
+                 rest->end.len + rest->tail.len;
+    return bytes;
 }
 
 void apply_rest_reset(struct apply_rest *rest)
@@ -121,8 +205,8 @@ void apply_rest_reset(struct apply_rest *rest)
 
 void apply_rest_close(struct apply_rest *rest)
 {
-    buf_close(&rest->from);
-    buf_close(&rest->end);
-    buf_close(&rest->tail);
+    while (rest->next != NULL)
+        advance_chain(rest);
+    close_link(rest);
     *rest = (struct apply_rest){0};
 }

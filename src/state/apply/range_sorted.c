@@ -1,7 +1,9 @@
-/* Serves ranges that are sorted in another order than by key, or filtered. All
- * their records are collected first. */
+/* Serves ranges that are sorted in another order than by key, or filtered. All their
+ * keys are collected first. So are their records, if the order depends on the values or
+ * the response cannot be streamed. */
 #include "range.h"
 
+#include "chorad/base/fiber.h"
 #include "encode.h"
 #include <stdlib.h>
 #include <string.h>
@@ -57,6 +59,7 @@ static int compare_sorted(const void *pa, const void *pb, void *arg)
     const struct sorted_kv *b = pb;
     int c = 0;
 
+    fiber_spend(1);
     switch (req->sort_target) {
     case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VERSION:
         c = order_i64(a->kv.version, b->kv.version);
@@ -79,13 +82,16 @@ static int compare_sorted(const void *pa, const void *pb, void *arg)
     return c != 0 ? c : order_i64((int64_t)a->position, (int64_t)b->position);
 }
 
-void sorted_kvs_put(struct sorted_kvs *kvs, size_t n, struct buf *out)
+static void sort_kvs(struct sorted_kvs *kvs)
 {
-    /* All are sorted, though only the first `n` go out: which these are shows
-     * only then. */
     if (kvs->len > 1)
         qsort_r(kvs->items, kvs->len, sizeof(*kvs->items), compare_sorted,
                 (void *)kvs->req);
+}
+
+void sorted_kvs_put(struct sorted_kvs *kvs, size_t n, struct buf *out)
+{
+    sort_kvs(kvs);
     for (size_t i = 0; i < n; i++) {
         const struct sorted_kv *item = &kvs->items[i];
 
@@ -181,25 +187,72 @@ static int collect_few(const struct view *view, struct mvcc_range range,
     return err;
 }
 
+/* ---- records that are read after sorting ---- */
+
+static int visit_sorted_record(void *out, const struct mvcc_kv *kv)
+{
+    range_put_kv(out, kv);
+    return 0;
+}
+
+/* Appends the first `n` kvs as far as they fit, and leaves the others to the rest. */
+static int put_measured(const struct view *view, struct sorted_kvs *kvs,
+                        size_t n, struct mvcc_range one, struct buf *out)
+{
+    struct apply_rest *rest = kvs->rest;
+    struct mvcc_range_result result;
+    int err = 0;
+
+    sort_kvs(kvs);
+    for (size_t i = 0; i < n && err == 0; i++) {
+        const struct mvcc_kv *kv = &kvs->items[i].kv;
+
+        one.key = kv->key;
+        if (rest->keys > 0 || out->len + range_kv_size(kv) > rest->max)
+            apply_rest_add(rest, kv);
+        else if (one.want == MVCC_KEYS)
+            range_put_kv(out, kv);
+        else
+            err = view->range(view->source, &one, visit_sorted_record, out,
+                              &result);
+    }
+    return err;
+}
+
 int range_respond_sorted(const struct view *view, struct mvcc_range range,
                          struct sorted_kvs *kvs, struct apply_header header,
                          struct buf *out)
 {
     const Etcdserverpb__RangeRequest *req = kvs->req;
+    bool measured =
+        kvs->rest != NULL && !wants_few(req) &&
+        req->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    struct mvcc_range asked = range;
     struct mvcc_range_result result;
+    size_t n;
     bool more;
     int err;
 
-    range.limit = sorted_limit(req);
+    asked.limit = sorted_limit(req);
+    if (measured && range.want == MVCC_RECORDS)
+        asked.want = MVCC_MEASURE;
     err = wants_few(req)
-              ? collect_few(view, range, kvs, &result)
-              : view->range(view->source, &range, sorted_kvs_add, kvs, &result);
+              ? collect_few(view, asked, kvs, &result)
+              : view->range(view->source, &asked, sorted_kvs_add, kvs, &result);
     if (err < 0)
         return err;
     more = req->limit > 0 && (uint64_t)req->limit < kvs->seen;
+    n = more ? (size_t)req->limit : kvs->len;
     header.revision = result.rev;
     apply_put_header(out, &header);
-    sorted_kvs_put(kvs, more ? (size_t)req->limit : kvs->len, out);
-    range_put_tail(out, more, result.count);
-    return 0;
+    if (measured) {
+        struct mvcc_range one = {.rev = range.rev > 0 ? range.rev : result.rev,
+                                 .want = range.want};
+
+        err = put_measured(view, kvs, n, one, out);
+    } else {
+        sorted_kvs_put(kvs, n, out);
+    }
+    range_end_response(&range, &result, more, out, kvs->rest);
+    return err;
 }

@@ -4,6 +4,7 @@
 
 #include "encode.h"
 #include "internal.h"
+#include "range.h"
 #include <string.h>
 
 /* ---- compares ---- */
@@ -258,6 +259,21 @@ enum { OP_RANGE = 1, OP_PUT = 2, OP_DELETE = 3, OP_TXN = 4 };
 static int execute_branch(struct txn_run *run,
                           const Etcdserverpb__TxnRequest *req, struct buf *out);
 
+static int execute_range(struct txn_run *run,
+                         const Etcdserverpb__RangeRequest *req, struct buf *out)
+{
+    const struct apply_header bare = {0};
+    struct apply_rest rest = {.max = run->rests.max};
+    int err = range_respond(run->responses, req, bare, out,
+                            run->streamed ? &rest : NULL);
+
+    if (err == 0 && rest.len > 0)
+        txn_rests_add(&run->rests, out, &rest);
+    else
+        apply_rest_close(&rest);
+    return err;
+}
+
 /* The headers of the answers inside are there, but have no ids. */
 static int execute_op(struct txn_run *run, const Etcdserverpb__RequestOp *op,
                       struct buf *out)
@@ -270,7 +286,7 @@ static int execute_op(struct txn_run *run, const Etcdserverpb__RequestOp *op,
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
         /* It sees what the operations before it have written. */
         mark = encode_begin(out, OP_RANGE);
-        err = range_respond(run->responses, op->request_range, bare, out);
+        err = execute_range(run, op->request_range, out);
         /* The writes behind it are to be done, whatever can be answered. */
         if (err == ERR_TOOBIG && run->apply != NULL)
             err = 0;
@@ -294,7 +310,7 @@ static int execute_op(struct txn_run *run, const Etcdserverpb__RequestOp *op,
         return 0;
     }
     if (err == 0)
-        encode_end(out, mark);
+        txn_rests_end_message(&run->rests, out, mark);
     return err;
 }
 
@@ -311,7 +327,7 @@ static int execute_branch(struct txn_run *run,
 
         if (err < 0)
             return err;
-        encode_end(out, mark);
+        txn_rests_end_message(&run->rests, out, mark);
     }
     return 0;
 }
@@ -332,36 +348,33 @@ int txn_execute(struct txn_run *run, const Etcdserverpb__TxnRequest *req,
         run->apply != NULL ? apply_txn_revision(run->apply) : run->rev;
     apply_put_header(&head, &header);
     memcpy(encode_insert(out, start, head.len), head.data, head.len);
+    txn_rests_shift(&run->rests, start, head.len);
     buf_close(&head);
     return 0;
 }
 
-static int read_pinned(struct mvcc *mvcc, struct view_pinned *pinned,
+static int read_pinned(struct mvcc *mvcc, struct txn_run *run,
                        const Etcdserverpb__TxnRequest *req,
-                       struct apply_header header, struct arena *arena,
-                       struct buf *out)
+                       struct apply_header header, struct buf *out)
 {
-    struct view view = view_of_pinned(pinned);
-    struct txn_run run = {
-        .view = &view, .responses = &view, .rev = pinned->rev, .arena = arena};
-    int err;
+    int err = txn_decide(run, req);
 
-    err = txn_decide(&run, req);
     /* Not before: a compaction may have passed while the compares were read. */
-    run.compacted = mvcc_compacted(mvcc);
+    run->compacted = mvcc_compacted(mvcc);
     if (err == 0)
-        err = txn_precheck(&run, req);
+        err = txn_precheck(run, req);
     if (err == 0)
-        err = txn_execute(&run, req, header, out);
+        err = txn_execute(run, req, header, out);
     return err;
 }
 
-int apply_txn_read(struct mvcc *mvcc, struct mvcc_reader *reader,
-                   const Etcdserverpb__TxnRequest *req,
-                   struct apply_header header, struct arena *arena,
-                   struct buf *out)
+int apply_txn_begin(const struct apply_txn_reader *from,
+                    const Etcdserverpb__TxnRequest *req,
+                    struct apply_header header, struct buf *out,
+                    struct apply_rest *rest)
 {
-    struct view_pinned pinned = {.reader = reader};
+    struct view_pinned pinned = {.reader = from->reader};
+    struct view view = view_of_pinned(&pinned);
     size_t before = out->len;
     uint64_t until_ns = 0;
     int err;
@@ -370,10 +383,31 @@ int apply_txn_read(struct mvcc *mvcc, struct mvcc_reader *reader,
      * has asked for. What was asked for and is gone is missing at the next one,
      * too. */
     do {
+        struct txn_run run = {.view = &view,
+                              .responses = &view,
+                              .rev = mvcc_revision(from->mvcc),
+                              .arena = from->arena,
+                              .streamed = rest != NULL,
+                              .rests.max = rest != NULL ? rest->max : 0};
+
         out->len = before;
-        pinned.rev = mvcc_revision(mvcc);
-        err = read_pinned(mvcc, &pinned, req, header, arena, out);
-    } while (err == ERR_COMPACTED && pinned.rev < mvcc_compacted(mvcc) &&
+        pinned.rev = run.rev;
+        err = read_pinned(from->mvcc, &run, req, header, out);
+        if (rest != NULL)
+            txn_rests_finish(&run.rests, out, rest);
+        if (rest != NULL && err < 0)
+            apply_rest_reset(rest);
+    } while (err == ERR_COMPACTED && pinned.rev < mvcc_compacted(from->mvcc) &&
              range_may_begin_anew(&until_ns));
     return err;
+}
+
+int apply_txn_read(struct mvcc *mvcc, struct mvcc_reader *reader,
+                   const Etcdserverpb__TxnRequest *req,
+                   struct apply_header header, struct arena *arena,
+                   struct buf *out)
+{
+    struct apply_txn_reader from = {mvcc, reader, arena};
+
+    return apply_txn_begin(&from, req, header, out, NULL);
 }

@@ -8,6 +8,7 @@
 #ifndef CHORAD_APPLY_TXN_H
 #define CHORAD_APPLY_TXN_H
 
+#include "txn_rests.h"
 #include "view.h"
 
 /* Zeroed but for the first members. The steps find the branches again by going
@@ -19,6 +20,8 @@ struct txn_run {
     int64_t rev;                  /* the current revision as it began */
     int64_t compacted;
     struct arena *arena;
+    bool streamed; /* long ranges are left to `rests` */
+    struct txn_rests rests;
 
     bool *taken; /* by transaction: true for the branch of success */
     size_t len;

@@ -82,6 +82,15 @@ void feed_event_add_prev(struct buf *out, struct bytes event, struct bytes prev)
     out->len = (size_t)(at - out->data);
 }
 
+size_t feed_event_size_with_prev(struct bytes event, size_t prev_len)
+{
+    size_t size = find_bytes(event, RESPONSE_EVENTS).len;
+
+    if (prev_len > 0)
+        size += pb_len_size(EVENT_PREV_KV, prev_len) + prev_len;
+    return pb_len_size(RESPONSE_EVENTS, size) + size;
+}
+
 void feed_tombstone_record(struct buf *out, struct bytes key, int64_t rev)
 {
     uint8_t *at = buf_reserve(out, key.len + 32);
@@ -95,9 +104,9 @@ void feed_builder_add(struct feed_builder *builder, int64_t rev,
                       const struct mvcc_change *change)
 {
     struct buf *bytes = &builder->bytes;
-    struct buf tombstone = {0};
     struct bytes record = change->record;
     struct feed_event *event;
+    struct bytes key;
 
     if (builder->n == builder->cap) {
         builder->cap = builder->cap ? builder->cap * 2 : 64;
@@ -108,18 +117,19 @@ void feed_builder_add(struct feed_builder *builder, int64_t rev,
     event->rev = rev;
     event->tombstone = change->tombstone;
     if (change->tombstone) {
-        feed_tombstone_record(&tombstone, change->key, rev);
-        record = bytes_of(tombstone.data, tombstone.len);
+        builder->tombstone.len = 0;
+        feed_tombstone_record(&builder->tombstone, change->key, rev);
+        record = bytes_of(builder->tombstone.data, builder->tombstone.len);
     }
-    /* The key once more, in front of the event: matching it needs no
-     * decoding. */
-    event->key_at = bytes->len;
-    event->key_len = (uint32_t)change->key.len;
-    buf_append(bytes, change->key.data, change->key.len);
     event->at = bytes->len;
     feed_encode_event(bytes, change->tombstone, record, bytes_of(NULL, 0));
     event->len = (uint32_t)(bytes->len - event->at);
-    buf_close(&tombstone);
+    /* The record ends the event. Events are adjacent, so that a run of them can be sent
+     * as one piece. */
+    record.data = bytes->data + bytes->len - record.len;
+    key = find_bytes(record, KV_KEY);
+    event->key_at = key.len > 0 ? (size_t)(key.data - bytes->data) : event->at;
+    event->key_len = (uint32_t)key.len;
 }
 
 struct feed_batch *feed_builder_finish(struct feed_builder *builder,
@@ -149,6 +159,7 @@ struct feed_batch *feed_builder_finish(struct feed_builder *builder,
 void feed_builder_close(struct feed_builder *builder)
 {
     buf_close(&builder->bytes);
+    buf_close(&builder->tombstone);
     free(builder->events);
     *builder = (struct feed_builder){0};
 }

@@ -72,6 +72,11 @@ void feed_add(struct feed *feed, int64_t rev, const struct mvcc_change *changes,
 {
     if (feed->stopped)
         return;
+    if (changes == NULL) {
+        feed_flush(feed);
+        feed_jump(feed, rev);
+        return;
+    }
     if (feed->builder.n == 0) {
         /* Nothing is encoded for nobody. Within a batch it isn't asked again:
          * revisions have no gaps. */

@@ -1,6 +1,7 @@
 /* Tracks the keys attached to leases, and checks who may write them. */
 #include "internal.h"
 
+#include "chorad/base/fiber.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -21,9 +22,53 @@ int lessor_keys(const struct lessor *lessor, int64_t id, struct arena *arena,
     *keys = arena_alloc(arena, (*n + 1) * sizeof(struct bytes));
     for (const struct lease_item *i = lease->items; i != NULL; i = i->next)
         (*keys)[at++] = bytes_of(arena_dup(arena, i->key, i->len), i->len);
-    /* The tombstones are numbered in this order, on every member. */
-    qsort(*keys, *n, sizeof(struct bytes), compare_attached_keys);
     return 0;
+}
+
+void lease_sort_keys(struct bytes *keys, size_t n)
+{
+    if (n > 1)
+        qsort(keys, n, sizeof(*keys), compare_attached_keys);
+}
+
+static int compare_items(const void *a, const void *b)
+{
+    const struct lease_item *x = *(struct lease_item *const *)a;
+    const struct lease_item *y = *(struct lease_item *const *)b;
+
+    fiber_spend(1);
+    return bytes_cmp(bytes_of(x->key, x->len), bytes_of(y->key, y->len));
+}
+
+int lessor_take_keys(struct lessor *lessor, int64_t id,
+                     void (*take)(void *arg, struct bytes key), void *arg)
+{
+    const struct lease *lease = lease_find(lessor, id);
+    struct lease_item **items;
+    size_t n = 0;
+
+    if (lease == NULL)
+        return ERR_LEASE_NOT_FOUND;
+    items = mem_alloc(lease->item_count * sizeof(struct lease_item *));
+    for (struct lease_item *i = lease->items; i != NULL; i = i->next) {
+        items[n++] = i;
+        fiber_spend(1);
+    }
+    /* The tombstones are numbered in this order, on every member. */
+    qsort(items, n, sizeof(struct lease_item *), compare_items);
+    for (size_t i = 0; i < n; i++) {
+        take(arg, bytes_of(items[i]->key, items[i]->len));
+        item_detach(lessor, items[i]);
+    }
+    free(items);
+    return 0;
+}
+
+static int visit_item(const struct lease_item *item,
+                      int (*visit)(void *arg, struct bytes key), void *arg)
+{
+    fiber_spend(1);
+    return visit(arg, bytes_of(item->key, item->len));
 }
 
 int lessor_each_key(const struct lessor *lessor, int64_t id,
@@ -36,7 +81,7 @@ int lessor_each_key(const struct lessor *lessor, int64_t id,
         return ERR_LEASE_NOT_FOUND;
     for (const struct lease_item *i = lease->items; i != NULL && err == 0;
          i = i->next)
-        err = visit(arg, bytes_of(i->key, i->len));
+        err = visit_item(i, visit, arg);
     return err;
 }
 
@@ -83,7 +128,7 @@ int lessor_permit_keys(const struct lessor *lessor, int64_t id,
         end = lease->permit->from;
     for (const struct lease_item *i = lease->items; i != end && err == 0;
          i = i->next)
-        err = visit(arg, bytes_of(i->key, i->len));
+        err = visit_item(i, visit, arg);
     if (err == 0 && lease->items != NULL)
         keep_permit(lease, name, auth_rev);
     return err;

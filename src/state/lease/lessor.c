@@ -311,6 +311,26 @@ void lessor_promote(struct lessor *lessor, uint64_t now_ns, uint64_t extend_ns)
         spread_expiries(lessor, now_ns);
 }
 
+void lessor_postpone(struct lessor *lessor, uint64_t now_ns, uint64_t delay_ns)
+{
+    size_t bucket = 0;
+
+    if (!lessor->primary)
+        return;
+    for (struct lease *l = lease_next(lessor, &bucket, NULL); l != NULL;
+         l = lease_next(lessor, &bucket, l)) {
+        int64_t ttl_s = l->ttl_s < LEASE_TTL_MAX ? l->ttl_s : LEASE_TTL_MAX;
+        uint64_t full_ns = now_ns + (uint64_t)ttl_s * NS_PER_S;
+        uint64_t later_ns = l->expiry_ns + delay_ns;
+
+        /* Waiters are renewals that came too late, and wait for the revocation. */
+        if (l->expiry_ns >= full_ns || later_ns <= now_ns || l->waiters != NULL)
+            continue;
+        l->expiry_ns = later_ns < full_ns ? later_ns : full_ns;
+        heap_set(&lessor->due, &l->due, l->expiry_ns);
+    }
+}
+
 /* Another member's clock counts now, and it may have renewed any of them. */
 void lessor_demote(struct lessor *lessor)
 {

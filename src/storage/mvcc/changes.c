@@ -105,7 +105,7 @@ static void pass_entries(struct changes *c, size_t n, struct mvcc_rev *from)
         struct rev_key at = {.rev = {entry->main, entry->sub},
                              .tombstone = entry->tombstone};
 
-        if (!pass_change(c, &at, entry->record))
+        if (!pass_change(c, &at, tail_record(entry)))
             return;
         /* A transaction may be longer than a chunk: the next one goes on in the
          * middle of it. */
@@ -148,7 +148,7 @@ static int pass_some(struct changes *c, struct mvcc_rev *from)
     *from = (struct mvcc_rev){tail_main, 0};
     c->done = tail_main > c->to;
     /* What a compaction took meanwhile may be missing from the scan. */
-    if (err == 0 && begin < atomic_load(&mvcc->compacted))
+    if (err >= 0 && begin < atomic_load(&mvcc->compacted))
         err = ERR_COMPACTED;
     return err;
 }
@@ -157,7 +157,8 @@ int mvcc_changes(struct mvcc_reader *reader, const struct mvcc_past *past,
                  mvcc_change_cb visit, void *arg, int64_t *next)
 {
     int64_t current = mvcc_revision(reader->mvcc);
-    struct mvcc_rev at = {.main = past->from < 1 ? 1 : past->from};
+    struct mvcc_rev at = {.main = past->from < 1 ? 1 : past->from,
+                          .sub = past->from_sub};
     struct changes c = {.reader = reader,
                         .visit = visit,
                         .arg = arg,

@@ -317,17 +317,19 @@ void index_remove(struct index *index, struct bytes key)
 enum item_left index_compact(struct index *index,
                              const struct index_cursor *cursor, int64_t rev)
 {
-    const union item_ref *ref = &cursor->leaf->refs[cursor->at - 1];
+    union item_ref *ref = &cursor->leaf->refs[cursor->at - 1];
     struct item room;
     struct item *item = item_inspect(ref, &room);
     enum item_left left;
     size_t before;
 
     /* Live, and without anything older. */
-    if (item == &room)
+    if (item_is_once(ref))
         return item->main <= rev ? ITEM_KEPT : ITEM_NEWER;
     before = item_memory(ref);
     left = item_compact(item, rev);
+    if (left == ITEM_KEPT)
+        item_keep(ref, item);
     index->memory += item_memory(ref);
     index->memory -= before;
     return left;

@@ -31,12 +31,29 @@ struct history {
 
 static size_t history_size(uint32_t cap)
 {
-    return sizeof(struct history) + cap * sizeof(struct past);
+    if (cap == 0)
+        return sizeof(struct history);
+    return offsetof(struct history, at) + cap * sizeof(struct past);
+}
+
+static bool has_only_put(const struct item *item)
+{
+    return (item->only_put & ITEM_ONCE) != 0;
+}
+
+/* The item as it was before its tombstone. */
+static struct item only_put_of(const struct item *item)
+{
+    union item_ref ref = {.once = item->only_put};
+    struct item room;
+
+    return *item_inspect(&ref, &room);
 }
 
 void item_clear(struct item *item)
 {
-    free(item->older);
+    if (!has_only_put(item))
+        free(item->older);
     item->older = NULL;
 }
 
@@ -50,14 +67,25 @@ static bool fits_once(const struct item *item)
            item->main >> ITEM_MAIN_BITS == 0;
 }
 
+static uint64_t once_of(const struct item *item)
+{
+    return (uint64_t)item->main << (64 - ITEM_MAIN_BITS) |
+           (uint64_t)item->sub << (ITEM_BYTES_BITS + 1) |
+           (uint64_t)item->bytes << 1 | ITEM_ONCE;
+}
+
 void item_keep(union item_ref *ref, const struct item *item)
 {
     if (!item_is_once(ref) && ref->item == item)
         return;
+    free(item_deleted_of(ref));
     if (fits_once(item)) {
-        ref->once = (uint64_t)item->main << (64 - ITEM_MAIN_BITS) |
-                    (uint64_t)item->sub << (ITEM_BYTES_BITS + 1) |
-                    (uint64_t)item->bytes << 1 | ITEM_ONCE;
+        ref->once = once_of(item);
+    } else if (has_only_put(item)) {
+        struct item_deleted *deleted = mem_alloc(sizeof(*deleted));
+
+        *deleted = (struct item_deleted){item->only_put, item->main, item->sub};
+        ref->deleted = (uint8_t *)deleted + ITEM_DELETED;
     } else {
         ref->item = mem_alloc(sizeof(*item));
         *ref->item = *item;
@@ -66,10 +94,12 @@ void item_keep(union item_ref *ref, const struct item *item)
 
 void item_drop(union item_ref *ref)
 {
-    if (item_is_once(ref))
-        return;
-    item_clear(ref->item);
-    free(ref->item);
+    if (item_deleted_of(ref) != NULL) {
+        free(item_deleted_of(ref));
+    } else if (!item_is_once(ref)) {
+        item_clear(ref->item);
+        free(ref->item);
+    }
 }
 
 size_t item_memory(const union item_ref *ref)
@@ -78,7 +108,9 @@ size_t item_memory(const union item_ref *ref)
 
     if (item_is_once(ref) || ref->item == NULL)
         return 0;
-    if (ref->item->older != NULL)
+    if (item_deleted_of(ref) != NULL)
+        return CHUNK(sizeof(struct item_deleted));
+    if (ref->item->older != NULL && !has_only_put(ref->item))
         size += CHUNK(history_size(ref->item->older->cap));
     return size;
 }
@@ -96,7 +128,10 @@ static void push_newest(struct item *item)
         *h = (struct history){.cap = 1};
     } else if (h->len == h->cap) {
         CHECK(h->cap < UINT32_C(1) << 30);
-        h->cap += h->cap < 16 ? 2 : h->cap / 2;
+        if (h->cap == 0)
+            h->cap = 1;
+        else
+            h->cap += h->cap < 16 ? 2 : h->cap / 2;
         h = mem_realloc(h, history_size(h->cap));
     }
     if (h->len == 0) {
@@ -121,17 +156,32 @@ static void push_newest(struct item *item)
     item->older = h;
 }
 
-static void push_revision(struct item *item, int64_t main, uint32_t sub)
+/* Moves only_put into a history, which can take more revisions. */
+static void expand_only_put(struct item *item)
+{
+    struct item put = only_put_of(item);
+
+    push_newest(&put);
+    item->older = put.older;
+}
+
+static void push_revision(struct item *item, int64_t main, uint32_t sub,
+                          bool tombstone)
 {
     CHECK(main > item->main || (main == item->main && sub > item->sub));
-    push_newest(item);
+    if (has_only_put(item))
+        expand_only_put(item);
+    if (tombstone && fits_once(item))
+        item->only_put = once_of(item);
+    else
+        push_newest(item);
     item->main = main;
     item->sub = sub;
 }
 
 void item_put(struct item *item, int64_t main, uint32_t sub, uint32_t bytes)
 {
-    push_revision(item, main, sub);
+    push_revision(item, main, sub, false);
     item->bytes = bytes & ITEM_BYTES_MAX;
     if (item->tombstone) {
         item->created = main;
@@ -144,7 +194,7 @@ void item_put(struct item *item, int64_t main, uint32_t sub, uint32_t bytes)
 void item_tombstone(struct item *item, int64_t main, uint32_t sub)
 {
     CHECK(!item->tombstone);
-    push_revision(item, main, sub);
+    push_revision(item, main, sub, true);
     item->bytes = 0;
     item->version++;
     item->tombstone = true;
@@ -154,6 +204,9 @@ void item_set_lease(struct item *item, int64_t lease)
 {
     struct history *h = item->older;
 
+    /* A tombstone has no lease. */
+    if (has_only_put(item))
+        return;
     if (h == NULL && lease != 0) {
         h = mem_alloc(history_size(0));
         *h = (struct history){0};
@@ -165,7 +218,7 @@ void item_set_lease(struct item *item, int64_t lease)
 
 int64_t item_lease(const struct item *item)
 {
-    return item->older != NULL ? item->older->lease : 0;
+    return item->older != NULL && !has_only_put(item) ? item->older->lease : 0;
 }
 
 /* How many of the history have main <= rev. */
@@ -217,16 +270,23 @@ uint32_t item_count(const struct item *item, int64_t rev)
 {
     if (item->older == NULL)
         return item->main <= rev;
+    if (has_only_put(item))
+        return item->main <= rev ? 2 : item->created <= rev;
     return item->main <= rev ? item->older->len + 1
                              : history_count(item->older, rev);
 }
 
 void item_get(const struct item *item, uint32_t i, struct item_rev *out)
 {
-    if (item->older != NULL && i < item->older->len)
+    if (has_only_put(item)) {
+        struct item put = only_put_of(item);
+
+        get_newest(i == 0 ? &put : item, out);
+    } else if (item->older != NULL && i < item->older->len) {
         history_get(item->older, i, out);
-    else
+    } else {
         get_newest(item, out);
+    }
 }
 
 bool item_at(const struct item *item, int64_t rev, struct item_rev *out)
@@ -237,12 +297,10 @@ bool item_at(const struct item *item, int64_t rev, struct item_rev *out)
         get_newest(item, out);
         return true;
     }
-    if (item->older == NULL)
-        return false;
-    n = history_count(item->older, rev);
+    n = item_count(item, rev);
     if (n == 0)
         return false;
-    history_get(item->older, n - 1, out);
+    item_get(item, n - 1, out);
     return true;
 }
 
@@ -251,7 +309,8 @@ bool item_reborn_at(const struct item *item, int64_t rev)
     const struct history *h = item->older;
     struct item_rev newest;
 
-    if (h == NULL || !item_live_at(item, rev, &newest) || newest.created != rev)
+    if (h == NULL || has_only_put(item) || !item_live_at(item, rev, &newest) ||
+        newest.created != rev)
         return false;
     for (uint32_t i = history_count(h, rev); i > 0; i--) {
         if (h->at[i - 1].main != rev)
@@ -317,12 +376,16 @@ enum item_left item_compact(struct item *item, int64_t rev)
          * 3.5.16. */
         if (item->tombstone && item->main < rev)
             return ITEM_GONE;
-        if (item->older != NULL)
+        if (has_only_put(item))
+            item->older = NULL;
+        else if (item->older != NULL)
             drop_oldest(item, item->older->len);
         return ITEM_KEPT;
     }
     if (item->older == NULL)
         return ITEM_NEWER;
+    if (has_only_put(item))
+        return item->created <= rev ? ITEM_KEPT : ITEM_NEWER;
     n = history_count(item->older, rev);
     if (n == 0)
         return ITEM_NEWER;

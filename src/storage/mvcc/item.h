@@ -25,7 +25,12 @@ struct item {
     int64_t main; /* the newest revision */
     int64_t created;
     int64_t version;
-    struct history *older; /* NULL: there is none */
+    union {
+        struct history *older; /* NULL: there is none */
+        /* With ITEM_ONCE set: the item is a tombstone, and this is the only put before
+         * it, in the format of item_ref.once. */
+        uint64_t only_put;
+    };
     uint32_t sub;
     uint32_t bytes : 31;
     bool tombstone : 1;
@@ -56,13 +61,22 @@ void item_clear(struct item *item);
 /* What the index keeps of an item. A key that was put once, as most are, is a
  * number of 8 bytes: main, sub, bytes, and a 1, which no pointer has. Any other
  * item, or one whose numbers don't fit, has memory of its own, where it stays until
- * its key goes. */
+ * its key goes. The exception is a key that was put once and then deleted: it has a
+ * struct item_deleted, so that deleting millions of keys takes little memory. */
 union item_ref {
     uint64_t once;
     struct item *item;
+    uint8_t *deleted; /* ITEM_DELETED bytes into a struct item_deleted */
+};
+
+struct item_deleted {
+    uint64_t only_put;
+    int64_t main;
+    uint32_t sub;
 };
 
 #define ITEM_ONCE 1u
+#define ITEM_DELETED 2u
 /* Ten years of 3,000 writes a second, a transaction of --max-txn-ops, 64 KiB. */
 #define ITEM_MAIN_BITS 40
 #define ITEM_SUB_BITS 7
@@ -73,6 +87,14 @@ static inline bool item_is_once(const union item_ref *ref)
     return (ref->once & ITEM_ONCE) != 0;
 }
 
+/* NULL if the item has another form. */
+static inline struct item_deleted *item_deleted_of(const union item_ref *ref)
+{
+    if ((ref->once & (ITEM_ONCE | ITEM_DELETED)) != ITEM_DELETED)
+        return NULL;
+    return (struct item_deleted *)(void *)(ref->deleted - ITEM_DELETED);
+}
+
 /* In its own memory, or made in `room`. */
 static inline struct item *item_inspect(const union item_ref *ref,
                                         struct item *room)
@@ -80,7 +102,18 @@ static inline struct item *item_inspect(const union item_ref *ref,
     int64_t main = (int64_t)(ref->once >> (64 - ITEM_MAIN_BITS));
     uint32_t bytes = (uint32_t)ref->once >> 1;
     uint32_t sub = bytes >> ITEM_BYTES_BITS;
+    const struct item_deleted *deleted = item_deleted_of(ref);
 
+    if (deleted != NULL) {
+        *room = (struct item){
+            .main = deleted->main,
+            .created = (int64_t)(deleted->only_put >> (64 - ITEM_MAIN_BITS)),
+            .version = 2,
+            .only_put = deleted->only_put,
+            .sub = deleted->sub,
+            .tombstone = true};
+        return room;
+    }
     if (!item_is_once(ref))
         return ref->item;
     *room = (struct item){.main = main,

@@ -2,6 +2,7 @@
  * their records from the tail or the store without it. */
 #include "internal.h"
 
+#include "chorad/base/fiber.h"
 #include "record.h"
 #include <stdlib.h>
 #include <string.h>
@@ -40,7 +41,7 @@ static struct bytes from_tail(const struct mvcc *mvcc,
     const struct tail_entry *entry =
         tail_find(&mvcc->tail, rev->main, rev->sub);
 
-    return entry != NULL ? entry->record : bytes_of(NULL, 0);
+    return entry != NULL ? tail_record(entry) : bytes_of(NULL, 0);
 }
 
 /* Inside store_read_begin and _end. What isn't in the tail any more was on disk
@@ -229,7 +230,7 @@ static bool is_within(const struct walk *walk, struct bytes key)
 static int64_t change_since(const struct walk *walk,
                             const struct tail_entry *entry)
 {
-    struct bytes key = record_key(entry->record);
+    struct bytes key = record_key(tail_record(entry));
     const struct item *item;
     struct item_rev rev;
     struct item room;
@@ -422,8 +423,10 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
         walk.left = 0;
     if (reader->hits == NULL)
         reader->hits = mem_alloc(CHUNK_HITS * sizeof(*reader->hits));
-    while (err == 0 && !walk.done)
+    while (err == 0 && !walk.done) {
         err = walk_chunk(&walk, visitor);
+        fiber_spend(walk.n_seen + walk.n_whole);
+    }
     *count = walk.count;
     return err;
 }

@@ -2,6 +2,7 @@
 #include "tail.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 #define CAP_MIN 1024
 
@@ -23,10 +24,22 @@ static void resize_ring(struct tail *tail, size_t cap)
     tail->first = 0;
 }
 
+/* The ring is full. realloc moves a large block without copying it, so only the
+ * entries that had wrapped around are copied. */
+static void grow_ring(struct tail *tail)
+{
+    size_t old_cap = tail->cap;
+
+    tail->cap = old_cap == 0 ? CAP_MIN : old_cap * 2;
+    tail->ring = mem_realloc(tail->ring, tail->cap * sizeof(*tail->ring));
+    tail->first &= old_cap - 1;
+    memcpy(tail->ring + old_cap, tail->ring, tail->first * sizeof(*tail->ring));
+}
+
 void tail_push(struct tail *tail, const struct tail_entry *entry)
 {
     if (tail->len == tail->cap)
-        resize_ring(tail, tail->cap == 0 ? CAP_MIN : tail->cap * 2);
+        grow_ring(tail);
     tail->ring[(tail->first + tail->len) & (tail->cap - 1)] = *entry;
     tail->len++;
 }

@@ -11,10 +11,16 @@
 struct tail_entry {
     int64_t main;
     uint32_t sub;
-    bool tombstone;
-    struct bytes record;
+    uint32_t len : 31; /* of the record */
+    bool tombstone : 1;
+    const uint8_t *data;
     uint64_t seq; /* the store operation that writes it */
 };
+
+static inline struct bytes tail_record(const struct tail_entry *entry)
+{
+    return bytes_of(entry->data, entry->len);
+}
 
 /* Zeroed memory is a valid empty tail. */
 struct tail {

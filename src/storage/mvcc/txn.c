@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/fiber.h"
 #include "record.h"
 #include <stdlib.h>
 #include <string.h>
@@ -10,9 +11,6 @@
 /* Keys of one delete that are buried under one hold of the lock. */
 #define CHUNK_DELETE 256
 #define CHUNK_BYTES 1048576 /* of their names */
-
-/* Changes that there is always room for; each takes 56 bytes. */
-#define KEPT_CHANGES 65536
 
 static void count_up(_Atomic uint64_t *counter, uint64_t n)
 {
@@ -31,12 +29,6 @@ void mvcc_txn_begin(struct mvcc *mvcc)
     struct txn *txn = &mvcc->txn;
 
     CHECK(!txn->open);
-    /* Millions of keys may have been deleted at once, for once. */
-    if (txn->cap > KEPT_CHANGES) {
-        free(txn->changes);
-        txn->changes = NULL;
-        txn->cap = 0;
-    }
     txn->open = true;
     txn->len = 0;
     txn->puts = 0;
@@ -76,6 +68,19 @@ void mvcc_txn_bound(struct mvcc *mvcc, struct mvcc_budget *budget)
     mvcc_reader_bound(mvcc->own, budget);
 }
 
+static void list_change(struct txn *txn, struct rev_key at, struct bytes record)
+{
+    if (txn->len == txn->cap) {
+        txn->cap = txn->cap == 0 ? 16 : txn->cap * 2;
+        txn->changes =
+            mem_realloc(txn->changes, txn->cap * sizeof(*txn->changes));
+    }
+    txn->changes[txn->len] = (struct mvcc_change){.rev = at.rev,
+                                                  .tombstone = at.tombstone,
+                                                  .key = record_key(record),
+                                                  .record = record};
+}
+
 /* Queues the record for the disk and notes the change. The caller puts the
  * entry into the tail, under the lock. */
 static struct tail_entry queue_record(struct mvcc *mvcc, struct rev_key at,
@@ -89,22 +94,15 @@ static struct tail_entry queue_record(struct mvcc *mvcc, struct rev_key at,
                                .tombstone = at.tombstone};
 
     record_encode(&record, fields);
+    CHECK(record.len <= ITEM_BYTES_MAX);
     /* The bytes are the store's copy: tail, watchers and flush share them. */
-    entry.record.data = store_putv(mvcc->store, STORE_KEY, rev_encode(at, key),
-                                   record.pieces, record.n);
-    entry.record.len = record.len;
+    entry.data = store_putv(mvcc->store, STORE_KEY, rev_encode(at, key),
+                            record.pieces, record.n);
+    entry.len = record.len & ITEM_BYTES_MAX;
     entry.seq = store_seq(mvcc->store);
-
-    if (txn->len == txn->cap) {
-        txn->cap = txn->cap == 0 ? 16 : txn->cap * 2;
-        txn->changes =
-            mem_realloc(txn->changes, txn->cap * sizeof(*txn->changes));
-    }
-    txn->changes[txn->len++] =
-        (struct mvcc_change){.rev = at.rev,
-                             .tombstone = at.tombstone,
-                             .key = record_key(entry.record),
-                             .record = entry.record};
+    if (txn->len < MVCC_LISTED_MAX)
+        list_change(txn, at, tail_record(&entry));
+    txn->len++;
     return entry;
 }
 
@@ -137,12 +135,11 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
 
     /* The value is copied before the lock is taken, for which readers wait. */
     entry = queue_record(mvcc, (struct rev_key){.rev = rev}, &fields);
-    CHECK(entry.record.len <= ITEM_BYTES_MAX);
     put = (struct item_rev){.main = rev.main,
                             .created = fields.create_rev,
                             .version = fields.version,
                             .sub = (uint32_t)rev.sub,
-                            .bytes = (uint32_t)entry.record.len};
+                            .bytes = entry.len};
     /* Index and tail at once: a reader that finds the revision in the one has
      * to find its record in the other, as it isn't on disk yet. */
     pthread_rwlock_wrlock(&mvcc->lock);
@@ -159,9 +156,16 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
     mvcc->txn.put_bytes += key.len + value.len;
 }
 
+/* A delete in progress. */
+struct deletion {
+    void (*deleted)(void *arg, struct bytes key); /* optional */
+    void *arg;
+    int64_t count;
+};
+
 /* Buries live keys, which no other thread can take away meanwhile. */
 static void tombstone_keys(struct mvcc *mvcc, const struct bytes *keys,
-                           size_t n)
+                           size_t n, struct deletion *deletion)
 {
     /* Encoded before the lock is taken, for which readers wait. */
     struct tail_entry entries[CHUNK_DELETE];
@@ -182,9 +186,14 @@ static void tombstone_keys(struct mvcc *mvcc, const struct bytes *keys,
     }
     pthread_rwlock_unlock(&mvcc->lock);
     count_keys(mvcc, -(int64_t)n);
+    deletion->count += (int64_t)n;
+    for (size_t i = 0; i < n && deletion->deleted != NULL; i++)
+        deletion->deleted(deletion->arg, keys[i]);
+    fiber_spend(n);
 }
 
-static size_t delete_one(struct mvcc *mvcc, struct bytes key)
+static void delete_one(struct mvcc *mvcc, struct bytes key,
+                       struct deletion *deletion)
 {
     const struct item *item;
     struct item room;
@@ -195,8 +204,7 @@ static size_t delete_one(struct mvcc *mvcc, struct bytes key)
     live = item != NULL && !item->tombstone;
     pthread_rwlock_unlock(&mvcc->lock);
     if (live)
-        tombstone_keys(mvcc, &key, 1);
-    return live;
+        tombstone_keys(mvcc, &key, 1, deletion);
 }
 
 /* Live keys from there on, up to a chunk of them, with the lock held. False at
@@ -237,7 +245,8 @@ static bool find_live(struct mvcc *mvcc, struct index_cursor *cursor,
 /* Finds and buries up to a chunk; the key it ended at goes to `resume`. False
  * at the end of the range. */
 static bool delete_chunk(struct mvcc *mvcc, struct bytes key, bool after,
-                         struct bytes end, struct buf *resume, int64_t *deleted)
+                         struct bytes end, struct buf *resume,
+                         struct deletion *deletion)
 {
     struct bytes keys[CHUNK_DELETE];
     size_t ends[CHUNK_DELETE];
@@ -255,35 +264,44 @@ static bool delete_chunk(struct mvcc *mvcc, struct bytes key, bool after,
         start = ends[i];
     }
     if (n > 0)
-        tombstone_keys(mvcc, keys, n);
-    *deleted += (int64_t)n;
+        tombstone_keys(mvcc, keys, n, deletion);
     return more;
 }
 
-int64_t mvcc_txn_delete(struct mvcc *mvcc, struct bytes key, struct bytes end)
+int64_t mvcc_txn_delete_each(struct mvcc *mvcc, struct bytes key,
+                             struct bytes end,
+                             void (*deleted)(void *arg, struct bytes key),
+                             void *arg)
 {
+    struct deletion deletion = {.deleted = deleted, .arg = arg};
     struct buf *resume = &mvcc->own->resume;
     struct bytes bound;
-    int64_t deleted = 0;
     bool after = false;
 
     CHECK(mvcc->txn.open);
     mvcc->txn.deletes++;
-    if (!range_bounds(end, &bound))
-        return (int64_t)delete_one(mvcc, key);
+    if (!range_bounds(end, &bound)) {
+        delete_one(mvcc, key, &deletion);
+        return deletion.count;
+    }
     /* The loop's own reader has no range under way here, so that its buffer is
      * free for the key to go on at. */
-    while (delete_chunk(mvcc, key, after, bound, resume, &deleted)) {
+    while (delete_chunk(mvcc, key, after, bound, resume, &deletion)) {
         key = bytes_of(resume->data, resume->len);
         after = true;
     }
-    return deleted;
+    return deletion.count;
+}
+
+int64_t mvcc_txn_delete(struct mvcc *mvcc, struct bytes key, struct bytes end)
+{
+    return mvcc_txn_delete_each(mvcc, key, end, NULL, NULL);
 }
 
 const struct mvcc_change *mvcc_txn_changes(const struct mvcc *mvcc, size_t *n)
 {
     *n = mvcc->txn.len;
-    return mvcc->txn.changes;
+    return *n <= MVCC_LISTED_MAX ? mvcc->txn.changes : NULL;
 }
 
 int64_t mvcc_txn_end(struct mvcc *mvcc)

@@ -27,7 +27,8 @@ struct bench {
     char dir[64];
     struct engine engine;
 
-    bool full; /* has no room */
+    bool full;       /* has no room */
+    bool unfinished; /* entries need more slices */
     unsigned apply_us;
     size_t applied;
     size_t batches;
@@ -54,19 +55,22 @@ static void on_send(void *arg, struct raft_message *messages, size_t n)
     }
 }
 
-static void on_apply(void *arg, const struct raft_entry *entry, uint64_t now_ns)
+static bool on_apply(void *arg, const struct raft_entry *entry, uint64_t now_ns)
 {
     struct bench *b = arg;
     struct node_request *request = engine_waiting(&b->engine, entry);
     struct buf body = {0};
 
     (void)now_ns;
+    if (b->unfinished)
+        return false;
     usleep(b->apply_us);
     b->applied++;
     if (request == NULL)
-        return;
+        return true;
     buf_append(&body, "answer", 6);
     engine_respond(&b->engine, request, 0, &body);
+    return true;
 }
 
 static void on_applied(void *arg)
@@ -872,6 +876,36 @@ static void what_was_lost_with_a_leader_is_proposed_again(void **state)
 }
 
 /* It may hold the request. */
+static void heartbeats_pass_a_half_applied_entry(void **state)
+{
+    struct bench *b = *state;
+    struct raft_message beat = message(b, RAFT_MSG_HEARTBEAT);
+    struct raft_message snap = message(b, RAFT_MSG_SNAP);
+    struct raft_message app = message(b, RAFT_MSG_APP);
+    struct raft_entry entries[] = {{.term = 1, .index = 1},
+                                   {.term = 1, .index = 2}};
+
+    b->unfinished = true;
+    app.term = beat.term = snap.term = 1;
+    app.entries = entries;
+    app.entry_count = 2;
+    app.commit = 2;
+    hear(b, &app);
+    until(b, b->engine.applying);
+    hear(b, &beat);
+    until(b, said(b, RAFT_MSG_HEARTBEAT_RESP) != NULL);
+    snap.snapshot = raft_snapshot_new(100, 1, &b->engine.conf, NULL);
+    hear(b, &snap);
+    assert_false(b->engine.replacing);
+    assert_int_equal(b->engine.applied, 0);
+
+    b->unfinished = false;
+    until(b, b->engine.applied == 2);
+    assert_int_equal(b->applied, 2);
+    assert_false(b->engine.applying);
+    raft_snapshot_unref(snap.snapshot);
+}
+
 static void behind_a_snapshot_nothing_is_proposed_again(void **state)
 {
     struct bench *b = *state;
@@ -1030,6 +1064,7 @@ int main(void)
         OF_THREE(a_leader_that_is_heard_again_stays),
         OF_THREE(what_was_lost_with_a_leader_is_proposed_again),
         OF_THREE(behind_a_snapshot_nothing_is_proposed_again),
+        OF_THREE(heartbeats_pass_a_half_applied_entry),
         OF_THREE(a_snapshot_takes_the_place_of_all),
     };
     (void)setenv("UV_THREADPOOL_SIZE", NODE_POOL_THREADS, 1);

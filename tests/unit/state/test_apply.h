@@ -35,7 +35,7 @@ static inline void env_changed(void *arg, int64_t rev,
 {
     struct env *env = arg;
 
-    assert_non_null(changes);
+    assert_int_equal(changes != NULL, n <= MVCC_LISTED_MAX);
     env->changed++;
     env->changed_rev = rev;
     env->changes = n;
@@ -127,7 +127,7 @@ static inline struct outcome apply_bytes(struct env *env, const void *bytes,
         .data = bytes,
         .len = (uint32_t)len,
     };
-    struct apply_job job = {&entry, 1, !env->unheard, kv_done, NULL};
+    struct apply_job job = {&entry, 1, !env->unheard, kv_done, NULL, 0};
     struct apply_result result = {0};
     struct outcome out = {0};
 

@@ -52,6 +52,7 @@ static void assert_keys(struct lessor *lessor, int64_t id, const char *want)
     size_t n;
 
     assert_int_equal(lessor_keys(lessor, id, &arena, &keys, &n), 0);
+    lease_sort_keys(keys, n);
     for (size_t i = 0; i < n; i++) {
         strcat(got, i > 0 ? "," : "");
         strncat(got, (const char *)keys[i].data, keys[i].len);
@@ -187,6 +188,7 @@ static void test_many_keys(void **state)
     for (int64_t id = 1; id <= 2; id++) {
         assert_int_equal(lessor_keys(lessor, id, &arena, &keys, &n), 0);
         assert_int_equal(n, 1500);
+        lease_sort_keys(keys, n);
         for (size_t i = 1; i < n; i++)
             assert_true(bytes_cmp(keys[i - 1], keys[i]) < 0);
     }
@@ -323,6 +325,26 @@ static void test_renew(void **state)
     assert_int_equal(r.err, 0);
     assert_int_equal(r.ttl_s, 10);
     assert_int_equal(lessor_next_expiry(lessor), NOW + 19 * S);
+    lessor_close(lessor);
+}
+
+static void test_postpone(void **state)
+{
+    struct lessor *lessor = open_lessor(*state);
+    int64_t ids[3];
+
+    lessor_promote(lessor, NOW, 0);
+    grant(lessor, 1, 2);
+    grant(lessor, 2, 5);
+    grant(lessor, 3, 10);
+    assert_int_equal(renew(lessor, 3, NOW + 6 * S).err, 0);
+    lessor_postpone(lessor, NOW + 7 * S, 4 * S);
+    /* Lease 1 had expired before the delay, and lease 3 gets no more than its TTL. */
+    assert_int_equal(lessor_expired(lessor, NOW + 7 * S, ids, 3), 1);
+    assert_int_equal(ids[0], 1);
+    assert_int_equal(remaining_s(lessor, 2, NOW + 7 * S), 2);
+    assert_int_equal(remaining_s(lessor, 3, NOW + 7 * S), 10);
+    assert_int_equal(lessor_next_expiry(lessor), NOW + 9 * S);
     lessor_close(lessor);
 }
 
@@ -572,6 +594,7 @@ int main(void)
         TEST(test_expired_are_named_again),
         TEST(test_expired_up_to_max),
         TEST(test_renew),
+        TEST(test_postpone),
         TEST(test_renew_of_expired_waits_for_the_revoke),
         TEST(test_demotion_answers_who_waits),
         TEST(test_promotion_spreads),

@@ -1,4 +1,4 @@
-/* Sends the remainder of a large Range response without holding the store or
+/* Sends the remainder of a large response without holding the store or
  * the call. It is read at a fixed revision; if that revision is compacted
  * before a slow client has finished, the stream is reset. Permissions are
  * checked only when the response begins, as for bytes that wait in a socket. */
@@ -69,31 +69,36 @@ static void release(struct http2_source *source)
     free(rest);
 }
 
-void range_response_whole(struct rpc_call *call, struct buf *out, bool owns_out)
+static void reply_whole(struct rpc_call *call, struct range_response *response)
 {
-    if (rpc_backlog(call) > UNREAD_MAX) {
-        if (owns_out)
-            buf_close(out);
-        rpc_fail(call, ERR_TOO_MANY_REQUESTS);
-    } else if (owns_out) {
-        rpc_reply(call, out);
-    } else {
-        (void)call_reply_scratch(call, out);
-    }
+    if (response->owns_out)
+        rpc_reply(call, response->out);
+    else
+        (void)call_reply_scratch(call, response->out);
 }
 
 void range_response_reply(struct rpc_call *call, const struct access *access,
                           struct range_response *response)
 {
+    size_t held = apply_rest_bytes(&response->rest);
     struct rest *rest;
 
+    /* A range in key order holds next to nothing, so it is never refused. */
+    if ((response->rest.len == 0 || held > WHOLE_BYTES) &&
+        rpc_backlog(call) > UNREAD_MAX) {
+        if (response->owns_out)
+            buf_close(response->out);
+        apply_rest_close(&response->rest);
+        rpc_fail(call, ERR_TOO_MANY_REQUESTS);
+        return;
+    }
     if (response->rest.len == 0) {
-        range_response_whole(call, response->out, response->owns_out);
+        reply_whole(call, response);
         return;
     }
     rest = mem_alloc(sizeof(*rest));
     *rest = (struct rest){
-        .source = {read_slice, release, response->rest.len},
+        .source = {read_slice, release, response->rest.len, held},
         .access = *access,
         .rest = response->rest,
     };

@@ -1,4 +1,4 @@
-/* Builds Range responses. A small response is built whole. A large one is built
+/* Builds the responses to ranges and read-only transactions. A small response is built whole. A large one is built
  * only at its beginning; the remainder, whose length is known, is read from the
  * store at the same revision, slice by slice, as the client consumes it. A
  * client that does not read holds one slice, however much it requested. */
@@ -27,10 +27,5 @@ size_t range_response_len(const struct range_response *response);
 /* Answers the call, on its shard; the answer is used up. */
 void range_response_reply(struct rpc_call *call, const struct access *access,
                           struct range_response *response);
-
-/* Answers with what has been made whole, a range or not. It lies in memory until
- * the client takes it: one that leaves very much there is refused. */
-void range_response_whole(struct rpc_call *call, struct buf *out,
-                          bool owns_out);
 
 #endif

@@ -25,7 +25,7 @@ struct read {
         Etcdserverpb__TxnRequest *txn;
     } req;
     struct access access;
-    struct range_response response; /* of a Range */
+    struct range_response response;
 };
 
 static void observe_read(struct rpc_call *call, enum service_type type,
@@ -145,19 +145,21 @@ static void start_wide(struct read *read, bool linearizable)
     loop_job_start(job, linearizable);
 }
 
-static int read_txn(struct read *read, struct mvcc_reader *reader,
-                    struct buf *out)
+static int read_txn(struct read *read, struct mvcc_reader *reader)
 {
     struct rpc_call *call = read->call;
     struct services *services = services_of(call);
-    int err = apply_txn_read(services->mvcc, reader, read->req.txn,
-                             node_header(services->node), &call->arena, out);
+    struct apply_txn_reader from = {services->mvcc, reader, &call->arena};
+    int err = apply_txn_begin(&from, read->req.txn, node_header(services->node),
+                              read->response.out, &read->response.rest);
 
-    return access_ended(&read->access) < 0 ? ERR_AUTH_OLD_REVISION : err;
+    if (access_ended(&read->access) == 0)
+        return err;
+    apply_rest_close(&read->response.rest);
+    return ERR_AUTH_OLD_REVISION;
 }
 
-/* All of the answer is in memory until it is sent. etcd can't send more
- * either. */
+/* Ranges that are sorted by value are built in memory. etcd cannot send more either. */
 #define TXN_BYTES INT32_MAX
 
 static int read_wide_txn(struct loop_job *job)
@@ -172,17 +174,13 @@ static int read_wide_txn(struct loop_job *job)
         err = access_open_reader(&read->access, &reader);
     if (err == 0) {
         mvcc_reader_bound(reader, &budget);
-        err = read_txn(read, reader, &job->body);
+        err = read_txn(read, reader);
         mvcc_reader_close(reader);
     }
+    job->behind = read->response.rest.len;
     call_observe(call, SERVICE_READONLY_TXN, err == 0,
                  clock_mono_ns() - call->start_ns);
     return err;
-}
-
-static void reply_wide_txn(struct loop_job *job)
-{
-    range_response_whole(job->call, &job->body, true);
 }
 
 /* Behind the barrier. */
@@ -191,8 +189,9 @@ static void start_wide_txn(struct read *read)
     struct loop_job *job = loop_job_new(read->call);
 
     job->worker = read_wide_txn;
-    job->reply = reply_wide_txn;
+    job->reply = reply_wide;
     job->state = read;
+    range_response_begin(read->call, &read->response, &job->body, true);
     loop_job_start(job, false);
 }
 
@@ -233,23 +232,25 @@ static void run_range(struct read *read)
 static void run_txn(struct read *read)
 {
     struct rpc_call *call = read->call;
-    struct buf *out = rpc_scratch(call->shard);
     struct mvcc_budget budget;
     int err = access_txn(call, read->req.txn, &read->access);
 
+    range_response_begin(call, &read->response, rpc_scratch(call->shard),
+                         false);
     if (err == 0) {
         struct mvcc_reader *reader = bound_reader(&read->access, &budget);
 
-        err = read_txn(read, reader, out);
+        err = read_txn(read, reader);
         mvcc_reader_bound(reader, NULL);
     }
     if (err == ERR_TOOBIG) {
         start_wide_txn(read);
         return;
     }
-    observe_read(call, SERVICE_READONLY_TXN, out->len, err, clock_mono_ns());
+    observe_read(call, SERVICE_READONLY_TXN,
+                 range_response_len(&read->response), err, clock_mono_ns());
     if (err == 0)
-        range_response_whole(call, out, false);
+        range_response_reply(call, &read->access, &read->response);
     else
         rpc_fail(call, err);
 }

@@ -124,18 +124,33 @@ static void pack_query(struct loop_job *job,
 
 /* The keys are those that the leader knows: this member may have heard of fewer,
  * so that its own lessor can't be asked whether the caller may see them. */
-static void queried(struct node_lease_query *node)
+static int respond_query(struct loop_job *job)
 {
-    struct query *query = container_of(node, struct query, node);
+    struct query *query = job->state;
+    struct node_lease_query *node = &query->node;
     const struct inspection *inspection = query->inspection;
     int err = node->err == ERR_LEASE_NOT_FOUND ? 0 : node->err;
 
     if (err == 0 && inspection->who.rev != 0)
         err = access_keys(query->job->call, &inspection->who, node->key_list,
                           node->key_count);
-    if (err == 0)
-        pack_query(query->job, node);
-    loop_job_resume(query->job, err);
+    if (err < 0)
+        return err;
+    lease_sort_keys(node->key_list, node->key_count);
+    pack_query(job, node);
+    return 0;
+}
+
+/* More keys are checked, sorted and encoded on a worker. */
+#define LOOP_KEYS_MAX 1000
+
+static void queried(struct node_lease_query *node)
+{
+    struct loop_job *job = container_of(node, struct query, node)->job;
+
+    if (node->key_count > LOOP_KEYS_MAX)
+        job->worker = respond_query;
+    loop_job_resume(job, job->worker != NULL ? 0 : respond_query(job));
 }
 
 static void begin_query(struct loop_job *job)

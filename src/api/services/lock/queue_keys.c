@@ -31,6 +31,7 @@ struct key_list {
     size_t cap;
     struct buf bytes;
     size_t max;
+    struct key_order order; /* the result; its seed is set at first */
 };
 
 static int list_key(void *arg, const struct mvcc_kv *kv)
@@ -78,22 +79,28 @@ static int list_keys(struct key_list *scan, const struct wait_queue *queue,
     scan->rev = result.rev;
     if (err == 0 && scan->n > 1)
         qsort(scan->keys, scan->n, sizeof(struct listed_key), by_creation);
+    key_order_clear(&scan->order);
+    for (size_t i = 0; i < scan->n && err == 0; i++)
+        (void)key_order_add(
+            &scan->order,
+            bytes_of(scan->bytes.data + scan->keys[i].at, scan->keys[i].len),
+            scan->keys[i].rev);
     return err;
 }
 
-static void take_keys(struct wait_queue *queue, const struct key_list *scan)
+/* The queue has no keys. */
+static void take_keys(struct wait_queue *queue, struct key_list *scan)
 {
-    for (size_t i = 0; i < scan->n; i++)
-        (void)key_order_add(
-            &queue->keys,
-            bytes_of(scan->bytes.data + scan->keys[i].at, scan->keys[i].len),
-            scan->keys[i].rev);
+    key_order_clear(&queue->keys);
+    queue->keys = scan->order;
+    scan->order = (struct key_order){0};
     queue->scanned_rev = scan->rev;
     queue->first_changed = true;
 }
 
 static void close_key_list(struct key_list *scan)
 {
+    key_order_clear(&scan->order);
     free(scan->keys);
     buf_close(&scan->bytes);
 }
@@ -218,6 +225,7 @@ static void new_scan(struct wait_queue *queue)
     job->queue = queue;
     job->held = some_call(queue);
     job->keys.max = SIZE_MAX;
+    job->keys.order.seed = queue->keys.seed;
     job->there.run = scan_on_loop;
     job->work.run = read_all_keys;
     job->work.done = scan_done;
@@ -243,7 +251,7 @@ void wait_queue_keep_batch(struct wait_queue *queue, struct feed_batch *batch)
 
 void wait_queue_read(struct wait_queue *queue)
 {
-    struct key_list scan = {.max = FEW_KEYS};
+    struct key_list scan = {.max = FEW_KEYS, .order.seed = queue->keys.seed};
     int err;
 
     if (queue->scan != NULL) {

@@ -1,7 +1,7 @@
 /* Reads past events from the store for watchers that start at an earlier
  * revision or whose stream was slow. One scan serves many watchers, and the
  * shard's other calls run in between. */
-#include "internal.h"
+#include "large.h"
 
 /* Behind are streams, each with those of its watchers: one that is over its
  * budget is passed over with all of them, which may be very many. */
@@ -24,11 +24,8 @@ void watch_fall_behind(struct watcher *watcher, int64_t next_rev)
         stream_falls_behind(stream);
     watcher->state = WATCHER_BEHIND;
     watcher->next_rev = next_rev;
-    watcher->behind_next = stream->behind;
-    watcher->behind_prev = &stream->behind;
-    if (watcher->behind_next != NULL)
-        watcher->behind_next->behind_prev = &watcher->behind_next;
-    stream->behind = watcher;
+    watch_unlink(watcher);
+    watch_link(&stream->behind, watcher);
     metric_add(stream->shard->metrics.slow, 1);
 }
 
@@ -37,13 +34,10 @@ void watch_leave_behind(struct watcher *watcher)
     struct watch_stream *stream = watcher->stream;
 
     metric_add(stream->shard->metrics.slow, -1);
-    *watcher->behind_prev = watcher->behind_next;
-    if (watcher->behind_next != NULL)
-        watcher->behind_next->behind_prev = watcher->behind_prev;
-    watcher->behind_next = NULL;
-    watcher->behind_prev = NULL;
+    watch_unlink(watcher);
     if (stream->behind != NULL)
         return;
+    stream->in_gap = false;
     *stream->behind_prev = stream->behind_next;
     if (stream->behind_next != NULL)
         stream->behind_next->behind_prev = stream->behind_prev;
@@ -70,6 +64,7 @@ static void end_watcher(struct watcher *watcher, int64_t compacted)
 
     watch_leave_behind(watcher);
     watcher->state = WATCHER_DEAD;
+    watch_link(&watcher->stream->unsynced, watcher);
     watch_response(watcher->stream, &response);
 }
 
@@ -79,7 +74,8 @@ struct scan {
     const struct mvcc_change *change;
     struct watcher *members[WATCH_CATCH_UP_MAX];
     size_t n_members;
-    size_t others; /* that a change concerns, but not this scan */
+    size_t others;     /* that a change concerns, but not this scan */
+    int64_t large_rev; /* the scan has run into this large revision; 0: none */
 };
 
 /* Who may take part in a scan. */
@@ -184,6 +180,10 @@ static int visit_change(void *arg, const struct mvcc_change *change)
     struct watch_round *round = &scan->shard->round;
     size_t before = round->n;
 
+    if (change->rev.sub >= MVCC_LISTED_MAX) {
+        scan->large_rev = change->rev.main;
+        return MVCC_ENOUGH;
+    }
     scan->change = change;
     round->event = (uint32_t)scan->builder.n;
     match_change(scan, change->key);
@@ -219,7 +219,7 @@ static void finish_catch_up(struct scan *scan, int64_t current, int64_t next)
     }
 }
 
-static void abandon_catch_up(struct scan *scan)
+static void discard_deliveries(struct scan *scan)
 {
     struct watch_round *round = &scan->shard->round;
 
@@ -227,8 +227,59 @@ static void abandon_catch_up(struct scan *scan)
         round->touched[i]->first = round->touched[i]->last = WATCH_NOBODY;
     round->n = 0;
     round->n_touched = 0;
+    feed_builder_close(&scan->builder);
+}
+
+static void abandon_catch_up(struct scan *scan)
+{
+    discard_deliveries(scan);
     for (size_t i = 0; i < scan->n_members; i++)
         scan->members[i]->in_round = false;
+}
+
+/* Ends before a large revision. MVCC_ENOUGH: `from` is one. */
+static int scan_changes(struct scan *scan, int64_t from, int64_t *next)
+{
+    struct watch_shard *shard = scan->shard;
+    /* What the shard has seen is enough: the rest comes with the batches. */
+    struct mvcc_past past = {.from = from,
+                             .to = shard->changes->seen,
+                             .max_revs = WATCH_CATCH_UP_REVS,
+                             .max_bytes = WATCH_CATCH_UP_BYTES};
+    int err;
+
+    *next = from;
+    if (from > past.to)
+        return 0;
+    err = mvcc_changes(shard->reader, &past, visit_change, scan, next);
+    if (err != MVCC_ENOUGH || scan->large_rev == from)
+        return err;
+    discard_deliveries(scan);
+    past.to = scan->large_rev - 1;
+    return mvcc_changes(shard->reader, &past, visit_change, scan, next);
+}
+
+/* Returns whether another scan may make progress. */
+static bool run_scan(struct watch_shard *shard)
+{
+    struct scan scan = {.shard = shard};
+    int64_t current = mvcc_revision(node_mvcc(shard->node));
+    int64_t from = begin_scan(&scan);
+    int64_t next;
+    int err;
+
+    if (from == 0)
+        return false;
+    err = scan_changes(&scan, from, &next);
+    if (err == 0)
+        finish_catch_up(&scan, current, next);
+    else
+        abandon_catch_up(&scan);
+    feed_builder_close(&scan.builder);
+    if (err == MVCC_ENOUGH)
+        watch_large_begin(shard, from);
+    /* Compacted meanwhile: choose_watchers finds that out. */
+    return err >= 0 || err == ERR_COMPACTED;
 }
 
 /* Nobody can take part while all streams are over their budget: on_drained
@@ -237,28 +288,16 @@ void watch_catch_up(struct rpc_task *task)
 {
     struct watch_shard *shard =
         container_of(task, struct watch_shard, catch_up);
-    struct scan scan = {.shard = shard};
-    int64_t current = mvcc_revision(node_mvcc(shard->node));
-    int64_t next = 0;
-    int64_t from = begin_scan(&scan);
-    struct mvcc_past past = {from, shard->changes->seen, WATCH_CATCH_UP_REVS,
-                             WATCH_CATCH_UP_BYTES};
-    int err = 0;
+    bool more;
 
     shard->catching_up = false;
-    if (from == 0)
-        return;
-    /* What the shard has seen is enough: the rest comes with the batches. */
-    if (from <= shard->changes->seen)
-        err = mvcc_changes(shard->reader, &past, visit_change, &scan, &next);
-    else
-        next = from;
-    if (err < 0)
-        abandon_catch_up(
-            &scan); /* compacted meanwhile: choose_watchers finds it out */
-    else
-        finish_catch_up(&scan, current, next);
-    feed_builder_close(&scan.builder);
-    if (err == 0 || err == ERR_COMPACTED)
+    if (shard->large != NULL) {
+        int err = watch_large_step(shard);
+
+        more = err == 0 || err == ERR_COMPACTED;
+    } else {
+        more = run_scan(shard);
+    }
+    if (more)
         watch_schedule(shard);
 }

@@ -109,9 +109,10 @@ void watch_gap(struct changes_follower *follower, int64_t from)
     for (struct watch_stream *s = shard->streams; s != NULL; s = s->next) {
         for (size_t i = 0; i < s->n_buckets; i++) {
             for (struct watcher *w = s->ids[i]; w != NULL; w = w->id_next) {
-                if (w->state == WATCHER_LIVE && w->next_rev <= seen)
-                    watch_fall_behind(w,
-                                      w->next_rev > from ? w->next_rev : from);
+                if (w->state != WATCHER_LIVE || w->next_rev > seen)
+                    continue;
+                watch_fall_behind(w, w->next_rev > from ? w->next_rev : from);
+                s->in_gap = true;
             }
         }
     }

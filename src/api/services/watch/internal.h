@@ -60,7 +60,7 @@ struct watcher {
     struct range_link link;
     struct watch_stream *stream;
     struct watcher *id_next;     /* of the stream's table */
-    struct watcher *behind_next; /* of the stream's */
+    struct watcher *behind_next; /* of the stream's `behind` or `unsynced` */
     struct watcher **behind_prev;
     int64_t id;
     int64_t start_rev; /* as asked for; 0: from now on */
@@ -83,6 +83,9 @@ struct watch_stream {
     struct watch_stream *next;
     struct watch_stream **prev;
     struct watcher *behind;
+    /* Other watchers that may hold back a progress response: dead ones, and those that
+     * were created with a future start revision. */
+    struct watcher *unsynced;
     struct watch_stream *behind_next; /* of those that have such watchers */
     struct watch_stream **behind_prev;
     struct watcher **ids; /* hash table by id */
@@ -93,6 +96,7 @@ struct watch_stream {
     uint64_t progress_due_ns;
     unsigned progress_count;
     bool paused; /* no requests are read */
+    bool in_gap; /* watchers are behind because the feed skipped revisions */
     /* Once its call is done. */
     struct rpc_task end;
     size_t emptied; /* buckets */
@@ -136,6 +140,7 @@ struct watch_shard {
     struct watch_stream *streams;
     struct watch_stream *behind;
     struct watch_round round;
+    struct watch_large *large; /* see large.h; NULL: none is being delivered */
     struct rpc_task catch_up;
     bool catching_up;
     bool near_turn; /* the last scan was for those who are near, if any were */
@@ -170,6 +175,19 @@ struct watch_response {
 };
 void watch_response(struct watch_stream *stream,
                     const struct watch_response *response);
+/* The same with the events that the source makes; takes the source over. */
+void watch_response_with(struct watch_stream *stream,
+                         const struct watch_response *response,
+                         struct http2_source *source);
+
+/* Appends the event with the key's previous value, if that can still be read. */
+void watch_put_with_prev(struct watch_shard *shard,
+                         const struct feed_batch *batch,
+                         const struct feed_event *event, struct buf *out);
+/* How many bytes that appends; reads only the index. */
+size_t watch_size_with_prev(struct watch_shard *shard,
+                            const struct feed_batch *batch,
+                            const struct feed_event *event);
 
 /* The watcher's deliveries of the round, in order. `revision`: of the header,
  * or 0 for that of the events. */
@@ -190,6 +208,10 @@ void watch_batch(struct changes_follower *follower, struct feed_batch *batch,
 void watch_gap(struct changes_follower *follower, int64_t from);
 
 /* ---- progress (progress.c) ---- */
+
+/* Adds the watcher to one of its stream's lists, or removes it from the one it is in. */
+void watch_link(struct watcher **list, struct watcher *watcher);
+void watch_unlink(struct watcher *watcher);
 
 /* Answers the stream's progress request, if that can be done now. */
 void watch_respond_progress(struct watch_stream *stream);

@@ -4,17 +4,38 @@
 
 #include "chorad/base/clock.h"
 
-/* All watchers have been sent everything up to what the shard has seen. */
-static bool all_synced(const struct watch_stream *stream)
+void watch_link(struct watcher **list, struct watcher *watcher)
+{
+    watcher->behind_next = *list;
+    watcher->behind_prev = list;
+    if (watcher->behind_next != NULL)
+        watcher->behind_next->behind_prev = &watcher->behind_next;
+    *list = watcher;
+}
+
+void watch_unlink(struct watcher *watcher)
+{
+    if (watcher->behind_prev == NULL)
+        return;
+    *watcher->behind_prev = watcher->behind_next;
+    if (watcher->behind_next != NULL)
+        watcher->behind_next->behind_prev = watcher->behind_prev;
+    watcher->behind_next = NULL;
+    watcher->behind_prev = NULL;
+}
+
+/* All watchers have been sent everything up to what the shard has seen. Takes amortized
+ * constant time, because a stream may have a million watchers. */
+static bool all_synced(struct watch_stream *stream)
 {
     int64_t seen = stream->shard->changes->seen;
 
-    for (size_t i = 0; i < stream->n_buckets; i++)
-        for (const struct watcher *w = stream->ids[i]; w != NULL;
-             w = w->id_next)
-            if (w->state != WATCHER_LIVE || seen < w->start_rev)
-                return false;
-    return stream->n_watchers > 0;
+    while (stream->unsynced != NULL &&
+           stream->unsynced->state == WATCHER_LIVE &&
+           stream->unsynced->start_rev <= seen)
+        watch_unlink(stream->unsynced);
+    return stream->unsynced == NULL && stream->behind == NULL &&
+           stream->n_watchers > 0;
 }
 
 void watch_respond_progress(struct watch_stream *stream)
@@ -22,7 +43,8 @@ void watch_respond_progress(struct watch_stream *stream)
     struct watch_response response = {.id = -1,
                                       .revision = stream->shard->changes->seen};
 
-    if (stream->shard->changes->seen < stream->progress_rev)
+    /* In etcd the watchers would be synced, so the request waits for the gap to close. */
+    if (stream->shard->changes->seen < stream->progress_rev || stream->in_gap)
         return;
     stream->progress_rev = 0;
     if (all_synced(stream))

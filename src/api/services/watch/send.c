@@ -49,6 +49,16 @@ void watch_response(struct watch_stream *stream,
     rpc_send_copy(stream->call, bytes_of(out->data, out->len));
 }
 
+void watch_response_with(struct watch_stream *stream,
+                         const struct watch_response *response,
+                         struct http2_source *source)
+{
+    struct buf head = {0};
+
+    encode_response(stream->shard, &head, response);
+    rpc_send_source(stream->call, &head, source);
+}
+
 bool watch_over_budget(const struct watch_stream *stream)
 {
     /* Where all streams of a client's wait, each may have less; but as much that
@@ -61,20 +71,6 @@ bool watch_over_budget(const struct watch_stream *stream)
 
 /* ---- events ---- */
 
-struct copy_record {
-    struct buf *out;
-    bool found;
-};
-
-static int copy_record(void *arg, const struct mvcc_kv *kv)
-{
-    struct copy_record *copy = arg;
-
-    buf_append(copy->out, kv->record.data, kv->record.len);
-    copy->found = true;
-    return 0;
-}
-
 /* The first put of a key: there is no value before it, even if the same
  * transaction has deleted an older one. */
 static bool is_create(struct bytes event)
@@ -85,32 +81,81 @@ static bool is_create(struct bytes event)
            kv.create_rev == kv.mod_rev;
 }
 
-/* The event with the value before it, if that can still be read. */
+/* Visits the key's record before the event, if there is one. A read that fails, since a
+ * compaction was faster, leaves the event without it, as in etcd. */
+static void visit_prev_record(struct watch_shard *shard,
+                              struct mvcc_range range, struct bytes event,
+                              mvcc_visit_cb visit, void *arg)
+{
+    struct mvcc_range_result result;
+
+    if (range.rev > 0 && !is_create(event))
+        (void)mvcc_range(shard->reader, &range, visit, arg, &result);
+}
+
+static struct mvcc_range prev_range(const struct feed_batch *batch,
+                                    const struct feed_event *event,
+                                    enum mvcc_want want)
+{
+    return (struct mvcc_range){.key = feed_event_key(batch, event),
+                               .rev = event->rev - 1,
+                               .want = want};
+}
+
+struct with_prev {
+    struct bytes event;
+    struct buf *out;
+};
+
+static int put_event_and_prev(void *arg, const struct mvcc_kv *kv)
+{
+    const struct with_prev *with = arg;
+
+    feed_event_add_prev(with->out, with->event, kv->record);
+    return 0;
+}
+
+void watch_put_with_prev(struct watch_shard *shard,
+                         const struct feed_batch *batch,
+                         const struct feed_event *event, struct buf *out)
+{
+    struct with_prev with = {feed_event_bytes(batch, event), out};
+    size_t before = out->len;
+
+    visit_prev_record(shard, prev_range(batch, event, MVCC_RECORDS), with.event,
+                      put_event_and_prev, &with);
+    if (out->len == before)
+        buf_append(out, with.event.data, with.event.len);
+}
+
+static int note_record_len(void *len, const struct mvcc_kv *kv)
+{
+    *(size_t *)len = kv->record.len;
+    return 0;
+}
+
+size_t watch_size_with_prev(struct watch_shard *shard,
+                            const struct feed_batch *batch,
+                            const struct feed_event *event)
+{
+    struct bytes bytes = feed_event_bytes(batch, event);
+    size_t len = 0;
+
+    visit_prev_record(shard, prev_range(batch, event, MVCC_MEASURE), bytes,
+                      note_record_len, &len);
+    return feed_event_size_with_prev(bytes, len);
+}
+
 static struct shared *encode_with_prev(struct watch_shard *shard,
                                        const struct feed_batch *batch,
                                        const struct feed_event *event)
 {
-    struct mvcc_range range = {.key = feed_event_key(batch, event),
-                               .rev = event->rev - 1,
-                               .want = MVCC_RECORDS};
-    struct mvcc_range_result result;
-    struct buf prev = {0};
     struct buf out = {0};
-    struct copy_record copy = {&prev, false};
     struct shared *shared;
 
-    /* A read that fails, since a compaction was faster, leaves the event
-     * without it, as in etcd. */
-    if (event->rev > 1 && !is_create(feed_event_bytes(batch, event)))
-        (void)mvcc_range(shard->reader, &range, copy_record, &copy, &result);
-    if (copy.found)
-        feed_event_add_prev(&out, feed_event_bytes(batch, event),
-                            bytes_of(prev.data, prev.len));
-    else
-        buf_append(&out, batch->bytes->data + event->at, event->len);
+    watch_put_with_prev(shard, batch, event, &out);
     shared = shared_new(out.len);
     memcpy(shared->data, out.data, out.len);
-    buf_close(&prev);
     buf_close(&out);
     return shared;
 }
@@ -168,6 +213,14 @@ static uint32_t response_end(const struct watcher *watcher,
     return at;
 }
 
+/* A run of small events is sent from the batch as one piece, without a copy. */
+static bool is_adjacent(const struct rpc_piece *first,
+                        const struct rpc_piece *second)
+{
+    return first->shared == second->shared &&
+           first->bytes.data + first->bytes.len == second->bytes.data;
+}
+
 static void send_response(struct watcher *watcher, struct watch_round *round,
                           uint32_t from, uint32_t to, int64_t revision)
 {
@@ -186,6 +239,8 @@ static void send_response(struct watcher *watcher, struct watch_round *round,
             n = 1;
             bytes = 0;
         }
+        metric_inc(watcher->stream->shard->metrics.events);
+        bytes += piece.bytes.len;
         if (n == cap) {
             struct rpc_piece *more = mem_alloc(cap * 2 * sizeof(*more));
             memcpy(more, pieces, n * sizeof(*more));
@@ -194,9 +249,10 @@ static void send_response(struct watcher *watcher, struct watch_round *round,
             pieces = more;
             cap *= 2;
         }
-        pieces[n++] = piece;
-        metric_inc(watcher->stream->shard->metrics.events);
-        bytes += piece.bytes.len;
+        if (n > 1 && is_adjacent(&pieces[n - 1], &piece))
+            pieces[n - 1].bytes.len += piece.bytes.len;
+        else
+            pieces[n++] = piece;
         /* More can't be sent, which ends the stream: what is behind needn't be
          * read for it. */
         if (at == to || bytes > RPC_MESSAGE_MAX)

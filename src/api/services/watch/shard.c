@@ -1,6 +1,6 @@
 /* Manages a shard's Watch state, which is created with its first stream and
  * lives until all shard threads have exited. */
-#include "internal.h"
+#include "large.h"
 
 #include "chorad/base/clock.h"
 
@@ -47,6 +47,7 @@ static struct watch_shard *new_shard(const struct rpc_call *call)
 
 static void free_shard(struct watch_shard *shard)
 {
+    watch_large_drop(shard);
     if (shard->reader != NULL)
         mvcc_reader_close(shard->reader);
     range_index_free(shard->index);

@@ -3,7 +3,7 @@
  *
  * A stream may have any number of them, which the shard's range index finds by
  * key; by their ids only the stream itself does. */
-#include "internal.h"
+#include "large.h"
 #include "services/access.h"
 
 #include "chorad/base/clock.h"
@@ -69,8 +69,11 @@ static void free_watcher(struct watcher *watcher)
 {
     struct watch_stream *stream = watcher->stream;
 
+    if (watcher->in_round)
+        watch_large_forget(watcher);
     if (watcher->state == WATCHER_BEHIND)
         watch_leave_behind(watcher);
+    watch_unlink(watcher);
     if (watcher->progress) {
         stream->progress_count--;
         atomic_fetch_sub(&stream->shard->progress_watchers, 1);
@@ -224,6 +227,7 @@ static void create_watcher(struct watch_stream *stream,
         watcher->next_rev = current + 1;
     } else if (watcher->start_rev > shard->changes->seen) {
         watcher->next_rev = watcher->start_rev;
+        watch_link(&stream->unsynced, watcher);
     } else {
         watch_fall_behind(watcher, watcher->start_rev);
         watch_schedule(shard);

@@ -1,0 +1,225 @@
+/* Measures a large revision for all of a shard's watchers in one pass, and then queues
+ * their responses. */
+#include "large.h"
+
+#include <stdlib.h>
+
+/* Watchers that are matched with an event in one step. */
+#define STEP_MATCHES 65536
+
+/* A watcher that has events in the revision; `first` of the watcher is its place. */
+struct large_target {
+    struct watcher *watcher; /* NULL: canceled */
+    struct large_response *first;
+    struct large_response *last;
+};
+
+struct watch_large {
+    struct watch_shard *shard;
+    int64_t rev;
+    bool has_prev; /* the revision before is not compacted */
+    bool measured;
+    uint32_t next_sub;
+    struct large_target *targets;
+    size_t n;
+    size_t cap;
+    size_t sent;
+};
+
+void watch_large_begin(struct watch_shard *shard, int64_t rev)
+{
+    struct watch_large *large = mem_zalloc(sizeof(*large));
+
+    large->shard = shard;
+    large->rev = rev;
+    large->has_prev = mvcc_compacted(node_mvcc(shard->node)) < rev;
+    shard->large = large;
+    for (struct watch_stream *s = shard->behind; s != NULL;
+         s = s->behind_next) {
+        if (watch_over_budget(s))
+            continue;
+        for (struct watcher *w = s->behind; w != NULL; w = w->behind_next)
+            w->in_round = w->next_rev == rev;
+    }
+}
+
+void watch_large_forget(struct watcher *watcher)
+{
+    if (watcher->first != WATCH_NOBODY)
+        watcher->stream->shard->large->targets[watcher->first].watcher = NULL;
+}
+
+static void release_responses(struct large_target *target)
+{
+    while (target->first != NULL) {
+        struct large_response *response = target->first;
+
+        target->first = response->next;
+        response->source.release(&response->source);
+    }
+}
+
+/* The watchers that still take part continue at `next_rev`. */
+static void end_large(struct watch_large *large, int64_t next_rev)
+{
+    struct watch_shard *shard = large->shard;
+
+    for (struct watch_stream *s = shard->behind; s != NULL;
+         s = s->behind_next) {
+        for (struct watcher *w = s->behind; w != NULL; w = w->behind_next) {
+            if (w->in_round)
+                w->next_rev = next_rev;
+            w->in_round = false;
+            w->first = WATCH_NOBODY;
+        }
+    }
+    for (size_t i = large->sent; i < large->n; i++)
+        release_responses(&large->targets[i]);
+    free(large->targets);
+    free(large);
+    shard->large = NULL;
+}
+
+void watch_large_drop(struct watch_shard *shard)
+{
+    if (shard->large != NULL)
+        end_large(shard->large, shard->large->rev);
+}
+
+/* ---- measuring ---- */
+
+struct large_match {
+    struct watch_large *large;
+    const struct feed_batch *batch;
+    const struct feed_event *event;
+    uint32_t sub;
+    size_t size_with_prev; /* 0: not measured yet */
+    size_t matches;
+};
+
+static struct large_target *target_of(struct watch_large *large,
+                                      struct watcher *watcher)
+{
+    if (watcher->first != WATCH_NOBODY)
+        return &large->targets[watcher->first];
+    if (large->n == large->cap) {
+        large->cap = large->cap > 0 ? large->cap * 2 : 16;
+        large->targets =
+            mem_realloc(large->targets, large->cap * sizeof(*large->targets));
+    }
+    watcher->first = (uint32_t)large->n++;
+    large->targets[watcher->first] = (struct large_target){.watcher = watcher};
+    return &large->targets[watcher->first];
+}
+
+/* The response that takes the watcher's next event, which has `size` bytes. */
+static struct large_response *response_for(struct watch_large *large,
+                                           struct watcher *watcher, size_t size)
+{
+    struct large_target *target = target_of(large, watcher);
+    struct large_response *last = target->last;
+
+    if (last != NULL && (!watcher->fragment ||
+                         last->source.left + size <= large->shard->max_message))
+        return last;
+    target->last = large_response_new(large->shard, large->rev,
+                                      watcher->prev_kv && large->has_prev);
+    if (last != NULL)
+        last->next = target->last;
+    else
+        target->first = target->last;
+    return target->last;
+}
+
+static void match_large(void *arg, struct range_link *link)
+{
+    struct large_match *match = arg;
+    struct watch_large *large = match->large;
+    struct watcher *watcher = container_of(link, struct watcher, link);
+    size_t size = match->event->len;
+
+    match->matches++;
+    if (!watcher->in_round ||
+        (match->event->tombstone ? watcher->no_delete : watcher->no_put))
+        return;
+    if (watcher->prev_kv && large->has_prev) {
+        if (match->size_with_prev == 0)
+            match->size_with_prev =
+                watch_size_with_prev(large->shard, match->batch, match->event);
+        size = match->size_with_prev;
+    }
+    large_response_add(response_for(large, watcher, size), match->sub, size);
+}
+
+static int measure_chunk(struct watch_large *large)
+{
+    struct watch_shard *shard = large->shard;
+    struct large_chunk chunk = {.rev = large->rev,
+                                .from_sub = large->next_sub,
+                                .max = LARGE_CHUNK_EVENTS};
+    struct large_match match = {.large = large};
+    int err = large_chunk_read(shard, &chunk);
+
+    if (err < 0)
+        return err;
+    match.batch = chunk.batch;
+    for (size_t i = 0; i < chunk.batch->n && match.matches < STEP_MATCHES;
+         i++) {
+        match.event = &chunk.batch->events[i];
+        match.sub = chunk.subs[i];
+        match.size_with_prev = 0;
+        range_index_match(shard->index,
+                          feed_event_key(chunk.batch, match.event), match_large,
+                          &match);
+        large->next_sub = match.sub + 1;
+    }
+    large->measured = chunk.batch->n == 0;
+    feed_batch_unref(chunk.batch);
+    /* Measure again: the previous values are gone. */
+    if (large->has_prev && mvcc_compacted(node_mvcc(shard->node)) >= large->rev)
+        return ERR_COMPACTED;
+    return 0;
+}
+
+/* ---- sending ---- */
+
+static void send_to_target(struct large_target *target)
+{
+    struct watcher *watcher = target->watcher;
+
+    while (watcher != NULL && target->first != NULL) {
+        struct large_response *response = target->first;
+        struct watch_response head = {.id = watcher->id,
+                                      .revision = response->rev,
+                                      .fragment = response->next != NULL};
+
+        target->first = response->next;
+        metric_add(watcher->stream->shard->metrics.events,
+                   (double)response->events);
+        watcher->quiet = false;
+        watch_response_with(watcher->stream, &head, &response->source);
+    }
+    release_responses(target);
+}
+
+int watch_large_step(struct watch_shard *shard)
+{
+    struct watch_large *large = shard->large;
+
+    if (shard->behind == NULL) {
+        watch_large_drop(shard);
+        return 0;
+    }
+    if (!large->measured) {
+        int err = measure_chunk(large);
+
+        if (err < 0)
+            watch_large_drop(shard);
+        return err;
+    }
+    for (size_t i = 0; i < WATCH_CATCH_UP_MAX && large->sent < large->n; i++)
+        send_to_target(&large->targets[large->sent++]);
+    if (large->sent == large->n)
+        end_large(large, large->rev + 1);
+    return 0;
+}

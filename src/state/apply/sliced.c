@@ -1,0 +1,65 @@
+/* Applies entries that may touch many keys in slices, so that the main loop can serve
+ * heartbeats in between. Such an entry runs in a fiber; the loops over keys in mvcc and
+ * in the lessor suspend it. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+
+static bool may_take_long(const struct apply *apply,
+                          const struct raft_entry *entry)
+{
+    struct pb_field found;
+
+    if (entry->len == 0 || request_find(entry, &found) < 0)
+        return false;
+    /* A put needs permission for every key of its lease. */
+    if (found.number == REQUEST_PUT)
+        return auth_enabled(apply->config.auth);
+    return found.number == REQUEST_DELETE_RANGE ||
+           found.number == REQUEST_TXN || found.number == REQUEST_LEASE_REVOKE;
+}
+
+static void run_sliced(void *arg)
+{
+    struct apply *apply = arg;
+    struct sliced_entry *sliced = &apply->sliced;
+
+    sliced->err = apply_whole_entry(apply, &sliced->job, &sliced->result);
+}
+
+static bool is_half_applied(const struct apply *apply)
+{
+    return apply->sliced.fiber != NULL &&
+           fiber_is_suspended(apply->sliced.fiber);
+}
+
+int apply_entry(struct apply *apply, const struct apply_job *job,
+                struct apply_result *result)
+{
+    struct sliced_entry *sliced = &apply->sliced;
+
+    if (is_half_applied(apply)) {
+        CHECK(job->entry->index == sliced->entry.index);
+    } else if (job->slice == 0 || !may_take_long(apply, job->entry)) {
+        return apply_whole_entry(apply, job, result);
+    } else {
+        if (sliced->fiber == NULL)
+            sliced->fiber = fiber_new(run_sliced, apply);
+        sliced->entry = *job->entry;
+        sliced->job = *job;
+        sliced->job.entry = &sliced->entry;
+        sliced->result = (struct apply_result){0};
+    }
+    if (!fiber_step(sliced->fiber, job->slice > 0 ? job->slice : SIZE_MAX))
+        return ERR_AGAIN;
+    *result = sliced->result;
+    return sliced->err;
+}
+
+void apply_finish(struct apply *apply)
+{
+    if (!is_half_applied(apply))
+        return;
+    CHECK(fiber_step(apply->sliced.fiber, SIZE_MAX));
+    buf_close(&apply->sliced.result.body);
+}

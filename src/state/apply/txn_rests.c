@@ -1,0 +1,54 @@
+/* Turns a transaction's response with holes into a chain of rests. */
+#include "txn_rests.h"
+
+#include "encode.h"
+#include <stdlib.h>
+
+void txn_rests_add(struct txn_rests *rests, const struct buf *out,
+                   const struct apply_rest *rest)
+{
+    struct txn_hole *hole = mem_alloc(sizeof(*hole));
+
+    *hole = (struct txn_hole){rests->last, out->len, *rest};
+    rests->last = hole;
+}
+
+/* A hole follows its range's header, so one at `at` belongs to an earlier message. */
+void txn_rests_shift(struct txn_rests *rests, size_t at, size_t len)
+{
+    for (struct txn_hole *h = rests->last; h != NULL && h->at > at;
+         h = h->earlier)
+        h->at += len;
+}
+
+void txn_rests_end_message(struct txn_rests *rests, struct buf *out,
+                           size_t mark)
+{
+    size_t elsewhere = 0;
+
+    for (const struct txn_hole *h = rests->last; h != NULL && h->at > mark;
+         h = h->earlier)
+        elsewhere += h->rest.len;
+    txn_rests_shift(rests, mark, encode_end_partial(out, mark, elsewhere));
+}
+
+/* From the last hole to the first, each becomes the head of the chain. */
+void txn_rests_finish(struct txn_rests *rests, struct buf *out,
+                      struct apply_rest *rest)
+{
+    while (rests->last != NULL) {
+        struct txn_hole *hole = rests->last;
+        struct apply_rest *head = &hole->rest;
+
+        buf_append(&head->tail, out->data + hole->at, out->len - hole->at);
+        head->len += out->len - hole->at + rest->len;
+        out->len = hole->at;
+        if (rest->len > 0) {
+            head->next = mem_alloc(sizeof(*rest));
+            *head->next = *rest;
+        }
+        *rest = *head;
+        rests->last = hole->earlier;
+        free(hole);
+    }
+}
