@@ -15,7 +15,7 @@
     X(DB_IN_USE, "etcd_mvcc_db_total_size_in_use_in_bytes", MAX, "")           \
     X(QUOTA, "etcd_server_quota_backend_bytes", MAX, "")                       \
     X(FSYNC, "etcd_disk_wal_fsync_duration_seconds", P99, "")                  \
-    X(ROUND_TRIP, "etcd_network_peer_round_trip_time_seconds", MEDIAN, "")     \
+    X(PEER_RTT, "etcd_network_peer_round_trip_time_seconds", MEDIAN, "")       \
     X(ELECTION_TIMEOUT, "chorad_election_timeout_seconds", MAX, "")            \
     X(STARTED, "process_start_time_seconds", MAX, "")                          \
     X(OPEN_FDS, "process_open_fds", MAX, "")                                   \

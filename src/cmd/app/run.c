@@ -1,5 +1,4 @@
 /* Starts the server's components in order, and runs the main loop. */
-#include "host_metrics.h"
 #include "internal.h"
 
 #include "bootstrap.h"
@@ -9,6 +8,7 @@
 #include "chorad/repair.h"
 #include "client_tls.h"
 #include "dirs.h"
+#include "host_metrics.h"
 #include "listen.h"
 #include "peer_tls.h"
 #include "repair_phase.h"

@@ -66,7 +66,7 @@ static int find_revision_at_time(struct undo_command *command,
                                  uint64_t *revision, struct errmsg *msg)
 {
     struct backup_target target;
-    struct backup_mark mark;
+    struct backup_mark mark = {0};
     int err = location_read_target(command->options, &target, msg);
 
     if (err == 0)

@@ -135,7 +135,7 @@ void rule_fsync(struct diagnosis *d)
 void rule_round_trip(struct diagnosis *d)
 {
     if (d->cluster->member_count > 1)
-        check_latency(d, DOCTOR_ROUND_TRIP, 10, "most round trips to a peer",
+        check_latency(d, DOCTOR_PEER_RTT, 10, "most round trips to a peer",
                       "Move the members closer together, or raise the timeouts "
                       "on every member.");
 }

@@ -93,8 +93,8 @@ static void judges_single_facts(void **state)
         {DOCTOR_FSYNC, 0.032, ""},
         {DOCTOR_FSYNC, 0.064, "warning fsync m2"},
         {DOCTOR_FSYNC, 0.512, "critical fsync m2"},
-        {DOCTOR_ROUND_TRIP, 0.0512, ""},
-        {DOCTOR_ROUND_TRIP, 0.1024, "warning round-trip m2"},
+        {DOCTOR_PEER_RTT, 0.0512, ""},
+        {DOCTOR_PEER_RTT, 0.1024, "warning round-trip m2"},
         {DOCTOR_OPEN_FDS, 6900, ""},
         {DOCTOR_CONNECTIONS, 7100, "warning descriptors m2"},
         {DOCTOR_MAX_FDS, 1024, "warning descriptors m2"},
@@ -137,7 +137,7 @@ static void compares_members(void **state)
     expect("warning clock m3");
     m3->clock_min_s = -60; /* a slow response */
     expect("");
-    m2->facts[DOCTOR_ROUND_TRIP] = 0.1024;
+    m2->facts[DOCTOR_PEER_RTT] = 0.1024;
     m2->facts[DOCTOR_ELECTION_TIMEOUT] = 2;
     expect("");
     doctor_add_url(m1, "http://127.0.0.1:2379", false);
@@ -182,7 +182,7 @@ static void reads_metrics(void **state)
     assert_true(facts[DOCTOR_CERT_EXPIRY] == 50);
     assert_true(facts[DOCTOR_CLIENT_CAS] == 1);
     assert_true(facts[DOCTOR_FSYNC] == 0.032);
-    assert_true(facts[DOCTOR_ROUND_TRIP] == 1);
+    assert_true(facts[DOCTOR_PEER_RTT] == 1);
     json_object_put(sent);
     buf_close(&json);
 }
