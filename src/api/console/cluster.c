@@ -1,34 +1,13 @@
 /* Implements the `cluster` endpoint: polls every member and returns its
  * status. */
-#include "internal.h"
+#include "census.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
 #include <string.h>
 
-#define ALARMS_MAX 64
 #define CONSOLE_URLS_MAX 8
-
-/* What one has answered. */
-struct member_status {
-    bool reachable;
-    bool rejoining; /* a learner that the leader will promote */
-    uint64_t after_ns;
-    uint64_t lost_ms;    /* Unix time of the disconnection; 0 if connected */
-    struct bytes status; /* of chorad's; empty: none */
-    struct bytes version;
-};
-
-struct census {
-    struct node_status_poll poll;
-    struct job *job;
-    struct cluster_member *members;      /* copies */
-    struct member_status *member_status; /* of each of them */
-    size_t n;
-    struct alarm alarms[ALARMS_MAX];
-    size_t n_alarms;
-};
 
 /* ---- on the loop, which has the members ----------------------------------- */
 
@@ -106,10 +85,11 @@ static void inspect_members(struct job *job)
         census->member_status[i].lost_ms =
             disconnected_at_ms(node, members[i].id);
     }
-    census->n_alarms =
-        alarms_list(node_alarms(node), ALARM_NONE, census->alarms, ALARMS_MAX);
-    if (census->n_alarms > ALARMS_MAX)
-        census->n_alarms = ALARMS_MAX;
+    census->n_alarms = alarms_list(node_alarms(node), ALARM_NONE,
+                                   census->alarms, CENSUS_ALARMS_MAX);
+    if (census->n_alarms > CENSUS_ALARMS_MAX)
+        census->n_alarms = CENSUS_ALARMS_MAX;
+    census->began_ms = clock_wall_ns() / NS_PER_MS;
     inspect_self(job, census);
     census->poll.on_status = on_status;
     census->poll.done = on_status_poll_done;
@@ -271,6 +251,7 @@ int cluster_run(struct job *job)
     list = json_out_list(job->response, "members");
     for (size_t i = 0; i < census->n; i++)
         json_out_member(json_out_item(list), census, i, &status);
+    census_add_findings(job, census);
     return 0;
 }
 

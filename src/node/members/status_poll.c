@@ -2,6 +2,8 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/units.h"
+#include "chorad/doctor.h"
 #include "chorad/json.h"
 
 #include <inttypes.h>
@@ -120,6 +122,20 @@ static void put_urls(struct buf *out, const char *const *urls)
     json_object_put(list);
 }
 
+/* The same facts that "chorad doctor" reads from /metrics. */
+static void put_doctor_facts(struct buf *out)
+{
+    double facts[DOCTOR_FACT_COUNT];
+    struct buf page = {0};
+
+    metrics_print(&page);
+    doctor_read_metrics(facts, bytes_of(page.data, page.len));
+    buf_printf(out,
+               ",\"now\":%" PRIu64 ",\"facts\":", clock_wall_ns() / NS_PER_MS);
+    doctor_put_facts(out, facts);
+    buf_close(&page);
+}
+
 void members_put_status(const struct members *members, struct buf *out)
 {
     const struct domain *domain = members->domain;
@@ -138,6 +154,7 @@ void members_put_status(const struct members *members, struct buf *out)
                mvcc_revision(domain->mvcc), size.total, size.in_use,
                domain->quota_bytes, members->started_ms);
     put_urls(out, members->config->console_urls);
+    put_doctor_facts(out);
     if (members->defrag_state != NULL)
         buf_printf(out, ",\"defrag\":\"%s\"", members->defrag_state);
     if (members->put_backup_status != NULL) {

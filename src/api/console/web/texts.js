@@ -582,6 +582,14 @@ export const texts = {
       file: "file", memory: "RAM", cpu: "total", loop: "event loop",
     },
   },
+  doctor: {
+    title: "Diagnosis",
+    count: (/** @type {number} */ n) => (n ? `${n} problem${n === 1 ? "" : "s"} found` : "No problems found"),
+    subject: (/** @type {string} */ check, /** @type {string[]} */ members) => (members.length ? `${check} on ${members.join(", ")}` : check),
+    critical: "Critical",
+    warning: "Warning",
+    skipped: "Not checked",
+  },
   space: {
     title: "Storage by prefix",
     see: "Find the largest prefixes below and delete keys that you do not need.",

@@ -7,7 +7,7 @@ import { remember } from "../core/consoles.js";
  *   reachable?: boolean, unreachable_since?: number, rtt_us?: number, repair_percent?: number,
  *   server?: string, version?: string, chorad?: string, role?: string, term?: number, index?: number, applied?: number, rev?: number,
  *   db_size?: number, db_in_use?: number, quota?: number, alarms?: string[], started?: number, console_urls?: string[]}} Member
- * @typedef {{quorum?: boolean, now: number, members: Member[]}} Cluster
+ * @typedef {{quorum?: boolean, now: number, members: Member[], doctor?: import("../pages/doctor.js").Diagnosis}} Cluster
  */
 
 /**

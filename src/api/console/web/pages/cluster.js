@@ -11,6 +11,7 @@ import { icon } from "../parts/icon.js";
 import { menuButton } from "../parts/menu.js";
 import { add, compact, defragment, defragmentAll, disarm, moveLeader, promote, remove, snapshot } from "./members.js";
 import { Charts } from "./charts.js";
+import { doctor } from "./doctor.js";
 import { Space } from "./space.js";
 import { texts } from "../texts.js";
 
@@ -175,6 +176,7 @@ export default function Cluster() {
           ".cards", { class: failure ? "old" : "" },
           all.members.map((one) => m(Card, { key: one.id, one, all, again: look })),
         ),
+        all?.doctor && doctor(all.doctor),
         // The way out of a full store stands above what was.
         place.params.space ? [space, m(Charts)] : [m(Charts), space],
         m("p.dim", [t.more, " ", m("a", { href: href("query") }, texts.pages.query)]),

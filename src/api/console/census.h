@@ -1,0 +1,32 @@
+/* Declares the result of polling all members for the `cluster` endpoint. */
+#ifndef CHORAD_CONSOLE_CENSUS_H
+#define CHORAD_CONSOLE_CENSUS_H
+
+#include "internal.h"
+
+#define CENSUS_ALARMS_MAX 64
+
+struct member_status {
+    bool reachable;
+    bool rejoining; /* a learner that the leader will promote */
+    uint64_t after_ns;
+    uint64_t lost_ms;     /* Unix time of the disconnection; 0 if connected */
+    struct bytes status;  /* chorad's /chorad/status; empty: none */
+    struct bytes version; /* /version */
+};
+
+struct census {
+    struct node_status_poll poll;
+    struct job *job;
+    struct cluster_member *members;      /* copies */
+    struct member_status *member_status; /* of each of them */
+    size_t n;
+    struct alarm alarms[CENSUS_ALARMS_MAX];
+    size_t n_alarms;
+    uint64_t began_ms; /* Unix time */
+};
+
+/* Adds the findings of chorad/doctor.h to the response, as "doctor". */
+void census_add_findings(struct job *job, const struct census *census);
+
+#endif

@@ -1,0 +1,96 @@
+/* Converts the members' status to the facts of the doctor, and adds its
+ * findings to the response. */
+#include "census.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
+#include "chorad/doctor.h"
+
+#include <math.h>
+#include <stdlib.h>
+
+static const char *status_text(const struct json_object *status,
+                               const char *name)
+{
+    return json_object_get_string(json_member(status, name, json_type_string));
+}
+
+static void set_member_version(struct doctor_member *member, const char *server,
+                               const char *release)
+{
+    char *version = mem_printf("%s %s", server, release);
+
+    member->version = doctor_text_of(version);
+    free(version);
+}
+
+static void read_chorad_status(struct doctor_member *member,
+                               const struct json_object *status, double began_s,
+                               double now_s)
+{
+    const struct json_object *facts =
+        json_member(status, "facts", json_type_object);
+    const char *release = status_text(status, "chorad");
+    double its_s = (double)json_int64(status, "now") / 1000;
+
+    set_member_version(member, "chorad", release != NULL ? release : "0.1.0");
+    doctor_read_facts(member->facts, facts);
+    if (facts != NULL && isnan(member->facts[DOCTOR_CLIENT_CAS]))
+        member->facts[DOCTOR_CLIENT_CAS] = 0;
+    member->has_clock = its_s > 0;
+    member->clock_min_s = its_s - now_s;
+    member->clock_max_s = its_s - began_s;
+    if (json_member(status, "repair_percent", json_type_int) != NULL) {
+        member->reachable = false;
+        member->error = doctor_text_of("it is repairing its database");
+    }
+}
+
+static void add_census_member(struct doctor_cluster *cluster,
+                              const struct census *census, size_t i)
+{
+    const struct cluster_member *listed = &census->members[i];
+    const struct member_status *polled = &census->member_status[i];
+    struct json_object *status = json_read(polled->status, json_type_object);
+    struct json_object *version = json_read(polled->version, json_type_object);
+    const char *etcd = status_text(version, "etcdserver");
+    struct doctor_member *member =
+        doctor_add_member(cluster, listed->id, listed->name);
+
+    member->learner = listed->is_learner;
+    member->reachable = polled->reachable;
+    doctor_add_urls(member, listed->client_urls, listed->peer_urls);
+    if (!polled->reachable)
+        member->error = doctor_text_of("no response on its peer URL");
+    if (status != NULL) {
+        read_chorad_status(member, status, (double)census->began_ms / 1000,
+                           cluster->now_s);
+    } else if (etcd != NULL) {
+        set_member_version(member, "etcd", etcd);
+        member->error = doctor_text_of("run chorad doctor to examine etcd");
+    }
+    json_object_put(status);
+    json_object_put(version);
+}
+
+void census_add_findings(struct job *job, const struct census *census)
+{
+    struct auth *auth = job->console->auth;
+    struct doctor_cluster *cluster;
+
+    if (auth_enabled(auth) && auth_may_manage(auth, &job->caller.who) < 0)
+        return;
+    cluster = mem_zalloc(sizeof(*cluster));
+    cluster->now_s = (double)clock_wall_ns() / NS_PER_S;
+    cluster->auth = auth_enabled(auth) ? DOCTOR_AUTH_ON : DOCTOR_AUTH_OFF;
+    cluster->no_hashes =
+        doctor_text_of("hashing reads all keys, so only chorad doctor does it");
+    for (size_t i = 0; i < census->n && i < DOCTOR_MEMBERS_MAX; i++)
+        add_census_member(cluster, census, i);
+    for (size_t i = 0; i < census->n_alarms; i++) {
+        cluster->nospace_alarm |= census->alarms[i].type == ALARM_NOSPACE;
+        cluster->corrupt_alarm |= census->alarms[i].type == ALARM_CORRUPT;
+    }
+    (void)doctor_diagnose(cluster, json_out_object(job->response, "doctor"));
+    free(cluster);
+}
