@@ -101,6 +101,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
 void node_stop(struct node *node)
 {
     engine_stop(&node->engine);
+    uploader_stop(node->uploader);
     /* Renewals that wait for the lessor end with it. */
     lessor_demote(node->domain.lessor);
     members_fail_forwards(&node->members, ERR_STOPPED);
