@@ -38,11 +38,11 @@ func startLarge(t *testing.T, opts harness.Options) largeServer {
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithInitialWindowSize(1<<16),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(1<<30)))
-	succeeds(t, s.conn, err)
+	requireOK(t, s.conn, err)
 	t.Cleanup(func() { s.conn.Close() })
 	s.kv = pb.NewKVClient(s.conn)
 	_, err = pb.NewLeaseClient(s.conn).LeaseGrant(timeout(t), &pb.LeaseGrantRequest{ID: 1, TTL: 3600})
-	succeeds(t, 0, err)
+	requireOK(t, 0, err)
 	for first := 0; first < largeKeys; first += 50 {
 		var txn pb.TxnRequest
 		for i := first; i < first+50; i++ {
@@ -51,12 +51,12 @@ func startLarge(t *testing.T, opts harness.Options) largeServer {
 				largePut(fmt.Sprintf("b/%05d", i*7919%largeKeys), "leased", 1))
 		}
 		_, err = s.kv.Txn(timeout(t), &txn)
-		succeeds(t, 0, err)
+		requireOK(t, 0, err)
 	}
 	return s
 }
 
-func succeeds[T any](t *testing.T, value T, err error) T {
+func requireOK[T any](t *testing.T, value T, err error) T {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)
@@ -77,7 +77,7 @@ func largeDelete(key, end string) *pb.RequestOp {
 func (s largeServer) txn(t *testing.T, ops ...*pb.RequestOp) int64 {
 	t.Helper()
 	response, err := s.kv.Txn(timeout(t), &pb.TxnRequest{Success: ops})
-	return succeeds(t, response, err).Header.Revision
+	return requireOK(t, response, err).Header.Revision
 }
 
 // watch creates the watchers on one stream. Their ids are their indexes.
@@ -86,9 +86,9 @@ func (s largeServer) watch(t *testing.T, watchers ...*pb.WatchCreateRequest) pb.
 	ctx, cancel := context.WithTimeout(t.Context(), 6*harness.Patience())
 	t.Cleanup(cancel)
 	stream, err := pb.NewWatchClient(s.conn).Watch(ctx)
-	succeeds(t, 0, err)
+	requireOK(t, 0, err)
 	for _, w := range watchers {
-		succeeds(t, 0, stream.Send(&pb.WatchRequest{
+		requireOK(t, 0, stream.Send(&pb.WatchRequest{
 			RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: w}}))
 		if response, err := stream.Recv(); err != nil || !response.Created {
 			t.Fatalf("creating a watcher: %v, %v", response, err)
@@ -106,7 +106,7 @@ func eventsUntil(t *testing.T, stream pb.Watch_WatchClient, watchers int,
 	complete := make([]int64, watchers)
 	for slices.Min(complete) < last {
 		response, err := stream.Recv()
-		id := succeeds(t, response, err).WatchId
+		id := requireOK(t, response, err).WatchId
 		if len(response.Events) == 0 || response.Events[0].Kv.ModRevision <= complete[id] {
 			t.Fatalf("watcher %d: an empty response, or revision %d again", id, complete[id])
 		}
@@ -148,7 +148,7 @@ func largeHistory(t *testing.T, s largeServer) (events [][]*mvccpb.Event, hash u
 	s.txn(t, largeDelete("a/01000", "a/04000"), largePut("a/04999", "kept", 0),
 		largeDelete("a/04000", "a/04999"), largeDelete("a/", "a/01000"))
 	_, err := pb.NewLeaseClient(s.conn).LeaseRevoke(timeout(t), &pb.LeaseRevokeRequest{ID: 1})
-	succeeds(t, 0, err)
+	requireOK(t, 0, err)
 	last := s.txn(t, largePut("a/01000", "again", 0), largePut("other", "", 0))
 	events, fragments := eventsUntil(t, live, len(watchers), last)
 	if fragments == 0 {
@@ -159,7 +159,7 @@ func largeHistory(t *testing.T, s largeServer) (events [][]*mvccpb.Event, hash u
 		events = append(events, past...)
 	}
 	response, err := pb.NewMaintenanceClient(s.conn).HashKV(timeout(t), &pb.HashKVRequest{})
-	return events, succeeds(t, response, err).Hash
+	return events, requireOK(t, response, err).Hash
 }
 
 // TestLargeRevision compares the events and the hash of large deletes and revocations
@@ -187,7 +187,7 @@ func TestLargeRevisionProgress(t *testing.T) {
 	}
 	stream := s.watch(t, largeWatchers(0)[1])
 	revision := s.txn(t, largeDelete("a", "c"))
-	succeeds(t, 0, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{
+	requireOK(t, 0, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_ProgressRequest{
 		ProgressRequest: &pb.WatchProgressRequest{}}}))
 	eventsUntil(t, stream, 1, revision)
 	if response, err := stream.Recv(); err != nil || response.WatchId != -1 ||
@@ -207,11 +207,11 @@ func TestLargeRevisionCompacted(t *testing.T) {
 	stream := s.watch(t, largeWatchers(0)[1], largeWatchers(0)[1])
 	revision := s.txn(t, largeDelete("a", "c"))
 	response, err := stream.Recv()
-	if n := len(succeeds(t, response, err).Events); n != 2*largeKeys {
+	if n := len(requireOK(t, response, err).Events); n != 2*largeKeys {
 		t.Fatalf("%d events", n)
 	}
 	_, err = s.kv.Compact(timeout(t), &pb.CompactionRequest{Revision: revision, Physical: true})
-	succeeds(t, 0, err)
+	requireOK(t, 0, err)
 	if response, err := stream.Recv(); status.Code(err) != codes.Internal {
 		t.Fatalf("%d events, %v", len(response.GetEvents()), err)
 	}
@@ -229,8 +229,8 @@ func TestLargeRevisionGateway(t *testing.T) {
 	request, err := http.NewRequestWithContext(timeout(t), "POST", "http://"+s.Endpoint+"/v3/watch",
 		strings.NewReader(fmt.Sprintf(`{"create_request":{"key":%q,"range_end":%q,"prev_kv":true}}`,
 			encode([]byte("a")), encode([]byte("c")))))
-	response, err := http.DefaultClient.Do(succeeds(t, request, err))
-	defer succeeds(t, response, err).Body.Close()
+	response, err := http.DefaultClient.Do(requireOK(t, request, err))
+	defer requireOK(t, response, err).Body.Close()
 	decoder := json.NewDecoder(response.Body)
 	for i, want := range []int{0, 2 * largeKeys, 1} {
 		var item struct{ Result struct{ Events []any } }
