@@ -131,25 +131,52 @@ static void json_out_console_urls(struct json_object *row,
     }
 }
 
+/* Copies the named members that have this type. `names` ends with NULL. */
+static void json_out_known(struct json_object *to,
+                           const struct json_object *from, enum json_type type,
+                           const char *const *names)
+{
+    for (; *names != NULL; names++) {
+        struct json_object *value = json_member(from, *names, type);
+
+        if (value != NULL)
+            json_object_object_add(to, *names, json_object_get(value));
+    }
+}
+
+static void json_out_backup(struct json_object *row,
+                            const struct json_object *status)
+{
+    static const char *const texts[] = {"state", "error", "url", "history",
+                                        NULL};
+    static const char *const numbers[] = {
+        "shipped_index", "lag_entries", "lag_ms",    "base_index", "base_time",
+        "verified_time", "gaps",        "conflicts", NULL};
+    static const char *const flags[] = {"encrypted", NULL};
+    struct json_object *from = json_member(status, "backup", json_type_object);
+    struct json_object *to;
+
+    if (from == NULL)
+        return;
+    to = json_out_object(row, "backup");
+    json_out_known(to, from, json_type_string, texts);
+    json_out_known(to, from, json_type_int, numbers);
+    json_out_known(to, from, json_type_boolean, flags);
+}
+
 /* Another member's words: what isn't known or of another type is left out. */
 static void json_out_status(struct json_object *row, struct bytes json)
 {
-    static const char *const texts[] = {"server", "version", "chorad", "role"};
-    static const char *const numbers[] = {"term",  "index",   "applied",
-                                          "rev",   "db_size", "db_in_use",
-                                          "quota", "started", "repair_percent"};
+    static const char *const texts[] = {"server", "version", "chorad", "role",
+                                        NULL};
+    static const char *const numbers[] = {
+        "term",  "index",   "applied",        "rev", "db_size", "db_in_use",
+        "quota", "started", "repair_percent", NULL};
     struct json_object *status = json_read(json, json_type_object);
 
-    for (size_t i = 0; i < sizeof(texts) / sizeof(texts[0]); i++) {
-        struct json_object *text =
-            json_member(status, texts[i], json_type_string);
-
-        if (text != NULL)
-            json_out_text(row, texts[i], json_object_get_string(text));
-    }
-    for (size_t i = 0; i < sizeof(numbers) / sizeof(numbers[0]); i++)
-        if (json_member(status, numbers[i], json_type_int) != NULL)
-            json_out_int(row, numbers[i], json_int64(status, numbers[i]));
+    json_out_known(row, status, json_type_string, texts);
+    json_out_known(row, status, json_type_int, numbers);
+    json_out_backup(row, status);
     json_out_console_urls(row, status);
     json_object_put(status);
 }

@@ -6,7 +6,10 @@ import { remember } from "../core/consoles.js";
  * @typedef {{id: string, name: string, self: boolean, learner: boolean, peer_urls: string[], client_urls: string[],
  *   reachable?: boolean, unreachable_since?: number, rtt_us?: number, repair_percent?: number,
  *   server?: string, version?: string, chorad?: string, role?: string, term?: number, index?: number, applied?: number, rev?: number,
- *   db_size?: number, db_in_use?: number, quota?: number, alarms?: string[], started?: number, console_urls?: string[]}} Member
+ *   db_size?: number, db_in_use?: number, quota?: number, alarms?: string[], started?: number, console_urls?: string[],
+ *   backup?: Backup}} Member
+ * @typedef {{state: string, error?: string, url: string, encrypted: boolean, history: string, lag_entries: number,
+ *   lag_ms: number, base_time: number, verified_time: number, gaps: number, conflicts: number}} Backup
  * @typedef {{quorum?: boolean, now: number, members: Member[], doctor?: import("../pages/doctor.js").Diagnosis}} Cluster
  */
 

@@ -10,6 +10,7 @@ import { ago, clock, id, number, size } from "../model/units.js";
 import { icon } from "../parts/icon.js";
 import { menuButton } from "../parts/menu.js";
 import { add, compact, defragment, defragmentAll, disarm, moveLeader, promote, remove, snapshot } from "./members.js";
+import { BackupCard } from "./backup.js";
 import { Charts } from "./charts.js";
 import { doctor } from "./doctor.js";
 import { Space } from "./space.js";
@@ -176,6 +177,7 @@ export default function Cluster() {
           ".cards", { class: failure ? "old" : "" },
           all.members.map((one) => m(Card, { key: one.id, one, all, again: look })),
         ),
+        all && m(BackupCard, { all }),
         all?.doctor && doctor(all.doctor),
         // The way out of a full store stands above what was.
         place.params.space ? [space, m(Charts)] : [m(Charts), space],
