@@ -18,7 +18,8 @@ static void resize_ring(struct tail *tail, size_t cap)
 
     for (size_t i = 0; i < tail->len; i++)
         ring[i] = *tail_at(tail, i);
-    free(tail->ring);
+    /* The caller holds the lock that all reads and writes need. */
+    mem_free_large(tail->ring);
     tail->ring = ring;
     tail->cap = cap;
     tail->first = 0;

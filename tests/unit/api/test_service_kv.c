@@ -346,14 +346,17 @@ static void who_reads_nothing_gets_no_more(void **state)
     txn.n_success = 1;
     for (int i = 0; i < 2; i++) {
         range.key = bin(keys[i]);
-        assert_code(m, "/etcdserverpb.KV/Txn", &txn.base, GRPC_UNKNOWN);
+        assert_code(m, "/etcdserverpb.KV/Txn", &txn.base, GRPC_OK);
         assert_code(m, "/etcdserverpb.KV/Range", &range.base, GRPC_OK);
     }
     range.key = bin("u/");
     range.range_end = bin("u0");
     assert_code(m, "/etcdserverpb.KV/Range", &range.base, GRPC_OK);
     range.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    assert_code(m, "/etcdserverpb.KV/Range", &range.base, GRPC_OK);
+    range.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
     assert_code(m, "/etcdserverpb.KV/Range", &range.base, GRPC_UNKNOWN);
+    assert_code(m, "/etcdserverpb.KV/Txn", &txn.base, GRPC_UNKNOWN);
 }
 
 int main(void)
