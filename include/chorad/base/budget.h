@@ -1,0 +1,155 @@
+/* Accounts for the memory of client requests and responses, and decides which
+ * connection must wait when it is scarce. It has no clock and does no I/O.
+ *
+ * A member has one *budget*. Each shard has a *part* of it, and each connection
+ * an *account* in its shard's part. Only the shard's thread uses the part and
+ * its accounts, so a charge costs no lock. An account's *share* of an amount is
+ * that amount divided by the accounts that compete for it.
+ *
+ *   requests fill 1/4 of a part: accounts above their share are throttled
+ *   requests fill 1/2 of a part: all but the smallest accounts are throttled
+ *   all parts exceed the limit:  accounts above their share are refused
+ *
+ * Throttling cannot deadlock. An account waits either for its own executing
+ * requests, which finish without the client, or for the *overdraft*: the right
+ * of one account at a time to read on until its partial requests are complete.
+ *
+ * Callbacks run inside these functions and must not call them. */
+#ifndef CHORAD_BASE_BUDGET_H
+#define CHORAD_BASE_BUDGET_H
+
+#include "chorad/base/fair_queue.h"
+#include "chorad/base/list.h"
+
+#include <stdatomic.h>
+#include <stdbool.h>
+#include <stddef.h>
+
+enum budget_kind {
+    BUDGET_RECEIVING, /* headers and first bytes of incomplete requests */
+    BUDGET_RESERVED,  /* the announced length of large incomplete messages */
+    BUDGET_EXECUTING, /* requests that finish without the client */
+    BUDGET_WAITING,   /* held by streams, lock waiters and exempt calls */
+    BUDGET_SENDING,   /* responses that the client has not read */
+    BUDGET_KINDS
+};
+
+/* A longer message needs a reservation. */
+#define BUDGET_MESSAGE_BYTES ((size_t)32 * 1024)
+/* An account that holds no more is never throttled or refused. */
+#define BUDGET_SMALL_BYTES ((size_t)16 * 1024)
+
+struct budget {
+    size_t limit;
+    struct budget_part *parts;
+    unsigned parts_n;
+};
+
+struct budget_part {
+    struct budget *budget;
+    size_t limit;
+    /* Written by the shard's thread, read by any. */
+    _Atomic size_t bytes[BUDGET_KINDS];
+    _Atomic size_t throttled_n;
+    size_t holders_n[BUDGET_KINDS]; /* accounts with bytes of that kind */
+    struct budget_account *overdraft;
+    unsigned overdraft_ticks;
+    struct list overdraft_queue;
+    struct fair_queue reservations;
+    char padding[64]; /* parts do not share a cache line */
+};
+
+enum budget_wait { BUDGET_READS, BUDGET_AWAITS_OWN, BUDGET_AWAITS_OVERDRAFT };
+
+struct budget_account {
+    struct budget_part *part;
+    size_t bytes[BUDGET_KINDS];
+    /* Set by the protocol: budget_may_read should be asked again. */
+    void (*resume)(void *arg);
+    void *resume_arg;
+    /* Open streams of lease renewals. They delay throttling. */
+    unsigned urgent_n;
+    /* For the queue of proposals, which the services keep. */
+    struct fair_flow proposals;
+
+    struct fair_flow reservations;
+    unsigned queued_n; /* reservations */
+    enum budget_wait wait;
+    struct list link; /* in overdraft_queue */
+    bool was_throttled;
+    unsigned slow_checks;
+    unsigned refs;
+};
+
+/* ---- budget.c: accounting ---- */
+
+#define BUDGET_DEFAULT_MIN ((size_t)32 << 20)
+#define BUDGET_DEFAULT_MAX ((size_t)256 << 20)
+/* The limit for a process that can use that much memory. */
+size_t budget_default(uint64_t memory_bytes);
+
+void budget_init(struct budget *budget, size_t limit, unsigned parts_n);
+void budget_close(struct budget *budget);
+/* Of all parts; any thread. */
+size_t budget_used(const struct budget *budget, enum budget_kind kind);
+size_t budget_throttled(const struct budget *budget);
+
+/* With one reference. All charges must be zero when the last one is dropped. */
+struct budget_account *budget_account_new(struct budget_part *part);
+struct budget_account *budget_account_ref(struct budget_account *account);
+void budget_account_unref(struct budget_account *account);
+
+/* Changes one charge from *charged to `bytes`, and stores that in *charged. */
+void budget_charge(struct budget_account *account, enum budget_kind kind,
+                   size_t *charged, size_t bytes);
+/* The budget is full, mostly of that kind, and the account has more than its
+ * share of it. */
+bool budget_is_exceeded(const struct budget_account *account,
+                        enum budget_kind kind);
+
+/* ---- budget_throttle.c: backpressure ---- */
+
+/* Accounts can be throttled, so input should be parsed in small steps. */
+bool budget_is_tight(const struct budget_part *part);
+/* Ask only with input at hand. After false, `resume` is called once. */
+bool budget_may_read(struct budget_account *account);
+/* The connection has closed: `resume` is not called any more. */
+void budget_stop_reading(struct budget_account *account);
+
+/* While this is true, call budget_tick every BUDGET_TICK_MS, and
+ * budget_is_stalled for each account once a second. */
+#define BUDGET_TICK_MS 100
+bool budget_needs_ticks(const struct budget_part *part);
+void budget_tick(struct budget_part *part);
+/* True if the connection should be closed: for BUDGET_STALL_CHECKS calls in a
+ * row it held memory that others need, and `moved`, the bytes read and written
+ * since the previous call, was below BUDGET_STALL_BYTES. */
+#define BUDGET_STALL_CHECKS 3
+#define BUDGET_STALL_BYTES ((size_t)64 * 1024)
+bool budget_is_stalled(struct budget_account *account, size_t moved);
+
+/* ---- budget_reserve.c: large messages ---- */
+
+/* Zeroed memory is no reservation. */
+struct budget_reservation {
+    struct budget_account *account;
+    void (*granted)(struct budget_reservation *reservation);
+    struct fair_item item;
+    size_t wanted; /* not 0 while it is queued */
+    size_t charged;
+};
+
+/* Reserves memory for a whole message, so that it can always be completed.
+ * False: it is queued, and `granted` is called later. */
+bool budget_reserve(struct budget_account *account,
+                    struct budget_reservation *reservation, size_t bytes,
+                    void (*granted)(struct budget_reservation *reservation));
+/* Ends a granted or queued reservation. Does nothing if there is none. */
+void budget_release(struct budget_reservation *reservation);
+
+static inline bool budget_is_queued(const struct budget_reservation *r)
+{
+    return r->wanted > 0;
+}
+
+#endif

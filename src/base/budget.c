@@ -1,0 +1,134 @@
+/* Counts the bytes of each account and part of the memory budget. */
+#include "chorad/base/budget.h"
+
+#include "budget_internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/mem.h"
+
+#include <stdlib.h>
+
+size_t budget_default(uint64_t memory_bytes)
+{
+    uint64_t bytes = memory_bytes / 8;
+
+    if (bytes < BUDGET_DEFAULT_MIN)
+        return BUDGET_DEFAULT_MIN;
+    return bytes < BUDGET_DEFAULT_MAX ? (size_t)bytes : BUDGET_DEFAULT_MAX;
+}
+
+void budget_init(struct budget *budget, size_t limit, unsigned parts_n)
+{
+    budget->limit = limit;
+    budget->parts_n = parts_n;
+    budget->parts = mem_zalloc(parts_n * sizeof(budget->parts[0]));
+    for (unsigned i = 0; i < parts_n; i++) {
+        budget->parts[i].budget = budget;
+        budget->parts[i].limit = limit / parts_n;
+        list_init(&budget->parts[i].overdraft_queue);
+    }
+}
+
+void budget_close(struct budget *budget)
+{
+    for (unsigned i = 0; i < budget->parts_n; i++)
+        fair_queue_close(&budget->parts[i].reservations);
+    free(budget->parts);
+}
+
+size_t budget_used(const struct budget *budget, enum budget_kind kind)
+{
+    size_t sum = 0;
+
+    for (unsigned i = 0; i < budget->parts_n; i++)
+        sum += part_bytes(&budget->parts[i], kind);
+    return sum;
+}
+
+size_t budget_throttled(const struct budget *budget)
+{
+    size_t sum = 0;
+
+    for (unsigned i = 0; i < budget->parts_n; i++)
+        sum += atomic_load_explicit(&budget->parts[i].throttled_n,
+                                    memory_order_relaxed);
+    return sum;
+}
+
+struct budget_account *budget_account_new(struct budget_part *part)
+{
+    struct budget_account *account = mem_zalloc(sizeof(*account));
+
+    account->part = part;
+    return budget_account_ref(account);
+}
+
+struct budget_account *budget_account_ref(struct budget_account *account)
+{
+    account->refs++;
+    return account;
+}
+
+void budget_account_unref(struct budget_account *account)
+{
+    if (--account->refs > 0)
+        return;
+    for (int kind = 0; kind < BUDGET_KINDS; kind++)
+        CHECK(account->bytes[kind] == 0);
+    CHECK(account->queued_n == 0);
+    budget_stop_reading(account);
+    free(account);
+}
+
+void budget_count(struct budget_account *account, enum budget_kind kind,
+                  size_t *charged, size_t bytes)
+{
+    struct budget_part *part = account->part;
+
+    part->holders_n[kind] -= account->bytes[kind] > 0;
+    account->bytes[kind] += bytes - *charged;
+    part->holders_n[kind] += account->bytes[kind] > 0;
+    part_add(&part->bytes[kind], bytes - *charged);
+    *charged = bytes;
+}
+
+void budget_charge(struct budget_account *account, enum budget_kind kind,
+                   size_t *charged, size_t bytes)
+{
+    bool frees = bytes < *charged;
+
+    budget_count(account, kind, charged, bytes);
+    if (!frees || kind == BUDGET_WAITING || kind == BUDGET_SENDING)
+        return;
+    if (kind != BUDGET_RECEIVING)
+        budget_grant(account->part);
+    budget_resume_readers(account);
+}
+
+/* The three kinds of requests turn into each other, so they count together. */
+static size_t used_like(const struct budget *budget, enum budget_kind kind)
+{
+    if (kind == BUDGET_WAITING || kind == BUDGET_SENDING)
+        return budget_used(budget, kind);
+    return budget_used(budget, BUDGET_RECEIVING) +
+           budget_used(budget, BUDGET_RESERVED) +
+           budget_used(budget, BUDGET_EXECUTING);
+}
+
+bool budget_is_exceeded(const struct budget_account *account,
+                        enum budget_kind kind)
+{
+    const struct budget_part *part = account->part;
+    size_t held = account->bytes[kind];
+    size_t total = 0;
+
+    /* The other parts are read last, which ordinary traffic never reaches. */
+    if (held <= BUDGET_SMALL_BYTES ||
+        held <= part->limit / 2 / part->holders_n[kind])
+        return false;
+    for (int each = 0; each < BUDGET_KINDS; each++)
+        total += budget_used(part->budget, (enum budget_kind)each);
+    /* One client's huge response must not fail the requests of others. */
+    return total > part->budget->limit &&
+           used_like(part->budget, kind) > part->budget->limit / 2;
+}

@@ -1,0 +1,174 @@
+/* Decides which accounts may read more requests, and which have stalled. */
+#include "chorad/base/budget.h"
+
+#include "budget_internal.h"
+
+#include "chorad/base/queue.h"
+
+/* One incomplete request, with its headers, never needs the overdraft. */
+#define ONE_REQUEST_BYTES (BUDGET_MESSAGE_BYTES + BUDGET_SMALL_BYTES)
+/* The overdraft passes on at this tick, so a slow client cannot keep it. */
+#define OVERDRAFT_TICKS 2
+
+static size_t request_bytes(const struct budget_part *part)
+{
+    return part_bytes(part, BUDGET_RECEIVING) +
+           part_bytes(part, BUDGET_EXECUTING);
+}
+
+bool budget_is_tight(const struct budget_part *part)
+{
+    return request_bytes(part) > part->limit / 4;
+}
+
+static size_t request_share(const struct budget_part *part)
+{
+    size_t receiving = part->holders_n[BUDGET_RECEIVING];
+    size_t executing = part->holders_n[BUDGET_EXECUTING];
+    size_t n = receiving > executing ? receiving : executing;
+
+    return part->limit / 4 / (n > 0 ? n : 1);
+}
+
+/* HTTP/2 clients interleave the frames of their streams, so many requests can
+ * be incomplete before the first one is complete. */
+static bool needs_overdraft(const struct budget_account *account)
+{
+    size_t receiving = account->bytes[BUDGET_RECEIVING];
+
+    return receiving > ONE_REQUEST_BYTES && budget_is_tight(account->part) &&
+           receiving > request_share(account->part);
+}
+
+static enum budget_wait reason_to_wait(const struct budget_account *account)
+{
+    const struct budget_part *part = account->part;
+    size_t executing = account->bytes[BUDGET_EXECUTING];
+    size_t held = account->bytes[BUDGET_RECEIVING] + executing;
+
+    if (held <= BUDGET_SMALL_BYTES || !budget_is_tight(part) ||
+        part->overdraft == account)
+        return BUDGET_READS;
+    if (request_bytes(part) <= part->limit / 2 &&
+        (account->urgent_n > 0 || held <= request_share(part)))
+        return BUDGET_READS;
+    if (executing > 0)
+        return BUDGET_AWAITS_OWN;
+    /* Other accounts may wait for its reservation. */
+    if (account->bytes[BUDGET_RESERVED] > 0 || !needs_overdraft(account))
+        return BUDGET_READS;
+    return BUDGET_AWAITS_OVERDRAFT;
+}
+
+static void end_wait(struct budget_account *account)
+{
+    if (account->wait == BUDGET_READS)
+        return;
+    if (account->wait == BUDGET_AWAITS_OVERDRAFT)
+        list_remove(&account->link);
+    account->wait = BUDGET_READS;
+    account->was_throttled = true;
+    part_add(&account->part->throttled_n, SIZE_MAX);
+}
+
+static void resume_account(struct budget_account *account)
+{
+    end_wait(account);
+    account->resume(account->resume_arg);
+}
+
+/* The overdraft adds to the executing requests, so it waits for them. */
+static void pass_overdraft(struct budget_part *part)
+{
+    struct list *first = list_first(&part->overdraft_queue);
+
+    if (first == NULL || part->overdraft != NULL ||
+        part_bytes(part, BUDGET_EXECUTING) > part->limit / 4)
+        return;
+    part->overdraft = container_of(first, struct budget_account, link);
+    part->overdraft_ticks = 0;
+    resume_account(part->overdraft);
+}
+
+void budget_resume_readers(struct budget_account *account)
+{
+    struct budget_part *part = account->part;
+
+    if (part->overdraft == account &&
+        (!needs_overdraft(account) ||
+         account->bytes[BUDGET_EXECUTING] > part->limit / 4))
+        part->overdraft = NULL;
+    if (account->wait != BUDGET_READS &&
+        reason_to_wait(account) != account->wait)
+        resume_account(account);
+    pass_overdraft(part);
+}
+
+bool budget_may_read(struct budget_account *account)
+{
+    struct budget_part *part = account->part;
+
+    if (account->wait != BUDGET_READS)
+        return false;
+    if (part->overdraft == account)
+        budget_resume_readers(account);
+    account->wait = reason_to_wait(account);
+    if (account->wait == BUDGET_READS)
+        return true;
+    part_add(&part->throttled_n, 1);
+    if (account->wait == BUDGET_AWAITS_OWN)
+        return false;
+    if (account->urgent_n > 0)
+        list_add_first(&part->overdraft_queue, &account->link);
+    else
+        list_add(&part->overdraft_queue, &account->link);
+    pass_overdraft(part);
+    return false;
+}
+
+void budget_stop_reading(struct budget_account *account)
+{
+    end_wait(account);
+    if (account->part->overdraft != account)
+        return;
+    account->part->overdraft = NULL;
+    pass_overdraft(account->part);
+}
+
+bool budget_needs_ticks(const struct budget_part *part)
+{
+    return part->overdraft != NULL || budget_is_tight(part) ||
+           !fair_queue_is_empty(&part->reservations) ||
+           part_bytes(part, BUDGET_SENDING) > part->limit / 4;
+}
+
+void budget_tick(struct budget_part *part)
+{
+    if (part->overdraft != NULL && ++part->overdraft_ticks >= OVERDRAFT_TICKS)
+        part->overdraft = NULL;
+    pass_overdraft(part);
+}
+
+static bool blocks_others(const struct budget_account *account)
+{
+    if (budget_is_exceeded(account, BUDGET_SENDING))
+        return true;
+    if (account->bytes[BUDGET_RESERVED] > 0 &&
+        budget_lacks_reservations(account->part))
+        return true;
+    /* A client cannot complete a message whose reservation is queued. */
+    return account->queued_n == 0 &&
+           budget_is_exceeded(account, BUDGET_RECEIVING);
+}
+
+bool budget_is_stalled(struct budget_account *account, size_t moved)
+{
+    bool throttled = account->was_throttled || account->wait != BUDGET_READS;
+
+    account->was_throttled = false;
+    if (throttled || moved >= BUDGET_STALL_BYTES || !blocks_others(account))
+        account->slow_checks = 0;
+    else
+        account->slow_checks++;
+    return account->slow_checks >= BUDGET_STALL_CHECKS;
+}

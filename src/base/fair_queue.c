@@ -1,0 +1,49 @@
+/* Implements the fair queue as a heap of tags. */
+#include "chorad/base/fair_queue.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/queue.h"
+
+void fair_queue_add(struct fair_queue *queue, struct fair_flow *flow,
+                    struct fair_item *item, uint64_t cost)
+{
+    CHECK(cost > 0);
+    if (flow->tag < queue->taken_tag)
+        flow->tag = queue->taken_tag;
+    flow->tag += cost;
+    if (queue->highest_tag < flow->tag)
+        queue->highest_tag = flow->tag;
+    heap_node_init(&item->node);
+    heap_set(&queue->items, &item->node, flow->tag);
+}
+
+bool fair_queue_is_empty(const struct fair_queue *queue)
+{
+    return heap_min(&queue->items) == NULL;
+}
+
+void fair_queue_remove(struct fair_queue *queue, struct fair_item *item)
+{
+    heap_remove(&queue->items, &item->node);
+    /* Otherwise a flow would pay in the next backlog for canceled items. */
+    if (fair_queue_is_empty(queue))
+        queue->taken_tag = queue->highest_tag;
+}
+
+struct fair_item *fair_queue_take(struct fair_queue *queue)
+{
+    struct heap_node *node = heap_min(&queue->items);
+    struct fair_item *item;
+
+    if (node == NULL)
+        return NULL;
+    item = container_of(node, struct fair_item, node);
+    queue->taken_tag = node->key;
+    fair_queue_remove(queue, item);
+    return item;
+}
+
+void fair_queue_close(struct fair_queue *queue)
+{
+    heap_close(&queue->items);
+}
