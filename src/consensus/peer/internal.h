@@ -108,7 +108,8 @@ struct stream_writer {
     struct conn *conn;
     struct frame_writer writer;
     struct mqueue queue;
-    struct out out; /* being written if `busy` */
+    struct mqueue heartbeats; /* and their responses; sent first */
+    struct out out;           /* being written if `busy` */
     bool busy;
     uint64_t counted; /* of writer.message_bytes */
 };

@@ -29,10 +29,15 @@ static void count_sent(struct stream_writer *writer)
     writer->counted = bytes;
 }
 
+static bool has_queued(const struct stream_writer *writer)
+{
+    return writer->queue.count > 0 || writer->heartbeats.count > 0;
+}
+
 /* Lets go of the connection and of all that waited for it. */
 static bool drop_stream_writer(struct stream_writer *writer)
 {
-    bool lost = writer->busy || writer->queue.count > 0;
+    bool lost = writer->busy || has_queued(writer);
 
     if (writer->conn == NULL)
         return false;
@@ -42,6 +47,7 @@ static bool drop_stream_writer(struct stream_writer *writer)
     writer->busy = false;
     out_reset(&writer->out);
     mqueue_clear(&writer->queue);
+    mqueue_clear(&writer->heartbeats);
     return lost;
 }
 
@@ -50,6 +56,7 @@ void stream_writer_close(struct stream_writer *writer)
     (void)drop_stream_writer(writer);
     out_close(&writer->out);
     mqueue_close(&writer->queue);
+    mqueue_close(&writer->heartbeats);
 }
 
 static void lose_stream_writer(struct stream_writer *writer, const char *why)
@@ -113,11 +120,28 @@ static bool write_chunk(struct stream_writer *writer)
     return false;
 }
 
+/* Forwarded proposals share the stream with heartbeats, and can fill it for
+ * longer than an election timeout. Raft tolerates reordering, but messages keep
+ * their order unless there is such a backlog. */
+static bool overtakes(const struct stream_writer *writer,
+                      const struct raft_message *message)
+{
+    return (message->type == RAFT_MSG_HEARTBEAT ||
+            message->type == RAFT_MSG_HEARTBEAT_RESP) &&
+           (writer->queue.bytes >= STREAM_WRITER_BATCH ||
+            writer->heartbeats.count > 0);
+}
+
+static struct mqueue *next_queue(struct stream_writer *writer)
+{
+    return writer->heartbeats.count > 0 ? &writer->heartbeats : &writer->queue;
+}
+
 void stream_writer_flush(struct stream_writer *writer)
 {
     size_t written = 0;
 
-    while (writer->conn != NULL && !writer->busy && writer->queue.count > 0) {
+    while (writer->conn != NULL && !writer->busy && has_queued(writer)) {
         /* The loop has others to serve. The rest goes out with the next
          * turn. */
         if (written >= STREAM_WRITER_TURN) {
@@ -125,10 +149,10 @@ void stream_writer_flush(struct stream_writer *writer)
             return;
         }
         begin_chunk(writer);
-        while (writer->queue.count > 0 &&
+        while (has_queued(writer) &&
                !out_is_full(&writer->out, STREAM_WRITER_BATCH)) {
             struct raft_message message;
-            mqueue_pop(&writer->queue, &message);
+            mqueue_pop(next_queue(writer), &message);
             frame_write(&writer->writer, &writer->out, &message);
             raft_message_close(&message);
         }
@@ -150,7 +174,7 @@ static void on_stream_writer_written(void *arg)
 void stream_writer_show_alive(struct stream_writer *writer)
 {
     /* What is on its way shows it as well. */
-    if (writer->conn == NULL || writer->busy || writer->queue.count > 0)
+    if (writer->conn == NULL || writer->busy || has_queued(writer))
         return;
     /* The reader ends a stream that is silent for too long. */
     begin_chunk(writer);
@@ -162,15 +186,17 @@ bool stream_writer_push(struct stream_writer *writer,
                         struct raft_message *message)
 {
     const struct peers_limits *limits = &writer->peer->peers->limits;
+    struct mqueue *queue =
+        overtakes(writer, message) ? &writer->heartbeats : &writer->queue;
 
     /* Raft sends again what is dropped. A queue without a bound would take all
      * memory while a member can't keep up. */
-    if (writer->queue.count >= limits->queue_messages ||
-        writer->queue.bytes >= limits->queue_bytes) {
+    if (queue->count >= limits->queue_messages ||
+        queue->bytes >= limits->queue_bytes) {
         raft_message_close(message);
         return false;
     }
-    mqueue_push(&writer->queue, message);
+    mqueue_push(queue, message);
     return true;
 }
 
