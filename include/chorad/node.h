@@ -48,6 +48,10 @@ void node_close(struct node *node, void (*closed)(void *arg), void *arg);
 /* Any thread. Checks of content are the caller's. The request is copied into
  * the log's entry before this returns. Errors come through `done`. */
 void node_propose(struct node *node, struct node_request *request);
+/* The store lags behind the writes, so callers should propose little. Any thread. */
+bool node_flush_lags(const struct node *node);
+/* How long a request may take before it fails. Any thread. */
+uint64_t node_timeout_ns(const struct node *node);
 
 /* A fresh id, as requests and leases get them: unique among members and over
  * restarts. Any thread. */

@@ -21,6 +21,9 @@ struct node_request {
     struct bytes payload; /* the encoded request; borrowed until `done` */
     struct bytes user;    /* while auth is on; borrowed by node_propose only */
     uint64_t auth_rev;
+    /* Monotonic; 0 for none. Once it has passed, a request that still waits for
+     * a leader or for the disk ends with ERR_DEADLINE and is not proposed. */
+    uint64_t deadline_ns;
     void (*done)(struct node_request *request);
 
     /* Set when `done` is called. */

@@ -135,6 +135,8 @@ uint64_t store_flushed_index(const struct store *store);
 /* Bytes queued and not yet flushed. Any thread; the node slows proposals
  * down by it. */
 uint64_t store_pending_bytes(const struct store *store);
+/* Flushes are suspended or slow, because the file is being copied. Any thread. */
+bool store_is_defragmenting(const struct store *store);
 
 /* Calls done(arg, err) on the flush thread once everything queued before is
  * on disk, without waiting for the interval; what isn't marked yet counts as

@@ -9,6 +9,16 @@ void node_propose(struct node *node, struct node_request *request)
     engine_propose(&node->engine, request);
 }
 
+bool node_flush_lags(const struct node *node)
+{
+    return domain_flush_backlog(&node->domain) != DOMAIN_BACKLOG_LOW;
+}
+
+uint64_t node_timeout_ns(const struct node *node)
+{
+    return engine_timeout_ns(&node->engine);
+}
+
 uint64_t node_next_id(struct node *node)
 {
     return engine_next_id(&node->engine);

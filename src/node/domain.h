@@ -57,6 +57,17 @@ int domain_open_aside(struct domain *aside, const struct domain *domain,
  * was in `domain` afterwards. Its store has replaced the file of ours. */
 void domain_swap(struct domain *domain, struct domain *aside);
 
+/* Applied writes wait in memory until they are flushed. */
+enum domain_backlog {
+    DOMAIN_BACKLOG_LOW,
+    DOMAIN_BACKLOG_HIGH, /* few writes are proposed at a time */
+    DOMAIN_BACKLOG_FULL, /* none are */
+    DOMAIN_BACKLOG_OVER, /* a follower accepts no entries */
+};
+
+/* Any thread. */
+enum domain_backlog domain_flush_backlog(const struct domain *domain);
+
 /* The store has room for a request of that cost. Any thread. */
 bool domain_has_room(const struct domain *domain, uint64_t cost);
 

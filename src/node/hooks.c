@@ -8,9 +8,6 @@
 #include "chorad/base/units.h"
 #include <stdlib.h>
 
-/* With so many queued bytes behind the disk proposals wait. */
-#define PENDING_BYTES_MAX ((uint64_t)256 << 20)
-
 /* ---- applying ---- */
 
 /* About a millisecond of work. */
@@ -240,7 +237,7 @@ static bool hook_has_room(void *arg)
 {
     const struct node *node = arg;
 
-    return store_pending_bytes(node->domain.store) <= PENDING_BYTES_MAX;
+    return domain_flush_backlog(&node->domain) < DOMAIN_BACKLOG_FULL;
 }
 
 static void hook_authorize(void *arg, struct node_request *request)

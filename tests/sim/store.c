@@ -331,6 +331,12 @@ uint64_t store_pending_bytes(const struct store *store)
     return store->pending_bytes;
 }
 
+bool store_is_defragmenting(const struct store *store)
+{
+    (void)store;
+    return false;
+}
+
 void store_flush(struct store *store, void (*done)(void *arg, int err),
                  void *arg)
 {

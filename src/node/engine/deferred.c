@@ -1,5 +1,5 @@
 /* Holds proposals from other members that cannot be accepted yet: during a
- * leadership transfer or a configuration change, or when the sender wrongly
+ * leadership transfer or a configuration change, while the store lags, or when the sender wrongly
  * believes that this member is the leader. Their sender waits for the result.
  * Holding them has no effect that a slow network could not have. */
 #include "internal.h"
@@ -8,7 +8,8 @@
 #include <stdlib.h>
 #include <string.h>
 
-#define DEFERRED_BYTES_MAX ((uint64_t)16 << 20)
+/* Above what chorad members have in flight; etcd members have no such bound. */
+#define DEFERRED_BYTES_MAX ((uint64_t)128 << 20)
 
 struct deferred {
     struct deferred *next;
@@ -22,7 +23,11 @@ struct deferred {
 bool engine_must_defer(const struct engine *engine,
                        const struct raft_message *message)
 {
-    if (message->type != RAFT_MSG_PROP || !raft_is_reconfiguring(engine->raft))
+    if (message->type != RAFT_MSG_PROP)
+        return false;
+    if (!engine->hooks->has_room(engine->arg))
+        return true;
+    if (!raft_is_reconfiguring(engine->raft))
         return false;
     for (size_t i = 0; i < message->entry_count; i++)
         if (message->entries[i].type != RAFT_ENTRY_NORMAL)

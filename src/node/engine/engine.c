@@ -10,6 +10,9 @@
 
 /* Entries in one append (source: etcd's maxSizePerMsg). */
 #define MESSAGE_BYTES ((uint64_t)1 << 20)
+/* Sent to one follower and not yet in its WAL. This bounds the leader's queue for
+ * that peer and the follower's queue for its WAL. */
+#define INFLIGHT_BYTES ((uint64_t)32 << 20)
 /* Entries applied in a turn, or one that is larger. */
 #define APPLY_BYTES ((uint64_t)64 << 10)
 /* For tasks in a turn: a client can have hundreds queued. */
@@ -85,6 +88,7 @@ static void set_raft_config(const struct engine *engine,
         (unsigned)(engine->config.election_ms / engine->config.heartbeat_ms);
     config->pre_vote = engine->config.pre_vote;
     config->max_size_per_msg = MESSAGE_BYTES;
+    config->max_inflight_bytes = INFLIGHT_BYTES;
     config->max_committed_size = APPLY_BYTES;
     config->seed = random_u64();
     config->log = log_raft_line;

@@ -133,8 +133,11 @@ static void hold_before(struct engine *engine, struct node_request *first,
     engine->proposals.held = first;
 }
 
-static int admit_proposal(struct engine *engine, struct node_request *request)
+static int admit_proposal(struct engine *engine, struct node_request *request,
+                          uint64_t now_ns)
 {
+    if (request->deadline_ns != 0 && now_ns >= request->deadline_ns)
+        return ERR_DEADLINE;
     if (request->only_term != 0 &&
         (engine->role != RAFT_LEADER || engine->term != request->only_term))
         return ERR_NOT_LEADER;
@@ -149,6 +152,7 @@ static struct node_request *take_proposals(struct engine *engine,
                                            struct node_request **first,
                                            struct node_request ***last)
 {
+    uint64_t now_ns = clock_mono_ns();
     size_t bytes = 0;
 
     *last = first;
@@ -157,7 +161,7 @@ static struct node_request *take_proposals(struct engine *engine,
     for (size_t n = 0;
          request != NULL && n < BATCH_MAX && bytes < BATCH_BYTES && !changes;) {
         struct node_request *next = request->next;
-        int err = admit_proposal(engine, request);
+        int err = admit_proposal(engine, request, now_ns);
 
         if (err < 0) {
             respond_to_request(request, err);

@@ -2,11 +2,20 @@
  * those that were sent. */
 #include "internal.h"
 
+/* To Raft this is a lost message: the leader probes with each heartbeat, and
+ * continues when the store has caught up. */
+static bool must_drop(const struct peer_api *api,
+                      const struct raft_message *message)
+{
+    return message->type == RAFT_MSG_APP && message->entry_count > 0 &&
+           domain_flush_backlog(api->members->domain) == DOMAIN_BACKLOG_OVER;
+}
+
 static const char *on_received(void *arg, const struct raft_message *message)
 {
     const struct peer_api *api = arg;
 
-    if (members_await_founders(api->members))
+    if (members_await_founders(api->members) || must_drop(api, message))
         return NULL;
     return engine_hear(api->engine, message);
 }

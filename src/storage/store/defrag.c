@@ -48,6 +48,11 @@ int store_claim_file(struct store *store, bool replaces, struct errmsg *msg)
     return err;
 }
 
+bool store_is_defragmenting(const struct store *store)
+{
+    return atomic_load(&store->defragging);
+}
+
 void store_release_file(struct store *store)
 {
     pthread_mutex_lock(&store->lock);

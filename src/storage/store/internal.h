@@ -273,7 +273,7 @@ struct store {
     bool ended;    /* the thread does nothing any more */
     bool stopping;
     atomic_bool ends_jobs;
-    bool defragging;
+    atomic_bool defragging; /* also read without the lock */
     bool park;
     int failed;
     pthread_t thread;
