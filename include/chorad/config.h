@@ -151,6 +151,7 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     int64_t backend_batch_limit;
     uint64_t max_txn_ops;
     uint64_t max_request_bytes;
+    uint64_t memory_budget_megabytes;
     uint32_t max_concurrent_streams;
     int64_t grpc_keepalive_min_time_ns;
     int64_t grpc_keepalive_interval_ns;

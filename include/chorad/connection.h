@@ -24,6 +24,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct budget_account;
 struct connection;
 struct shard;
 struct shards;
@@ -49,6 +50,8 @@ struct shards_config {
     /* Connections at a time, over all shards: for one more, an idle one goes,
      * or it isn't taken. 0: no limit. */
     size_t max_connections;
+    /* Bytes for requests and responses (base/budget.h). 0: the largest default. */
+    size_t memory_budget;
 };
 
 /* A module that has something of its own on each shard. Both functions are
@@ -83,6 +86,11 @@ unsigned shard_index(const struct shard *shard);
 void *shard_alloc(struct shard *shard, size_t size);
 void *shard_realloc(struct shard *shard, void *ptr, size_t size);
 void shard_free(struct shard *shard, void *ptr);
+
+/* The account for calls that have no connection; the shard's thread. */
+struct budget_account *shard_account(const struct shard *shard);
+/* Counts a request that was refused because the budget is exceeded. */
+void shard_count_refusal(struct shard *shard);
 
 /* Runs the task on the shard's thread, in the order of posting; from any
  * thread. Many posts cost one wake-up at most. */
@@ -178,6 +186,10 @@ void shard_drain_connections(struct shard *shard);
 void shard_abort_connections(struct shard *shard);
 
 struct shard *connection_shard(const struct connection *connection);
+/* Borrowed; take a reference to use it after the connection has closed. */
+struct budget_account *connection_account(const struct connection *connection);
+/* It was finished or aborted, and takes no more input. */
+bool connection_is_closing(const struct connection *connection);
 /* The protocol's state. */
 void *connection_state(const struct connection *connection);
 /* Where it comes from, "127.0.0.1:40312"; lives with the connection. */

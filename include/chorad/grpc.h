@@ -31,6 +31,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct budget_account;
 struct http2_config;
 struct http2_handler;
 struct http2_source;
@@ -104,6 +105,8 @@ struct rpc_method {
     bool (*on_learner)(const struct rpc_call *call);
     /* How many calls of this method a shard keeps in waiting; 0 for few. */
     unsigned depth;
+    /* Not throttled or queued under overload; see rpc_is_exempt. */
+    bool exempt;
 };
 
 /* A service: its methods in the order of its description. */
@@ -113,6 +116,7 @@ struct rpc_service {
     size_t n;
     /* Its grpc_server_* metrics exist from the start, at 0. */
     bool preset_metrics;
+    bool exempt; /* all of its methods */
 };
 
 /* What a service may look at. Only `state` is its own. */
@@ -136,6 +140,8 @@ struct rpc_call {
     struct bytes common_name;
     struct bytes api_version; /* "client-api-version" */
     bool has_leader;          /* "hasleader: true" was asked for */
+    /* Of the call's connection (base/budget.h); lives as long as the call. */
+    struct budget_account *account;
     /* The service's own. */
     void *state;
 };
@@ -175,6 +181,16 @@ bool rpc_cancelled(const struct rpc_call *call);
 /* Bytes of answers that the call's client has yet to take, on its connection,
  * of this call and others. */
 size_t rpc_backlog(const struct rpc_call *call);
+
+/* Lease renewals, health checks and operators' calls do not wait behind other
+ * requests. */
+bool rpc_is_exempt(const struct rpc_call *call);
+
+/* Before a response that is held in memory. True, and counted as a refusal, if
+ * the memory budget is exceeded and the client has left more than its share, and
+ * at least RPC_UNREAD_BYTES, unread. */
+#define RPC_UNREAD_BYTES ((size_t)16 << 20)
+bool rpc_must_refuse_unread(struct rpc_call *call);
 
 /* Lets a call in that had to wait; the shard's thread. */
 void rpc_admit(struct rpc_call *call);

@@ -22,6 +22,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
+struct budget_account;
 struct rpc_local;
 struct rpc_server;
 struct shard;
@@ -58,6 +59,8 @@ struct rpc_metadata {
     uint64_t deadline_ns;
     /* "127.0.0.1:40312", for the log; lives as long as the call. */
     const char *peer;
+    /* Of the client's connection; NULL for the shard's own. */
+    struct budget_account *account;
 };
 
 /* Calls the method of `path`, "/etcdserverpb.KV/Range". NULL: there is none.

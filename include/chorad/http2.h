@@ -12,9 +12,9 @@
  *
  * Flow control. What comes in is passed on at once, and the client may send as
  * much again, up to HTTP2_STREAM_WINDOW on its way. A handler that has to keep
- * a longer message until it is whole asks for the room by http2_expect: a
- * connection has a right to so much, and streams that ask for more wait with
- * their windows shut until others are through. */
+ * a longer message until it is whole reserves memory with http2_expect, and the
+ * stream's window stays shut until it is granted. Beyond that, a connection is
+ * not read while the memory budget throttles it (base/budget.h). */
 #ifndef CHORAD_HTTP2_H
 #define CHORAD_HTTP2_H
 
@@ -52,6 +52,9 @@ struct http2_handler {
     /* Fewer than HTTP2_LOW_BYTES and HTTP2_LOW_PIECES wait to be sent, after
      * there were as many or more. Optional. */
     void (*on_drained)(struct http2_stream *stream);
+    /* Optional. The memory budget is exceeded, and this incomplete request has
+     * to go: respond with an error. Without this, the stream is reset. */
+    void (*on_refused)(struct http2_stream *stream);
     /* `clean`: both sides had come to their end. */
     void (*on_closed)(struct http2_stream *stream, bool clean);
 };
@@ -96,6 +99,11 @@ void http2_hand_over(struct http2_stream *stream,
 /* The fields, first to last. */
 const struct http2_field *http2_fields(const struct http2_stream *stream);
 
+/* The handler no longer uses the fields or pointers into them. */
+void http2_drop_fields(struct http2_stream *stream);
+/* Their size, as RFC 9113 counts it. */
+size_t http2_fields_bytes(const struct http2_stream *stream);
+
 /* Of the body, as the request announces it; UINT64_MAX where it doesn't. */
 uint64_t http2_length(const struct http2_stream *stream);
 /* The client waits with its body ("Expect: 100-continue"): it may send it.
@@ -112,8 +120,8 @@ void http2_expect(struct http2_stream *stream, size_t len);
 void http2_hold(struct http2_stream *stream, bool hold);
 /* The request is all that the handler will ever need of the client: it may
  * take its time now. Until then a stream whose client does nothing ends, after
- * a minute, or, where it is `patient`, when the connection has too many such
- * streams. */
+ * a minute, or, where it is `patient`, when the memory budget is
+ * exceeded. */
 void http2_settle(struct http2_stream *stream);
 void http2_patient(struct http2_stream *stream);
 /* Exempts the stream's connection from gRPC's keepalive policy, which other

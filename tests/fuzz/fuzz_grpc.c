@@ -123,6 +123,7 @@ static void open_once(void)
     fake.shards = (struct shards){.list = &fake.shard, .n = 1};
     fake.server = rpc_open(&config);
     fake.shard.shards = &fake.shards;
+    overload_open(&fake.shards);
     shard_loop_open(&fake.shard);
 }
 

@@ -171,6 +171,7 @@ static void open_once(void)
     (void)signal(SIGPIPE, SIG_IGN);
     fake.shards = (struct shards){.list = &fake.shard, .n = 1};
     fake.shard.shards = &fake.shards;
+    overload_open(&fake.shards);
     shard_loop_open(&fake.shard);
     fake.routes[0] = routes_open(&config);
     config.hosts = config.cors = hosts;

@@ -101,6 +101,7 @@ bool head_metadata(struct http_exchange *x, struct rpc_metadata *metadata,
         .has_leader =
             has_leader.len == 4 && memcmp(has_leader.data, "true", 4) == 0,
         .peer = connection_peer(http_connection(x)),
+        .account = connection_account(http_connection(x)),
     };
     if (*authorization != '\0')
         metadata->authorization =

@@ -2,6 +2,7 @@
  * items. */
 #include "json_stream.h"
 
+#include "chorad/base/budget.h"
 #include "chorad/base/json_string.h"
 
 #include <string.h>
@@ -174,9 +175,23 @@ static void send_value(struct json_stream *stream, struct bytes json)
     buf_close(&error);
 }
 
+/* False: the input has grown, and the memory budget is exceeded. */
+static bool charge_input(struct json_stream *stream)
+{
+    struct budget_account *account = stream->metadata.account;
+    size_t before = stream->charged;
+
+    if (account == NULL || stream->in.len == before)
+        return true;
+    budget_charge(account, BUDGET_WAITING, &stream->charged, stream->in.len);
+    return stream->charged < before ||
+           !budget_is_exceeded(account, BUDGET_WAITING);
+}
+
 static void forget_input(struct json_stream *stream)
 {
     buf_close(&stream->in);
+    (void)charge_input(stream);
     stream->begin = stream->scanned = 0;
 }
 
@@ -245,6 +260,17 @@ static void finish_input(struct json_stream *stream)
     stream->shut = true;
 }
 
+static void refuse_overload(struct json_stream *stream)
+{
+    const char *why = err_text(ERR_TOO_MANY_REQUESTS);
+
+    shard_count_refusal(stream->shard);
+    json_stream_close(stream);
+    stream->shut = true;
+    fail_stream(stream, err_grpc_status(ERR_TOO_MANY_REQUESTS),
+                bytes_of(why, strlen(why)));
+}
+
 static void go_on_reading(struct json_stream *stream)
 {
     read_values(stream);
@@ -252,6 +278,8 @@ static void go_on_reading(struct json_stream *stream)
         forget_input(stream);
     else if (stream->in.len - stream->begin > stream->gateway->body_max)
         refuse_length(stream);
+    else if (!charge_input(stream))
+        refuse_overload(stream);
     else if (stream->ended && !stream->full)
         finish_input(stream);
 }

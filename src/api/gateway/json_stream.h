@@ -36,6 +36,7 @@ struct json_stream {
     struct rpc_local *call; /* NULL: not yet, or it has ended */
     struct protojson_scan scan;
     struct buf in;    /* what the method hasn't been given yet */
+    size_t charged;   /* to the memory budget, for `in` */
     size_t begin;     /* of its first value; what is before it is over */
     size_t scanned;   /* so far it has been looked at */
     struct buf parts; /* of an answer that isn't whole yet */

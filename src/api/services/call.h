@@ -11,6 +11,7 @@
 #include "services/config.h"
 
 #include "chorad/base/err.h"
+#include "chorad/base/fair_queue.h"
 #include "chorad/base/metrics.h"
 #include "chorad/grpc.h"
 
@@ -53,6 +54,7 @@ struct access_door;
 struct admin;
 struct changes;
 struct password_pool;
+struct proposal_queue;
 struct wait_queues;
 struct watch_shard;
 
@@ -80,6 +82,7 @@ struct service_local {
     unsigned index;
     struct access_door *door;          /* to the store: access.h */
     struct call_barrier *last_barrier; /* of those that have yet to leave */
+    struct proposal_queue *proposals;
     /* Made when they are first wanted, NULL before; given back by
      * services_close. */
     struct changes *changes;
@@ -207,14 +210,20 @@ struct call_proposal {
     struct node_request request;
     uint64_t took_ns; /* set when `done` is called */
     struct rpc_task back;
+    struct fair_item item;
 };
 
+/* A shard's queue of proposals. It is empty when it is closed. */
+struct proposal_queue *proposal_queue_open(struct services *services);
+void proposal_queue_close(struct proposal_queue *queue);
+
 /* Checks the size and proposes; the payload lives as long as the call. `done`
- * may come before this returns. */
+ * may come before this returns. It is proposed even if the client has gone. */
 void call_proposal_start(struct call_proposal *proposal, enum request_kind kind,
                          struct bytes payload);
 
-/* Proposes the payload and answers the call with what comes of it. */
+/* Proposes the payload and answers the call with what comes of it. It is
+ * dropped if the call is canceled or times out while it is queued. */
 void call_propose(struct rpc_call *call, enum service_type type,
                   enum request_kind kind, struct bytes payload);
 

@@ -59,6 +59,7 @@ void *services_open_local(void *ctx, unsigned shard)
     local->services = ctx;
     local->index = shard;
     local->door = access_door_open(ctx);
+    local->proposals = proposal_queue_open(ctx);
     return local;
 }
 
@@ -68,6 +69,7 @@ void services_close_local(void *ctx, void *arg)
 
     (void)ctx;
     wait_queues_close(local->queues);
+    proposal_queue_close(local->proposals);
     access_door_close(local->door);
     free(local);
 }

@@ -2,6 +2,8 @@
  * console, in the order of their dependencies. */
 #include "client_server.h"
 
+#include "chorad/base/budget.h"
+#include "chorad/base/usage.h"
 #include "settings.h"
 
 /* Calls in flight get that long when the member stops. */
@@ -66,13 +68,24 @@ static size_t connections_max(uint64_t fd_limit)
     return fd_limit > 2 * reserved ? fd_limit - reserved : fd_limit / 3;
 }
 
+static size_t memory_budget(const struct config *c)
+{
+    uint64_t megabytes = c->memory_budget_megabytes;
+
+    if (megabytes == 0)
+        return budget_default((uint64_t)usage_memory_limit("/proc/self"));
+    return megabytes < SIZE_MAX >> 20 ? (size_t)megabytes << 20 : SIZE_MAX;
+}
+
 void client_server_open(struct client_server *server)
 {
     const struct config *c = server->config;
     bool has_console = c->listen_console_urls.n > 0;
 
     server->shards = shards_open(&(struct shards_config){
-        .name = "shard", .max_connections = connections_max(server->fd_limit)});
+        .name = "shard",
+        .max_connections = connections_max(server->fd_limit),
+        .memory_budget = memory_budget(c)});
     /* Routes before RPC, which hands them the requests that are not gRPC. */
     server->routes = open_routes(server);
     server->rpc = open_rpc(server);

@@ -84,6 +84,7 @@ void connection_open(struct shard *shard, int fd,
         return;
     }
     c->poll.data = c;
+    c->account = budget_account_new(shard->account->part);
     list_add_first(&shard->all, &c->link);
     c->state = protocol->open(c, arg);
     if (c->state == NULL)
@@ -119,6 +120,8 @@ static void destroy_connection(struct connection *c)
     output_close(&c->out, c->shard);
     if (c->secure != NULL)
         secure_close(c);
+    budget_charge(c->account, BUDGET_SENDING, &c->unsent_charged, 0);
+    budget_account_unref(c->account);
     list_remove(&c->link);
     /* Out of epoll before another file has the descriptor. */
     (void)uv_poll_stop(&c->poll);
@@ -236,6 +239,7 @@ static void read_socket(struct connection *c)
 
     if (n > 0) {
         heard_of(c);
+        c->read_bytes += (size_t)n;
         if (c->secure != NULL)
             secure_input(c, bytes_of(c->shard->input, (size_t)n));
         else
@@ -333,6 +337,9 @@ bool connection_flush(struct connection *c)
         return false;
     error = c->secure != NULL ? secure_write(c)
                               : output_write(&c->out, c->shard, c->fd);
+    if (c->unsent_charged != connection_queued(c))
+        budget_charge(c->account, BUDGET_SENDING, &c->unsent_charged,
+                      connection_queued(c));
     if (error == EAGAIN) {
         c->blocked = true;
         set_events(c);
@@ -384,6 +391,11 @@ struct shard *connection_shard(const struct connection *c)
 void *connection_state(const struct connection *c)
 {
     return c->state;
+}
+
+bool connection_is_closing(const struct connection *c)
+{
+    return c->aborted || c->finishing;
 }
 
 bool connection_is_read(const struct connection *c)

@@ -223,6 +223,7 @@ static void on_prepare(uv_prepare_t *prepare)
      * have more than their share: sockets are read first. */
     if (!shard->shared_out && (shard->dirty != NULL || shard->dying != NULL))
         do_turn_work(shard);
+    overload_schedule(shard);
     set_shard_clock(shard);
     observe_turn(shard);
     shard->slept = true;
@@ -265,6 +266,8 @@ void shard_loop_open(struct shard *shard)
                              "Duration of one event-loop iteration of the "
                              "threads that serve clients.",
                              (struct metric_steps){0.0001, 2, 14}, NULL, 0);
+    shard->account =
+        budget_account_new(&shard->shards->budget.parts[shard->index]);
     list_init(&shard->all);
     shard->dirty_tail = &shard->dirty;
     shard->input = mem_alloc(INPUT_BYTES);
@@ -301,6 +304,7 @@ void shard_loop_close(struct shard *shard)
     (void)close(shard->wake_fd);
     output_close_pool(shard);
     memory_close(shard);
+    budget_account_unref(shard->account);
     heap_close(&shard->timers);
     queue_close(&shard->posted);
     free(shard->input);

@@ -4,6 +4,7 @@
 
 #include "chorad/connection.h"
 
+#include "chorad/base/budget.h"
 #include "chorad/base/list.h"
 #include "chorad/base/metrics.h"
 #include "chorad/tls.h"
@@ -84,6 +85,10 @@ struct connection {
     struct connection *next_dying;
     struct shard_timer linger;
     uint64_t input_ns;
+    struct budget_account *account;
+    size_t unsent_charged;
+    uint64_t read_bytes;
+    uint64_t checked_bytes; /* read and written, at the last stall check */
     char *peer;
     bool dirty;        /* in the list of those that want output */
     bool paused;       /* by the protocol */
@@ -126,12 +131,21 @@ struct shard {
     struct free_list blocks[BLOCK_SIZES];
     uint8_t *input; /* INPUT_BYTES to read into */
     uint8_t *plain; /* PLAIN_BYTES to decrypt into; NULL: no TLS yet */
+    struct budget_account *account;
+    struct shard_timer budget_timer;
+    unsigned budget_ticks;
+    bool budget_ticking;
     struct shard_task stop;
     bool draining;
     bool stopping;
 };
 
 #define USERS_MAX 4
+
+struct budget_gauge {
+    const struct budget *budget;
+    enum budget_kind kind;
+};
 
 struct shards {
     struct shards_config config;
@@ -142,6 +156,10 @@ struct shards {
     atomic_uint next;
     atomic_size_t connections_n; /* taken and not buried */
     struct handshake_pool *pool;
+    struct budget budget;
+    struct budget_gauge gauges[BUDGET_KINDS];
+    struct metric *refused;
+    struct metric *stalled;
 };
 
 /* ---- event_loop.c: the loop of a shard ------------------------------------- */
@@ -170,6 +188,13 @@ void connection_peer_ended(struct connection *connection);
 /* Ends those that were aborted: one at least, and more until it is later than
  * until_ns. */
 void connection_destroy(struct shard *shard, uint64_t until_ns);
+
+/* ---- overload.c ------------------------------------------------------ */
+
+void overload_open(struct shards *shards);
+void overload_close(struct shards *shards);
+/* Before the shard polls: sets the budget's timer if it needs one. */
+void overload_schedule(struct shard *shard);
 
 /* ---- output.c -------------------------------------------------------- */
 

@@ -72,6 +72,7 @@ struct shards *shards_open(const struct shards_config *config)
     shards->n = config->n > 0 ? config->n : default_shards();
     shards->list = mem_zalloc(shards->n * sizeof(shards->list[0]));
     shards->pool = handshake_pool_new();
+    overload_open(shards);
     for (unsigned i = 0; i < shards->n; i++) {
         struct shard *shard = &shards->list[i];
 
@@ -116,6 +117,7 @@ void shards_close(struct shards *shards)
         CHECK(err == 0);
         shard_loop_close(&shards->list[i]);
     }
+    overload_close(shards);
     handshake_pool_free(shards->pool);
     free(shards->list);
     free(shards);

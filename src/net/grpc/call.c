@@ -35,6 +35,7 @@ static void pool_give(struct call *call)
     struct arena arena;
 
     message_close(call);
+    call_account_close(call);
     free(call->peer);
     arena_reset(&call->pub.arena);
     if (shard->idle_n >= POOL_MAX) {
@@ -67,7 +68,7 @@ void rpc_call_close_pool(struct rpc_shard *shard)
 /* Only calls that last are watched: streams, and unary calls that wait. All
  * others are over before it matters. A client resets its call at the deadline;
  * this is for one that has fallen silent. */
-static bool lasts(const struct rpc_method *method)
+bool rpc_call_lasts(const struct rpc_method *method)
 {
     return method->kind != RPC_UNARY || method->on_cancel != NULL;
 }
@@ -88,7 +89,7 @@ static void deadline_over(struct shard_timer *timer)
 
 static void deadline_watch(struct call *call)
 {
-    if (call->pub.deadline_ns != UINT64_MAX && lasts(call->pub.method))
+    if (call->pub.deadline_ns != UINT64_MAX && rpc_call_lasts(call->pub.method))
         shard_timer_set(call->pub.shard->shard, &call->due,
                         call->pub.deadline_ns);
 }
@@ -117,7 +118,8 @@ static void open_unlink(struct call *call)
 }
 
 struct call *rpc_call_new(struct rpc_shard *shard, struct slot *slot,
-                          const struct transport *transport)
+                          const struct transport *transport,
+                          struct budget_account *account)
 {
     struct call *call = pool_take(shard);
 
@@ -129,6 +131,7 @@ struct call *rpc_call_new(struct rpc_shard *shard, struct slot *slot,
     call->slot = slot;
     call->transport = transport;
     call->holds = 1;
+    call_account_open(call, account);
     shard_timer_init(&call->due, deadline_over);
     open_link(call);
     count(&slot->started, 1);
@@ -194,6 +197,8 @@ void rpc_call_begin(struct call *call)
     if (err == 0 && call->pub.method->kind != RPC_UNARY &&
         clock_mono_ns() >= call->pub.deadline_ns)
         err = ERR_DEADLINE; /* it had passed before the call came */
+    if (err == 0)
+        err = call_account_update(call);
     if (err < 0) {
         rpc_fail(&call->pub, err);
         return;

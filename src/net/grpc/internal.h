@@ -3,6 +3,7 @@
 #ifndef CHORAD_GRPC_INTERNAL_H
 #define CHORAD_GRPC_INTERNAL_H
 
+#include "chorad/base/budget.h"
 #include "chorad/base/check.h"
 #include "chorad/base/list.h"
 #include "chorad/base/metrics.h"
@@ -130,6 +131,7 @@ struct call {
     bool end_seen; /* the client's last byte has come */
     bool paused;
     bool delivering; /* inside on_message */
+    size_t charged;  /* to the memory budget */
     char *peer;
     struct list link;  /* in the shard's list of open calls */
     struct call *next; /* in its pool */
@@ -240,7 +242,10 @@ void message_close(struct call *call);
 /* ---- call.c ---------------------------------------------------------- */
 
 struct call *rpc_call_new(struct rpc_shard *shard, struct slot *slot,
-                          const struct transport *transport);
+                          const struct transport *transport,
+                          struct budget_account *account);
+/* Its calls can stay open for any length of time. */
+bool rpc_call_lasts(const struct rpc_method *method);
 /* To a method that nobody serves. */
 void rpc_call_unserved(struct call *call);
 /* The request, or for bidi the stream, is there: checks it and calls the
@@ -257,6 +262,14 @@ void rpc_call_close_pool(struct rpc_shard *shard);
 void rpc_call_cancel(struct call *call);
 /* The carrier is gone. `clean`: all has been sent, the status included. */
 void rpc_call_closed(struct call *call, bool clean);
+
+/* ---- memory.c -------------------------------------------------------- */
+
+void call_account_open(struct call *call, struct budget_account *account);
+/* Charges what the call holds now. ERR_TOO_MANY_REQUESTS if that has grown and
+ * the budget is exceeded; the caller ends the call. */
+int call_account_update(struct call *call);
+void call_account_close(struct call *call);
 
 /* ---- inflate.c ------------------------------------------------------- */
 

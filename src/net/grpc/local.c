@@ -169,7 +169,10 @@ static struct bytes copy_value(struct call *call, struct bytes value)
 static void open_local_call(struct rpc_local *local, struct slot *slot,
                             const struct rpc_metadata *metadata)
 {
-    struct call *call = rpc_call_new(local->shard, slot, &transport_local);
+    struct call *call = rpc_call_new(local->shard, slot, &transport_local,
+                                     metadata->account != NULL
+                                         ? metadata->account
+                                         : shard_account(local->shard->shard));
 
     call->local = local;
     local->call = call;

@@ -155,6 +155,18 @@ static size_t take_prefix(struct incoming *in, struct bytes data)
     return n;
 }
 
+/* Grows by doubling, but not beyond the message's length. */
+static void append_body(struct incoming *in, const uint8_t *data, size_t len)
+{
+    struct buf *body = &in->body;
+
+    if (body->len + len > body->cap && 2 * (body->len + len) >= in->len) {
+        body->data = mem_realloc(body->data, in->len);
+        body->cap = in->len;
+    }
+    buf_append(body, data, len);
+}
+
 /* Takes bytes of the body: how many. */
 static size_t take_body(struct call *call, struct bytes data)
 {
@@ -170,10 +182,10 @@ static size_t take_body(struct call *call, struct bytes data)
         call->transport->expect(call, in->len);
     }
     if (missing > data.len) {
-        buf_append(&in->body, data.data, data.len);
+        append_body(in, data.data, data.len);
         return data.len;
     }
-    buf_append(&in->body, data.data, missing);
+    append_body(in, data.data, missing);
     deliver(call, bytes_of(in->body.data, in->body.len), true);
     return missing;
 }
@@ -269,6 +281,8 @@ void message_input(struct call *call, struct bytes data)
         buf_append(&call->in.backlog, data.data + n, data.len - n);
     if (bidi && call->end_seen && call->in.backlog.len == 0)
         half_close(call);
+    if (bidi && stream_is_open(call) && call_account_update(call) < 0)
+        rpc_finish(&call->pub, ERR_TOO_MANY_REQUESTS);
     /* While something waits here the window stays shut, so that a client that
      * is not read from holds one window's worth of memory. */
     if (bidi)

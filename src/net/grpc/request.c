@@ -7,6 +7,10 @@
 #include <string.h>
 
 #define TEXT_BYTES 640
+/* Longer headers are freed once they have been read. */
+#define FIELDS_KEPT_BYTES ((size_t)2048)
+/* The longest content type that a response repeats. */
+#define TYPE_KEPT_BYTES ((size_t)128)
 
 /* gRPC's part of the shard that the stream lives on. */
 static struct rpc_shard *shard_of(const struct http2_stream *stream)
@@ -95,10 +99,26 @@ static struct bytes user_of_certificate(struct call *call)
                     name.len);
 }
 
+/* A stream can stay open for days. */
+static void drop_long_fields(struct call *call)
+{
+    struct bytes *type = &call->content_type;
+
+    if (http2_fields_bytes(call->stream) <= FIELDS_KEPT_BYTES)
+        return;
+    if (type->len > TYPE_KEPT_BYTES)
+        type->len = TYPE_KEPT_BYTES;
+    type->data = arena_dup(&call->pub.arena, type->data, type->len);
+    call->encoding_name = (struct bytes){0};
+    http2_drop_fields(call->stream);
+}
+
 static void open_call(struct rpc_shard *shard, struct slot *slot,
                       struct http2_stream *stream, struct bytes type)
 {
-    struct call *call = rpc_call_new(shard, slot, &transport_http2);
+    struct call *call =
+        rpc_call_new(shard, slot, &transport_http2,
+                     connection_account(http2_connection(stream)));
     char text[TEXT_BYTES];
 
     call->stream = stream;
@@ -114,7 +134,10 @@ static void open_call(struct rpc_shard *shard, struct slot *slot,
         rpc_call_unserved(call);
         return;
     }
-    if (!read_encoding(call) || slot->method->kind != RPC_BIDI)
+    if (!read_encoding(call))
+        return;
+    drop_long_fields(call);
+    if (slot->method->kind != RPC_BIDI)
         return;
     /* Who opens a watch may think about what to watch. */
     http2_patient(stream);
@@ -181,6 +204,11 @@ static void grpc_on_drained(struct http2_stream *stream)
         stream_notify_drained(call);
 }
 
+static void grpc_on_refused(struct http2_stream *stream)
+{
+    rpc_fail(&((struct call *)http2_user(stream))->pub, ERR_TOO_MANY_REQUESTS);
+}
+
 static void on_closed(struct http2_stream *stream, bool clean)
 {
     struct rpc_shard *shard = shard_of(stream);
@@ -198,5 +226,6 @@ const struct http2_handler grpc_handler = {
     .on_data = on_data,
     .on_end = on_end,
     .on_drained = grpc_on_drained,
+    .on_refused = grpc_on_refused,
     .on_closed = on_closed,
 };

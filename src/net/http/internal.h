@@ -2,6 +2,7 @@
 #ifndef CHORAD_HTTP_INTERNAL_H
 #define CHORAD_HTTP_INTERNAL_H
 
+#include "chorad/base/budget.h"
 #include "chorad/http.h"
 #include "chorad/http1.h"
 
@@ -86,6 +87,8 @@ struct talk {
     enum { READING, SERVING, SENDING, UPGRADING, OVER } state;
     const struct connection_protocol *next; /* after an upgrade; or NULL */
     void *next_arg;
+    struct budget_reservation reservation; /* for a large body */
+    size_t charged;                        /* for the first bytes of a body */
     size_t unwanted;    /* bytes of the body that were thrown away */
     uint64_t in_by_ns;  /* when something has to have come, UINT64_MAX: never */
     uint64_t out_by_ns; /* when it has to have been taken */
@@ -122,6 +125,8 @@ extern const struct http1_events talk_events;
 size_t talk_read(struct talk *t, struct bytes in);
 /* Bytes that come now can be read. */
 bool talk_reads_on(const struct talk *t);
+/* The handler does not keep the body any longer. */
+void talk_release_body(struct talk *t);
 /* The handler has paused the body, or wants it again. */
 void talk_pause(struct http_exchange *x);
 

@@ -65,6 +65,7 @@ static bool end_exchange(struct talk *t)
     if (connection_queued(t->connection) >= SENT_BYTES)
         return false;
     exchange_close(&t->x);
+    talk_release_body(t);
     if (t->closes || t->draining || t->broken) {
         talk_finish(t);
         return false;
@@ -134,6 +135,7 @@ static void talk_end(void *state)
 static void talk_free(struct talk *t)
 {
     exchange_close(&t->x);
+    talk_release_body(t);
     arena_close(&t->x.arena);
     shard_timer_clear(t->x.shard, &t->late);
     http1_reader_close(&t->reader);

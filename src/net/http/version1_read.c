@@ -17,7 +17,8 @@ bool talk_reads_on(const struct talk *t)
     if (t->state == OVER || t->reader.whole || t->broken)
         return false;
     if (t->state == SERVING)
-        return !t->x.paused && t->unwanted <= UNWANTED_MAX;
+        return !t->x.paused && !budget_is_queued(&t->reservation) &&
+               t->unwanted <= UNWANTED_MAX;
     /* Without a body it is whole at once, and needn't be read piecemeal. */
     return !t->closes || !http1_has_body(&t->reader);
 }
@@ -45,6 +46,37 @@ void talk_pause(struct http_exchange *x)
     send_continue(t);
     /* The rest is read from there, never from inside the handler's call. */
     connection_want_output(t->connection);
+}
+
+/* ---- the memory budget ----------------------------------------------- */
+
+static void body_granted(struct budget_reservation *reservation)
+{
+    talk_pause(&container_of(reservation, struct talk, reservation)->x);
+}
+
+/* Handlers keep a body until it is whole, unless it is endless. */
+static void charge_body(struct talk *t)
+{
+    struct budget_account *account = connection_account(t->connection);
+    const struct http_exchange *x = &t->x;
+
+    if (x->done || t->reservation.charged > 0 ||
+        budget_is_queued(&t->reservation))
+        return;
+    if (x->body_len <= BUDGET_MESSAGE_BYTES)
+        budget_charge(account, BUDGET_RECEIVING, &t->charged, x->body_len);
+    else if (!budget_reserve(account, &t->reservation,
+                             x->length < x->body_max ? x->length : x->body_max,
+                             body_granted))
+        talk_wait_for_body(t);
+}
+
+void talk_release_body(struct talk *t)
+{
+    budget_release(&t->reservation);
+    budget_charge(connection_account(t->connection), BUDGET_RECEIVING,
+                  &t->charged, 0);
 }
 
 /* ---- events ---------------------------------------------------------- */
@@ -83,10 +115,15 @@ static int on_talk_part(void *arg, struct bytes part)
     if (t->state == SERVING && t->x.taken) {
         talk_body_came(t, part.len);
         exchange_body(&t->x, part);
+        charge_body(t);
     } else {
         t->unwanted += part.len;
         t->closes = t->closes || t->unwanted > UNWANTED_MAX;
     }
+    /* The last part needs no reservation, and no input follows that would
+     * continue a paused reader. */
+    if (t->x.body_len == t->x.length)
+        budget_release(&t->reservation);
     if (!talk_reads_on(t))
         http1_pause(&t->reader);
     return 0;
@@ -98,6 +135,7 @@ static int on_talk_whole(void *arg)
 
     talk_wait(t, UINT64_MAX);
     exchange_whole(&t->x);
+    talk_release_body(t);
     return 0;
 }
 

@@ -68,7 +68,8 @@ void talk_wait(struct talk *t, uint64_t ns)
 void talk_wait_for_body(struct talk *t)
 {
     bool waits = t->state == SENDING ||
-                 (t->x.taken && !t->x.paused && t->x.body_max != HTTP_ENDLESS);
+                 (t->x.taken && !t->x.paused && t->x.body_max != HTTP_ENDLESS &&
+                  !budget_is_queued(&t->reservation));
 
     talk_wait(t, waits && talk_has_more(t) ? BODY_NS : UINT64_MAX);
 }

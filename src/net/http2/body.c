@@ -79,6 +79,11 @@ void http2_respond_only(struct http2_stream *s,
 
 /* ---- pieces ---------------------------------------------------------- */
 
+static void set_backlog(struct http2_session *session, size_t bytes)
+{
+    budget_charge(session->account, BUDGET_SENDING, &session->backlog, bytes);
+}
+
 static void resume_body(struct http2_stream *s)
 {
     if (!s->deferred)
@@ -94,7 +99,7 @@ static void queue_piece(struct http2_stream *s, struct piece *piece)
     s->tail = &piece->next;
     s->last = piece;
     s->bytes += piece->len;
-    s->session->backlog += piece->len;
+    set_backlog(s->session, s->session->backlog + piece->len);
     if (http2_queued_bytes(s) >= HTTP2_LOW_BYTES)
         s->above = true;
     resume_body(s);
@@ -140,7 +145,7 @@ static void drop_source(struct http2_stream *s, struct piece *piece)
 
     piece->source = NULL;
     s->unread -= source->left;
-    s->session->backlog -= source->held;
+    set_backlog(s->session, s->session->backlog - source->held);
     source->release(source);
 }
 
@@ -153,7 +158,7 @@ void http2_put_source(struct http2_stream *s, struct http2_source *source)
     CHECK(s->last == NULL || s->last->len > 0 || s->last->source != NULL);
     piece->source = source;
     s->unread += source->left;
-    s->session->backlog += source->held;
+    set_backlog(s->session, s->session->backlog + source->held);
     queue_piece(s, piece);
 }
 
@@ -174,7 +179,7 @@ static void queue_slice(struct http2_stream *s, struct buf slice)
     piece->release = free;
     piece->owner = slice.data;
     s->bytes += slice.len;
-    s->session->backlog += slice.len;
+    set_backlog(s->session, s->session->backlog + slice.len);
 }
 
 /* As much as the client lets go out now, where that is less than a frame: what
@@ -255,7 +260,7 @@ static void drop_head(struct http2_stream *s)
 
 void body_close(struct http2_stream *s)
 {
-    s->session->backlog -= s->bytes;
+    set_backlog(s->session, s->session->backlog - s->bytes);
     s->bytes = 0;
     while (s->head != NULL)
         drop_head(s);
@@ -368,7 +373,7 @@ int body_send(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *head,
     CHECK(frame->data.padlen == 0 && len <= s->bytes);
     connection_put(session->connection, head, 9);
     s->bytes -= len;
-    session->backlog -= len;
+    set_backlog(session, session->backlog - len);
     while (len > 0) {
         size_t part = s->head->len < len ? s->head->len : len;
 

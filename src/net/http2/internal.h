@@ -4,6 +4,7 @@
 
 #include "chorad/http2.h"
 
+#include "chorad/base/budget.h"
 #include "chorad/base/list.h"
 
 #include <nghttp2/nghttp2.h>
@@ -169,12 +170,13 @@ struct http2_stream {
     bool held;
     bool waiting; /* for room */
     struct list in_waiting;
+    struct budget_reservation reservation;
 
     struct list in_all;
     struct list in_unsettled;
     bool unsettled;
     bool patient;
-    size_t charged; /* its part of the session's unsettled_bytes */
+    size_t charged; /* to the budget, while it is unsettled */
     uint64_t opened_ns;
     uint64_t since_ns; /* unsettled, or heard of last */
 
@@ -193,8 +195,10 @@ struct http2_session {
     struct http2_stream *last; /* asked for by its id; a guess, or NULL */
     struct list unsettled; /* whose client has yet to do something, oldest first
                             */
-    size_t unsettled_n;
-    size_t unsettled_bytes; /* of request data that those streams may hold */
+    struct budget_account *account;
+    struct buf unparsed; /* input that waits while the account is throttled */
+    size_t unparsed_at;
+    struct shard_timer resume_timer;
     size_t streams_n;
     size_t room_taken;
     size_t backlog;      /* bytes of all streams' bodies that wait */
@@ -219,6 +223,8 @@ void stream_close(struct http2_stream *stream, bool clean);
 /* A field of the request came in. False: that was too much. */
 bool stream_add_field(struct http2_stream *stream, nghttp2_rcbuf *name,
                       nghttp2_rcbuf *value);
+/* All fields have arrived: calls the handler. */
+void stream_announce(struct http2_stream *stream);
 void stream_data(struct http2_stream *stream, struct bytes data);
 void stream_end(struct http2_stream *stream);
 /* The unsettled one that has been idle for longest, or NULL. */
@@ -251,9 +257,25 @@ void body_close(struct http2_stream *stream);
 /* The stream of that id, which mostly is the one asked for last; or NULL. */
 struct http2_stream *session_stream(struct http2_session *session, int32_t id);
 
+/* False: the connection is ending, and further input is of no use. */
+bool session_parse(struct http2_session *session, const uint8_t *data,
+                   size_t len);
+
 /* GOAWAY with that code and text; the connection ends behind it. */
 void session_end(struct http2_session *session, uint32_t code,
                  const char *text);
+
+/* ---- input.c --------------------------------------------------------- */
+
+void input_open(struct http2_session *session);
+void input_close(struct http2_session *session);
+/* The protocol's `input`. */
+void input_take(void *state, const uint8_t *data, size_t len);
+
+static inline bool input_is_throttled(const struct http2_session *session)
+{
+    return session->unparsed.len > 0;
+}
 
 /* ---- settings.c: what is said before the first request --------------- */
 

@@ -222,9 +222,8 @@ static void announce_request(struct http2_stream *stream)
         http2_reset(stream, NGHTTP2_PROTOCOL_ERROR);
         return;
     }
-    stream->announced = true;
     guard_requested(&stream->session->guard);
-    stream->handler->on_request(stream);
+    stream_announce(stream);
 }
 
 static int on_frame_read(nghttp2_session *ng, const nghttp2_frame *frame,
@@ -391,6 +390,7 @@ static void *session_open(struct connection *connection, void *arg)
     CHECK(err == 0);
     session->connection = connection;
     session->config = arg;
+    input_open(session);
     list_init(&session->all);
     list_init(&session->unsettled);
     list_init(&session->waiting);
@@ -423,10 +423,9 @@ static bool give_to_library(struct http2_session *session, const uint8_t *data,
     return n >= 0;
 }
 
-static void session_input(void *state, const uint8_t *data, size_t len)
+bool session_parse(struct http2_session *session, const uint8_t *data,
+                   size_t len)
 {
-    struct http2_session *session = state;
-
     /* In parts, where a frame has to be judged by what those before it have
      * done. */
     while (len > 0 && !session->ending) {
@@ -447,6 +446,7 @@ static void session_input(void *state, const uint8_t *data, size_t len)
     if (nghttp2_session_want_write(session->ng) != 0 ||
         nghttp2_session_want_read(session->ng) == 0)
         connection_want_output(session->connection);
+    return !session->ending && !connection_is_closing(session->connection);
 }
 
 static bool is_over(const struct http2_session *session)
@@ -513,6 +513,7 @@ static void session_closed(void *state)
     struct http2_session *session = state;
     struct list *first;
 
+    input_close(session);
     while ((first = list_first(&session->all)) != NULL)
         stream_close(container_of(first, struct http2_stream, in_all), false);
     shard_timer_clear(connection_shard(session->connection), &session->timer);
@@ -522,7 +523,7 @@ static void session_closed(void *state)
 
 const struct connection_protocol http2_protocol = {
     .open = session_open,
-    .input = session_input,
+    .input = input_take,
     .output = session_output,
     .drain = session_drain,
     .is_idle = session_is_idle,

@@ -8,26 +8,22 @@
 
 /* Fields of a request together, as RFC 9113 counts them. */
 #define HEADER_BYTES_MAX ((uint32_t)64 * 1024)
-/* Limits on a connection's streams that wait for the client; beyond them, the
- * longest idle one is reset. Clients such as h2load send the headers of all
- * their requests before any body, so up to UNSETTLED_MAX streams are allowed
- * while they hold little data, and UNSETTLED_MIN in any case. */
-#define UNSETTLED_MIN 4096
-#define UNSETTLED_MAX 32768
-#define UNSETTLED_BYTES_MAX ((size_t)256 * 1024 * 1024)
-/* Room that a connection has for messages under way. One that is longer gets
- * it when there is no other. */
+/* A stream with its handler's and nghttp2's state. */
+#define STREAM_BYTES ((size_t)2048)
+/* A connection's part of the budget's reservations. A longer message gets it
+ * when there is no other. */
 #define ROOM_BYTES ((size_t)8 * 1024 * 1024)
 
 /* ---- life ------------------------------------------------------------ */
 
-static void link_unsettled(struct http2_stream *s)
+/* Body bytes beyond one window have a reservation instead. */
+static void charge_request(struct http2_stream *s)
 {
-    s->unsettled = true;
-    s->since_ns = shard_now_ns(http2_shard(s));
-    list_add(&s->session->unsettled, &s->in_unsettled);
-    s->session->unsettled_n++;
-    s->session->unsettled_bytes += s->charged;
+    size_t body = s->received < HTTP2_STREAM_WINDOW ? (size_t)s->received
+                                                    : HTTP2_STREAM_WINDOW;
+
+    budget_charge(s->session->account, BUDGET_RECEIVING, &s->charged,
+                  s->unsettled ? STREAM_BYTES + s->header_bytes + body : 0);
 }
 
 void stream_settled(struct http2_stream *s)
@@ -36,51 +32,40 @@ void stream_settled(struct http2_stream *s)
         return;
     s->unsettled = false;
     list_remove(&s->in_unsettled);
-    s->session->unsettled_n--;
-    s->session->unsettled_bytes -= s->charged;
+    charge_request(s);
 }
 
 void stream_touch(struct http2_stream *s)
 {
-    if (!s->unsettled || s->session->unsettled.prev == &s->in_unsettled) {
-        s->since_ns = shard_now_ns(http2_shard(s));
+    s->since_ns = shard_now_ns(http2_shard(s));
+    if (!s->unsettled)
         return;
-    }
-    stream_settled(s);
-    link_unsettled(s);
+    list_remove(&s->in_unsettled);
+    list_add(&s->session->unsettled, &s->in_unsettled);
 }
 
+/* Refuses the longest-idle incomplete requests while the budget is exceeded. */
 static void limit_unsettled(struct http2_session *session)
 {
-    while (session->unsettled_n > UNSETTLED_MAX ||
-           (session->unsettled_n > UNSETTLED_MIN &&
-            session->unsettled_bytes > UNSETTLED_BYTES_MAX)) {
-        struct http2_stream *oldest = stream_oldest(session);
+    struct http2_stream *s;
 
-        /* http2_reset ignores a stream that is reset already. */
-        stream_settled(oldest);
-        http2_reset(oldest, NGHTTP2_ENHANCE_YOUR_CALM);
+    while (budget_is_exceeded(session->account, BUDGET_RECEIVING) &&
+           (s = stream_oldest(session)) != NULL) {
+        stream_settled(s);
+        shard_count_refusal(http2_shard(s));
+        if (s->announced && !s->responded && s->handler->on_refused != NULL)
+            s->handler->on_refused(s);
+        else
+            http2_reset(s, NGHTTP2_ENHANCE_YOUR_CALM);
     }
 }
 
 static void make_unsettled(struct http2_stream *s)
 {
-    link_unsettled(s);
-    limit_unsettled(s->session);
-}
-
-/* Body bytes beyond one window are bounded by ROOM_BYTES instead. */
-static void charge_request(struct http2_stream *s)
-{
-    size_t before = s->charged;
-
-    s->charged = s->header_bytes + (size_t)(s->received < HTTP2_STREAM_WINDOW
-                                                ? s->received
-                                                : HTTP2_STREAM_WINDOW);
-    if (!s->unsettled)
-        return;
-    s->session->unsettled_bytes += s->charged - before;
-    limit_unsettled(s->session);
+    s->unsettled = true;
+    s->since_ns = shard_now_ns(http2_shard(s));
+    list_add(&s->session->unsettled, &s->in_unsettled);
+    charge_request(s);
 }
 
 void stream_unsettled(struct http2_stream *s)
@@ -109,7 +94,35 @@ struct http2_stream *stream_new(struct http2_session *session, int32_t id)
     list_add_first(&session->all, &s->in_all);
     session->streams_n++;
     make_unsettled(s);
+    limit_unsettled(session);
     return s;
+}
+
+static void release_fields(struct http2_stream *s)
+{
+    for (unsigned i = 0; i < s->kept_n; i++) {
+        nghttp2_rcbuf_decref(s->kept[i].name);
+        nghttp2_rcbuf_decref(s->kept[i].value);
+    }
+    s->kept_n = 0;
+    arena_close(&s->arena);
+}
+
+void http2_drop_fields(struct http2_stream *s)
+{
+    /* The arena holds the trailers from then on. */
+    if (s->finished)
+        return;
+    release_fields(s);
+    s->arena = (struct arena){0};
+    s->fields = NULL;
+    s->header_bytes = 0;
+    charge_request(s);
+}
+
+size_t http2_fields_bytes(const struct http2_stream *s)
+{
+    return s->header_bytes;
 }
 
 /* The handler hears of it while the request's fields are still there. */
@@ -124,11 +137,7 @@ void stream_close(struct http2_stream *s, bool clean)
     s->session->streams_n--;
     if (s->session->last == s)
         s->session->last = NULL;
-    for (unsigned i = 0; i < s->kept_n; i++) {
-        nghttp2_rcbuf_decref(s->kept[i].name);
-        nghttp2_rcbuf_decref(s->kept[i].value);
-    }
-    arena_close(&s->arena);
+    release_fields(s);
     shard_free(http2_shard(s), s);
 }
 
@@ -172,7 +181,6 @@ bool stream_add_field(struct http2_stream *s, nghttp2_rcbuf *name,
     s->header_bytes += (uint32_t)(n.len + v.len) + 32;
     if (s->header_bytes > HEADER_BYTES_MAX)
         return false;
-    charge_request(s);
     field = s->kept_n < FIELDS_KEPT ? keep_field(s, name, value)
                                     : copy_field(s, n, v);
     field->next = NULL;
@@ -183,11 +191,20 @@ bool stream_add_field(struct http2_stream *s, nghttp2_rcbuf *name,
 
 static void open_window(struct http2_stream *s)
 {
-    if (s->held || s->waiting || s->unconsumed == 0)
+    if (s->held || s->waiting || budget_is_queued(&s->reservation) ||
+        s->unconsumed == 0)
         return;
     (void)nghttp2_session_consume_stream(s->session->ng, s->id, s->unconsumed);
     s->unconsumed = 0;
     connection_want_output(s->session->connection);
+}
+
+void stream_announce(struct http2_stream *s)
+{
+    charge_request(s);
+    s->announced = true;
+    s->handler->on_request(s);
+    limit_unsettled(s->session);
 }
 
 void stream_data(struct http2_stream *s, struct bytes data)
@@ -196,6 +213,7 @@ void stream_data(struct http2_stream *s, struct bytes data)
     s->unconsumed += data.len;
     s->received += data.len;
     charge_request(s);
+    limit_unsettled(s->session);
     if (s->received > s->length)
         http2_reset(s, NGHTTP2_PROTOCOL_ERROR);
     if (!s->reset)
@@ -219,11 +237,14 @@ void stream_end(struct http2_stream *s)
 
 /* ---- room ------------------------------------------------------------ */
 
-static void give_room(struct http2_stream *s)
+static void widen_window(struct budget_reservation *reservation)
 {
+    struct http2_stream *s =
+        container_of(reservation, struct http2_stream, reservation);
     struct http2_session *session = s->session;
 
-    session->room_taken += s->expected;
+    /* Until now it was we who kept the client waiting. */
+    stream_touch(s);
     /* A window stays as large as it once was. A patient stream goes on behind
      * this message, where nobody may be reading: it gets through by the
      * ordinary window. Never shrink a window: it is 64 KiB until the client has
@@ -238,6 +259,16 @@ static void give_room(struct http2_stream *s)
                                                   : INT32_MAX / 2));
     open_window(s);
     connection_want_output(session->connection);
+}
+
+/* A short message arrives within the window, granted or not. */
+static void give_room(struct http2_stream *s)
+{
+    s->session->room_taken += s->expected;
+    if (s->expected <= BUDGET_MESSAGE_BYTES ||
+        budget_reserve(s->session->account, &s->reservation, s->expected,
+                       widen_window))
+        widen_window(&s->reservation);
 }
 
 static bool has_message_room(const struct http2_session *session, size_t len)
@@ -258,8 +289,6 @@ static void give_waiting_room(struct http2_session *session)
             return;
         list_remove(first);
         s->waiting = false;
-        /* Until now it was we who kept the client waiting. */
-        stream_touch(s);
         give_room(s);
     }
 }
@@ -272,6 +301,7 @@ void http2_expect(struct http2_stream *s, size_t len)
         list_remove(&s->in_waiting);
     else if (s->expected > 0)
         session->room_taken -= s->expected;
+    budget_release(&s->reservation);
     s->waiting = false;
     s->expected = len;
     if (len > 0 && list_is_empty(&session->waiting) &&

@@ -52,7 +52,7 @@ static void end_idle_streams(struct http2_session *session, uint64_t now_ns)
     while ((s = stream_oldest(session)) != NULL &&
            now_ns - s->since_ns >= IDLE_NS) {
         /* One that waits for room can't send. */
-        if (!s->patient && !s->waiting) {
+        if (!s->patient && !s->waiting && !budget_is_queued(&s->reservation)) {
             http2_reset(s, NGHTTP2_CANCEL);
             continue;
         }
@@ -86,6 +86,11 @@ static void check_session(struct shard_timer *timer)
     struct shard *shard = connection_shard(session->connection);
     uint64_t now_ns = shard_now_ns(shard);
 
+    /* Whatever the client has sent may be unread. */
+    if (input_is_throttled(session)) {
+        shard_timer_set(shard, timer, next_check(session, now_ns));
+        return;
+    }
     if ((!session->greeted && now_ns - session->opened_ns >= GREETING_NS) ||
         (session->block_ns != 0 && now_ns - session->block_ns >= BLOCK_NS)) {
         connection_abort(session->connection);

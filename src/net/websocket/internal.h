@@ -2,6 +2,7 @@
 #ifndef CHORAD_WEBSOCKET_INTERNAL_H
 #define CHORAD_WEBSOCKET_INTERNAL_H
 
+#include "chorad/base/budget.h"
 #include "chorad/websocket.h"
 
 #include <wslay/wslay.h>
@@ -25,14 +26,16 @@ struct websocket {
     struct shard_timer check;
 
     /* ---- in ---- */
-    struct buf held;          /* read and not looked at yet, */
-    size_t held_used;         /* but for so many bytes */
-    struct bytes feed;        /* what the library may take now */
-    uint8_t start[START_MAX]; /* of a frame, */
-    size_t start_n;           /* so much of it */
-    uint64_t payload_left;    /* behind the start */
-    unsigned frames;          /* begun in this turn */
-    struct buf message;       /* its fragments so far */
+    struct buf held;                       /* read and not looked at yet, */
+    size_t held_used;                      /* but for so many bytes */
+    struct bytes feed;                     /* what the library may take now */
+    uint8_t start[START_MAX];              /* of a frame, */
+    size_t start_n;                        /* so much of it */
+    uint64_t payload_left;                 /* behind the start */
+    unsigned frames;                       /* begun in this turn */
+    struct budget_reservation reservation; /* for a large message */
+    size_t unsent_charged;
+    struct buf message; /* its fragments so far */
     bool in_message;
     bool in_control;    /* the frame is none of the message */
     bool paused;        /* by the handler */

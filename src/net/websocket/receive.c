@@ -41,6 +41,22 @@ static ssize_t give_frame_bytes(wslay_event_context_ptr library, uint8_t *buf,
     return (ssize_t)n;
 }
 
+static void message_granted(struct budget_reservation *reservation)
+{
+    connection_want_output(
+        container_of(reservation, struct websocket, reservation)->connection);
+}
+
+/* The length of a fragmented message is not known in advance. */
+static void reserve_message(struct websocket *ws, size_t len, bool is_last)
+{
+    if (len <= BUDGET_MESSAGE_BYTES || ws->reservation.charged > 0)
+        return;
+    (void)budget_reserve(connection_account(ws->connection), &ws->reservation,
+                         is_last ? len : ws->config->message_max,
+                         message_granted);
+}
+
 static void on_frame_start(
     wslay_event_context_ptr library,
     const struct wslay_event_on_frame_recv_start_arg *frame, void *arg)
@@ -56,7 +72,9 @@ static void on_frame_start(
         (void)wslay_event_queue_close(library, WSLAY_CODE_MESSAGE_TOO_BIG, NULL,
                                       0);
         wslay_event_shutdown_read(library);
+        return;
     }
+    reserve_message(ws, ws->message.len + frame->payload_length, frame->fin);
 }
 
 static void on_frame_chunk(
@@ -74,6 +92,7 @@ static void forget_ws_message(struct websocket *ws)
 {
     ws->in_message = false;
     ws->message.len = 0;
+    budget_release(&ws->reservation);
     if (ws->message.cap > MESSAGE_KEPT)
         buf_close(&ws->message);
 }
@@ -111,7 +130,8 @@ bool receive_is_open(const struct websocket *ws)
 {
     size_t messages_max = ws->config->queue_max / MESSAGE_COST + 1;
 
-    if (ws->paused || !wslay_event_want_read(ws->library))
+    if (ws->paused || budget_is_queued(&ws->reservation) ||
+        !wslay_event_want_read(ws->library))
         return false;
     /* Behind a close there are no more pongs, and the count isn't kept. */
     return !wslay_event_get_write_enabled(ws->library) ||

@@ -166,6 +166,12 @@ void websocket_resume(struct websocket *ws)
     connection_want_output(ws->connection);
 }
 
+static void charge_unsent(struct websocket *ws, size_t bytes)
+{
+    budget_charge(connection_account(ws->connection), BUDGET_SENDING,
+                  &ws->unsent_charged, bytes);
+}
+
 /* After anything that may have changed what comes next. */
 static void settle_socket(struct websocket *ws)
 {
@@ -174,6 +180,7 @@ static void settle_socket(struct websocket *ws)
         if (!wslay_event_want_write(ws->library))
             connection_finish(ws->connection);
     }
+    charge_unsent(ws, wslay_event_get_queued_msg_length(ws->library));
     if (receive_is_held(ws))
         connection_pause(ws->connection);
     else
@@ -283,6 +290,8 @@ static void socket_closed(void *state)
 
     notify_closed(ws);
     shard_timer_clear(connection_shard(ws->connection), &ws->check);
+    charge_unsent(ws, 0);
+    budget_release(&ws->reservation);
     wslay_event_context_free(ws->library);
     buf_close(&ws->held);
     buf_close(&ws->message);

@@ -160,6 +160,7 @@ static void open_routes(const struct routes_config *config)
     fake.barriers_pass = true;
     fixture.shards = (struct shards){.list = &fixture.shard, .n = 1};
     fixture.shard.shards = &fixture.shards;
+    overload_open(&fixture.shards);
     shard_loop_open(&fixture.shard);
     c.shards = &fixture.shards;
     fixture.routes = routes_open(&c);
@@ -184,6 +185,7 @@ static int teardown(void **state)
     shard_loop_stop(&fixture.shard);
     uv_run(&fixture.shard.loop, UV_RUN_DEFAULT);
     shard_loop_close(&fixture.shard);
+    overload_close(&fixture.shards);
     routes_close(fixture.routes);
     assert_int_equal(fake.readers, 0);
     return 0;

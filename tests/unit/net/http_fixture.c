@@ -173,6 +173,7 @@ int http_setup(void **state)
                                       .arg = &roles[0].service};
     f->shards = (struct shards){.list = &f->shard, .n = 1};
     f->shard.shards = &f->shards;
+    overload_open(&f->shards);
     shard_loop_open(&f->shard);
     *state = f;
     http_dial(f);
@@ -188,6 +189,7 @@ int http_teardown(void **state)
     shard_loop_stop(&f->shard);
     uv_run(&f->shard.loop, UV_RUN_DEFAULT);
     shard_loop_close(&f->shard);
+    overload_close(&f->shards);
     assert_null(f->x);
     buf_close(&f->heard);
     buf_close(&f->kept);

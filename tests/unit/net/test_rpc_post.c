@@ -44,6 +44,7 @@ static int setup(void **state)
     memset(f, 0, sizeof(*f));
     f->shards = (struct shards){.list = &f->thread, .n = 1};
     f->thread.shards = &f->shards;
+    overload_open(&f->shards);
     shard_loop_open(&f->thread);
     f->shard.shard = &f->thread;
     shard_posts_init(&f->shard);
@@ -60,6 +61,7 @@ static int teardown(void **state)
     shard_loop_stop(&f->thread);
     uv_run(&f->thread.loop, UV_RUN_DEFAULT);
     shard_loop_close(&f->thread);
+    overload_close(&f->shards);
     queue_close(&f->shard.posted);
     return 0;
 }

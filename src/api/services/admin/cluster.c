@@ -315,6 +315,7 @@ static const struct rpc_method methods[] = {
 
 const struct rpc_service service_cluster = {
     .name = "etcdserverpb.Cluster",
+    .exempt = true,
     .methods = methods,
     .n = sizeof(methods) / sizeof(methods[0]),
     .preset_metrics = true,

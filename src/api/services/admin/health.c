@@ -173,6 +173,7 @@ static const struct rpc_method methods[] = {
 
 const struct rpc_service service_health = {
     .name = "grpc.health.v1.Health",
+    .exempt = true,
     .methods = methods,
     .n = sizeof(methods) / sizeof(methods[0]),
     .preset_metrics = true,

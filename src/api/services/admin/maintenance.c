@@ -367,6 +367,7 @@ static const struct rpc_method methods[] = {
 
 const struct rpc_service service_maintenance = {
     .name = "etcdserverpb.Maintenance",
+    .exempt = true,
     .methods = methods,
     .n = sizeof(methods) / sizeof(methods[0]),
     .preset_metrics = true,

@@ -7,6 +7,8 @@
  * here. */
 #include "services/call.h"
 
+#include "proposal_queue.h"
+
 #include "chorad/base/clock.h"
 
 /* What the stamp and the keys take at most, besides the user's name. */
@@ -31,6 +33,7 @@ static void proposal_back(struct rpc_task *task)
     struct call_proposal *p = container_of(task, struct call_proposal, back);
     const struct node_request *request = &p->request;
 
+    proposal_queue_done(p);
     p->took_ns = clock_mono_ns() - p->start_ns;
     /* What was applied has been served, whatever came of it. */
     if (request->applied_ns != 0 || request->proposed_ns != 0)
@@ -46,16 +49,15 @@ static void proposal_done(struct node_request *request)
     rpc_post(p->call->shard, &p->back);
 }
 
-/* Ends without having been proposed. */
-static void refuse_proposal(struct call_proposal *p, int err)
+void call_proposal_refuse(struct call_proposal *p, int err)
 {
     p->request = (struct node_request){.err = err};
     p->took_ns = clock_mono_ns() - p->start_ns;
     p->done(p);
 }
 
-void call_proposal_start(struct call_proposal *p, enum request_kind kind,
-                         struct bytes payload)
+static void start_proposal(struct call_proposal *p, enum request_kind kind,
+                           struct bytes payload, uint64_t deadline_ns)
 {
     struct services *services = services_of(p->call);
     struct auth_who who;
@@ -67,12 +69,12 @@ void call_proposal_start(struct call_proposal *p, enum request_kind kind,
     if (call_auth_on(p->call))
         err = call_identify(p->call, &who);
     if (err < 0) {
-        refuse_proposal(p, err);
+        call_proposal_refuse(p, err);
         return;
     }
     if (too_large(services, &who, kind, payload.len)) {
         call_observe(p->call, p->type, false, clock_mono_ns() - p->start_ns);
-        refuse_proposal(p, ERR_REQUEST_TOO_LARGE);
+        call_proposal_refuse(p, ERR_REQUEST_TOO_LARGE);
         return;
     }
     p->back.run = proposal_back;
@@ -81,7 +83,14 @@ void call_proposal_start(struct call_proposal *p, enum request_kind kind,
     p->request.done = proposal_done;
     p->request.user = auth_name(&who);
     p->request.auth_rev = who.rev;
-    node_propose(services->node, &p->request);
+    p->request.deadline_ns = deadline_ns;
+    proposal_queue_add(p);
+}
+
+void call_proposal_start(struct call_proposal *p, enum request_kind kind,
+                         struct bytes payload)
+{
+    start_proposal(p, kind, payload, 0);
 }
 
 static void respond_proposal(struct call_proposal *p)
@@ -107,7 +116,7 @@ void call_propose(struct rpc_call *call, enum service_type type,
     p->type = type;
     p->start_ns = call->start_ns;
     p->done = respond_proposal;
-    call_proposal_start(p, kind, payload);
+    start_proposal(p, kind, payload, call->deadline_ns);
 }
 
 int64_t call_lease_id(const struct rpc_call *call)
@@ -133,7 +142,7 @@ void call_raise_full(struct call_proposal *p)
     p->type = SERVICE_ALARM;
     p->start_ns = clock_mono_ns();
     if (alarms_active(node_alarms(node), ALARM_NOSPACE)) {
-        refuse_proposal(p, 0);
+        call_proposal_refuse(p, 0);
         return;
     }
     req.action = ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE;

@@ -12,9 +12,6 @@
 #define BACKLOG_BYTES ((size_t)1024 * 1024)
 #define WHOLE_BYTES ((size_t)64 * 1024)
 
-/* Of all that waits for the clients of a connection: more isn't added to it. */
-#define UNREAD_MAX ((size_t)256 * 1024 * 1024)
-
 struct rest {
     struct http2_source source;
     struct access access;
@@ -85,7 +82,7 @@ void range_response_reply(struct rpc_call *call, const struct access *access,
 
     /* A range in key order holds next to nothing, so it is never refused. */
     if ((response->rest.len == 0 || held > WHOLE_BYTES) &&
-        rpc_backlog(call) > UNREAD_MAX) {
+        rpc_must_refuse_unread(call)) {
         if (response->owns_out)
             buf_close(response->out);
         apply_rest_close(&response->rest);

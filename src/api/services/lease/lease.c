@@ -280,6 +280,7 @@ static const struct rpc_method methods[] = {
     {.name = "LeaseRevoke", .kind = RPC_UNARY, .open = open_revoke},
     {.name = "LeaseKeepAlive",
      .kind = RPC_BIDI,
+     .exempt = true,
      .open = keepalive_open,
      .on_message = keepalive_message,
      .on_half_close = keepalive_half_close,

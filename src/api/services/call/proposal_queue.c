@@ -1,0 +1,146 @@
+/* Limits the proposals that a shard has in Raft, and orders the others fairly.
+ *
+ * Raft, the WAL and the peer streams are first in, first out. A short queue
+ * there lets a light client's write through promptly, at whichever member it
+ * arrives. The backlog waits here instead, by user or by connection. */
+#include "proposal_queue.h"
+
+#include "chorad/base/budget.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/map.h"
+#include "chorad/base/units.h"
+
+#include <stdlib.h>
+
+/* Enough to keep the disk and the network busy during a sync. */
+#define WINDOW_BYTES ((size_t)4 << 20)
+/* While the store lags. Bulk writes slow down, but the queue keeps moving. */
+#define LAGGING_WINDOW_BYTES ((size_t)16 * 1024)
+/* The work for any entry, expressed in bytes of payload. */
+#define ENTRY_COST ((size_t)1024)
+/* Users whose names have the same hash share a flow. */
+#define USER_FLOWS 1024
+
+struct proposal_queue {
+    struct services *services;
+    struct fair_queue waiting;
+    size_t proposed_cost;
+    uint64_t seed;
+    struct fair_flow users[USER_FLOWS];
+    struct metric *queued;
+    struct metric *dropped;
+    struct metric_histogram *waited;
+};
+
+struct proposal_queue *proposal_queue_open(struct services *services)
+{
+    struct proposal_queue *queue = mem_zalloc(sizeof(*queue));
+
+    queue->services = services;
+    queue->seed = random_u64();
+    queue->queued =
+        metric_gauge("chorad_overload_queued_proposals",
+                     "Writes that wait for their turn in Raft.", NULL, 0);
+    queue->dropped = metric_counter(
+        "chorad_overload_dropped_total",
+        "Writes that were not proposed because they were canceled or timed "
+        "out first.",
+        NULL, 0);
+    queue->waited = metric_histogram_exp(
+        "chorad_overload_queue_seconds",
+        "Time that queued writes waited for their turn in Raft.",
+        (struct metric_steps){0.001, 2, 14}, NULL, 0);
+    return queue;
+}
+
+void proposal_queue_close(struct proposal_queue *queue)
+{
+    fair_queue_close(&queue->waiting);
+    free(queue);
+}
+
+static size_t cost_of_proposal(const struct call_proposal *p)
+{
+    return p->request.payload.len + ENTRY_COST;
+}
+
+static bool is_window_open(const struct proposal_queue *queue)
+{
+    return queue->proposed_cost < LAGGING_WINDOW_BYTES ||
+           (queue->proposed_cost < WINDOW_BYTES &&
+            !node_flush_lags(queue->services->node));
+}
+
+static void send_proposal(struct proposal_queue *queue, struct call_proposal *p)
+{
+    queue->proposed_cost += cost_of_proposal(p);
+    node_propose(queue->services->node, &p->request);
+}
+
+static struct fair_flow *flow_of_proposal(struct proposal_queue *queue,
+                                          const struct call_proposal *p)
+{
+    if (p->request.user.len == 0)
+        return &p->call->account->proposals;
+    return &queue->users[map_hash(queue->seed, p->request.user) % USER_FLOWS];
+}
+
+void proposal_queue_add(struct call_proposal *p)
+{
+    struct proposal_queue *queue = local_of(p->call)->proposals;
+    struct bytes *user = &p->request.user;
+
+    if (rpc_is_exempt(p->call) ||
+        (is_window_open(queue) && fair_queue_is_empty(&queue->waiting))) {
+        send_proposal(queue, p);
+        return;
+    }
+    if (user->len > 0)
+        user->data = arena_dup(&p->call->arena, user->data, user->len);
+    metric_add(queue->queued, 1);
+    fair_queue_add(&queue->waiting, flow_of_proposal(queue, p), &p->item,
+                   cost_of_proposal(p));
+}
+
+/* The server's timeout applies only while proposals fail. Without it, a backlog
+ * would outlast a lost quorum by minutes. */
+static int why_dropped(const struct proposal_queue *queue,
+                       const struct call_proposal *p, uint64_t now_ns,
+                       bool failing)
+{
+    if (p->request.deadline_ns == 0)
+        return 0;
+    if (now_ns >= p->request.deadline_ns)
+        return ERR_DEADLINE;
+    if (rpc_cancelled(p->call))
+        return ERR_CANCELED;
+    return failing &&
+                   now_ns - p->start_ns > node_timeout_ns(queue->services->node)
+               ? ERR_TIMEOUT
+               : 0;
+}
+
+void proposal_queue_done(struct call_proposal *done)
+{
+    struct proposal_queue *queue = local_of(done->call)->proposals;
+
+    queue->proposed_cost -= cost_of_proposal(done);
+    if (done->request.err == ERR_DEADLINE && done->request.proposed_ns == 0)
+        metric_inc(queue->dropped);
+    while (!fair_queue_is_empty(&queue->waiting) && is_window_open(queue)) {
+        struct call_proposal *p = container_of(fair_queue_take(&queue->waiting),
+                                               struct call_proposal, item);
+        uint64_t now_ns = clock_mono_ns();
+        int err = why_dropped(queue, p, now_ns, done->request.applied_ns == 0);
+
+        metric_add(queue->queued, -1);
+        metric_observe(queue->waited,
+                       (double)(now_ns - p->start_ns) / NS_PER_S);
+        if (err == 0) {
+            send_proposal(queue, p);
+            continue;
+        }
+        metric_inc(queue->dropped);
+        call_proposal_refuse(p, err);
+    }
+}

@@ -1,0 +1,271 @@
+package api
+
+// A cluster with a small memory budget stays bounded and fair under overload.
+
+import (
+	"context"
+	"encoding/base64"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	clientv3 "go.etcd.io/etcd/client/v3"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"chorad.tests/api/harness"
+)
+
+// overloadMetric is the sum of all series whose name and labels have that prefix.
+func overloadMetric(t *testing.T, s *harness.Server, prefix string) (sum float64) {
+	t.Helper()
+	response, err := s.HTTP(harness.Patience()).Get("http://" + overloadAddress(s) + "/metrics")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	page, _ := io.ReadAll(response.Body)
+	series := regexp.MustCompile(`(?m)^`+prefix+`\S* (\S+)$`).FindAllSubmatch(page, -1)
+	if len(series) == 0 {
+		t.Fatalf("%s has no metric %s", s.Name, prefix)
+	}
+	for _, match := range series {
+		value, _ := strconv.ParseFloat(string(match[1]), 64)
+		sum += value
+	}
+	return sum
+}
+
+func overloadAddress(s *harness.Server) string { return strings.TrimPrefix(s.Endpoint, "http://") }
+
+func overloadAwait(t *testing.T, s *harness.Server, prefix string, holds func(float64) bool) {
+	t.Helper()
+	if !harness.Eventually(harness.Patience(), func() bool { return holds(overloadMetric(t, s, prefix)) }) {
+		t.Fatalf("%s of %s is %g", prefix, s.Name, overloadMetric(t, s, prefix))
+	}
+}
+
+func overloadAwaitEmpty(t *testing.T, s *harness.Server) {
+	t.Helper()
+	for _, name := range []string{"chorad_memory_budget_used_bytes",
+		"chorad_overload_throttled_connections", "chorad_overload_queued_proposals"} {
+		overloadAwait(t, s, name, func(v float64) bool { return v == 0 })
+	}
+}
+
+// overloadAnonymous is the memory that the kernel cannot reclaim, in MiB.
+func overloadAnonymous(s *harness.Server) int {
+	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.Pid()))
+	_, rest, _ := strings.Cut(string(text), "RssAnon:")
+	var kB int
+	_, _ = fmt.Sscan(rest, &kB)
+	return kB >> 10
+}
+
+// overloadDial makes a connection whose calls are not retried.
+func overloadDial(t *testing.T, s *harness.Server) *grpc.ClientConn {
+	t.Helper()
+	conn, err := grpc.NewClient(overloadAddress(s), grpc.WithTransportCredentials(insecure.NewCredentials()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { conn.Close() })
+	return conn
+}
+
+// overloadPuts sends all puts at once, and closes the channel when all have ended.
+func overloadPuts(ctx context.Context, conns []*grpc.ClientConn, each, size int) <-chan error {
+	put := &pb.PutRequest{Key: []byte("heavy"), Value: make([]byte, size)}
+	failures := make(chan error, len(conns)*each)
+	var group sync.WaitGroup
+	for i := range len(conns) * each {
+		group.Go(func() {
+			if _, err := pb.NewKVClient(conns[i%len(conns)]).Put(ctx, put); err != nil {
+				failures <- err
+			}
+		})
+	}
+	go func() { group.Wait(); close(failures) }()
+	return failures
+}
+
+// Not parallel: the load would starve other tests' clusters.
+func TestOverloadStaysBounded(t *testing.T) {
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{
+		"--memory-budget-megabytes=32", "--election-timeout=3000"}}, three...)
+	lead := leader(t, cluster)
+	ctx, cancel := context.WithTimeout(t.Context(), 6*harness.Patience())
+	defer cancel()
+	var conns []*grpc.ClientConn
+	for range 200 {
+		conns = append(conns, overloadDial(t, lead))
+	}
+	light := pb.NewKVClient(overloadDial(t, cluster.Others(lead)[0]))
+	leases := pb.NewLeaseClient(overloadDial(t, lead))
+	lease, err := leases.LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 10})
+	if err != nil {
+		t.Fatal(err)
+	}
+	renewals, err := leases.LeaseKeepAlive(ctx)
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	go func() {
+		for renewals.Send(&pb.LeaseKeepAliveRequest{ID: lease.ID}) == nil {
+			_, _ = renewals.Recv()
+			time.Sleep(100 * time.Millisecond)
+		}
+	}()
+
+	// 240 MB at once. Each request fills one frame, so none is split.
+	failures := overloadPuts(ctx, conns, 80, 15000)
+	var throttled, used float64
+	var memory int
+	for done := false; !done; {
+		select {
+		case err, failed := <-failures:
+			if done = !failed; failed {
+				t.Fatal(err)
+			}
+		case <-time.After(20 * time.Millisecond):
+		}
+		// This fails if the lease has expired.
+		put, err := light.Put(ctx, &pb.PutRequest{Key: []byte("light"), Lease: lease.ID})
+		if err != nil || put.Header.RaftTerm != lease.Header.RaftTerm {
+			t.Fatal("the light client's put failed, or the term changed:", put, err)
+		}
+		throttled = max(throttled, overloadMetric(t, lead, "chorad_overload_throttled_connections"))
+		used = max(used, overloadMetric(t, lead, "chorad_memory_budget_used_bytes"))
+		for _, m := range cluster.Members {
+			memory = max(memory, overloadAnonymous(m))
+		}
+	}
+	t.Logf("at most %g throttled connections, %.0f MiB of budget, %d MiB of memory", throttled, used/(1<<20), memory)
+	if used > 32<<20 || (memory > 400 && !harness.Sanitized()) {
+		t.Error("the memory is not bounded")
+	}
+	cancel()
+	overloadAwaitEmpty(t, lead)
+}
+
+// Without a quorum nothing finishes, so the state of each request is known.
+func TestOverloadDropsAndReleases(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{"--memory-budget-megabytes=512"}}, three...)
+	lead := leader(t, cluster)
+	for _, m := range cluster.Others(lead) {
+		m.Kill()
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	failures := overloadPuts(ctx, []*grpc.ClientConn{overloadDial(t, lead)}, 10, 1<<20)
+	overloadAwait(t, lead, "chorad_overload_queued_proposals", func(v float64) bool { return v >= 4 })
+	cancel()
+	for range failures {
+	}
+	overloadAwait(t, lead, "chorad_overload_dropped_total", func(v float64) bool { return v >= 4 })
+	overloadAwaitEmpty(t, lead)
+}
+
+func TestOverloadStalledClients(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Args: []string{"--memory-budget-megabytes=4"}})
+	client, err := clientv3.New(clientv3.Config{Endpoints: []string{s.Endpoint}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	value := strings.Repeat("v", 1<<20)
+
+	t.Run("half-sent bodies", func(t *testing.T) {
+		// At least two for each of at most eight shards.
+		for range 16 {
+			conn, err := net.Dial("tcp", overloadAddress(s))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer conn.Close()
+			fmt.Fprintf(conn, "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 2000000\r\n\r\n%40000s", "")
+		}
+		overloadAwait(t, s, `chorad_memory_budget_used_bytes{state="reserved`, func(v float64) bool { return v > 0 })
+		ctx, cancel := context.WithTimeout(t.Context(), 4*harness.Patience())
+		defer cancel()
+		failures := overloadPuts(ctx, []*grpc.ClientConn{overloadDial(t, s)}, 1, len(value))
+		body := fmt.Sprintf(`{"key":"YQ==","value":%q}`, base64.StdEncoding.EncodeToString([]byte(value)))
+		response, err := s.HTTP(4*harness.Patience()).Post("http://"+overloadAddress(s)+"/v3/kv/put", "", strings.NewReader(body))
+		if err != nil || response.StatusCode != http.StatusOK {
+			t.Fatal(response, err)
+		}
+		response.Body.Close()
+		if err := <-failures; err != nil {
+			t.Fatal(err)
+		}
+		overloadAwait(t, s, "chorad_overload_closed_connections_total", func(v float64) bool { return v > 0 })
+	})
+
+	// watch opens streams with 56 KB of that metadata, until one fails.
+	watch := func(t *testing.T, name string) error {
+		watches := pb.NewWatchClient(overloadDial(t, s))
+		ctx := metadata.AppendToOutgoingContext(timeout(t), name, strings.Repeat("m", 56000))
+		for range 200 {
+			stream, err := watches.Watch(ctx)
+			if err == nil {
+				_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+					CreateRequest: &pb.WatchCreateRequest{Key: []byte("a")}}})
+				_, err = stream.Recv()
+			}
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	}
+	t.Run("unused metadata is freed", func(t *testing.T) {
+		if err := watch(t, "other"); err != nil {
+			t.Fatal(err)
+		}
+	})
+	t.Run("tokens count", func(t *testing.T) {
+		if err := watch(t, "token"); status.Convert(err).Message() != "etcdserver: too many requests" {
+			t.Fatal(err)
+		}
+		if _, err := client.Put(timeout(t), "large", value); err != nil {
+			t.Fatal(err)
+		}
+	})
+	t.Run("incomplete requests are refused", func(t *testing.T) {
+		h := harness.DialH2(t, s.Endpoint)
+		before := overloadMetric(t, s, "chorad_overload_refused_total")
+		for i := range uint32(3000) {
+			h.Open(2*i+1, false, harness.GRPCHeaders("/etcdserverpb.KV/Put"))
+		}
+		if outcome := h.Await(1, harness.Patience()); !strings.Contains(outcome.String(), "too many requests") {
+			t.Fatal(outcome)
+		}
+		overloadAwait(t, s, "chorad_overload_refused_total", func(v float64) bool { return v > before })
+	})
+	t.Run("unread responses", func(t *testing.T) {
+		h := harness.DialH2(t, s.Endpoint)
+		// Sorted by value, so that the response is built whole.
+		request := append(append([]byte{0x0a, 5}, "large"...), 0x28, 2, 0x30, 4)
+		before := overloadMetric(t, s, "chorad_overload_closed_connections_total")
+		for i := range uint32(300) {
+			h.Open(2*i+1, false, harness.GRPCHeaders("/etcdserverpb.KV/Range"))
+			_ = h.Framer.WriteData(2*i+1, true, harness.Message(0, request))
+		}
+		overloadAwait(t, s, "chorad_overload_closed_connections_total", func(v float64) bool { return v > before })
+	})
+	client.Close()
+	overloadAwaitEmpty(t, s)
+}
