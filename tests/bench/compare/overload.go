@@ -22,10 +22,12 @@ const (
 type overloadOptions struct {
 	size          float64
 	memoryLimitMB int
+	soakFor       time.Duration
 }
 
 func (o *overloadOptions) flags() {
 	flag.Float64Var(&o.size, "size", 1, "overload: factor for keys and requests")
+	flag.DurationVar(&o.soakFor, "soak-for", 5*time.Minute, "soak: length of the overload")
 	flag.IntVar(&o.memoryLimitMB, "memory-limit", 0, "memory of each member, in MB")
 }
 
@@ -58,7 +60,7 @@ func overloadWorks(o overloadOptions) (all []work) {
 			members: 3, rows: []row{{name: v.name, title: v.title, unit: "s"}},
 			flags: []string{"--quota-backend-bytes", fmt.Sprint(64 << 30)}, run: v.run})
 	}
-	return all
+	return append(all, soakWork())
 }
 
 func (v overload) run(ctx context.Context, b *bench, s *server) (samples, error) {

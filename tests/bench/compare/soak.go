@@ -1,0 +1,170 @@
+package main
+
+// Keeps three members overloaded for minutes, and checks throughput, memory,
+// elections and a renewed lease.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	soakConns = 100
+	// Calls in flight for each connection: at saturation, and in overload.
+	soakPeakDepth, soakDepth = 4, 300
+	soakValue, soakKeys      = 4 << 10, 10000
+	soakLease, soakTTL       = 9, 2
+)
+
+// soakPhase is one load and its result.
+type soakPhase struct {
+	title        string
+	conns, depth int
+	offered      float64 // puts per second; 0 for as many as complete
+	length       time.Duration
+
+	rate     float64
+	failed   int64
+	memoryMB [2]float64 // the peak of any member, in each half of the phase
+}
+
+func soakWork() work {
+	return work{name: "soak", group: "soak", asked: true, once: true, choradOnly: true, members: 3,
+		rows: []row{{name: "soak", title: "throughput in overload, of the peak", unit: "%"}},
+		flags: []string{"--quota-backend-bytes", fmt.Sprint(64 << 30),
+			"--auto-compaction-mode", "periodic", "--auto-compaction-retention", "5s"},
+		run: soak}
+}
+
+// offer starts puts at the offered rate while fewer than conns*depth are in flight.
+func (p *soakPhase) offer(ctx context.Context, conns []*conn) {
+	var ended, failed atomic.Int64
+	v, began, started := value(soakValue), time.Now(), int64(0)
+	wake := make(chan struct{}, 1)
+	onEnd := func(_ *call, err error) {
+		if err != nil {
+			failed.Add(1)
+		}
+		ended.Add(1)
+		select {
+		case wake <- struct{}{}:
+		default:
+		}
+	}
+	for time.Since(began) < p.length && ctx.Err() == nil {
+		limit := ended.Load() + int64(p.conns*p.depth)
+		if p.offered > 0 {
+			limit = min(limit, int64(p.offered*time.Since(began).Seconds()))
+		}
+		for ; started < limit && time.Since(began) < p.length; started++ {
+			c := conns[started%int64(len(conns))]
+			c.submit(&call{path: pathPut, onEnd: onEnd},
+				putRequest(nil, bulkKey(rand.IntN(soakKeys)), v), true)
+			c.flush()
+		}
+		select {
+		case <-wake:
+		case <-time.After(time.Millisecond):
+		}
+	}
+	p.failed = failed.Load()
+	p.rate = float64(ended.Load()-p.failed) / time.Since(began).Seconds()
+}
+
+func (p *soakPhase) run(ctx context.Context, leader *server) error {
+	conns, err := openClients(ctx, leader.addr, p.conns)
+	if err != nil {
+		return err
+	}
+	defer closeAll(conns)
+	done := make(chan struct{})
+	go func() { p.offer(ctx, conns); close(done) }()
+	for began := time.Now(); ; {
+		peak := &p.memoryMB[min(1, 2*time.Since(began)/p.length)]
+		for _, m := range leader.members() {
+			bytes, _ := m.memory()
+			*peak = max(*peak, bytes/1e6)
+		}
+		select {
+		case <-done:
+			return ctx.Err()
+		case <-time.After(50 * time.Millisecond):
+		}
+	}
+}
+
+// renewLease grants a short lease and renews it. The returned function stops
+// that, and fails if the lease has expired.
+func renewLease(ctx context.Context, s *server) (func() error, error) {
+	grant := appendNumber(appendNumber(nil, 1, soakTTL), 2, soakLease)
+	if _, err := s.request(ctx, pathLeaseGrant, grant); err != nil {
+		return nil, err
+	}
+	c, err := dial(s.addr)
+	if err != nil {
+		return nil, err
+	}
+	stream := &call{path: pathLeaseKeepAlive, onEnd: func(*call, error) {}}
+	renewing, stop := context.WithCancel(ctx)
+	go func() {
+		for ; renewing.Err() == nil; time.Sleep(soakTTL * time.Second / 3) {
+			c.submit(stream, appendNumber(nil, 1, soakLease), false)
+			c.flush()
+		}
+	}()
+	return func() error {
+		defer c.close()
+		defer stop()
+		_, err := c.unary(ctx, pathPut, appendNumber(putRequest(nil, key(0), nil), 3, soakLease))
+		return err
+	}, nil
+}
+
+func soak(ctx context.Context, b *bench, s *server) (samples, error) {
+	leader, err := leaderOf(ctx, s)
+	if err != nil {
+		return nil, err
+	}
+	term, length := highestTerm(ctx, leader), b.overload.soakFor
+	leaseError, err := renewLease(ctx, leader)
+	if err != nil {
+		return nil, err
+	}
+	peak := &soakPhase{title: "saturation", conns: soakConns, depth: soakPeakDepth,
+		length: max(length/10, 10*time.Second)}
+	over := &soakPhase{title: "three times that rate", conns: soakConns, depth: soakDepth, length: length}
+	wide := &soakPhase{title: "ten times the concurrency", conns: 10 * soakConns, depth: soakDepth,
+		length: max(length/5, 10*time.Second)}
+	for _, p := range []*soakPhase{peak, over, wide} {
+		if p == over {
+			p.offered = 3 * peak.rate
+		}
+		if err := p.run(ctx, leader); err != nil {
+			return nil, errors.Join(err, leaseError())
+		}
+		b.say("%s: %.0f puts/s, %d failed, at most %.0f MB, then %.0f MB",
+			p.title, p.rate, p.failed, p.memoryMB[0], p.memoryMB[1])
+	}
+	var missed []string
+	check := func(ok bool, problem string) {
+		if !ok {
+			missed = append(missed, problem)
+		}
+	}
+	check(over.rate >= 0.8*peak.rate, "throughput fell below 80 % of the peak")
+	check(over.failed+wide.failed == 0, "puts failed")
+	// The allocator and the size of a database commit vary that much.
+	check(over.memoryMB[1] <= 1.25*over.memoryMB[0], "memory grew with time")
+	check(wide.memoryMB[1] <= 1.25*max(over.memoryMB[0], over.memoryMB[1]), "memory grew with concurrency")
+	check(highestTerm(ctx, leader) == term, "there was an election")
+	check(leaseError() == nil, "the lease expired")
+	if len(missed) > 0 {
+		err = errors.New(strings.Join(missed, "; "))
+	}
+	return samples{"soak": {value: 100 * over.rate / peak.rate}}, err
+}
