@@ -112,7 +112,7 @@ bool alarms_active(const struct alarms *alarms, enum alarm_type type)
 int mvcc_reader_open(struct mvcc *mvcc, struct mvcc_reader **out)
 {
     (void)mvcc;
-    *out = NULL;
+    *out = (struct mvcc_reader *)(void *)&fake;
     fake.readers++;
     return 0;
 }

@@ -2,6 +2,7 @@
  * refused before it goes anywhere. */
 #include "test_service_member.h"
 
+#include "chorad/base/budget.h"
 #include "chorad/grpc_local.h"
 
 static void a_key_is_put_read_and_deleted(void **state)
@@ -270,6 +271,7 @@ static void what_is_compacted_is_gone(void **state)
 /* ---- a client that takes no answers ---- */
 
 struct unread {
+    size_t charged;
     struct member *member;
     struct shard_task task;
     const char *path;
@@ -289,6 +291,12 @@ static void pass_over(void *user, struct bytes message)
     (void)message;
 }
 
+static void charge_unread(struct unread *u, size_t bytes)
+{
+    budget_charge(shard_account(shards_at(u->member->client.shards, 0)),
+                  BUDGET_SENDING, &u->charged, bytes);
+}
+
 static void note_code(void *user, int code, const char *text)
 {
     struct unread *u = user;
@@ -296,6 +304,7 @@ static void note_code(void *user, int code, const char *text)
     if (code != 0)
         assert_string_equal(text, "etcdserver: too many requests");
     u->code = code;
+    charge_unread(u, 0);
     uv_sem_post(&u->member->sem);
 }
 
@@ -310,6 +319,7 @@ static void ask_inside(struct shard_task *task)
         rpc_local_open(server->server, shards_at(server->shards, 0), u->path,
                        &nobody, &handler, u);
 
+    charge_unread(u, leaves_much(u));
     (void)rpc_local_send(local, bytes_of(u->request.data, u->request.len));
 }
 
