@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"encoding/base64"
 	"encoding/json"
@@ -241,5 +242,17 @@ func TestLargeRevisionGateway(t *testing.T) {
 			s.txn(t, largeDelete("a", "c"))
 			s.txn(t, largePut("a/next", "", 0))
 		}
+	}
+}
+
+// TestLargeLeaseKeys lists enough keys of a lease that a worker sorts them.
+func TestLargeLeaseKeys(t *testing.T) {
+	t.Parallel()
+	s := startLarge(t, harness.Options{})
+	response, err := pb.NewLeaseClient(s.conn).LeaseTimeToLive(timeout(t),
+		&pb.LeaseTimeToLiveRequest{ID: 1, Keys: true})
+	keys := succeeds(t, response, err).Keys
+	if len(keys) != largeKeys || (s.IsChorad() && !slices.IsSortedFunc(keys, bytes.Compare)) {
+		t.Errorf("got %d keys, want %d in order", len(keys), largeKeys)
 	}
 }
