@@ -251,7 +251,7 @@ func TestLargeLeaseKeys(t *testing.T) {
 	s := startLarge(t, harness.Options{})
 	response, err := pb.NewLeaseClient(s.conn).LeaseTimeToLive(timeout(t),
 		&pb.LeaseTimeToLiveRequest{ID: 1, Keys: true})
-	keys := succeeds(t, response, err).Keys
+	keys := requireOK(t, response, err).Keys
 	if len(keys) != largeKeys || (s.IsChorad() && !slices.IsSortedFunc(keys, bytes.Compare)) {
 		t.Errorf("got %d keys, want %d in order", len(keys), largeKeys)
 	}
