@@ -131,7 +131,7 @@ func TestUploadOverlappingLeaders(t *testing.T) {
 
 	// A former leader uploads its pending entries while its successor starts with the same.
 	stop := uploadLoad(t, httpClient(t, others[1]))
-	for _, s := range []*harness.Server{others[1], first, others[0]} {
+	for _, s := range slices.Repeat([]*harness.Server{others[1], first, others[0]}, 3) {
 		uploadMoveLeader(t, cluster, s)
 		a.put(t, httpClient(t, s), "leader", s.Name)
 	}

@@ -57,6 +57,8 @@ struct log_job {
     /* Output. */
     struct planner_log_result result;
     uint64_t conflict_from; /* the first index from a suspected clone, or 0 */
+    /* The suspicion ends if this index turns out to be committed. */
+    uint64_t conflict_ahead;
     bool gap;
 };
 

@@ -181,6 +181,11 @@ static void on_leadership_confirmed(struct node_barrier *barrier)
     if (barrier->err < 0 || !view.leads || view.term != u->planner.term ||
         view.history != u->log.history)
         return;
+    /* A former leader may have shipped entries that are newer than the job's. */
+    if (u->log.conflict_ahead <= view.applied) {
+        planner_retry_log_now(&u->planner);
+        return;
+    }
     metric_inc(u->metrics.conflicts);
     log_error("another cluster writes backups under this cluster's history id; "
               "this cluster continues in a new history",

@@ -57,6 +57,9 @@ static int compare_with_wal(struct log_job *job,
     if (err == 0)
         *equal = memcmp(sum, envelope.sha256, sizeof(sum)) == 0;
     buf_close(&data);
+    if (err == ERR_AGAIN)
+        return err_set(msg, err, "the WAL does not have entry %" PRIu64 " yet",
+                       segment->last);
     return err == ERR_NOTFOUND || err == ERR_CORRUPT ? 0 : err;
 }
 
@@ -104,6 +107,7 @@ static int adopt_listed_log(struct log_job *job,
         return err;
     if (!equal || tip->last > job->commit.index) {
         job->conflict_from = first;
+        job->conflict_ahead = equal ? tip->last : UINT64_MAX;
         return err_set(msg, ERR_EXISTS,
                        "%s/%s does not match this member's WAL",
                        objstore_url(job->store), backup_name_of(tip).text);

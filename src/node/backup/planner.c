@@ -139,6 +139,11 @@ void planner_log_done(struct planner *p,
         p->owed = 0;
 }
 
+void planner_retry_log_now(struct planner *p)
+{
+    p->log_due_ns = 0;
+}
+
 enum planner_store_step planner_next_store_step(struct planner *p,
                                                 const struct planner_view *view)
 {

@@ -86,6 +86,8 @@ enum planner_store_step planner_next_store_step(
 
 void planner_log_done(struct planner *planner,
                       const struct planner_log_result *result, uint64_t now_ns);
+/* Cancels the pause after a failed log step. */
+void planner_retry_log_now(struct planner *planner);
 /* `index` is 0 if the base failed. */
 void planner_base_done(struct planner *planner, uint64_t index,
                        uint64_t time_ms, uint64_t now_ns);
