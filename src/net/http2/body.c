@@ -289,7 +289,8 @@ static size_t bytes_ready(const struct http2_stream *s, size_t max)
     size_t ready = s->unread == 0 ? s->bytes : 0;
 
     for (const struct piece *p = s->head;
-         s->unread > 0 && ready < max && p->source == NULL; p = p->next)
+         s->unread > 0 && ready < max && p != NULL && p->source == NULL;
+         p = p->next)
         ready += p->len;
     return ready < max ? ready : max;
 }
