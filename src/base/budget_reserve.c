@@ -1,6 +1,4 @@
 /* Grants memory for large messages, in fair order among the accounts. */
-#include "chorad/base/budget.h"
-
 #include "budget_internal.h"
 
 #include "chorad/base/queue.h"

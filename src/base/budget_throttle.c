@@ -1,6 +1,4 @@
 /* Decides which accounts may read more requests, and which have stalled. */
-#include "chorad/base/budget.h"
-
 #include "budget_internal.h"
 
 #include "chorad/base/queue.h"

@@ -321,8 +321,32 @@ static void follow_committed(struct engine *engine,
     engine_release_held(engine);
 }
 
+/* A leader proposes nothing while it has entries to apply, but a follower keeps
+ * receiving them, up to 1 MiB for each pump. It has to apply more than that. */
+#define CATCH_UP_UPDATES 64
+#define CATCH_UP_NS (5 * NS_PER_MS)
+
+struct catch_up {
+    unsigned updates;
+    uint64_t until_ns;
+};
+
+/* True if committed entries are left for a later iteration. */
+static bool yields_apply(const struct engine *engine, struct catch_up *catch_up)
+{
+    if (!raft_has_committed(engine->raft))
+        return false;
+    if (engine->role == RAFT_LEADER)
+        return true;
+    if (catch_up->updates++ == 0)
+        catch_up->until_ns = clock_mono_ns() + CATCH_UP_NS;
+    return catch_up->updates >= CATCH_UP_UPDATES ||
+           clock_mono_ns() >= catch_up->until_ns;
+}
+
 void engine_pump(struct engine *engine)
 {
+    struct catch_up catch_up = {0};
     struct raft_update update;
     enum loop_timer_part before;
     uint64_t upto;
@@ -346,7 +370,7 @@ void engine_pump(struct engine *engine)
             if (engine->failed || engine->halted)
                 continue;
             follow_committed(engine, &update, upto);
-            more = raft_has_committed(engine->raft);
+            more = yields_apply(engine, &catch_up);
         } else {
             engine_reads_ready(engine, update.reads, update.read_count);
         }

@@ -2,13 +2,25 @@
  * those that were sent. */
 #include "internal.h"
 
+/* Of entries in Raft's log that are not applied yet. */
+#define UNAPPLIED_BYTES_MAX ((uint64_t)128 << 20)
+
+/* Entries that are not committed may need the next append to become so. */
+static bool apply_lags(const struct engine *engine)
+{
+    return engine->raft != NULL && raft_has_committed(engine->raft) &&
+           raft_first_within(engine->raft, UNAPPLIED_BYTES_MAX) >
+               engine->applied + 1;
+}
+
 /* To Raft this is a lost message: the leader probes with each heartbeat, and
- * continues when the store has caught up. */
+ * continues when this member has caught up. */
 static bool must_drop(const struct peer_api *api,
                       const struct raft_message *message)
 {
     return message->type == RAFT_MSG_APP && message->entry_count > 0 &&
-           domain_flush_backlog(api->members->domain) == DOMAIN_BACKLOG_OVER;
+           (domain_flush_backlog(api->members->domain) == DOMAIN_BACKLOG_OVER ||
+            apply_lags(api->engine));
 }
 
 static const char *on_received(void *arg, const struct raft_message *message)
