@@ -105,6 +105,19 @@ struct shard *connection_shard(const struct connection *connection)
     return &fuzz.connection.shard;
 }
 
+struct budget_account *connection_account(const struct connection *connection)
+{
+    static struct budget budget;
+    static struct budget_account *account;
+
+    (void)connection;
+    if (account == NULL) {
+        budget_init(&budget, BUDGET_DEFAULT_MAX, 1);
+        account = budget_account_new(&budget.parts[0]);
+    }
+    return account;
+}
+
 uint64_t shard_now_ns(const struct shard *shard)
 {
     return shard->now_ns;
