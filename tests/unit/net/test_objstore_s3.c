@@ -12,7 +12,10 @@
 
 #include <cmocka.h>
 
-/* A step is a whole response, or this. */
+/* A step is a whole response, or one of these. */
+#define ECHO_WRITER                                                            \
+    HTTP(200,                                                                  \
+         "x-amz-meta-chorad-writer: 00000000000000000000000000000000\r\n", "")
 #define HANG_AND_CANCEL "cancel"
 #define HTTP(status, headers, body)                                            \
     "HTTP/1.1 " #status " X\r\nConnection: close\r\n" headers "\r\n" body
@@ -36,6 +39,20 @@ static struct {
 static struct objstore *store;
 static struct errmsg msg;
 
+/* ECHO_WRITER returns the writer ID of the first request, as S3 would. */
+static void respond(int fd, const char *step)
+{
+    const char *header = "x-amz-meta-chorad-writer: ";
+    char *response = mem_strdup(step);
+
+    if (strcmp(step, ECHO_WRITER) == 0)
+        memcpy(strstr(response, header),
+               strstr((char *)server.requests.data, header),
+               strlen(header) + 32);
+    (void)send(fd, response, strlen(response), MSG_NOSIGNAL);
+    free(response);
+}
+
 /* All requests in these tests have an empty body. */
 static void *serve(void *arg)
 {
@@ -54,7 +71,7 @@ static void *serve(void *arg)
         if (strcmp(step, HANG_AND_CANCEL) == 0)
             objstore_cancel(store);
         if (step[0] == 'H')
-            (void)send(fd, step, strlen(step), MSG_NOSIGNAL);
+            respond(fd, step);
         else
             while (read(fd, head, sizeof(head)) > 0)
                 continue;
@@ -129,6 +146,14 @@ static void test_another_writer_is_a_conflict(void **state)
     START(S3_ERROR(412, "PreconditionFailed"),
           HTTP(200, "x-amz-meta-chorad-writer: 1\r\n", ""));
     assert_int_equal(put(), ERR_EXISTS);
+    (void)finish();
+}
+
+static void test_lost_response_is_not_a_conflict(void **state)
+{
+    (void)state;
+    START("HTTP/1", S3_ERROR(412, "PreconditionFailed"), ECHO_WRITER);
+    assert_int_equal(put(), 0);
     (void)finish();
 }
 
@@ -257,6 +282,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_transient_failures_are_retried),
         cmocka_unit_test(test_another_writer_is_a_conflict),
+        cmocka_unit_test(test_lost_response_is_not_a_conflict),
         cmocka_unit_test(test_permanent_failures_are_explained),
         cmocka_unit_test(test_silent_server),
         cmocka_unit_test(test_read_resumes),
