@@ -14,8 +14,9 @@
 
 /* Enough to keep the disk and the network busy during a sync. */
 #define WINDOW_BYTES ((size_t)4 << 20)
-/* While the store lags. Bulk writes slow down, but the queue keeps moving. */
-#define LAGGING_WINDOW_BYTES ((size_t)16 * 1024)
+/* While the store lags. Only payload counts, so bulk writes slow down but about a
+ * hundred small ones still fit. */
+#define LAGGING_WINDOW_BYTES ((size_t)32 * 1024)
 /* The work for any entry, expressed in bytes of payload. */
 #define ENTRY_COST ((size_t)1024)
 /* Users whose names have the same hash share a flow. */
@@ -25,6 +26,7 @@ struct proposal_queue {
     struct services *services;
     struct fair_queue waiting;
     size_t proposed_cost;
+    size_t proposed_bytes;
     uint64_t seed;
     struct fair_flow users[USER_FLOWS];
     struct metric *queued;
@@ -66,14 +68,15 @@ static size_t cost_of_proposal(const struct call_proposal *p)
 
 static bool is_window_open(const struct proposal_queue *queue)
 {
-    return queue->proposed_cost < LAGGING_WINDOW_BYTES ||
-           (queue->proposed_cost < WINDOW_BYTES &&
+    return queue->proposed_cost < WINDOW_BYTES &&
+           (queue->proposed_bytes < LAGGING_WINDOW_BYTES ||
             !node_flush_lags(queue->services->node));
 }
 
 static void send_proposal(struct proposal_queue *queue, struct call_proposal *p)
 {
     queue->proposed_cost += cost_of_proposal(p);
+    queue->proposed_bytes += p->request.payload.len;
     node_propose(queue->services->node, &p->request);
 }
 
@@ -125,6 +128,7 @@ void proposal_queue_done(struct call_proposal *done)
     struct proposal_queue *queue = local_of(done->call)->proposals;
 
     queue->proposed_cost -= cost_of_proposal(done);
+    queue->proposed_bytes -= done->request.payload.len;
     if (done->request.err == ERR_DEADLINE && done->request.proposed_ns == 0)
         metric_inc(queue->dropped);
     while (!fair_queue_is_empty(&queue->waiting) && is_window_open(queue)) {
