@@ -247,6 +247,8 @@ void metric_observe(struct metric_histogram *h, double value)
     /* Not cumulative here, so that it is one addition; the page adds them up.
      */
     atomic_fetch_add_explicit(&h->counts[low], 1, memory_order_relaxed);
+    atomic_fetch_add_explicit(&h->distribution[distribution_bucket(value)], 1,
+                              memory_order_relaxed);
     add_double(&h->sum, value);
 }
 
@@ -256,10 +258,26 @@ static void add_series_to(struct metric_total *total, const struct series *s)
         total->sum += atomic_load(&s->histogram->sum);
         for (size_t i = 0; i <= s->histogram->n_bounds; i++)
             total->count += (double)atomic_load(&s->histogram->counts[i]);
+        for (size_t i = 0; i < DISTRIBUTION_BUCKETS; i++)
+            total->distribution.counts[i] +=
+                atomic_load(&s->histogram->distribution[i]);
     } else if (s->source.read != NULL) {
         total->sum += s->source.read(s->source.arg);
     } else {
         total->sum += metric_value(&s->metric);
+    }
+}
+
+static bool has_label_part(const struct series *s, const char *parts)
+{
+    for (;;) {
+        size_t len = strcspn(parts, "|");
+
+        if (memmem(s->label_text, strlen(s->label_text), parts, len) != NULL)
+            return true;
+        if (parts[len] == '\0')
+            return false;
+        parts += len + 1;
     }
 }
 
@@ -274,7 +292,7 @@ struct metric_total metrics_total(const char *name, const char *part)
             break;
     for (const struct series *s = family != NULL ? family->series : NULL;
          s != NULL; s = s->next)
-        if (!s->forgotten && strstr(s->label_text, part) != NULL)
+        if (!s->forgotten && has_label_part(s, part))
             add_series_to(&total, s);
     pthread_mutex_unlock(&lock);
     return total;

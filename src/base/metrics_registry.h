@@ -9,6 +9,8 @@ struct metric_histogram {
     _Atomic double sum;
     size_t n_bounds;
     const double *bounds;
+    /* For the console: etcd's buckets begin at 1 ms, above most latencies. */
+    _Atomic uint32_t distribution[DISTRIBUTION_BUCKETS];
     /* One per bound and one for what is above the last, not cumulative. */
     atomic_uint_fast64_t counts[];
 };

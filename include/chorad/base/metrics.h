@@ -7,6 +7,7 @@
 #ifndef CHORAD_BASE_METRICS_H
 #define CHORAD_BASE_METRICS_H
 
+#include "chorad/base/distribution.h"
 #include "chorad/base/mem.h"
 #include <stdatomic.h>
 #include <stddef.h>
@@ -84,13 +85,14 @@ static inline void metric_inc(struct metric *m)
 }
 void metric_observe(struct metric_histogram *h, double value);
 
-/* What the series of a family come to together, of those whose labels have
- * `part` in them as the page prints them (`type="Put"`; "": all). Of histograms
- * `count` observations with that sum, of others the sum alone; zeros for a
- * family that isn't there. Takes the registry's lock for microseconds. */
+/* Adds up the series of a family whose labels, as the page prints them, contain
+ * `part` (`type="Put"`; "" matches all; "|" separates alternatives). Only
+ * histograms have a count and a distribution. An unknown family gives zeros.
+ * Holds the registry's lock for microseconds. */
 struct metric_total {
     double sum;
     double count;
+    struct distribution distribution;
 };
 struct metric_total metrics_total(const char *name, const char *part);
 

@@ -6,7 +6,7 @@
 
 #include <math.h>
 
-enum kind { LEVEL, RATE, CALLS, MEAN };
+enum kind { LEVEL, RATE, CALLS, MEAN, P50, P95, P99 };
 
 static const struct {
     const char *name;
@@ -43,6 +43,14 @@ static double growth(double before, double now)
     return now > before ? now - before : 0;
 }
 
+static double quantile_ms(const struct metric_total *before,
+                          const struct metric_total *now, double quantile)
+{
+    return distribution_quantile(&before->distribution, &now->distribution,
+                                 quantile) *
+           1000;
+}
+
 double figure_value(enum figure figure, const struct metric_total *before,
                     const struct metric_total *now, double seconds)
 {
@@ -56,6 +64,12 @@ double figure_value(enum figure figure, const struct metric_total *before,
         return sum / seconds;
     case CALLS:
         return count / seconds;
+    case P50:
+        return quantile_ms(before, now, 0.5);
+    case P95:
+        return quantile_ms(before, now, 0.95);
+    case P99:
+        return quantile_ms(before, now, 0.99);
     case MEAN:
         break;
     }

@@ -6,13 +6,25 @@
 
 #define REQUESTS "etcd_server_request_duration_seconds"
 
-/* What a figure tells of its metrics, which only grow but for a LEVEL:
+#define READ_TYPES "type=\"Range\"|type=\"ReadonlyTxn\""
+#define WRITE_TYPES "type=\"Put\"|type=\"DeleteRange\"|type=\"Txn\""
+#define FSYNCS "etcd_disk_wal_fsync_duration_seconds"
+#define COMMITS "etcd_disk_backend_commit_duration_seconds"
+#define ROUND_TRIPS "etcd_network_peer_round_trip_time_seconds"
+
+#define PERCENTILES(X, figure, name, metric, part)                             \
+    X(figure##_P50, name "_p50_ms", P50, metric, part)                         \
+    X(figure##_P95, name "_p95_ms", P95, metric, part)                         \
+    X(figure##_P99, name "_p99_ms", P99, metric, part)
+
+/* The kind says how a figure follows from two readings of its metric:
  *
- *   LEVEL  how much there is          CALLS  observations a second
- *   RATE   how much came a second     MEAN   an observation's mean, in ms
+ *   LEVEL  the current value          CALLS  observations per second
+ *   RATE   the growth per second      MEAN   the mean observation, in ms
+ *   P50, P95, P99                     percentiles of the observations, in ms
  *
- * figure, name in answers, kind, metric, part of its labels. Without a metric:
- * see figures_read. */
+ * Columns: figure, name in responses, kind, metric, part of its labels.
+ * figures_read computes those without a metric. */
 #define FIGURES(X)                                                             \
     X(RANGES, "ranges", CALLS, REQUESTS, "type=\"Range\"")                     \
     X(PUTS, "puts", CALLS, REQUESTS, "type=\"Put\"")                           \
@@ -30,10 +42,14 @@
     X(BEHIND, "behind", LEVEL, "", "")                                         \
     X(LEADER_CHANGES, "leader_changes", LEVEL,                                 \
       "etcd_server_leader_changes_seen_total", "")                             \
-    X(FSYNC_MS, "fsync_ms", MEAN, "etcd_disk_wal_fsync_duration_seconds", "")  \
-    X(COMMIT_MS, "commit_ms", MEAN,                                            \
-      "etcd_disk_backend_commit_duration_seconds", "")                         \
-    X(RTT_MS, "rtt_ms", MEAN, "etcd_network_peer_round_trip_time_seconds", "") \
+    X(FSYNC_MS, "fsync_ms", MEAN, FSYNCS, "")                                  \
+    X(COMMIT_MS, "commit_ms", MEAN, COMMITS, "")                               \
+    X(RTT_MS, "rtt_ms", MEAN, ROUND_TRIPS, "")                                 \
+    PERCENTILES(X, READ, "read", REQUESTS, READ_TYPES)                         \
+    PERCENTILES(X, WRITE, "write", REQUESTS, WRITE_TYPES)                      \
+    PERCENTILES(X, FSYNC, "fsync", FSYNCS, "")                                 \
+    PERCENTILES(X, COMMIT, "commit", COMMITS, "")                              \
+    PERCENTILES(X, RTT, "rtt", ROUND_TRIPS, "")                                \
     X(CONNECTIONS, "connections", LEVEL, "chorad_client_connections", "")      \
     X(WATCHERS, "watchers", LEVEL, "etcd_debugging_mvcc_watcher_total", "")    \
     X(LEASES, "leases", LEVEL, "chorad_leases", "")                            \

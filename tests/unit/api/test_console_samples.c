@@ -159,6 +159,10 @@ static void test_figures(void **state)
     assert_true(totals[FIGURE_FAILED].count == 1);
     assert_true(totals[FIGURE_RANGES].count == 0);
     assert_true(totals[FIGURE_BEHIND].sum == 3);
+    assert_true(totals[FIGURE_WRITE_P95].count == 0);
+    assert_float_equal(figure_value(FIGURE_READ_P95, &totals[FIGURE_WRITE_P95],
+                                    &totals[FIGURE_READ_P95], 1),
+                       500, 125);
     assert_true(totals[FIGURE_MEMORY].sum > 100000);
 }
 
