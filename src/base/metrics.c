@@ -306,3 +306,17 @@ void metrics_print(struct buf *out)
         metrics_print_family(out, f);
     pthread_mutex_unlock(&lock);
 }
+
+void metrics_print_named(struct buf *out, const char *const *names)
+{
+    pthread_mutex_lock(&lock);
+    for (const struct family *f = families; f != NULL; f = f->next) {
+        const char *const *name = names;
+
+        while (*name != NULL && strcmp(*name, f->name) != 0)
+            name++;
+        if (*name != NULL)
+            metrics_print_family(out, f);
+    }
+    pthread_mutex_unlock(&lock);
+}

@@ -98,5 +98,7 @@ struct metric_total metrics_total(const char *name, const char *part);
 
 /* Appends the whole page. */
 void metrics_print(struct buf *out);
+/* Appends only the families with these names; NULL ends the list. */
+void metrics_print_named(struct buf *out, const char *const *names);
 
 #endif

@@ -128,7 +128,7 @@ static void put_doctor_facts(struct buf *out)
     double facts[DOCTOR_FACT_COUNT];
     struct buf page = {0};
 
-    metrics_print(&page);
+    metrics_print_named(&page, doctor_metric_names);
     doctor_read_metrics(facts, bytes_of(page.data, page.len));
     buf_printf(out,
                ",\"now\":%" PRIu64 ",\"facts\":", clock_wall_ns() / NS_PER_MS);
