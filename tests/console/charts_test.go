@@ -26,7 +26,8 @@ func TestCharts(t *testing.T) {
 
 	u := visit(t, m, "#/cluster")
 	u.expected = []string{"ERR_CONNECTION_REFUSED", "ERR_INCOMPLETE_CHUNKED_ENCODING", "ERR_CONNECTION_RESET", "ERR_EMPTY_RESPONSE", "503 (Service Unavailable)"}
-	u.until(`document.querySelectorAll(".chart canvas").length === 8`)
+	u.until(`document.querySelectorAll(".chart canvas").length === 11`)
+	u.until(`/Write latency\s+p95 target 20 ms\s+p50 .*\s+p95 .*\s+p99 /.test(document.querySelector(".charts").innerText)`)
 	u.until(`[...document.querySelectorAll(".chart canvas")].every((one) => one.getContext("2d").getImageData(0, 0, one.width, one.height).data.some((byte) => byte))`)
 	u.until(`/used \d\d KB/.test(document.querySelector(".charts").innerText)`)
 	m.put("/charts/big", strings.Repeat("some text ", 50000))

@@ -46,3 +46,5 @@ func runModel(t *testing.T, file string) {
 func TestImportFiles(t *testing.T) { runModel(t, "model_import.js") }
 
 func TestJSONValues(t *testing.T) { runModel(t, "model_json.js") }
+
+func TestChartSmoothing(t *testing.T) { runModel(t, "model_charts.js") }

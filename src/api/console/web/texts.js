@@ -598,12 +598,14 @@ export const texts = {
     hours: "6 hours",
     soon: "This member has just started. The first data point appears within 10 seconds.",
     elections: (/** @type {number} */ n) => count(n, "leader change"),
+    target: (/** @type {string} */ percentile) => `${percentile} target`,
     charts: {
-      requests: "Requests/s", time: "Request latency", disk: "Disk latency", traffic: "Network traffic", clients: "Clients",
+      requests: "Requests/s", read: "Read latency", write: "Write latency", fsync: "WAL fsync", commit: "Backend commit",
+      rtt: "Peer round trip", traffic: "Network traffic", clients: "Clients",
       waiting: "Raft proposals", size: "Database and memory", load: "CPU",
     },
     lines: {
-      reads: "reads", writes: "writes", failed: "failed", call: "mean", rtt: "peer RTT", log: "WAL fsync", store: "backend", sent: "sent",
+      reads: "reads", writes: "writes", failed: "failed", p50: "p50", p95: "p95", p99: "p99", sent: "sent",
       received: "received", watchers: "watchers", connections: "connections", pending: "pending", behind: "unapplied", inUse: "used",
       file: "file", memory: "RAM", cpu: "total", loop: "event loop",
     },

@@ -24,13 +24,26 @@ const bytes = Object.assign(unit((n) => size(Math.round(n)), 4096), {
 });
 const share = unit((n) => `${short(n * 100)} %`, 0.1);
 
+const percentiles = (/** @type {string} */ name) => /** @type {const} */ ([
+  ["p50", [`${name}_p50_ms`], ""], ["p95", [`${name}_p95_ms`], "second"], ["p99", [`${name}_p99_ms`], "third"],
+]);
+
+/**
+ * The latency targets in ms, as a percentile and its limit.
+ * @type {Record<string, {line: string, value: number} | undefined>}
+ */
+const TARGETS = { read: { line: "p95", value: 10 }, write: { line: "p95", value: 20 }, fsync: { line: "p99", value: 10 } };
+
 /** Title, unit, and lines: name, series that are added up, kind. */
 const CHARTS = /** @type {const} */ ([
   ["requests", plain, [
     ["reads", ["ranges"], ""], ["writes", ["puts", "deletes", "txns"], "second"], ["failed", ["failed"], "bad"],
   ]],
-  ["time", ms, [["call", ["call_ms"], ""], ["rtt", ["rtt_ms"], "second"]]],
-  ["disk", ms, [["log", ["fsync_ms"], ""], ["store", ["commit_ms"], "second"]]],
+  ["read", ms, percentiles("read")],
+  ["write", ms, percentiles("write")],
+  ["fsync", ms, percentiles("fsync")],
+  ["commit", ms, percentiles("commit")],
+  ["rtt", ms, percentiles("rtt")],
   ["traffic", bytes, [["sent", ["sent"], ""], ["received", ["received"], "second"]]],
   ["clients", plain, [["watchers", ["watchers"], ""], ["connections", ["connections"], "second"]]],
   ["waiting", plain, [["pending", ["pending"], ""], ["behind", ["behind"], "second"]]],
@@ -114,6 +127,7 @@ export function Charts() {
         ]),
         all.series.ranges.length ? m(".charts", CHARTS.map(([name, of], i) => m(ChartOf, {
           key: name, title: t.charts[name], unit: of, lines: lines[i], ...same,
+          target: TARGETS[name] && { value: TARGETS[name].value, name: t.target(TARGETS[name].line) },
         }))) : m("p.dim", t.soon),
       ]);
     },

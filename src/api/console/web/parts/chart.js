@@ -1,5 +1,6 @@
 // A small chart: lines over time, a cursor that all charts share, and the values there.
 import m from "mithril";
+import { smoothed } from "../model/smooth.js";
 import { clock } from "../model/units.js";
 
 /**
@@ -20,10 +21,12 @@ function round(from, end) {
 }
 const colour = (/** @type {Element} */ of) => getComputedStyle(of).color;
 
-/** A line at each moment in `marks`. */
+const PIXELS_PER_POINT = 3;
+
+/** A vertical line at each moment in `marks`, and a horizontal one at the target. */
 const marking = {
   id: "marking",
-  afterDatasetsDraw: (/** @type {any} */ { ctx, chartArea: { top, bottom }, scales: { x }, own }) => {
+  afterDatasetsDraw: (/** @type {any} */ { ctx, chartArea: { top, bottom, left, right }, scales: { x, y }, own }) => {
     if (!own) return; // nothing was drawn yet
     ctx.save();
     ctx.strokeStyle = own.warn;
@@ -35,11 +38,20 @@ const marking = {
       ctx.lineTo(px, bottom);
       ctx.stroke();
     }
+    if (own.target) {
+      const py = Math.round(y.getPixelForValue(own.target.value)) + 0.5;
+      ctx.strokeStyle = own.dim;
+      ctx.setLineDash([4, 3]);
+      ctx.beginPath();
+      ctx.moveTo(left, py);
+      ctx.lineTo(right, py);
+      ctx.stroke();
+    }
     ctx.restore();
   },
 };
 
-/** attrs: title, lines, end (ms), step (s), from (ms), marks (ms each), unit(n) */
+/** attrs: title, lines, end (ms), step (s), from (ms), marks (ms each), unit(n), target {name, value} */
 export function ChartOf() {
   /** @type {any} */
   let chart;
@@ -49,7 +61,7 @@ export function ChartOf() {
   /** @type {any} */
   let latest;
 
-  const options = (/** @type {any} */ { from, end, unit, step, lines: all }, /** @type {string} */ dim, /** @type {string} */ line) => {
+  const options = (/** @type {any} */ { from, end, unit, step, target, lines: all }, /** @type {string} */ dim, /** @type {string} */ line) => {
     const most = Math.max(unit.least, ...all.flatMap((/** @type {Line} */ one) => one.points.map((n) => n ?? 0)));
     const font = { size: 11, family: getComputedStyle(document.body).fontFamily };
     return {
@@ -65,7 +77,7 @@ export function ChartOf() {
           afterBuildTicks: (/** @type {any} */ scale) => { scale.ticks = round(from, end); },
         },
         y: {
-          position: "right", beginAtZero: true, suggestedMax: unit.least,
+          position: "right", beginAtZero: true, suggestedMax: target ? target.value * 1.1 : unit.least,
           // All as wide, so that a moment is at the same place in each.
           afterFit: (/** @type {any} */ scale) => { scale.width = 52; },
           grid: { color: line, drawBorder: false, drawTicks: false },
@@ -77,16 +89,14 @@ export function ChartOf() {
 
   const draw = (/** @type {HTMLElement} */ dom, /** @type {any} */ attrs) => {
     const names = [...dom.querySelectorAll("[data-line]")];
-    const { step, end } = attrs;
-    const start = end - (attrs.lines[0].points.length - 1) * step * 1000;
     const [dim, line, warn] = ["dim", "line", "warn"].map(
       (name) => colour(/** @type {Element} */ (dom.querySelector(`.colours .${name}`))),
     );
     drawn = attrs.lines;
-    chart.own = { marks: attrs.marks, warn, looks: colour(dom) };
+    chart.own = { marks: attrs.marks, target: attrs.target, dim, warn, looks: colour(dom), width: dom.clientWidth };
     chart.options = options(attrs, dim, line);
     chart.data.datasets = attrs.lines.map((/** @type {Line} */ one, /** @type {number} */ i) => ({
-      data: one.points.map((y, j) => ({ x: start + j * step * 1000, y: y ?? NaN })),
+      data: smoothed(one.points, attrs, dom.clientWidth / PIXELS_PER_POINT),
       borderColor: colour(names[i]), order: i,
     }));
     chart.update("none");
@@ -118,7 +128,7 @@ export function ChartOf() {
     onupdate: ({ dom, attrs }) => {
       if (!chart) return;
       // Mostly it is only the cursor that has moved.
-      if (drawn !== attrs.lines || chart.own.looks !== colour(dom)) draw(dom, attrs);
+      if (drawn !== attrs.lines || chart.own.looks !== colour(dom) || chart.own.width !== dom.clientWidth) draw(dom, attrs);
     },
     onremove: () => {
       gone = true;
@@ -126,7 +136,10 @@ export function ChartOf() {
     },
     view: ({ attrs }) => (latest = attrs) && m("figure.chart", [
       m("figcaption", [
-        m("b", attrs.title),
+        m(".title", [
+          m("b", attrs.title),
+          attrs.target && m("span.target", `${attrs.target.name} ${attrs.unit(attrs.target.value)}`),
+        ]),
         attrs.lines.map((/** @type {Line} */ one, /** @type {number} */ i) => {
           const value = one.points.at(-1 - Math.max(0, cursor.back));
           return m("span", { "data-line": i, class: one.kind ?? "" }, [
