@@ -45,6 +45,7 @@ int objstore_s3_open(struct objstore *store,
 /* ERR_CANCELED after objstore_cancel. */
 int objstore_check_canceled(const struct objstore *store, struct errmsg *msg);
 
+bool objstore_prefix_is_valid(const char *prefix);
 bool objstore_name_is_valid(const char *name);
 
 /* Passes the object to the listing's callback if its name is valid and in range. */

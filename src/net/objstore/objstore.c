@@ -75,27 +75,6 @@ void objstore_cancel(struct objstore *store)
     atomic_store(&store->canceled, true);
 }
 
-int objstore_check_canceled(const struct objstore *store, struct errmsg *msg)
-{
-    if (atomic_load(&store->canceled))
-        return err_set(msg, ERR_CANCELED, "access to %s was canceled",
-                       store->url);
-    return 0;
-}
-
-static bool prefix_is_valid(const char *prefix)
-{
-    return strlen(prefix) <= OBJSTORE_NAME_MAX && prefix[0] != '/' &&
-           prefix[0] != '.' && strstr(prefix, "//") == NULL &&
-           strstr(prefix, "/.") == NULL;
-}
-
-bool objstore_name_is_valid(const char *name)
-{
-    return name[0] != '\0' && name[strlen(name) - 1] != '/' &&
-           prefix_is_valid(name);
-}
-
 static int check_call(const struct objstore *store, const char *name,
                       bool (*is_valid)(const char *), struct errmsg *msg)
 {
@@ -154,21 +133,11 @@ int objstore_get(struct objstore *store, const char *name, size_t max,
     return err;
 }
 
-void objstore_listing_offer(struct objstore_listing *listing, const char *name,
-                            uint64_t size)
-{
-    if (!listing->stopped && objstore_name_is_valid(name) &&
-        objstore_has_prefix(name, listing->prefix) &&
-        strcmp(name, listing->after) > 0)
-        listing->stopped =
-            !listing->visit(listing->arg, &(struct objstore_entry){name, size});
-}
-
 int objstore_list(struct objstore *store, const char *prefix, const char *after,
                   objstore_list_fn *visit, void *arg, struct errmsg *msg)
 {
     struct objstore_listing listing = {prefix, after, visit, arg, false};
-    int err = check_call(store, prefix, prefix_is_valid, msg);
+    int err = check_call(store, prefix, objstore_prefix_is_valid, msg);
 
     return err < 0 ? err : store->backend->list(store, &listing, msg);
 }
@@ -184,7 +153,7 @@ int objstore_delete(struct objstore *store, const char *name,
 int objstore_abort_uploads(struct objstore *store, const char *prefix,
                            uint32_t min_age_s, struct errmsg *msg)
 {
-    int err = check_call(store, prefix, prefix_is_valid, msg);
+    int err = check_call(store, prefix, objstore_prefix_is_valid, msg);
 
     return err < 0
                ? err
