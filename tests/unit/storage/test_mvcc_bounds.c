@@ -43,22 +43,18 @@ static void test_past_is_bounded_by_bytes(void **state)
     }
 }
 
-static void test_memory_of_a_large_transaction_goes(void **state)
+static void test_change_list_is_bounded(void **state)
 {
     struct kv *kv = *state;
     const struct txn *txn = &kv->mvcc->txn;
-    size_t everyday;
 
-    (void)kv_put(kv, "k", "v");
-    everyday = txn->cap;
     mvcc_txn_begin(kv->mvcc);
     for (int i = 0; i < 100000; i++)
         mvcc_txn_put(kv->mvcc, text("k"), text("v"), 0);
     (void)mvcc_txn_end(kv->mvcc);
     kv_mark(kv);
-    assert_in_range(txn->cap, 100000, SIZE_MAX);
-    (void)kv_put(kv, "k", "v");
-    assert_int_equal(txn->cap, everyday);
+    assert_int_equal(txn->len, 100000);
+    assert_in_range(txn->cap, 1, MVCC_LISTED_MAX);
 }
 
 /* ---- keys that were deleted and not compacted yet ---- */
@@ -144,7 +140,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         KV_TEST(test_past_is_bounded_by_bytes),
-        KV_TEST(test_memory_of_a_large_transaction_goes),
+        KV_TEST(test_change_list_is_bounded),
         KV_TEST(test_deleted_keys_are_passed_over),
     };
 
