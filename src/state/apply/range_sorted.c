@@ -59,7 +59,6 @@ static int compare_sorted(const void *pa, const void *pb, void *arg)
     const struct sorted_kv *b = pb;
     int c = 0;
 
-    fiber_spend(1);
     switch (req->sort_target) {
     case ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VERSION:
         c = order_i64(a->kv.version, b->kv.version);
@@ -82,10 +81,17 @@ static int compare_sorted(const void *pa, const void *pb, void *arg)
     return c != 0 ? c : order_i64((int64_t)a->position, (int64_t)b->position);
 }
 
+/* Not for mvcc's visitors: a suspended fiber must not hold a store reader. */
+static int compare_and_yield(const void *a, const void *b, void *arg)
+{
+    fiber_spend(1);
+    return compare_sorted(a, b, arg);
+}
+
 static void sort_kvs(struct sorted_kvs *kvs)
 {
     if (kvs->len > 1)
-        qsort_r(kvs->items, kvs->len, sizeof(*kvs->items), compare_sorted,
+        qsort_r(kvs->items, kvs->len, sizeof(*kvs->items), compare_and_yield,
                 (void *)kvs->req);
 }
 
