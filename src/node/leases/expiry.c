@@ -62,13 +62,14 @@ static bool write_checkpoints(struct leases *leases, uint64_t now_ns)
     return n == CHECKPOINTS_MAX;
 }
 
-/* A renewal waits until everything committed before it is applied. While that takes
- * longer than a tick, clients cannot renew, so the time does not count. */
+/* A renewal waits until everything committed before it is applied. While a large
+ * entry takes longer than a tick, clients cannot renew, so the time does not count.
+ * Other lag must count: with a slow WAL it never ends, and no lease would expire. */
 static void postpone_while_lagging(struct leases *leases, uint64_t now_ns)
 {
     const struct engine *engine = leases->engine;
 
-    if (engine->applied < leases->last_commit)
+    if (engine->applying && engine->applied < leases->last_commit)
         lessor_postpone(leases->domain->lessor, now_ns,
                         now_ns - leases->last_expiry_ns);
     leases->last_commit = atomic_load(&engine->status.commit);
