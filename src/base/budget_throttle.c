@@ -147,9 +147,10 @@ void budget_tick(struct budget_part *part)
     pass_overdraft(part);
 }
 
-static bool blocks_others(const struct budget_account *account)
+static bool blocks_others(const struct budget_account *account, size_t moved)
 {
-    if (budget_is_exceeded(account, BUDGET_SENDING))
+    if (moved < BUDGET_STALL_SEND_BYTES &&
+        budget_is_exceeded(account, BUDGET_SENDING))
         return true;
     if (account->bytes[BUDGET_RESERVED] > 0 &&
         budget_lacks_reservations(account->part))
@@ -164,7 +165,8 @@ bool budget_is_stalled(struct budget_account *account, size_t moved)
     bool throttled = account->was_throttled || account->wait != BUDGET_READS;
 
     account->was_throttled = false;
-    if (throttled || moved >= BUDGET_STALL_BYTES || !blocks_others(account))
+    if (throttled || moved >= BUDGET_STALL_BYTES ||
+        !blocks_others(account, moved))
         account->slow_checks = 0;
     else
         account->slow_checks++;

@@ -126,6 +126,9 @@ void budget_tick(struct budget_part *part);
  * since the previous call, was below BUDGET_STALL_BYTES. */
 #define BUDGET_STALL_CHECKS 3
 #define BUDGET_STALL_BYTES ((size_t)64 * 1024)
+/* The same for responses. It is lower because thousands of healthy watchers can
+ * share one link, and each is charged for the whole of a shared event. */
+#define BUDGET_STALL_SEND_BYTES ((size_t)4 * 1024)
 bool budget_is_stalled(struct budget_account *account, size_t moved);
 
 /* ---- budget_reserve.c: large messages ---- */

@@ -210,6 +210,17 @@ static void test_stall_needs_a_victim(void **state)
     }
 }
 
+static void test_slow_reader_is_not_stalled(void **state)
+{
+    (void)state;
+    hold(a, BUDGET_SENDING, 3 * PART);
+    for (int i = 0; i < 2 * BUDGET_STALL_CHECKS; i++)
+        assert_false(budget_is_stalled(a->account, 25 * KB));
+    for (int i = 1; i <= BUDGET_STALL_CHECKS; i++)
+        assert_int_equal(budget_is_stalled(a->account, 100),
+                         i == BUDGET_STALL_CHECKS);
+}
+
 static void test_throttled_account_is_not_stalled(void **state)
 {
     (void)state;
@@ -235,6 +246,7 @@ int main(void)
         TEST(test_unread_responses_fail_no_requests),
         TEST(test_reservations_wait_in_fair_order),
         TEST(test_stall_needs_a_victim),
+        TEST(test_slow_reader_is_not_stalled),
         TEST(test_throttled_account_is_not_stalled),
     };
 
