@@ -86,6 +86,7 @@ static int adopt_listed_log(struct log_job *job,
 {
     const struct backup_object *tip = NULL;
     uint64_t first = 0;
+    uint64_t gap_end = 0;
     bool equal = true;
     int err = 0;
 
@@ -98,6 +99,8 @@ static int adopt_listed_log(struct log_job *job,
             first = object->first;
         if (tip == NULL || object->last >= tip->last)
             tip = object;
+        if (object->kind == BACKUP_GAP && object->last > gap_end)
+            gap_end = object->last;
     }
     if (tip == NULL)
         return 0;
@@ -112,6 +115,9 @@ static int adopt_listed_log(struct log_job *job,
                        "%s/%s does not match this member's WAL",
                        objstore_url(job->store), backup_name_of(tip).text);
     }
+    /* The gap's writer may have failed or lost the leadership before its base. */
+    if (gap_end > job->result.base_needed)
+        job->result.base_needed = gap_end;
     if (tip->last > job->shipped) {
         job->shipped = tip->last;
         job->shipped_term = 0;
