@@ -97,6 +97,18 @@ static int build_from_backup(void *arg, const char *dir,
 
 /* ---- the result ---- */
 
+/* Writes after the last restored one may have been marked late: after a restart, a
+ * long outage of the target, or a clock that was ahead. */
+static uint64_t restore_tolerance_ms(const struct backup_restore *r)
+{
+    uint64_t restored_ms = r->status.at.time_ms;
+
+    return r->target.kind == BACKUP_TO_TIME &&
+                   r->target.value > restored_ms + BACKUP_MARK_INTERVAL_MS
+               ? r->target.value - restored_ms
+               : BACKUP_MARK_INTERVAL_MS;
+}
+
 static void print_restore_json(const struct backup_restore *r,
                                const char *data_dir, const char *repeat)
 {
@@ -105,7 +117,7 @@ static void print_restore_json(const struct backup_restore *r,
 
     backup_json_add_history(out, r->location.history->id);
     json_object_object_add(out, "toleranceMs",
-                           json_object_new_int(BACKUP_MARK_INTERVAL_MS));
+                           json_object_new_uint64(restore_tolerance_ms(r)));
     json_object_object_add(out, "newRevision",
                            json_object_new_uint64(at->revision + r->bump));
     json_object_object_add(out, "entries",
@@ -128,10 +140,10 @@ static void print_restore_text(const struct backup_restore *r,
         (void)puts("This is the end of the backup: later writes, if any, were "
                    "not uploaded.");
     else if (r->target.kind == BACKUP_TO_TIME)
-        (void)printf("It has no write after %s, and may lack those of the %d "
-                     "ms before.\n",
-                     backup_time_text(r->target.value).text,
-                     BACKUP_MARK_INTERVAL_MS);
+        (void)printf(
+            "It has no write after %s, and may lack those of the %" PRIu64
+            " ms before, if there were any.\n",
+            backup_time_text(r->target.value).text, restore_tolerance_ms(r));
     if (r->bump > 0)
         (void)printf("The new cluster starts at revision %" PRIu64
                      "; earlier revisions are compacted.\n",

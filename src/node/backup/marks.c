@@ -3,14 +3,19 @@
 
 #include <string.h>
 
-/* Keeps every second mark of the older half, including the first: it gives the lag. */
+/* Merges marks of the older half, but only those that are within 1/2048 of its span
+ * of each other. At most half of them remain, including the first: it gives the lag. */
 static void thin_marks(struct marks *marks)
 {
-    size_t kept = 0;
+    struct backup_mark *items = marks->items;
+    size_t half = marks->count / 2;
+    uint64_t spacing_ms = (items[half].time_ms - items[0].time_ms) / (half / 4);
+    size_t kept = 1;
 
-    for (size_t i = 0; i < marks->count; i++)
-        if (i % 2 == 0 || i >= marks->count / 2)
-            marks->items[kept++] = marks->items[i];
+    for (size_t i = 1; i < marks->count; i++)
+        if (i >= half ||
+            items[i + 1].time_ms - items[kept - 1].time_ms > spacing_ms)
+            items[kept++] = items[i];
     marks->count = kept;
 }
 

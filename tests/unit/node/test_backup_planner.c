@@ -234,6 +234,9 @@ static void thinning_keeps_the_lag_and_the_newest_marks(void **state)
         marks_add(marks, (struct backup_mark){i, i, i * 100});
     assert_int_equal(marks_lag_ms(marks, 0, n * 100), (n - 1) * 100);
     assert_int_equal(marks->count - marks_find(marks, n - 999), 1000);
+    for (size_t i = 1; i < marks->count; i++)
+        assert_in_range(marks->items[i].time_ms - marks->items[i - 1].time_ms,
+                        100, n * 100 / 2048);
     free(marks);
 }
 
