@@ -69,9 +69,9 @@ static int find_revision_at_time(struct undo_command *command,
     struct backup_mark mark = {0};
     int err = location_read_target(command->options, &target, msg);
 
-    if (err == 0)
+    if (err >= 0)
         err = open_backup_once(command, msg);
-    if (err == 0)
+    if (err >= 0)
         err =
             undo_backup_find_time(&command->location, target.value, &mark, msg);
     if (err < 0)
