@@ -248,14 +248,14 @@ func TestRedirects(t *testing.T) {
 	}
 }
 
-// TestIncompleteRequestsAreBounded opens one stream more than a connection may
-// keep waiting.
+// TestIncompleteRequestsAreBounded opens more streams than fit into the memory budget.
 func TestIncompleteRequestsAreBounded(t *testing.T) {
-	h := harness.DialH2(t, harness.Start(t, harness.Options{}).Endpoint)
+	s := harness.Start(t, harness.Options{Args: []string{"--memory-budget-megabytes=32"}})
+	h := harness.DialH2(t, s.Endpoint)
 	for i := range uint32(32769) {
 		h.Open(2*i+1, false, harness.GRPCHeaders("/etcdserverpb.KV/Put"))
 	}
-	if got := h.Await(1, 30*time.Second); !got.Reset {
+	if got := h.Await(1, 30*time.Second); !strings.Contains(got.String(), "too many requests") {
 		t.Errorf("the oldest stream: %s", got)
 	}
 }

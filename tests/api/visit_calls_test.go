@@ -9,12 +9,14 @@ import (
 	"io"
 	"slices"
 	"strings"
+	"testing"
 	"time"
 
 	"go.etcd.io/etcd/api/v3/authpb"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3election/v3electionpb"
 	"go.etcd.io/etcd/server/v3/etcdserver/api/v3lock/v3lockpb"
+	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
 	"google.golang.org/grpc/metadata"
@@ -250,6 +252,18 @@ func (v *visit) leases() {
 	keep("keep the revoked alive")
 }
 
+// unlessDropped repeats a membership change that timed out. An etcd leader drops a change
+// that arrives before it has applied the previous one, which a faster follower has answered.
+func unlessDropped[Request, Response any](t *testing.T,
+	call func(context.Context, Request, ...grpc.CallOption) (Response, error), request Request) (Response, error) {
+	for attempt := 1; ; attempt++ {
+		response, err := call(timeout(t), request)
+		if attempt == 3 || status.Convert(err).Message() != "etcdserver: request timed out" {
+			return response, err
+		}
+	}
+}
+
 func (v *visit) members() {
 	members := pb.NewClusterClient(v.conn)
 	for _, linearizable := range []bool{true, false} {
@@ -265,7 +279,7 @@ func (v *visit) members() {
 				m.ClientURLs, m.IsLearner)
 		}
 	}
-	updated, err := members.MemberUpdate(timeout(v.t),
+	updated, err := unlessDropped(v.t, members.MemberUpdate,
 		&pb.MemberUpdateRequest{ID: v.self.MemberId,
 			PeerURLs: []string{v.at.PeerURL}})
 	if err != nil || len(updated.Members) != len(v.cluster.Members) {
@@ -273,11 +287,11 @@ func (v *visit) members() {
 	}
 	v.connected()
 	for _, learner := range []bool{true, false} {
-		added, err := members.MemberAdd(timeout(v.t), &pb.MemberAddRequest{
+		added, err := unlessDropped(v.t, members.MemberAdd, &pb.MemberAddRequest{
 			PeerURLs: []string{v.at.PeerURL}, IsLearner: learner})
 		v.note("add a known URL", added, err)
 	}
-	removed, err := members.MemberRemove(timeout(v.t),
+	removed, err := unlessDropped(v.t, members.MemberRemove,
 		&pb.MemberRemoveRequest{ID: 99})
 	v.note("remove an unknown", removed, err)
 	promoted, err := members.MemberPromote(timeout(v.t),
