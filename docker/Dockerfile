@@ -19,7 +19,8 @@ RUN scripts/build \
     # The image needs the libraries that chorad links or loads on first use.
     && { ldd build/chorad | awk '$3 ~ "^/" {print $3}'; \
         ls /usr/lib/*/libgrpc.so /usr/lib/*/libcurl.so; } | xargs realpath \
-        | xargs dpkg -S | cut -d: -f1 | sort -u >/out/packages
+        # Some packages list their files under /lib, others under /usr/lib.
+        | sed 's|^/usr|*|' | xargs dpkg -S | cut -d: -f1 | sort -u >/out/packages
 COPY docker/minimal-root docker/
 RUN docker/minimal-root /out/chorad /out/minimal
 
