@@ -10,7 +10,7 @@
 #define WRITE_TYPES "type=\"Put\"|type=\"DeleteRange\"|type=\"Txn\""
 #define FSYNCS "etcd_disk_wal_fsync_duration_seconds"
 #define COMMITS "etcd_disk_backend_commit_duration_seconds"
-#define ROUND_TRIPS "etcd_network_peer_round_trip_time_seconds"
+#define PEER_RTTS "etcd_network_peer_round_trip_time_seconds"
 
 #define PERCENTILES(X, figure, name, metric, part)                             \
     X(figure##_P50, name "_p50_ms", P50, metric, part)                         \
@@ -44,12 +44,12 @@
       "etcd_server_leader_changes_seen_total", "")                             \
     X(FSYNC_MS, "fsync_ms", MEAN, FSYNCS, "")                                  \
     X(COMMIT_MS, "commit_ms", MEAN, COMMITS, "")                               \
-    X(RTT_MS, "rtt_ms", MEAN, ROUND_TRIPS, "")                                 \
+    X(RTT_MS, "rtt_ms", MEAN, PEER_RTTS, "")                                   \
     PERCENTILES(X, READ, "read", REQUESTS, READ_TYPES)                         \
     PERCENTILES(X, WRITE, "write", REQUESTS, WRITE_TYPES)                      \
     PERCENTILES(X, FSYNC, "fsync", FSYNCS, "")                                 \
     PERCENTILES(X, COMMIT, "commit", COMMITS, "")                              \
-    PERCENTILES(X, RTT, "rtt", ROUND_TRIPS, "")                                \
+    PERCENTILES(X, RTT, "rtt", PEER_RTTS, "")                                  \
     X(CONNECTIONS, "connections", LEVEL, "chorad_client_connections", "")      \
     X(WATCHERS, "watchers", LEVEL, "etcd_debugging_mvcc_watcher_total", "")    \
     X(LEASES, "leases", LEVEL, "chorad_leases", "")                            \
