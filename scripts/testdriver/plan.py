@@ -97,11 +97,11 @@ def quick(ctx: Context) -> None:
 
 def extended(ctx: Context) -> None:
     run(ctx, "build")
-    idle = _start_idle(ctx, "sim", "sanitized", "fuzz", "tidy", "vet", "image", "patient")
+    idle = _start_idle(ctx, "image", "sim", "sanitized", "fuzz", "tidy", "vet", "patient")
     run(ctx, "interop", "config", "api-extended", "console", "harness", "abuse", "faults")
-    idle.join()
-    # docker first builds its image, for minutes and mostly on one CPU.
+    # docker is the longest of the remaining steps: it builds its images for minutes.
     threads = [_start(ctx, "docker")]
+    idle.join()
     run(ctx, ("asan", partial(c_steps.asan, select=["-LE", "patient"])),
         ("tsan", partial(c_steps.tsan, select=["-LE", "patient"])))
     # These mostly wait, as docker does by now.
