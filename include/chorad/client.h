@@ -57,7 +57,7 @@ struct client_call {
  *
  * An error that the server has answered is the one of the table with that text,
  * else ERR_TOOBIG for a message over either side's limit, else ERR_IO.
- * ERR_DEADLINE: nobody could answer; the text has the cause.
+ * ERR_DEADLINE: no server responded in time; the message has the cause.
  * ERR_AUTH_FAILED: of whichever call, the name or the password is wrong. */
 int client_call(struct client *client, const struct client_call *call,
                 ProtobufCMessage **response, struct errmsg *msg);

@@ -72,8 +72,8 @@ struct engine_config {
 struct engine_hooks {
     /* Raft's messages for other members, which are taken over. */
     void (*send)(void *arg, struct raft_message *messages, size_t n);
-    /* Applies a committed entry. Whoever waits for it is found by engine_waiting, and
-     * answered by engine_respond. False: only a part is applied, and the engine calls
+    /* Applies a committed entry. engine_waiting finds its pending request, and
+     * engine_respond completes it. False: only a part is applied, and the engine calls
      * again with the same entry after the loop has served its other work. */
     bool (*apply)(void *arg, const struct raft_entry *entry, uint64_t now_ns);
     /* All that one update of Raft's has committed is applied. */

@@ -166,7 +166,7 @@ int apply_range_rest(struct mvcc_reader *reader, struct apply_rest *rest,
     size_t made;
     int err;
 
-    /* At once: it would grow to twice as much, and lie there with it. */
+    /* Reserve the exact size: growth by doubling would waste up to half. */
     (void)buf_reserve(out, max < measured ? max : measured + rest->tail.len);
     err = rest->order.len > 0 ? slice_in_listed_order(reader, &slice)
                               : slice_in_key_order(reader, &slice);

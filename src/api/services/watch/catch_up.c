@@ -282,8 +282,8 @@ static bool run_scan(struct watch_shard *shard)
     return err >= 0 || err == ERR_COMPACTED;
 }
 
-/* Nobody can take part while all streams are over their budget: on_drained
- * starts it again. */
+/* No watcher can catch up while every stream is over its send budget;
+ * on_drained schedules this task again. */
 void watch_catch_up(struct rpc_task *task)
 {
     struct watch_shard *shard =
