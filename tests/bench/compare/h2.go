@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -20,6 +21,7 @@ import (
 // client takes is missing on the server's side.
 type conn struct {
 	net    net.Conn
+	scheme string
 	token  string // of who is logged in, set before the first call
 	reader *bufio.Reader
 
@@ -72,7 +74,20 @@ func dialSized(addr string, read, write int) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &conn{net: nc, reader: bufio.NewReaderSize(nc, read),
+	return startConn(nc, "http", read, write)
+}
+
+func dialTLS(addr string, config *tls.Config) (*conn, error) {
+	nc, err := tls.DialWithDialer(&net.Dialer{Timeout: 5 * time.Second}, "tcp", addr, config)
+	if err != nil {
+		return nil, err
+	}
+	return startConn(nc, "https", 64<<10, 64<<10)
+}
+
+// startConn sends the HTTP/2 preface and starts the reading goroutine.
+func startConn(nc net.Conn, scheme string, read, write int) (*conn, error) {
+	c := &conn{net: nc, scheme: scheme, reader: bufio.NewReaderSize(nc, read),
 		writer: bufio.NewWriterSize(nc, write), next: 1,
 		calls: map[uint32]*call{}, window: 65535}
 	c.hpack = hpack.NewEncoder(&c.block)
@@ -157,7 +172,7 @@ func (c *conn) write(o outgoing) {
 		c.calls[o.call.id] = o.call
 		c.block.Reset()
 		for _, h := range [][2]string{{":method", "POST"},
-			{":scheme", "http"}, {":path", o.call.path},
+			{":scheme", c.scheme}, {":path", o.call.path},
 			{":authority", "127.0.0.1"}, {"content-type", "application/grpc"},
 			{"te", "trailers"}} {
 			_ = c.hpack.WriteField(hpack.HeaderField{Name: h[0], Value: h[1]})

@@ -108,6 +108,13 @@ func (b *bench) once(ctx context.Context, w work, program string) (samples,
 	if program == "etcd" {
 		binary = b.tool("etcd")
 	}
+	var certs *certificates
+	if w.tls {
+		var err error
+		if certs, err = newCertificates(b.dir); err != nil {
+			return nil, err
+		}
+	}
 	var all []*server
 	for i := range max(w.members, 1) {
 		dir, err := os.MkdirTemp(b.dir, program+"-")
@@ -116,7 +123,7 @@ func (b *bench) once(ctx context.Context, w work, program string) (samples,
 		}
 		defer os.RemoveAll(dir)
 		all = append(all, &server{program: program, binary: binary, dir: dir,
-			name: fmt.Sprintf("m%d", i), more: w.flags})
+			name: fmt.Sprintf("m%d", i), more: w.flags, certs: certs})
 		if limit := b.overload.memoryLimitMB; limit > 0 {
 			if all[i].cgroup, err = newCgroup(filepath.Base(dir), limit); err != nil {
 				return nil, err
@@ -196,9 +203,13 @@ func (b *bench) report(all results, failures map[string]string,
 	for _, line := range b.machine() {
 		fmt.Fprintf(&t, "- %s\n", line)
 	}
+	reps := 1
+	if slices.ContainsFunc(b.works, func(w work) bool { return !w.once }) {
+		reps = b.reps
+	}
 	fmt.Fprintf(&t, "- %s; %d repetitions, medians; the load generators run "+
 		"on the same cores; other programs took %.0f %% of the CPU time\n",
-		b.began.UTC().Format("2006-01-02"), b.reps, share*100)
+		b.began.UTC().Format("2006-01-02"), reps, share*100)
 	if limit := b.overload.memoryLimitMB; limit > 0 {
 		fmt.Fprintf(&t, "- each member is limited to %d MB of memory\n", limit)
 	}

@@ -48,12 +48,17 @@ func load(ctx context.Context, addr string, first, n, size int) (float64,
 // connections, and returns how many a second went through.
 func flood(ctx context.Context, addr string, n, depth int, path string,
 	body func(int) []byte) (float64, error) {
-	const conns = 10
-	all, err := dialAll(addr, conns)
+	all, err := dialAll(addr, 10)
 	if err != nil {
 		return 0, err
 	}
 	defer closeAll(all)
+	return floodOn(ctx, all, n, depth, path, body)
+}
+
+// floodOn is flood on the given connections, which stay open.
+func floodOn(ctx context.Context, all []*conn, n, depth int, path string,
+	body func(int) []byte) (float64, error) {
 	var next atomic.Int64
 	var left sync.WaitGroup
 	var failure error
@@ -74,7 +79,7 @@ func flood(ctx context.Context, addr string, n, depth int, path string,
 			more(c)
 		}}, body(i), true)
 	}
-	left.Add(conns * depth)
+	left.Add(len(all) * depth)
 	began := time.Now()
 	for _, c := range all {
 		for range depth {

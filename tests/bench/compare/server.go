@@ -26,6 +26,7 @@ type server struct {
 	more      []string  // flags
 	elsewhere bool      // it gets only what others leave of the processors
 	cgroup    cgroup
+	certs     *certificates // nil without TLS
 	cmd       *exec.Cmd
 	exited    chan struct{}
 }
@@ -35,19 +36,38 @@ func (s *server) members() []*server {
 	return append([]*server{s}, s.others...)
 }
 
+func (s *server) url(addr string) string {
+	if s.certs != nil {
+		return "https://" + addr
+	}
+	return "http://" + addr
+}
+
+// dial connects to the client URL.
+func (s *server) dial() (*conn, error) {
+	if s.certs != nil {
+		return dialTLS(s.addr, s.certs.client)
+	}
+	return dial(s.addr)
+}
+
 // Both programs run with their defaults, but for what a work needs.
 func (s *server) flags() []string {
-	client := "http://" + s.addr
+	client := s.url(s.addr)
 	var cluster []string
 	for _, m := range s.members() {
 		cluster = append(cluster, m.name+"="+m.peer)
 	}
-	return append([]string{
+	flags := append([]string{
 		"--name", s.name, "--data-dir", filepath.Join(s.dir, "data"),
 		"--listen-client-urls", client, "--advertise-client-urls", client,
 		"--listen-peer-urls", s.peer, "--initial-advertise-peer-urls", s.peer,
 		"--initial-cluster", strings.Join(cluster, ","),
 	}, s.more...)
+	if s.certs != nil {
+		flags = append(flags, s.certs.flags()...)
+	}
+	return flags
 }
 
 func freePort() (int, error) {
@@ -67,7 +87,7 @@ func (s *server) place() error {
 	}
 	peer, err := freePort()
 	s.addr = fmt.Sprintf("127.0.0.1:%d", client)
-	s.peer = fmt.Sprintf("http://127.0.0.1:%d", peer)
+	s.peer = s.url(fmt.Sprintf("127.0.0.1:%d", peer))
 	return err
 }
 
@@ -143,7 +163,7 @@ func (s *server) ready(ctx context.Context, deadline time.Time) error {
 			return fmt.Errorf("it has exited")
 		default:
 		}
-		c, err := dial(s.addr)
+		c, err := s.dial()
 		if err == nil {
 			_, err = c.unary(ctx, pathRange, rangeRequest([]byte("ready"),
 				false))

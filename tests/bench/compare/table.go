@@ -101,6 +101,8 @@ func pick(of string, s sample) float64 {
 		return s.rate
 	case "p50":
 		return s.p[0]
+	case "p95":
+		return s.p[1]
 	case "p99":
 		return s.p[2]
 	}
@@ -116,6 +118,8 @@ func judged(r row, a aim, chorad, etcd, own sample) (text string, met bool) {
 		y = pick(a.of, own)
 		return fmt.Sprintf("at most %g x the row above (%s)",
 			a.atMost, number(x/y)), x > 0 && y > 0 && x <= a.atMost*y
+	case a.alone > 0 && a.of == "p95":
+		return fmt.Sprintf("p95 under %g ms", a.alone), x > 0 && x < a.alone && !chorad.incomplete()
 	case a.alone > 0:
 		return fmt.Sprintf("at most %g %s", a.alone, r.unit),
 			x > 0 && x <= a.alone

@@ -33,7 +33,7 @@ type samples map[string]sample
 
 // aim is what design asks of chorad, compared with etcd.
 type aim struct {
-	of      string // "cpu", "rate", "p50", "p99" or "value"
+	of      string // "cpu", "rate", "p50", "p95", "p99" or "value"
 	atMost  float64
 	atLeast float64
 	alone   float64 // at most, of chorad's value alone
@@ -57,6 +57,7 @@ type work struct {
 	choradOnly bool // etcd has no such feature
 	// Of the cluster, where it isn't one.
 	members int
+	tls     bool     // for clients and peers, with client certificates
 	flags   []string // of the server, beside its defaults
 	run     func(context.Context, *bench, *server) (samples, error)
 }
@@ -178,5 +179,5 @@ func works(b *bench) []work {
 		repairWork(b.repairKeys),
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
-		overloadWorks(b.overload), backupWorks(b.backup))...)
+		overloadWorks(b.overload), backupWorks(b.backup), missionWorks())...)
 }

@@ -1,0 +1,136 @@
+package main
+
+// Measures the load that chorad is designed for: linearizable reads and puts on
+// three members, with TLS for clients and peers.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"time"
+)
+
+const (
+	missionReads, missionPuts = 10000, 5000 // per second
+	missionKeys               = 10000
+	missionConns              = 99
+	missionDepth              = 10 // calls in flight per connection, at saturation
+)
+
+func missionWorks() []work {
+	cheap := cpuAtMost(0.15)
+	return []work{
+		missionWork(row{name: "mission-rate", title: "10,000 reads and 5,000 puts per second",
+			aims: []aim{{of: "p95", alone: 10}, cheap}},
+			func(conns []*conn) *steady {
+				return startOn(conns, missionReads+missionPuts,
+					mixedCalls(float64(missionPuts)/(missionReads+missionPuts)))
+			}),
+		missionWork(row{name: "mission-peak", aims: []aim{cheap},
+			title: fmt.Sprintf("saturation: 70 %% reads and 30 %% puts, %d in flight",
+				missionConns*missionDepth)},
+			func(conns []*conn) *steady { return saturate(conns, missionDepth, mixedCalls(0.3)) }),
+	}
+}
+
+func missionWork(r row, start func([]*conn) *steady) work {
+	return work{name: r.name, group: "mission", asked: true, once: true, members: 3, tls: true,
+		rows: []row{r}, run: func(ctx context.Context, b *bench, s *server) (samples, error) {
+			conns, err := dialMembers(s, missionConns)
+			if err != nil {
+				return nil, err
+			}
+			defer closeAll(conns)
+			v := value(valueSize)
+			if _, err := floodOn(ctx, conns, missionKeys, 1, pathPut, func(i int) []byte {
+				return putRequest(nil, key(i), v)
+			}); err != nil {
+				return nil, fmt.Errorf("cannot load the keys: %w", err)
+			}
+			time.Sleep(settle)
+			out, err := measureCalls(ctx, s, b.steadyFor, func() *steady { return start(conns) })
+			return samples{r.name: out}, err
+		}}
+}
+
+// dialMembers spreads n connections evenly over the cluster.
+func dialMembers(s *server, n int) (conns []*conn, err error) {
+	members := s.members()
+	for i := range n {
+		c, err := members[i%len(members)].dial()
+		if err != nil {
+			closeAll(conns)
+			return nil, err
+		}
+		conns = append(conns, c)
+	}
+	return conns, nil
+}
+
+// mixedCalls returns a source of puts and linearizable reads of random keys.
+func mixedCalls(putShare float64) func(int) (string, []byte) {
+	v := value(valueSize)
+	return func(int) (string, []byte) {
+		k := key(rand.IntN(missionKeys))
+		if rand.Float64() < putShare {
+			return pathPut, putRequest(nil, k, v)
+		}
+		return pathRange, rangeRequest(k, false)
+	}
+}
+
+// saturate keeps depth calls in flight on each connection. A failed call is not replaced.
+func saturate(conns []*conn, depth int, next func(int) (string, []byte)) *steady {
+	s := &steady{conns: conns, stop: make(chan struct{}), stopped: make(chan struct{})}
+	close(s.stopped) // No goroutine starts calls: each response starts the next one.
+	var startCall func(c *conn, i int)
+	startCall = func(c *conn, i int) {
+		select {
+		case <-s.stop:
+			return
+		default:
+		}
+		s.pending.Add(1)
+		path, body := next(i)
+		c.submit(&call{path: path, began: time.Now(), onEnd: func(k *call, err error) {
+			if err == nil {
+				startCall(c, i+1)
+			}
+			s.ended(k, err)
+		}}, body, true)
+	}
+	for _, c := range conns {
+		for range depth {
+			startCall(c, 0)
+		}
+		c.flush()
+	}
+	return s
+}
+
+// measureCalls runs a load for the given time. The rate and the CPU time include the
+// backlog of a server that is slower than the load.
+func measureCalls(ctx context.Context, s *server, length time.Duration,
+	start func() *steady) (sample, error) {
+	var calls int
+	out, err := measured(s, 1, func() (sample, error) {
+		began, load := time.Now(), start()
+		select {
+		case <-time.After(length):
+		case <-ctx.Done():
+		}
+		if err := errors.Join(load.finish(), ctx.Err()); err != nil {
+			return sample{}, err
+		}
+		took := time.Since(began)
+		lasted, failed := load.take()
+		if calls = len(lasted); failed == calls {
+			return sample{}, fmt.Errorf("no call succeeded: %w", load.failure)
+		}
+		return sample{rate: float64(calls-failed) / took.Seconds(), p: percentiles(lasted),
+			failed: failed}, nil
+	})
+	out.cpu /= float64(max(calls, 1))
+	return out, err
+}
