@@ -80,6 +80,11 @@ func (b *bench) disturbAt(name, addr string) error {
 			return d.run.at(context.Background(), b, &server{addr: addr})
 		}
 	}
+	for _, v := range overloads(b.overload) {
+		if v.name == name {
+			return v.loadAt(addr)
+		}
+	}
 	return fmt.Errorf("no disturbance is called %q", name)
 }
 

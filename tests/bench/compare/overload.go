@@ -7,7 +7,10 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
+	"os/exec"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -100,7 +103,7 @@ func (v overload) measure(ctx context.Context, leader, follower *server) (out sa
 	probe.take()
 	growth := watchMemory(leader.members())
 	began := time.Now()
-	out.damage.loadFailed, err = v.load(ctx, leader, follower)
+	out.damage.loadFailed, err = v.loadInChild(ctx, leader, follower)
 	out.took = time.Since(began).Seconds()
 	for _, m := range leader.members() {
 		err = errors.Join(err, m.ready(ctx, time.Now().Add(2*time.Minute)))
@@ -115,6 +118,31 @@ func (v overload) measure(ctx context.Context, leader, follower *server) (out sa
 		out.damage.kills += m.cgroup.kills()
 	}
 	return out, err
+}
+
+// loadInChild runs the load in a second process. In this one, its goroutines would
+// delay the other client by seconds, which would count as the server's latency.
+func (v overload) loadInChild(ctx context.Context, leader, follower *server) (int, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return 0, err
+	}
+	child := exec.CommandContext(ctx, self, slices.Concat([]string{"-disturb", v.name,
+		"-at", leader.addr + "," + follower.addr}, os.Args[1:])...)
+	child.Stderr = os.Stderr
+	out, err := child.Output()
+	if err != nil {
+		return 0, fmt.Errorf("the load of %s failed: %w", v.name, err)
+	}
+	return strconv.Atoi(string(out))
+}
+
+// loadAt is that process. It prints how many requests failed.
+func (v overload) loadAt(addrs string) error {
+	leader, follower, _ := strings.Cut(addrs, ",")
+	failed, err := v.load(context.Background(), &server{addr: leader}, &server{addr: follower})
+	fmt.Print(failed)
+	return err
 }
 
 // watchMemory samples until the returned function is called. That returns the
