@@ -61,7 +61,7 @@ chorad_module(http2 connection base PkgConfig::NGHTTP2)
 chorad_module(http http1 http2 connection base)
 chorad_module(websocket http connection base ${WSLAY_LIBRARY} PkgConfig::OPENSSL)
 chorad_module(grpc http2 connection base PkgConfig::ZLIB
-  HEADERS chorad/grpc.h chorad/grpc_local.h)
+  HEADERS chorad/grpc.h chorad/grpc_load.h chorad/grpc_local.h)
 # Outgoing gRPC calls.
 chorad_module(client codec tls base grpc_core)
 string(REGEX MATCH "^[0-9]+" grpc_major "${GRPC_VERSION}")

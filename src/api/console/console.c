@@ -5,6 +5,7 @@
 #include "attempts.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
+#include "chorad/grpc_load.h"
 #include "live.h"
 #include "samples.h"
 #include "times.h"
@@ -27,6 +28,7 @@ static const struct endpoint endpoints[] = {
     {"member/lead", member_lead_run, .changes = true},
     {"times", times_run},
     {"samples", samples_run},
+    {"load", load_run, load_end},
     {"permit", permit_run},
     {"space", space_run, space_end},
     {"ticket", ticket_run},
@@ -171,6 +173,7 @@ struct console *console_open(const struct console_config *config)
         return console;
     console->mvcc = node_mvcc(config->node);
     console->auth = node_auth(config->node);
+    rpc_load_enable(config->rpc);
     open_memory(console);
     console->attempts = attempts_new();
     jobs_open(console);

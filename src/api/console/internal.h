@@ -217,6 +217,8 @@ int changes_run(struct job *job);
 void changes_end(struct job *job);
 int times_run(struct job *job);
 int samples_run(struct job *job);
+int load_run(struct job *job);
+void load_end(struct job *job);
 int cluster_run(struct job *job);
 void cluster_end(struct job *job);
 int member_defrag_run(struct job *job);

@@ -14,6 +14,7 @@
 #include "chorad/base/fair_queue.h"
 #include "chorad/base/metrics.h"
 #include "chorad/grpc.h"
+#include "chorad/grpc_load.h"
 
 #include <stdatomic.h>
 
@@ -134,7 +135,8 @@ static inline bool call_auth_on(const struct rpc_call *call)
 }
 
 /* The one place where it is decided: by the token, else by the certificate.
- * rev 0: nobody, or auth is off. ERR_AUTH_TOKEN. Any thread. */
+ * rev 0: nobody, or auth is off. ERR_AUTH_TOKEN. The call's load is counted under
+ * that user from then on. For a unary call, any thread. */
 int call_identify(const struct rpc_call *call, struct auth_who *who);
 
 /* Anybody known, root. False: it has been answered. */

@@ -274,6 +274,7 @@ void rpc_call_end(struct call *call)
     struct rpc_shard *shard = call->pub.shard;
 
     CHECK(!call->ended);
+    call_load_close(call);
     shard_timer_clear(shard->shard, &call->due);
     open_unlink(call);
     call->ended = true;

@@ -7,6 +7,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/list.h"
 #include "chorad/base/metrics.h"
+#include "chorad/base/top_list.h"
 #include "chorad/grpc.h"
 #include "chorad/http2.h"
 
@@ -105,6 +106,20 @@ extern const struct transport transport_gone;
 
 enum encoding { ENCODING_NONE, ENCODING_GZIP };
 
+struct call_load {
+    struct top_name client;
+    struct top_name prefix;     /* empty: the request has no key */
+    struct top_amounts pending; /* not yet added to the shard's lists */
+};
+
+/* The lists are NULL without rpc_load_enable. */
+struct shard_load {
+    struct top_list *clients;
+    struct top_list *prefixes;
+    uint64_t seed; /* the same on all shards */
+    uint64_t since_ns;
+};
+
 struct call {
     struct rpc_call pub; /* first: the seam casts */
     struct slot *slot;
@@ -133,6 +148,7 @@ struct call {
     bool delivering; /* inside on_message */
     size_t charged;  /* to the memory budget */
     char *peer;
+    struct call_load load;
     struct list link;  /* in the shard's list of open calls */
     struct call *next; /* in its pool */
 };
@@ -171,6 +187,7 @@ struct rpc_shard {
     counter open_n;
     counter bytes_in;
     counter bytes_out;
+    struct shard_load load;
     struct api_version versions[RPC_API_VERSIONS];
     size_t versions_n;
     struct shard_task drain_task;
@@ -270,6 +287,14 @@ void call_account_open(struct call *call, struct budget_account *account);
  * the budget is exceeded; the caller ends the call. */
 int call_account_update(struct call *call);
 void call_account_close(struct call *call);
+
+/* ---- load.c ---------------------------------------------------------- */
+
+/* Call it once the transport can name the peer. */
+void call_load_open(struct call *call);
+/* Counts what is pending, after a stream has received or sent a message. */
+void call_load_flush(struct call *call);
+void call_load_close(struct call *call);
 
 /* ---- inflate.c ------------------------------------------------------- */
 

@@ -176,6 +176,7 @@ static void open_local_call(struct rpc_local *local, struct slot *slot,
 
     call->local = local;
     local->call = call;
+    call_load_open(call);
     call->pub.token = copy_value(call, metadata->token);
     call->pub.authorization = copy_value(call, metadata->authorization);
     call->pub.api_version = copy_value(call, metadata->api_version);

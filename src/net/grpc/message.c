@@ -52,6 +52,8 @@ static void counted_in(struct call *call, size_t len)
 {
     count(&call->slot->received, 1);
     count(&call->pub.shard->bytes_in, len);
+    call->load.pending.of[TOP_REQUESTS]++;
+    call->load.pending.of[TOP_BYTES] += len;
 }
 
 /* The request lives as long as the call: what isn't ours is copied. */
@@ -81,6 +83,7 @@ static void deliver_message(struct call *call, struct bytes message)
         call->delivering = true;
         call->pub.method->on_message(&call->pub, message);
         call->delivering = false;
+        call_load_flush(call);
     }
     arena_close(&arena);
 }

@@ -124,6 +124,7 @@ static void open_call(struct rpc_shard *shard, struct slot *slot,
     call->stream = stream;
     call->content_type = type;
     http2_set_user(stream, call);
+    call_load_open(call);
     call->pub.common_name = user_of_certificate(call);
     if (metadata_read(call, http2_fields(stream), text, sizeof(text)) < 0) {
         call->malformed = true;

@@ -6,6 +6,12 @@
 
 #include <stdio.h>
 
+static void counted_out(struct call *call, size_t len)
+{
+    count(&call->pub.shard->bytes_out, len);
+    call->load.pending.of[TOP_BYTES] += len;
+}
+
 /* ---- unary ----------------------------------------------------------- */
 
 /* A longer answer isn't copied. */
@@ -60,7 +66,7 @@ static void reply_taken(struct call *call, struct buf taken,
         return;
     }
     begin_response(call, GRPC_OK);
-    count(&call->pub.shard->bytes_out, len);
+    counted_out(call, len);
     call->transport->send_taken(call, taken, source);
     end_response(call, GRPC_OK, NULL);
 }
@@ -97,7 +103,7 @@ void rpc_reply_copy(struct rpc_call *pub, struct bytes message)
 
     CHECK(pub->method->kind == RPC_UNARY);
     begin_response(call, GRPC_OK);
-    count(&pub->shard->bytes_out, message.len);
+    counted_out(call, message.len);
     call->transport->send(call, &piece, 1, message.len);
     end_response(call, GRPC_OK, NULL);
 }
@@ -142,7 +148,8 @@ void rpc_send(struct rpc_call *pub, const struct rpc_piece *pieces, size_t n)
         return;
     }
     count(&call->slot->sent, 1);
-    count(&pub->shard->bytes_out, len);
+    counted_out(call, len);
+    call_load_flush(call);
     call->transport->send(call, pieces, n, len);
 }
 
@@ -162,7 +169,8 @@ void rpc_send_source(struct rpc_call *pub, struct buf *buf,
         return;
     }
     count(&call->slot->sent, 1);
-    count(&pub->shard->bytes_out, len);
+    counted_out(call, len);
+    call_load_flush(call);
     call->transport->send_taken(call, taken, source);
 }
 

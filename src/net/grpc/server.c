@@ -182,6 +182,8 @@ static void free_shards(struct rpc_server *server)
         queue_close(&shard->posted);
         free(shard->slots);
         free(shard->by_path);
+        free(shard->load.clients);
+        free(shard->load.prefixes);
     }
     free(server->shards);
 }

@@ -8,17 +8,20 @@
 int call_identify(const struct rpc_call *call, struct auth_who *who)
 {
     struct auth *auth = services_of(call)->auth;
+    int err = 0;
 
     who->rev = 0;
     who->len = 0;
     if (!auth_enabled(auth))
         return 0;
     if (call->token.data != NULL)
-        return auth_identify(auth, auth_bare_token(call->token),
-                             clock_mono_ns(), clock_wall_ns(), who);
-    if (call->common_name.data != NULL)
+        err = auth_identify(auth, auth_bare_token(call->token), clock_mono_ns(),
+                            clock_wall_ns(), who);
+    else if (call->common_name.data != NULL)
         *who = auth_who_named(auth, call->common_name);
-    return 0;
+    if (err == 0)
+        rpc_load_set_user(call, auth_name(who));
+    return err;
 }
 
 static bool require_who(struct rpc_call *call, bool root)

@@ -23,6 +23,7 @@ static void open_put(struct rpc_call *call)
         call_fail_malformed(call);
         return;
     }
+    rpc_load_set_key(call, bytes_of(req.key.data, req.key.len));
     /* Before the checks, as in etcd: a member without room says so first. */
     if (!call_within_quota(call, request_put_cost(&req)))
         return;
@@ -41,6 +42,7 @@ static void open_delete_range(struct rpc_call *call)
 
     if (req == NULL)
         return;
+    rpc_load_set_key(call, bytes_of(req->key.data, req->key.len));
     err = request_check_delete(req);
     if (err < 0)
         rpc_fail(call, err);
@@ -102,11 +104,37 @@ static bool may_compare(const struct rpc_call *call,
            ops_may_compare(call, req->failure, req->n_failure, left);
 }
 
+/* The key of the first compare or else of the first operation; empty without one. */
+static ProtobufCBinaryData first_txn_key(const Etcdserverpb__TxnRequest *req)
+{
+    const Etcdserverpb__RequestOp *op;
+
+    if (req->n_compare > 0)
+        return req->compare[0]->key;
+    if (req->n_success == 0)
+        return (ProtobufCBinaryData){0};
+    op = req->success[0];
+    switch (op->request_case) {
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE:
+        return op->request_range->key;
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
+        return op->request_put->key;
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
+        return op->request_delete_range->key;
+    case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
+        return first_txn_key(op->request_txn);
+    default:
+        return (ProtobufCBinaryData){0};
+    }
+}
+
 static void start_txn(struct rpc_call *call, Etcdserverpb__TxnRequest *req)
 {
     int64_t left = COMPARED_MAX;
+    ProtobufCBinaryData key = first_txn_key(req);
     struct access access;
 
+    rpc_load_set_key(call, bytes_of(key.data, key.len));
     if (request_txn_is_readonly(req))
         read_start_txn(call, req);
     /* Who may not read the keys isn't told how many there are: that is refused

@@ -219,6 +219,7 @@ void range_stream_open(struct rpc_call *call)
         call_fail_malformed(call);
         return;
     }
+    rpc_load_set_key(call, start_key(s));
     err = check_stream(&s->req);
     if (err < 0) {
         rpc_finish(call, err);

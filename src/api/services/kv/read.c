@@ -311,6 +311,8 @@ void read_start_range(struct rpc_call *call)
         call_fail_malformed(call);
         return;
     }
+    rpc_load_set_key(
+        call, bytes_of(read->req.range.key.data, read->req.range.key.len));
     err = request_check_range(&read->req.range);
     if (err < 0)
         rpc_fail(call, err);

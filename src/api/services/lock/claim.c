@@ -263,6 +263,7 @@ void claim_open(struct rpc_call *call, const struct claim_kind *kind,
     claim->value = value;
     claim->lease = lease;
     lock_range(&call->arena, name, &claim->prefix, &claim->end);
+    rpc_load_set_key(call, claim->prefix);
     if (lease != 0) {
         claim_key(claim);
         return;

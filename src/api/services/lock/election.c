@@ -84,6 +84,7 @@ static void start_step(struct rpc_call *call,
         lock_fail(call, ERR_LEADER_MISSING);
         return;
     }
+    rpc_load_set_key(call, bytes_from(leader->key));
     step = arena_zalloc(&call->arena, sizeof(*step));
     step->call = call;
     step->leader = leader;

@@ -46,11 +46,14 @@ static void open_unlock(struct rpc_call *call)
 {
     const V3lockpb__UnlockRequest *req =
         call_unpack(call, &v3lockpb__unlock_request__descriptor);
+    struct bytes key;
 
-    if (req != NULL)
-        subrequest_delete(arena_alloc(&call->arena, sizeof(struct subrequest)),
-                          call, bytes_of(req->key.data, req->key.len),
-                          unlocked);
+    if (req == NULL)
+        return;
+    key = bytes_of(req->key.data, req->key.len);
+    rpc_load_set_key(call, key);
+    subrequest_delete(arena_alloc(&call->arena, sizeof(struct subrequest)),
+                      call, key, unlocked);
 }
 
 static const struct rpc_method methods[] = {

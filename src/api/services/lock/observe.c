@@ -62,6 +62,7 @@ static struct observer *new_observer(struct rpc_call *call)
     o->call = call;
     lock_range(&call->arena, bytes_of(req->name.data, req->name.len),
                &o->prefix, &o->end);
+    rpc_load_set_key(call, o->prefix);
     o->barrier.call = call;
     o->waiter.call = call;
     o->waiter.failed = observer_failed;

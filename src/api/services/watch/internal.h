@@ -176,7 +176,7 @@ struct watch_response {
 void watch_response(struct watch_stream *stream,
                     const struct watch_response *response);
 /* The same with the events that the source makes; takes the source over. */
-void watch_response_with(struct watch_stream *stream,
+void watch_response_with(const struct watcher *watcher,
                          const struct watch_response *response,
                          struct http2_source *source);
 

@@ -197,7 +197,7 @@ static void send_to_target(struct large_target *target)
         metric_add(watcher->stream->shard->metrics.events,
                    (double)response->events);
         watcher->quiet = false;
-        watch_response_with(watcher->stream, &head, &response->source);
+        watch_response_with(watcher, &head, &response->source);
     }
     release_responses(target);
 }

@@ -49,14 +49,25 @@ void watch_response(struct watch_stream *stream,
     rpc_send_copy(stream->call, bytes_of(out->data, out->len));
 }
 
-void watch_response_with(struct watch_stream *stream,
+/* Counts the stream's next response under the prefix of the watched key. */
+static void attribute_to_watcher(const struct watcher *watcher)
+{
+    struct bytes key;
+    struct bytes end;
+
+    range_link_bounds(&watcher->link, &key, &end);
+    rpc_load_set_key(watcher->stream->call, key);
+}
+
+void watch_response_with(const struct watcher *watcher,
                          const struct watch_response *response,
                          struct http2_source *source)
 {
     struct buf head = {0};
 
-    encode_response(stream->shard, &head, response);
-    rpc_send_source(stream->call, &head, source);
+    encode_response(watcher->stream->shard, &head, response);
+    attribute_to_watcher(watcher);
+    rpc_send_source(watcher->stream->call, &head, source);
 }
 
 bool watch_over_budget(const struct watch_stream *stream)
@@ -190,6 +201,7 @@ static void send_pieces(struct watcher *watcher, int64_t revision,
 
     encode_response(stream->shard, out, &response);
     pieces[0] = (struct rpc_piece){bytes_of(out->data, out->len), NULL};
+    attribute_to_watcher(watcher);
     rpc_send(stream->call, pieces, n);
 }
 

@@ -207,6 +207,7 @@ static void create_watcher(struct watch_stream *stream,
 
     if (key.len == 0)
         key = bytes_of(zero, 1);
+    rpc_load_set_key(stream->call, key);
     response.cancel_reason = why_not_watched(stream, req, key, end, &access);
     if (response.cancel_reason != NULL) {
         response.id = -1;

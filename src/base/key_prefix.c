@@ -1,0 +1,40 @@
+/* Chooses the prefix under which a key is counted. */
+#include "chorad/base/key_prefix.h"
+
+#include <string.h>
+
+/* The length up to and including the next slash from `from` on; 0 without one. */
+static size_t through_slash(const uint8_t *key, size_t from, size_t len)
+{
+    const uint8_t *slash = memchr(key + from, '/', len - from);
+
+    return slash != NULL ? (size_t)(slash - key) + 1 : 0;
+}
+
+static size_t flat_prefix_len(struct bytes key, size_t len)
+{
+    for (size_t i = 1; i < len; i++) {
+        uint8_t c = key.data[i];
+
+        if (c == ':' || c == '.' || c == '_' || c == '-')
+            return i + 1;
+        if (c >= '0' && c <= '9')
+            return i;
+    }
+    return key.len;
+}
+
+struct bytes key_prefix(struct bytes key, size_t max)
+{
+    size_t len = key.len < max ? key.len : max;
+    size_t first;
+    size_t second;
+
+    if (len == 0)
+        return key;
+    first = through_slash(key.data, 1, len);
+    if (first == 0)
+        return bytes_of(key.data, flat_prefix_len(key, len));
+    second = through_slash(key.data, first, len);
+    return bytes_of(key.data, second != 0 ? second : first);
+}
