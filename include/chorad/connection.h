@@ -89,7 +89,7 @@ void shard_free(struct shard *shard, void *ptr);
 
 /* The account for calls that have no connection; the shard's thread. */
 struct budget_account *shard_account(const struct shard *shard);
-/* Counts a request that was refused because the budget is exceeded. */
+/* Counts a request that was refused with ERR_TOO_MANY_REQUESTS. */
 void shard_count_refusal(struct shard *shard);
 
 /* Runs the task on the shard's thread, in the order of posting; from any

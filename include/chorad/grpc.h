@@ -186,9 +186,9 @@ size_t rpc_backlog(const struct rpc_call *call);
  * requests. */
 bool rpc_is_exempt(const struct rpc_call *call);
 
-/* Before a response that is held in memory. True, and counted as a refusal, if
- * the memory budget is exceeded and the client has left more than its share, and
- * at least RPC_UNREAD_BYTES, unread. */
+/* Before a response that is held in memory. True if the memory budget is exceeded
+ * and the client has left more than its share, and at least RPC_UNREAD_BYTES,
+ * unread. */
 #define RPC_UNREAD_BYTES ((size_t)16 << 20)
 bool rpc_must_refuse_unread(struct rpc_call *call);
 

@@ -47,7 +47,8 @@ void overload_open(struct shards *shards)
                 (struct metric_source){read_throttled, &shards->budget});
     shards->refused = metric_counter(
         "chorad_overload_refused_total",
-        "Requests refused because the memory budget was full.", NULL, 0);
+        "Requests refused because the memory budget or a queue was full.", NULL,
+        0);
     shards->stalled = metric_counter(
         "chorad_overload_closed_connections_total",
         "Stalled client connections closed to free memory for others.", NULL,

@@ -63,7 +63,6 @@ int call_account_update(struct call *call)
     if (call->charged <= before || had_reservation(call) ||
         !budget_is_exceeded(call->pub.account, kind))
         return 0;
-    shard_count_refusal(call->pub.shard->shard);
     return ERR_TOO_MANY_REQUESTS;
 }
 
@@ -78,9 +77,6 @@ void call_account_close(struct call *call)
 
 bool rpc_must_refuse_unread(struct rpc_call *pub)
 {
-    if (rpc_backlog(pub) <= RPC_UNREAD_BYTES ||
-        !budget_is_exceeded(pub->account, BUDGET_SENDING))
-        return false;
-    shard_count_refusal(pub->shard->shard);
-    return true;
+    return rpc_backlog(pub) > RPC_UNREAD_BYTES &&
+           budget_is_exceeded(pub->account, BUDGET_SENDING);
 }

@@ -3,6 +3,7 @@
 #include "api/services/auth/password_pool.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/err.h"
+#include "chorad/base/metrics.h"
 #include "test_rpc_client.h"
 
 #include <pthread.h>
@@ -134,7 +135,23 @@ static void open_flood(struct rpc_call *call)
     atomic_store(&gate, true);
 }
 
+/* The call's own job is the last of the flood, and the queue is full by then. */
+static void open_overflow(struct rpc_call *call)
+{
+    for (unsigned i = 0; i < threads(); i++)
+        password_pool_start(pool, &new_job(call->shard, FLOODER)->slow);
+    CHECK(becomes(&begun, threads()));
+    for (unsigned i = 0; i < WAITING_MAX; i++)
+        password_pool_start(pool, &new_job(call->shard, FLOODER)->slow);
+    start_for(call, FLOODER);
+    atomic_store(&gate, true);
+}
+
 static const struct rpc_method methods[] = {
+    {.name = "Overflow",
+     .kind = RPC_UNARY,
+     .open = open_overflow,
+     .on_cancel = cancel_work},
     {.name = "Work",
      .kind = RPC_UNARY,
      .open = open_work,
@@ -145,7 +162,7 @@ static const struct rpc_method methods[] = {
      .on_cancel = cancel_work},
 };
 static const struct rpc_service service = {
-    .name = "test.Service", .methods = methods, .n = 2};
+    .name = "test.Service", .methods = methods, .n = 3};
 static const struct rpc_service *const services[] = {&service, NULL};
 
 static int setup(void **state)
@@ -256,6 +273,20 @@ static void test_a_full_queue_has_room_for_another(void **state)
     assert_true(becomes(&refused, 51));
 }
 
+static void test_a_refusal_is_counted(void **state)
+{
+    double before = metrics_total("chorad_overload_refused_total", "").sum;
+    struct client_call call;
+
+    begin(*state, &call, "test.Service/Overflow");
+    unary_start(&call, "", 0, NULL, 0);
+    assert_ended(&call, 1, err_grpc_status(ERR_TOO_MANY_REQUESTS),
+                 "etcdserver: too many requests");
+    assert_true(metrics_total("chorad_overload_refused_total", "").sum ==
+                before + 1);
+    assert_true(becomes(&dropped, threads() + WAITING_MAX + 1));
+}
+
 static void test_who_goes_before_his_turn_costs_nothing(void **state)
 {
     struct client_call calls[CALLS_MAX];
@@ -310,6 +341,7 @@ int main(void)
         TEST(test_a_core_is_left),
         TEST(test_callers_take_turns),
         TEST(test_a_full_queue_has_room_for_another),
+        TEST(test_a_refusal_is_counted),
         TEST(test_who_goes_before_his_turn_costs_nothing),
         TEST(test_a_stop_waits_for_none),
     };
