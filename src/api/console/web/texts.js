@@ -618,6 +618,17 @@ export const texts = {
     warning: "Warning",
     skipped: "Not checked",
   },
+  load: {
+    title: "Load on this member",
+    summary: (/** @type {number} */ seconds) => `The busiest clients and key prefixes of the last ${seconds} s. `
+      + "Bytes include watch events. Time is the sum of the request latencies.",
+    idle: "This member has served no client requests in the last minute.",
+    clients: "Client",
+    prefixes: "Key prefix",
+    user: "user",
+    columns: { requests: "Requests/s", bytes: "Bytes/s", time: "Time/s" },
+    share: "Share",
+  },
   space: {
     title: "Storage by prefix",
     see: "Find the largest prefixes below and delete keys that you do not need.",

@@ -13,6 +13,7 @@ import { add, compact, defragment, defragmentAll, disarm, moveLeader, promote, r
 import { BackupCard } from "./backup.js";
 import { Charts } from "./charts.js";
 import { doctor } from "./doctor.js";
+import { Load } from "./load.js";
 import { Space } from "./space.js";
 import { texts } from "../texts.js";
 
@@ -154,6 +155,7 @@ export default function Cluster() {
       const { voters, healthy } = healthOf(all?.members ?? []);
       const off = all?.quorum === false;
       const space = all && m(Space, { open: place.params.space, all, again: look });
+      const load = session.root && m(Load);
       return m(".sheet", [
         m("header", [
           m("h1", t.title), all && m("span.dim", t.sum(voters)),
@@ -180,7 +182,7 @@ export default function Cluster() {
         all && m(BackupCard, { all }),
         all?.doctor && doctor(all.doctor),
         // The way out of a full store stands above what was.
-        place.params.space ? [space, m(Charts)] : [m(Charts), space],
+        place.params.space ? [space, m(Charts), load] : [m(Charts), load, space],
         m("p.dim", [t.more, " ", m("a", { href: href("query") }, texts.pages.query)]),
       ]);
     },
