@@ -30,10 +30,16 @@ struct node_request {
     int err;
     struct buf body; /* the encoded response; `done`'s to take or close */
 
-    /* Monotonic ns: taken in, proposed, applied. For the slow log. */
+    /* Monotonic, for traces and the slow-request log; 0 if it did not happen. */
     uint64_t queued_ns;
     uint64_t proposed_ns;
+    uint64_t received_ns; /* a forwarded entry came back from the leader */
+    uint64_t synced_ns;   /* in this member's WAL */
+    /* It waited only for the main loop's apply from here on. If earlier entries
+     * were being applied, this can precede the other times. */
+    uint64_t committed_ns;
     uint64_t applied_ns;
+    bool forwarded; /* proposed at a follower */
 
     /* The node's own. */
     struct queue_node node;

@@ -260,6 +260,9 @@ struct engine {
     enum raft_role role;
     uint64_t applied;
     uint64_t applied_term;
+    /* Committed entries have been waiting or applied without a break since then;
+     * 0 if there are none. */
+    uint64_t apply_since_ns;
     struct raft_conf_state conf;
 
     struct appends appends;

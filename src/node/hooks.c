@@ -26,6 +26,7 @@ static void respond_compacted(struct node_task *task)
     struct compacted *c = container_of(task, struct compacted, task);
 
     c->request->err = c->err;
+    c->request->applied_ns = clock_mono_ns();
     c->request->done(c->request);
     free(c);
 }

@@ -36,6 +36,9 @@ static void queue_request(struct engine *engine, struct node_request *request)
     request->conf_change = false;
     request->queued_ns = clock_mono_ns();
     request->proposed_ns = 0;
+    request->received_ns = 0;
+    request->synced_ns = 0;
+    request->committed_ns = 0;
     request->applied_ns = 0;
     /* Behind others in the queue it needs no waking: the first has done
      * that. */
@@ -232,6 +235,7 @@ static void wait_for(struct engine *engine, struct node_request *request)
         struct node_request *next = request->next;
         request->term = term;
         request->proposed_ns = now_ns;
+        request->forwarded = engine->role != RAFT_LEADER;
         /* Since the caller asked, however long it was held. */
         request->timeout_ns = request->queued_ns + timeout_ns;
         waiting_add(&engine->proposals.waiting, request);
@@ -494,6 +498,7 @@ void engine_respond_later(struct engine *engine, struct node_request *request,
 {
     waiting_remove(&engine->proposals.waiting, request);
     drop_entry(request);
+    request->committed_ns = engine->apply_since_ns;
     request->applied_ns = clock_mono_ns();
     request->body = *body;
     *body = (struct buf){0};

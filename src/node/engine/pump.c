@@ -26,6 +26,7 @@ struct append {
     struct engine *engine;
     struct raft_append *asked; /* Raft's, and given back to it */
     bool failed;
+    uint64_t written_ns;
     struct append *coalesced;
     struct append *next_coalesced;
     struct append *last_coalesced; /* kept by the first */
@@ -43,6 +44,7 @@ static void append_written(struct wal_job *wal, int err,
     if (err < 0)
         engine_fail(engine, "writing the WAL", msg->text);
     append->failed = err < 0;
+    append->written_ns = clock_mono_ns();
     if (queue_push(&engine->appends.done, &append->back))
         wake_up(&engine->wake);
 }
@@ -63,6 +65,25 @@ static void add_coalesced_append(struct append **first,
     else
         (*first)->last_coalesced->next_coalesced = coalesced;
     (*first)->last_coalesced = coalesced;
+}
+
+/* Notes the time in this member's requests among the entries: when they were synced,
+ * or else when they arrived from the leader. */
+static void stamp_requests(const struct engine *engine,
+                           const struct raft_append *append, uint64_t now_ns,
+                           bool synced)
+{
+    for (size_t i = 0; i < append->entry_count; i++) {
+        const struct raft_entry *entry = &append->entries[i];
+        struct node_request *request = entry->type == RAFT_ENTRY_NORMAL
+                                           ? engine_waiting(engine, entry)
+                                           : NULL;
+
+        if (request != NULL && synced)
+            request->synced_ns = now_ns;
+        else if (request != NULL)
+            request->received_ns = now_ns;
+    }
 }
 
 static void submit_append(struct engine *engine, struct raft_append *asked)
@@ -98,6 +119,8 @@ static void submit_append(struct engine *engine, struct raft_append *asked)
     engine->appends.last = append;
     engine_set_batching(engine);
     wal_writer_submit(engine->writer, &append->wal);
+    if (engine->role != RAFT_LEADER && engine->proposals.waiting.count > 0)
+        stamp_requests(engine, asked, clock_mono_ns(), false);
 }
 
 static void give_append_back(struct engine *engine, struct append *append,
@@ -127,6 +150,8 @@ static void finish_append(struct engine *engine, struct append *append,
 
     if (engine->appends.last == append)
         engine->appends.last = NULL;
+    if (!failed)
+        stamp_requests(engine, append->asked, append->written_ns, true);
     give_append_back(engine, append, failed);
     /* After the append they waited for: their responses may name its
      * entries. */
@@ -220,6 +245,8 @@ static uint64_t apply_committed(struct engine *engine,
     uint64_t now_ns = clock_mono_ns();
     uint64_t upto = 0;
 
+    if (engine->apply_since_ns == 0)
+        engine->apply_since_ns = now_ns;
     /* One that can't be applied ends the member before the next one is looked
      * at. */
     for (size_t i = 0; i < update->committed_count && !engine->failed; i++) {
@@ -317,6 +344,8 @@ static void follow_committed(struct engine *engine,
     engine_reads_ready(engine, update->reads, update->read_count);
     raft_give_back(engine->raft, upto);
     raft_applied(engine->raft, upto);
+    if (!raft_has_committed(engine->raft))
+        engine->apply_since_ns = 0;
     engine_release_deferred(engine);
     engine_release_held(engine);
 }

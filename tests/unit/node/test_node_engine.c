@@ -316,7 +316,9 @@ static void a_request_is_answered_by_who_applies_it(void **state)
     assert_int_equal(call.request.body.len, 6);
     assert_int_equal(b->applied, before + 1);
     assert_true(call.request.queued_ns <= call.request.proposed_ns &&
-                call.request.proposed_ns <= call.request.applied_ns);
+                call.request.proposed_ns < call.request.synced_ns &&
+                call.request.synced_ns <= call.request.committed_ns &&
+                call.request.committed_ns <= call.request.applied_ns);
     buf_close(&call.request.body);
 }
 
