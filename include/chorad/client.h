@@ -50,6 +50,9 @@ struct client_call {
     const ProtobufCMessageDescriptor *response_type;
     int64_t timeout_ns;
     struct arena *arena; /* of the answer */
+    /* Optional, for client_call. Another thread sets it to end the call with
+     * ERR_CANCELED within a second. */
+    const atomic_bool *canceled;
 };
 
 /* Asks one server after the other until one can answer, for the time given; so

@@ -172,6 +172,11 @@ static int error_of(grpc_status_code status, const char *text)
     return status == GRPC_STATUS_DEADLINE_EXCEEDED ? ERR_DEADLINE : ERR_IO;
 }
 
+bool attempt_has_ended(struct attempt *attempt, uint64_t deadline_ns)
+{
+    return await_step(attempt, ATTEMPT_ENDED, deadline_ns);
+}
+
 int attempt_end(struct attempt *attempt, struct errmsg *msg)
 {
     char *text;

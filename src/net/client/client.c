@@ -14,6 +14,7 @@
  * time. */
 #define PAUSE_MIN_NS (50 * NS_PER_MS)
 #define PAUSE_MAX_NS (800 * NS_PER_MS)
+#define CANCEL_POLL_NS (100 * NS_PER_MS)
 
 struct client {
     const struct client_config *config;
@@ -57,6 +58,27 @@ static void leave_server(struct client *client)
 
 /* ---- calls ---- */
 
+/* As attempt_receive. If the call can be canceled, attempt_end does not block
+ * afterwards. */
+static int receive_unless_canceled(struct attempt *attempt,
+                                   const struct client_call *call,
+                                   ProtobufCMessage **response)
+{
+    int err = ERR_AGAIN;
+
+    if (call->canceled == NULL)
+        return attempt_receive(attempt, call, NO_DEADLINE, response);
+    while (!atomic_load(call->canceled)) {
+        uint64_t until_ns = clock_mono_ns() + CANCEL_POLL_NS;
+
+        if (err == ERR_AGAIN)
+            err = attempt_receive(attempt, call, until_ns, response);
+        if (err != ERR_AGAIN && attempt_has_ended(attempt, until_ns))
+            return err;
+    }
+    return ERR_CANCELED;
+}
+
 static int ask_once(struct client *client, const struct client_call *call,
                     uint64_t deadline_ns, ProtobufCMessage **response,
                     struct errmsg *msg)
@@ -69,8 +91,10 @@ static int ask_once(struct client *client, const struct client_call *call,
     free(channel_error());
     attempt_open(&attempt, channel_of(client), call->method, deadline_ns);
     attempt_send(&attempt, call->request, client->token, true);
-    received = attempt_receive(&attempt, call, NO_DEADLINE, response);
-    err = attempt_end(&attempt, msg);
+    received = receive_unless_canceled(&attempt, call, response);
+    err = received == ERR_CANCELED
+              ? err_set(msg, received, "%s", err_text(received))
+              : attempt_end(&attempt, msg);
     attempt_close(&attempt);
     if (err == 0 && received < 0)
         err = err_set(msg, ERR_MALFORMED, "%s: cannot decode the response",

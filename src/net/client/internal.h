@@ -68,6 +68,8 @@ void attempt_close(struct attempt *attempt);
  * ERR_MALFORMED. ERR_NOTFOUND: there are no more, see attempt_end. */
 int attempt_receive(struct attempt *attempt, const struct client_call *call,
                     uint64_t deadline_ns, ProtobufCMessage **response);
+/* Waits for the end until the deadline at most. */
+bool attempt_has_ended(struct attempt *attempt, uint64_t deadline_ns);
 /* Waits for the end. 0, or the error that it is, with its text. */
 int attempt_end(struct attempt *attempt, struct errmsg *msg);
 
