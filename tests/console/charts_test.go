@@ -43,3 +43,16 @@ func TestCharts(t *testing.T) {
 	u.until(fmt.Sprintf(`location.href === %q`, members[1].console+"/#/keys?in=/charts/&key=/charts/a"))
 	u.see("still there")
 }
+
+// A latency that was measured in only one second has no line, so it is drawn as a dot.
+func TestChartsDrawIsolatedSample(t *testing.T) {
+	m := start(t)
+	m.put("/once", "v")
+	u := visit(t, m, "#/cluster")
+	// Axes and labels are grey; only data has a colour.
+	u.until(`(() => {
+		const canvas = document.querySelector("[aria-label='Write latency'] canvas");
+		const { data } = canvas?.getContext("2d").getImageData(0, 0, canvas.width, canvas.height) ?? { data: [] };
+		return data.some((red, i) => i % 4 === 0 && data[i + 3] > 200 && data[i + 2] - red > 100);
+	})()`)
+}

@@ -23,3 +23,11 @@ export function smoothed(samples, { from, end, step }, most) {
   });
   return [...windows.values()].map(({ x, sum, count }) => ({ x, y: sum / count }));
 }
+
+/**
+ * Whether no line reaches the point, because it has no neighbour with data.
+ * @param {Point[]} points @param {number} i
+ */
+export const isIsolated = (points, i) => (
+  Number.isFinite(points[i]?.y) && !Number.isFinite(points[i - 1]?.y) && !Number.isFinite(points[i + 1]?.y)
+);

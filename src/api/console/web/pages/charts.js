@@ -18,7 +18,7 @@ const EVERY = 2000;
 const unit = (write, least) => Object.assign((/** @type {number} */ n) => write(n), { least });
 const short = (/** @type {number} */ n) => (n < 10 ? String(Math.round(n * 10) / 10) : number(Math.round(n)));
 const plain = unit(short, 4);
-const ms = unit((n) => `${n < 10 ? Math.round(n * 100) / 100 : short(n)} ms`, 1);
+const ms = unit((n) => (n >= 1000 ? `${short(n / 1000)} s` : `${n < 10 ? Math.round(n * 100) / 100 : short(n)} ms`), 1);
 const bytes = Object.assign(unit((n) => size(Math.round(n)), 4096), {
   step: (/** @type {number} */ most) => 2 ** Math.ceil(Math.log2(most / 3)),
 });

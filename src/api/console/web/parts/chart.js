@@ -1,6 +1,6 @@
 // A small chart: lines over time, a cursor that all charts share, and the values there.
 import m from "mithril";
-import { smoothed } from "../model/smooth.js";
+import { isIsolated, smoothed } from "../model/smooth.js";
 import { clock } from "../model/units.js";
 
 /**
@@ -22,6 +22,8 @@ function round(from, end) {
 const colour = (/** @type {Element} */ of) => getComputedStyle(of).color;
 
 const PIXELS_PER_POINT = 3;
+const DOT_RADIUS = 2;
+const AXIS_WIDTH = 52;
 
 /** A vertical line at each moment in `marks`, and a horizontal one at the target. */
 const marking = {
@@ -61,15 +63,13 @@ export function ChartOf() {
   /** @type {any} */
   let latest;
 
-  const options = (/** @type {any} */ { from, end, unit, step, target, lines: all }, /** @type {string} */ dim, /** @type {string} */ line) => {
+  const options = (/** @type {any} */ { from, end, unit, target, lines: all }, /** @type {string} */ dim, /** @type {string} */ line) => {
     const most = Math.max(unit.least, ...all.flatMap((/** @type {Line} */ one) => one.points.map((n) => n ?? 0)));
     const font = { size: 11, family: getComputedStyle(document.body).fontFamily };
     return {
       animation: false, responsive: true, maintainAspectRatio: false, parsing: false, normalized: true,
-      events: [],
-      // A mean may have had nothing to be of; all else that is missing was never known.
-      spanGaps: Math.max(3000 * step, (end - from) / 10),
-      elements: { point: { radius: 0 }, line: { borderWidth: 1.5, borderJoinStyle: "round" } },
+      events: [], layout: { autoPadding: false },
+      elements: { point: { borderWidth: 0 }, line: { borderWidth: 1.5, borderJoinStyle: "round" } },
       scales: {
         x: {
           type: "linear", min: from, max: end, grid: { display: false },
@@ -78,8 +78,8 @@ export function ChartOf() {
         },
         y: {
           position: "right", beginAtZero: true, suggestedMax: target ? target.value * 1.1 : unit.least,
-          // All as wide, so that a moment is at the same place in each.
-          afterFit: (/** @type {any} */ scale) => { scale.width = 52; },
+          // Equal widths put a moment at the same place in each chart. Only a longer label widens an axis.
+          afterFit: (/** @type {any} */ scale) => { scale.width = Math.max(AXIS_WIDTH, scale.width); },
           grid: { color: line, drawBorder: false, drawTicks: false },
           ticks: { color: dim, font, maxTicksLimit: 4, callback: unit, stepSize: unit.step?.(most) },
         },
@@ -95,10 +95,13 @@ export function ChartOf() {
     drawn = attrs.lines;
     chart.own = { marks: attrs.marks, target: attrs.target, dim, warn, looks: colour(dom), width: dom.clientWidth };
     chart.options = options(attrs, dim, line);
-    chart.data.datasets = attrs.lines.map((/** @type {Line} */ one, /** @type {number} */ i) => ({
-      data: smoothed(one.points, attrs, dom.clientWidth / PIXELS_PER_POINT),
-      borderColor: colour(names[i]), order: i,
-    }));
+    chart.data.datasets = attrs.lines.map((/** @type {Line} */ one, /** @type {number} */ i) => {
+      const data = smoothed(one.points, attrs, dom.clientWidth / PIXELS_PER_POINT);
+      return {
+        data, borderColor: colour(names[i]), backgroundColor: colour(names[i]), order: i,
+        pointRadius: data.map((_, at) => (isIsolated(data, at) ? DOT_RADIUS : 0)),
+      };
+    });
     chart.update("none");
   };
 
