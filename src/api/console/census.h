@@ -10,9 +10,12 @@ struct member_status {
     bool reachable;
     bool rejoining; /* a learner that the leader will promote */
     uint64_t after_ns;
-    uint64_t lost_ms;     /* Unix time of the disconnection; 0 if connected */
-    struct bytes status;  /* chorad's /chorad/status; empty: none */
-    struct bytes version; /* /version */
+    uint64_t lost_ms; /* Unix time of the disconnection; 0 if connected */
+    struct bytes status_text;  /* chorad's /chorad/status; empty: none */
+    struct bytes version_text; /* /version */
+    /* The two texts, parsed on a console thread; NULL if absent or invalid. */
+    struct json_object *status;
+    struct json_object *version;
 };
 
 struct census {
@@ -25,6 +28,12 @@ struct census {
     size_t n_alarms;
     uint64_t began_ms; /* Unix time */
 };
+
+/* Such a member responds to the poll, but does not count toward the quorum. */
+static inline bool census_is_repairing(const struct member_status *member)
+{
+    return json_member(member->status, "repair_percent", json_type_int) != NULL;
+}
 
 /* Adds the findings of chorad/doctor.h to the response, as "doctor". */
 void census_add_findings(struct job *job, const struct census *census);

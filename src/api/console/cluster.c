@@ -31,9 +31,9 @@ static void on_status(struct node_status_poll *poll, uint64_t id,
             member_status->after_ns = after_ns;
         member_status->reachable = true;
         if (json.len >= strlen(own) && memcmp(json.data, own, strlen(own)) == 0)
-            member_status->status = keep_bytes(census->job, json);
+            member_status->status_text = keep_bytes(census->job, json);
         else if (json.len > 0)
-            member_status->version = keep_bytes(census->job, json);
+            member_status->version_text = keep_bytes(census->job, json);
     }
 }
 
@@ -53,7 +53,8 @@ static void inspect_self(struct job *job, struct census *census)
             census->member_status[i] = (struct member_status){
                 .reachable = true,
                 .rejoining = census->member_status[i].rejoining,
-                .status = keep_bytes(job, bytes_of(status.data, status.len))};
+                .status_text =
+                    keep_bytes(job, bytes_of(status.data, status.len))};
     buf_close(&status);
 }
 
@@ -165,27 +166,26 @@ static void json_out_backup(struct json_object *row,
 }
 
 /* Another member's words: what isn't known or of another type is left out. */
-static void json_out_status(struct json_object *row, struct bytes json)
+static void json_out_status(struct json_object *row,
+                            const struct json_object *status)
 {
     static const char *const texts[] = {"server", "version", "chorad", "role",
                                         NULL};
     static const char *const numbers[] = {
         "term",  "index",   "applied",        "rev", "db_size", "db_in_use",
         "quota", "started", "repair_percent", NULL};
-    struct json_object *status = json_read(json, json_type_object);
 
     json_out_known(row, status, json_type_string, texts);
     json_out_known(row, status, json_type_int, numbers);
     json_out_backup(row, status);
     json_out_console_urls(row, status);
-    json_object_put(status);
 }
 
 /* It tells no more; who leads is known here. */
-static void json_out_etcd(struct json_object *row, struct bytes json,
+static void json_out_etcd(struct json_object *row,
+                          const struct json_object *version,
                           const struct cluster_member *member, uint64_t leader)
 {
-    struct json_object *version = json_read(json, json_type_object);
     struct json_object *text =
         json_member(version, "etcdserver", json_type_string);
 
@@ -198,7 +198,6 @@ static void json_out_etcd(struct json_object *row, struct bytes json,
                           : member->id == leader ? "leader"
                                                  : "follower");
     }
-    json_object_put(version);
 }
 
 static void json_out_alarms(struct json_object *row,
@@ -214,18 +213,6 @@ static void json_out_alarms(struct json_object *row,
                                                                   : "CORRUPT"));
 }
 
-/* Such a member responds to the poll, but does not count toward the quorum. */
-static bool is_repairing(const struct member_status *member_status)
-{
-    struct json_object *status =
-        json_read(member_status->status, json_type_object);
-    bool repairing =
-        json_member(status, "repair_percent", json_type_int) != NULL;
-
-    json_object_put(status);
-    return repairing;
-}
-
 static void json_out_member(struct json_object *row,
                             const struct census *census, size_t i,
                             const struct node_status *status)
@@ -233,7 +220,8 @@ static void json_out_member(struct json_object *row,
     uint64_t self = status->member_id;
     const struct cluster_member *member = &census->members[i];
     const struct member_status *member_status = &census->member_status[i];
-    bool reachable = member_status->reachable && !is_repairing(member_status);
+    bool reachable =
+        member_status->reachable && !census_is_repairing(member_status);
 
     json_out_id(row, "id", member->id);
     json_out_text(row, "name", member->name != NULL ? member->name : "");
@@ -248,9 +236,9 @@ static void json_out_member(struct json_object *row,
     if (reachable && member->id != self)
         json_out_int(row, "rtt_us",
                      (int64_t)(member_status->after_ns / NS_PER_US));
-    if (member_status->status.len > 0)
+    if (member_status->status != NULL)
         json_out_status(row, member_status->status);
-    else if (member_status->version.len > 0)
+    else
         json_out_etcd(row, member_status->version, member, status->leader);
     if (member_status->rejoining) {
         json_object_object_del(row, "role");
@@ -276,8 +264,13 @@ int cluster_run(struct job *job)
     json_out_int(job->response, "now", (int64_t)(clock_wall_ns() / NS_PER_MS));
     json_out_true(job->response, "quorum", status.leader != 0);
     list = json_out_list(job->response, "members");
-    for (size_t i = 0; i < census->n; i++)
+    for (size_t i = 0; i < census->n; i++) {
+        struct member_status *polled = &census->member_status[i];
+
+        polled->status = json_read(polled->status_text, json_type_object);
+        polled->version = json_read(polled->version_text, json_type_object);
         json_out_member(json_out_item(list), census, i, &status);
+    }
     census_add_findings(job, census);
     return 0;
 }
@@ -286,6 +279,9 @@ void cluster_end(struct job *job)
 {
     struct census *census = job->state;
 
-    for (size_t i = 0; i < census->n; i++)
+    for (size_t i = 0; i < census->n; i++) {
         cluster_member_close(&census->members[i]);
+        json_object_put(census->member_status[i].status);
+        json_object_put(census->member_status[i].version);
+    }
 }

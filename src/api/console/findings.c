@@ -40,10 +40,6 @@ static void read_chorad_status(struct doctor_member *member,
     member->has_clock = its_s > 0;
     member->clock_min_s = its_s - now_s;
     member->clock_max_s = its_s - began_s;
-    if (json_member(status, "repair_percent", json_type_int) != NULL) {
-        member->reachable = false;
-        member->error = doctor_text_of("it is repairing its database");
-    }
 }
 
 static void add_census_member(struct doctor_cluster *cluster,
@@ -51,26 +47,24 @@ static void add_census_member(struct doctor_cluster *cluster,
 {
     const struct cluster_member *listed = &census->members[i];
     const struct member_status *polled = &census->member_status[i];
-    struct json_object *status = json_read(polled->status, json_type_object);
-    struct json_object *version = json_read(polled->version, json_type_object);
-    const char *etcd = status_text(version, "etcdserver");
+    const char *etcd = status_text(polled->version, "etcdserver");
     struct doctor_member *member =
         doctor_add_member(cluster, listed->id, listed->name);
 
     member->learner = listed->is_learner;
-    member->reachable = polled->reachable;
+    member->reachable = polled->reachable && !census_is_repairing(polled);
     doctor_add_urls(member, listed->client_urls, listed->peer_urls);
     if (!polled->reachable)
         member->error = doctor_text_of("no response on its peer URL");
-    if (status != NULL) {
-        read_chorad_status(member, status, (double)census->began_ms / 1000,
-                           cluster->now_s);
+    if (census_is_repairing(polled))
+        member->error = doctor_text_of("it is repairing its database");
+    if (polled->status != NULL) {
+        read_chorad_status(member, polled->status,
+                           (double)census->began_ms / 1000, cluster->now_s);
     } else if (etcd != NULL) {
         set_member_version(member, "etcd", etcd);
         member->error = doctor_text_of("run chorad doctor to examine etcd");
     }
-    json_object_put(status);
-    json_object_put(version);
 }
 
 void census_add_findings(struct job *job, const struct census *census)
