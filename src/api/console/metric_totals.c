@@ -27,8 +27,11 @@ const char *figure_name(enum figure figure)
 
 void figures_read(struct metric_total *totals)
 {
+    /* PERCENTILES lists p50 first, and all three come from one histogram. */
     for (size_t i = 0; i < FIGURES_N; i++)
-        totals[i] = metrics_total(table[i].metric, table[i].part);
+        totals[i] = table[i].kind == P95 || table[i].kind == P99
+                        ? totals[i - 1]
+                        : metrics_total(table[i].metric, table[i].part);
     totals[FIGURE_BEHIND].sum =
         totals[FIGURE_COMMITTED].sum -
         metrics_total("etcd_server_proposals_applied_total", "").sum;
