@@ -48,6 +48,9 @@ int repair_start(uv_loop_t *loop, const struct node_config *config,
 
 /* Registers the progress metrics and resets them. The repair updates the byte counts. */
 void repair_progress_reset(bool repairing);
+/* How much of the image has arrived. False, with 0 percent, until a transfer has begun.
+ * Any thread. */
+bool repair_progress_percent(unsigned *percent);
 
 /* Takes over a non-blocking connection to the peer port. */
 void repair_add_connection(struct repair *repair, int fd, bool secure);

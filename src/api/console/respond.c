@@ -2,7 +2,7 @@
  * gateway's format. */
 #include "internal.h"
 
-#include "chorad/base/metrics.h"
+#include "chorad/repair.h"
 
 #include <string.h>
 
@@ -76,13 +76,11 @@ void respond_error(struct http_exchange *x, unsigned status, int grpc_code,
 void respond_unavailable(struct http_exchange *x, const char *reason)
 {
     struct json_object *object = error_object(GRPC_UNAVAILABLE, reason);
-    double fetched = metrics_total("chorad_store_repair_fetched_bytes", "").sum;
-    double total = metrics_total("chorad_store_repair_size_bytes", "").sum;
+    unsigned percent;
 
     json_out_true(object, "standby", true);
-    if (total > 0)
-        json_out_int(object, "repair_percent",
-                     fetched < total ? (int64_t)(100 * fetched / total) : 100);
+    if (repair_progress_percent(&percent))
+        json_out_int(object, "repair_percent", percent);
     respond_object(x, 503, object);
 }
 

@@ -6,8 +6,9 @@
 #include <stdlib.h>
 
 static struct metric *in_progress;
-static struct metric *fetched;
-static struct metric *size;
+/* The console reads these two on its shards. `size` is set last. */
+static struct metric *_Atomic fetched;
+static struct metric *_Atomic size;
 
 void repair_progress_reset(bool repairing)
 {
@@ -41,26 +42,31 @@ void repair_progress_update(void *arg, uint64_t bytes)
     metric_set(fetched, (double)bytes);
 }
 
-static unsigned repair_percent(void)
+bool repair_progress_percent(unsigned *percent)
 {
-    double done = metric_value(fetched);
-    double total = metric_value(size);
+    double total = size != NULL ? metric_value(size) : 0;
+    double done;
 
+    *percent = 0;
     if (total <= 0)
-        return 0;
-    return done < total ? (unsigned)(100 * done / total) : 100;
+        return false;
+    done = metric_value(fetched);
+    *percent = done < total ? (unsigned)(100 * done / total) : 100;
+    return true;
 }
 
 void repair_progress_serve(void *arg, struct peers_request *request,
                            const struct peers_query *query)
 {
-    char *json =
-        mem_printf("{\"server\":\"chorad\",\"chorad\":\"" CHORAD_VERSION
-                   "\",\"role\":\"repairing\",\"repair_percent\":%u}",
-                   repair_percent());
+    unsigned percent;
+    char *json;
 
     (void)arg;
     (void)query;
+    (void)repair_progress_percent(&percent);
+    json = mem_printf("{\"server\":\"chorad\",\"chorad\":\"" CHORAD_VERSION
+                      "\",\"role\":\"repairing\",\"repair_percent\":%u}",
+                      percent);
     peers_respond(request, 200, "application/json", bytes_of_string(json));
     free(json);
 }
