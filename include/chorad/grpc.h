@@ -154,6 +154,8 @@ void *rpc_ctx(const struct rpc_shard *shard);
 void *rpc_local(const struct rpc_shard *shard);
 /* 0 .. number of shards - 1. */
 unsigned rpc_shard_index(const struct rpc_shard *shard);
+/* Its thread, for the timers of connection.h. */
+struct shard *rpc_shard_thread(const struct rpc_shard *shard);
 
 /* Embedded in what is posted; the poster's memory until `run` is called. */
 struct rpc_task {

@@ -48,8 +48,13 @@ void node_close(struct node *node, void (*closed)(void *arg), void *arg);
 /* Any thread. Checks of content are the caller's. The request is copied into
  * the log's entry before this returns. Errors come through `done`. */
 void node_propose(struct node *node, struct node_request *request);
-/* The store lags behind the writes, so callers should propose little. Any thread. */
-bool node_flush_lags(const struct node *node);
+/* Writes that have not reached a store yet. Callers propose less as these grow. */
+struct node_backlog {
+    uint64_t own_bytes;
+    uint64_t peer_bytes; /* of the slowest other member that responds */
+};
+/* Any thread. */
+struct node_backlog node_backlog(const struct node *node);
 /* How long a request may take before it fails. Any thread. */
 uint64_t node_timeout_ns(const struct node *node);
 

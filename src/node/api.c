@@ -9,9 +9,11 @@ void node_propose(struct node *node, struct node_request *request)
     engine_propose(&node->engine, request);
 }
 
-bool node_flush_lags(const struct node *node)
+struct node_backlog node_backlog(const struct node *node)
 {
-    return domain_flush_backlog(&node->domain) != DOMAIN_BACKLOG_LOW;
+    return (struct node_backlog){
+        .own_bytes = domain_unflushed_bytes(&node->domain),
+        .peer_bytes = peer_api_backlog_bytes(&node->peer_api)};
 }
 
 uint64_t node_timeout_ns(const struct node *node)

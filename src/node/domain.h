@@ -57,16 +57,14 @@ int domain_open_aside(struct domain *aside, const struct domain *domain,
  * was in `domain` afterwards. Its store has replaced the file of ours. */
 void domain_swap(struct domain *domain, struct domain *aside);
 
-/* Applied writes wait in memory until they are flushed. */
-enum domain_backlog {
-    DOMAIN_BACKLOG_LOW,
-    DOMAIN_BACKLOG_HIGH, /* few writes are proposed at a time */
-    DOMAIN_BACKLOG_FULL, /* none are */
-    DOMAIN_BACKLOG_OVER, /* a follower accepts no entries */
-};
+/* Applied writes wait in memory until they are flushed. Each byte is held three
+ * times: in the tail, in Raft's log and in LMDB's dirty pages. Above these limits, a
+ * member holds proposals, and a follower drops appends. */
+#define DOMAIN_HOLD_PROPOSALS_BYTES ((uint64_t)80 << 20)
+#define DOMAIN_DROP_APPENDS_BYTES ((uint64_t)96 << 20)
 
-/* Any thread. */
-enum domain_backlog domain_flush_backlog(const struct domain *domain);
+/* The bytes that count towards those limits. Any thread. */
+uint64_t domain_unflushed_bytes(const struct domain *domain);
 
 /* The store has room for a request of that cost. Any thread. */
 bool domain_has_room(const struct domain *domain, uint64_t cost);

@@ -170,6 +170,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
 
     if (node->engine.halted)
         return;
+    peer_api_check_backlog(&node->peer_api);
     members_check_forwards(&node->members, now_ns);
     members_check_identity(&node->members);
     members_check_quorum(&node->members, now_ns);
@@ -206,6 +207,7 @@ static void hook_send(void *arg, struct raft_message *messages, size_t n)
     size_t kept = 0;
 
     for (size_t i = 0; i < n; i++) {
+        peer_api_write_backlog(&node->peer_api, &messages[i]);
         if (messages[i].type == RAFT_MSG_SNAP)
             snapshots_send(&node->snapshots, &messages[i]);
         else
@@ -238,7 +240,7 @@ static bool hook_has_room(void *arg)
 {
     const struct node *node = arg;
 
-    return domain_flush_backlog(&node->domain) < DOMAIN_BACKLOG_FULL;
+    return domain_unflushed_bytes(&node->domain) <= DOMAIN_HOLD_PROPOSALS_BYTES;
 }
 
 static void hook_authorize(void *arg, struct node_request *request)

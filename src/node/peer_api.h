@@ -9,6 +9,12 @@
 #include "node/repair.h"
 #include "node/snapshot.h"
 
+/* The largest write backlog of the other members. */
+struct peer_backlog {
+    _Atomic uint64_t bytes;
+    uint64_t since_tick_bytes;
+};
+
 struct peer_api {
     struct engine *engine;
     struct domain *domain;
@@ -17,9 +23,20 @@ struct peer_api {
     struct leases *leases;
     struct snapshots *snapshots;
     struct repairs *repairs;
+    struct peer_backlog backlog;
 };
 
 /* Sets what the transport is to call, for members_connect. */
 void peer_api_serve(struct peer_api *api, struct peers_config *config);
+
+/* ---- backlog.c ---- */
+
+/* The most bytes that another member has yet to write. Any thread. */
+uint64_t peer_api_backlog_bytes(const struct peer_api *api);
+/* Adds the backlog to an outgoing message, if its type carries one. */
+void peer_api_write_backlog(const struct peer_api *api,
+                            struct raft_message *message);
+/* Call at each tick. */
+void peer_api_check_backlog(struct peer_api *api);
 
 #endif

@@ -197,6 +197,11 @@ void *rpc_local(const struct rpc_shard *shard)
     return shard->local;
 }
 
+struct shard *rpc_shard_thread(const struct rpc_shard *shard)
+{
+    return shard->shard;
+}
+
 unsigned rpc_shard_index(const struct rpc_shard *shard)
 {
     return shard->index;

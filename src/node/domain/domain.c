@@ -339,26 +339,16 @@ void domain_swap(struct domain *domain, struct domain *aside)
     domain_start(domain);
 }
 
-/* Each byte is held three times: in the tail, in Raft's log and in LMDB's dirty
- * pages. */
-#define BACKLOG_HIGH_BYTES ((uint64_t)40 << 20)
-#define BACKLOG_FULL_BYTES ((uint64_t)80 << 20)
-#define BACKLOG_OVER_BYTES ((uint64_t)96 << 20)
 /* A defragmentation suspends flushes, and writes should outlast that. */
-#define BACKLOG_DEFRAG_BYTES (((uint64_t)256 << 20) - BACKLOG_FULL_BYTES)
+#define DEFRAG_EXTRA_BYTES (((uint64_t)256 << 20) - DOMAIN_HOLD_PROPOSALS_BYTES)
 
-enum domain_backlog domain_flush_backlog(const struct domain *domain)
+uint64_t domain_unflushed_bytes(const struct domain *domain)
 {
     uint64_t pending = store_pending_bytes(domain->store);
     uint64_t extra =
-        store_is_defragmenting(domain->store) ? BACKLOG_DEFRAG_BYTES : 0;
+        store_is_defragmenting(domain->store) ? DEFRAG_EXTRA_BYTES : 0;
 
-    if (pending <= BACKLOG_HIGH_BYTES + extra)
-        return DOMAIN_BACKLOG_LOW;
-    if (pending <= BACKLOG_FULL_BYTES + extra)
-        return DOMAIN_BACKLOG_HIGH;
-    return pending <= BACKLOG_OVER_BYTES + extra ? DOMAIN_BACKLOG_FULL
-                                                 : DOMAIN_BACKLOG_OVER;
+    return pending > extra ? pending - extra : 0;
 }
 
 bool domain_has_room(const struct domain *domain, uint64_t cost)

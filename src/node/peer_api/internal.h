@@ -4,6 +4,10 @@
 
 #include "node/peer_api.h"
 
+/* backlog.c */
+void peer_api_read_backlog(struct peer_api *api,
+                           const struct raft_message *message);
+
 /* routes.c */
 extern const struct peers_route peer_api_routes[]; /* ended by a NULL path */
 

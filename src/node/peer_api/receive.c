@@ -19,16 +19,17 @@ static bool must_drop(const struct peer_api *api,
                       const struct raft_message *message)
 {
     return message->type == RAFT_MSG_APP && message->entry_count > 0 &&
-           (domain_flush_backlog(api->members->domain) == DOMAIN_BACKLOG_OVER ||
+           (domain_unflushed_bytes(api->domain) > DOMAIN_DROP_APPENDS_BYTES ||
             apply_lags(api->engine));
 }
 
 static const char *on_received(void *arg, const struct raft_message *message)
 {
-    const struct peer_api *api = arg;
+    struct peer_api *api = arg;
 
     if (members_await_founders(api->members) || must_drop(api, message))
         return NULL;
+    peer_api_read_backlog(api, message);
     return engine_hear(api->engine, message);
 }
 

@@ -2,21 +2,21 @@
  *
  * Raft, the WAL and the peer streams are first in, first out. A short queue
  * there lets a light client's write through promptly, at whichever member it
- * arrives. The backlog waits here instead, by user or by connection. */
+ * arrives. The backlog waits here instead, by user or by connection. It leaves
+ * when the window has space and the write rate allows it. */
 #include "proposal_queue.h"
 
 #include "chorad/base/budget.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/map.h"
 #include "chorad/base/units.h"
+#include "chorad/connection.h"
+#include "write_rate.h"
 
 #include <stdlib.h>
 
 /* Enough to keep the disk and the network busy during a sync. */
 #define WINDOW_BYTES ((size_t)4 << 20)
-/* While the store lags. Only payload counts, so bulk writes slow down but about a
- * hundred small ones still fit. */
-#define LAGGING_WINDOW_BYTES ((size_t)32 * 1024)
 /* The work for any entry, expressed in bytes of payload. */
 #define ENTRY_COST ((size_t)1024)
 /* Users whose names have the same hash share a flow. */
@@ -26,13 +26,18 @@ struct proposal_queue {
     struct services *services;
     struct fair_queue waiting;
     size_t proposed_cost;
-    size_t proposed_bytes;
+    struct write_rate rate;
+    struct shard *shard; /* runs the timer; set when a proposal first waits */
+    struct shard_timer rate_timer;
     uint64_t seed;
     struct fair_flow users[USER_FLOWS];
     struct metric *queued;
     struct metric *dropped;
+    struct metric *slowed;
     struct metric_histogram *waited;
 };
+
+static void on_rate_timer(struct shard_timer *timer);
 
 struct proposal_queue *proposal_queue_open(struct services *services)
 {
@@ -40,6 +45,7 @@ struct proposal_queue *proposal_queue_open(struct services *services)
 
     queue->services = services;
     queue->seed = random_u64();
+    shard_timer_init(&queue->rate_timer, on_rate_timer);
     queue->queued =
         metric_gauge("chorad_overload_queued_proposals",
                      "Writes that wait for their turn in Raft.", NULL, 0);
@@ -47,6 +53,10 @@ struct proposal_queue *proposal_queue_open(struct services *services)
         "chorad_overload_dropped_total",
         "Writes that were not proposed because they were canceled or timed "
         "out first.",
+        NULL, 0);
+    queue->slowed = metric_counter(
+        "chorad_overload_rate_limited_bytes_total",
+        "Bytes proposed at a limited rate because a member lagged behind.",
         NULL, 0);
     queue->waited = metric_histogram_exp(
         "chorad_overload_queue_seconds",
@@ -57,6 +67,8 @@ struct proposal_queue *proposal_queue_open(struct services *services)
 
 void proposal_queue_close(struct proposal_queue *queue)
 {
+    if (queue->shard != NULL)
+        shard_timer_clear(queue->shard, &queue->rate_timer);
     fair_queue_close(&queue->waiting);
     free(queue);
 }
@@ -66,18 +78,33 @@ static size_t cost_of_proposal(const struct call_proposal *p)
     return p->request.payload.len + ENTRY_COST;
 }
 
-static bool is_window_open(const struct proposal_queue *queue)
+static bool may_send(const struct proposal_queue *queue, uint64_t now_ns)
 {
     return queue->proposed_cost < WINDOW_BYTES &&
-           (queue->proposed_bytes < LAGGING_WINDOW_BYTES ||
-            !node_flush_lags(queue->services->node));
+           write_rate_next_ns(&queue->rate) <= now_ns;
 }
 
-static void send_proposal(struct proposal_queue *queue, struct call_proposal *p)
+static void send_proposal(struct proposal_queue *queue, struct call_proposal *p,
+                          uint64_t now_ns)
 {
+    struct node_backlog backlog = node_backlog(queue->services->node);
+    uint64_t rate = write_rate_for(backlog.own_bytes, backlog.peer_bytes);
+
+    if (rate > 0) {
+        write_rate_charge(&queue->rate, p->request.payload.len, rate, now_ns);
+        metric_add(queue->slowed, (double)p->request.payload.len);
+    }
     queue->proposed_cost += cost_of_proposal(p);
-    queue->proposed_bytes += p->request.payload.len;
     node_propose(queue->services->node, &p->request);
+}
+
+/* With a full window, the next proposal that ends continues the queue instead. */
+static void await_rate(struct proposal_queue *queue)
+{
+    if (!fair_queue_is_empty(&queue->waiting) &&
+        queue->proposed_cost < WINDOW_BYTES)
+        shard_timer_set(queue->shard, &queue->rate_timer,
+                        write_rate_next_ns(&queue->rate));
 }
 
 static struct fair_flow *flow_of_proposal(struct proposal_queue *queue,
@@ -93,9 +120,9 @@ void proposal_queue_add(struct call_proposal *p)
     struct proposal_queue *queue = local_of(p->call)->proposals;
     struct bytes *user = &p->request.user;
 
-    if (rpc_is_exempt(p->call) ||
-        (is_window_open(queue) && fair_queue_is_empty(&queue->waiting))) {
-        send_proposal(queue, p);
+    if (rpc_is_exempt(p->call) || (may_send(queue, p->start_ns) &&
+                                   fair_queue_is_empty(&queue->waiting))) {
+        send_proposal(queue, p, p->start_ns);
         return;
     }
     if (user->len > 0)
@@ -103,6 +130,8 @@ void proposal_queue_add(struct call_proposal *p)
     metric_add(queue->queued, 1);
     fair_queue_add(&queue->waiting, flow_of_proposal(queue, p), &p->item,
                    cost_of_proposal(p));
+    queue->shard = rpc_shard_thread(p->call->shard);
+    await_rate(queue);
 }
 
 /* The server's timeout applies only while proposals fail. Without it, a backlog
@@ -123,28 +152,46 @@ static int why_dropped(const struct proposal_queue *queue,
                : 0;
 }
 
-void proposal_queue_done(struct call_proposal *done)
+static void send_waiting(struct proposal_queue *queue, bool failing)
 {
-    struct proposal_queue *queue = local_of(done->call)->proposals;
+    uint64_t now_ns;
 
-    queue->proposed_cost -= cost_of_proposal(done);
-    queue->proposed_bytes -= done->request.payload.len;
-    if (done->request.err == ERR_DEADLINE && done->request.proposed_ns == 0)
-        metric_inc(queue->dropped);
-    while (!fair_queue_is_empty(&queue->waiting) && is_window_open(queue)) {
+    if (fair_queue_is_empty(&queue->waiting))
+        return;
+    now_ns = clock_mono_ns();
+    while (!fair_queue_is_empty(&queue->waiting) && may_send(queue, now_ns)) {
         struct call_proposal *p = container_of(fair_queue_take(&queue->waiting),
                                                struct call_proposal, item);
-        uint64_t now_ns = clock_mono_ns();
-        int err = why_dropped(queue, p, now_ns, done->request.applied_ns == 0);
+        int err = why_dropped(queue, p, now_ns, failing);
 
         metric_add(queue->queued, -1);
         metric_observe(queue->waited,
                        (double)(now_ns - p->start_ns) / NS_PER_S);
         if (err == 0) {
-            send_proposal(queue, p);
+            send_proposal(queue, p, now_ns);
             continue;
         }
         metric_inc(queue->dropped);
         call_proposal_refuse(p, err);
     }
+    await_rate(queue);
+}
+
+static void on_rate_timer(struct shard_timer *timer)
+{
+    send_waiting(container_of(timer, struct proposal_queue, rate_timer), false);
+}
+
+void proposal_queue_done(struct call_proposal *done)
+{
+    struct proposal_queue *queue = local_of(done->call)->proposals;
+    bool failing = done->request.applied_ns == 0;
+
+    queue->proposed_cost -= cost_of_proposal(done);
+    if (done->request.err == ERR_DEADLINE && done->request.proposed_ns == 0)
+        metric_inc(queue->dropped);
+    /* The rest of the queue must not delay the shutdown. */
+    if (done->request.err == ERR_STOPPED)
+        queue->rate = (struct write_rate){0};
+    send_waiting(queue, failing);
 }

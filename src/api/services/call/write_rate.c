@@ -1,0 +1,44 @@
+/* Computes the write rate for a backlog, and spaces writes at that rate. */
+#include "write_rate.h"
+
+#include "chorad/base/units.h"
+
+#define FREE_BYTES ((uint64_t)24 << 20)
+#define HALVING_BYTES ((uint64_t)6 << 20)
+#define TOP_RATE ((uint64_t)1 << 30)
+/* From TOP_RATE down to 1 MiB/s, and to 8 MiB/s. */
+#define OWN_HALVINGS_MAX 10
+#define PEER_HALVINGS_MAX 7
+/* Timers have a resolution of 1 ms, and writes are cheaper in batches. */
+#define BURST_NS (4 * NS_PER_MS)
+
+static uint64_t count_halvings(uint64_t backlog_bytes, uint64_t max)
+{
+    uint64_t n = backlog_bytes > FREE_BYTES
+                     ? (backlog_bytes - FREE_BYTES) / HALVING_BYTES
+                     : 0;
+
+    return n < max ? n : max;
+}
+
+uint64_t write_rate_for(uint64_t own_backlog_bytes, uint64_t peer_backlog_bytes)
+{
+    uint64_t own = count_halvings(own_backlog_bytes, OWN_HALVINGS_MAX);
+    uint64_t peer = count_halvings(peer_backlog_bytes, PEER_HALVINGS_MAX);
+    uint64_t halvings = own > peer ? own : peer;
+
+    return halvings > 0 ? TOP_RATE >> halvings : 0;
+}
+
+void write_rate_charge(struct write_rate *rate, uint64_t bytes,
+                       uint64_t bytes_per_s, uint64_t now_ns)
+{
+    if (rate->paid_until_ns < now_ns)
+        rate->paid_until_ns = now_ns;
+    rate->paid_until_ns += bytes * NS_PER_S / bytes_per_s;
+}
+
+uint64_t write_rate_next_ns(const struct write_rate *rate)
+{
+    return rate->paid_until_ns > BURST_NS ? rate->paid_until_ns - BURST_NS : 0;
+}

@@ -1,0 +1,28 @@
+/* Limits the rate of a shard's writes while members have a backlog. It has no clock.
+ *
+ * The allowed rate halves for every 6 MiB of backlog above 24 MiB. The backlog
+ * therefore settles where the rate equals that of the slowest disk, and writes
+ * slow down gradually instead of stopping at a limit. */
+#ifndef CHORAD_SERVICES_WRITE_RATE_H
+#define CHORAD_SERVICES_WRITE_RATE_H
+
+#include <stdint.h>
+
+/* Zeroed memory allows a write at once. */
+struct write_rate {
+    uint64_t paid_until_ns; /* when past writes have been paid for */
+};
+
+/* Bytes per second, or 0 for no limit. Another member's backlog lowers the rate to
+ * 8 MiB/s at most, so one stalled follower cannot stall the cluster. */
+uint64_t write_rate_for(uint64_t own_backlog_bytes,
+                        uint64_t peer_backlog_bytes);
+
+/* Records a write of `bytes` at a rate from write_rate_for. */
+void write_rate_charge(struct write_rate *rate, uint64_t bytes,
+                       uint64_t bytes_per_s, uint64_t now_ns);
+
+/* The time from which the next write is allowed. */
+uint64_t write_rate_next_ns(const struct write_rate *rate);
+
+#endif

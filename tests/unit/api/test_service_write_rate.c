@@ -1,0 +1,85 @@
+/* Tests the write rate against a simulated disk. */
+#include "api/services/call/write_rate.h"
+
+#include "chorad/base/units.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stddef.h>
+
+#include <cmocka.h>
+
+#define MIB(n) ((uint64_t)(n) << 20)
+
+static void a_small_backlog_has_no_limit(void **state)
+{
+    (void)state;
+    assert_int_equal(write_rate_for(0, 0), 0);
+    assert_int_equal(write_rate_for(MIB(29), MIB(29)), 0);
+    assert_int_equal(write_rate_for(MIB(30), 0), MIB(512));
+    assert_int_equal(write_rate_for(MIB(30), MIB(36)), MIB(256));
+}
+
+static void a_stalled_peer_leaves_a_minimum_rate(void **state)
+{
+    (void)state;
+    assert_int_equal(write_rate_for(0, UINT64_MAX), MIB(8));
+    assert_int_equal(write_rate_for(UINT64_MAX, 0), MIB(1));
+}
+
+static void idle_time_is_not_saved_up(void **state)
+{
+    struct write_rate rate = {0};
+
+    (void)state;
+    assert_int_equal(write_rate_next_ns(&rate), 0);
+    write_rate_charge(&rate, MIB(8), MIB(8), 100 * NS_PER_S);
+    assert_in_range(write_rate_next_ns(&rate), 100990 * NS_PER_MS,
+                    101 * NS_PER_S);
+}
+
+/* A client offers 1 GiB/s for ten seconds, and a follower flushes 16 MiB at a time. */
+static void check_follower(uint64_t disk_bytes_per_s)
+{
+    uint64_t flush_ms = MIB(16) * 1000 / disk_bytes_per_s;
+    struct write_rate rate = {0};
+    uint64_t backlog = 0;
+
+    for (uint64_t ms = 1; ms <= 10000; ms++) {
+        uint64_t now_ns = ms * NS_PER_MS;
+
+        for (int i = 0; i < 64 && write_rate_next_ns(&rate) <= now_ns; i++) {
+            uint64_t limit = write_rate_for(0, backlog);
+
+            if (limit > 0)
+                write_rate_charge(&rate, 16384, limit, now_ns);
+            backlog += 16384;
+        }
+        assert_in_range(backlog, 0, MIB(80));
+        if (ms % flush_ms == 0) {
+            /* The disk never waits for work. */
+            assert_true(backlog >= MIB(16));
+            backlog -= MIB(16);
+        }
+    }
+}
+
+static void writes_settle_at_the_rate_of_the_disk(void **state)
+{
+    (void)state;
+    check_follower(MIB(12));
+    check_follower(MIB(100));
+    check_follower(MIB(800));
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test(a_small_backlog_has_no_limit),
+        cmocka_unit_test(a_stalled_peer_leaves_a_minimum_rate),
+        cmocka_unit_test(idle_time_is_not_saved_up),
+        cmocka_unit_test(writes_settle_at_the_rate_of_the_disk),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
