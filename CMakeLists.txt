@@ -66,6 +66,7 @@ chorad_module(grpc http2 connection base PkgConfig::ZLIB
 chorad_module(client codec tls base grpc_core)
 string(REGEX MATCH "^[0-9]+" grpc_major "${GRPC_VERSION}")
 target_compile_definitions(client PRIVATE CHORAD_GRPC="${grpc_major}")
+chorad_module(trace client codec base)
 # libcurl is loaded on first use, so only its headers are needed.
 chorad_module(curl_client base DIR curl HEADERS chorad/libcurl.h chorad/http_get.h)
 target_include_directories(curl_client SYSTEM PUBLIC ${CURL_INCLUDE_DIRS})
@@ -122,8 +123,9 @@ chorad_module(node node_peer_api node_maintenance node_backup import recovery DI
 
 # services_call is shared by all gRPC services; services registers them.
 chorad_group(api)
-chorad_module(services_call grpc node DIR services/call
-  HEADERS services/call.h services/access.h services/closed.h services/config.h)
+chorad_module(services_call grpc trace node DIR services/call
+  HEADERS services/call.h services/access.h services/closed.h services/config.h
+    services/phases.h services/spans.h)
 chorad_module(services_changes services_call DIR services/changes
   HEADERS services/changes.h services/range_index.h)
 chorad_module(services_kv services_call DIR services/kv HEADERS services/kv.h)

@@ -194,6 +194,9 @@ bool connection_is_closing(const struct connection *connection);
 void *connection_state(const struct connection *connection);
 /* Where it comes from, "127.0.0.1:40312"; lives with the connection. */
 const char *connection_peer(struct connection *connection);
+/* The address that it was accepted on; "" on failure. Makes a system call. */
+void connection_local_address(const struct connection *connection, char *out,
+                              size_t size);
 /* It came by TLS. */
 bool connection_is_secure(const struct connection *connection);
 /* The common name in the client's certificate, which has been verified, where

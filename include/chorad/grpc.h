@@ -119,7 +119,9 @@ struct rpc_service {
     bool exempt; /* all of its methods */
 };
 
-/* What a service may look at. Only `state` is its own. */
+#define RPC_PHASES 7
+
+/* What a service may look at. Only `state` and `phase_end_ns` are its own. */
 struct rpc_call {
     const struct rpc_service *service;
     const struct rpc_method *method;
@@ -140,10 +142,14 @@ struct rpc_call {
     struct bytes common_name;
     struct bytes api_version; /* "client-api-version" */
     bool has_leader;          /* "hasleader: true" was asked for */
+    /* W3C Trace Context; kept only if the server has `on_status`. */
+    struct bytes traceparent;
+    struct bytes tracestate;
     /* Of the call's connection (base/budget.h); lives as long as the call. */
     struct budget_account *account;
     /* The service's own. */
     void *state;
+    uint64_t phase_end_ns[RPC_PHASES]; /* zeroed */
 };
 
 /* ---- the shard ------------------------------------------------------- */
@@ -199,6 +205,9 @@ void rpc_admit(struct rpc_call *call);
 
 /* Where the call comes from, "127.0.0.1:40312"; lives with the call. */
 const char *rpc_peer(struct rpc_call *call);
+/* The local address of the call's gRPC connection; "" if it has none any more, or
+ * came from inside. */
+void rpc_server_address(const struct rpc_call *call, char *out, size_t size);
 
 /* ---- unary ----------------------------------------------------------- */
 
@@ -292,6 +301,10 @@ struct rpc_config {
     /* The member is about to repair its store: ERR_CORRUPT is reported as
      * UNAVAILABLE, so that clients try another member. NULL: never. Any thread. */
     bool (*is_repairing)(void *ctx);
+    /* Optional. Called once for each call, on its shard, when its status is
+     * decided. `text` may be NULL. */
+    void (*on_status)(struct rpc_call *call, enum grpc_code code,
+                      const char *text);
     /* Not NULL: every call fails with UNAVAILABLE before its handler runs, for this
      * reason. */
     const char *unavailable;

@@ -5,6 +5,7 @@
 
 #include "chorad/grpc.h"
 #include "services/config.h"
+#include "services/spans.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -6,9 +6,11 @@
 #include <stdint.h>
 
 struct node;
+struct tracer;
 
 struct services_config {
-    struct node *node; /* outlives the services */
+    struct node *node;     /* outlives the services */
+    struct tracer *tracer; /* the same; NULL if tracing is off */
     uint64_t max_request_bytes;
     uint32_t max_txn_ops;
     /* Unary calls that take longer are logged; so are reads. */

@@ -29,6 +29,8 @@ static struct rpc_server *open_rpc(const struct client_server *server)
         config.open_local = services_open_local;
         config.close_local = services_close_local;
         config.ctx = server->services;
+        if (server->config->enable_distributed_tracing)
+            config.on_status = call_trace;
     }
     if (server->config->listen_client_http_urls.n == 0) {
         /* Unless HTTP has a port of its own. */

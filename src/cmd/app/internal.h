@@ -20,6 +20,7 @@ struct app {
     uv_work_t stopping_shards;
     struct auth_tokens *auth_tokens;
     unsigned bcrypt_cost;
+    struct tracer *tracer; /* NULL if tracing is off */
     struct node *node;
     struct services *services;
     struct client_server clients;

@@ -6,6 +6,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
 #include "chorad/repair.h"
+#include "chorad/trace.h"
 #include "client_tls.h"
 #include "dirs.h"
 #include "host_metrics.h"
@@ -106,6 +107,7 @@ static struct services *open_services(struct app *app)
     struct services_config config = settings_for_services(app->config);
 
     config.node = app->node;
+    config.tracer = app->tracer;
     config.bcrypt_cost = app->bcrypt_cost;
     return services_open(&config);
 }
@@ -200,6 +202,27 @@ static void open_certificates(struct app *app)
     app->standby.server = app->clients;
 }
 
+static void open_tracer(struct app *app)
+{
+    const struct config *c = app->config;
+    const struct tracer_config config = {
+        .address = c->distributed_tracing_address,
+        .service_name = c->distributed_tracing_service_name,
+        .instance_id = c->distributed_tracing_instance_id,
+        .samples_per_million = (uint32_t)c->distributed_tracing_sampling_rate};
+    struct errmsg msg = {""};
+
+    if (!c->enable_distributed_tracing)
+        return;
+    if (tracer_open(&config, &app->tracer, &msg) < 0)
+        log_fatal("failed to start distributed tracing",
+                  LOG_STR("error", msg.text));
+    log_info("distributed tracing enabled", LOG_STR("address", config.address),
+             LOG_STR("service-name", config.service_name),
+             LOG_STR("service-instance-id", config.instance_id),
+             LOG_U64("sampling-rate", config.samples_per_million));
+}
+
 int app_run(const struct config *config)
 {
     struct app app = {
@@ -214,6 +237,7 @@ int app_run(const struct config *config)
              LOG_STR("data-dir", config->data_dir),
              LOG_U64("max-open-files", app.clients.fd_limit));
     pacing_open(config->background_pacing);
+    open_tracer(&app);
     open_certificates(&app);
     app_check_dirs(config);
     CHECK(uv_loop_init(&app.loop) == 0);
@@ -228,6 +252,7 @@ int app_run(const struct config *config)
     CHECK(uv_run(&app.loop, UV_RUN_DEFAULT) == 0);
     signals_begin();
     CHECK(uv_loop_close(&app.loop) == 0);
+    tracer_close(app.tracer);
     certificates_close(app.client_tls);
     certificates_close(app.peer_tls);
     free(app.peer_urls);

@@ -1,4 +1,4 @@
-/* Formats a connection's remote address. */
+/* Formats the addresses of a connection. */
 #include "internal.h"
 
 #include "chorad/base/address.h"
@@ -17,4 +17,15 @@ const char *connection_peer(struct connection *c)
         (void)address_text(&address, text, sizeof(text));
     c->peer = mem_strdup(text);
     return c->peer;
+}
+
+void connection_local_address(const struct connection *c, char *out,
+                              size_t size)
+{
+    struct sockaddr_storage address = {0};
+    socklen_t len = sizeof(address);
+
+    out[0] = '\0';
+    if (getsockname(c->fd, (struct sockaddr *)&address, &len) == 0)
+        (void)address_text(&address, out, size);
 }

@@ -244,13 +244,15 @@ void rpc_call_closed(struct call *call, bool clean)
         /* The handler, or who admits the call, still answers. */
         rpc_call_cancel(call);
     } else {
-        rpc_call_handled(call, GRPC_CANCELLED);
+        rpc_call_handled(call, GRPC_CANCELLED, NULL);
         rpc_call_end(call);
     }
 }
 
-void rpc_call_handled(struct call *call, int status)
+void rpc_call_handled(struct call *call, int status, const char *text)
 {
+    const struct rpc_config *config = &call->pub.shard->server->config;
+
     if (status < 0 || status >= RPC_CODES)
         status = GRPC_UNKNOWN;
     count(&call->slot->handled[status], 1);
@@ -258,6 +260,9 @@ void rpc_call_handled(struct call *call, int status)
         metric_observe(call->slot->seconds,
                        (double)(clock_mono_ns() - call->pub.start_ns) /
                            NS_PER_S);
+    /* The text for malformed metadata quotes the header's value. */
+    if (config->on_status != NULL && !call->malformed)
+        config->on_status(&call->pub, (enum grpc_code)status, text);
 }
 
 /* One hold is the call's own life, others are rpc_hold's: the last one to end

@@ -270,8 +270,8 @@ void rpc_call_unserved(struct call *call);
 void rpc_call_begin(struct call *call);
 /* The server stops: tells the handler if it wants to know. */
 void rpc_call_drain(struct call *call);
-/* Counts the answer. */
-void rpc_call_handled(struct call *call, int status);
+/* Counts and reports the status; `text` may be NULL. */
+void rpc_call_handled(struct call *call, int status, const char *text);
 /* Ends the call's life; its memory goes when nobody holds it. */
 void rpc_call_end(struct call *call);
 void rpc_call_close_pool(struct rpc_shard *shard);
@@ -309,6 +309,9 @@ int inflate_message(struct bytes packed, struct arena *arena, size_t max,
  * be. */
 int metadata_read(struct call *call, const struct http2_field *fields,
                   char *text, size_t size);
+/* Copies a trace header to *kept, if tracing is on and the header is not too long. */
+void metadata_keep_trace(struct call *call, struct bytes *kept,
+                         struct bytes value);
 /* Counts the call and applies the rules that all calls share: 0 or the error
  * to answer with. */
 int metadata_check(struct call *call);

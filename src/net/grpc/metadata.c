@@ -111,6 +111,17 @@ static void keep_first(struct call *call, struct bytes *kept,
                          value.len);
 }
 
+/* The copies are not charged to the memory budget. */
+#define TRACE_HEADER_MAX 512
+
+void metadata_keep_trace(struct call *call, struct bytes *kept,
+                         struct bytes value)
+{
+    if (call->pub.shard->server->config.on_status != NULL && value.len > 0 &&
+        value.len <= TRACE_HEADER_MAX)
+        keep_first(call, kept, value);
+}
+
 /* What etcd's clients send beside gRPC's own; all else is nobody's business
  * here. */
 static void read_own(struct call *call, const struct http2_field *field)
@@ -126,6 +137,10 @@ static void read_own(struct call *call, const struct http2_field *field)
         keep_first(call, &pub->token, field->value);
     else if (IS(name, "authorization"))
         keep_first(call, &pub->authorization, field->value);
+    else if (IS(name, "traceparent"))
+        metadata_keep_trace(call, &pub->traceparent, field->value);
+    else if (IS(name, "tracestate"))
+        metadata_keep_trace(call, &pub->tracestate, field->value);
     else if (IS(name, "grpcgateway-accept"))
         /* From an HTTP client, by a grpc-gateway: the certificate is that one's,
          * not the client's. */

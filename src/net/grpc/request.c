@@ -181,6 +181,15 @@ static void grpc_on_request(struct http2_stream *stream)
         open_call(shard, slot, stream, type);
 }
 
+void rpc_server_address(const struct rpc_call *pub, char *out, size_t size)
+{
+    const struct call *call = container_of(pub, const struct call, pub);
+
+    out[0] = '\0';
+    if (call->transport == &transport_http2)
+        connection_local_address(http2_connection(call->stream), out, size);
+}
+
 static void on_data(struct http2_stream *stream, struct bytes data)
 {
     struct call *call = http2_user(stream);

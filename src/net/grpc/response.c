@@ -19,12 +19,12 @@ static void counted_out(struct call *call, size_t len)
 
 /* Counted before it leaves: a client that has its answer finds it in the
  * metrics. An error counts as a message too, as etcd's interceptor has it. */
-static void begin_response(struct call *call, int code)
+static void begin_response(struct call *call, int code, const char *text)
 {
     CHECK(!call->completed);
     call->completed = true;
     count(&call->slot->sent, 1);
-    rpc_call_handled(call, code);
+    rpc_call_handled(call, code, text);
 }
 
 /* The answer is the carrier's from here on, and the call over. */
@@ -39,7 +39,7 @@ static void end_response(struct call *call, int code, const char *text)
  * able to rely on that, and the metrics count it. */
 static void fail_unary(struct call *call, int code, const char *text)
 {
-    begin_response(call, code);
+    begin_response(call, code, text);
     end_response(call, code, text);
 }
 
@@ -65,7 +65,7 @@ static void reply_taken(struct call *call, struct buf taken,
         fail_too_long(call, len);
         return;
     }
-    begin_response(call, GRPC_OK);
+    begin_response(call, GRPC_OK, NULL);
     counted_out(call, len);
     call->transport->send_taken(call, taken, source);
     end_response(call, GRPC_OK, NULL);
@@ -102,7 +102,7 @@ void rpc_reply_copy(struct rpc_call *pub, struct bytes message)
     struct call *call = call_of(pub);
 
     CHECK(pub->method->kind == RPC_UNARY);
-    begin_response(call, GRPC_OK);
+    begin_response(call, GRPC_OK, NULL);
     counted_out(call, message.len);
     call->transport->send(call, &piece, 1, message.len);
     end_response(call, GRPC_OK, NULL);

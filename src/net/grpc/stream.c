@@ -26,7 +26,7 @@ void rpc_finish_text(struct rpc_call *pub, int grpc_code, const char *text)
     if (!stream_is_open(call))
         return;
     call->finishing = true;
-    rpc_call_handled(call, grpc_code);
+    rpc_call_handled(call, grpc_code, text);
     call->transport->end(call, grpc_code, text);
 }
 
@@ -67,10 +67,10 @@ void stream_closed(struct call *call, bool clean)
      * cancelled. */
     if (!clean || !call->finishing)
         call->cancelled = true;
-    if (!call->finishing)
-        rpc_call_handled(call, clock_mono_ns() >= call->pub.deadline_ns
-                                   ? GRPC_DEADLINE_EXCEEDED
-                                   : GRPC_CANCELLED);
+    if (!call->finishing && clock_mono_ns() >= call->pub.deadline_ns)
+        rpc_call_handled(call, GRPC_DEADLINE_EXCEEDED, err_text(ERR_DEADLINE));
+    else if (!call->finishing)
+        rpc_call_handled(call, GRPC_CANCELLED, NULL);
     if (call->started)
         call->pub.method->on_done(&call->pub);
     rpc_call_end(call);

@@ -9,6 +9,7 @@
  */
 #include "internal.h"
 #include "password_job.h"
+#include "services/phases.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
@@ -95,6 +96,7 @@ static void given_out(struct rpc_task *task)
         buf_close(&request->body);
         respond_signed(a);
     } else {
+        call_record_write(call, request);
         call_log_slow(call, clock_mono_ns() - call->start_ns, request,
                       request->body.len);
         rpc_reply(call, &request->body);

@@ -5,6 +5,7 @@
  *
  * The barrier and the worker only where they are asked for. */
 #include "services/call.h"
+#include "services/phases.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/err.h"
@@ -70,6 +71,7 @@ static void job_barrier_passed(struct node_barrier *barrier)
 {
     struct loop_job *job = container_of(barrier, struct loop_job, barrier);
 
+    job->call->phase_end_ns[PHASE_READ_BARRIER] = clock_mono_ns();
     if (barrier->err < 0)
         loop_job_resume(job, barrier->err);
     else

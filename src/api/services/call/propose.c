@@ -6,6 +6,7 @@
  * members alike; so the identity goes along, and nothing is asked about it
  * here. */
 #include "services/call.h"
+#include "services/phases.h"
 
 #include "proposal_queue.h"
 
@@ -98,6 +99,7 @@ static void respond_proposal(struct call_proposal *p)
     struct node_request *request = &p->request;
     struct rpc_call *call = p->call;
 
+    call_record_write(call, request);
     call_log_slow(call, p->took_ns, request, request->body.len);
     if (request->err == 0) {
         rpc_reply(call, &request->body);
