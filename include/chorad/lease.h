@@ -39,11 +39,13 @@ int lessor_keys(const struct lessor *lessor, int64_t id, struct arena *arena,
 /* Sorts such a copy in byte order. Any thread. */
 void lease_sort_keys(struct bytes *keys, size_t n);
 
-/* Passes the lease's keys to `take` in byte order, and detaches each afterwards.
- * ERR_LEASE_NOT_FOUND. This and the next two functions call fiber_spend; keys must not
- * be attached or detached while one of them is suspended. */
-int lessor_take_keys(struct lessor *lessor, int64_t id,
-                     void (*take)(void *arg, struct bytes key), void *arg);
+typedef void (*lessor_take_cb)(void *arg, const struct bytes *keys, size_t n);
+
+/* Passes the lease's keys to `take` in byte order, in batches, and detaches each batch
+ * afterwards. ERR_LEASE_NOT_FOUND. This and the next two functions call fiber_spend; keys
+ * must not be attached or detached while one of them is suspended. */
+int lessor_take_keys(struct lessor *lessor, int64_t id, lessor_take_cb take,
+                     void *arg);
 
 /* Visits the lease's keys, in no order, until visit returns other than 0, which
  * is returned. ERR_LEASE_NOT_FOUND. */

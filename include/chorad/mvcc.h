@@ -253,6 +253,9 @@ int64_t mvcc_txn_delete_each(struct mvcc *mvcc, struct bytes key,
                              struct bytes end,
                              void (*deleted)(void *arg, struct bytes key),
                              void *arg);
+/* The same as one mvcc_txn_delete for each of the keys, which are strictly ascending. */
+void mvcc_txn_delete_keys(struct mvcc *mvcc, const struct bytes *keys,
+                          size_t n);
 
 /* A revision with more changes is large: they are not listed in memory. */
 #define MVCC_LISTED_MAX 4096
@@ -261,6 +264,14 @@ int64_t mvcc_txn_delete_each(struct mvcc *mvcc, struct bytes key,
  * operation behind them is flushed, the array until the next begin. Returns NULL for
  * a large revision, whose changes mvcc_changes can read. */
 const struct mvcc_change *mvcc_txn_changes(const struct mvcc *mvcc, size_t *n);
+
+/* The lowest and the highest of some keys. */
+struct mvcc_span {
+    struct bytes first;
+    struct bytes last;
+};
+/* Of the changes so far, of which there is at least one. Valid as their bytes are. */
+struct mvcc_span mvcc_txn_span(const struct mvcc *mvcc);
 
 /* Publishes; returns the current revision: one more than before if anything
  * was written. The store_mark is the caller's. */

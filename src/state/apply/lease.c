@@ -35,9 +35,9 @@ int apply_lease_grant(struct apply_context *ctx,
     return 0;
 }
 
-static void delete_leased_key(void *mvcc, struct bytes key)
+static void delete_leased_keys(void *mvcc, const struct bytes *keys, size_t n)
 {
-    mvcc_txn_delete(mvcc, key, bytes_of(NULL, 0));
+    mvcc_txn_delete_keys(mvcc, keys, n);
 }
 
 int apply_lease_revoke(struct apply_context *ctx,
@@ -50,7 +50,7 @@ int apply_lease_revoke(struct apply_context *ctx,
         return ERR_LEASE_NOT_FOUND;
     /* One transaction: all that the lease held ends at one revision. */
     mvcc_txn_begin(apply->config.mvcc);
-    err = lessor_take_keys(apply->config.lessor, req->id, delete_leased_key,
+    err = lessor_take_keys(apply->config.lessor, req->id, delete_leased_keys,
                            apply->config.mvcc);
     /* Keys and lease go by one entry, and so with one batch to the disk: no
      * crash leaves a key whose lease is gone. */

@@ -63,6 +63,13 @@ struct lessor {
     struct metric_histogram *ttls;
 };
 
+/* The chain of the items with that hash. The table must not be empty. */
+static inline struct lease_item **item_bucket(const struct lessor *lessor,
+                                              uint32_t hash)
+{
+    return &lessor->items[hash & (lessor->item_buckets - 1)];
+}
+
 /* table.c */
 struct lease *lease_find(const struct lessor *lessor, int64_t id);
 void lease_insert(struct lessor *lessor, struct lease *lease);

@@ -31,39 +31,6 @@ void lease_sort_keys(struct bytes *keys, size_t n)
         qsort(keys, n, sizeof(*keys), compare_attached_keys);
 }
 
-static int compare_items(const void *a, const void *b)
-{
-    const struct lease_item *x = *(struct lease_item *const *)a;
-    const struct lease_item *y = *(struct lease_item *const *)b;
-
-    fiber_spend(1);
-    return bytes_cmp(bytes_of(x->key, x->len), bytes_of(y->key, y->len));
-}
-
-int lessor_take_keys(struct lessor *lessor, int64_t id,
-                     void (*take)(void *arg, struct bytes key), void *arg)
-{
-    const struct lease *lease = lease_find(lessor, id);
-    struct lease_item **items;
-    size_t n = 0;
-
-    if (lease == NULL)
-        return ERR_LEASE_NOT_FOUND;
-    items = mem_alloc(lease->item_count * sizeof(struct lease_item *));
-    for (struct lease_item *i = lease->items; i != NULL; i = i->next) {
-        items[n++] = i;
-        fiber_spend(1);
-    }
-    /* The tombstones are numbered in this order, on every member. */
-    qsort(items, n, sizeof(struct lease_item *), compare_items);
-    for (size_t i = 0; i < n; i++) {
-        take(arg, bytes_of(items[i]->key, items[i]->len));
-        item_detach(lessor, items[i]);
-    }
-    free(items);
-    return 0;
-}
-
 static int visit_item(const struct lease_item *item,
                       int (*visit)(void *arg, struct bytes key), void *arg)
 {

@@ -90,7 +90,7 @@ struct lease_item *item_find(const struct lessor *lessor, struct bytes key)
     if (lessor->item_count == 0)
         return NULL;
     uint32_t hash = item_hash(lessor, key);
-    struct lease_item *item = lessor->items[hash & (lessor->item_buckets - 1)];
+    struct lease_item *item = *item_bucket(lessor, hash);
     while (item != NULL && !(item->hash == hash && item->len == key.len &&
                              memcmp(item->key, key.data, key.len) == 0))
         item = item->hash_next;
@@ -127,8 +127,7 @@ void item_attach(struct lessor *lessor, struct lease *lease, struct bytes key)
     item->len = (uint32_t)key.len;
     memcpy(item->key, key.data, key.len);
 
-    struct lease_item **at =
-        &lessor->items[item->hash & (lessor->item_buckets - 1)];
+    struct lease_item **at = item_bucket(lessor, item->hash);
     item->hash_next = *at;
     *at = item;
     lessor->item_count++;
@@ -144,8 +143,7 @@ void item_attach(struct lessor *lessor, struct lease *lease, struct bytes key)
 
 void item_detach(struct lessor *lessor, struct lease_item *item)
 {
-    struct lease_item **at =
-        &lessor->items[item->hash & (lessor->item_buckets - 1)];
+    struct lease_item **at = item_bucket(lessor, item->hash);
 
     while (*at != item)
         at = &(*at)->hash_next;

@@ -193,6 +193,20 @@ struct index_leaf *index_descend(const struct index *index, struct bytes key,
     return (void *)node;
 }
 
+bool index_finger_seek(const struct index *index, struct index_finger *finger,
+                       struct bytes key)
+{
+    const struct index_sep *hi =
+        finger->leaf != NULL ? finger->path.hi[finger->path.depth] : NULL;
+    bool found;
+
+    if (finger->leaf == NULL ||
+        (hi != NULL && bytes_cmp(key, sep_key(hi)) >= 0))
+        finger->leaf = index_descend(index, key, &finger->path);
+    finger->at = index_search(finger->leaf, key, &found);
+    return found && (finger->leaf->live >> finger->at & 1) != 0;
+}
+
 /* As index_descend, without the path, which only changes need. */
 static struct index_leaf *leaf_of(const struct index *index, struct bytes key)
 {

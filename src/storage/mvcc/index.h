@@ -158,6 +158,19 @@ struct index_path {
 
 struct index_leaf *index_descend(const struct index *index, struct bytes key,
                                  struct index_path *path);
+/* Speeds up searches for ascending keys, which often share a leaf. Valid until a key
+ * comes or goes. Set `leaf` to NULL before the first search. */
+struct index_finger {
+    struct index_leaf *leaf;
+    struct index_path path;
+    unsigned at;
+};
+/* Moves to the key, which is above those of earlier calls. False: it is not live. */
+bool index_finger_seek(const struct index *index, struct index_finger *finger,
+                       struct bytes key);
+/* Deletes the live key that the finger is at. */
+void index_finger_delete(struct index *index, const struct index_finger *finger,
+                         int64_t main, uint32_t sub);
 /* Where the key is or would be. */
 unsigned index_search(const struct index_leaf *leaf, struct bytes key,
                       bool *found);

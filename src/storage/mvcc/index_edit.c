@@ -200,6 +200,21 @@ bool index_add(struct index *index, struct bytes key,
     return true;
 }
 
+void index_finger_delete(struct index *index, const struct index_finger *finger,
+                         int64_t main, uint32_t sub)
+{
+    union item_ref *ref = &finger->leaf->refs[finger->at];
+    struct item room;
+    struct item *item = item_inspect(ref, &room);
+
+    index->memory -= item_memory(ref);
+    item_tombstone(item, main, sub);
+    item_keep(ref, item);
+    index->memory += item_memory(ref);
+    finger->leaf->live ^= (uint64_t)1 << finger->at;
+    index_add_live(&finger->path, -1);
+}
+
 /* Takes the right one of two leaves into the left, for the separators around
  * both. */
 static void merge_leaves(struct index *index, struct index_leaf *left,

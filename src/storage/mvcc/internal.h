@@ -33,6 +33,7 @@ struct txn {
     uint32_t deletes;
     uint32_t ranges;
     uint64_t put_bytes;
+    struct mvcc_span span; /* first.data is NULL before the first change */
     struct mvcc_change *changes;
     size_t len;
     size_t cap;

@@ -158,13 +158,15 @@ void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store)
 
 void mvcc_flushed(struct mvcc *mvcc, uint64_t seq)
 {
+    struct tail old = {0};
     bool trimmed;
 
     pthread_rwlock_wrlock(&mvcc->lock);
     /* Out of the tail first, then waited for: readers that come later find the
      * records in the store. */
-    trimmed = tail_trim(&mvcc->tail, seq);
+    trimmed = tail_trim(&mvcc->tail, seq, &old);
     pthread_rwlock_unlock(&mvcc->lock);
+    tail_close(&old);
     /* The store frees the records' memory when this returns. */
     if (trimmed)
         readers_wait(mvcc);

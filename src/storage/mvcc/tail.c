@@ -1,38 +1,41 @@
 /* Keeps the records that are not yet flushed in a ring, in revision order. */
 #include "tail.h"
 
-#include <stdlib.h>
+#include "chorad/base/mapping.h"
 #include <string.h>
 
 #define CAP_MIN 1024
 
 void tail_close(struct tail *tail)
 {
-    free(tail->ring);
+    mapping_free(tail->ring, tail->cap * sizeof(*tail->ring));
     *tail = (struct tail){0};
 }
 
+/* Does not free the old ring. */
 static void resize_ring(struct tail *tail, size_t cap)
 {
-    struct tail_entry *ring = mem_alloc(cap * sizeof(*ring));
+    struct tail_entry *ring = mapping_new(cap * sizeof(*ring));
 
     for (size_t i = 0; i < tail->len; i++)
         ring[i] = *tail_at(tail, i);
-    /* The caller holds the lock that all reads and writes need. */
-    mem_free_large(tail->ring);
     tail->ring = ring;
     tail->cap = cap;
     tail->first = 0;
 }
 
-/* The ring is full. realloc moves a large block without copying it, so only the
- * entries that had wrapped around are copied. */
+/* The ring is full. Only the entries that had wrapped around are copied. */
 static void grow_ring(struct tail *tail)
 {
     size_t old_cap = tail->cap;
 
-    tail->cap = old_cap == 0 ? CAP_MIN : old_cap * 2;
-    tail->ring = mem_realloc(tail->ring, tail->cap * sizeof(*tail->ring));
+    if (old_cap == 0) {
+        resize_ring(tail, CAP_MIN);
+        return;
+    }
+    tail->cap = old_cap * 2;
+    tail->ring = mapping_grow(tail->ring, old_cap * sizeof(*tail->ring),
+                              tail->cap * sizeof(*tail->ring));
     tail->first &= old_cap - 1;
     memcpy(tail->ring + old_cap, tail->ring, tail->first * sizeof(*tail->ring));
 }
@@ -62,7 +65,7 @@ static size_t flushed_len(const struct tail *tail, uint64_t seq)
     return lo;
 }
 
-bool tail_trim(struct tail *tail, uint64_t seq)
+bool tail_trim(struct tail *tail, uint64_t seq, struct tail *old)
 {
     size_t n = flushed_len(tail, seq);
 
@@ -71,8 +74,10 @@ bool tail_trim(struct tail *tail, uint64_t seq)
     tail->first += n;
     tail->len -= n;
     /* A burst's room is given back, but not the everyday's. */
-    if (tail->cap > CAP_MIN * 32 && tail->len < tail->cap / 8)
+    if (tail->cap > CAP_MIN * 32 && tail->len < tail->cap / 8) {
+        *old = *tail;
         resize_ring(tail, tail->cap / 4);
+    }
     return true;
 }
 

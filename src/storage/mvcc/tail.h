@@ -40,8 +40,9 @@ static inline const struct tail_entry *tail_at(const struct tail *tail,
 
 /* Newer than all others. */
 void tail_push(struct tail *tail, const struct tail_entry *entry);
-/* Takes out what is on disk; false if that was nothing. */
-bool tail_trim(struct tail *tail, uint64_t seq);
+/* Takes out what is on disk; false if that was nothing. If the ring shrinks, the empty
+ * tail `old` gets the previous one, to be closed without the lock. */
+bool tail_trim(struct tail *tail, uint64_t seq, struct tail *old);
 
 /* The place of the first entry >= {main, sub}. Every main revision between
  * two of the tail has an entry. */

@@ -31,6 +31,7 @@ void mvcc_txn_begin(struct mvcc *mvcc)
     CHECK(!txn->open);
     txn->open = true;
     txn->len = 0;
+    txn->span = (struct mvcc_span){0};
     txn->puts = 0;
     txn->deletes = 0;
     txn->ranges = 0;
@@ -79,6 +80,18 @@ static void list_change(struct txn *txn, struct rev_key at, struct bytes record)
                                                   .tombstone = at.tombstone,
                                                   .key = record_key(record),
                                                   .record = record};
+}
+
+static void widen_span(struct mvcc_span *span, const struct tail_entry *entry)
+{
+    struct bytes key = record_key(tail_record(entry));
+
+    if (span->first.data == NULL)
+        *span = (struct mvcc_span){key, key};
+    else if (bytes_cmp(key, span->last) > 0)
+        span->last = key;
+    else if (bytes_cmp(key, span->first) < 0)
+        span->first = key;
 }
 
 /* Queues the record for the disk and notes the change. The caller puts the
@@ -152,6 +165,7 @@ void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
 
     if (!live)
         count_keys(mvcc, 1);
+    widen_span(&mvcc->txn.span, &entry);
     mvcc->txn.puts++;
     mvcc->txn.put_bytes += key.len + value.len;
 }
@@ -163,25 +177,29 @@ struct deletion {
     int64_t count;
 };
 
-/* Buries live keys, which no other thread can take away meanwhile. */
+/* Deletes 1 to CHUNK_DELETE ascending live keys. No other thread can remove them
+ * meanwhile. */
 static void tombstone_keys(struct mvcc *mvcc, const struct bytes *keys,
                            size_t n, struct deletion *deletion)
 {
     /* Encoded before the lock is taken, for which readers wait. */
     struct tail_entry entries[CHUNK_DELETE];
+    struct index_finger finger;
 
     for (size_t i = 0; i < n; i++) {
         struct mvcc_fields fields = {.key = keys[i]};
 
         entries[i] =
             queue_record(mvcc, (struct rev_key){next_rev(mvcc), true}, &fields);
+        if (i == 0 || i == n - 1)
+            widen_span(&mvcc->txn.span, &entries[i]);
     }
+    finger.leaf = NULL;
     pthread_rwlock_wrlock(&mvcc->lock);
     for (size_t i = 0; i < n; i++) {
-        struct item_rev rev = {
-            .main = entries[i].main, .sub = entries[i].sub, .tombstone = true};
-
-        CHECK(index_add(&mvcc->index, keys[i], &rev, 0));
+        CHECK(index_finger_seek(&mvcc->index, &finger, keys[i]));
+        index_finger_delete(&mvcc->index, &finger, entries[i].main,
+                            entries[i].sub);
         tail_push(&mvcc->tail, &entries[i]);
     }
     pthread_rwlock_unlock(&mvcc->lock);
@@ -192,19 +210,40 @@ static void tombstone_keys(struct mvcc *mvcc, const struct bytes *keys,
     fiber_spend(n);
 }
 
-static void delete_one(struct mvcc *mvcc, struct bytes key,
-                       struct deletion *deletion)
+/* Deletes the live ones of at most CHUNK_DELETE ascending keys. */
+static void delete_listed(struct mvcc *mvcc, const struct bytes *keys, size_t n,
+                          struct deletion *deletion)
 {
-    const struct item *item;
-    struct item room;
-    bool live;
+    struct bytes live[CHUNK_DELETE];
+    struct index_finger finger;
+    size_t n_live = 0;
 
+    finger.leaf = NULL;
     pthread_rwlock_rdlock(&mvcc->lock);
-    item = index_find(&mvcc->index, key, &room);
-    live = item != NULL && !item->tombstone;
+    for (size_t i = 0; i < n; i++)
+        if (index_finger_seek(&mvcc->index, &finger, keys[i]))
+            live[n_live++] = keys[i];
     pthread_rwlock_unlock(&mvcc->lock);
-    if (live)
-        tombstone_keys(mvcc, &key, 1, deletion);
+    if (n_live > 0)
+        tombstone_keys(mvcc, live, n_live, deletion);
+}
+
+void mvcc_txn_delete_keys(struct mvcc *mvcc, const struct bytes *keys, size_t n)
+{
+    struct deletion deletion = {0};
+
+    CHECK(mvcc->txn.open);
+    mvcc->txn.deletes += (uint32_t)n;
+    while (n > 0) {
+        size_t bytes = 0;
+        size_t len = 0;
+
+        while (len < n && len < CHUNK_DELETE && bytes < CHUNK_BYTES)
+            bytes += keys[len++].len;
+        delete_listed(mvcc, keys, len, &deletion);
+        keys += len;
+        n -= len;
+    }
 }
 
 /* Live keys from there on, up to a chunk of them, with the lock held. False at
@@ -281,7 +320,7 @@ int64_t mvcc_txn_delete_each(struct mvcc *mvcc, struct bytes key,
     CHECK(mvcc->txn.open);
     mvcc->txn.deletes++;
     if (!range_bounds(end, &bound)) {
-        delete_one(mvcc, key, &deletion);
+        delete_listed(mvcc, &key, 1, &deletion);
         return deletion.count;
     }
     /* The loop's own reader has no range under way here, so that its buffer is
@@ -302,6 +341,11 @@ const struct mvcc_change *mvcc_txn_changes(const struct mvcc *mvcc, size_t *n)
 {
     *n = mvcc->txn.len;
     return *n <= MVCC_LISTED_MAX ? mvcc->txn.changes : NULL;
+}
+
+struct mvcc_span mvcc_txn_span(const struct mvcc *mvcc)
+{
+    return mvcc->txn.span;
 }
 
 int64_t mvcc_txn_end(struct mvcc *mvcc)

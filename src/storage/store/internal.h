@@ -66,6 +66,7 @@ struct op_mark {
 struct ops_block {
     struct ops_block *next;
     size_t size; /* of data */
+    bool mapped; /* from mapping_new */
     _Alignas(8) uint8_t data[];
 };
 
@@ -79,6 +80,7 @@ struct ops_place {
 struct ops {
     struct ops_place tail;
     struct ops_count count; /* of all that was queued */
+    uint64_t marked_bytes;  /* count.bytes at the newest mark */
     struct ops_place head;
     pthread_mutex_t pool_lock;
     struct ops_block *pool; /* emptied blocks, kept for the next use */

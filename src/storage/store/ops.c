@@ -2,11 +2,14 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/mapping.h"
 #include <stdlib.h>
 
 #define BLOCK_BYTES (256 << 10)
 /* As much as a batch of 10,000 common operations takes. */
 #define POOL_BLOCKS 16
+/* An entry that has queued more than the pool holds continues in blocks of this size. */
+#define LARGE_BLOCK_BYTES ((size_t)8 << 20)
 
 static size_t round_up(size_t n)
 {
@@ -22,6 +25,23 @@ static size_t op_bytes(const struct op *op)
     return round_up(op->kind == OP_PUT ? len + STORE_CRC_LEN : len);
 }
 
+static struct ops_block *new_large_block(void)
+{
+    struct ops_block *block = mapping_new(LARGE_BLOCK_BYTES);
+
+    *block = (struct ops_block){.size = LARGE_BLOCK_BYTES - sizeof(*block),
+                                .mapped = true};
+    return block;
+}
+
+static void destroy_ops_block(struct ops_block *block)
+{
+    if (block->mapped)
+        mapping_free(block, LARGE_BLOCK_BYTES);
+    else
+        free(block);
+}
+
 /* The flush thread frees what the loop has taken: without the pool each batch's
  * memory would go back to the allocator, across threads. */
 static struct ops_block *new_ops_block(struct ops *ops, size_t need)
@@ -29,6 +49,9 @@ static struct ops_block *new_ops_block(struct ops *ops, size_t need)
     struct ops_block *block = NULL;
     size_t size = BLOCK_BYTES - sizeof(*block);
 
+    if (need <= size && ops->count.bytes - ops->marked_bytes >
+                            (uint64_t)POOL_BLOCKS * BLOCK_BYTES)
+        return new_large_block();
     if (need <= size) {
         pthread_mutex_lock(&ops->pool_lock);
         block = ops->pool;
@@ -42,8 +65,7 @@ static struct ops_block *new_ops_block(struct ops *ops, size_t need)
     }
     if (block == NULL)
         block = mem_alloc(sizeof(*block) + size);
-    block->next = NULL;
-    block->size = size;
+    *block = (struct ops_block){.size = size};
     return block;
 }
 
@@ -62,7 +84,7 @@ static void free_ops_block(struct ops *ops, struct ops_block *block)
         pthread_mutex_unlock(&ops->pool_lock);
     }
     if (!keep)
-        free(block);
+        destroy_ops_block(block);
 }
 
 void store_ops_init(struct ops *ops)
@@ -71,6 +93,7 @@ void store_ops_init(struct ops *ops)
     ops->pool = NULL;
     ops->pooled = 0;
     ops->count = (struct ops_count){0};
+    ops->marked_bytes = 0;
     ops->tail = (struct ops_place){new_ops_block(ops, 0), 0};
     ops->head = ops->tail;
 }
@@ -80,7 +103,7 @@ static void free_list(struct ops_block *block)
     while (block != NULL) {
         struct ops_block *next = block->next;
 
-        free(block);
+        destroy_ops_block(block);
         block = next;
     }
 }
@@ -151,6 +174,7 @@ void store_ops_append_mark(struct ops *ops, uint64_t index, uint64_t term)
         .term = term,
         .count = ops->count,
     };
+    ops->marked_bytes = ops->count.bytes;
 }
 
 struct op *store_ops_next(struct ops_place *place)

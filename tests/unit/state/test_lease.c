@@ -199,6 +199,45 @@ static void test_many_keys(void **state)
     lessor_close(lessor);
 }
 
+struct taken {
+    struct bytes *want;
+    size_t n;
+};
+
+static void check_taken(void *arg, const struct bytes *keys, size_t n)
+{
+    struct taken *taken = arg;
+
+    for (size_t i = 0; i < n; i++)
+        assert_int_equal(bytes_cmp(keys[i], taken->want[taken->n++]), 0);
+}
+
+/* Keys of 0 to 15 bytes after a common prefix. Bytes 0 and 255 make many of them equal
+ * in their first eight bytes, or prefixes of each other. */
+static void test_keys_are_taken_in_byte_order(void **state)
+{
+    struct lessor *lessor = open_lessor(*state);
+    struct arena arena = {0};
+    struct taken taken = {0};
+    size_t n;
+
+    grant(lessor, 1, 10);
+    for (unsigned i = 0; i < 4096; i++) {
+        uint8_t key[20] = "same/";
+
+        for (unsigned bit = 0; bit < 15; bit++)
+            key[5 + bit] = (i * 7919 >> bit & 1) != 0 ? 255 : 0;
+        lessor_attach(lessor, 1, bytes_of(key, 5 + i / 3 % 16));
+    }
+    assert_int_equal(lessor_keys(lessor, 1, &arena, &taken.want, &n), 0);
+    lease_sort_keys(taken.want, n);
+    assert_int_equal(lessor_take_keys(lessor, 1, check_taken, &taken), 0);
+    assert_int_equal(taken.n, n);
+    assert_keys(lessor, 1, "");
+    arena_close(&arena);
+    lessor_close(lessor);
+}
+
 static int count_key(void *arg, struct bytes key)
 {
     (*(int *)arg)++;
@@ -589,6 +628,7 @@ int main(void)
         TEST(test_many_leases),
         TEST(test_attach),
         TEST(test_many_keys),
+        TEST(test_keys_are_taken_in_byte_order),
         TEST(test_permitted_keys_are_looked_at_once),
         TEST(test_lives_for_ever_until_promoted),
         TEST(test_expired_are_named_again),
