@@ -141,6 +141,10 @@ void http2_respond_only(struct http2_stream *stream,
 void http2_put(struct http2_stream *stream, const void *data, size_t len);
 void http2_put_ref(struct http2_stream *stream, struct bytes bytes,
                    void (*release)(void *owner), void *owner);
+/* The same for bytes within `shared`, which the memory budget counts once for all
+ * streams of the shard. Takes a reference of its own. */
+void http2_put_shared(struct http2_stream *stream, struct bytes bytes,
+                      struct shared *shared);
 /* The message put last, of one byte at least, ends here: what
  * http2_queued_messages counts. */
 void http2_message_end(struct http2_stream *stream);

@@ -31,8 +31,10 @@ void budget_init(struct budget *budget, size_t limit, unsigned parts_n)
 
 void budget_close(struct budget *budget)
 {
-    for (unsigned i = 0; i < budget->parts_n; i++)
+    for (unsigned i = 0; i < budget->parts_n; i++) {
         fair_queue_close(&budget->parts[i].reservations);
+        map_close(&budget->parts[i].buffers);
+    }
     free(budget->parts);
 }
 
@@ -80,16 +82,22 @@ void budget_account_unref(struct budget_account *account)
     free(account);
 }
 
-void budget_count(struct budget_account *account, enum budget_kind kind,
-                  size_t *charged, size_t bytes)
+void budget_count_account(struct budget_account *account, enum budget_kind kind,
+                          size_t *charged, size_t bytes)
 {
     struct budget_part *part = account->part;
 
     part->holders_n[kind] -= account->bytes[kind] > 0;
     account->bytes[kind] += bytes - *charged;
     part->holders_n[kind] += account->bytes[kind] > 0;
-    part_add(&part->bytes[kind], bytes - *charged);
     *charged = bytes;
+}
+
+void budget_count(struct budget_account *account, enum budget_kind kind,
+                  size_t *charged, size_t bytes)
+{
+    part_add(&account->part->bytes[kind], bytes - *charged);
+    budget_count_account(account, kind, charged, bytes);
 }
 
 void budget_charge(struct budget_account *account, enum budget_kind kind,

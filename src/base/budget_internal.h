@@ -18,6 +18,9 @@ static inline void part_add(_Atomic size_t *counter, size_t n)
     atomic_store_explicit(counter, now + n, memory_order_relaxed);
 }
 
+/* Changes the account's counter, but not the part's bytes. */
+void budget_count_account(struct budget_account *account, enum budget_kind kind,
+                          size_t *charged, size_t bytes);
 /* Changes the counters only; wakes no account. */
 void budget_count(struct budget_account *account, enum budget_kind kind,
                   size_t *charged, size_t bytes);

@@ -20,6 +20,8 @@
 
 #include "chorad/base/fair_queue.h"
 #include "chorad/base/list.h"
+#include "chorad/base/map.h"
+#include "chorad/base/mem.h"
 
 #include <stdatomic.h>
 #include <stdbool.h>
@@ -56,7 +58,8 @@ struct budget_part {
     unsigned overdraft_ticks;
     struct list overdraft_queue;
     struct fair_queue reservations;
-    char padding[64]; /* parts do not share a cache line */
+    struct map buffers; /* of struct budget_buffer */
+    char padding[64];   /* parts do not share a cache line */
 };
 
 enum budget_wait { BUDGET_READS, BUDGET_AWAITS_OWN, BUDGET_AWAITS_OVERDRAFT };
@@ -107,6 +110,18 @@ void budget_charge(struct budget_account *account, enum budget_kind kind,
 bool budget_is_exceeded(const struct budget_account *account,
                         enum budget_kind kind);
 
+/* ---- budget_shared.c: buffers that many connections send ---- */
+
+/* A reference to `shared`. While the part has any, it counts the whole buffer once as
+ * BUDGET_SENDING. */
+struct budget_buffer *budget_buffer_ref(struct budget_part *part,
+                                        struct shared *shared);
+void budget_buffer_unref(struct budget_buffer *buffer);
+/* As budget_charge with BUDGET_SENDING, for unsent bytes of such buffers. They count
+ * towards the account's share, but do not fill the budget again. */
+void budget_charge_shared(struct budget_account *account, size_t *charged,
+                          size_t bytes);
+
 /* ---- budget_throttle.c: backpressure ---- */
 
 /* Accounts can be throttled, so input should be parsed in small steps. */
@@ -127,7 +142,7 @@ void budget_tick(struct budget_part *part);
 #define BUDGET_STALL_CHECKS 3
 #define BUDGET_STALL_BYTES ((size_t)64 * 1024)
 /* The same for responses. It is lower because thousands of healthy watchers can
- * share one link, and each is charged for the whole of a shared event. */
+ * share one link. */
 #define BUDGET_STALL_SEND_BYTES ((size_t)4 * 1024)
 bool budget_is_stalled(struct budget_account *account, size_t moved);
 

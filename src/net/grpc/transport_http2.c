@@ -122,12 +122,6 @@ static void begin_messages(struct call *call)
     http2_respond(call->stream, fields, 2);
 }
 
-/* For http2_put_ref, which gives a part back when the socket has taken it. */
-static void unref_shared(void *shared)
-{
-    shared_unref(shared);
-}
-
 static void put_copied(struct http2_stream *stream, struct buf *joined)
 {
     http2_put(stream, joined->data, joined->len);
@@ -154,8 +148,7 @@ static void carry_send(struct call *call, const struct rpc_piece *pieces,
             continue;
         }
         put_copied(call->stream, joined);
-        http2_put_ref(call->stream, part, unref_shared,
-                      shared_ref(pieces[i].shared));
+        http2_put_shared(call->stream, part, pieces[i].shared);
     }
     put_copied(call->stream, joined);
     http2_message_end(call->stream);

@@ -84,6 +84,20 @@ static void set_backlog(struct http2_session *session, size_t bytes)
     budget_charge(session->account, BUDGET_SENDING, &session->backlog, bytes);
 }
 
+/* `delta` is added modulo SIZE_MAX + 1. */
+static void charge_piece(struct http2_stream *s, const struct piece *piece,
+                         size_t delta)
+{
+    struct http2_session *session = s->session;
+
+    s->bytes += delta;
+    if (piece->is_shared)
+        budget_charge_shared(session->account, &session->shared_backlog,
+                             session->shared_backlog + delta);
+    else
+        set_backlog(session, session->backlog + delta);
+}
+
 static void resume_body(struct http2_stream *s)
 {
     if (!s->deferred)
@@ -98,8 +112,7 @@ static void queue_piece(struct http2_stream *s, struct piece *piece)
     *s->tail = piece;
     s->tail = &piece->next;
     s->last = piece;
-    s->bytes += piece->len;
-    set_backlog(s->session, s->session->backlog + piece->len);
+    charge_piece(s, piece, piece->len);
     if (http2_queued_bytes(s) >= HTTP2_LOW_BYTES)
         s->above = true;
     resume_body(s);
@@ -136,6 +149,24 @@ void http2_put_ref(struct http2_stream *s, struct bytes bytes,
     piece->len = bytes.len;
     piece->release = release;
     piece->owner = owner;
+    queue_piece(s, piece);
+}
+
+static void release_shared_piece(void *buffer)
+{
+    budget_buffer_unref(buffer);
+}
+
+void http2_put_shared(struct http2_stream *s, struct bytes bytes,
+                      struct shared *shared)
+{
+    struct piece *piece = new_piece(s, 0);
+
+    piece->data = bytes.data;
+    piece->len = bytes.len;
+    piece->release = release_shared_piece;
+    piece->owner = budget_buffer_ref(s->session->account->part, shared);
+    piece->is_shared = true;
     queue_piece(s, piece);
 }
 
@@ -178,8 +209,7 @@ static void queue_slice(struct http2_stream *s, struct buf slice)
     piece->len = slice.len;
     piece->release = free;
     piece->owner = slice.data;
-    s->bytes += slice.len;
-    set_backlog(s->session, s->session->backlog + slice.len);
+    charge_piece(s, piece, slice.len);
 }
 
 /* As much as the client lets go out now, where that is less than a frame: what
@@ -260,15 +290,15 @@ static void drop_head(struct http2_stream *s)
 
 void body_close(struct http2_stream *s)
 {
-    set_backlog(s->session, s->session->backlog - s->bytes);
-    s->bytes = 0;
-    while (s->head != NULL)
+    while (s->head != NULL) {
+        charge_piece(s, s->head, 0 - s->head->len);
         drop_head(s);
+    }
 }
 
 size_t http2_backlog(const struct http2_stream *s)
 {
-    return s->session->backlog;
+    return s->session->backlog + s->session->shared_backlog;
 }
 
 size_t http2_queued_bytes(const struct http2_stream *s)
@@ -341,6 +371,7 @@ static void put_piece_part(struct http2_stream *s, struct piece *piece,
         piece->refs++;
         connection_put_ref(c, bytes_of(piece->data, len), unref_piece, piece);
     }
+    charge_piece(s, piece, 0 - len);
     piece->data += len;
     piece->len -= len;
     if (piece->len == 0)
@@ -373,8 +404,6 @@ int body_send(nghttp2_session *ng, nghttp2_frame *frame, const uint8_t *head,
         return NGHTTP2_ERR_TEMPORAL_CALLBACK_FAILURE;
     CHECK(frame->data.padlen == 0 && len <= s->bytes);
     connection_put(session->connection, head, 9);
-    s->bytes -= len;
-    set_backlog(session, session->backlog - len);
     while (len > 0) {
         size_t part = s->head->len < len ? s->head->len : len;
 

@@ -119,6 +119,7 @@ struct piece {
         *source;   /* not NULL: it makes the bytes, and `len` is 0 */
     unsigned refs; /* one for the queue, one for each part on its way */
     bool ends_message;
+    bool is_shared; /* `owner` is a struct budget_buffer */
     uint8_t copy[];
 };
 
@@ -201,8 +202,9 @@ struct http2_session {
     struct shard_timer resume_timer;
     size_t streams_n;
     size_t room_taken;
-    size_t backlog;      /* bytes of all streams' bodies that wait */
-    struct list waiting; /* for room, first come */
+    size_t backlog;        /* bytes of all streams' bodies that wait, and */
+    size_t shared_backlog; /* in addition, those in shared buffers */
+    struct list waiting;   /* for room, first come */
     uint64_t opened_ns;
     uint64_t block_ns;    /* when the header block under way began; 0: none */
     uint64_t ping_ns;     /* the client's last ping */

@@ -176,6 +176,33 @@ static void test_unread_responses_fail_no_requests(void **state)
     assert_true(budget_is_exceeded(b->account, BUDGET_SENDING));
 }
 
+static void test_shared_buffer_counts_once(void **state)
+{
+    struct shared *event = shared_new(PART + MB);
+    struct budget_buffer *buffers[2];
+    size_t charged[2] = {0};
+    size_t len = event->len;
+
+    (void)state;
+    for (int i = 0; i < 2; i++) {
+        buffers[i] = budget_buffer_ref(clients[i].account->part, event);
+        budget_charge_shared(clients[i].account, &charged[i], len);
+    }
+    shared_unref(event);
+    assert_int_equal(budget_used(&budget, BUDGET_SENDING), len);
+    assert_false(budget_is_exceeded(a->account, BUDGET_SENDING));
+    /* Once the budget is full, the bytes count for each account that holds them. */
+    hold(remote, BUDGET_SENDING, PART);
+    assert_true(budget_is_exceeded(a->account, BUDGET_SENDING));
+    hold(remote, BUDGET_SENDING, 0);
+    for (int i = 0; i < 2; i++) {
+        assert_int_equal(budget_used(&budget, BUDGET_SENDING), len);
+        budget_charge_shared(clients[i].account, &charged[i], 0);
+        budget_buffer_unref(buffers[i]);
+    }
+    assert_int_equal(budget_used(&budget, BUDGET_SENDING), 0);
+}
+
 static void test_reservations_wait_in_fair_order(void **state)
 {
     (void)state;
@@ -244,6 +271,7 @@ int main(void)
         TEST(test_stalled_client_loses_the_overdraft),
         TEST(test_refusal_needs_a_full_budget),
         TEST(test_unread_responses_fail_no_requests),
+        TEST(test_shared_buffer_counts_once),
         TEST(test_reservations_wait_in_fair_order),
         TEST(test_stall_needs_a_victim),
         TEST(test_slow_reader_is_not_stalled),
