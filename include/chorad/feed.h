@@ -39,6 +39,8 @@ struct feed_batch {
     int64_t first_rev;
     int64_t last_rev;
     struct shared *bytes;
+    struct mvcc_span
+        skipped; /* set by feed_skip, within `bytes`; else zeroed */
     size_t n;
     struct feed_event events[];
 };
@@ -128,10 +130,12 @@ void feed_subscribe(struct feed *feed, struct feed_subscriber *subscriber);
 /* The loop: subscribers are about to go, nothing is handed out any more. */
 void feed_stop(struct feed *feed);
 
-/* The changes of one revision. NULL stands for a large revision: subscribers see a gap,
- * and read it from the store. */
+/* The changes of one revision. */
 void feed_add(struct feed *feed, int64_t rev, const struct mvcc_change *changes,
               size_t n);
+/* A large revision, whose keys are within `span`. Subscribers see a gap, and read it
+ * from the store. */
+void feed_skip(struct feed *feed, int64_t rev, struct mvcc_span span);
 /* Hands out what was added. */
 void feed_flush(struct feed *feed);
 /* The revision has jumped to `rev`: subscribers find what came in between in

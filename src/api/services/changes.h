@@ -16,8 +16,9 @@ struct changes_follower {
     void (*batch)(struct changes_follower *follower, struct feed_batch *batch,
                   int64_t from);
     /* The changes from `from` on, up to what is seen now, were left out: they
-     * are in the store. */
-    void (*gap)(struct changes_follower *follower, int64_t from);
+     * are in the store. Their keys are within `span`; NULL: they may be any. */
+    void (*gap)(struct changes_follower *follower, int64_t from,
+                const struct mvcc_span *span);
 
     struct changes_follower *next;
     struct changes_follower **prev; /* NULL: doesn't follow */

@@ -33,6 +33,9 @@ void range_index_match(const struct range_index *index, struct bytes key,
 
 /* Whether the range of a link that is in the index holds the key. */
 bool range_link_holds(const struct range_link *link, struct bytes key);
+/* Whether it holds any key from `first` to `last`, both included. */
+bool range_link_overlaps(const struct range_link *link, struct bytes first,
+                         struct bytes last);
 
 /* The range of a link that is in the index; borrowed. */
 void range_link_bounds(const struct range_link *link, struct bytes *key,

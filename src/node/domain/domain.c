@@ -68,7 +68,10 @@ static void on_changed(void *arg, int64_t rev,
 {
     const struct domain *domain = arg;
 
-    feed_add(domain->feed, rev, changes, n);
+    if (changes != NULL)
+        feed_add(domain->feed, rev, changes, n);
+    else
+        feed_skip(domain->feed, rev, mvcc_txn_span(domain->mvcc));
 }
 
 static double read_quota(void *arg)

@@ -142,12 +142,13 @@ struct feed_batch *feed_builder_finish(struct feed_builder *builder,
     batch->first_rev = first_rev;
     batch->last_rev = last_rev;
     batch->bytes = shared_new(builder->bytes.len);
+    batch->skipped = (struct mvcc_span){0};
     batch->n = builder->n;
-    if (builder->n > 0) {
-        /* Copied, as the builder keeps its memory for the next batch. */
+    /* Copied, as the builder keeps its memory for the next batch. */
+    if (builder->bytes.len > 0)
         memcpy(batch->bytes->data, builder->bytes.data, builder->bytes.len);
+    if (builder->n > 0)
         memcpy(batch->events, builder->events, events);
-    }
     builder->n = 0;
     builder->bytes.len = 0;
     /* Millions of keys may have been deleted at once, for once. */

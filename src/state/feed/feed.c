@@ -72,11 +72,6 @@ void feed_add(struct feed *feed, int64_t rev, const struct mvcc_change *changes,
 {
     if (feed->stopped)
         return;
-    if (changes == NULL) {
-        feed_flush(feed);
-        feed_jump(feed, rev);
-        return;
-    }
     if (feed->builder.n == 0) {
         /* Nothing is encoded for nobody. Within a batch it isn't asked again:
          * revisions have no gaps. */
@@ -121,20 +116,43 @@ void feed_flush(struct feed *feed)
     feed_batch_unref(batch);
 }
 
-void feed_jump(struct feed *feed, int64_t rev)
+/* Sends an empty batch: whatever a subscriber has seen, there is a gap before it. */
+static void announce_gap(struct feed *feed, int64_t rev,
+                         const struct mvcc_span *span)
 {
     struct feed_batch *batch;
 
     CHECK(feed->builder.n == 0);
     if (feed->stopped || !anybody(feed))
         return;
-    /* Empty, and whatever a subscriber has seen, there is a gap before it. */
+    if (span != NULL) {
+        buf_append(&feed->builder.bytes, span->first.data, span->first.len);
+        buf_append(&feed->builder.bytes, span->last.data, span->last.len);
+    }
     batch = feed_builder_finish(&feed->builder, rev + 1, rev);
+    if (span != NULL)
+        batch->skipped = (struct mvcc_span){
+            bytes_of(batch->bytes->data, span->first.len),
+            bytes_of(batch->bytes->data + span->first.len, span->last.len)};
     for (struct feed_subscriber *s = atomic_load(&feed->subscribers); s != NULL;
-         s = s->next)
-        if (atomic_load(&s->wanted))
-            s->notify(s, feed_batch_ref(batch));
+         s = s->next) {
+        if (!atomic_load(&s->wanted))
+            continue;
+        atomic_fetch_add(&s->pending_bytes, batch->bytes->len);
+        s->notify(s, feed_batch_ref(batch));
+    }
     feed_batch_unref(batch);
+}
+
+void feed_skip(struct feed *feed, int64_t rev, struct mvcc_span span)
+{
+    feed_flush(feed);
+    announce_gap(feed, rev, &span);
+}
+
+void feed_jump(struct feed *feed, int64_t rev)
+{
+    announce_gap(feed, rev, NULL);
 }
 
 void feed_done(struct feed_subscriber *subscriber, struct feed_batch *batch)

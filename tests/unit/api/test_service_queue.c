@@ -154,11 +154,14 @@ static void finish(struct world *w)
 {
     size_t n;
     const struct mvcc_change *changes = mvcc_txn_changes(w->kv->mvcc, &n);
+    struct mvcc_span span = mvcc_txn_span(w->kv->mvcc);
     int64_t rev = mvcc_txn_end(w->kv->mvcc);
 
-    kv_mark(w->kv);
-    if (n > 0)
+    if (n > MVCC_LISTED_MAX)
+        feed_skip(w->node.domain.feed, rev, span);
+    else if (n > 0)
         feed_add(w->node.domain.feed, rev, changes, n);
+    kv_mark(w->kv);
 }
 
 /* A KeyValue's revisions are found out by the store. */

@@ -6,13 +6,14 @@
 
 #include <stdlib.h>
 
-static void notify_gap(struct changes *changes, int64_t from)
+static void notify_gap(struct changes *changes, int64_t from,
+                       const struct mvcc_span *span)
 {
     struct changes_follower *next;
 
     for (struct changes_follower *f = changes->followers; f != NULL; f = next) {
         next = f->next;
-        f->gap(f, from);
+        f->gap(f, from, span);
     }
 }
 
@@ -25,7 +26,11 @@ static void take_changes(struct changes *changes, struct feed_batch *batch)
         return;
     changes->seen = batch->last_rev;
     if (batch->first_rev > from) {
-        notify_gap(changes, from);
+        /* The span covers the gap only if nothing else was left out. */
+        bool known =
+            batch->skipped.first.data != NULL && batch->last_rev == from;
+
+        notify_gap(changes, from, known ? &batch->skipped : NULL);
         return;
     }
     for (struct changes_follower *f = changes->followers; f != NULL; f = next) {
@@ -52,7 +57,7 @@ static void run_batch_task(struct rpc_task *task)
     if (atomic_exchange(&changes->subscriber.missed, false)) {
         int64_t from = changes->seen + 1;
         changes->seen = mvcc_revision(node_mvcc(changes->node));
-        notify_gap(changes, from);
+        notify_gap(changes, from, NULL);
     }
 }
 

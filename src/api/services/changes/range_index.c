@@ -246,13 +246,20 @@ void range_index_match(const struct range_index *index, struct bytes key,
         free(s.groups);
 }
 
-bool range_link_holds(const struct range_link *link, struct bytes key)
+bool range_link_overlaps(const struct range_link *link, struct bytes first,
+                         struct bytes last)
 {
     const struct range_group *g = link->group;
 
-    if (!is_range_group(g))
-        return bytes_cmp(group_key(g), key) == 0;
-    return bytes_cmp(group_key(g), key) <= 0 && group_ends_after(g, key);
+    if (bytes_cmp(group_key(g), last) > 0)
+        return false;
+    return is_range_group(g) ? group_ends_after(g, first)
+                             : bytes_cmp(group_key(g), first) >= 0;
+}
+
+bool range_link_holds(const struct range_link *link, struct bytes key)
+{
+    return range_link_overlaps(link, key, key);
 }
 
 void range_link_bounds(const struct range_link *link, struct bytes *key,

@@ -58,7 +58,8 @@ static bool is_candidate(const struct waiter *waiter)
 
 static void queues_on_batch(struct changes_follower *follower,
                             struct feed_batch *batch, int64_t from);
-static void queues_on_gap(struct changes_follower *follower, int64_t from);
+static void queues_on_gap(struct changes_follower *follower, int64_t from,
+                          const struct mvcc_span *span);
 
 static struct wait_queues *queues_of(const struct rpc_call *call,
                                      const struct access *access)
@@ -329,7 +330,8 @@ static void queues_on_batch(struct changes_follower *follower,
     settle_all(queues);
 }
 
-static void queues_on_gap(struct changes_follower *follower, int64_t from)
+static void queues_on_gap(struct changes_follower *follower, int64_t from,
+                          const struct mvcc_span *span)
 {
     struct wait_queues *queues =
         container_of(follower, struct wait_queues, follower);
@@ -337,6 +339,9 @@ static void queues_on_gap(struct changes_follower *follower, int64_t from)
     (void)from;
     for (struct wait_queue *queue = queues->all; queue != NULL;
          queue = queue->next) {
+        if (span != NULL &&
+            !range_link_overlaps(&queue->link, span->first, span->last))
+            continue;
         wait_queue_read(queue);
         wait_queue_unsettle(queue);
     }

@@ -98,9 +98,10 @@ static void respond_progress(struct watch_shard *shard)
             watch_respond_progress(s);
 }
 
-/* What was left out may have been for any live watcher: those that it may
- * concern read the store from there on. */
-void watch_gap(struct changes_follower *follower, int64_t from)
+/* Live watchers that the gap may concern read the store from there on. The others stay
+ * live, so that a compaction cannot cancel them. */
+void watch_gap(struct changes_follower *follower, int64_t from,
+               const struct mvcc_span *span)
 {
     struct watch_shard *shard =
         container_of(follower, struct watch_shard, follower);
@@ -109,7 +110,9 @@ void watch_gap(struct changes_follower *follower, int64_t from)
     for (struct watch_stream *s = shard->streams; s != NULL; s = s->next) {
         for (size_t i = 0; i < s->n_buckets; i++) {
             for (struct watcher *w = s->ids[i]; w != NULL; w = w->id_next) {
-                if (w->state != WATCHER_LIVE || w->next_rev > seen)
+                if (w->state != WATCHER_LIVE || w->next_rev > seen ||
+                    (span != NULL &&
+                     !range_link_overlaps(&w->link, span->first, span->last)))
                     continue;
                 watch_fall_behind(w, w->next_rev > from ? w->next_rev : from);
                 s->in_gap = true;

@@ -94,6 +94,8 @@ struct watch_stream {
     int64_t next_id;
     int64_t progress_rev; /* a progress request waits for it; 0: none */
     uint64_t progress_due_ns;
+    size_t
+        progress_at; /* the next bucket to get notifications; 0 between rounds */
     unsigned progress_count;
     bool paused; /* no requests are read */
     bool in_gap; /* watchers are behind because the feed skipped revisions */
@@ -205,7 +207,8 @@ void watch_round_end(struct watch_round *round);
 /* As a follower of the changes. */
 void watch_batch(struct changes_follower *follower, struct feed_batch *batch,
                  int64_t from);
-void watch_gap(struct changes_follower *follower, int64_t from);
+void watch_gap(struct changes_follower *follower, int64_t from,
+               const struct mvcc_span *span);
 
 /* ---- progress (progress.c) ---- */
 

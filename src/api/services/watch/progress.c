@@ -53,34 +53,55 @@ void watch_respond_progress(struct watch_stream *stream)
 
 /* A watcher that had events since the last time has had its progress with
  * them. */
-static void notify_progress(struct watch_stream *stream)
+static void notify_bucket(struct watch_stream *stream, size_t bucket)
 {
     int64_t seen = stream->shard->changes->seen;
 
-    for (size_t i = 0; i < stream->n_buckets; i++) {
-        for (struct watcher *w = stream->ids[i]; w != NULL; w = w->id_next) {
-            struct watch_response response = {.id = w->id, .revision = seen};
-            if (!w->progress)
-                continue;
-            if (w->quiet && w->state == WATCHER_LIVE && seen >= w->start_rev)
-                watch_response(stream, &response);
-            w->quiet = true;
-        }
+    for (struct watcher *w = stream->ids[bucket]; w != NULL; w = w->id_next) {
+        struct watch_response response = {.id = w->id, .revision = seen};
+        if (!w->progress)
+            continue;
+        if (w->quiet && w->state == WATCHER_LIVE && seen >= w->start_rev)
+            watch_response(stream, &response);
+        w->quiet = true;
     }
+}
+
+/* Starts or continues a round over the stream's watchers, for at most `max` buckets,
+ * and returns how many it took. A full stream continues at a later tick. If the table
+ * grows meanwhile, some watchers are notified twice, which is harmless. */
+static size_t notify_progress(struct watch_stream *stream, uint64_t now_ns,
+                              size_t max)
+{
+    size_t n = 0;
+
+    for (; n < max && !watch_over_budget(stream); n++) {
+        if (stream->progress_at == 0) {
+            if (now_ns < stream->progress_due_ns)
+                break;
+            stream->progress_due_ns =
+                now_ns + stream->shard->progress_interval_ns;
+        }
+        notify_bucket(stream, stream->progress_at);
+        stream->progress_at = (stream->progress_at + 1) % stream->n_buckets;
+    }
+    return n;
 }
 
 static void run_progress_tick(struct rpc_task *task)
 {
     struct watch_shard *shard = container_of(task, struct watch_shard, tick);
     uint64_t now_ns = clock_mono_ns();
+    size_t left = WATCH_ROUND_MAX;
 
     atomic_store(&shard->ticking, false);
-    for (struct watch_stream *s = shard->streams; s != NULL; s = s->next) {
-        if (s->progress_count == 0 || now_ns < s->progress_due_ns)
-            continue;
-        s->progress_due_ns = now_ns + shard->progress_interval_ns;
-        notify_progress(s);
-    }
+    for (struct watch_stream *s = shard->streams; s != NULL && left > 0;
+         s = s->next)
+        if (s->progress_count > 0 &&
+            (s->progress_at > 0 || now_ns >= s->progress_due_ns))
+            left -= notify_progress(s, now_ns, left);
+    if (left == 0)
+        watch_tick(shard);
 }
 
 void watch_tick(struct watch_shard *shard)
