@@ -43,6 +43,7 @@ struct sorted_kv {
     struct bytes value;
     int64_t lease;
     size_t position; /* in key order: decides ties */
+    bool tied;       /* range_by_value.c: equal to the previous item so far */
 };
 
 /* Keys that are to be sorted as the request says. The array is the caller's to
@@ -59,6 +60,8 @@ struct sorted_kvs {
 
 /* An mvcc_visit_cb on struct sorted_kvs: adds what no filter leaves out. */
 int sorted_kvs_add(void *arg, const struct mvcc_kv *kv);
+void sorted_kvs_sort(struct sorted_kv *items, size_t n,
+                     const Etcdserverpb__RangeRequest *req);
 /* Sorts them and appends the first `n`. */
 void sorted_kvs_put(struct sorted_kvs *kvs, size_t n, struct buf *out);
 
@@ -66,5 +69,12 @@ void sorted_kvs_put(struct sorted_kvs *kvs, size_t n, struct buf *out);
 int range_respond_sorted(const struct view *view, struct mvcc_range range,
                          struct sorted_kvs *kvs, struct apply_header header,
                          struct buf *out);
+
+/* ---- range_by_value.c ---- */
+
+/* Sorts kvs that have no records by their values at `rev`, and sets their leases.
+ * `value` is not valid afterwards. Errors as for the view. */
+int sorted_kvs_sort_by_value(struct sorted_kvs *kvs, const struct view *view,
+                             int64_t rev);
 
 #endif

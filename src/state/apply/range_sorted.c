@@ -1,6 +1,5 @@
 /* Serves ranges that are sorted in another order than by key, or filtered. All their
- * keys are collected first. So are their records, if the order depends on the values or
- * the response cannot be streamed. */
+ * keys are collected first. So are their records, if the response cannot be streamed. */
 #include "range.h"
 
 #include "chorad/base/fiber.h"
@@ -88,16 +87,16 @@ static int compare_and_yield(const void *a, const void *b, void *arg)
     return compare_sorted(a, b, arg);
 }
 
-static void sort_kvs(struct sorted_kvs *kvs)
+void sorted_kvs_sort(struct sorted_kv *items, size_t n,
+                     const Etcdserverpb__RangeRequest *req)
 {
-    if (kvs->len > 1)
-        qsort_r(kvs->items, kvs->len, sizeof(*kvs->items), compare_and_yield,
-                (void *)kvs->req);
+    if (n > 1)
+        qsort_r(items, n, sizeof(*items), compare_and_yield, (void *)req);
 }
 
 void sorted_kvs_put(struct sorted_kvs *kvs, size_t n, struct buf *out)
 {
-    sort_kvs(kvs);
+    sorted_kvs_sort(kvs->items, kvs->len, kvs->req);
     for (size_t i = 0; i < n; i++) {
         const struct sorted_kv *item = &kvs->items[i];
 
@@ -207,14 +206,22 @@ static int put_measured(const struct view *view, struct sorted_kvs *kvs,
 {
     struct apply_rest *rest = kvs->rest;
     struct mvcc_range_result result;
+    bool by_value = kvs->req->sort_target ==
+                    ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
     int err = 0;
 
-    sort_kvs(kvs);
+    if (by_value)
+        err = sorted_kvs_sort_by_value(kvs, view, one.rev);
+    else
+        sorted_kvs_sort(kvs->items, kvs->len, kvs->req);
     for (size_t i = 0; i < n && err == 0; i++) {
         const struct mvcc_kv *kv = &kvs->items[i].kv;
 
         one.key = kv->key;
-        if (rest->keys > 0 || out->len + range_kv_size(kv) > rest->max)
+        /* These keys have their leases, which a rest does not encode. */
+        if (by_value && kvs->req->keys_only)
+            range_put_bare(out, kv, kvs->items[i].lease);
+        else if (rest->keys > 0 || out->len + range_kv_size(kv) > rest->max)
             apply_rest_add(rest, kv);
         else if (one.want == MVCC_KEYS)
             range_put_kv(out, kv);
@@ -230,9 +237,7 @@ int range_respond_sorted(const struct view *view, struct mvcc_range range,
                          struct buf *out)
 {
     const Etcdserverpb__RangeRequest *req = kvs->req;
-    bool measured =
-        kvs->rest != NULL && !wants_few(req) &&
-        req->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    bool measured = kvs->rest != NULL && !wants_few(req);
     struct mvcc_range asked = range;
     struct mvcc_range_result result;
     size_t n;

@@ -365,6 +365,8 @@ static void who_reads_nothing_gets_no_more(void **state)
     range.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
     assert_code(m, "/etcdserverpb.KV/Range", &range.base, GRPC_OK);
     range.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    assert_code(m, "/etcdserverpb.KV/Range", &range.base, GRPC_OK);
+    range.keys_only = true;
     assert_code(m, "/etcdserverpb.KV/Range", &range.base, GRPC_UNKNOWN);
     assert_code(m, "/etcdserverpb.KV/Txn", &txn.base, GRPC_UNKNOWN);
 }

@@ -2,6 +2,8 @@
  * in slices. Both must give the same bytes as doing it at once. */
 #include "test_apply.h"
 
+#include "storage/mvcc/internal.h"
+
 #define KEYS (MVCC_LISTED_MAX + 500)
 #define LEASE 9
 
@@ -53,6 +55,8 @@ static int apply_sliced(struct env *env, enum request_kind kind,
         assert_int_equal(mvcc_revision(env->kv->mvcc), rev);
         assert_int_equal(count_keys(env), keys);
         err = apply_entry(env->apply, &job, &result);
+        /* The flush thread would wait for this reader, and the member would hang. */
+        assert_int_equal(atomic_load(&env->kv->mvcc->own->epoch), 0);
         slices++;
     } while (err == ERR_AGAIN);
     assert_int_equal(err, 0);
@@ -172,6 +176,29 @@ static void test_txn_that_reads_and_deletes(void **state)
     assert_same_in_slices(REQUEST_TXN, &req, KEYS - 100);
 }
 
+/* Few results are sorted while the keys are visited, and many afterwards. */
+static void test_txn_with_sorted_ranges(void **state)
+{
+    Etcdserverpb__TxnRequest req = ETCDSERVERPB__TXN_REQUEST__INIT;
+    Etcdserverpb__RangeRequest few = range_from("k", "l");
+    Etcdserverpb__RangeRequest all = range_from("k", "l");
+    Etcdserverpb__DeleteRangeRequest del = delete_of("k00000", "");
+    Etcdserverpb__RequestOp reads[] = {range_op(&few), range_op(&all)};
+    Etcdserverpb__RequestOp write = ETCDSERVERPB__REQUEST_OP__INIT;
+    Etcdserverpb__RequestOp *ops[] = {&write, &reads[0], &reads[1]};
+
+    (void)state;
+    few.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__CREATE;
+    few.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
+    few.limit = 3;
+    all.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    write.request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE;
+    write.request_delete_range = &del;
+    req.n_success = 3;
+    req.success = ops;
+    assert_same_in_slices(REQUEST_TXN, &req, KEYS - 1);
+}
+
 /* ---- responses ---- */
 
 static void assert_streamed(struct env *env,
@@ -230,13 +257,56 @@ static void test_streamed_txn(void **state)
     buf_close(&want);
 }
 
+/* With 2,000 keys, the first pass sees 8 KB of each value. The long values differ only
+ * after that: some of them at once, some in a later pass, and some not at all. */
+static void test_streamed_sort_by_value(void **state)
+{
+    struct env *env = *state;
+    struct apply_header header = {CLUSTER_ID, MEMBER_ID, 0, TERM};
+    Etcdserverpb__RangeRequest range = range_from("k", "l");
+    Etcdserverpb__RequestOp read = range_op(&range);
+    Etcdserverpb__RequestOp *ops[] = {&read};
+    Etcdserverpb__TxnRequest req = ETCDSERVERPB__TXN_REQUEST__INIT;
+    static char value[600000];
+
+    fill_keys(env, 2000);
+    for (int i = 0; i < 40; i++) {
+        size_t len = sizeof(value) - 1 - (size_t)i % 2;
+        char key[16];
+
+        memset(value, 'v', len);
+        value[len] = '\0';
+        value[i < 8 ? 9000 : 590000] = (char)('a' + i * 7 % 5);
+        (void)snprintf(key, sizeof(key), "k%05d", i * 31);
+        assert_int_equal(put_lease(env, key, value, LEASE).err, 0);
+    }
+    req.n_success = 1;
+    req.success = ops;
+    range.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
+    for (int keys_only = 0; keys_only < 2; keys_only++) {
+        struct buf want = {0};
+
+        range.keys_only = keys_only;
+        range.sort_order =
+            keys_only ? ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND
+                      : ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__ASCEND;
+        assert_int_equal(apply_txn_read(env->kv->mvcc, env->kv->reader, &req,
+                                        header, &env->arena, &want),
+                         0);
+        assert_streamed(env, &req, 100000, &want);
+        buf_close(&want);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_delete),
         cmocka_unit_test(test_revoke),
         cmocka_unit_test(test_txn_that_reads_and_deletes),
+        cmocka_unit_test(test_txn_with_sorted_ranges),
         ENV_TEST(test_streamed_txn),
+        ENV_TEST(test_streamed_sort_by_value),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -159,7 +159,7 @@ static int read_txn(struct read *read, struct mvcc_reader *reader)
     return ERR_AUTH_OLD_REVISION;
 }
 
-/* Ranges that are sorted by value are built in memory. etcd cannot send more either. */
+/* Bounds the values that are read for sorting. etcd cannot send more either. */
 #define TXN_BYTES INT32_MAX
 
 static int read_wide_txn(struct loop_job *job)
