@@ -9,6 +9,8 @@
 
 /* More memory than that isn't kept for the next value. */
 #define KEPT_BYTES ((size_t)4 * 1024)
+/* Of a watch response that is converted whole, while the shard does nothing else. */
+#define WHOLE_ITEM_MAX ((size_t)32 << 20)
 
 static const ProtobufCMethodDescriptor *types_of(
     const struct json_stream *stream)
@@ -38,6 +40,11 @@ static void fail_stream(struct json_stream *stream, int code, struct bytes text)
 {
     struct buf json = {0};
 
+    if (stream->in_item) {
+        stream->over = true;
+        stream->output->abort(stream);
+        return;
+    }
     if (stream->path->kind == PATH_UNARY) {
         refuse_stream(stream, code, text);
         return;
@@ -60,14 +67,81 @@ static void refuse_length(struct json_stream *stream)
                 bytes_of(why, sizeof(why) - 1));
 }
 
-/* An item isn't sent in parts: a websocket's message is whole. */
+/* False: the buffers have grown, and the memory budget is exceeded. */
+static bool charge_buffers(struct json_stream *stream)
+{
+    struct budget_account *account = stream->metadata.account;
+    size_t bytes = stream->in.len + stream->parts.len;
+    size_t before = stream->charged;
+
+    if (account == NULL || bytes == before)
+        return true;
+    budget_charge(account, BUDGET_WAITING, &stream->charged, bytes);
+    return bytes < before || !budget_is_exceeded(account, BUDGET_WAITING);
+}
+
+static void refuse_overload(struct json_stream *stream)
+{
+    const char *why = err_text(ERR_TOO_MANY_REQUESTS);
+
+    shard_count_refusal(stream->shard);
+    json_stream_close(stream);
+    stream->shut = true;
+    fail_stream(stream, err_grpc_status(ERR_TOO_MANY_REQUESTS),
+                bytes_of(why, strlen(why)));
+}
+
+static void fail_malformed(struct json_stream *stream)
+{
+    const char *why = err_text(ERR_MALFORMED);
+
+    rpc_local_cancel(stream->call);
+    stream->call = NULL;
+    fail_stream(stream, GRPC_INTERNAL, bytes_of(why, strlen(why)));
+}
+
+/* Converts and sends some fields of a long response. */
+static void send_item_part(struct json_stream *stream, struct bytes part,
+                           bool last)
+{
+    struct buf json = {0};
+
+    if (!stream->in_item) {
+        buf_append(&json, "{\"result\":", 10);
+        protojson_begin(&stream->writer, types_of(stream)->output, &json);
+        stream->in_item = true;
+    }
+    if (protojson_write(&stream->writer, part, &json) < 0 ||
+        (last && protojson_end(&stream->writer, &json) < 0)) {
+        fail_malformed(stream);
+    } else if (last) {
+        buf_append(&json, "}", 1);
+        json_escape_html(&json, 0);
+        protojson_close(&stream->writer);
+        stream->in_item = false;
+        stream->output->item(stream, 0, bytes_of(json.data, json.len));
+    } else {
+        json_escape_html(&json, 0);
+        stream->output->part(stream, bytes_of(json.data, json.len));
+    }
+    buf_close(&json);
+}
+
+/* A WebSocket message is sent whole. */
 static void on_stream_part(void *user, struct bytes part)
 {
     struct json_stream *stream = user;
 
+    if (stream->output->part != NULL) {
+        send_item_part(stream, part, false);
+        return;
+    }
     buf_append(&stream->parts, part.data, part.len);
-    if (stream->parts.len > stream->gateway->body_max)
+    if (stream->parts.len > stream->gateway->body_max &&
+        (stream->path->kind != PATH_BIDI || stream->parts.len > WHOLE_ITEM_MAX))
         refuse_length(stream);
+    else if (!charge_buffers(stream))
+        refuse_overload(stream);
 }
 
 static struct bytes join_parts(struct json_stream *stream, struct bytes last)
@@ -84,15 +158,15 @@ static void on_stream_message(void *user, struct bytes message)
     bool wrapped = stream->path->kind != PATH_UNARY;
     struct buf json = {0};
 
+    if (stream->in_item) {
+        send_item_part(stream, message, true);
+        return;
+    }
     message = join_parts(stream, message);
     if (wrapped)
         buf_append(&json, "{\"result\":", 10);
     if (protojson_from_wire(types_of(stream)->output, message, &json) < 0) {
-        rpc_local_cancel(stream->call);
-        stream->call = NULL;
-        fail_stream(
-            stream, GRPC_INTERNAL,
-            bytes_of(err_text(ERR_MALFORMED), strlen(err_text(ERR_MALFORMED))));
+        fail_malformed(stream);
     } else {
         if (wrapped) {
             buf_append(&json, "}", 1);
@@ -101,6 +175,7 @@ static void on_stream_message(void *user, struct bytes message)
         stream->output->item(stream, 0, bytes_of(json.data, json.len));
     }
     buf_close(&stream->parts);
+    (void)charge_buffers(stream);
     buf_close(&json);
 }
 
@@ -175,23 +250,10 @@ static void send_value(struct json_stream *stream, struct bytes json)
     buf_close(&error);
 }
 
-/* False: the input has grown, and the memory budget is exceeded. */
-static bool charge_input(struct json_stream *stream)
-{
-    struct budget_account *account = stream->metadata.account;
-    size_t before = stream->charged;
-
-    if (account == NULL || stream->in.len == before)
-        return true;
-    budget_charge(account, BUDGET_WAITING, &stream->charged, stream->in.len);
-    return stream->charged < before ||
-           !budget_is_exceeded(account, BUDGET_WAITING);
-}
-
 static void forget_input(struct json_stream *stream)
 {
     buf_close(&stream->in);
-    (void)charge_input(stream);
+    (void)charge_buffers(stream);
     stream->begin = stream->scanned = 0;
 }
 
@@ -260,17 +322,6 @@ static void finish_input(struct json_stream *stream)
     stream->shut = true;
 }
 
-static void refuse_overload(struct json_stream *stream)
-{
-    const char *why = err_text(ERR_TOO_MANY_REQUESTS);
-
-    shard_count_refusal(stream->shard);
-    json_stream_close(stream);
-    stream->shut = true;
-    fail_stream(stream, err_grpc_status(ERR_TOO_MANY_REQUESTS),
-                bytes_of(why, strlen(why)));
-}
-
 static void go_on_reading(struct json_stream *stream)
 {
     read_values(stream);
@@ -278,7 +329,7 @@ static void go_on_reading(struct json_stream *stream)
         forget_input(stream);
     else if (stream->in.len - stream->begin > stream->gateway->body_max)
         refuse_length(stream);
-    else if (!charge_input(stream))
+    else if (!charge_buffers(stream))
         refuse_overload(stream);
     else if (stream->ended && !stream->full)
         finish_input(stream);
@@ -336,6 +387,7 @@ void json_stream_close(struct json_stream *stream)
     if (stream->call != NULL)
         rpc_local_cancel(stream->call);
     stream->call = NULL;
+    protojson_close(&stream->writer);
     buf_close(&stream->parts);
     forget_input(stream);
 }

@@ -25,19 +25,31 @@ static void begin_lines(struct lines *lines, unsigned status,
     lines->begun = true;
 }
 
-static void put_line(struct json_stream *stream, int code, struct bytes json)
+static void put_line_part(struct json_stream *stream, struct bytes json)
 {
     struct lines *lines = lines_of(stream);
+
+    begin_lines(lines, 200, RESPONSE_FROM_METHOD);
+    http_send(lines->x, json);
+    if (http_queued(lines->x) >= HTTP_LOW_BYTES)
+        json_stream_pause(stream);
+}
+
+static void put_line(struct json_stream *stream, int code, struct bytes json)
+{
     struct buf line = {0};
 
-    begin_lines(lines, rpc_http_status(code),
+    begin_lines(lines_of(stream), rpc_http_status(code),
                 code == GRPC_OK ? RESPONSE_FROM_METHOD : RESPONSE_TYPE);
     buf_append(&line, json.data, json.len);
     buf_append(&line, "\n", 1);
-    http_send(lines->x, bytes_of(line.data, line.len));
+    put_line_part(stream, bytes_of(line.data, line.len));
     buf_close(&line);
-    if (http_queued(lines->x) >= HTTP_LOW_BYTES)
-        json_stream_pause(stream);
+}
+
+static void abort_lines(struct json_stream *stream)
+{
+    http_abort(lines_of(stream)->x);
 }
 
 static void refuse_lines(struct json_stream *stream, int code,
@@ -69,6 +81,8 @@ static size_t lines_backlog(const struct json_stream *stream)
 
 static const struct json_output output = {
     .item = put_line,
+    .part = put_line_part,
+    .abort = abort_lines,
     .refuse = refuse_lines,
     .end = end_lines,
     .hold = hold_body,

@@ -80,9 +80,11 @@ static void notify_part(struct rpc_local *local)
 {
     struct local_message *message = first_message(local);
     struct buf *body = &message->body;
+    size_t before = body->len;
     size_t whole;
     int err = message->source->read(message->source, SLICE_BYTES, body);
 
+    local_charge(local, body->len - before);
     if (err < 0) {
         /* A stream must not send further messages after a lost one. */
         close_local_call(local, false);
@@ -93,8 +95,7 @@ static void notify_part(struct rpc_local *local)
         local_drop_source(local, message);
         return;
     }
-    /* Only the response of a unary call, which has ended by now, comes in parts. */
-    if (local->handler->on_part == NULL || local->call != NULL)
+    if (local->handler->on_part == NULL)
         return;
     whole = whole_fields(bytes_of(body->data, body->len));
     if (whole == 0)
@@ -103,6 +104,7 @@ static void notify_part(struct rpc_local *local)
     memmove(body->data, body->data + whole, body->len - whole);
     body->len -= whole;
     local->bytes -= whole;
+    local_charge(local, 0 - whole);
 }
 
 static void notify_next(struct rpc_local *local)
@@ -125,6 +127,7 @@ static void free_local(struct rpc_local *local)
     struct rpc_shard *shard = local->shard;
 
     local_drop(local);
+    budget_account_unref(local->account);
     shard_timer_clear(shard->shard, &local->due);
     free(local->text);
     free(local);
@@ -169,10 +172,8 @@ static struct bytes copy_value(struct call *call, struct bytes value)
 static void open_local_call(struct rpc_local *local, struct slot *slot,
                             const struct rpc_metadata *metadata)
 {
-    struct call *call = rpc_call_new(local->shard, slot, &transport_local,
-                                     metadata->account != NULL
-                                         ? metadata->account
-                                         : shard_account(local->shard->shard));
+    struct call *call =
+        rpc_call_new(local->shard, slot, &transport_local, local->account);
 
     call->local = local;
     local->call = call;
@@ -208,6 +209,8 @@ struct rpc_local *rpc_local_open(struct rpc_server *server,
     local->shard = shard;
     local->handler = handler;
     local->user = user;
+    local->account = budget_account_ref(
+        metadata->account != NULL ? metadata->account : shard_account(thread));
     local->peer = metadata->peer;
     local->task.run = run_local;
     shard_timer_init(&local->due, local_deadline_over);

@@ -2,6 +2,7 @@
 #ifndef CHORAD_GRPC_LOCAL_H
 #define CHORAD_GRPC_LOCAL_H
 
+#include "chorad/base/budget.h"
 #include "chorad/grpc_local.h"
 #include "internal.h"
 
@@ -22,7 +23,9 @@ struct rpc_local {
     struct list messages;
     size_t bytes; /* of the messages, their sources included */
     size_t messages_n;
-    size_t sent; /* messages of the caller's */
+    struct budget_account *account;
+    size_t charged; /* for the messages' bodies */
+    size_t sent;    /* messages of the caller's */
     int code;
     char *text;  /* NULL for none */
     bool ended;  /* with that code */
@@ -42,6 +45,8 @@ bool local_has_events(const struct rpc_local *local);
 void local_post(struct rpc_local *local);
 void local_post_events(struct rpc_local *local);
 
+/* The bodies of the messages have grown by `delta`, modulo SIZE_MAX + 1. */
+void local_charge(struct rpc_local *local, size_t delta);
 /* Takes it out of the queue; the body is the caller's to close. */
 struct buf local_take(struct rpc_local *local, struct local_message *message);
 void local_drop_source(struct rpc_local *local, struct local_message *message);

@@ -27,6 +27,12 @@ void local_post_events(struct rpc_local *local)
         local_post(local);
 }
 
+void local_charge(struct rpc_local *local, size_t delta)
+{
+    budget_charge(local->account, BUDGET_SENDING, &local->charged,
+                  local->charged + delta);
+}
+
 /* Takes the body and the source, which may be NULL, over. */
 static void queue_message(struct rpc_local *local, struct buf body,
                           struct http2_source *source)
@@ -38,6 +44,7 @@ static void queue_message(struct rpc_local *local, struct buf body,
     list_add(&local->messages, &message->link);
     local->bytes += body.len + (source != NULL ? source->left : 0);
     local->messages_n++;
+    local_charge(local, body.len);
     if (local->bytes >= RPC_DRAIN_BYTES ||
         local->messages_n >= RPC_DRAIN_MESSAGES)
         local->above = true;
@@ -53,6 +60,7 @@ struct buf local_take(struct rpc_local *local, struct local_message *message)
     free(message);
     local->bytes -= body.len;
     local->messages_n--;
+    local_charge(local, 0 - body.len);
     return body;
 }
 

@@ -110,8 +110,11 @@ static size_t give_backlog(const struct json_stream *stream)
     return 7;
 }
 
-static const struct json_output output = {take_item, take_refusal, take_end,
-                                          take_hold, give_backlog};
+static const struct json_output output = {.item = take_item,
+                                          .refuse = take_refusal,
+                                          .end = take_end,
+                                          .hold = take_hold,
+                                          .backlog = give_backlog};
 
 static void begin_stream(const char *path)
 {
