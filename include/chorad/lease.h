@@ -69,6 +69,8 @@ void lessor_checkpoint(struct lessor *lessor, int64_t id, int64_t remaining_s,
                        bool persist, uint64_t now_ns);
 
 bool lessor_has(const struct lessor *lessor, int64_t id);
+/* 0 for an unknown lease. */
+size_t lessor_key_count(const struct lessor *lessor, int64_t id);
 
 /* Attaches the key to this lease and detaches it from any other; id 0 only
  * detaches. Attaching to an unknown lease only detaches. */

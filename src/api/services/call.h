@@ -72,6 +72,9 @@ struct services {
     /* Each is the matter of one folder, which knows what is in it. */
     struct admin *admin;
     struct password_pool *passwords;
+    /* The main loop's; see lease/listings.h. */
+    struct list listings; /* that wait */
+    bool listing;         /* one is running */
     /* Lists, only ever added to. */
     _Atomic(struct changes *) changes;
     _Atomic(struct watch_shard *) watch_shards;

@@ -10,6 +10,13 @@ static int compare_attached_keys(const void *a, const void *b)
     return bytes_cmp(*(const struct bytes *)a, *(const struct bytes *)b);
 }
 
+size_t lessor_key_count(const struct lessor *lessor, int64_t id)
+{
+    const struct lease *lease = lease_find(lessor, id);
+
+    return lease != NULL ? lease->item_count : 0;
+}
+
 int lessor_keys(const struct lessor *lessor, int64_t id, struct arena *arena,
                 struct bytes **keys, size_t *n)
 {

@@ -4,6 +4,7 @@
 #include "services/lease.h"
 
 #include "keepalive.h"
+#include "listings.h"
 #include "services/access.h"
 
 #include "chorad/base/clock.h"
@@ -93,6 +94,8 @@ struct query {
     struct node_lease_query node;
     struct inspection *inspection;
     struct loop_job *job;
+    struct listing listing; /* job is NULL unless the query was queued */
+    struct node_work work;
 };
 
 /* A lease that isn't there is no error: a TTL of -1 tells of it, which etcd's
@@ -144,20 +147,71 @@ static int respond_query(struct loop_job *job)
 /* More keys are checked, sorted and encoded on a worker. */
 #define LOOP_KEYS_MAX 1000
 
-static void queried(struct node_lease_query *node)
+static void run_query_work(struct node_work *work)
 {
-    struct loop_job *job = container_of(node, struct query, node)->job;
+    struct loop_job *job = container_of(work, struct query, work)->job;
 
-    if (node->key_count > LOOP_KEYS_MAX)
-        job->worker = respond_query;
-    loop_job_resume(job, job->worker != NULL ? 0 : respond_query(job));
+    job->err = respond_query(job);
 }
 
-static void begin_query(struct loop_job *job)
+static void end_query_work(struct node_work *work)
+{
+    struct query *query = container_of(work, struct query, work);
+    struct loop_job *job = query->job;
+
+    if (query->listing.job != NULL)
+        listing_done(services_of(job->call));
+    loop_job_resume(job, job->err);
+}
+
+/* A queued query always ends on a worker, so that listing_done does not recurse. */
+static void queried(struct node_lease_query *node)
+{
+    struct query *query = container_of(node, struct query, node);
+    struct loop_job *job = query->job;
+
+    if (node->key_count <= LOOP_KEYS_MAX && query->listing.job == NULL) {
+        loop_job_resume(job, respond_query(job));
+        return;
+    }
+    query->work.run = run_query_work;
+    query->work.done = end_query_work;
+    node_work(services_of(job->call)->node, &query->work);
+}
+
+static void start_query(struct loop_job *job)
 {
     struct query *query = job->state;
 
     node_lease_info(services_of(job->call)->node, &query->node);
+}
+
+/* This member's own count of the keys is close enough to the leader's. */
+static void begin_query(struct loop_job *job)
+{
+    const struct lessor *lessor = node_lessor(services_of(job->call)->node);
+    struct query *query = job->state;
+
+    if (!query->node.keys ||
+        lessor_key_count(lessor, query->node.id) <= LOOP_KEYS_MAX) {
+        start_query(job);
+        return;
+    }
+    query->listing = (struct listing){.job = job, .start = start_query};
+    listing_add(&query->listing);
+}
+
+static void reply_query(struct loop_job *job)
+{
+    const struct query *query = job->state;
+
+    if (query->node.key_count > LOOP_KEYS_MAX &&
+        rpc_must_refuse_unread(job->call)) {
+        buf_close(&job->body);
+        rpc_fail(job->call, ERR_TOO_MANY_REQUESTS);
+    } else {
+        rpc_reply(job->call, &job->body);
+    }
 }
 
 static void open_time_to_live(struct rpc_call *call)
@@ -178,6 +232,7 @@ static void open_time_to_live(struct rpc_call *call)
     query->job = loop_job_new(call);
     query->job->state = query;
     query->job->begin = begin_query;
+    query->job->reply = reply_query;
     loop_job_start(query->job, false);
 }
 
