@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -245,14 +246,80 @@ func TestLargeRevisionGateway(t *testing.T) {
 	}
 }
 
-// TestLargeLeaseKeys lists enough keys of a lease that a worker sorts them.
+// TestLargeRevisionUnrelated compacts past a large delete while a stream is too full to
+// catch up. Its watchers on other keys must survive.
+func TestLargeRevisionUnrelated(t *testing.T) {
+	t.Parallel()
+	s := startLarge(t, harness.Options{})
+	stream := s.watch(t, &pb.WatchCreateRequest{Key: []byte("z")},
+		&pb.WatchCreateRequest{Key: []byte("0"), RangeEnd: []byte("a/00000")})
+	full := s.txn(t, largePut("z", strings.Repeat("v", 1400000), 0))
+	s.txn(t, largeDelete("a", "c"))
+	_, err := s.kv.Compact(timeout(t), &pb.CompactionRequest{Revision: s.txn(t, largePut("y", "", 0))})
+	requireOK(t, 0, err)
+	eventsUntil(t, stream, 1, full)
+	eventsUntil(t, stream, 2, s.txn(t, largePut("z", "", 0), largePut("1", "", 0)))
+}
+
+// TestLargeFanOut checks that an event that many slow watchers share fills the memory
+// budget once.
+func TestLargeFanOut(t *testing.T) {
+	t.Parallel()
+	const watchers, size = 50, 1000000
+	s := startLarge(t, harness.Options{})
+	if !s.IsChorad() {
+		t.Skip("etcd has no memory budget")
+	}
+	var streams []pb.Watch_WatchClient
+	for range watchers {
+		streams = append(streams, s.watch(t, &pb.WatchCreateRequest{Key: []byte("z")}))
+	}
+	revision := s.txn(t, largePut("z", strings.Repeat("v", size), 0))
+	// One shard queues the event for all streams before it sends the first.
+	eventsUntil(t, streams[0], 1, revision)
+	sending := overloadMetric(t, s.Server, `chorad_memory_budget_used_bytes{state="sending"`)
+	if sending < size || sending > 2*size {
+		t.Errorf("an event of %d bytes is charged as %.0f", size, sending)
+	}
+	for _, stream := range streams[1:] {
+		eventsUntil(t, stream, 1, revision)
+	}
+}
+
+// TestLargeProgressNotify has more watchers on one stream than one step notifies.
+func TestLargeProgressNotify(t *testing.T) {
+	t.Parallel()
+	const watchers = 10000
+	s := startLarge(t, harness.Options{Args: []string{"--watch-progress-notify-interval=200ms"}})
+	stream := s.watch(t)
+	go func() {
+		for range watchers {
+			// A failure ends the stream, which Recv reports.
+			_ = stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+				CreateRequest: &pb.WatchCreateRequest{Key: []byte("z"), ProgressNotify: true}}})
+		}
+	}()
+	for notified := map[int64]bool{}; len(notified) < watchers; {
+		if response, err := stream.Recv(); !requireOK(t, response, err).Created {
+			notified[response.WatchId] = true
+		}
+	}
+}
+
+// TestLargeLeaseKeys lists enough keys of a lease that the calls take turns.
 func TestLargeLeaseKeys(t *testing.T) {
 	t.Parallel()
 	s := startLarge(t, harness.Options{})
-	response, err := pb.NewLeaseClient(s.conn).LeaseTimeToLive(timeout(t),
-		&pb.LeaseTimeToLiveRequest{ID: 1, Keys: true})
-	keys := requireOK(t, response, err).Keys
-	if len(keys) != largeKeys || (s.IsChorad() && !slices.IsSortedFunc(keys, bytes.Compare)) {
-		t.Errorf("got %d keys, want %d in order", len(keys), largeKeys)
+	var calls sync.WaitGroup
+	for range 8 {
+		calls.Go(func() {
+			response, err := pb.NewLeaseClient(s.conn).LeaseTimeToLive(timeout(t),
+				&pb.LeaseTimeToLiveRequest{ID: 1, Keys: true})
+			keys := response.GetKeys()
+			if len(keys) != largeKeys || (s.IsChorad() && !slices.IsSortedFunc(keys, bytes.Compare)) {
+				t.Errorf("got %d keys, want %d in order: %v", len(keys), largeKeys, err)
+			}
+		})
 	}
+	calls.Wait()
 }

@@ -2,6 +2,10 @@
  * others then let whom do. */
 #include "test_service_member.h"
 
+#include "chorad/base/budget.h"
+#include "chorad/connection.h"
+#include "chorad/grpc_local.h"
+
 static void add_user(struct member *m, const char *name, const char *password)
 {
     Etcdserverpb__AuthUserAddRequest req =
@@ -135,6 +139,98 @@ static void a_user_has_what_its_role_has(void **state)
             GRPC_PERMISSION_DENIED, denied);
 }
 
+/* ---- the order of queued writes ---- */
+
+/* Half of the heavy user's puts fill the shard's window of proposals. */
+#define HEAVY_PUTS 32
+#define LIGHT_PUTS 4
+#define PUT_BYTES ((size_t)256 * 1024)
+
+struct writer {
+    const char *name;
+    const char *key;
+    char *token;
+};
+
+/* The first is the heavy one. There are two light users, because one name in 1,024 shares
+ * its place in the queue with another. */
+static struct writer writers[] = {
+    {"root", "k/heavy"}, {"u", "k/light"}, {"v", "k/other"}};
+
+static void ignore_response(void *user, struct bytes message)
+{
+    (void)user;
+    (void)message;
+}
+
+static void put_ended(void *user, int code, const char *text)
+{
+    (void)user;
+    (void)text;
+    CHECK(code == 0);
+    uv_sem_post(&member.sem);
+}
+
+/* Sends the puts over one new connection, which its account stands for. */
+static void send_puts(const struct writer *writer, int n)
+{
+    static const struct rpc_local_handler handler = {
+        .on_message = ignore_response, .on_end = put_ended};
+    static uint8_t value[PUT_BYTES];
+    struct shard *shard = shards_at(member.client.shards, 0);
+    struct rpc_metadata metadata = {
+        .token = bytes_of(writer->token, strlen(writer->token)),
+        .account = budget_account_new(shard_account(shard)->part)};
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    struct buf request = {0};
+
+    put.key = bin(writer->key);
+    put.value = (ProtobufCBinaryData){sizeof(value), value};
+    codec_pack(&request, &put.base);
+    for (int i = 0; i < n; i++)
+        (void)rpc_local_send(rpc_local_open(member.client.server, shard,
+                                            "/etcdserverpb.KV/Put", &metadata,
+                                            &handler, NULL),
+                             bytes_of(request.data, request.len));
+    budget_account_unref(metadata.account);
+    buf_close(&request);
+}
+
+/* No put completes on the shard before this task has queued all of them. */
+static void send_all_puts(struct shard_task *task)
+{
+    (void)task;
+    for (int i = 0; i < HEAVY_PUTS; i++)
+        send_puts(&writers[0], 1);
+    send_puts(&writers[1], LIGHT_PUTS);
+    send_puts(&writers[2], LIGHT_PUTS);
+}
+
+/* In the order of arrival, or by connection, the light users would finish last. */
+static void writes_take_turns_by_user(void **state)
+{
+    static struct shard_task task = {.run = send_all_puts};
+    struct member *m = *state;
+    int64_t last[3];
+
+    log_in(m, "root", "secret");
+    add_user(m, "v", "word");
+    grant_role(m, "v", "root");
+    for (int i = 2; i >= 0; i--) {
+        log_in(m, writers[i].name, i == 0 ? "secret" : "word");
+        writers[i].token = mem_strdup(m->token);
+    }
+    shard_post(shards_at(m->client.shards, 0), &task);
+    for (int i = 0; i < HEAVY_PUTS + 2 * LIGHT_PUTS; i++)
+        uv_sem_wait(&m->sem);
+    for (int i = 0; i < 3; i++) {
+        last[i] = get_range(m, writers[i].key, "")->kvs[0]->mod_revision;
+        free(writers[i].token);
+    }
+    assert_true(last[0] - (last[1] < last[2] ? last[1] : last[2]) >=
+                HEAVY_PUTS / 4);
+}
+
 static void a_token_that_is_none_is_refused(void **state)
 {
     struct member *m = *state;
@@ -175,6 +271,7 @@ int main(void)
         cmocka_unit_test(nobody_logs_in_while_it_is_off),
         cmocka_unit_test(it_is_switched_on),
         cmocka_unit_test(a_user_has_what_its_role_has),
+        cmocka_unit_test(writes_take_turns_by_user),
         cmocka_unit_test(a_token_that_is_none_is_refused),
         cmocka_unit_test(a_new_password_counts_at_once),
     };

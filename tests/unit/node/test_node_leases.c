@@ -1,6 +1,7 @@
 /* Leases asked about at a leader that hasn't applied all that is committed:
  * what it doesn't know yet may have been granted. */
 #include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include "node/engine/internal.h"
 #include "node/leases.h"
 #include "test_store.h"
@@ -282,6 +283,69 @@ static void leaves_an_expired_one_for_later(void **state)
     assert_int_equal(l->kept[1].ttl_s, 60);
 }
 
+/* Checks expiry at each second from `first` to `last`. `commits`: the
+ * commit index advances, and the applied index follows two entries behind. Returns the
+ * second in which the revocation was proposed, or 0. */
+static int second_of_expiry(struct leader *l, int first, int last, bool commits)
+{
+    for (int second = first; second <= last; second++) {
+        struct queue_node *queued;
+        struct node_request *request;
+
+        if (commits)
+            l->engine.applied =
+                atomic_fetch_add(&l->engine.status.commit, 1) - 1;
+        leases_check_expiry(&l->leases, (uint64_t)second * NS_PER_S);
+        queued = queue_take_all(&l->engine.proposals.queue);
+        if (queued == NULL)
+            continue;
+        request = container_of(queued, struct node_request, node);
+        assert_int_equal(request->kind, REQUEST_LEASE_REVOKE);
+        shared_unref(request->entry);
+        request->done(request);
+        return second;
+    }
+    return 0;
+}
+
+static void authorize_nothing(void *arg, struct node_request *request)
+{
+    (void)arg;
+    (void)request;
+}
+
+static void grant_ten_seconds(struct leader *l)
+{
+    static const struct engine_hooks hooks = {.authorize = authorize_nothing};
+    int64_t granted;
+
+    l->engine.hooks = &hooks;
+    leases_open(&l->leases);
+    assert_int_equal(lessor_grant(l->domain.lessor, LEASE, 10, 0, &granted), 0);
+}
+
+static void expiry_pauses_during_a_large_entry(void **state)
+{
+    struct leader *l = *state;
+
+    grant_ten_seconds(l);
+    assert_int_equal(second_of_expiry(l, 1, 4, false), 0);
+    l->engine.applying = true;
+    assert_int_equal(second_of_expiry(l, 5, 30, false), 0);
+    l->engine.applying = false;
+    l->engine.applied = 5;
+    assert_int_equal(second_of_expiry(l, 31, 60, false), 36);
+}
+
+/* Behind a slow WAL, the applied index never reaches the commit index. */
+static void expiry_continues_behind_a_slow_wal(void **state)
+{
+    struct leader *l = *state;
+
+    grant_ten_seconds(l);
+    assert_int_equal(second_of_expiry(l, 1, 60, true), 10);
+}
+
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, set_up, tear_down)
@@ -297,6 +361,8 @@ int main(void)
         TEST(waits_for_an_expired_one),
         TEST(gives_up_waiting_for_an_expired_one),
         TEST(leaves_an_expired_one_for_later),
+        TEST(expiry_pauses_during_a_large_entry),
+        TEST(expiry_continues_behind_a_slow_wal),
     };
     log_set_level(LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);
