@@ -147,16 +147,35 @@ static void log_trouble(const struct log_trouble *trouble)
         log_warn("failed to rotate the log file; it will keep growing",
                  LOG_STR("path", trouble->where),
                  LOG_STR("error", err_text(trouble->unrotated)));
+    if (trouble->journal_errno != 0)
+        log_warn("failed to send log lines to the journal; writing them to "
+                 "stderr; check systemd-journald",
+                 LOG_STR("error", strerror(trouble->journal_errno)));
+}
+
+static bool has_stderr_output(void)
+{
+    for (size_t i = 0; i < n_outputs; i++) {
+        if (outputs[i].is_stderr)
+            return true;
+    }
+    return false;
 }
 
 /* Under the lock: a line in several outputs has the same place in each. */
-static void write_line(const struct log_text *text)
+static void write_line(const struct log_line *line, const struct log_text *text)
 {
     struct log_trouble trouble = {0};
 
     pthread_mutex_lock(&lock);
-    for (size_t i = 0; i < n_outputs; i++)
+    for (size_t i = 0; i < n_outputs; i++) {
+        /* The journal falls back to stderr, unless the line goes there anyway. */
+        if (outputs[i].is_journal &&
+            (log_file_send_to_journal(&outputs[i], line, text, &trouble) ||
+             has_stderr_output()))
+            continue;
         log_file_write(&outputs[i], text->data, text->len, &trouble);
+    }
     pthread_mutex_unlock(&lock);
     /* Without the lock, as it writes a line itself. */
     log_trouble(&trouble);
@@ -187,7 +206,7 @@ void log_write(enum log_level level, const char *file, int line,
     else
         log_console_line(&text, &parts);
 
-    write_line(&text);
+    write_line(&parts, &text);
     log_text_close(&text);
     errno = saved_errno;
 }

@@ -1,9 +1,10 @@
-/* Writes log lines to a file or stream without blocking on a slow reader. */
+/* Writes log lines to a file, a stream or the journal without blocking on a slow reader. */
 #include "log_file.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/mem.h"
 #include "chorad/base/units.h"
+#include "log_journal.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -57,6 +58,15 @@ static int open_stream(struct log_file *file, const char *name, int fd)
     return 0;
 }
 
+static int open_journal(struct log_file *file)
+{
+    file->journal_fd = log_journal_open();
+    if (file->journal_fd < 0)
+        return file->journal_fd;
+    file->is_journal = true;
+    return open_stream(file, "stderr", STDERR_FILENO);
+}
+
 static int open_plain(const char *path)
 {
     int fd;
@@ -73,7 +83,11 @@ int log_file_open(struct log_file *file, const char *output,
                   const struct log_rotator *rotator)
 {
     *file = (struct log_file){0};
-    if (strcmp(output, "stderr") == 0 || strcmp(output, "default") == 0)
+    if (strcmp(output, "systemd/journal") == 0)
+        return open_journal(file);
+    file->is_stderr =
+        strcmp(output, "stderr") == 0 || strcmp(output, "default") == 0;
+    if (file->is_stderr)
         return open_stream(file, "stderr", STDERR_FILENO);
     if (strcmp(output, "stdout") == 0)
         return open_stream(file, output, STDOUT_FILENO);
@@ -94,6 +108,8 @@ void log_file_close(struct log_file *file)
 {
     if (file->path != NULL)
         (void)close(file->fd);
+    if (file->is_journal)
+        (void)close(file->journal_fd);
     free(file->path);
     free(file->rotation);
     *file = (struct log_file){.fd = -1};
@@ -211,4 +227,21 @@ void log_file_write(struct log_file *file, const char *data, size_t len,
         return; /* nor could more be said here */
     }
     log_file_trouble(file, unrotated, trouble);
+}
+
+bool log_file_send_to_journal(struct log_file *file,
+                              const struct log_line *line,
+                              const struct log_text *text,
+                              struct log_trouble *trouble)
+{
+    int code;
+
+    do {
+        code = log_journal_send(file->journal_fd, line, text);
+    } while (code == EAGAIN && wait_for_reader(file, true));
+    if (code != 0 && clock_mono_ns() >= file->journal_warning_due_ns) {
+        file->journal_warning_due_ns = clock_mono_ns() + WORD_NS;
+        trouble->journal_errno = code;
+    }
+    return code == 0;
 }

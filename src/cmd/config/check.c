@@ -70,17 +70,20 @@ static int check_host_urls(const struct url_list *urls, const char *flag,
 static int check_rotation(struct config *config, struct errmsg *msg)
 {
     size_t files = 0;
+    bool has_journal = false;
 
     for (size_t i = 0; i < config->log_outputs.n; i++) {
         const char *output = config->log_outputs.items[i];
 
-        if (strcmp(output, "default") != 0 && strcmp(output, "stderr") != 0 &&
-            strcmp(output, "stdout") != 0)
+        if (strcmp(output, "systemd/journal") == 0)
+            has_journal = true;
+        else if (strcmp(output, "default") != 0 &&
+                 strcmp(output, "stderr") != 0 && strcmp(output, "stdout") != 0)
             files++;
     }
     /* One file only, beside any streams: its name is in --log-outputs, and the
-     * JSON has no room for two. */
-    if (files > 1 || (files == 0 && config->log_outputs.n == 1))
+     * JSON has no room for two. etcd also accepts the journal alone. */
+    if (files > 1 || (files == 0 && config->log_outputs.n == 1 && !has_journal))
         return err_set(msg, ERR_INVALID,
                        "--log-outputs requires a single file path when "
                        "--log-rotate-config-json is defined");

@@ -67,8 +67,6 @@ static void apply_flag(struct config *config, const struct flag *flag)
 
 static void apply_logging(struct config *config)
 {
-    struct config_strs *outputs = &config->log_outputs;
-
     /* As in etcd 3.4, --debug overrides --log-level. */
     if (*(bool *)legacy_field(config, "debug"))
         value_str(&config->log_level, "debug");
@@ -78,16 +76,6 @@ static void apply_logging(struct config *config)
                     "--log-format=console for plain text logs.");
         value_str(&config->logger, "zap");
     }
-    for (size_t i = 0; i < outputs->n; i++) {
-        if (strcmp(outputs->items[i], "systemd/journal") != 0)
-            continue;
-        config_warn(config, "log output is replaced by stderr", "log-outputs",
-                    outputs->items[i],
-                    "systemd forwards stderr to the journal. Use "
-                    "--log-outputs=stderr.");
-        value_str(&outputs->items[i], "stderr");
-    }
-    strs_unique(outputs);
 }
 
 /* The texts are etcd's. They are logged even if the value is the default. */

@@ -198,9 +198,10 @@ static void test_old_values(void **state)
              WORDS()),
         CONFIG_RUN);
     assert_string_equal(config.log_level, "debug");
-    assert_int_equal(config.log_outputs.n, 2);
+    assert_int_equal(config.log_outputs.n, 3);
     assert_string_equal(config.log_outputs.items[0], "stderr");
     assert_string_equal(config.log_outputs.items[1], "stdout");
+    assert_string_equal(config.log_outputs.items[2], "systemd/journal");
     expect("capnslog");
 }
 
