@@ -21,7 +21,8 @@
  *
  * Invariants
  *   1. Only committed entries are uploaded, so segments of one cluster never disagree.
- *   2. The main loop never waits for the target, and an idle cluster sends it nothing.
+ *   2. The main loop never waits for the target, and an idle cluster uploads nothing.
+ *      It only lists the bases now and then, to find new verification markers.
  *   3. A leader that finds a clone's segments confirms its leadership with a quorum. It
  *      then deletes its own segments that overlap them, and starts a new history. */
 #ifndef CHORAD_NODE_BACKUP_H

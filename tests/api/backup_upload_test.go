@@ -250,7 +250,6 @@ func TestUploadBasesUnderLoad(t *testing.T) {
 		}
 	}
 	requireUploaded(t, a, s)
-	succeeds(httpClient(t, s).Put(timeout(t), "after", "verifying"))
 	awaitRepairMetric(t, s, "chorad_backup_last_verification_timestamp_seconds", 1)
 	awaitRepairMetric(t, s, "chorad_backup_last_base_timestamp_seconds", 1)
 	awaitRepairMetric(t, s, "chorad_backup_uploaded_bytes_total", 1)
@@ -266,23 +265,27 @@ func TestUploadNothingWhenIdle(t *testing.T) {
 	watch := succeeds(syscall.InotifyInit1(syscall.IN_NONBLOCK | syscall.IN_CLOEXEC))
 	defer syscall.Close(watch)
 	for _, dir := range []string{"", history, history + "/base", history + "/log"} {
-		succeeds(syscall.InotifyAddWatch(watch, a.path(dir), syscall.IN_ALL_EVENTS))
+		succeeds(syscall.InotifyAddWatch(watch, a.path(dir),
+			syscall.IN_CREATE|syscall.IN_MODIFY|syscall.IN_MOVE|syscall.IN_DELETE))
 	}
-	accessed := func() bool {
+	changed := func() bool {
 		n, _ := syscall.Read(watch, make([]byte, 1<<20))
 		return n > 0
 	}
 
 	// The last base may still be due. After it, 20 base intervals must pass in silence.
 	if !harness.Eventually(harness.Patience(), func() bool {
-		accessed()
+		changed()
 		time.Sleep(2 * time.Second)
-		return !accessed()
+		return !changed()
 	}) {
-		t.Fatal("an idle member keeps accessing the backup location")
+		t.Fatal("an idle member keeps changing the backup location")
 	}
+	a.run(t, 0, "0 problem(s)", "verify")
+	awaitRepairMetric(t, s, "chorad_backup_last_verification_timestamp_seconds", 1)
+	changed()
 	succeeds(client.Put(timeout(t), "key", "another"))
-	if !harness.Eventually(harness.Patience(), accessed) {
+	if !harness.Eventually(harness.Patience(), changed) {
 		t.Fatal("a write does not reach the backup location")
 	}
 }

@@ -109,7 +109,7 @@ static void on_store_job_ended(struct node_task *task)
     if (job->step == PLANNER_STORE_BASE)
         planner_base_done(&u->planner, job->base.first, job->base.time_ms,
                           now_ns);
-    else
+    else if (job->step == PLANNER_STORE_MAINTAIN)
         u->hash = job->hash;
     if (job->verified_ms != 0)
         u->planner.progress.verified_ms = job->verified_ms;

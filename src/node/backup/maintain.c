@@ -89,6 +89,7 @@ static int prune_history(struct store_job *job, struct errmsg *msg)
 int store_job_run(struct store_job *job, struct errmsg *msg)
 {
     struct objstore *store;
+    uint64_t unused;
     int err = uploader_open_target(job->settings->config, &store, msg);
 
     if (err < 0)
@@ -96,6 +97,8 @@ int store_job_run(struct store_job *job, struct errmsg *msg)
     atomic_store(&job->store, store);
     if (atomic_load(&job->canceled))
         return ERR_CANCELED;
+    if (job->step == PLANNER_STORE_INSPECT)
+        return inspect_bases(job, 0, &unused, msg);
     err = take_live_hash(job, msg);
     if (err == 0 && job->step == PLANNER_STORE_BASE)
         err = store_job_upload_base(job, msg);

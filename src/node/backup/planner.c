@@ -153,10 +153,11 @@ enum planner_store_step planner_next_store_step(struct planner *p,
     if (!view->leads || view->term != p->term || view->history != p->history ||
         !p->joined || p->log_running || is_check_due(p, view))
         return PLANNER_STORE_WAIT;
-    if (!base_due && (view->applied <= p->maintained_index ||
-                      view->now_ns - p->maintained_ns < interval_ns))
+    if (!base_due && view->now_ns - p->maintained_ns < interval_ns)
         return PLANNER_STORE_WAIT;
     p->maintained_ns = view->now_ns;
+    if (!base_due && view->applied <= p->maintained_index)
+        return PLANNER_STORE_INSPECT;
     p->maintained_index = view->applied;
     p->base_running = base_due;
     return base_due ? PLANNER_STORE_BASE : PLANNER_STORE_MAINTAIN;

@@ -37,6 +37,7 @@ enum planner_store_step {
     PLANNER_STORE_WAIT,
     PLANNER_STORE_BASE,     /* upload a base, then prune */
     PLANNER_STORE_MAINTAIN, /* take a HashKV for the next segment, then prune */
+    PLANNER_STORE_INSPECT, /* nothing was applied: only list the verification markers */
 };
 
 struct planner_log_result {

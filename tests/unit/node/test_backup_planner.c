@@ -69,14 +69,18 @@ static struct scene leading(void)
     return s;
 }
 
-static void an_idle_leader_does_nothing(void **state)
+static void an_idle_leader_only_inspects(void **state)
 {
     struct scene s = leading();
 
     (void)state;
     pass(&s, 1000 * NS_PER_HOUR);
     assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
+    assert_int_equal(store_step(&s), PLANNER_STORE_INSPECT);
+    pass(&s, NS_PER_HOUR - 1);
     assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+    pass(&s, 1);
+    assert_int_equal(store_step(&s), PLANNER_STORE_INSPECT);
     /* The overdue base waits for the check. */
     s.view.applied++;
     assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
@@ -243,7 +247,7 @@ static void thinning_keeps_the_lag_and_the_newest_marks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_idle_leader_does_nothing),
+        cmocka_unit_test(an_idle_leader_only_inspects),
         cmocka_unit_test(ships_once_per_interval_unless_it_has_a_backlog),
         cmocka_unit_test(checks_once_when_the_writes_end),
         cmocka_unit_test(checks_after_a_failure_and_takes_no_base_meanwhile),
