@@ -19,9 +19,11 @@
  *                                                           to LAST; TIME says when
  *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.log             the numbers of its last mark
  *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.gap             entries that were given up
+ *   HISTORY/conflict                                        two clusters wrote to it
  *
- * A base is a zstd stream, optionally inside an age file. Every other object is an
- * envelope. Its integers are big-endian u64:
+ * A base is a zstd stream, optionally inside an age file. A conflict marker is text for the
+ * operator. Every other object is an envelope.
+ * Its integers are big-endian u64:
  *
  *     0  "CHORADBK"      48  last           96  HashKV revision (0: none)
  *     8  version         56  revision      104  HashKV compact revision
@@ -93,8 +95,12 @@ struct backup_name backup_name_of(const struct backup_object *object);
  * folder: "HISTORY/base/" or "HISTORY/log/". Kind 0 gives "HISTORY/". */
 struct backup_name backup_prefix_of(uint64_t history, enum backup_kind kind);
 
+/* The name of a history's conflict marker, which is not a `struct backup_object`. */
+struct backup_name backup_conflict_name(uint64_t history);
+
 /* ERR_NOTFOUND: not an object of this location, for example one of a nested location.
- * ERR_UNSUPPORTED: a newer format; only out->history is set. */
+ * ERR_UNSUPPORTED: a newer format. After both, out->history is that of the name's first
+ * component, or 0. */
 int backup_name_parse(const char *name, struct backup_object *out);
 
 /* ---- envelope.c ---- */
@@ -196,6 +202,7 @@ struct backup_history {
     uint64_t verified_ms; /* the newest of its chains */
     uint64_t bytes;
     struct backup_name newer; /* an object in a newer format, or "" */
+    bool has_conflict;        /* it has a conflict marker */
 };
 
 /* Zeroed memory is an empty catalogue. It takes 56 bytes per object. */
@@ -213,8 +220,13 @@ int backup_catalog_add(struct backup_catalog *catalog, const char *name,
 void backup_catalog_finish(struct backup_catalog *catalog);
 void backup_catalog_close(struct backup_catalog *catalog);
 
+/* The first history with a conflict marker, or NULL. */
+const struct backup_history *backup_catalog_find_conflict(
+    const struct backup_catalog *catalog);
+
 /* With id 0, the history that was written last among those with a base or a newer
- * format. NULL if there is none. */
+ * format. NULL if there is none, and also if any history has a conflict marker: the one
+ * that was written last may then belong to either cluster. */
 const struct backup_history *backup_catalog_find(
     const struct backup_catalog *catalog, uint64_t id);
 

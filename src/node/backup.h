@@ -24,7 +24,10 @@
  *   2. The main loop never waits for the target, and an idle cluster uploads nothing.
  *      It only lists the bases now and then, to find new verification markers.
  *   3. A leader that finds a clone's segments confirms its leadership with a quorum. It
- *      then deletes its own segments that overlap them, and starts a new history. */
+ *      then uploads a conflict marker, which stops restores from choosing a history by
+ *      themselves, and only then starts a new history. It deletes its segments that overlap
+ *      the clone's once the new history has a base: until then they are the only backup of
+ *      those entries, and they keep a replay from following the clone's log. */
 #ifndef CHORAD_NODE_BACKUP_H
 #define CHORAD_NODE_BACKUP_H
 

@@ -55,6 +55,9 @@ static void print_history(const struct backup_history *h, bool is_default)
                  h->verified_ms != 0 ? backup_time_text(h->verified_ms).text
                                      : "");
     free(size);
+    if (h->has_conflict)
+        (void)puts("  conflict: two clusters wrote to it, and one has left for "
+                   "a new history");
     if (h->newer.text[0] != '\0')
         (void)puts("  it has objects in a newer format: use a newer chorad");
     else if (h->range_count == 0)
@@ -125,6 +128,8 @@ static json_object *history_json(const struct backup_history *h,
     json_object_object_add(out, "encrypted",
                            json_object_new_boolean(is_encrypted(h)));
     json_object_object_add(out, "verified", time_json(h->verified_ms));
+    json_object_object_add(out, "conflict",
+                           json_object_new_boolean(h->has_conflict));
     json_object_object_add(out, "newerFormat",
                            json_object_new_boolean(h->newer.text[0] != '\0'));
     return out;

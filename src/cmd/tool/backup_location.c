@@ -86,6 +86,8 @@ int location_choose_history(struct backup_location *location,
 {
     const char *wanted = location->options->backup.history;
     const char *url = objstore_url(location->store);
+    const struct backup_history *conflict =
+        backup_catalog_find_conflict(&location->catalog);
     size_t digits =
         wanted != NULL ? strspn(wanted, "0123456789abcdefABCDEF") : 0;
     uint64_t id = digits > 0 ? strtoull(wanted, NULL, 16) : 0;
@@ -100,11 +102,26 @@ int location_choose_history(struct backup_location *location,
         return err_set(msg, ERR_NOTFOUND,
                        "%s has no history %s; see \"chorad backup list\"", url,
                        wanted);
+    if (location->history == NULL && conflict != NULL)
+        return err_set(
+            msg, ERR_EXISTS,
+            "two clusters wrote to history %016" PRIx64 ", so the "
+            "newest backup may be either one's; choose with --history "
+            "(see \"chorad backup list\"). When the location holds only "
+            "one cluster's backups, delete %s/%s",
+            conflict->id, url, backup_conflict_name(conflict->id).text);
     if (location->history == NULL)
         return err_set(msg, ERR_NOTFOUND, "%s has no complete base snapshot",
                        url);
     if (id == 0 && location->catalog.history_count > 1)
         report_histories(location);
+    if (location->history->has_conflict)
+        (void)fprintf(
+            stderr,
+            "Warning: two clusters wrote to history %016" PRIx64 ". The "
+            "one that noticed it has left this history, so the latest "
+            "states in it are the other one's.\n",
+            id);
     return 0;
 }
 

@@ -51,8 +51,9 @@ struct log_job {
     uint64_t checked; /* `shipped` at the latest check */
     struct backup_object unchecked[UNCHECKED_MAX]; /* own objects since then */
     size_t unchecked_count;
-    /* Set by the loop after a conflict: delete those that reach this index. */
-    uint64_t withdraw_from;
+    /* `conflict_from`, once the loop has confirmed it. The next step then only uploads
+     * the conflict marker. */
+    uint64_t confirmed_from;
 
     /* Output. */
     struct planner_log_result result;
@@ -60,6 +61,12 @@ struct log_job {
     /* The suspicion ends if this index turns out to be committed. */
     uint64_t conflict_ahead;
     bool gap;
+};
+
+/* This cluster's objects that overlap a clone's, in the history that it has left. */
+struct withdrawal {
+    struct backup_object objects[UNCHECKED_MAX]; /* oldest first */
+    size_t count;
 };
 
 /* Uploads a base or takes a hash, then prunes. */
@@ -77,6 +84,8 @@ struct store_job {
     uint64_t history;
     int64_t revision; /* applied before the job began */
     struct store_long_read read;
+    struct withdrawal
+        withdrawal; /* to delete, after the base if there is one */
 
     /* Output. */
     struct backup_hash hash;
@@ -108,6 +117,7 @@ struct uploader {
     struct log_job log;
     struct store_job store;
     struct backup_hash hash; /* for the next segment */
+    struct withdrawal withdrawal;
 
     bool in_gap;             /* it has been counted, and is not recorded yet */
     struct errmsg log_error; /* each is empty after a success */
@@ -116,6 +126,7 @@ struct uploader {
 
     struct node_barrier confirmation; /* of the leadership, after a conflict */
     bool confirming;
+    struct errmsg conflict; /* what showed the confirmed conflict */
     uv_timer_t stop_timer;
     bool flushing; /* that timer is open */
 
@@ -163,6 +174,7 @@ void uploader_follow(struct uploader *uploader, uint64_t now_ns);
 /* Both return ERR_EXISTS and set `conflict_from` if they suspect a clone. */
 int log_job_join(struct log_job *job, struct errmsg *msg);
 int log_job_check(struct log_job *job, struct errmsg *msg);
+int log_job_mark_conflict(struct log_job *job, struct errmsg *msg);
 
 /* ---- segment.c: the log job's thread ---- */
 

@@ -111,6 +111,8 @@ static void on_store_job_ended(struct node_task *task)
                           now_ns);
     else if (job->step == PLANNER_STORE_MAINTAIN)
         u->hash = job->hash;
+    if (job->thread.err == 0 && job->withdrawal.count > 0)
+        u->withdrawal.count = 0;
     if (job->verified_ms != 0)
         u->planner.progress.verified_ms = job->verified_ms;
     if (job->thread.err == 0 && u->planner.base_failures == 0)
@@ -140,6 +142,8 @@ static void start_store_job(struct uploader *u, const struct planner_view *view)
         .deadline_ns = view->now_ns + READ_TIME_MIN_NS +
                        view->db_bytes / READ_BYTES_PER_S_MIN * NS_PER_S,
     };
+    if (step == PLANNER_STORE_BASE || u->planner.progress.base_index != 0)
+        u->store.withdrawal = u->withdrawal;
     start_upload_thread(u, &u->store.thread, run_store_job);
 }
 
@@ -175,27 +179,43 @@ static void on_leadership_confirmed(struct node_barrier *barrier)
 {
     struct uploader *u = container_of(barrier, struct uploader, confirmation);
     struct planner_view view = planner_view_of(u, clock_mono_ns());
-    uint64_t term = u->members->identity.history_term + 1;
 
     u->confirming = false;
     if (barrier->err < 0 || !view.leads || view.term != u->planner.term ||
         view.history != u->log.history)
         return;
     /* A former leader may have shipped entries that are newer than the job's. */
-    if (u->log.conflict_ahead <= view.applied) {
-        planner_retry_log_now(&u->planner);
-        return;
+    if (u->log.conflict_ahead > view.applied) {
+        u->log.confirmed_from = u->log.conflict_from;
+        u->conflict = u->log.thread.msg;
     }
+    planner_retry_log_now(&u->planner);
+}
+
+/* Called once the conflict marker is stored. If this member has lost its leadership
+ * meanwhile, the next leader finds the clone's segments itself. */
+static void leave_history(struct uploader *u, uint64_t now_ns)
+{
+    struct planner_view view = planner_view_of(u, now_ns);
+    uint64_t term = u->members->identity.history_term + 1;
+    uint64_t from = u->log.confirmed_from;
+
+    u->log.confirmed_from = 0;
+    if (!view.leads || view.history != u->log.history)
+        return;
     metric_inc(u->metrics.conflicts);
     log_error("another cluster writes backups under this cluster's history id; "
               "this cluster continues in a new history",
               LOG_HEX("history-id", view.history),
-              LOG_STR("error", u->log.thread.msg.text),
+              LOG_STR("error", u->conflict.text),
               LOG_STR("remedy",
                       "one cluster is a copy or an earlier state of the other; "
-                      "give each its own --backup-url, and see `chorad backup "
-                      "list` before a restore"));
-    u->log.withdraw_from = u->log.conflict_from;
+                      "give each its own --backup-url; `chorad backup restore` "
+                      "now needs --history"));
+    u->withdrawal.count = 0;
+    for (size_t i = 0; i < u->log.unchecked_count; i++)
+        if (u->log.unchecked[i].last >= from)
+            u->withdrawal.objects[u->withdrawal.count++] = u->log.unchecked[i];
     /* Members adopt the history id with the highest term. */
     members_choose_history(u->members, term > view.term ? term : view.term);
 }
@@ -242,6 +262,8 @@ static void on_log_job_ended(struct node_task *task)
     if (job->thread.err == 0) {
         u->in_gap = false;
         u->log_error.text[0] = '\0';
+        if (job->confirmed_from != 0)
+            leave_history(u, now_ns);
     } else if (job->conflict_from == 0) {
         report_upload_failure(u, &u->log_error, &job->thread.msg, now_ns);
     } else if (u->planner.led) {
@@ -262,6 +284,8 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
     uploader_note_applied(u);
     job->thread.ended.run = on_log_job_ended;
     job->step = step;
+    if (job->history != u->planner.history)
+        job->confirmed_from = 0;
     job->history = u->planner.history;
     job->commit = (struct wal_position){view->applied, u->engine->applied_term};
     job->marks.len = 0;

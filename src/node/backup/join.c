@@ -145,27 +145,18 @@ int log_job_check(struct log_job *job, struct errmsg *msg)
     return err;
 }
 
-/* ---- joining ---- */
-
-/* Newest first, so that an interruption leaves no hole. */
-static int withdraw_unchecked(struct log_job *job, struct errmsg *msg)
+int log_job_mark_conflict(struct log_job *job, struct errmsg *msg)
 {
-    while (job->withdraw_from != 0 && job->unchecked_count > 0) {
-        const struct backup_object *own =
-            &job->unchecked[job->unchecked_count - 1];
-        int err =
-            own->last >= job->withdraw_from
-                ? objstore_delete(job->store, backup_name_of(own).text, msg)
-                : 0;
+    int err = objstore_put(
+        job->store, backup_conflict_name(job->history).text,
+        bytes_of_string("Two clusters wrote to this history. While this object "
+                        "exists, the chorad backup commands need --history.\n"),
+        msg);
 
-        if (err < 0)
-            return err;
-        job->unchecked_count--;
-    }
-    job->withdraw_from = 0;
-    job->unchecked_count = 0;
-    return 0;
+    return err == ERR_EXISTS ? 0 : err;
 }
+
+/* ---- joining ---- */
 
 /* The segment around the newest base starts before it, so the listing starts at the
  * base before that one. */
@@ -257,13 +248,12 @@ static int join_listed(struct log_job *job,
 int log_job_join(struct log_job *job, struct errmsg *msg)
 {
     struct backup_catalog catalog = {0};
-    int err = withdraw_unchecked(job, msg);
+    int err = list_recent_objects(job, &catalog, msg);
 
+    job->unchecked_count = 0;
     job->shipped = 0;
     job->shipped_term = 0;
     job->time_ms = 0;
-    if (err == 0)
-        err = list_recent_objects(job, &catalog, msg);
     if (err == 0)
         err =
             join_listed(job, backup_catalog_find(&catalog, job->history), msg);

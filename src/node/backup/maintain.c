@@ -86,6 +86,18 @@ static int prune_history(struct store_job *job, struct errmsg *msg)
     return err < 0 ? err_wrap(msg, err, "prune") : 0;
 }
 
+/* Newest first, so that an interruption leaves no hole. */
+static int withdraw_objects(struct store_job *job, struct errmsg *msg)
+{
+    int err = 0;
+
+    for (size_t i = job->withdrawal.count; i > 0 && err == 0; i--)
+        err = objstore_delete(
+            job->store, backup_name_of(&job->withdrawal.objects[i - 1]).text,
+            msg);
+    return err;
+}
+
 int store_job_run(struct store_job *job, struct errmsg *msg)
 {
     struct objstore *store;
@@ -97,13 +109,18 @@ int store_job_run(struct store_job *job, struct errmsg *msg)
     atomic_store(&job->store, store);
     if (atomic_load(&job->canceled))
         return ERR_CANCELED;
-    if (job->step == PLANNER_STORE_INSPECT)
-        return inspect_bases(job, 0, &unused, msg);
-    err = take_live_hash(job, msg);
+    if (job->step != PLANNER_STORE_INSPECT)
+        err = take_live_hash(job, msg);
     if (err == 0 && job->step == PLANNER_STORE_BASE)
         err = store_job_upload_base(job, msg);
     /* The store reports a wrong checksum itself, but not a damaged page. */
     if (err == ERR_CORRUPT)
         job->domain->hooks->corrupt(job->domain->arg);
-    return err < 0 ? err : prune_history(job, msg);
+    if (err == 0)
+        err = withdraw_objects(job, msg);
+    if (err < 0)
+        return err;
+    return job->step == PLANNER_STORE_INSPECT
+               ? inspect_bases(job, 0, &unused, msg)
+               : prune_history(job, msg);
 }

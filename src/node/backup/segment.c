@@ -168,6 +168,9 @@ int log_job_run(struct log_job *job, struct errmsg *msg)
         job->step != PLANNER_LOG_SHIP || job->unchecked_count == UNCHECKED_MAX;
     int err = 0;
 
+    /* The result stays a failure, so that no base enters this history. */
+    if (job->confirmed_from != 0)
+        return log_job_mark_conflict(job, msg);
     if (job->step == PLANNER_LOG_JOIN)
         err = log_job_join(job, msg);
     else if (checks)

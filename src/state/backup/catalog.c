@@ -33,8 +33,11 @@ int backup_catalog_add(struct backup_catalog *catalog, const char *name,
     struct backup_history *history;
     struct backup_object object;
     int err = backup_name_parse(name, &object);
+    bool is_conflict =
+        err == ERR_NOTFOUND && object.history != 0 &&
+        strcmp(name, backup_conflict_name(object.history).text) == 0;
 
-    if (err == ERR_NOTFOUND)
+    if (err == ERR_NOTFOUND && !is_conflict)
         return 0;
     history = history_with_id(catalog, object.history);
     if (catalog->objects.len / sizeof(object) >= OBJECTS_MAX ||
@@ -51,6 +54,10 @@ int backup_catalog_add(struct backup_catalog *catalog, const char *name,
         *history = (struct backup_history){.id = object.history};
     }
     history->bytes += size;
+    if (is_conflict) {
+        history->has_conflict = true;
+        return 0;
+    }
     if (err == ERR_UNSUPPORTED) {
         memset(&history->newer, 0, sizeof(history->newer));
         memcpy(history->newer.text, name, strnlen(name, BACKUP_NAME_MAX - 1));
@@ -270,6 +277,15 @@ void backup_catalog_close(struct backup_catalog *catalog)
     *catalog = (struct backup_catalog){0};
 }
 
+const struct backup_history *backup_catalog_find_conflict(
+    const struct backup_catalog *catalog)
+{
+    for (size_t i = 0; i < catalog->history_count; i++)
+        if (catalog->histories[i].has_conflict)
+            return &catalog->histories[i];
+    return NULL;
+}
+
 const struct backup_history *backup_catalog_find(
     const struct backup_catalog *catalog, uint64_t id)
 {
@@ -277,6 +293,8 @@ const struct backup_history *backup_catalog_find(
 
     if (id != 0)
         return history_with_id(catalog, id);
+    if (backup_catalog_find_conflict(catalog) != NULL)
+        return NULL;
     for (size_t i = 0; i < catalog->history_count; i++) {
         const struct backup_history *h = &catalog->histories[i];
 

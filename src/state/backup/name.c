@@ -28,6 +28,14 @@ struct backup_name backup_prefix_of(uint64_t history, enum backup_kind kind)
     return name;
 }
 
+struct backup_name backup_conflict_name(uint64_t history)
+{
+    struct backup_name name;
+
+    (void)snprintf(name.text, sizeof(name.text), HEX "/conflict", history);
+    return name;
+}
+
 struct backup_name backup_name_of(const struct backup_object *object)
 {
     bool has_age = object->kind == BACKUP_BASE && object->encrypted;
