@@ -16,6 +16,9 @@ struct objstore_listing {
 struct objstore_backend {
     int (*create)(struct objstore *store, const char *name,
                   struct byte_sink **sink, struct errmsg *msg);
+    /* Replaces the write and the finish of a new sink, to save a copy. May be NULL. */
+    int (*put_whole)(struct byte_sink *sink, struct bytes data,
+                     struct errmsg *msg);
     int (*read)(struct objstore *store, const char *name,
                 struct byte_source **source, uint64_t *size,
                 struct errmsg *msg);

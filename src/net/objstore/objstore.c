@@ -98,10 +98,15 @@ int objstore_put(struct objstore *store, const char *name, struct bytes data,
     struct byte_sink *sink = NULL;
     int err = objstore_create(store, name, &sink, msg);
 
-    if (err == 0)
+    if (err < 0)
+        return err;
+    if (store->backend->put_whole != NULL) {
+        err = store->backend->put_whole(sink, data, msg);
+    } else {
         err = byte_sink_write(sink, data.data, data.len, msg);
-    if (err == 0)
-        err = byte_sink_finish(sink, msg);
+        if (err == 0)
+            err = byte_sink_finish(sink, msg);
+    }
     byte_sink_close(sink);
     return err;
 }

@@ -138,6 +138,7 @@ static void s3_close(struct objstore *store)
 
 static const struct objstore_backend s3_backend = {
     .create = s3_create,
+    .put_whole = s3_put_whole,
     .read = s3_read,
     .list = s3_list,
     .remove = s3_remove,

@@ -72,6 +72,7 @@ int s3_abort_upload(struct objstore *store, const char *name,
 /* The functions of struct objstore_backend. */
 int s3_create(struct objstore *store, const char *name, struct byte_sink **out,
               struct errmsg *msg);
+int s3_put_whole(struct byte_sink *base, struct bytes data, struct errmsg *msg);
 int s3_list(struct objstore *store, struct objstore_listing *listing,
             struct errmsg *msg);
 int s3_abort_uploads(struct objstore *store, const char *prefix,

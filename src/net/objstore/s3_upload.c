@@ -134,13 +134,14 @@ static int resolve_conflict(struct s3_sink *sink, struct errmsg *msg)
     return 0;
 }
 
-static int s3_sink_finish(struct byte_sink *base, struct errmsg *msg)
+/* `body` is the whole object, unless a multipart upload is open. */
+static int finish_s3_object(struct s3_sink *sink, struct bytes body,
+                            struct errmsg *msg)
 {
-    struct s3_sink *sink = (struct s3_sink *)base;
     struct s3_request put = {.method = "PUT",
                              .name = sink->name,
                              .headers = {CREATE_ONLY, sink->writer_header},
-                             .body = {sink->part.data, sink->part.len}};
+                             .body = body};
     int err = sink->upload_id != NULL
                   ? complete_multipart(sink, msg)
                   : s3_perform(sink->store, &put, &sink->response, msg);
@@ -152,6 +153,21 @@ static int s3_sink_finish(struct byte_sink *base, struct errmsg *msg)
         sink->upload_id = NULL;
     }
     return err;
+}
+
+static int s3_sink_finish(struct byte_sink *base, struct errmsg *msg)
+{
+    struct s3_sink *sink = (struct s3_sink *)base;
+
+    return finish_s3_object(sink, bytes_of(sink->part.data, sink->part.len),
+                            msg);
+}
+
+int s3_put_whole(struct byte_sink *base, struct bytes data, struct errmsg *msg)
+{
+    int err = data.len > PART_BYTES ? s3_sink_write(base, data, msg) : 0;
+
+    return err < 0 ? err : finish_s3_object((struct s3_sink *)base, data, msg);
 }
 
 static void s3_sink_close(struct byte_sink *base)

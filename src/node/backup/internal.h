@@ -54,6 +54,11 @@ struct log_job {
     /* `conflict_from`, once the loop has confirmed it. The next step then only uploads
      * the conflict marker. */
     uint64_t confirmed_from;
+    /* The stages of the latest segment. Under load they are reused, because new memory
+     * costs a page fault for every 4 KiB. */
+    struct buf entries;
+    struct buf body;
+    struct buf encoded;
 
     /* Output. */
     struct planner_log_result result;
@@ -179,6 +184,8 @@ int log_job_mark_conflict(struct log_job *job, struct errmsg *msg);
 /* ---- segment.c: the log job's thread ---- */
 
 int log_job_run(struct log_job *job, struct errmsg *msg);
+/* Called by the loop, while the job is not running. */
+void log_job_free_buffers(struct log_job *job);
 
 /* ---- listing.c ---- */
 

@@ -16,6 +16,9 @@
 #define READ_TIME_MIN_NS (10 * NS_PER_MIN)
 #define READ_BYTES_PER_S_MIN ((uint64_t)256 << 10)
 #define READ_GROWTH_BYTES ((uint64_t)1 << 30)
+/* The log job keeps its buffers this long after the start of a segment of this size. */
+#define BUFFERS_KEPT_NS (10 * NS_PER_S)
+#define BUFFERS_KEPT_BYTES_MIN ((size_t)64 << 10)
 
 static struct planner_view planner_view_of(const struct uploader *u,
                                            uint64_t now_ns)
@@ -311,6 +314,10 @@ void uploader_run_jobs(struct uploader *u, uint64_t now_ns)
         start_store_job(u, &view);
     if (!u->log.thread.running && !u->confirming && !u->engine->failed)
         start_log_job(u, &view);
+    if (!u->log.thread.running &&
+        (u->log.entries.len < BUFFERS_KEPT_BYTES_MIN ||
+         now_ns - u->planner.log_started_ns > BUFFERS_KEPT_NS))
+        log_job_free_buffers(&u->log);
     if (u->flushing && !u->log.thread.running)
         uploader_end_flush(u);
 }

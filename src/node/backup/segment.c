@@ -95,7 +95,11 @@ static int put_log_object(struct log_job *job, struct backup_envelope *envelope,
     if (envelope->object.kind == BACKUP_SEGMENT &&
         envelope->object.last == job->commit.index)
         envelope->hash = job->hash;
-    err = backup_put(job->store, envelope, msg);
+    job->encoded.len = 0;
+    err = backup_encode(envelope, &job->encoded, msg);
+    if (err == 0)
+        err = objstore_put(job->store, backup_name_of(&envelope->object).text,
+                           bytes_of(job->encoded.data, job->encoded.len), msg);
     buf_close(&marks);
     if (err < 0 && err != ERR_EXISTS)
         return err;
@@ -137,27 +141,33 @@ static int ship_segment(struct log_job *job, struct errmsg *msg)
                    .history = job->history,
                    .first = job->shipped + 1},
         .previous_term = job->shipped_term};
-    struct buf entries = {0};
-    struct buf body = {0};
-    int err = read_segment_entries(job, &segment, &entries, msg);
+    int err;
 
+    job->entries.len = 0;
+    job->body.len = 0;
+    err = read_segment_entries(job, &segment, &job->entries, msg);
     if (err == ERR_NOTFOUND || err == ERR_CORRUPT)
         return record_gap(job, msg);
     if (err < 0)
         return err == ERR_AGAIN ? 0 : err;
-    SHA256(entries.data, entries.len, segment.sha256);
-    segment.plain_size = entries.len;
-    err = pack_entries(job, &entries, &body, msg);
-    buf_close(&entries);
-    segment.body = bytes_of(body.data, body.len);
+    SHA256(job->entries.data, job->entries.len, segment.sha256);
+    segment.plain_size = job->entries.len;
+    err = pack_entries(job, &job->entries, &job->body, msg);
+    segment.body = bytes_of(job->body.data, job->body.len);
     if (err == 0)
         err = put_log_object(job, &segment, msg);
-    buf_close(&body);
     if (err == 0) {
         job->result.log_bytes += segment.plain_size;
         job->result.has_backlog = job->shipped < job->commit.index;
     }
     return err;
+}
+
+void log_job_free_buffers(struct log_job *job)
+{
+    buf_close(&job->entries);
+    buf_close(&job->body);
+    buf_close(&job->encoded);
 }
 
 /* Two writers that both find nothing before their uploads cannot both find nothing

@@ -163,6 +163,7 @@ void uploader_close(struct uploader *u)
     if (u == NULL)
         return;
     wal_cursor_close(u->log.cursor);
+    log_job_free_buffers(&u->log);
     buf_close(&u->log.marks);
     objstore_close(u->log.store);
     free(u->settings.recipients);
