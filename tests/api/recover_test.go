@@ -194,10 +194,12 @@ func TestRecoverSingleSurvivorWithTLSAndAuth(t *testing.T) {
 
 func TestRecoverIsNamedWithoutALeaderAndKeepsTheTail(t *testing.T) {
 	t.Parallel()
-	cluster := foundedCluster(t)
+	backups := newArchive(t)
+	cluster := foundedCluster(t, backups.options().Args...)
 	survivor := leader(t, cluster)
 	client := httpClient(t, survivor)
 	putOnce(t, survivor, "first")
+	before := awaitUpload(t, survivor, uploadCaughtUp).History
 	for _, s := range cluster.Others(survivor) {
 		s.Kill()
 	}
@@ -224,6 +226,13 @@ func TestRecoverIsNamedWithoutALeaderAndKeepsTheTail(t *testing.T) {
 	if inLog {
 		requireKey(t, survivor, "uncommitted")
 	}
+
+	// The backup continues in a new history, and the old one stays restorable.
+	if got := awaitUpload(t, survivor, uploadCaughtUp); got.History == before || got.Conflicts > 0 {
+		t.Errorf("want a history other than %s, without a conflict: %+v", before, got)
+	}
+	requireUploaded(t, backups, survivor)
+	backups.run(t, 0, "0 problem(s)", "verify", "--history", before)
 }
 
 // The old cluster lives on and has removed the recovered member, which needs many

@@ -77,3 +77,32 @@ func TestUndoFromBackup(t *testing.T) {
 	}
 	l.wantState(map[string]string{"a1": "old", "a2": "new", "z": "kept"})
 }
+
+func TestUndoFromEncryptedS3Backup(t *testing.T) {
+	t.Parallel()
+	keys := archive(harness.TempDir(t))
+	keys.write("key", pipeThrough(t, nil, "age-keygen"))
+	recipient := strings.TrimSpace(string(pipeThrough(t, keys.read("key"), "age-keygen", "-y")))
+	a := newS3Archive(t)
+	s := harness.Start(t, harness.Options{Env: a.env,
+		Args: []string{"--backup-segment-interval", "50ms", "--backup-encrypt-to", recipient}})
+	l := undoLab{t, httpClient(t, s), s.ClientURL, "/app/"}
+	awaitUpload(t, s, uploadCaughtUp)
+	good := l.put("a", "old")
+	l.del("a")
+	succeeds(l.client.Compact(timeout(t), a.files.put(t, l.client, "/app/z", "kept")))
+
+	undo := func(more ...any) harness.Result {
+		return harness.Command(t, time.Minute, "", a.env, harness.Chorad(t),
+			l.args(append(more, "--to-revision", good, "--yes")...)...)
+	}
+	if got := undo(); got.Code != 1 || !strings.Contains(got.Stderr, "--backup-identity-file") {
+		t.Fatalf("without the key: %+v", got)
+	}
+	l.wantState(map[string]string{"z": "kept"})
+	if got := undo("--backup-identity-file", keys.path("key")); got.Code != 0 ||
+		!strings.Contains(got.Stdout, "(from the backup)") {
+		t.Fatalf("%+v", got)
+	}
+	l.wantState(map[string]string{"a": "old", "z": "kept"})
+}
