@@ -1,10 +1,9 @@
 /* Attributes calls to clients and key prefixes, and collects the shards' lists. */
-#include "chorad/grpc_load.h"
-
 #include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/key_prefix.h"
+#include "chorad/grpc_load.h"
 
 #include <string.h>
 
