@@ -23,10 +23,7 @@ func missionWorks() []work {
 	return []work{
 		missionWork(row{name: "mission-rate", title: "10,000 reads and 5,000 puts per second",
 			aims: []aim{{of: "p95", alone: 10}, cheap}},
-			func(conns []*conn) *steady {
-				return startOn(conns, missionReads+missionPuts,
-					mixedCalls(float64(missionPuts)/(missionReads+missionPuts)))
-			}),
+			offerMissionRate),
 		missionWork(row{name: "mission-peak", aims: []aim{cheap},
 			title: fmt.Sprintf("saturation: 70 %% reads and 30 %% puts, %d in flight",
 				missionConns*missionDepth)},
@@ -80,9 +77,19 @@ func mixedCalls(putShare float64) func(int) (string, []byte) {
 	}
 }
 
+// offerMissionRate limits the calls in flight, so that a server that cannot keep up runs
+// at its saturation rate instead of timing out. A call that waits for a slot is late.
+func offerMissionRate(conns []*conn) *steady {
+	const rate = missionReads + missionPuts
+	s := newSteady(conns)
+	s.slots = make(chan struct{}, len(conns)*missionDepth)
+	go s.run(rate, mixedCalls(float64(missionPuts)/rate))
+	return s
+}
+
 // saturate keeps depth calls in flight on each connection. A failed call is not replaced.
 func saturate(conns []*conn, depth int, next func(int) (string, []byte)) *steady {
-	s := &steady{conns: conns, stop: make(chan struct{}), stopped: make(chan struct{})}
+	s := newSteady(conns)
 	close(s.stopped) // No goroutine starts calls: each response starts the next one.
 	var startCall func(c *conn, i int)
 	startCall = func(c *conn, i int) {
@@ -109,8 +116,7 @@ func saturate(conns []*conn, depth int, next func(int) (string, []byte)) *steady
 	return s
 }
 
-// measureCalls runs a load for the given time. The rate and the CPU time include the
-// backlog of a server that is slower than the load.
+// measureCalls runs a load for the given time. It then waits for the calls in flight.
 func measureCalls(ctx context.Context, s *server, length time.Duration,
 	start func() *steady) (sample, error) {
 	var calls int

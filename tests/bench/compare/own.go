@@ -106,6 +106,7 @@ type steady struct {
 	timings []timing
 	failed  int
 	failure error
+	slots   chan struct{} // one for each call in flight; nil: no limit
 }
 
 type timing struct {
@@ -147,10 +148,13 @@ func startCalls(addr string, perSecond int, token, path string,
 // the end.
 func startOn(conns []*conn, perSecond int,
 	next func(i int) (path string, body []byte)) *steady {
-	s := &steady{conns: conns, stop: make(chan struct{}),
-		stopped: make(chan struct{})}
+	s := newSteady(conns)
 	go s.run(perSecond, next)
 	return s
+}
+
+func newSteady(conns []*conn) *steady {
+	return &steady{conns: conns, stop: make(chan struct{}), stopped: make(chan struct{})}
 }
 
 func (s *steady) run(perSecond int, next func(int) (string, []byte)) {
@@ -164,6 +168,9 @@ func (s *steady) run(perSecond int, next func(int) (string, []byte)) {
 		case <-s.stop:
 			return
 		default:
+		}
+		if s.slots != nil {
+			s.slots <- struct{}{}
 		}
 		c := s.conns[i%len(s.conns)]
 		s.pending.Add(1)
@@ -181,6 +188,9 @@ func (s *steady) ended(k *call, err error) {
 	}
 	s.timings = append(s.timings, timing{k.began, time.Since(k.began)})
 	s.mu.Unlock()
+	if s.slots != nil {
+		<-s.slots
+	}
 	s.pending.Done()
 }
 
