@@ -278,6 +278,19 @@ int tls_handshake(struct tls_session *session, struct bytes *in)
 
 /* ---- data ---------------------------------------------------------------- */
 
+/* A read without input would allocate and free a record buffer for nothing. */
+static bool has_input(const struct tls_session *session)
+{
+    return session->in->len > 0 || SSL_has_pending(session->ssl) == 1;
+}
+
+/* Clearing visits every slot of the queue, even if it is empty. */
+static void clear_stale_errors(void)
+{
+    if (ERR_peek_error() != 0)
+        ERR_clear_error();
+}
+
 int tls_read(struct tls_session *session, struct bytes *in, uint8_t *to,
              size_t room, size_t *len)
 {
@@ -289,11 +302,11 @@ int tls_read(struct tls_session *session, struct bytes *in, uint8_t *to,
     session->in = in;
     /* As many records as there is room for: a turn of the connection takes what
      * has come. */
-    while (err == 0 && *len < room && !session->ended) {
+    while (err == 0 && *len < room && !session->ended && has_input(session)) {
         size_t n = 0;
         int result;
 
-        ERR_clear_error();
+        clear_stale_errors();
         result = SSL_read_ex(session->ssl, to + *len, room - *len, &n);
         if (result == 1)
             session->non_advancing_n = 0;
@@ -312,7 +325,7 @@ static int encrypt_record(struct tls_session *session, const uint8_t *data,
     size_t written;
     int result;
 
-    ERR_clear_error();
+    clear_stale_errors();
     result = SSL_write_ex(session->ssl, data, len, &written);
     if (result == 1)
         return 0;
