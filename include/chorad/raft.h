@@ -360,6 +360,9 @@ struct raft_config {
     /* Passes proposals on without a term, so that whoever leads later may take
      * them, too. For comparing with etcd, which does it. */
     bool termless_proposals;
+    /* Sends each proposal at once, and responds to appends that only advance the
+     * commit index. For comparing with etcd, which does it. */
+    bool eager_messages;
     enum raft_read_option read_option;
     uint64_t seed;
     /* Lines below log_level aren't even formatted; log may be NULL. */

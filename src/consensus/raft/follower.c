@@ -19,8 +19,14 @@ void core_handle_append(struct raft *r, const struct raft_message *m)
         return;
     }
     struct entry_id prev = {m->log_term, m->index};
+    uint64_t committed = r->log.committed;
     if (rlog_try_append(&r->log, prev, m->entries, m->entry_count, m->commit)) {
-        send_append_response(r, m->from, m->index + m->entry_count);
+        /* A response to a new commit index would repeat an earlier one. If that
+         * was lost, the leader probes after each heartbeat, and a probe that
+         * commits nothing gets a response. */
+        bool only_commits = m->entry_count == 0 && r->log.committed > committed;
+        if (!only_commits || r->config.eager_messages)
+            send_append_response(r, m->from, m->index + m->entry_count);
         return;
     }
     DEBUG(r,

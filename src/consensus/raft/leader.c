@@ -60,6 +60,21 @@ static void update_state(struct raft *r, struct progress *pr, uint64_t index)
     }
 }
 
+/* The window may have room for more than one message. */
+static void send_pending(struct raft *r, struct progress *pr)
+{
+    while (core_send_append(r, pr, false))
+        continue;
+}
+
+/* Sends the entries that core_propose held back during the leader's sync. */
+static void send_held(struct raft *r)
+{
+    for (size_t i = 0; i < r->trk.count; i++)
+        if (r->trk.progress[i].id != r->id)
+            send_pending(r, &r->trk.progress[i]);
+}
+
 static void handle_append_response(struct raft *r, struct progress *pr,
                                    const struct raft_message *m)
 {
@@ -82,10 +97,10 @@ static void handle_append_response(struct raft *r, struct progress *pr,
     } else if (!self && progress_can_bump_commit(pr, r->log.committed)) {
         core_send_append(r, pr, true);
     }
-    /* The window may have opened by more than one message. */
     if (!self)
-        while (core_send_append(r, pr, false))
-            continue;
+        send_pending(r, pr);
+    else if (!r->config.eager_messages)
+        send_held(r);
     /* It has everything now: the promised hand-over (dissertation, 3.10). */
     if (m->from == r->lead_transferee && pr->match == rlog_last(&r->log)) {
         INFO(r,
@@ -96,6 +111,19 @@ static void handle_append_response(struct raft *r, struct progress *pr,
     }
 }
 
+/* If appends were lost, another one brings the member back. */
+static bool needs_probe(const struct raft *r, const struct progress *pr,
+                        const struct raft_message *response)
+{
+    /* A probed member is asked again even if it should have everything. */
+    if (pr->state == RAFT_PROGRESS_PROBE)
+        return true;
+    /* Reads cause thousands of heartbeats per second, and under load some entries
+     * are always in flight. One probe per heartbeat interval finds a loss. */
+    return pr->match < rlog_last(&r->log) &&
+           (response->context == NULL || pr->probe_due);
+}
+
 static void handle_heartbeat_response(struct raft *r, struct progress *pr,
                                       const struct raft_message *m)
 {
@@ -103,10 +131,9 @@ static void handle_heartbeat_response(struct raft *r, struct progress *pr,
     /* The member is there: one append may go out again, even with a full
      * window. */
     pr->flow_paused = false;
-    /* If appends were lost, this one brings the member back; a probed one is
-     * asked again even if it should have everything. */
-    if (pr->match < rlog_last(&r->log) || pr->state == RAFT_PROGRESS_PROBE)
+    if (needs_probe(r, pr, m))
         core_send_append(r, pr, true);
+    pr->probe_due = false;
     if (m->context != NULL)
         core_read_acked(r, pr, m->context);
 }

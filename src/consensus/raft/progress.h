@@ -48,6 +48,8 @@ struct progress {
     bool recent_active;
     /* No append until a heartbeat is answered: probing, or window full. */
     bool flow_paused;
+    /* The heartbeat interval has passed since the last check for lost appends. */
+    bool probe_due;
     bool is_learner;
     struct inflights inflights;
 };

@@ -112,6 +112,17 @@ static bool review_conf_change(struct raft *r, struct raft_entry *entry,
     return true;
 }
 
+/* While earlier entries are neither on the leader's disk nor committed, the
+ * followers are busy with them too. New entries then wait and leave as one append,
+ * which saves messages and syncs on every member. The leader's sync or a follower's
+ * response releases them, whichever comes first, so neither a slow disk nor a slow
+ * link alone delays them. */
+static bool holds_appends(const struct raft *r, uint64_t earlier)
+{
+    return !r->config.eager_messages && r->log.committed < earlier &&
+           tracker_find(&r->trk, r->id)->match < earlier;
+}
+
 int core_propose(struct raft *r, struct raft_entry *entries, size_t count)
 {
     CHECK(count > 0);
@@ -131,7 +142,8 @@ int core_propose(struct raft *r, struct raft_entry *entries, size_t count)
             return ERR_INVALID;
     if (!core_append(r, entries, count))
         return ERR_AGAIN;
-    core_bcast_append(r);
+    if (!holds_appends(r, last))
+        core_bcast_append(r);
     return 0;
 }
 

@@ -41,6 +41,8 @@ static void tick_leader(struct raft *r)
     if (r->role == RAFT_LEADER &&
         r->heartbeat_elapsed >= r->config.heartbeat_tick) {
         r->heartbeat_elapsed = 0;
+        for (size_t i = 0; i < r->trk.count; i++)
+            r->trk.progress[i].probe_due = true;
         core_bcast_heartbeat(r);
     }
 }

@@ -290,6 +290,94 @@ static void who_asks_is_not_asked(void **state)
     assert_int_equal(c->sent[RAFT_MSG_HEARTBEAT], heartbeats);
 }
 
+static void a_new_commit_index_gets_no_response(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    open_cluster(c, 3, small_config());
+    lead(c, 1);
+    memset(c->sent, 0, sizeof(c->sent));
+    assert_int_equal(propose(c, 1), 0);
+    settle(c);
+    assert_int_equal(c->members[2].applied, 3);
+    assert_int_equal(c->members[3].applied, 3);
+    assert_int_equal(c->sent[RAFT_MSG_APP_RESP], 2);
+}
+
+static void a_probe_recovers_a_lost_response(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    open_cluster(c, 3, small_config());
+    lead(c, 1);
+    c->cut[2][1] = c->cut[3][1] = true;
+    assert_int_equal(propose(c, 1), 0);
+    settle(c);
+    assert_int_equal(c->members[1].applied, 2);
+    memset(c->cut, 0, sizeof(c->cut));
+    ticks(c, 1);
+    assert_int_equal(c->members[1].applied, 3);
+}
+
+static void reads_probe_once_per_heartbeat_interval(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    open_cluster(c, 3, small_config());
+    lead(c, 1);
+    ticks(c, 1);
+    cut_off(c, 3, true);
+    assert_int_equal(propose(c, 1), 0);
+    settle(c);
+    cut_off(c, 3, false);
+    memset(c->sent, 0, sizeof(c->sent));
+    read_at(c, 1);
+    assert_int_equal(c->members[1].reads, 1);
+    assert_int_equal(c->sent[RAFT_MSG_APP], 0);
+    /* With a read pending, the periodic heartbeat has a context too. */
+    raft_read_index(c->members[1].raft, "context", 7);
+    ticks(c, 1);
+    assert_int_equal(c->members[3].applied, 3);
+}
+
+/* Proposes three entries at the leader. Only the first is sent. */
+static void propose_during_a_sync(struct cluster *c)
+{
+    open_cluster(c, 3, small_config());
+    lead(c, 1);
+    for (size_t id = 1; id <= 3; id++)
+        c->members[id].disk_stalls = true;
+    memset(c->sent, 0, sizeof(c->sent));
+    for (int i = 0; i < 3; i++) {
+        assert_int_equal(propose(c, 1), 0);
+        settle(c);
+    }
+    assert_int_equal(c->sent[RAFT_MSG_APP], 2);
+    assert_int_equal(raft_last_index(c->members[2].raft), 3);
+}
+
+static void the_leaders_sync_releases_held_entries(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    propose_during_a_sync(c);
+    c->members[1].disk_stalls = false;
+    settle(c);
+    assert_int_equal(c->sent[RAFT_MSG_APP], 4);
+    assert_int_equal(raft_last_index(c->members[2].raft), 5);
+    assert_int_equal(raft_last_index(c->members[3].raft), 5);
+}
+
+static void held_entries_commit_without_the_leaders_disk(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    propose_during_a_sync(c);
+    c->members[2].disk_stalls = c->members[3].disk_stalls = false;
+    settle(c);
+    assert_int_equal(c->members[2].applied, 5);
+}
+
 static void learners_vouch_for_nobody(void **state)
 {
     (void)state;
@@ -725,6 +813,11 @@ int main(void)
         TEST(reads_need_a_quorum),
         TEST(followers_read_through_the_leader),
         TEST(who_asks_is_not_asked),
+        TEST(a_new_commit_index_gets_no_response),
+        TEST(a_probe_recovers_a_lost_response),
+        TEST(reads_probe_once_per_heartbeat_interval),
+        TEST(the_leaders_sync_releases_held_entries),
+        TEST(held_entries_commit_without_the_leaders_disk),
         TEST(learners_vouch_for_nobody),
         TEST(old_requests_vouch_for_no_other),
         TEST(old_heartbeats_vouch_for_no_other),
