@@ -141,6 +141,12 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.job }} has a new range that cannot be restored."
           runbook: docs/monitoring.md#choradbackupgap
+      - alert: ChoradBackupConflict
+        expr: sum by (job) (increase(chorad_backup_conflicts_total[1h])) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "Another cluster writes to the backup of {{ $labels.job }}."
+          runbook: docs/monitoring.md#choradbackupconflict
       # The delay leaves a day for the first verification of a new backup.
       - alert: ChoradBackupNotVerified
         expr: |

@@ -213,3 +213,13 @@ tests:
         exp_samples: []
       - {expr: *ChoradBackupGap, eval_time: 11m, exp_samples: [{labels: '{job="chorad"}', value: 1}]}
       - {expr: *ChoradBackupGap, eval_time: 75m, exp_samples: []}
+  - name: ChoradBackupConflict
+    interval: 1m
+    input_series:
+      - {series: 'chorad_backup_conflicts_total{job="chorad", instance="a"}', values: 0x9 1x70}
+    promql_expr_test:
+      - expr: &ChoradBackupConflict 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradBackupConflict", alertstate="firing"})'
+        eval_time: 9m
+        exp_samples: []
+      - {expr: *ChoradBackupConflict, eval_time: 11m, exp_samples: [{labels: '{job="chorad"}', value: 1}]}
+      - {expr: *ChoradBackupConflict, eval_time: 75m, exp_samples: []}
