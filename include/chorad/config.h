@@ -335,10 +335,9 @@ bool config_same_urls(const char *const *a, const char *const *b,
                       const struct config_resolver *resolver,
                       struct errmsg *why);
 
-/* Refuses what this version cannot do: ERR_UNSUPPORTED, the text
- * `"--flag" is not supported yet`. Notes a warning for settings that
- * have no effect here. After config_settle. */
-int config_check_supported(struct config *config, struct errmsg *msg);
+/* Notes a warning for each setting that has no effect in chorad. After
+ * config_settle. */
+void config_note_no_effect(struct config *config);
 
 /* Whether --`flag` was given, by whichever source. */
 bool config_is_set(const struct config *config, const char *flag);

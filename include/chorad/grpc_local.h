@@ -53,7 +53,9 @@ struct rpc_metadata {
     struct bytes token;         /* data is NULL without one */
     struct bytes authorization; /* the token where there is no other */
     struct bytes api_version;   /* "client-api-version" */
-    bool has_leader;            /* "hasleader: true" */
+    struct bytes traceparent;
+    struct bytes tracestate;
+    bool has_leader; /* "hasleader: true" */
     /* Monotonic (clock_mono_ns), 0 for none. The call ends then with
      * GRPC_DEADLINE_EXCEEDED, whether its handler has answered or not. */
     uint64_t deadline_ns;

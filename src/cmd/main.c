@@ -38,8 +38,7 @@ static int start_member(struct config *config)
 
     config_settle(config,
                   app_default_host(host, sizeof(host)) == 0 ? host : NULL);
-    if (config_check_supported(config, &msg) < 0)
-        return refuse_start(&msg);
+    config_note_no_effect(config);
     if (app_log_setup(config, &msg) < 0)
         return reject_settings(config, &msg);
     app_log_notes(config);

@@ -34,7 +34,7 @@ func TestFlagsPage(t *testing.T) {
 	idle := section("Flags without effect")
 	stopping := section("Flags that are refused")
 	flag := regexp.MustCompile(
-		`FLAG\(\s*"([^"]+)",[^;]*?\b(FULL|NOT_YET|NO_EFFECT|SILENT),`)
+		`FLAG\(\s*"([^"]+)",[^;]*?\b(FULL|NO_EFFECT|SILENT),`)
 	flags := flag.FindAllStringSubmatch(read("src/cmd/config/flags.def"), -1)
 	if len(flags) < 100 {
 		t.Fatalf("only %d flags", len(flags))
@@ -46,9 +46,8 @@ func TestFlagsPage(t *testing.T) {
 			t.Errorf("%s is %s; said to be without effect: %v", name, status,
 				got)
 		}
-		if got := strings.Contains(stopping, name); got !=
-			(status == "NOT_YET") {
-			t.Errorf("%s is %s; said to stop the start: %v", name, status, got)
+		if strings.Contains(stopping, name) {
+			t.Errorf("%s is accepted, but the page lists it as refused", name)
 		}
 	}
 }

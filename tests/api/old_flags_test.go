@@ -20,7 +20,7 @@ func TestOldFlagsAreKnown(t *testing.T) {
 		ours[m[1]] = true
 	}
 	for _, mark := range []string{"--enable-pprof 'false' [no effect]",
-		"--enable-distributed-tracing 'false' [unsupported]",
+		"--enable-distributed-tracing 'false'\n",
 		"--max-snapshots '5' [deprecated, no effect]",
 		"--enable-v2 [deprecated]", "--max-wals '5'\n"} {
 		if !strings.Contains(help, mark) {

@@ -78,7 +78,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (load(data[0], text, size - 1, &config, &msg) == 0) {
         config_settle(&config, "10.0.0.1");
         (void)config_check_bootstrap(&config, &resolver, &msg);
-        (void)config_check_supported(&config, &msg);
+        config_note_no_effect(&config);
     }
     config_close(&config);
     free(text);

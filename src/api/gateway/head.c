@@ -98,6 +98,8 @@ bool head_metadata(struct http_exchange *x, struct rpc_metadata *metadata,
         .token = find_metadata(x, "grpc-metadata-token"),
         .authorization = find_metadata(x, "grpc-metadata-authorization"),
         .api_version = find_metadata(x, "grpc-metadata-client-api-version"),
+        .traceparent = find_metadata(x, "grpc-metadata-traceparent"),
+        .tracestate = find_metadata(x, "grpc-metadata-tracestate"),
         .has_leader =
             has_leader.len == 4 && memcmp(has_leader.data, "true", 4) == 0,
         .peer = connection_peer(http_connection(x)),

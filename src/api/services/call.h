@@ -158,6 +158,7 @@ struct call_barrier {
     struct rpc_call *call;
     /* On the shard. err: there is no leader, the server stops. */
     void (*then)(struct call_barrier *barrier, int err);
+    uint64_t ended_ns;         /* for `then`; 0 if there was no wait */
     struct call_barrier *next; /* of the same turn */
     struct node_barrier node;
     struct rpc_task task;

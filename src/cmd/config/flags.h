@@ -36,7 +36,6 @@ enum flag_type {
 
 enum flag_status {
     FLAG_FULL,
-    FLAG_NOT_YET,
     FLAG_NO_EFFECT,
     FLAG_SILENT,
     /* The rest are flags of older etcd versions (see legacy.def). */

@@ -7,7 +7,6 @@
 #include <sys/utsname.h>
 
 #define MARK_FULL ""
-#define MARK_NOT_YET " [unsupported]"
 #define MARK_NO_EFFECT " [no effect]"
 #define MARK_SILENT " [deprecated, no effect]"
 

@@ -182,6 +182,8 @@ static void open_local_call(struct rpc_local *local, struct slot *slot,
     call->pub.authorization = copy_value(call, metadata->authorization);
     call->pub.api_version = copy_value(call, metadata->api_version);
     call->pub.has_leader = metadata->has_leader;
+    metadata_keep_trace(call, &call->pub.traceparent, metadata->traceparent);
+    metadata_keep_trace(call, &call->pub.tracestate, metadata->tracestate);
     if (metadata->deadline_ns > 0) {
         call->pub.deadline_ns = metadata->deadline_ns;
         shard_timer_set(local->shard->shard, &local->due,

@@ -284,51 +284,6 @@ static void test_discovery_user(void **state)
     }
 }
 
-static void test_refused(void **state)
-{
-    static const struct {
-        const char *args[4];
-        const char *error; /* NULL: runs */
-    } cases[] = {
-        {{"--name=a"}, NULL},
-        {{"--cert-file="}, NULL},
-        {{"--auto-tls=false", "--force-new-cluster=false"}, NULL},
-        {{"--initial-cluster-state=new", "--auth-token=jwt,sign-method=ES256"},
-         NULL},
-        {{"--cert-file=c", "--key-file=k", "--client-cert-auth"}, NULL},
-        {{"--auto-tls"}, NULL},
-        {{"--peer-cert-file=c", "--peer-cert-allowed-cn=x"}, NULL},
-        {{"--peer-auto-tls"}, NULL},
-        {{"--initial-cluster-state=existing"}, NULL},
-        {{"--discovery-srv=x", "--discovery-srv-name=y"}, NULL},
-        {{"--discovery-token=t", "--discovery-endpoints=e"}, NULL},
-        {{"--enable-distributed-tracing"},
-         "\"--enable-distributed-tracing\" is not supported yet; remove it to "
-         "start the member"},
-        {{"--log-outputs=systemd/journal"}, NULL},
-        {{"--listen-client-urls=https://127.0.0.1:1",
-          "--advertise-client-urls=https://a:1"},
-         NULL},
-        {{"--listen-metrics-urls=unixs:///m"}, NULL},
-        {{"--listen-peer-urls=https://127.0.0.1:1"}, NULL},
-        {{"--initial-cluster=default=http://localhost:2380,b=http://b:1"},
-         NULL},
-    };
-    struct fixture f;
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        int err;
-
-        settle(&f, cases[i].args, NULL);
-        err = config_check_supported(&f.config, &f.msg);
-        assert_int_equal(err, cases[i].error == NULL ? 0 : ERR_UNSUPPORTED);
-        assert_string_equal(f.msg.text,
-                            cases[i].error == NULL ? "" : cases[i].error);
-        config_close(&f.config);
-    }
-}
-
 static void test_no_effect_is_noted(void **state)
 {
     static const char *const with_effect[] = {
@@ -340,6 +295,8 @@ static void test_no_effect_is_noted(void **state)
         "socket-reuse-address",
         "enable-log-rotation",
         "log-rotation-config-json",
+        "enable-distributed-tracing",
+        "distributed-tracing-sampling-rate",
     };
     struct fixture f;
 
@@ -351,9 +308,11 @@ static void test_no_effect_is_noted(void **state)
                  "--bcrypt-cost=10", "--memory-mlock", "--unsafe-no-fsync",
                  "--socket-reuse-port", "--socket-reuse-address",
                  "--enable-log-rotation", "--log-outputs=/x",
+                 "--enable-distributed-tracing",
+                 "--distributed-tracing-sampling-rate=5",
                  "--log-rotation-config-json={\"maxsize\": 1}"),
            NULL);
-    assert_int_equal(config_check_supported(&f.config, &f.msg), 0);
+    config_note_no_effect(&f.config);
     assert_true(has_note(&f.config, "setting has no effect",
                          "backend-bbolt-freelist-type"));
     assert_true(has_note(&f.config, "setting has no effect", "enable-pprof"));
@@ -403,7 +362,6 @@ int main(void)
         cmocka_unit_test(test_joining_skips_the_comparison),
         cmocka_unit_test(test_discovery_user),
         cmocka_unit_test(test_console_urls),
-        cmocka_unit_test(test_refused),
         cmocka_unit_test(test_no_effect_is_noted),
     };
 

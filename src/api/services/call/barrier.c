@@ -7,6 +7,8 @@
  * for a round that has hardly anybody in it, and be woken for one by one. */
 #include "services/call.h"
 
+#include "chorad/base/clock.h"
+
 /* Each is a task of its own: a turn may end between any two reads. */
 static void barrier_back(struct rpc_task *task)
 {
@@ -16,6 +18,7 @@ static void barrier_back(struct rpc_task *task)
 
     if (next != NULL) {
         next->node.err = barrier->node.err;
+        next->ended_ns = barrier->ended_ns;
         next->task.run = barrier_back;
         rpc_post_next(next->call->shard, &next->task);
     }
@@ -26,6 +29,7 @@ static void barriers_passed(struct node_barrier *node)
 {
     struct call_barrier *first = container_of(node, struct call_barrier, node);
 
+    first->ended_ns = clock_mono_ns();
     first->task.run = barrier_back;
     rpc_post(first->call->shard, &first->task);
 }
@@ -44,6 +48,7 @@ void call_barrier(struct call_barrier *barrier)
 {
     struct service_local *local = local_of(barrier->call);
 
+    barrier->ended_ns = 0;
     if (node_reads_free(local->services->node)) {
         barrier->then(barrier, 0);
         return;

@@ -11,6 +11,7 @@
 
 #include "range_response.h"
 #include "services/access.h"
+#include "services/phases.h"
 
 #include "chorad/base/clock.h"
 
@@ -58,6 +59,7 @@ static int read_range(struct read *read, struct mvcc_reader *reader,
                                   &read->response);
 
     *now_ns = clock_mono_ns();
+    read->call->phase_end_ns[PHASE_READ] = *now_ns;
     if (err == ERR_TOOBIG)
         return err;
     call_observe_range(read->call, err == 0, *now_ns - begin_ns);
@@ -153,6 +155,7 @@ static int read_txn(struct read *read, struct mvcc_reader *reader)
     int err = apply_txn_begin(&from, read->req.txn, node_header(services->node),
                               read->response.out, &read->response.rest);
 
+    call->phase_end_ns[PHASE_READ] = clock_mono_ns();
     if (access_ended(&read->access) == 0)
         return err;
     apply_rest_close(&read->response.rest);
@@ -273,6 +276,7 @@ static void resume_read(struct read *read, int err)
 
 static void read_barrier_passed(struct call_barrier *barrier, int err)
 {
+    barrier->call->phase_end_ns[PHASE_READ_BARRIER] = barrier->ended_ns;
     resume_read(container_of(barrier, struct read, barrier), err);
 }
 
