@@ -32,7 +32,7 @@ static const struct {
     const char *method;
     const char *name;
     const struct attribute_field *fields;
-    size_t n; /* the first so many of them */
+    size_t n; /* number of leading fields that are used */
 } flat_operations[] = {
     {"etcdserverpb.KV/Range", "range", range_fields, 6},
     {"etcdserverpb.KV/RangeStream", "range_streaming", range_fields, 5},

@@ -2,6 +2,7 @@
 #include "subrequest.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/connection.h"
 #include "chorad/base/pb.h"
 #include "chorad/codec.h"
 
@@ -146,6 +147,8 @@ void lock_reply(struct rpc_call *call, const ProtobufCMessage *message)
 
 void lock_fail(struct rpc_call *call, int err)
 {
+    if (err == ERR_TOO_MANY_REQUESTS)
+        shard_count_refusal(rpc_shard_thread(call->shard));
     if (err == ERR_CANCELED || err == ERR_DEADLINE || err == ERR_STOPPED)
         rpc_fail(call, err);
     else
