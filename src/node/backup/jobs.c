@@ -196,7 +196,8 @@ static void on_leadership_confirmed(struct node_barrier *barrier)
 }
 
 /* Called once the conflict marker is stored. If this member has lost its leadership
- * meanwhile, the next leader finds the clone's segments itself. */
+ * meanwhile, the next leader stays in the history until the clone writes another
+ * segment. The marker protects restores until then. */
 static void leave_history(struct uploader *u, uint64_t now_ns)
 {
     struct planner_view view = planner_view_of(u, now_ns);

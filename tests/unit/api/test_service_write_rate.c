@@ -33,9 +33,18 @@ static void idle_time_is_not_saved_up(void **state)
 
     (void)state;
     assert_int_equal(write_rate_next_ns(&rate), 0);
-    write_rate_charge(&rate, MIB(8), MIB(8), 100 * NS_PER_S);
-    assert_in_range(write_rate_next_ns(&rate), 100990 * NS_PER_MS,
-                    101 * NS_PER_S);
+    write_rate_charge(&rate, MIB(1), MIB(20), 100 * NS_PER_S);
+    assert_in_range(write_rate_next_ns(&rate), 100040 * NS_PER_MS,
+                    100050 * NS_PER_MS);
+}
+
+static void a_large_write_delays_others_briefly(void **state)
+{
+    struct write_rate rate = {0};
+
+    (void)state;
+    write_rate_charge(&rate, MIB(10), MIB(1), NS_PER_S);
+    assert_in_range(write_rate_next_ns(&rate), NS_PER_S, 1100 * NS_PER_MS);
 }
 
 /* A client offers 1 GiB/s for ten seconds, and a follower flushes 16 MiB at a time. */
@@ -78,6 +87,7 @@ int main(void)
         cmocka_unit_test(a_small_backlog_has_no_limit),
         cmocka_unit_test(a_stalled_peer_leaves_a_minimum_rate),
         cmocka_unit_test(idle_time_is_not_saved_up),
+        cmocka_unit_test(a_large_write_delays_others_briefly),
         cmocka_unit_test(writes_settle_at_the_rate_of_the_disk),
     };
 

@@ -11,6 +11,8 @@
 #define PEER_HALVINGS_MAX 7
 /* Timers have a resolution of 1 ms, and writes are cheaper in batches. */
 #define BURST_NS (4 * NS_PER_MS)
+/* The longest that one large write delays other clients' writes. */
+#define DELAY_MAX_NS (100 * NS_PER_MS)
 
 static uint64_t count_halvings(uint64_t backlog_bytes, uint64_t max)
 {
@@ -33,12 +35,14 @@ uint64_t write_rate_for(uint64_t own_backlog_bytes, uint64_t peer_backlog_bytes)
 void write_rate_charge(struct write_rate *rate, uint64_t bytes,
                        uint64_t bytes_per_s, uint64_t now_ns)
 {
-    if (rate->paid_until_ns < now_ns)
-        rate->paid_until_ns = now_ns;
-    rate->paid_until_ns += bytes * NS_PER_S / bytes_per_s;
+    uint64_t delay_ns = bytes * NS_PER_S / bytes_per_s;
+
+    if (rate->busy_until_ns < now_ns)
+        rate->busy_until_ns = now_ns;
+    rate->busy_until_ns += delay_ns < DELAY_MAX_NS ? delay_ns : DELAY_MAX_NS;
 }
 
 uint64_t write_rate_next_ns(const struct write_rate *rate)
 {
-    return rate->paid_until_ns > BURST_NS ? rate->paid_until_ns - BURST_NS : 0;
+    return rate->busy_until_ns > BURST_NS ? rate->busy_until_ns - BURST_NS : 0;
 }

@@ -10,11 +10,11 @@
 
 /* Zeroed memory allows a write at once. */
 struct write_rate {
-    uint64_t paid_until_ns; /* when past writes have been paid for */
+    uint64_t busy_until_ns; /* the end of past writes, at their rates */
 };
 
-/* Bytes per second, or 0 for no limit. Another member's backlog lowers the rate to
- * 8 MiB/s at most, so one stalled follower cannot stall the cluster. */
+/* Bytes per second, or 0 for no limit. A peer's backlog never lowers the rate below
+ * 8 MiB/s, so one stalled follower cannot stall the cluster. */
 uint64_t write_rate_for(uint64_t own_backlog_bytes,
                         uint64_t peer_backlog_bytes);
 
