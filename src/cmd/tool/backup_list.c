@@ -56,7 +56,7 @@ static void print_history(const struct backup_history *h, bool is_default)
                                      : "");
     free(size);
     if (h->has_conflict)
-        (void)puts("  conflict: two clusters wrote to it, and one has left for "
+        (void)puts("  conflict: two clusters wrote to it, and one started "
                    "a new history");
     if (h->newer.text[0] != '\0')
         (void)puts("  it has objects in a newer format: use a newer chorad");

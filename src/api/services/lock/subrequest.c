@@ -2,9 +2,9 @@
 #include "subrequest.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/connection.h"
 #include "chorad/base/pb.h"
 #include "chorad/codec.h"
+#include "chorad/connection.h"
 
 /* Of a lease that a lock or a candidature gets without asking; nobody keeps it
  * alive (source: etcd's defaultSessionTTL). */
