@@ -68,6 +68,8 @@ int apply_range_begin(struct mvcc_reader *reader,
  * many. ERR_COMPACTED: its revision is gone; ERR_CORRUPT. */
 int apply_range_rest(struct mvcc_reader *reader, struct apply_rest *rest,
                      size_t max, struct buf *out);
+/* The range is sorted or filtered in a way that collects all its keys in memory. */
+bool apply_range_collects(const Etcdserverpb__RangeRequest *req);
 /* The memory that the rest holds. */
 size_t apply_rest_bytes(const struct apply_rest *rest);
 void apply_rest_close(struct apply_rest *rest);

@@ -1,6 +1,4 @@
 /* Counts a buffer that many connections send once for its part of the budget. */
-#include "chorad/base/budget.h"
-
 #include "budget_internal.h"
 
 #include "chorad/base/queue.h"

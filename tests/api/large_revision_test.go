@@ -306,6 +306,28 @@ func TestLargeProgressNotify(t *testing.T) {
 	}
 }
 
+// TestLargeSorts runs transactions that sort, and therefore take turns.
+func TestLargeSorts(t *testing.T) {
+	t.Parallel()
+	s := startLarge(t, harness.Options{})
+	op := &pb.RequestOp{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{
+		Key: []byte("a"), RangeEnd: []byte("c"), SortTarget: pb.RangeRequest_VALUE}}}
+	byValue := func(a, b *mvccpb.KeyValue) int { return bytes.Compare(a.Value, b.Value) }
+	var calls sync.WaitGroup
+	for range 4 {
+		calls.Go(func() {
+			response, err := s.kv.Txn(timeout(t), &pb.TxnRequest{Success: []*pb.RequestOp{op}})
+			if err != nil {
+				t.Error(err)
+			} else if kvs := response.Responses[0].GetResponseRange().Kvs; len(kvs) != 2*largeKeys ||
+				!slices.IsSortedFunc(kvs, byValue) {
+				t.Errorf("got %d keys, want %d in order", len(kvs), 2*largeKeys)
+			}
+		})
+	}
+	calls.Wait()
+}
+
 // TestLargeLeaseKeys lists enough keys of a lease that the calls take turns.
 func TestLargeLeaseKeys(t *testing.T) {
 	t.Parallel()

@@ -59,6 +59,14 @@ struct proposal_queue;
 struct wait_queues;
 struct watch_shard;
 
+/* Runs loop jobs one at a time, because each needs memory in proportion to the data,
+ * outside the memory budget. Belongs to the main loop. */
+struct job_slot {
+    struct list waiting;
+    bool busy;
+    bool starting;
+};
+
 struct services {
     struct services_config config;
     struct node *node;
@@ -72,9 +80,8 @@ struct services {
     /* Each is the matter of one folder, which knows what is in it. */
     struct admin *admin;
     struct password_pool *passwords;
-    /* The main loop's; see lease/listings.h. */
-    struct list listings; /* that wait */
-    bool listing;         /* one is running */
+    struct job_slot listings; /* of a lease's many keys */
+    struct job_slot sorts;    /* of large ranges */
     /* Lists, only ever added to. */
     _Atomic(struct changes *) changes;
     _Atomic(struct watch_shard *) watch_shards;
@@ -188,7 +195,9 @@ struct loop_job {
     void *state;
 
     int err;
+    struct job_slot *slot; /* NULL: none; held until the worker is done */
     bool linearizable;
+    struct list link; /* in the slot's waiting list */
     struct node_barrier barrier;
     struct node_task there;
     struct node_work work;
@@ -199,6 +208,8 @@ struct loop_job {
 struct loop_job *loop_job_new(struct rpc_call *call);
 /* With `linearizable` a read barrier comes first. */
 void loop_job_start(struct loop_job *job, bool linearizable);
+/* For a `begin` of a job without a slot: waits for this one, then calls `begin` again. */
+void loop_job_enter(struct loop_job *job, struct job_slot *slot);
 /* What `begin` has begun has come to `err`. The loop. */
 void loop_job_resume(struct loop_job *job, int err);
 

@@ -29,7 +29,8 @@ struct services *services_open(const struct services_config *config)
     services->auth_on = auth_switch(services->auth);
     services->passwords = password_pool_new();
     services->admin = admin_open();
-    list_init(&services->listings);
+    list_init(&services->listings.waiting);
+    list_init(&services->sorts.waiting);
     call_metrics_open(services);
     watches_open();
     return services;

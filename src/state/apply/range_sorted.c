@@ -134,6 +134,11 @@ static bool wants_few(const Etcdserverpb__RangeRequest *req)
            req->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
 }
 
+bool apply_range_collects(const Etcdserverpb__RangeRequest *req)
+{
+    return !req->count_only && !range_in_key_order(req) && !wants_few(req);
+}
+
 /* As sorted_kvs_add, but the items stay in order and below the limit. */
 static int add_to_few(void *arg, const struct mvcc_kv *kv)
 {

@@ -27,8 +27,48 @@ static void respond_job(struct rpc_task *task)
     }
 }
 
+static void run_on_loop(struct loop_job *job)
+{
+    /* The job may be over when `begin` returns. */
+    if (job->begin != NULL)
+        job->begin(job);
+    else
+        loop_job_resume(job, job->run != NULL ? job->run(job) : 0);
+}
+
+/* A job may end before it returns; `starting` keeps that from recursing. */
+static void advance_slot(struct job_slot *slot)
+{
+    if (slot->starting)
+        return;
+    slot->starting = true;
+    while (!slot->busy && !list_is_empty(&slot->waiting)) {
+        struct loop_job *job =
+            container_of(list_first(&slot->waiting), struct loop_job, link);
+
+        list_remove(&job->link);
+        slot->busy = true;
+        if (rpc_cancelled(job->call))
+            loop_job_resume(job, ERR_DEADLINE);
+        else
+            run_on_loop(job);
+    }
+    slot->starting = false;
+}
+
+void loop_job_enter(struct loop_job *job, struct job_slot *slot)
+{
+    job->slot = slot;
+    list_add(&slot->waiting, &job->link);
+    advance_slot(slot);
+}
+
 static void post_job(struct loop_job *job)
 {
+    if (job->slot != NULL) {
+        job->slot->busy = false;
+        advance_slot(job->slot);
+    }
     rpc_post(job->call->shard, &job->back);
 }
 
@@ -56,15 +96,6 @@ void loop_job_resume(struct loop_job *job, int err)
     job->work.run = run_worker;
     job->work.done = worker_done;
     node_work(services_of(job->call)->node, &job->work);
-}
-
-static void run_on_loop(struct loop_job *job)
-{
-    /* The job may be over when `begin` returns. */
-    if (job->begin != NULL)
-        job->begin(job);
-    else
-        loop_job_resume(job, job->run != NULL ? job->run(job) : 0);
 }
 
 static void job_barrier_passed(struct node_barrier *barrier)

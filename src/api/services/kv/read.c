@@ -136,10 +136,36 @@ static void reply_wide(struct loop_job *job)
     range_response_reply(job->call, &read->access, &read->response);
 }
 
+/* Sorting more keys takes over 4 MB, so only one call does that at a time. */
+#define SORT_ALONE_KEYS 25000
+
+static bool is_large_sort(const struct rpc_call *call,
+                          const Etcdserverpb__RangeRequest *req)
+{
+    struct mvcc_range range = {
+        .key = bytes_of(req->key.data, req->key.len),
+        .end = bytes_of(req->range_end.data, req->range_end.len),
+        .rev = req->revision,
+    };
+
+    return apply_range_collects(req) &&
+           access_count(call, &range, SORT_ALONE_KEYS + 1) > SORT_ALONE_KEYS;
+}
+
+static void begin_sort(struct loop_job *job)
+{
+    if (job->slot == NULL)
+        loop_job_enter(job, &services_of(job->call)->sorts);
+    else
+        loop_job_resume(job, 0);
+}
+
 static void start_wide(struct read *read, bool linearizable)
 {
     struct loop_job *job = loop_job_new(read->call);
 
+    if (is_large_sort(read->call, &read->req.range))
+        job->begin = begin_sort;
     job->worker = read_wide;
     job->reply = reply_wide;
     job->state = read;
@@ -186,11 +212,31 @@ static int read_wide_txn(struct loop_job *job)
     return err;
 }
 
+/* Does not count keys, because a transaction can have very many ranges. */
+static bool txn_sorts(const Etcdserverpb__TxnRequest *txn)
+{
+    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
+        const Etcdserverpb__RequestOp *op =
+            i < txn->n_success ? txn->success[i]
+                               : txn->failure[i - txn->n_success];
+
+        if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN
+                ? txn_sorts(op->request_txn)
+                : op->request_case ==
+                          ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE &&
+                      apply_range_collects(op->request_range))
+            return true;
+    }
+    return false;
+}
+
 /* Behind the barrier. */
 static void start_wide_txn(struct read *read)
 {
     struct loop_job *job = loop_job_new(read->call);
 
+    if (txn_sorts(read->req.txn))
+        job->begin = begin_sort;
     job->worker = read_wide_txn;
     job->reply = reply_wide;
     job->state = read;

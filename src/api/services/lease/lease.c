@@ -4,7 +4,6 @@
 #include "services/lease.h"
 
 #include "keepalive.h"
-#include "listings.h"
 #include "services/access.h"
 
 #include "chorad/base/clock.h"
@@ -94,8 +93,6 @@ struct query {
     struct node_lease_query node;
     struct inspection *inspection;
     struct loop_job *job;
-    struct listing listing; /* job is NULL unless the query was queued */
-    struct node_work work;
 };
 
 /* A lease that isn't there is no error: a TTL of -1 tells of it, which etcd's
@@ -147,58 +144,28 @@ static int respond_query(struct loop_job *job)
 /* More keys are checked, sorted and encoded on a worker. */
 #define LOOP_KEYS_MAX 1000
 
-static void run_query_work(struct node_work *work)
-{
-    struct loop_job *job = container_of(work, struct query, work)->job;
-
-    job->err = respond_query(job);
-}
-
-static void end_query_work(struct node_work *work)
-{
-    struct query *query = container_of(work, struct query, work);
-    struct loop_job *job = query->job;
-
-    if (query->listing.job != NULL)
-        listing_done(services_of(job->call));
-    loop_job_resume(job, job->err);
-}
-
-/* A queued query always ends on a worker, so that listing_done does not recurse. */
 static void queried(struct node_lease_query *node)
 {
-    struct query *query = container_of(node, struct query, node);
-    struct loop_job *job = query->job;
+    struct loop_job *job = container_of(node, struct query, node)->job;
 
-    if (node->key_count <= LOOP_KEYS_MAX && query->listing.job == NULL) {
-        loop_job_resume(job, respond_query(job));
-        return;
-    }
-    query->work.run = run_query_work;
-    query->work.done = end_query_work;
-    node_work(services_of(job->call)->node, &query->work);
+    if (node->key_count > LOOP_KEYS_MAX)
+        job->worker = respond_query;
+    loop_job_resume(job, job->worker != NULL ? 0 : respond_query(job));
 }
 
-static void start_query(struct loop_job *job)
-{
-    struct query *query = job->state;
-
-    node_lease_info(services_of(job->call)->node, &query->node);
-}
-
-/* This member's own count of the keys is close enough to the leader's. */
+/* Concurrent listings would each copy all key names in one iteration of the main loop.
+ * This member's own count of the keys is close enough to the leader's. */
 static void begin_query(struct loop_job *job)
 {
-    const struct lessor *lessor = node_lessor(services_of(job->call)->node);
+    struct services *services = services_of(job->call);
     struct query *query = job->state;
 
-    if (!query->node.keys ||
-        lessor_key_count(lessor, query->node.id) <= LOOP_KEYS_MAX) {
-        start_query(job);
-        return;
-    }
-    query->listing = (struct listing){.job = job, .start = start_query};
-    listing_add(&query->listing);
+    if (job->slot == NULL && query->node.keys &&
+        lessor_key_count(node_lessor(services->node), query->node.id) >
+            LOOP_KEYS_MAX)
+        loop_job_enter(job, &services->listings);
+    else
+        node_lease_info(services->node, &query->node);
 }
 
 static void reply_query(struct loop_job *job)
