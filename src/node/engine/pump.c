@@ -73,16 +73,25 @@ static void stamp_requests(const struct engine *engine,
                            const struct raft_append *append, uint64_t now_ns,
                            bool synced)
 {
+    struct node_request *next = NULL;
+
     for (size_t i = 0; i < append->entry_count; i++) {
         const struct raft_entry *entry = &append->entries[i];
-        struct node_request *request = entry->type == RAFT_ENTRY_NORMAL
-                                           ? engine_waiting(engine, entry)
-                                           : NULL;
+        struct node_request *request = NULL;
 
-        if (request != NULL && synced)
+        /* A leader's entries share their buffers with its requests, in the same
+         * order, so most of them need no decoding. */
+        if (next != NULL && next->entry == entry->owner)
+            request = next;
+        else if (entry->type == RAFT_ENTRY_NORMAL)
+            request = engine_waiting(engine, entry);
+        if (request == NULL)
+            continue;
+        if (synced)
             request->synced_ns = now_ns;
-        else if (request != NULL)
+        else
             request->received_ns = now_ns;
+        next = request->next;
     }
 }
 

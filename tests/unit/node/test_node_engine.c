@@ -458,6 +458,7 @@ static void very_many_at_once_are_not_too_many(void **state)
     for (size_t i = 0; i < 2 * n; i++) {
         assert_int_equal(calls[i].answers, 1);
         assert_int_equal(calls[i].request.err, 0);
+        assert_true(calls[i].request.synced_ns > calls[i].request.proposed_ns);
         buf_close(&calls[i].request.body);
     }
     free(calls);

@@ -4,13 +4,13 @@
  *     put                         the operation, if etcd has a span for it
  *       queue, wal_fsync, ...     the phases
  */
-#include "services/spans.h"
+#include "operation.h"
 
 #include "chorad/base/address.h"
 #include "chorad/base/clock.h"
-#include "operation.h"
 #include "services/call.h"
 #include "services/phases.h"
+#include "services/spans.h"
 
 #include <stdio.h>
 #include <stdlib.h>
