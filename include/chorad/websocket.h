@@ -1,6 +1,6 @@
 /* WebSocket (RFC 6455) on a connection that began with HTTP/1.1, by libwslay:
- * whole messages in, whole messages out, and an end for clients that don't keep
- * up.
+ * receives whole messages, sends messages whole or in parts, and disconnects
+ * clients that do not keep up.
  *
  *     websocket_accept -> on_open -> on_message* ->.
  *                             \____ on_drained* ____\-> on_closed
@@ -9,7 +9,8 @@
  * exactly once and last; then the websocket is no more.
  *
  * Memory. What a client has under way in both directions is bounded: a message
- * by `message_max`, what waits to be sent by `queue_max` and one message more.
+ * by `message_max`, what waits to be sent by `queue_max` and one message or
+ * part more.
  * A handler that answers messages pauses while the queue is full; what the
  * client goes on to send then fills its own socket.
  *
@@ -84,6 +85,12 @@ struct connection *websocket_connection(const struct websocket *ws);
  * being closed. ERR_NOMEM. Calls nobody back. A text has to be UTF-8. */
 int websocket_send(struct websocket *ws, enum websocket_kind kind,
                    struct bytes message);
+/* Sends a copy of the first or next part of a message of any length, as
+ * fragments. The next websocket_send gives the last part, and leaves the queue
+ * full until the message is sent. A part may be empty or end within a
+ * character. Errors are those of websocket_send. */
+int websocket_send_part(struct websocket *ws, enum websocket_kind kind,
+                        struct bytes part);
 /* websocket_send would say ERR_AGAIN. */
 bool websocket_is_full(const struct websocket *ws);
 
@@ -95,7 +102,8 @@ void websocket_resume(struct websocket *ws);
 /* Closes behind the messages that wait. No message comes in any more; on_closed
  * follows when the client has answered, never from inside this. `reason`,
  * UTF-8, is copied, 123 bytes of it at most; NULL for none. A second close does
- * nothing. */
+ * nothing. A message that lacks its last part stays unfinished, so the client
+ * discards it. */
 void websocket_close(struct websocket *ws, unsigned code, const char *reason);
 
 #endif

@@ -9,8 +9,6 @@
 
 /* More memory than that isn't kept for the next value. */
 #define KEPT_BYTES ((size_t)4 * 1024)
-/* Of a watch response that is converted whole, while the shard does nothing else. */
-#define WHOLE_ITEM_MAX ((size_t)32 << 20)
 
 static const ProtobufCMethodDescriptor *types_of(
     const struct json_stream *stream)
@@ -67,11 +65,11 @@ static void refuse_length(struct json_stream *stream)
                 bytes_of(why, sizeof(why) - 1));
 }
 
-/* False: the buffers have grown, and the memory budget is exceeded. */
+/* False: the input buffer has grown, and the memory budget is exceeded. */
 static bool charge_buffers(struct json_stream *stream)
 {
     struct budget_account *account = stream->metadata.account;
-    size_t bytes = stream->in.len + stream->parts.len;
+    size_t bytes = stream->in.len;
     size_t before = stream->charged;
 
     if (account == NULL || bytes == before)
@@ -100,6 +98,31 @@ static void fail_malformed(struct json_stream *stream)
     fail_stream(stream, GRPC_INTERNAL, bytes_of(why, strlen(why)));
 }
 
+/* The response of a unary method is not wrapped in {"result":...}. */
+static bool is_wrapped(const struct json_stream *stream)
+{
+    return stream->path->kind != PATH_UNARY;
+}
+
+static void begin_item(const struct json_stream *stream, struct buf *json)
+{
+    if (is_wrapped(stream))
+        buf_append(json, "{\"result\":", 10);
+}
+
+static void send_json(struct json_stream *stream, struct buf *json, bool last)
+{
+    if (is_wrapped(stream)) {
+        if (last)
+            buf_append(json, "}", 1);
+        json_escape_html(json, 0);
+    }
+    if (last)
+        stream->output->item(stream, 0, bytes_of(json->data, json->len));
+    else
+        stream->output->part(stream, bytes_of(json->data, json->len));
+}
+
 /* Converts and sends some fields of a long response. */
 static void send_item_part(struct json_stream *stream, struct bytes part,
                            bool last)
@@ -107,75 +130,41 @@ static void send_item_part(struct json_stream *stream, struct bytes part,
     struct buf json = {0};
 
     if (!stream->in_item) {
-        buf_append(&json, "{\"result\":", 10);
+        begin_item(stream, &json);
         protojson_begin(&stream->writer, types_of(stream)->output, &json);
         stream->in_item = true;
     }
     if (protojson_write(&stream->writer, part, &json) < 0 ||
         (last && protojson_end(&stream->writer, &json) < 0)) {
         fail_malformed(stream);
-    } else if (last) {
-        buf_append(&json, "}", 1);
-        json_escape_html(&json, 0);
-        protojson_close(&stream->writer);
-        stream->in_item = false;
-        stream->output->item(stream, 0, bytes_of(json.data, json.len));
     } else {
-        json_escape_html(&json, 0);
-        stream->output->part(stream, bytes_of(json.data, json.len));
+        if (last)
+            protojson_close(&stream->writer);
+        stream->in_item = !last;
+        send_json(stream, &json, last);
     }
     buf_close(&json);
 }
 
-/* A WebSocket message is sent whole. */
 static void on_stream_part(void *user, struct bytes part)
 {
-    struct json_stream *stream = user;
-
-    if (stream->output->part != NULL) {
-        send_item_part(stream, part, false);
-        return;
-    }
-    buf_append(&stream->parts, part.data, part.len);
-    if (stream->parts.len > stream->gateway->body_max &&
-        (stream->path->kind != PATH_BIDI || stream->parts.len > WHOLE_ITEM_MAX))
-        refuse_length(stream);
-    else if (!charge_buffers(stream))
-        refuse_overload(stream);
-}
-
-static struct bytes join_parts(struct json_stream *stream, struct bytes last)
-{
-    if (stream->parts.len == 0)
-        return last;
-    buf_append(&stream->parts, last.data, last.len);
-    return bytes_of(stream->parts.data, stream->parts.len);
+    send_item_part(user, part, false);
 }
 
 static void on_stream_message(void *user, struct bytes message)
 {
     struct json_stream *stream = user;
-    bool wrapped = stream->path->kind != PATH_UNARY;
     struct buf json = {0};
 
     if (stream->in_item) {
         send_item_part(stream, message, true);
         return;
     }
-    message = join_parts(stream, message);
-    if (wrapped)
-        buf_append(&json, "{\"result\":", 10);
-    if (protojson_from_wire(types_of(stream)->output, message, &json) < 0) {
+    begin_item(stream, &json);
+    if (protojson_from_wire(types_of(stream)->output, message, &json) < 0)
         fail_malformed(stream);
-    } else {
-        if (wrapped) {
-            buf_append(&json, "}", 1);
-            json_escape_html(&json, 0);
-        }
-        stream->output->item(stream, 0, bytes_of(json.data, json.len));
-    }
-    buf_close(&stream->parts);
-    (void)charge_buffers(stream);
+    else
+        send_json(stream, &json, true);
     buf_close(&json);
 }
 
@@ -388,6 +377,5 @@ void json_stream_close(struct json_stream *stream)
         rpc_local_cancel(stream->call);
     stream->call = NULL;
     protojson_close(&stream->writer);
-    buf_close(&stream->parts);
     forget_input(stream);
 }

@@ -15,9 +15,9 @@ struct json_stream;
 struct json_output {
     /* {"result":...}, or, with a code of gRPC, {"error":...}. */
     void (*item)(struct json_stream *stream, int code, struct bytes json);
-    /* Optional, together: sends the first bytes of a long item, which `item` completes;
-     * and cuts the output off within such an item. */
+    /* Sends the first or next bytes of a long item, which `item` completes. */
     void (*part)(struct json_stream *stream, struct bytes json);
+    /* Cuts the output off within such an item. */
     void (*abort)(struct json_stream *stream);
     /* Instead of any item, and of `end`: the call has come to nothing. */
     void (*refuse)(struct json_stream *stream, int code, struct bytes text);
@@ -39,11 +39,10 @@ struct json_stream {
 
     struct rpc_local *call; /* NULL: not yet, or it has ended */
     struct protojson_scan scan;
-    struct buf in;    /* what the method hasn't been given yet */
-    size_t charged;   /* to the memory budget, for `in` and `parts` */
-    size_t begin;     /* of its first value; what is before it is over */
-    size_t scanned;   /* so far it has been looked at */
-    struct buf parts; /* of an answer that isn't whole yet */
+    struct buf in;  /* what the method hasn't been given yet */
+    size_t charged; /* to the memory budget, for `in` */
+    size_t begin;   /* of its first value; what is before it is over */
+    size_t scanned; /* so far it has been looked at */
     struct protojson_writer writer; /* of an item that is sent in parts */
     bool in_item;                   /* some of its parts have been sent */
     bool ended;                     /* the client sends no more */

@@ -24,15 +24,33 @@ static struct socket *socket_of(struct json_stream *stream)
 
 /* ---- out ------------------------------------------------------------- */
 
-static void send_text(struct json_stream *stream, struct bytes json)
+/* Sending succeeds as long as the queue was not full before. */
+static void check_sent(struct json_stream *stream, int err)
 {
     struct websocket *ws = socket_of(stream)->ws;
 
-    /* It is taken as long as the queue wasn't full before. */
-    if (websocket_send(ws, WEBSOCKET_TEXT, json) < 0)
+    if (err < 0)
         websocket_close(ws, WEBSOCKET_INTERNAL, NULL);
     else if (websocket_is_full(ws))
         json_stream_pause(stream);
+}
+
+static void send_text(struct json_stream *stream, struct bytes json)
+{
+    check_sent(stream,
+               websocket_send(socket_of(stream)->ws, WEBSOCKET_TEXT, json));
+}
+
+static void send_text_part(struct json_stream *stream, struct bytes json)
+{
+    check_sent(stream, websocket_send_part(socket_of(stream)->ws,
+                                           WEBSOCKET_TEXT, json));
+}
+
+static void abort_socket(struct json_stream *stream)
+{
+    websocket_close(socket_of(stream)->ws, WEBSOCKET_INTERNAL,
+                    "the call failed in the middle of a response; retry it");
 }
 
 static void send_item(struct json_stream *stream, int code, struct bytes json)
@@ -74,6 +92,8 @@ static size_t socket_backlog(const struct json_stream *stream)
 
 static const struct json_output output = {
     .item = send_item,
+    .part = send_text_part,
+    .abort = abort_socket,
     .refuse = refuse_socket,
     .end = end_socket,
     .hold = hold_socket,

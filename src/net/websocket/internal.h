@@ -13,6 +13,14 @@
 /* The longest head has 14 bytes, a whole control frame 6 and 125. */
 #define START_MAX 131
 
+/* The outgoing message that is sent in fragments. There is at most one. */
+struct fragments {
+    struct buf data; /* freed whenever the library has read all of it */
+    size_t sent;     /* bytes of `data` that the library has read */
+    bool open;       /* the handler has not given the last part yet */
+    bool starved;    /* the library has sent everything, and waits for a part */
+};
+
 struct websocket {
     const struct websocket_config *config;
     void *user;
@@ -44,6 +52,7 @@ struct websocket {
     uint64_t pinged_ns; /* a ping of ours that nothing has come after, or 0 */
 
     /* ---- out ---- */
+    struct fragments fragments;
     bool full;
     unsigned close_code; /* to be sent behind the queue; 0: none, or sent */
     char *close_reason;
@@ -54,6 +63,13 @@ struct websocket {
 /* The connection's protocol once the handshake is over; its argument is a
  * struct websocket that has its config and its user. */
 extern const struct connection_protocol websocket_protocol;
+
+/* ---- fragments.c ----------------------------------------------------- */
+
+/* Copies a part of the open message, or begins a message. The library must have
+ * read all of the previous one. Returns 0 or an error of the library. */
+int fragments_add(struct fragments *fragments, wslay_event_context_ptr library,
+                  uint8_t opcode, struct bytes part, bool last);
 
 /* ---- receive.c ------------------------------------------------------- */
 

@@ -106,49 +106,83 @@ bool websocket_is_full(const struct websocket *ws)
     return ws->full;
 }
 
-int websocket_send(struct websocket *ws, enum websocket_kind kind,
-                   struct bytes message)
+static size_t queued_bytes(const struct websocket *ws)
+{
+    return wslay_event_get_queued_msg_length(ws->library) +
+           ws->fragments.data.len;
+}
+
+static int queue_data(struct websocket *ws, enum websocket_kind kind,
+                      struct bytes data, bool last)
 {
     struct wslay_event_msg msg = {.opcode = kind == WEBSOCKET_TEXT
                                                 ? WSLAY_TEXT_FRAME
                                                 : WSLAY_BINARY_FRAME,
-                                  .msg = message.data,
-                                  .msg_length = message.len};
+                                  .msg = data.data,
+                                  .msg_length = data.len};
+    bool fragmented = !last || ws->fragments.open;
+    size_t cost;
     int err;
 
     if (ws->state != WS_OPEN)
         return ERR_CANCELED;
     if (ws->full)
         return ERR_AGAIN;
-    err = wslay_event_queue_msg(ws->library, &msg);
+    err = fragmented ? fragments_add(&ws->fragments, ws->library, msg.opcode,
+                                     data, last)
+                     : wslay_event_queue_msg(ws->library, &msg);
     if (err < 0)
         return err == WSLAY_ERR_NOMEM ? ERR_NOMEM : ERR_CANCELED;
-    ws->full =
-        wslay_event_get_queued_msg_length(ws->library) +
-            wslay_event_get_queued_msg_count(ws->library) * MESSAGE_COST >=
-        ws->config->queue_max;
+    cost = queued_bytes(ws) +
+           wslay_event_get_queued_msg_count(ws->library) * MESSAGE_COST;
+    /* The next message waits until `fragments` is free again. */
+    ws->full = (fragmented && last) || cost >= ws->config->queue_max;
     connection_want_output(ws->connection);
     return 0;
+}
+
+int websocket_send(struct websocket *ws, enum websocket_kind kind,
+                   struct bytes message)
+{
+    return queue_data(ws, kind, message, true);
+}
+
+int websocket_send_part(struct websocket *ws, enum websocket_kind kind,
+                        struct bytes part)
+{
+    return queue_data(ws, kind, part, false);
+}
+
+static int send_frames(struct websocket *ws)
+{
+    ws->fragments.starved = false;
+    return wslay_event_send(ws->library);
+}
+
+/* Valid after send_frames: a control frame queued since then is not seen. */
+static bool has_frames(const struct websocket *ws)
+{
+    return wslay_event_want_write(ws->library) && !ws->fragments.starved;
 }
 
 static void send_queued(struct websocket *ws)
 {
     const struct websocket_handler *handler = ws->config->handler;
 
-    if (wslay_event_send(ws->library) < 0) {
+    if (send_frames(ws) < 0) {
         connection_abort(ws->connection);
         return;
     }
-    if (wslay_event_want_write(ws->library))
+    if (has_frames(ws))
         return;
     if (ws->full) {
         ws->full = false;
         if (ws->state == WS_OPEN && handler->on_drained != NULL)
             handler->on_drained(ws);
     }
-    if (ws->close_code != 0 && !wslay_event_want_write(ws->library)) {
+    if (ws->close_code != 0 && !has_frames(ws)) {
         send_close(ws);
-        (void)wslay_event_send(ws->library);
+        (void)send_frames(ws);
     }
 }
 
@@ -180,7 +214,7 @@ static void settle_socket(struct websocket *ws)
         if (!wslay_event_want_write(ws->library))
             connection_finish(ws->connection);
     }
-    charge_unsent(ws, wslay_event_get_queued_msg_length(ws->library));
+    charge_unsent(ws, queued_bytes(ws));
     if (receive_is_held(ws))
         connection_pause(ws->connection);
     else
@@ -275,8 +309,7 @@ static bool socket_output(void *state)
     receive_held(ws);
     send_queued(ws);
     settle_socket(ws);
-    return wslay_event_want_write(ws->library) ||
-           (receive_is_held(ws) && receive_is_open(ws));
+    return has_frames(ws) || (receive_is_held(ws) && receive_is_open(ws));
 }
 
 static void socket_drain(void *state)
@@ -295,6 +328,7 @@ static void socket_closed(void *state)
     wslay_event_context_free(ws->library);
     buf_close(&ws->held);
     buf_close(&ws->message);
+    buf_close(&ws->fragments.data);
     free(ws->close_reason);
     free(ws);
 }

@@ -85,6 +85,18 @@ static void take_item(struct json_stream *stream, int code, struct bytes json)
     TELL("%d:%.*s ", code, (int)json.len, (const char *)json.data);
 }
 
+static void take_part(struct json_stream *stream, struct bytes json)
+{
+    (void)stream;
+    TELL("part:%.*s ", (int)json.len, (const char *)json.data);
+}
+
+static void take_abort(struct json_stream *stream)
+{
+    (void)stream;
+    TELL("abort ");
+}
+
 static void take_refusal(struct json_stream *stream, int code,
                          struct bytes text)
 {
@@ -111,6 +123,8 @@ static size_t give_backlog(const struct json_stream *stream)
 }
 
 static const struct json_output output = {.item = take_item,
+                                          .part = take_part,
+                                          .abort = take_abort,
                                           .refuse = take_refusal,
                                           .end = take_end,
                                           .hold = take_hold,
@@ -247,23 +261,33 @@ static void test_one_value(void **state)
 
 static void test_long_answer(void **state)
 {
-    static const uint8_t value[LONGEST];
-
     (void)state;
     begin_stream("/v3/kv/range");
     feed_stream("{\"key\":\"YQ==\"}");
     t.handler->on_part(&t.stream, bytes_of("\x18\x01", 2));
-    expect_told("open [0a0161] ");
+    expect_told("open [0a0161] part:{\"more\":true ");
     t.handler->on_message(&t.stream, bytes_of("\x20\x01", 2));
     t.handler->on_end(&t.stream, GRPC_OK, "");
-    expect_told("0:{\"more\":true,\"count\":\"1\"} end ");
+    expect_told("0:,\"count\":\"1\"} end ");
     end_stream();
-    begin_stream("/v3/kv/range");
-    feed_stream("{\"key\":\"YQ==\"}");
-    t.handler->on_part(&t.stream, bytes_of(value, sizeof(value)));
-    expect_told("open [0a0161] ");
-    t.handler->on_part(&t.stream, bytes_of(value, 1));
-    expect_told("cancel refused 8:grpc: received message larger than max ");
+}
+
+/* No error object follows a part, whether the call or its input fails. */
+static void test_error_in_item(void **state)
+{
+    char text[LONGEST + 2] = "";
+
+    (void)state;
+    begin_stream("/v3/watch");
+    t.handler->on_part(&t.stream, bytes_of("\x18\x01", 2));
+    t.handler->on_end(&t.stream, GRPC_INTERNAL, "compacted");
+    expect_told("open part:{\"result\":{\"created\":true abort ");
+    end_stream();
+    memset(text, ' ', sizeof(text) - 1);
+    begin_stream("/v3/watch");
+    t.handler->on_part(&t.stream, bytes_of("\x18\x01", 2));
+    feed_stream(text);
+    expect_told("open part:{\"result\":{\"created\":true cancel abort ");
     end_stream();
 }
 
@@ -285,9 +309,13 @@ static void test_long_value(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(test_pieces),     cmocka_unit_test(test_many_values),
-        cmocka_unit_test(test_bad_value),  cmocka_unit_test(test_one_value),
-        cmocka_unit_test(test_long_value), cmocka_unit_test(test_long_answer),
+        cmocka_unit_test(test_pieces),
+        cmocka_unit_test(test_many_values),
+        cmocka_unit_test(test_bad_value),
+        cmocka_unit_test(test_one_value),
+        cmocka_unit_test(test_long_value),
+        cmocka_unit_test(test_long_answer),
+        cmocka_unit_test(test_error_in_item),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -108,6 +108,82 @@ static void test_never_reads(void **state)
     assert_int_equal(ws_count(&ws_seen.code), WEBSOCKET_CUT_OFF);
 }
 
+/* ---- messages in parts ----------------------------------------------- */
+
+/* Pongs pass between the fragments, and later messages stay separate. */
+static void test_parts(void **state)
+{
+    struct fixture *f = *state;
+    struct buf frames = {0};
+
+    ws_upgrade(f->fd, "/");
+    ws_send_text(f->fd, FIN | TEXT, "!part ");
+    ws_send_text(f->fd, FIN | TEXT, "!part one");
+    ws_expect_text(f->fd, MORE | TEXT, "one");
+    ws_send_text(f->fd, FIN | PING, "ping");
+    ws_expect_text(f->fd, FIN | PONG, "ping");
+    ws_send_text(f->fd, FIN | TEXT, "!part two");
+    ws_expect_text(f->fd, MORE | CONTINUATION, "two");
+    /* The server reads these at once. An echo is the last part. */
+    ws_put_frame(&frames, FIN | TEXT, "", 0);
+    ws_put_frame(&frames, FIN | TEXT, "!part a", 7);
+    ws_put_frame(&frames, FIN | TEXT, "b", 1);
+    ws_put_frame(&frames, FIN | TEXT, "whole", 5);
+    ws_send_all(f->fd, frames.data, frames.len);
+    buf_close(&frames);
+    ws_expect_text(f->fd, FIN | CONTINUATION, "");
+    ws_expect_text(f->fd, FIN | TEXT, "ab");
+    ws_expect_text(f->fd, FIN | TEXT, "whole");
+}
+
+/* The handler is paused whenever its parts fill the queue. */
+static void test_parts_backpressure(void **state)
+{
+    struct fixture *f = *state;
+    struct buf all = {0};
+    char number[8];
+
+    ws_upgrade(f->fd, "/");
+    ws_send_text(f->fd, FIN | TEXT, "!parts 400 20000");
+    while (all.len < (size_t)FLOOD_N * 20000) {
+        struct bytes got =
+            ws_hear_frame(f->fd, MORE | (all.len == 0 ? BINARY : CONTINUATION));
+
+        buf_append(&all, got.data, got.len);
+    }
+    for (unsigned i = 0; i < FLOOD_N; i++) {
+        (void)snprintf(number, sizeof(number), "%07u", FLOOD_N - i);
+        assert_memory_equal(all.data + (size_t)i * 20000, number, 7);
+    }
+    buf_close(&all);
+    ws_wait(&ws_seen.drained, FLOOD_N / 4);
+    ws_send_text(f->fd, FIN | TEXT, "end");
+    ws_expect_text(f->fd, FIN | CONTINUATION, "end");
+}
+
+/* A close by either side does not finish the message. */
+static void test_close_between_parts(void **state)
+{
+    struct fixture *f = *state;
+    int other = ws_dial(f);
+
+    ws_upgrade(f->fd, "/");
+    ws_send_text(f->fd, FIN | TEXT, "!part one");
+    ws_send_text(f->fd, FIN | TEXT, "!close 1011");
+    ws_expect_text(f->fd, MORE | TEXT, "one");
+    ws_expect_text(f->fd, FIN | CLOSE, "\x03\xf3");
+    ws_send_text(f->fd, FIN | CLOSE, "\x03\xf3");
+    ws_expect_end(f->fd);
+
+    ws_upgrade(other, "/");
+    ws_send_text(other, FIN | TEXT, "!part one");
+    ws_expect_text(other, MORE | TEXT, "one");
+    ws_send_text(other, FIN | CLOSE, "\x03\xe8");
+    ws_expect_close(other, WEBSOCKET_NORMAL);
+    ws_wait(&ws_seen.closed, 2);
+    close(other);
+}
+
 /* ---- who asks for much ----------------------------------------------- */
 
 /* All of it comes in at once, and another client is served in between. */
@@ -218,6 +294,9 @@ int main(void)
         TEST(test_asks_and_doesnt_read),
         TEST(test_pings_and_doesnt_read),
         TEST(test_never_reads),
+        TEST(test_parts),
+        TEST(test_parts_backpressure),
+        TEST(test_close_between_parts),
         TEST(test_turns),
         TEST(test_whole_turns),
         TEST(test_silent),

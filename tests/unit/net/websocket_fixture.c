@@ -3,6 +3,8 @@
  *
  *     !close CODE REASON
  *     !flood N SIZE        N messages of so many bytes, as they are taken
+ *     !parts N SIZE        the same as parts of one message, left unfinished
+ *     !part TEXT           a part of a text message
  *     !pause MS            hears nothing for so long
  *     !work                keeps the thread for a millisecond */
 #include "websocket_fixture.h"
@@ -63,6 +65,7 @@ struct user {
     struct shard_timer pause;
     unsigned flood_n;
     size_t flood_size;
+    bool flood_parts;
 };
 
 static void pause_over(struct shard_timer *timer)
@@ -89,8 +92,8 @@ static void flood(struct user *user)
         memset(message, 'x', user->flood_size);
         (void)snprintf(message, 8, "%07u", user->flood_n);
         CHECK(!websocket_is_full(user->ws));
-        err = websocket_send(user->ws, WEBSOCKET_BINARY,
-                             bytes_of(message, user->flood_size));
+        err = (user->flood_parts ? websocket_send_part : websocket_send)(
+            user->ws, WEBSOCKET_BINARY, bytes_of(message, user->flood_size));
         CHECK(err == 0);
         user->flood_n--;
         if (websocket_is_full(user->ws)) {
@@ -114,10 +117,15 @@ static void obey(struct websocket *ws, const char *order)
         websocket_close(ws, WEBSOCKET_INTERNAL, "once is enough");
         CHECK(websocket_send(ws, WEBSOCKET_TEXT, bytes_of("late", 4)) ==
               ERR_CANCELED);
-    } else if (strncmp(order, "!flood ", 7) == 0) {
+    } else if (strncmp(order, "!flood ", 7) == 0 ||
+               strncmp(order, "!parts ", 7) == 0) {
+        user->flood_parts = order[1] == 'p';
         user->flood_n = (unsigned)strtoul(order + 7, &rest, 10);
         user->flood_size = strtoul(rest, NULL, 10);
         flood(user);
+    } else if (strncmp(order, "!part ", 6) == 0) {
+        CHECK(websocket_send_part(ws, WEBSOCKET_TEXT,
+                                  bytes_of(order + 6, strlen(order + 6))) == 0);
     } else if (strncmp(order, "!pause ", 7) == 0) {
         websocket_pause(ws);
         shard_timer_set(shard, &user->pause,
