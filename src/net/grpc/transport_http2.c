@@ -128,6 +128,14 @@ static void put_copied(struct http2_stream *stream, struct buf *joined)
     joined->len = 0;
 }
 
+/* A reference keeps the whole buffer alive, so a small share of one is copied too.
+ * Otherwise a stalled watcher could hold a thousand times what it is charged for. */
+static bool is_worth_sharing(const struct rpc_piece *piece)
+{
+    return piece->shared != NULL && piece->bytes.len > COPY_MAX &&
+           piece->bytes.len >= piece->shared->len / 8;
+}
+
 /* Prefix and small parts are copied together, which is cheaper than more parts
  * of the writev; a large shared one is sent from where it lies. */
 static void carry_send(struct call *call, const struct rpc_piece *pieces,
@@ -142,7 +150,7 @@ static void carry_send(struct call *call, const struct rpc_piece *pieces,
     for (size_t i = 0; i < n; i++) {
         struct bytes part = pieces[i].bytes;
 
-        if (pieces[i].shared == NULL || part.len <= COPY_MAX) {
+        if (!is_worth_sharing(&pieces[i])) {
             if (part.len > 0)
                 buf_append(joined, part.data, part.len);
             continue;
