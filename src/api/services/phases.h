@@ -24,6 +24,9 @@ enum call_phase {
     PHASES,
 };
 
+/* As a timestamp: the phase lasts until the end of the call. */
+#define PHASE_UNFINISHED UINT64_MAX
+
 _Static_assert(PHASE_SEND == RPC_PHASES, "one timestamp for each phase");
 
 struct call_interval {

@@ -1,9 +1,6 @@
 /* Turns the timestamps of a call into a sequence of phases. */
 #include "services/phases.h"
 
-/* The phase lasts until the end of the call. */
-#define UNFINISHED UINT64_MAX
-
 static const char *const phase_names[PHASES] = {
     [PHASE_QUEUE] = "queue",         [PHASE_FORWARD] = "forward",
     [PHASE_WAL_FSYNC] = "wal_fsync", [PHASE_QUORUM] = "quorum",
@@ -32,7 +29,7 @@ void call_record_write(struct rpc_call *call,
     end_ns[PHASE_QUORUM] = request->committed_ns;
     end_ns[PHASE_APPLY] = request->applied_ns;
     if (request->applied_ns == 0)
-        end_ns[phase_of_failure(request)] = UNFINISHED;
+        end_ns[phase_of_failure(request)] = PHASE_UNFINISHED;
 }
 
 static uint64_t phase_end(const struct rpc_call *call, enum call_phase phase)
@@ -41,7 +38,9 @@ static uint64_t phase_end(const struct rpc_call *call, enum call_phase phase)
 
     if (phase != PHASE_SEND)
         return end_ns[phase];
-    return end_ns[PHASE_APPLY] != 0 || end_ns[PHASE_READ] != 0 ? UNFINISHED : 0;
+    return end_ns[PHASE_APPLY] != 0 || end_ns[PHASE_READ] != 0
+               ? PHASE_UNFINISHED
+               : 0;
 }
 
 size_t call_phases(const struct rpc_call *call, uint64_t end_ns,

@@ -169,6 +169,7 @@ static void start_wide(struct read *read, bool linearizable)
     job->worker = read_wide;
     job->reply = reply_wide;
     job->state = read;
+    read->call->phase_end_ns[PHASE_READ] = PHASE_UNFINISHED;
     range_response_begin(read->call, &read->response, &job->body, true);
     loop_job_start(job, linearizable);
 }
@@ -240,6 +241,7 @@ static void start_wide_txn(struct read *read)
     job->worker = read_wide_txn;
     job->reply = reply_wide;
     job->state = read;
+    read->call->phase_end_ns[PHASE_READ] = PHASE_UNFINISHED;
     range_response_begin(read->call, &read->response, &job->body, true);
     loop_job_start(job, false);
 }
