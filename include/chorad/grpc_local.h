@@ -32,9 +32,8 @@ struct rpc_local_handler {
     /* A message of the answer, as protobuf has it on the wire. */
     void (*on_message)(void *user, struct bytes message);
     /* Optional. An answer of some 100 KB or more is made while its receiver
-     * takes it, and comes in parts then, the last of them by on_message. Each
-     * has whole fields of the message: it can be decoded by itself, and all of
-     * them one behind the other are the message. Without this function the
+     * takes it, and comes in parts then, the last of them by on_message. A part
+     * can end anywhere, also within a field. Without this function the
      * message is kept until it is whole. */
     void (*on_part)(void *user, struct bytes part);
     /* Optional. More may be sent: see rpc_local_send. */

@@ -84,7 +84,8 @@ int protojson_text(struct bytes text, struct buf *json);
 /* How far a message is written. */
 struct protojson_members {
     const ProtobufCMessageDescriptor *type;
-    unsigned next; /* the first of the type's fields that may come */
+    unsigned depth; /* how many messages enclose it */
+    unsigned next;  /* the first of the type's fields that may come */
     bool begun;
     bool open;   /* in the array of a repeated field */
     bool chosen; /* the oneof has a value; no message has two of them */
@@ -92,15 +93,18 @@ struct protojson_members {
 
 /* A long message whose wire bytes come in parts, cut anywhere. */
 struct protojson_writer {
-    struct protojson_members members;
-    struct buf cut; /* the beginning of a field whose end hasn't come */
-    size_t missing; /* bytes of it, 0 where even its length isn't there */
+    struct protojson_members members; /* of the innermost open message */
+    uint64_t end; /* its end in the wire bytes; UINT64_MAX for the outermost */
+    uint64_t offset;   /* wire bytes that have been converted */
+    struct buf outer;  /* the members and ends of the enclosing messages */
+    struct buf unread; /* wire bytes from `offset` on */
 };
 
 /* `writer` may be uninitialised memory. Appends what can be written already. */
 void protojson_begin(struct protojson_writer *writer,
                      const ProtobufCMessageDescriptor *type, struct buf *json);
-/* Appends the fields that `part` completes. ERR_MALFORMED: there is no way on. */
+/* Appends the fields that `part` completes, at any depth. After ERR_MALFORMED the
+ * writer can only be closed. */
 int protojson_write(struct protojson_writer *writer, struct bytes part,
                     struct buf *json);
 /* The message has ended. ERR_MALFORMED where it ended within a field. */

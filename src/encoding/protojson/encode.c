@@ -210,25 +210,53 @@ static int write_scalar(const ProtobufCFieldDescriptor *field,
 
 /* ---- messages ------------------------------------------------------- */
 
+void close_members(struct protojson_members *members, struct buf *json)
+{
+    close_array(members, json);
+    put_byte(json, '}');
+}
+
+int open_members(struct protojson_members *members, uint32_t number,
+                 struct protojson_members *inner, struct buf *json)
+{
+    struct protojson_members after = *members;
+    const ProtobufCFieldDescriptor *field;
+    int err = find_field(&after, number, &field);
+
+    if (err < 0)
+        return err;
+    if (field == NULL || !is_nested(field))
+        return ERR_AGAIN;
+    if (members->depth == PROTOJSON_DEPTH_MAX)
+        return ERR_MALFORMED;
+    write_name(&after, field, json);
+    put_byte(json, '{');
+    *members = after;
+    *inner = (struct protojson_members){.type = field->descriptor,
+                                        .depth = members->depth + 1};
+    return 0;
+}
+
 /* Goes into the message that is a field of `level`'s. */
 static int enter(struct buf *above, struct level *level,
                  const ProtobufCFieldDescriptor *field,
                  const struct pb_field *value, struct buf *json)
 {
-    if (value->wire != PB_LEN ||
-        above->len / sizeof(*level) == PROTOJSON_DEPTH_MAX)
+    unsigned depth = level->members.depth;
+
+    if (value->wire != PB_LEN || depth == PROTOJSON_DEPTH_MAX)
         return ERR_MALFORMED;
     buf_append(above, level, sizeof(*level));
-    *level = (struct level){.members = {.type = field->descriptor},
-                            .reader = pb_over(value->bytes)};
+    *level = (struct level){
+        .members = {.type = field->descriptor, .depth = depth + 1},
+        .reader = pb_over(value->bytes)};
     put_byte(json, '{');
     return 0;
 }
 
 static void leave(struct buf *above, struct level *level, struct buf *json)
 {
-    close_array(&level->members, json);
-    put_byte(json, '}');
+    close_members(&level->members, json);
     above->len -= sizeof(*level);
     memcpy(level, above->data + above->len, sizeof(*level));
 }
@@ -290,7 +318,6 @@ int protojson_from_wire(const ProtobufCMessageDescriptor *type,
         json->len = before;
         return err;
     }
-    close_array(&members, json);
-    put_byte(json, '}');
+    close_members(&members, json);
     return 0;
 }

@@ -18,6 +18,12 @@ uint8_t *put_signed(uint8_t *at, int64_t value);
 /* Appends the members that `wire`, whole fields of a message, makes. */
 int write_members(struct protojson_members *members, struct bytes wire,
                   struct buf *json);
+/* Starts the nested message in field `number`, whose fields go to `inner`. ERR_AGAIN,
+ * with nothing written, if that field is not a message. */
+int open_members(struct protojson_members *members, uint32_t number,
+                 struct protojson_members *inner, struct buf *json);
+/* Ends a message. */
+void close_members(struct protojson_members *members, struct buf *json);
 
 /* ---- from JSON ------------------------------------------------------ */
 

@@ -1,8 +1,10 @@
-/* Converts a message whose wire bytes arrive in parts. Complete fields are
- * written, and the remainder is buffered until it is complete. */
+/* Converts a message whose wire bytes arrive in parts. It writes complete fields, enters
+ * an incomplete nested message, and buffers only an incomplete scalar field. */
 #include "internal.h"
 
 #include "chorad/base/pb.h"
+
+#include <string.h>
 
 /* protobuf has no longer messages. */
 #define FIELD_SIZE_MAX ((uint64_t)INT32_MAX)
@@ -23,9 +25,19 @@ static int cut_varint(const uint8_t **at, const uint8_t *end, uint64_t *out)
     return 0;
 }
 
-/* How many bytes the field at the beginning of `in` has. ERR_AGAIN: `in` is too
- * short to say. */
-static int field_size(struct bytes in, size_t *size)
+struct field_head {
+    uint64_t key;
+    size_t len;  /* of the key and the length or varint */
+    size_t size; /* of the whole field */
+};
+
+struct outer_message {
+    struct protojson_members members;
+    uint64_t end;
+};
+
+/* Reads the head of the first field of `in`. ERR_AGAIN if `in` ends within it. */
+static int read_field_head(struct bytes in, struct field_head *head)
 {
     const uint8_t *at = in.data;
     const uint8_t *end = in.data + in.len;
@@ -54,89 +66,119 @@ static int field_size(struct bytes in, size_t *size)
     }
     if (value > FIELD_SIZE_MAX)
         return ERR_MALFORMED;
-    *size = (size_t)(at - in.data) + (size_t)value;
+    head->key = key;
+    head->len = (size_t)(at - in.data);
+    head->size = head->len + (size_t)value;
     return 0;
 }
 
 void protojson_begin(struct protojson_writer *writer,
                      const ProtobufCMessageDescriptor *type, struct buf *json)
 {
-    *writer = (struct protojson_writer){.members = {.type = type}};
+    *writer =
+        (struct protojson_writer){.members = {.type = type}, .end = UINT64_MAX};
     buf_append(json, "{", 1);
 }
 
-/* Takes from `part` what the field that was cut lacks. */
-static int complete_cut(struct protojson_writer *writer, struct bytes *part,
-                        struct buf *json)
+/* Converts the complete fields at the start of `in`. */
+static int write_complete(struct protojson_writer *writer, struct bytes in,
+                          struct buf *json)
 {
-    struct buf *cut = &writer->cut;
+    struct field_head head;
+    size_t len = 0;
 
-    while (part->len > 0) {
-        /* Byte by byte until its size is known. */
-        size_t take = writer->missing > 0 ? writer->missing : 1;
-        size_t size;
-        int err;
+    while (read_field_head(bytes_of(in.data + len, in.len - len), &head) == 0 &&
+           head.size <= in.len - len)
+        len += head.size;
+    writer->offset += len;
+    return write_members(&writer->members, bytes_of(in.data, len), json);
+}
 
-        if (take > part->len)
-            take = part->len;
-        buf_append(cut, part->data, take);
-        *part = bytes_of(part->data + take, part->len - take);
-        if (writer->missing > 0) {
-            writer->missing -= take;
-        } else {
-            err = field_size(bytes_of(cut->data, cut->len), &size);
-            if (err == ERR_AGAIN)
-                continue;
-            if (err < 0)
-                return err;
-            writer->missing = size - cut->len;
-        }
-        if (writer->missing > 0)
-            continue;
-        err = write_members(&writer->members, bytes_of(cut->data, cut->len),
-                            json);
-        cut->len = 0;
+/* `in` is the start of a field. ERR_AGAIN if more bytes are needed. */
+static int enter_incomplete(struct protojson_writer *writer, struct bytes in,
+                            struct buf *json)
+{
+    uint64_t left = writer->end - writer->offset;
+    struct outer_message outer = {writer->members, writer->end};
+    struct field_head head;
+    int err = in.len < left ? read_field_head(in, &head) : ERR_MALFORMED;
+
+    if (err < 0)
         return err;
-    }
+    if (head.size > left)
+        return ERR_MALFORMED;
+    if ((head.key & 7) != PB_LEN || head.key > UINT32_MAX)
+        return ERR_AGAIN;
+    err = open_members(&outer.members, (uint32_t)(head.key >> 3),
+                       &writer->members, json);
+    if (err < 0)
+        return err;
+    buf_append(&writer->outer, &outer, sizeof(outer));
+    writer->end = writer->offset + head.size;
+    writer->offset += head.len;
     return 0;
+}
+
+static void leave_complete(struct protojson_writer *writer, struct buf *json)
+{
+    struct outer_message outer;
+
+    close_members(&writer->members, json);
+    writer->outer.len -= sizeof(outer);
+    memcpy(&outer, writer->outer.data + writer->outer.len, sizeof(outer));
+    writer->members = outer.members;
+    writer->end = outer.end;
+}
+
+/* The unconverted bytes of the innermost message. `unread` starts at offset `base`. */
+static struct bytes available_bytes(const struct protojson_writer *writer,
+                                    uint64_t base)
+{
+    size_t used = (size_t)(writer->offset - base);
+    uint64_t len = writer->unread.len - used;
+    uint64_t left = writer->end - writer->offset;
+
+    return bytes_of(writer->unread.data + used,
+                    (size_t)(len < left ? len : left));
 }
 
 int protojson_write(struct protojson_writer *writer, struct bytes part,
                     struct buf *json)
 {
-    size_t whole = 0;
-    size_t size = 0;
+    struct buf *unread = &writer->unread;
+    uint64_t base = writer->offset;
+    size_t used;
     int err = 0;
 
-    if (writer->cut.len > 0) {
-        err = complete_cut(writer, &part, json);
-        if (err < 0 || part.len == 0)
+    if (part.len == 0)
+        return 0;
+    buf_append(unread, part.data, part.len);
+    while (err == 0) {
+        err = write_complete(writer, available_bytes(writer, base), json);
+        if (err < 0)
             return err;
+        if (writer->offset == writer->end)
+            leave_complete(writer, json);
+        else
+            err = enter_incomplete(writer, available_bytes(writer, base), json);
     }
-    while (whole < part.len) {
-        err = field_size(bytes_of(part.data + whole, part.len - whole), &size);
-        if (err < 0 || size > part.len - whole)
-            break;
-        whole += size;
-    }
-    if (err < 0 && err != ERR_AGAIN)
-        return err;
-    buf_append(&writer->cut, part.data + whole, part.len - whole);
-    writer->missing = err == ERR_AGAIN ? 0 : size - writer->cut.len;
-    return write_members(&writer->members, bytes_of(part.data, whole), json);
+    used = (size_t)(writer->offset - base);
+    unread->len -= used;
+    if (used > 0)
+        memmove(unread->data, unread->data + used, unread->len);
+    return err == ERR_AGAIN ? 0 : err;
 }
 
 int protojson_end(struct protojson_writer *writer, struct buf *json)
 {
-    if (writer->cut.len > 0)
+    if (writer->unread.len > 0 || writer->outer.len > 0)
         return ERR_MALFORMED;
-    if (writer->members.open)
-        buf_append(json, "]", 1);
-    buf_append(json, "}", 1);
+    close_members(&writer->members, json);
     return 0;
 }
 
 void protojson_close(struct protojson_writer *writer)
 {
-    buf_close(&writer->cut);
+    buf_close(&writer->outer);
+    buf_close(&writer->unread);
 }

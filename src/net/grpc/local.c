@@ -10,7 +10,6 @@
 #include "local.h"
 
 #include "chorad/base/err.h"
-#include "chorad/base/pb.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -62,26 +61,13 @@ static void notify_message(struct rpc_local *local)
     stream_notify_drained(local->call);
 }
 
-/* How many of the bytes are whole fields: a slice ends anywhere. */
-static size_t whole_fields(struct bytes message)
-{
-    struct pb_reader reader = pb_over(message);
-    struct pb_field field;
-    size_t whole = 0;
-
-    while (pb_next(&reader, &field) == PB_FIELD)
-        whole = message.len - (size_t)(reader.end - reader.at);
-    return whole;
-}
-
-/* Makes more of a long answer, and gives away what can be decoded. The rest
- * stays, and is given by on_message once the source is at its end. */
+/* Produces the next slice of a long response and passes it on. The last one goes to
+ * on_message. */
 static void notify_part(struct rpc_local *local)
 {
     struct local_message *message = first_message(local);
     struct buf *body = &message->body;
     size_t before = body->len;
-    size_t whole;
     int err = message->source->read(message->source, SLICE_BYTES, body);
 
     local_charge(local, body->len - before);
@@ -97,14 +83,10 @@ static void notify_part(struct rpc_local *local)
     }
     if (local->handler->on_part == NULL)
         return;
-    whole = whole_fields(bytes_of(body->data, body->len));
-    if (whole == 0)
-        return;
-    local->handler->on_part(local->user, bytes_of(body->data, whole));
-    memmove(body->data, body->data + whole, body->len - whole);
-    body->len -= whole;
-    local->bytes -= whole;
-    local_charge(local, 0 - whole);
+    local->handler->on_part(local->user, bytes_of(body->data, body->len));
+    local->bytes -= body->len;
+    local_charge(local, 0 - body->len);
+    body->len = 0;
 }
 
 static void notify_next(struct rpc_local *local)

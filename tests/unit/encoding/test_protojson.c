@@ -247,6 +247,30 @@ static void wire_bytes_in_parts(void **state)
     buf_close(&json);
 }
 
+static void a_nested_message_is_not_buffered(void **state)
+{
+    /* responses { response_range { kvs { key: "a" } kvs { key: "b" } } } */
+    static const char wire[] = "\x1a\x0c\x0a\x0a"
+                               "\x12\x03\x0a\x01\x61"
+                               "\x12\x03\x0a\x01\x62";
+    struct protojson_writer writer;
+    struct buf json = {0};
+
+    (void)state;
+    protojson_begin(&writer, &etcdserverpb__txn_response__descriptor, &json);
+    assert_int_equal(protojson_write(&writer, bytes_of(wire, 10), &json), 0);
+    assert_text(
+        &json,
+        "{\"responses\":[{\"response_range\":{\"kvs\":[{\"key\":\"YQ==\"}");
+    json.len = 0;
+    assert_int_equal(protojson_write(&writer, bytes_of(wire + 10, 4), &json),
+                     0);
+    assert_int_equal(protojson_end(&writer, &json), 0);
+    assert_text(&json, ",{\"key\":\"Yg==\"}]}}]}");
+    protojson_close(&writer);
+    buf_close(&json);
+}
+
 static void wire_bytes_that_are_none(void **state)
 {
     static const struct {
@@ -285,6 +309,7 @@ int main(void)
         cmocka_unit_test(values_are_bounded),
         cmocka_unit_test(a_stream_of_values),
         cmocka_unit_test(wire_bytes_in_parts),
+        cmocka_unit_test(a_nested_message_is_not_buffered),
         cmocka_unit_test(wire_bytes_that_are_none),
     };
 

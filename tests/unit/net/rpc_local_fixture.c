@@ -257,13 +257,7 @@ static void hear_message(void *user, struct bytes message)
 static void hear_part(void *user, struct bytes part)
 {
     struct local_client *c = user;
-    struct pb_reader reader = pb_over(part);
-    struct pb_field field;
-    enum pb_found found;
 
-    while ((found = pb_next(&reader, &field)) == PB_FIELD)
-        CHECK(field.number == 2 && field.bytes.len >= 1000);
-    CHECK(found == PB_END);
     buf_append(&c->heard, part.data, part.len);
     do_deed(c);
     note(&c->parts);
