@@ -8,17 +8,22 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"strconv"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"time"
 )
 
 const (
-	soakConns = 100
+	soakConns = 200
 	// Calls in flight for each connection: at saturation, and in overload.
-	soakPeakDepth, soakDepth = 4, 300
-	soakValue, soakKeys      = 4 << 10, 10000
-	soakLease, soakTTL       = 9, 2
+	soakPeakDepth, soakDepth = 10, 200
+	// Puts per write to a socket. With one, the generator is slower than the server.
+	soakBatch           = 10
+	soakValue, soakKeys = 4 << 10, 10000
+	soakLease, soakTTL  = 9, 2
 )
 
 // soakPhase is one load and its result.
@@ -30,6 +35,7 @@ type soakPhase struct {
 
 	rate     float64
 	failed   int64
+	inFlight int64      // the peak
 	memoryMB [2]float64 // the peak of any member, in each half of the phase
 }
 
@@ -61,12 +67,15 @@ func (p *soakPhase) offer(ctx context.Context, conns []*conn) {
 		if p.offered > 0 {
 			limit = min(limit, int64(p.offered*time.Since(began).Seconds()))
 		}
-		for ; started < limit && time.Since(began) < p.length; started++ {
-			c := conns[started%int64(len(conns))]
-			c.submit(&call{path: pathPut, onEnd: onEnd},
-				putRequest(nil, bulkKey(rand.IntN(soakKeys)), v), true)
+		for ; started+soakBatch <= limit && time.Since(began) < p.length; started += soakBatch {
+			c := conns[started/soakBatch%int64(len(conns))]
+			for range soakBatch {
+				c.submit(&call{path: pathPut, onEnd: onEnd},
+					putRequest(nil, bulkKey(rand.IntN(soakKeys)), v), true)
+			}
 			c.flush()
 		}
+		p.inFlight = max(p.inFlight, started-ended.Load())
 		select {
 		case <-wake:
 		case <-time.After(time.Millisecond):
@@ -125,8 +134,28 @@ func renewLease(ctx context.Context, s *server) (func() error, error) {
 	}, nil
 }
 
+// yieldToGenerator lowers the priority of all threads of the members. They would
+// otherwise leave the generator too little CPU to exceed their rate.
+func yieldToGenerator(members []*server) error {
+	for _, m := range members {
+		threads, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", m.cmd.Process.Pid))
+		if err != nil {
+			return err
+		}
+		for _, thread := range threads {
+			id, _ := strconv.Atoi(thread.Name())
+			// Fails for a thread that has exited or already has a lower priority.
+			_ = syscall.Setpriority(syscall.PRIO_PROCESS, id, 10)
+		}
+	}
+	return nil
+}
+
 func soak(ctx context.Context, b *bench, s *server) (samples, error) {
 	leader, err := leaderOf(ctx, s)
+	if err == nil {
+		err = yieldToGenerator(s.members())
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -138,8 +167,8 @@ func soak(ctx context.Context, b *bench, s *server) (samples, error) {
 	peak := &soakPhase{title: "saturation", conns: soakConns, depth: soakPeakDepth,
 		length: max(length/10, 10*time.Second)}
 	over := &soakPhase{title: "three times that rate", conns: soakConns, depth: soakDepth, length: length}
-	wide := &soakPhase{title: "ten times the concurrency", conns: 10 * soakConns, depth: soakDepth,
-		length: max(length/5, 10*time.Second)}
+	wide := &soakPhase{title: "ten times the concurrency", conns: soakConns, depth: 10 * soakDepth,
+		length: max(length/5, time.Minute)}
 	for _, p := range []*soakPhase{peak, over, wide} {
 		if p == over {
 			p.offered = 3 * peak.rate
@@ -147,8 +176,8 @@ func soak(ctx context.Context, b *bench, s *server) (samples, error) {
 		if err := p.run(ctx, leader); err != nil {
 			return nil, errors.Join(err, leaseError())
 		}
-		b.say("%s: %.0f puts/s, %d failed, at most %.0f MB, then %.0f MB",
-			p.title, p.rate, p.failed, p.memoryMB[0], p.memoryMB[1])
+		b.say("%s: %.0f puts/s, %d failed, %d in flight, at most %.0f MB, then %.0f MB",
+			p.title, p.rate, p.failed, p.inFlight, p.memoryMB[0], p.memoryMB[1])
 	}
 	var missed []string
 	check := func(ok bool, problem string) {
@@ -156,6 +185,8 @@ func soak(ctx context.Context, b *bench, s *server) (samples, error) {
 			missed = append(missed, problem)
 		}
 	}
+	check(over.inFlight >= soakConns*soakDepth*9/10 && wide.inFlight >= 9*over.inFlight,
+		"the generator did not reach its concurrency")
 	check(over.rate >= 0.8*peak.rate, "throughput fell below 80 % of the peak")
 	check(over.failed+wide.failed == 0, "puts failed")
 	// The allocator and the size of a database commit vary that much.
