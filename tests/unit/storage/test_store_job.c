@@ -2,6 +2,13 @@
  * and how they end. */
 #include "test_store.h"
 
+#include "storage/store/internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/metrics.h"
+#include "chorad/base/pacing.h"
+#include "chorad/base/units.h"
+
 #include <stdio.h>
 
 struct job {
@@ -219,6 +226,36 @@ static void test_failed_step_leaves_nothing(void **state)
     assert_int_equal(atomic_load(&f->failed), 0);
 }
 
+static double throttled_seconds(void)
+{
+    return metrics_total("chorad_pacing_throttled_seconds_total", "").sum;
+}
+
+static void test_a_job_with_a_successor_is_not_paced(void **state)
+{
+    struct fixture *f = *state;
+    struct job first = {.f = f, .result = RESULT_INIT, .per_step = 10};
+    struct job second = {.f = f, .result = RESULT_INIT};
+    struct job alone = {.f = f, .result = RESULT_INIT, .per_step = 10};
+
+    pacing_open(true);
+    /* The WAL counts as active for the whole test. */
+    pacing_record_sync(1, clock_mono_ns() + 3600 * NS_PER_S);
+    put_numbers(f, 50);
+    mark_flush(f);
+    assert_int_equal(store_park(f->store), 0);
+    store_job(f->store, step_delete_odd, finish, &first);
+    store_job(f->store, step_slowly, finish, &second);
+    store_unpark(f->store);
+    assert_int_equal(await(&second.result), 0);
+    assert_true(first.steps > 1 && throttled_seconds() == 0);
+
+    store_job(f->store, step_delete_odd, finish, &alone);
+    assert_int_equal(await(&alone.result), 0);
+    assert_true(throttled_seconds() > 0);
+    pacing_open(false);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -235,6 +272,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_failed_step_leaves_nothing, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(
+            test_a_job_with_a_successor_is_not_paced, setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
