@@ -162,7 +162,9 @@ func (c *conn) pump() {
 		c.write(o)
 		done++
 	}
-	c.queue = c.queue[:copy(c.queue, c.queue[done:])]
+	if done > 0 {
+		c.queue = c.queue[:copy(c.queue, c.queue[done:])]
+	}
 }
 
 func (c *conn) write(o outgoing) {

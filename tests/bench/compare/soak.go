@@ -22,7 +22,7 @@ const (
 	soakPeakDepth, soakDepth = 10, 200
 	// Puts per write to a socket. With one, the generator is slower than the server.
 	soakBatch           = 10
-	soakValue, soakKeys = 4 << 10, 10000
+	soakValue, soakKeys = 3500, 10000
 	soakLease, soakTTL  = 9, 2
 )
 
@@ -50,7 +50,11 @@ func soakWork() work {
 // offer starts puts at the offered rate while fewer than conns*depth are in flight.
 func (p *soakPhase) offer(ctx context.Context, conns []*conn) {
 	var ended, failed atomic.Int64
-	v, began, started := value(soakValue), time.Now(), int64(0)
+	v, puts := value(soakValue), make([][]byte, soakKeys)
+	for i := range puts {
+		puts[i] = putRequest(nil, bulkKey(i), v)
+	}
+	began, started := time.Now(), int64(0)
 	wake := make(chan struct{}, 1)
 	onEnd := func(_ *call, err error) {
 		if err != nil {
@@ -70,8 +74,7 @@ func (p *soakPhase) offer(ctx context.Context, conns []*conn) {
 		for ; started+soakBatch <= limit && time.Since(began) < p.length; started += soakBatch {
 			c := conns[started/soakBatch%int64(len(conns))]
 			for range soakBatch {
-				c.submit(&call{path: pathPut, onEnd: onEnd},
-					putRequest(nil, bulkKey(rand.IntN(soakKeys)), v), true)
+				c.submit(&call{path: pathPut, onEnd: onEnd}, puts[rand.IntN(soakKeys)], true)
 			}
 			c.flush()
 		}
