@@ -7,7 +7,6 @@
 
 #include "chorad/base/be.h"
 #include "chorad/base/err.h"
-#include "chorad/base/mem.h"
 
 #include <errno.h>
 #include <string.h>
@@ -36,36 +35,46 @@ int log_journal_open(void)
 }
 
 /* With an explicit length, a newline in the value cannot start another field. */
-static void put_journal_field(struct buf *entry, const char *name,
-                              const char *value, size_t len)
-{
-    uint8_t size[sizeof(uint64_t)];
+struct journal_field {
+    const char *name; /* with its newline */
+    const char *value;
+    size_t len;
+    uint8_t encoded_len[sizeof(uint64_t)];
+};
 
-    le_put_u64(size, len);
-    buf_printf(entry, "%s\n", name);
-    buf_append(entry, size, sizeof(size));
-    buf_append(entry, value, len);
-    buf_append(entry, "\n", 1);
+#define JOURNAL_FIELDS 4
+#define FIELD_PARTS 4
+
+static void describe_journal_field(struct journal_field *field,
+                                   struct iovec parts[FIELD_PARTS])
+{
+    le_put_u64(field->encoded_len, field->len);
+    parts[0] = (struct iovec){(void *)field->name, strlen(field->name)};
+    parts[1] = (struct iovec){field->encoded_len, sizeof(field->encoded_len)};
+    parts[2] = (struct iovec){(void *)field->value, field->len};
+    parts[3] = (struct iovec){(void *)"\n", 1};
 }
 
+/* Allocates nothing, so it can report that memory is exhausted. */
 int log_journal_send(int fd, const struct log_line *line,
                      const struct log_text *text)
 {
     /* The socket is not connected, so it also reaches a journald that starts later. */
-    static const struct sockaddr_un address = {AF_UNIX, JOURNAL_SOCKET};
-    struct buf entry = {0};
-    int code = 0;
+    struct sockaddr_un address = {AF_UNIX, JOURNAL_SOCKET};
+    const char *program = program_invocation_short_name;
+    struct journal_field fields[JOURNAL_FIELDS] = {
+        {"PRIORITY\n", journal_priorities[line->level], 1, {0}},
+        {"PACKAGE\n", line->caller, strcspn(line->caller, "/"), {0}},
+        {"SYSLOG_IDENTIFIER\n", program, strlen(program), {0}},
+        {"MESSAGE\n", text->data, text->len - 1, {0}},
+    };
+    struct iovec parts[JOURNAL_FIELDS][FIELD_PARTS];
+    struct msghdr message = {.msg_name = &address,
+                             .msg_namelen = sizeof(address),
+                             .msg_iov = parts[0],
+                             .msg_iovlen = sizeof(parts) / sizeof(parts[0][0])};
 
-    put_journal_field(&entry, "PRIORITY", journal_priorities[line->level], 1);
-    put_journal_field(&entry, "PACKAGE", line->caller,
-                      strcspn(line->caller, "/"));
-    put_journal_field(&entry, "SYSLOG_IDENTIFIER",
-                      program_invocation_short_name,
-                      strlen(program_invocation_short_name));
-    put_journal_field(&entry, "MESSAGE", text->data, text->len - 1);
-    if (sendto(fd, entry.data, entry.len, MSG_NOSIGNAL,
-               (const struct sockaddr *)&address, sizeof(address)) < 0)
-        code = errno;
-    buf_close(&entry);
-    return code;
+    for (size_t i = 0; i < JOURNAL_FIELDS; i++)
+        describe_journal_field(&fields[i], parts[i]);
+    return sendmsg(fd, &message, MSG_NOSIGNAL) < 0 ? errno : 0;
 }
