@@ -486,6 +486,8 @@ void power_fail(void)
         (void)syscall(SYS_kill, victim, SIGSTOP);
         (void)nanosleep(&pause_time, NULL);
         lose();
+        /* The child outlives the process, and must not keep its file locks. */
+        (void)syscall(SYS_close_range, 0, ~0U, 0);
         (void)syscall(SYS_kill, victim, SIGKILL);
         _exit(0);
     }
