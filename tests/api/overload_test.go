@@ -23,6 +23,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 	"google.golang.org/grpc/metadata"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"chorad.tests/api/harness"
 )
@@ -257,11 +258,15 @@ func TestOverloadStalledClients(t *testing.T) {
 	})
 	t.Run("unread responses", func(t *testing.T) {
 		h := harness.DialH2(t, s.Endpoint)
-		// Sorted by value, so that the response is built whole.
-		request := append(append([]byte{0x0a, 5}, "large"...), 0x28, 2, 0x30, 4)
+		// The response to a transaction that writes is built whole.
+		request, err := proto.Marshal(&pb.TxnRequest{Success: []*pb.RequestOp{largePut("small", "", 0),
+			{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("large")}}}}})
+		if err != nil {
+			t.Fatal(err)
+		}
 		before := overloadMetric(t, s, "chorad_overload_closed_connections_total")
 		for i := range uint32(300) {
-			h.Open(2*i+1, false, harness.GRPCHeaders("/etcdserverpb.KV/Range"))
+			h.Open(2*i+1, false, harness.GRPCHeaders("/etcdserverpb.KV/Txn"))
 			_ = h.Framer.WriteData(2*i+1, true, harness.Message(0, request))
 		}
 		overloadAwait(t, s, "chorad_overload_closed_connections_total", func(v float64) bool { return v > before })
