@@ -18,8 +18,9 @@ import (
 
 const (
 	soakConns = 200
-	// Calls in flight for each connection: at saturation, and in overload.
-	soakPeakDepth, soakDepth = 10, 200
+	// Calls in flight for each connection: at saturation, and in overload. Ten
+	// times the latter must fit the socket's buffers, or the generator blocks.
+	soakPeakDepth, soakDepth = 10, 80
 	// Puts per write to a socket. With one, the generator is slower than the server.
 	soakBatch           = 10
 	soakValue, soakKeys = 3500, 10000
