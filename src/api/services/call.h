@@ -144,9 +144,9 @@ static inline bool call_auth_on(const struct rpc_call *call)
                                 memory_order_relaxed);
 }
 
-/* The one place where it is decided: by the token, else by the certificate.
- * rev 0: nobody, or auth is off. ERR_AUTH_TOKEN. The call's load is counted under
- * that user from then on. For a unary call, any thread. */
+/* Identifies the user by the token, or else by the client certificate, and counts the
+ * call's load under that user. who->rev is 0 without credentials, or if authentication
+ * is disabled. ERR_AUTH_TOKEN for an invalid token. For a unary call, any thread. */
 int call_identify(const struct rpc_call *call, struct auth_who *who);
 
 /* Anybody known, root. False: it has been answered. */
