@@ -31,7 +31,8 @@
  *   origin=1 history=9f3c term=2 revision=3e8 unapplied=0 8e9e05c52164694d=77d0 ...
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
- * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. */
+ * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The field lost=1 is
+ * present only while `wal_lost` is set. */
 #ifndef CHORAD_IDENTITY_H
 #define CHORAD_IDENTITY_H
 
@@ -57,7 +58,8 @@ struct identity {
     /* These two only tell the operator which side has data. */
     uint64_t revision;
     uint64_t unapplied; /* entries in the Raft log that may be committed */
-    bool forced;        /* --force-new-cluster has acted and is still set */
+    bool forced;        /* --force-new-cluster is spent and is still set */
+    bool wal_lost; /* the WAL lacks something that this member acknowledged */
     size_t n;
     struct identity_entry entries[IDENTITY_MEMBERS_MAX];
 };
