@@ -119,7 +119,9 @@ chorad_module(node_backup node_members backup_io filter snapshot
   DIR backup HEADERS node/backup.h)
 chorad_module(node_peer_api node_leases node_repair node_rejoin json
   DIR peer_api HEADERS node/peer_api.h)
-chorad_module(node node_peer_api node_maintenance node_backup import recovery DIR .)
+chorad_module(node_startup node_repair node_rejoin node_maintenance import recovery
+  DIR startup HEADERS node/startup.h)
+chorad_module(node node_peer_api node_startup node_backup DIR .)
 
 # services_call is shared by all gRPC services; services registers them.
 chorad_group(api)

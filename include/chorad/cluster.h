@@ -54,6 +54,9 @@ char *cluster_promote_json(uint64_t id);
 int cluster_member_read(struct bytes json, struct cluster_member *member);
 struct cluster_member cluster_member_copy(const struct cluster_member *member);
 void cluster_member_close(struct cluster_member *member);
+/* The first of the members that has one of the peer URLs, or NULL. */
+struct cluster_member *cluster_member_at(struct cluster_member *members,
+                                         size_t n, char *const *urls);
 
 /* What GET /members answers, and back; ERR_INVALID. */
 char *cluster_list_json(const struct cluster_member *members, size_t n);
@@ -123,11 +126,6 @@ struct cluster_start {
     uint64_t cluster_id;
     uint64_t self; /* the member's own id */
     bool join;     /* the cluster runs already */
-    /* The member replaces itself (node/rejoin.h). `list` has the others only, and the
-     * node chooses `self`. */
-    bool rejoin;
-    /* Set by the node: why its data is unusable. Only a rejoin will do then. */
-    const char *damage;
 };
 
 /* Adds a member of --initial-cluster: its id comes from URLs and token. Copies.
@@ -242,21 +240,24 @@ struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
                                           const struct cluster_member *joiner,
                                           size_t max_learners);
 
-/* A GET on the peer port, whose body is the caller as a member's JSON. The first four
- * statuses come with the member list. */
+/* A GET on the peer port, whose body is the caller as a member's JSON, with its history
+ * id in "history". The first four statuses come with the member list. */
 #define CLUSTER_OFFER_PATH "/chorad/rejoin/offer"
 enum {
     CLUSTER_OFFER_READY = 200,
-    CLUSTER_OFFER_NO_LEADER = 202,
+    CLUSTER_OFFER_NO_LEADER = 202, /* or the peer's own data is damaged */
     CLUSTER_OFFER_UNUSED = 409,
     CLUSTER_OFFER_NONE = 410,
     CLUSTER_OFFER_DISABLED = 403,
+    CLUSTER_OFFER_OTHER_HISTORY = 422,
     CLUSTER_OFFER_UNKNOWN = 503,
 };
 
-/* Replaces `start` with a rejoin of the cluster that has these members. ERR_INVALID:
- * the list is malformed or has no other member; `start` is unchanged. Pure. */
-int cluster_start_rejoin(struct cluster_start *start, struct bytes members_json,
+/* Replaces `start` with a rejoin of the cluster that has these members: its list has the
+ * others only, and `self` is 0. ERR_INVALID: there is no other member; `start` is
+ * unchanged. Pure. */
+int cluster_start_rejoin(struct cluster_start *start,
+                         const struct cluster_list *members,
                          uint64_t cluster_id, char *const *own_urls);
 
 /* ---- looking ---- */

@@ -202,6 +202,8 @@ bool rpc_must_refuse_unread(struct rpc_call *call);
 
 /* Lets a call in that had to wait; the shard's thread. */
 void rpc_admit(struct rpc_call *call);
+/* Fails such a call instead. */
+void rpc_reject(struct rpc_call *pub, int err);
 
 /* Where the call comes from, "127.0.0.1:40312"; lives with the call. */
 const char *rpc_peer(struct rpc_call *call);
@@ -292,8 +294,8 @@ struct rpc_config {
     /* For a call that asks for "hasleader: true"; NULL: there is one. Called
      * on any shard's thread. */
     bool (*has_leader)(void *ctx);
-    /* For a call that shows a token, before its handler: false, and it waits
-     * until rpc_admit. NULL: none ever does. On the shard's thread. */
+    /* Called before a call's handler, on the shard's thread. False: the call waits for
+     * rpc_admit or rpc_reject. NULL: no call waits. */
     bool (*admit)(void *ctx, struct rpc_call *call);
     /* The member is a learner: methods that don't say otherwise are refused.
      * NULL: it isn't. Called on any shard's thread. */
@@ -308,6 +310,8 @@ struct rpc_config {
     /* Not NULL: every call fails with UNAVAILABLE before its handler runs, for this
      * reason. */
     const char *unavailable;
+    /* Optional. The same for a reason that can change. Any thread. */
+    const char *(*refusal)(void *ctx);
     /* What the services find by rpc_local: made and given back on the
      * shard's thread. Both may be NULL. */
     void *(*open_local)(void *ctx, unsigned shard);

@@ -146,6 +146,11 @@ struct node_status node_status(const struct node *node);
 /* For answers: ids and term; revision 0. */
 struct apply_header node_header(const struct node *node);
 
+/* Why this member serves no clients, or NULL. The text is a literal. Any thread. */
+const char *node_refusal(const struct node *node);
+/* False while the store may be empty or far behind, because this member has not caught
+ * up once since it joined. A read needs a barrier until then. Any thread. */
+bool node_has_caught_up(const struct node *node);
 /* A learner serves little. Any thread. */
 bool node_is_learner(const struct node *node);
 /* Damage in the store leads to a repair rather than to an alarm. Any thread. */
@@ -164,6 +169,8 @@ struct auth *node_auth(struct node *node);
 /* The loop only. */
 struct lessor *node_lessor(struct node *node);
 struct cluster *node_cluster(struct node *node);
+/* The other member that is registered at this member's peer URL, or 0. */
+uint64_t node_peer_url_holder(const struct node *node);
 
 /* The store has room for a request of that cost. Any thread. */
 bool node_within_quota(const struct node *node, uint64_t cost);

@@ -8,6 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
+struct peer_fetch;
 struct tls;
 
 enum node_compact_mode { NODE_COMPACT_PERIODIC, NODE_COMPACT_REVISION };
@@ -39,9 +40,15 @@ struct node_config {
     /* For members whose URLs are https; NULL: there are none. Outlives the
      * node. */
     struct tls *peer_tls;
-    /* The cluster to begin in; asked for once, from node_open, when the data
-     * directory doesn't say. May block. The node closes it. */
+    /* node_open calls these four, and they may block. */
+    /* Fills in the initial cluster of the settings. The node closes it. */
     int (*start)(void *arg, struct cluster_start *start, struct errmsg *msg);
+    /* Optional. Replaces the ids in `start` with those of the running cluster. */
+    int (*join)(void *arg, struct cluster_start *start, struct errmsg *msg);
+    /* peer_fetch, or its replacement in a test. */
+    int (*fetch)(struct peer_fetch *fetch, struct errmsg *msg);
+    /* Optional. Startup is waiting for the other members, for an unknown time. */
+    void (*waiting)(void *arg);
 
     uint64_t heartbeat_ms;
     uint64_t election_ms;
@@ -84,10 +91,8 @@ struct node_config {
     uint64_t compact_check_ns;
     bool initial_check; /* the same before a start on data that is there */
 
-    uint64_t repair_limit; /* repairs of the store in 24 hours; 0: none */
-    /* The outcome of a repair just before node_open (chorad/repair.h). */
-    bool repaired;
-    bool repair_failed;
+    uint64_t repair_limit;      /* repairs of the store in 24 hours; 0: none */
+    bool repair_failed;         /* just before node_open (chorad/repair.h) */
     uint64_t scrub_interval_ns; /* 0: no scrub */
 
     struct node_backup_config backup;
@@ -110,12 +115,10 @@ struct node_config {
     /* The loop, once: the member was removed from the cluster for good and has
      * nothing more to do. */
     void (*removed)(void *arg);
-    /* The loop, or node_open: the process has to start again, as after a crash. */
-    void (*restart)(void *arg);
-    /* The loop, also from node_open; needed only with a repair_limit. The process must
-     * restart so that the store is repaired. If `orderly`, the member can hand over and
-     * finish its requests first; otherwise it must not serve again. */
-    void (*restart_to_repair)(void *arg, bool orderly);
+    /* The loop, or node_open: the process must start again, for a repair or a rejoin. If
+     * `orderly`, the member can hand over and finish its requests first; otherwise it
+     * must not serve again. */
+    void (*restart)(void *arg, bool orderly);
     void *arg;
 };
 

@@ -422,6 +422,9 @@ int raft_bootstrap(struct raft *raft, const struct raft_conf_change *changes,
 /* One tick of the caller's clock has passed. */
 void raft_tick(struct raft *raft);
 
+/* The refusal of a heartbeat that commits more than this member can have acknowledged. */
+#define RAFT_COMMIT_BEYOND_LOG "commit-beyond-log"
+
 /* Why a message from the network can't be: NULL, or a word of a fixed set,
  * "commit-beyond-log". To be asked before raft_step(), which takes for granted
  * what the rules of Raft say of the others, and ends the member where it isn't

@@ -16,7 +16,7 @@
  *   3. The source sends the image to the member's registered peer URL, like a snapshot.
  *   4. The repair builds a store from the image and opens it to verify it. It updates the
  *      WAL, renames the damaged store to member/kv.damaged, renames the new store into
- *      place and removes the marker. After a crash it starts again at step 2.
+ *      place and retires the marker. After a crash it starts again at step 2.
  *
  * Invariants
  *   - The image is no older than the WAL's snapshot record, so no entry is missing.

@@ -33,6 +33,7 @@ void services_close_local(void *ctx, void *local);
 bool services_has_leader(void *ctx);
 /* The member is a learner. Any thread. */
 bool services_is_learner(void *ctx);
+const char *services_refusal(void *ctx);
 bool services_is_repairing(void *ctx);
 
 /* For struct rpc_config: a token that another member has just given out may

@@ -166,6 +166,21 @@ bool node_repairs_damage(const struct node *node)
     return atomic_load(&node->repairs.possible);
 }
 
+const char *node_refusal(const struct node *node)
+{
+    return atomic_load_explicit(&node->members.refusal, memory_order_relaxed);
+}
+
+bool node_has_caught_up(const struct node *node)
+{
+    return atomic_load_explicit(&node->members.caught_up, memory_order_acquire);
+}
+
+uint64_t node_peer_url_holder(const struct node *node)
+{
+    return node->members.url_holder;
+}
+
 bool node_is_learner(const struct node *node)
 {
     return atomic_load_explicit(&node->members.is_learner,

@@ -78,9 +78,9 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
         return false;
     }
     if (err < 0) {
-        if (err != ERR_CORRUPT ||
-            !repairs_halt(&node->repairs,
-                          "an entry met damage while it was applied"))
+        if (err == ERR_CORRUPT && repairs_report(&node->repairs, true))
+            engine->halted = true;
+        else
             engine_fail(engine, "applying an entry", err_text(err));
         free(c);
         return true;
@@ -168,22 +168,22 @@ static void hook_tick(void *arg, uint64_t now_ns)
 {
     struct node *node = arg;
 
+    startup_check(&node->startup, now_ns);
     if (node->engine.halted)
         return;
+    members_check_standing(&node->members,
+                           atomic_load(&node->maintenance.published));
     peer_api_check_backlog(&node->peer_api);
     members_check_forwards(&node->members, now_ns);
     members_check_identity(&node->members);
     members_check_quorum(&node->members, now_ns);
-    rejoin_check(&node->rejoin, now_ns);
-    if (!rejoin_delays_exit(&node->rejoin))
-        members_check_removed(&node->members, now_ns);
+    rejoin_check(&node->rejoin);
     members_check_versions(&node->members, now_ns);
     maintenance_check(&node->maintenance, now_ns);
     if (maintenance_check_own_hash(
             &node->maintenance, repairs_is_suspected(&node->repairs), now_ns))
         (void)repairs_report(&node->repairs, false);
-    if (repairs_check(&node->repairs, now_ns))
-        maintenance_raise_alarm(&node->maintenance, ALARM_CORRUPT);
+    repairs_check(&node->repairs, now_ns);
     if (atomic_load(&node->maintenance.published) &&
         repairs_alarm_is_stale(&node->repairs))
         maintenance_disarm(
@@ -299,9 +299,9 @@ static void hook_corrupt(void *arg)
 {
     struct node *node = arg;
 
-    /* While the member is being opened there is no log yet to say it in. */
-    if (node->domain.apply != NULL && !repairs_report(&node->repairs, false))
-        maintenance_raise_alarm(&node->maintenance, ALARM_CORRUPT);
+    /* Startup finds its damage through the error that opening the store returns. */
+    if (node->domain.apply != NULL)
+        (void)repairs_report(&node->repairs, false);
 }
 
 const struct domain_hooks node_domain_hooks = {

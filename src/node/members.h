@@ -20,6 +20,11 @@ struct members_metrics {
     char *shown_version;
 };
 
+struct heard_member {
+    uint64_t id;
+    uint64_t at_ns;
+};
+
 struct members {
     const struct node_config *config;
     struct engine *engine;
@@ -41,6 +46,18 @@ struct members {
     /* For node/rejoin.h. */
     bool awaits_admission; /* trusts no peer's identity before the leader's */
     bool refused_as_replaced; /* a peer knows another directory for it */
+    bool damaged;             /* its store or its WAL; see node/startup.h */
+
+    /* standing.c */
+    const char *_Atomic refusal; /* why clients are refused, or NULL */
+    atomic_bool caught_up;       /* at least once, with this data directory */
+    bool lost_entries;           /* a leader has proved it */
+    uint64_t claim_term;         /* of a heartbeat that may prove it, or 0 */
+    unsigned claim_ticks;
+    struct heard_member heard[IDENTITY_MEMBERS_MAX];
+    size_t heard_count;
+    bool url_unregistered;
+    uint64_t url_holder; /* the other member registered at its peer URL, or 0 */
 
     uint64_t leader_seen_ns;
     uint64_t quorum_log_ns;      /* when a lost quorum may be logged again */
@@ -75,10 +92,27 @@ void members_propose_change(struct members *members, struct node_change *change,
 void members_apply(struct members *members, const struct raft_entry *entry);
 /* The membership is another one: for the threads that look at it. */
 void members_changed(struct members *members);
-/* This one isn't among them any more. */
+
+/* ---- standing.c: whether this member may vote and serve ---- */
+
+/* Takes this member out of Raft and refuses clients, because it was removed. */
 void members_removed_self(struct members *members);
-/* Tells the process a moment later, so that the answer gets out. */
+/* Calls the config's `removed` once the response to the removal has had time to leave. */
 void members_check_removed(struct members *members, uint64_t now_ns);
+/* Whether a Raft message of that type may be sent or received now. */
+bool members_may_exchange(const struct members *members,
+                          enum raft_message_type type);
+/* Call for each received message, with the result of engine_hear. */
+void members_note_message(struct members *members,
+                          const struct raft_message *message,
+                          const char *refusal);
+/* On the leader: whether that member has sent nothing for two election timeouts. */
+bool members_is_silent(const struct members *members, uint64_t id);
+/* Sets the reason, a literal, or clears it with NULL. No effect on a member that was
+ * removed or has lost entries, which refuses clients for good. */
+void members_refuse_clients(struct members *members, const char *reason);
+/* Called on every tick. `published`: this startup's attributes have been applied. */
+void members_check_standing(struct members *members, bool published);
 
 /* ---- peers.c: the transport to them ---- */
 
@@ -180,6 +214,7 @@ void members_fail_forwards(struct members *members, int err);
 
 struct ask_all {
     /* Set by the caller, lent until `ended`. */
+    const struct raft_ids *ids; /* NULL: the membership */
     const char *method;
     const char *path;
     const char *content_type; /* or NULL */

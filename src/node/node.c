@@ -34,6 +34,15 @@ static void tie_parts(struct node *node)
     node->scrub = (struct scrub){.engine = engine,
                                  .domain = domain,
                                  .interval_ns = config->scrub_interval_ns};
+    node->startup = (struct startup){.config = config,
+                                     .engine = engine,
+                                     .domain = domain,
+                                     .members = members,
+                                     .rejoin = &node->rejoin,
+                                     .snapshots = &node->snapshots,
+                                     .maintenance = &node->maintenance,
+                                     .repairs = &node->repairs,
+                                     .scrub = &node->scrub};
     node->peer_api = (struct peer_api){.engine = engine,
                                        .domain = domain,
                                        .members = members,
@@ -54,6 +63,41 @@ static void set_engine_config(struct node *node)
         .election_tick_advance = config->election_tick_advance,
         .priority_requests = config->priority_requests,
     };
+}
+
+static int open_parts(struct node *node, struct errmsg *msg)
+{
+    struct cluster_start start = {0};
+    struct peers_config peers = {0};
+    /* First, so that a wrong backup flag leaves no data directory. */
+    int err = uploader_open(&node->uploader, &node->members, msg);
+
+    if (err == 0)
+        err = startup_run(&node->startup, &start, msg);
+    if (err == 0) {
+        domain_start(&node->domain);
+        err = wal_writer_start(&node->engine.writer, node->engine.wal, msg);
+    }
+    /* The transport is opened last, because only a running loop can close it. */
+    if (err == 0) {
+        peers.snap_dir = node->snapshots.dir;
+        peer_api_serve(&node->peer_api, &peers);
+        members_connect(&node->members, &peers, &start);
+        uploader_start(node->uploader, node->startup.wal_dir);
+    }
+    cluster_start_close(&start);
+    return err;
+}
+
+static void close_parts(struct node *node)
+{
+    uploader_close(node->uploader);
+    engine_shut(&node->engine);
+    snapshots_shut(&node->snapshots);
+    domain_close(&node->domain);
+    rejoin_close(&node->rejoin);
+    members_close(&node->members);
+    startup_close(&node->startup);
 }
 
 static void free_node(struct node *node)
@@ -77,15 +121,15 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     domain_init(&node->domain, &node->config, &node_domain_hooks, node);
     err = engine_init(&node->engine, loop, &node_engine_hooks, node, msg);
     if (err == 0)
-        err = node_boot(node, msg);
+        err = open_parts(node, msg);
     if (err < 0) {
-        node_shut(node);
+        close_parts(node);
         free_node(node);
         return err;
     }
     maintenance_open(&node->maintenance, clock_mono_ns());
     repairs_open(&node->repairs);
-    node->scrub.wal_dir = node->wal_dir;
+    node->scrub.wal_dir = node->startup.wal_dir;
     scrub_open(&node->scrub, clock_mono_ns());
     members_metrics_open(&node->members);
     rejoin_open(&node->rejoin);
@@ -123,7 +167,7 @@ static void on_works_ended(void *arg)
 {
     struct node *node = arg;
 
-    node_shut(node);
+    close_parts(node);
     engine_close_handles(&node->engine, on_handles_closed);
 }
 

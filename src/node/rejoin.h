@@ -6,7 +6,7 @@
  *   vacancy   The record of a removed member that may come back (chorad/cluster.h).
  *
  * The joiner
- *   1. asks any member whether its peer URL has been in use    GET  REJOIN_OFFER
+ *   1. asks the members whether its peer URL has been in use   node/startup.h
  *   2. records the new id, and moves old data aside            rejoin/files.c
  *   3. repeats one request until the leader reports the end    POST REJOIN_REQUEST
  *
@@ -41,13 +41,6 @@ struct rejoin {
     struct errmsg reason; /* for waiting, as last logged */
     uint64_t reason_log_ns;
 
-    /* As a member that may have to become a joiner. */
-    struct ask_all offers;
-    bool asking;
-    bool asked_since_removal;
-    bool restarting;
-    uint64_t offers_due_ns;
-
     /* As the leader. */
     bool serving;       /* a request */
     uint64_t joiner_id; /* whose turn it is */
@@ -64,18 +57,33 @@ struct rejoin {
 
 /* ---- files.c ---- */
 
-/* Chooses start->self and records the decision to rejoin. With `keep`, the next
- * rejoin_clear_data moves the old data aside, in place of an earlier copy. */
-int rejoin_begin(const struct node_config *config, struct cluster_start *start,
-                 bool keep, struct errmsg *msg);
-/* Before the data directory is opened. If a rejoin has been begun and has no WAL yet,
- * clears the directory and fills in `start`. */
-int rejoin_clear_data(const struct node_config *config,
-                      struct cluster_start *start, struct errmsg *msg);
-/* After the WAL is open. Activates the rejoin that belongs to it, if there is one, and
- * fills in `start` if the WAL is empty. */
-int rejoin_load(struct rejoin *rejoin, struct cluster_start *start,
-                bool log_is_empty, struct errmsg *msg);
+/* Reads rejoin.pending. *moving: data was being moved aside. ERR_NOTFOUND, ERR_CORRUPT;
+ * on success the caller closes *start. */
+int rejoin_read_pending(const struct node_config *config,
+                        struct cluster_start *start, bool *moving,
+                        struct errmsg *msg);
+int rejoin_write_pending(const struct node_config *config,
+                         const struct cluster_start *start, struct errmsg *msg);
+int rejoin_remove_pending(const struct node_config *config, struct errmsg *msg);
+
+struct rejoin_move {
+    bool empty_store; /* it must not replace an earlier copy of the store */
+    bool resumes;     /* lost/ already holds a part of this data */
+};
+/* Moves the data to lost/, in place of an earlier copy, and records the rejoin as pending.
+ * The store and the WAL must be closed, and the other members must have a quorum. */
+int rejoin_move_aside(const struct node_config *config,
+                      const struct cluster_start *start,
+                      struct rejoin_move move, struct errmsg *msg);
+/* The same for a member that has no data: deletes its store and its WAL. */
+int rejoin_remove_unused(const struct node_config *config,
+                         const struct cluster_start *start, struct errmsg *msg);
+
+/* Once the WAL of the new member id exists: makes the pending rejoin the active one. */
+int rejoin_activate(struct rejoin *rejoin, uint64_t member_id,
+                    struct errmsg *msg);
+/* Continues the active rejoin of that member id, if there is one. ERR_CORRUPT. */
+int rejoin_load(struct rejoin *rejoin, uint64_t member_id, struct errmsg *msg);
 int rejoin_remove_file(const struct node_config *config, struct errmsg *msg);
 
 /* ---- joiner.c ---- */
@@ -84,18 +92,14 @@ int rejoin_remove_file(const struct node_config *config, struct errmsg *msg);
 void rejoin_open(struct rejoin *rejoin);
 void rejoin_close(struct rejoin *rejoin);
 /* Called on every tick. */
-void rejoin_check(struct rejoin *rejoin, uint64_t now_ns);
-
-/* ---- detect.c ---- */
-
-/* Called on every tick. Restarts a member as a joiner once its peers show that its
- * directory has been replaced. */
-void rejoin_detect(struct rejoin *rejoin, uint64_t now_ns);
-/* A removed member must not exit yet, because it may be allowed to rejoin. */
-bool rejoin_delays_exit(const struct rejoin *rejoin);
+void rejoin_check(struct rejoin *rejoin);
 
 /* ---- serve.c, leader.c: the routes ---- */
 
+/* The member has no data, and no entries but those that name the founders. */
+bool rejoin_log_is_new(const struct members *members);
+/* The body of a request for an offer; the caller frees it. `history` may be 0. */
+char *rejoin_offer_request(const struct node_config *config, uint64_t history);
 void rejoin_serve(struct rejoin *rejoin, struct peers_request *request,
                   const struct peers_query *query);
 

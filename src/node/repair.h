@@ -1,5 +1,5 @@
-/* The running member's part in a repair (chorad/repair.h): it decides what to do about
- * damage in its own store, and serves as a source for other members. */
+/* The running member's part in a repair (chorad/repair.h): it searches for a source
+ * when its own store is damaged, and serves as a source for other members. */
 #ifndef CHORAD_NODE_REPAIR_H
 #define CHORAD_NODE_REPAIR_H
 
@@ -10,15 +10,12 @@
 
 #define REPAIR_PATH "/chorad/repair"
 
-/*   SOUND --damage--> SEARCHING --a source responds--> RESTARTING
- *                       |   ^
- *             no source v   | after a pause
- *                      DAMAGED                                     */
-enum repair_state {
-    REPAIR_SOUND,
-    REPAIR_SEARCHING,
-    REPAIR_RESTARTING,
-    REPAIR_DAMAGED,
+/* The result of the latest search for a source. A search that has failed is repeated. */
+enum repair_search {
+    SEARCH_NONE,
+    SEARCH_FOUND,
+    SEARCH_DELAYED, /* no member is reachable, or disk space is lacking */
+    SEARCH_FAILED,
 };
 
 struct repairs {
@@ -29,25 +26,24 @@ struct repairs {
     struct snapshots *snapshots;
 
     /* Any thread. */
-    atomic_bool possible; /* damage would start a search */
-    atomic_bool reported; /* damage that the loop has not dealt with yet */
-    atomic_bool store_failed;
+    atomic_bool possible;     /* damage would start a search */
+    atomic_bool damaged;      /* a record, or the hash */
+    atomic_bool unalarmed;    /* damage for which no alarm has been raised */
+    atomic_bool store_failed; /* nothing more can be applied */
     struct metric *found;
 
-    enum repair_state state;
-    uint64_t search_until_ns;
-    uint64_t retry_ns;  /* no repair is attempted before this */
-    uint64_t peers_key; /* changes when member/repair/peers may have to */
+    enum repair_search search;
+    uint64_t search_until_ns; /* 0: no search is under way */
+    uint64_t retry_ns;        /* no repair is attempted before this */
+    uint64_t peers_key;       /* changes when member/repair/peers may have to */
     bool has_peers;
     bool peers_warned;
     bool disarms; /* an alarm from before the repair may be active */
 
-    struct node_transfer hand_over;
-
     struct ask_all ask;
     struct buf request;
     bool asking;
-    bool has_source;
+    bool any_responded;
     struct errmsg refusal; /* the latest */
 };
 
@@ -59,20 +55,31 @@ void repairs_init(struct repairs *repairs);
 void repairs_open(struct repairs *repairs);
 
 /* Any thread: a record is damaged, or the store has `failed` because of damage. False:
- * no repair will be attempted, and the caller raises the alarm or stops the member. */
+ * the member is stopping and will not act on it. */
 bool repairs_report(struct repairs *repairs, bool failed);
 
-/* The loop: the member cannot continue with this store. Writes the marker and calls the
- * config's `restart_to_repair`. False if no repair is possible. */
-bool repairs_restart_now(struct repairs *repairs, const char *reason);
+/* Whether damage has been reported since startup. Any thread. */
+bool repairs_has_damage(const struct repairs *repairs);
 
-/* The loop: like repairs_restart_now, but a leader first hands over leadership. It halts
- * the engine meanwhile, for at most one election timeout. */
-bool repairs_halt(struct repairs *repairs, const char *reason);
+/* ERR_AGAIN: a repair has just failed. Other errors: the settings, the limit or the lack
+ * of other members rule a repair out. */
+int repairs_check_allowed(const struct repairs *repairs, struct errmsg *why);
+void repair_log_failure(const char *why);
 
-/* Called on every tick. True: reported damage cannot be repaired, so the caller raises
- * the CORRUPT alarm. */
-bool repairs_check(struct repairs *repairs, uint64_t now_ns);
+/* Writes the marker; the caller then restarts the process. False if that has failed. */
+bool repairs_request(struct repairs *repairs, const char *reason);
+
+/* Called on every tick. Searches for a source while a record is damaged. */
+void repairs_check(struct repairs *repairs, uint64_t now_ns);
+
+/* ---- files.c ---- */
+
+/* The members that can be sources. The list is empty if the file is missing or damaged. */
+struct cluster_list repair_read_peers(const struct node_config *config);
+
+/* Before the store is opened: puts the damaged store back if a crash came between a
+ * repair's two renames. */
+int repair_undo_rename(const struct node_config *config, struct errmsg *msg);
 
 /* ---- disarm.c ---- */
 

@@ -36,6 +36,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     char *own_urls[] = {(char[]){"a"}, NULL};
     struct cluster_member member = {0};
     struct cluster_start start = {0};
+    struct cluster_list list;
     struct buf file = {0};
 
     fuzz_state(bytes_of(data, size));
@@ -45,8 +46,10 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     buf_close(&file);
     (void)cluster_member_read(bytes_of(data, size), &member);
     cluster_member_close(&member);
-    if (cluster_start_rejoin(&start, bytes_of(data, size), 1, own_urls) == 0)
+    if (cluster_list_read(bytes_of(data, size), &list) == 0 &&
+        cluster_start_rejoin(&start, &list, 1, own_urls) == 0)
         CHECK(start.list.n > 0);
+    cluster_list_close(&list);
     cluster_start_close(&start);
     return 0;
 }

@@ -9,6 +9,7 @@
 #include "nemesis.h"
 #include "net.h"
 #include "node/internal.h"
+#include "refound.h"
 #include "rejoin.h"
 #include "rules.h"
 #include "watcher.h"
@@ -67,8 +68,6 @@ static int on_start(void *arg, struct cluster_start *start, struct errmsg *msg)
     CHECK(first_cluster(&first, names[0], msg) == 0);
     id = first.cluster_id;
     cluster_start_close(&first);
-    if (sim_rejoin_offer(m, start, id))
-        return 0;
     if (m->joins.n == 0)
         return first_cluster(start, names[m->slot], msg);
     start->cluster_id = id;
@@ -224,7 +223,7 @@ static void on_restart(void *arg, bool orderly)
 {
     struct life *life = arg;
 
-    sim_say("%u restarts for a repair", life->slot);
+    sim_say("%u restarts in place", life->slot);
     life->restarts = true;
     if (orderly)
         sim_at(SIM_US, life, stop_to_restart, life);
@@ -232,13 +231,20 @@ static void on_restart(void *arg, bool orderly)
         sim_at(0, NULL, restart_in_place, life);
 }
 
-static void on_rejoin_restart(void *arg)
+/* An emptied member that reaches no peer founds the cluster again, and has to find its
+ * mistake while it runs. */
+static int fetch_from_peer(struct peer_fetch *fetch, struct errmsg *msg)
+{
+    if (!member_settings.auto_rejoin || sim.life->starts_alone)
+        return err_set(msg, ERR_IO, "no response");
+    return net_fetch(fetch);
+}
+
+static void on_waiting(void *arg)
 {
     struct life *life = arg;
 
-    sim_say("%u restarts to rejoin", life->slot);
-    life->restarts = true;
-    sim_at(0, NULL, restart_in_place, life);
+    life->starts_alone = false;
 }
 
 static struct node_config settings(struct life *life)
@@ -253,6 +259,8 @@ static struct node_config settings(struct life *life)
         .peer_urls = url_lists[life->slot],
         .client_urls = url_lists[life->slot],
         .start = on_start,
+        .fetch = fetch_from_peer,
+        .waiting = on_waiting,
         .heartbeat_ms = 100,
         .election_ms = 1000,
         .pre_vote = member_settings.pre_vote,
@@ -269,9 +277,8 @@ static struct node_config settings(struct life *life)
         .bcrypt_cost = 4,
         .fatal = on_fatal,
         .removed = on_removed,
-        .restart = on_rejoin_restart,
+        .restart = on_restart,
         .auto_rejoin = member_settings.auto_rejoin,
-        .restart_to_repair = on_restart,
         .repair_limit = 100,
         .arg = life,
     };
@@ -320,7 +327,6 @@ static bool starts_repair(struct life *life, struct node_config *config)
     struct repair *repair;
 
     config->repair_failed = m->repair_failed;
-    config->repaired = m->repaired;
     m->repair_failed = false;
     if (config->repair_failed || !repair_is_pending(config))
         return false;
@@ -375,6 +381,7 @@ void member_start(struct member *m)
     CHECK(m->life == NULL);
     life->slot = m->slot;
     life->number = ++lives;
+    life->starts_alone = refound_has_emptied(m->slot) || sim_chance(400);
     m->life = life;
     m->restarts_at = 0;
     task_start(life, boot, life);

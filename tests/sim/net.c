@@ -761,6 +761,37 @@ void peers_call(struct peers *peers, struct peers_call *call)
         sim_at(delay_of(peers, to), to->life, call_arrives, r);
 }
 
+static void on_fetched(struct peers_call *call, int err, unsigned status,
+                       struct bytes body)
+{
+    struct peer_fetch *fetch = call->arg;
+
+    fetch->status = err == 0 ? status : 0;
+    if (body.len > 0)
+        buf_append(&fetch->body, body.data, body.len);
+}
+
+/* The transport is never freed, because a response may be under way. */
+int net_fetch(struct peer_fetch *fetch)
+{
+    struct peers *peers = mem_zalloc(sizeof(*peers));
+    const struct peers *to = find_by_url(fetch->url);
+    struct peers_call call = {.url = fetch->url,
+                              .method = "GET",
+                              .path = fetch->path,
+                              .body = fetch->request,
+                              .timeout_ms = fetch->timeout_ms,
+                              .done = on_fetched,
+                              .arg = fetch};
+
+    peers->life = sim.life;
+    fetch->cluster_id = to != NULL ? to->config.cluster_id : 0;
+    peers_call(peers, &call);
+    while (call.inner != NULL)
+        task_sleep(SIM_MS);
+    return fetch->status != 0 ? 0 : ERR_IO;
+}
+
 void peers_call_cancel(struct peers *peers, struct peers_call *call)
 {
     (void)peers;

@@ -4,6 +4,7 @@
 
 #include "sim.h"
 
+struct peer_fetch;
 struct raft_message;
 
 struct net_faults {
@@ -25,6 +26,9 @@ bool net_is_cut(unsigned from, unsigned to);
 void net_reset(unsigned slot, uint64_t id, unsigned other, uint64_t other_id);
 /* Something between refuses connections to that slot's port, until net_heal. */
 void net_refuse(unsigned from, unsigned to);
+
+/* peer_fetch for a member that is starting. Blocks its task. */
+int net_fetch(struct peer_fetch *fetch);
 
 /* The life is over: what it had asked for is forgotten. */
 void net_life_ended(const struct life *life);

@@ -18,29 +18,6 @@ static struct {
 } former[FORMER_MAX];
 static size_t former_count;
 
-bool sim_rejoin_offer(const struct member *m, struct cluster_start *start,
-                      uint64_t cluster_id)
-{
-    struct cluster_member all[SIM_SLOTS] = {0};
-    char *json;
-
-    if (!member_settings.auto_rejoin ||
-        (start->damage == NULL && (!m->emptied || sim_chance(400))))
-        return false;
-    for (unsigned i = 0; i < member_settings.first_members; i++) {
-        const char *const *urls = member_urls(i);
-        uint64_t id = member_at(i)->id;
-
-        all[i].id = id != 0 ? id : cluster_member_id(urls, "sim");
-        all[i].peer_urls = (char **)(uintptr_t)urls;
-    }
-    json = cluster_list_json(all, member_settings.first_members);
-    CHECK(cluster_start_rejoin(start, bytes_of_string(json), cluster_id,
-                               all[m->slot].peer_urls) == 0);
-    free(json);
-    return true;
-}
-
 static void follow_rejoin(void *arg)
 {
     struct member *m = arg;

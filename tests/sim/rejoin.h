@@ -4,10 +4,6 @@
 
 #include "member.h"
 
-/* Stands in for the offer that the server asks for at startup. False: the member
- * starts as a founder, as if no other member had responded. */
-bool sim_rejoin_offer(const struct member *m, struct cluster_start *start,
-                      uint64_t cluster_id);
 /* Called when a node has opened, before the member takes over its id. */
 void sim_rejoin_booted(struct member *m, const struct node *node);
 /* The current id of the member that once had `id`. Requests go to a URL, so they

@@ -47,10 +47,11 @@ struct life {
     bool dead;
     bool up; /* node_open has returned */
     bool stopping;
-    bool repairing; /* only the transport runs */
-    bool restarts;  /* at once, when it has stopped */
-    bool io_failed; /* the disk has failed one of its writes or syncs */
-    bool blocked;   /* the loop waits for a thread */
+    bool repairing;    /* only the transport runs */
+    bool starts_alone; /* its startup reaches no peer */
+    bool restarts;     /* at once, when it has stopped */
+    bool io_failed;    /* the disk has failed one of its writes or syncs */
+    bool blocked;      /* the loop waits for a thread */
     uint64_t paused_until;
     struct node *node;
     struct peers *peers;

@@ -94,13 +94,15 @@ static void start_read(struct inquiry *inquiry, bool linearizable)
         on_barrier(barrier);
 }
 
-/* Without a node there is no loop to ask, so `refuse` fills the reply at once. */
+/* For a member that serves no clients, `refuse` fills the reply at once. */
 static void start_inquiry(struct inquiry *inquiry, struct http_exchange *x,
                           void (*refuse)(struct inquiry *inquiry,
                                          const char *reason))
 {
     const char *unavailable = surface_of(x)->routes->config.unavailable;
 
+    if (unavailable == NULL)
+        unavailable = node_refusal(surface_of(x)->routes->config.node);
     if (unavailable == NULL) {
         route_job_start(&inquiry->job, x);
         return;

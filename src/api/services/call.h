@@ -153,8 +153,8 @@ int call_identify(const struct rpc_call *call, struct auth_who *who);
 bool call_require_user(struct rpc_call *call);
 bool call_require_root(struct rpc_call *call);
 
-/* Before the handler. False: the call shows a token that this member may not
- * know yet, and waits until rpc_admit. */
+/* Before the handler. False: the call waits until this member has caught up for the
+ * first time, or has applied the entry that issued the call's token. */
 bool call_admit(struct rpc_call *call);
 
 /* ---- barrier.c: reads that see all that was acknowledged ----------------- */

@@ -102,7 +102,14 @@ bool services_is_repairing(void *ctx)
 bool services_admit(void *ctx, struct rpc_call *call)
 {
     (void)ctx;
-    return call_admit(call);
+    return call->service == &service_health || call_admit(call);
+}
+
+const char *services_refusal(void *ctx)
+{
+    const struct services *services = ctx;
+
+    return node_refusal(services->node);
 }
 
 void services_tick(struct services *services)

@@ -1,5 +1,5 @@
-/* Creates or joins a cluster at a member's first startup (source: etcd's
- * bootstrapNewClusterNoWAL and bootstrapExistingClusterNoWAL). */
+/* Reads the initial cluster, and joins a running one (source: etcd's
+ * bootstrapExistingClusterNoWAL). */
 #include "bootstrap.h"
 
 #include "chorad/base/log.h"
@@ -8,14 +8,12 @@
 #include "chorad/peer.h"
 #include "discover_dns.h"
 #include "discover_service.h"
-#include "rejoin.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-#define FOUND_TIMEOUT_MS 1000
 #define JOIN_TIMEOUT_MS 10000
 /* A cluster that waits for this member to have a majority can't answer, and
  * should not wait for long. */
@@ -81,16 +79,11 @@ static const char **other_urls(const struct cluster_start *start)
     return urls;
 }
 
-/* Is told what a member says of the membership; an error: perhaps another one
- * knows better. */
-typedef int (*members_cb)(void *arg, const struct cluster_list *list,
-                          uint64_t cluster_id, struct errmsg *msg);
-
 /* A member that knows no members hasn't been told of its own cluster yet. */
-static int ask_member(struct tls *tls, const char *url, uint64_t timeout_ms,
+static int ask_member(struct tls *tls, const char *url,
                       struct cluster_list *list, uint64_t *cluster_id)
 {
-    const struct question question = {tls, url, "/members", timeout_ms};
+    const struct question question = {tls, url, "/members", JOIN_TIMEOUT_MS};
     struct buf body = {0};
     struct errmsg why = {"the response is not a valid member list"};
     int err = fetch_response(&question, &body, cluster_id, &why);
@@ -101,36 +94,10 @@ static int ask_member(struct tls *tls, const char *url, uint64_t timeout_ms,
         cluster_list_close(list);
         err = ERR_INVALID;
     }
-    /* The founder of a cluster asks members that aren't there yet, and a line
-     * for each would only alarm. */
-    if (err < 0 && timeout_ms == JOIN_TIMEOUT_MS)
+    if (err < 0)
         log_warn("failed to get cluster response", LOG_STR("address", url),
                  LOG_STR("error", why.text));
     buf_close(&body);
-    return err;
-}
-
-/* Asks one after the other until the callback takes what one says.
- * ERR_NOTFOUND: none answers. */
-static int ask_members(struct tls *tls, const struct cluster_start *start,
-                       uint64_t timeout_ms, members_cb take, void *arg,
-                       struct errmsg *msg)
-{
-    const char **urls = other_urls(start);
-    int err =
-        err_set(msg, ERR_NOTFOUND,
-                "could not retrieve cluster information from the given URLs");
-
-    for (const char **url = urls; *url != NULL && err < 0; url++) {
-        struct cluster_list list = {0};
-        uint64_t cluster_id;
-
-        if (ask_member(tls, *url, timeout_ms, &list, &cluster_id) < 0)
-            continue;
-        err = take(arg, &list, cluster_id, msg);
-        cluster_list_close(&list);
-    }
-    free(urls);
     return err;
 }
 
@@ -281,40 +248,55 @@ static int check_learners_fit(const struct config *config,
                          "membership: too many learner members in cluster");
 }
 
-struct joining {
-    const struct config *config;
-    struct cluster_start *start;
-};
-
-static int take_running(void *arg, const struct cluster_list *running,
-                        uint64_t cluster_id, struct errmsg *msg)
+static int take_running(const struct config *config,
+                        struct cluster_start *start,
+                        const struct cluster_list *running, uint64_t cluster_id,
+                        struct errmsg *msg)
 {
-    struct joining *joining = arg;
-    int err = cluster_start_join(joining->start, running, cluster_id,
-                                 mean_same_urls, NULL, msg);
+    int err = cluster_start_join(start, running, cluster_id, mean_same_urls,
+                                 NULL, msg);
 
     if (err == 0)
-        return check_learners_fit(joining->config, running, msg);
+        return check_learners_fit(config, running, msg);
     char *text = cluster_text(running, cluster_id);
     err_wrap(msg, err, "error validating peerURLs %s", text);
     free(text);
     return err;
 }
 
-static int join_cluster(const struct config *config, struct tls *tls,
-                        struct cluster_start *start, struct errmsg *msg)
+/* Asks one member after the other until a list fits. ERR_NOTFOUND: none responds. */
+static int ask_members(const struct config *config, struct tls *tls,
+                       struct cluster_start *start, struct errmsg *msg)
 {
-    struct joining joining = {config, start};
-    const struct timespec pause = {.tv_nsec = JOIN_PAUSE_NS};
+    const char **urls = other_urls(start);
     int err =
-        ask_members(tls, start, JOIN_TIMEOUT_MS, take_running, &joining, msg);
+        err_set(msg, ERR_NOTFOUND,
+                "could not retrieve cluster information from the given URLs");
+
+    for (const char **url = urls; *url != NULL && err < 0; url++) {
+        struct cluster_list list = {0};
+        uint64_t cluster_id;
+
+        if (ask_member(tls, *url, &list, &cluster_id) < 0)
+            continue;
+        err = take_running(config, start, &list, cluster_id, msg);
+        cluster_list_close(&list);
+    }
+    free(urls);
+    return err;
+}
+
+int app_join_cluster(const struct config *config, struct tls *tls,
+                     struct cluster_start *start, struct errmsg *msg)
+{
+    const struct timespec pause = {.tv_nsec = JOIN_PAUSE_NS};
+    int err = ask_members(config, tls, start, msg);
 
     /* The member that has answered may be one that hasn't applied the addition
      * of this one yet. */
     for (int i = 1; i < JOIN_TRIES && err == ERR_INVALID; i++) {
         (void)nanosleep(&pause, NULL);
-        err = ask_members(tls, start, JOIN_TIMEOUT_MS, take_running, &joining,
-                          msg);
+        err = ask_members(config, tls, start, msg);
     }
     if (err == ERR_NOTFOUND)
         return err_wrap(msg, err, "cannot fetch cluster info from peer urls");
@@ -322,39 +304,6 @@ static int join_cluster(const struct config *config, struct tls *tls,
         err = err_set(msg, ERR_UNSUPPORTED,
                       "incompatible with current running cluster");
     return err;
-}
-
-/* ---- founding ---- */
-
-/* The others know it already, with client URLs: it has been part of the cluster
- * and has lost its data. */
-static int take_fresh(void *arg, const struct cluster_list *running,
-                      uint64_t cluster_id, struct errmsg *msg)
-{
-    const struct cluster_start *start = arg;
-
-    (void)cluster_id;
-    for (size_t i = 0; i < running->n; i++)
-        if (running->members[i].id == start->self &&
-            running->members[i].client_urls[0] != NULL)
-            return err_set(
-                msg, ERR_EXISTS,
-                "member %" PRIx64
-                " has already been bootstrapped, but its data directory is "
-                "empty: run `etcdctl member remove %" PRIx64
-                "` and `etcdctl member add`, then start with "
-                "--initial-cluster-state=existing",
-                start->self, start->self);
-    return 0;
-}
-
-static int check_fresh(struct tls *tls, struct cluster_start *start,
-                       struct errmsg *msg)
-{
-    int err = ask_members(tls, start, FOUND_TIMEOUT_MS, take_fresh, start, msg);
-
-    /* No answer is the ordinary case: the others are just being started. */
-    return err == ERR_EXISTS ? err : 0;
 }
 
 /* ---- the settings ---- */
@@ -393,63 +342,17 @@ static int add_members(const struct config *config, struct cluster_start *start,
     return err;
 }
 
-static int begin_empty(const struct config *config, struct tls *tls,
-                       struct cluster_start *start, bool joins,
-                       struct errmsg *msg)
+static int read_initial(const struct config *config,
+                        struct cluster_start *start, struct errmsg *msg)
 {
-    return joins ? join_cluster(config, tls, start, msg)
-                 : check_fresh(tls, start, msg);
-}
-
-/* A founder does not wait for the others, as they may be starting for the first time
- * too. If they are not, it finds out later (src/node/rejoin/detect.c). */
-static int rejoin_or_begin(const struct config *config, struct tls *tls,
-                           struct standby *standby, struct cluster_start *start,
-                           bool joins, struct errmsg *msg)
-{
-    struct errmsg why = {""};
-    unsigned failures = 0;
-
-    for (unsigned attempt = 0;; attempt++) {
-        int found = app_find_rejoin(tls, start, joins, &why);
-        int err = found;
-
-        if (found < 0 && start->damage == NULL)
-            err = begin_empty(config, tls, start, joins, msg);
-        if (err == 0)
-            return 0;
-        /* A member may have come up between the two questions, so ask again. */
-        if (start->damage == NULL && err != ERR_NOTFOUND)
-            failures++;
-        if (found != ERR_AGAIN || failures > 1) {
-            log_warn("cannot rejoin the cluster", LOG_STR("reason", why.text));
-            return err;
-        }
-        standby_set(standby, STANDBY_REJOIN);
-        app_wait_to_rejoin(start, attempt, why.text);
-    }
-}
-
-/* Founds or joins what the initial cluster of the settings says. */
-static int found_or_join(const struct config *config, struct tls *tls,
-                         struct standby *standby, struct cluster_start *start,
-                         struct errmsg *msg)
-{
-    bool joins = strcmp(config->initial_cluster_state, "existing") == 0;
     int err = config_check_bootstrap(config, NULL, msg);
 
-    if (err == 0)
-        err = add_members(config, start, msg);
-    if (err == 0)
-        err = config->auto_rejoin
-                  ? rejoin_or_begin(config, tls, standby, start, joins, msg)
-                  : begin_empty(config, tls, start, joins, msg);
-    return err;
+    start->join = strcmp(config->initial_cluster_state, "existing") == 0;
+    return err < 0 ? err : add_members(config, start, msg);
 }
 
-int app_begin(const struct config *config, struct tls *tls,
-              struct standby *standby, struct cluster_start *start,
-              struct errmsg *msg)
+int app_initial_cluster(const struct config *config,
+                        struct cluster_start *start, struct errmsg *msg)
 {
     const struct config_discovery *discovery = &config->discovery;
     /* A shallow copy: all but the one text is still the caller's. */
@@ -457,7 +360,7 @@ int app_begin(const struct config *config, struct tls *tls,
     int err;
 
     if (discovery->srv[0] == '\0' && discovery->endpoints.n == 0)
-        return found_or_join(config, tls, standby, start, msg);
+        return read_initial(config, start, msg);
     if (discovery->endpoints.n > 0) {
         discovered.initial_cluster_token = discovery->token;
         err = discover_by_service(config, &discovered.initial_cluster, msg);
@@ -465,7 +368,7 @@ int app_begin(const struct config *config, struct tls *tls,
         err = discover_cluster(config, NULL, &discovered.initial_cluster, msg);
     }
     if (err == 0)
-        err = found_or_join(&discovered, tls, standby, start, msg);
+        err = read_initial(&discovered, start, msg);
     free(discovered.initial_cluster);
     return err;
 }

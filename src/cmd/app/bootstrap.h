@@ -5,13 +5,14 @@
 #include "chorad/cluster.h"
 #include "chorad/config.h"
 #include "chorad/tls.h"
-#include "standby.h"
 
-/* The cluster of the settings: a new one, or one that runs already, of which
- * its members are asked, with `tls` (or NULL) those that have https URLs.
- * Blocks, and opens `standby` if it has to wait for a rejoin. ERR_* with etcd's text. */
-int app_begin(const struct config *config, struct tls *tls,
-              struct standby *standby, struct cluster_start *start,
-              struct errmsg *msg);
+/* Fills in the initial cluster from the settings or from discovery, which blocks. */
+int app_initial_cluster(const struct config *config,
+                        struct cluster_start *start, struct errmsg *msg);
+
+/* Takes the ids from the running cluster and checks that this member fits in. `tls` is
+ * for https URLs and may be NULL. Blocks. Errors have etcd's texts. */
+int app_join_cluster(const struct config *config, struct tls *tls,
+                     struct cluster_start *start, struct errmsg *msg);
 
 #endif

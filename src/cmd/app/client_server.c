@@ -24,6 +24,7 @@ static struct rpc_server *open_rpc(const struct client_server *server)
     if (server->services != NULL) {
         config.has_leader = services_has_leader;
         config.admit = services_admit;
+        config.refusal = services_refusal;
         config.is_learner = services_is_learner;
         config.is_repairing = services_is_repairing;
         config.open_local = services_open_local;

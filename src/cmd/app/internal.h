@@ -50,6 +50,6 @@ void app_start_timers(struct app *app);
 
 void app_on_stop_signal(void *arg, int signum);
 void app_on_removed(void *arg);
-void app_on_repair_restart(void *arg, bool orderly);
+void app_on_restart(void *arg, bool orderly);
 
 #endif

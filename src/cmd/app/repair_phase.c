@@ -65,7 +65,6 @@ int app_repair(const struct config *config, struct node_config *node,
     CHECK(uv_loop_close(&loop) == 0);
     if (phase.err < 0)
         repair_progress_reset(false);
-    node->repaired = phase.err == 0;
     node->repair_failed = phase.err < 0;
     return err;
 }

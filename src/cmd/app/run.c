@@ -5,6 +5,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
+#include "chorad/peer.h"
 #include "chorad/repair.h"
 #include "chorad/trace.h"
 #include "client_tls.h"
@@ -59,24 +60,32 @@ static void on_node_fatal(void *arg, const char *why)
     log_fatal("the member has stopped", LOG_STR("error", why));
 }
 
-static void on_node_restart(void *arg)
-{
-    (void)arg;
-    app_restart();
-}
-
-static int on_first_start(void *arg, struct cluster_start *start,
-                          struct errmsg *msg)
+static int on_initial_cluster(void *arg, struct cluster_start *start,
+                              struct errmsg *msg)
 {
     struct app *app = arg;
-    int err;
+    int err = app_initial_cluster(app->config, start, msg);
 
     app->first_start = true;
-    app->discovering = true;
-    err = app_begin(app->config, certificates_tls(app->peer_tls), &app->standby,
-                    start, msg);
-    app->discovering = err < 0 && start->damage == NULL;
+    app->discovering = err < 0;
     return err;
+}
+
+static int on_join(void *arg, struct cluster_start *start, struct errmsg *msg)
+{
+    struct app *app = arg;
+    int err = app_join_cluster(app->config, certificates_tls(app->peer_tls),
+                               start, msg);
+
+    app->discovering = err < 0;
+    return err;
+}
+
+static void on_waiting(void *arg)
+{
+    struct app *app = arg;
+
+    standby_set(&app->standby, STANDBY_REJOIN);
 }
 
 static struct node_config node_settings(struct app *app)
@@ -92,12 +101,14 @@ static struct node_config node_settings(struct app *app)
     config.peer_tls = certificates_tls(app->peer_tls);
     config.auth_tokens = app->auth_tokens;
     config.bcrypt_cost = app->bcrypt_cost;
-    config.start = on_first_start;
+    config.start = on_initial_cluster;
+    config.join = on_join;
+    config.fetch = peer_fetch;
+    config.waiting = on_waiting;
     config.ready = on_ready;
     config.fatal = on_node_fatal;
-    config.restart_to_repair = app_on_repair_restart;
     config.removed = app_on_removed;
-    config.restart = on_node_restart;
+    config.restart = app_on_restart;
     config.arg = app;
     return config;
 }
@@ -171,6 +182,7 @@ static int open_member(struct app *app, struct errmsg *msg)
     }
     if (err == 0)
         err = node_open(&app->loop, &settings, &app->node, msg);
+    app->discovering |= app->first_start && err == ERR_EXISTS;
     if (err == 0 && !app->first_start && c->discovery.endpoints.n > 0)
         log_warn("discovery token is ignored since cluster already "
                  "initialized; valid logs are found",

@@ -1,4 +1,4 @@
-/* Shuts a running member down: on a signal, after its removal, or for a repair. */
+/* Shuts a running member down: on a signal, after its removal, or for a restart. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -113,8 +113,8 @@ void app_on_removed(void *arg)
     begin_stop(app);
 }
 
-/* A member that is already shutting down repairs its store at its next startup. */
-void app_on_repair_restart(void *arg, bool orderly)
+/* A member that is already shutting down acts at its next startup. */
+void app_on_restart(void *arg, bool orderly)
 {
     struct app *app = arg;
 

@@ -203,9 +203,11 @@ static const char *wrong_in_term(const struct raft *r,
     case RAFT_MSG_SNAP:
         return wrong_restore(r, m->snapshot);
     case RAFT_MSG_HEARTBEAT:
-        /* Never beyond what this member has acknowledged, which is on its
-         * disk, unless that has lost it. */
-        return m->commit > rlog_last(&r->log) ? "commit-beyond-log" : NULL;
+        /* A leader commits no further than this member has acknowledged in the
+         * leader's term. Those entries and that term are on its disk. */
+        return m->commit > (m->term > r->term ? 0 : rlog_last(&r->log))
+                   ? RAFT_COMMIT_BEYOND_LOG
+                   : NULL;
     case RAFT_MSG_APP_RESP:
         /* A leader's log only grows, and who answers has had it from there. */
         return r->role == RAFT_LEADER && m->term == r->term &&

@@ -173,6 +173,13 @@ void rpc_admit(struct rpc_call *pub)
     rpc_release(pub);
 }
 
+void rpc_reject(struct rpc_call *pub, int err)
+{
+    if (pub->method->kind == RPC_UNARY || stream_is_open(call_of(pub)))
+        rpc_fail(pub, err);
+    rpc_release(pub);
+}
+
 /* etcd's Go client retries a write at another endpoint only after this exact text
  * (source: isSafeRetryMutableRPC). That is safe here, because no handler has run. */
 #define RETRY_ELSEWHERE "there is no connection available"
@@ -180,14 +187,16 @@ void rpc_admit(struct rpc_call *pub)
 void rpc_call_begin(struct call *call)
 {
     const struct rpc_config *config = &call->pub.shard->server->config;
+    const char *unavailable = config->refusal != NULL
+                                  ? config->refusal(config->ctx)
+                                  : config->unavailable;
     int err;
 
     deadline_watch(call);
-    if (config->unavailable != NULL) {
+    if (unavailable != NULL) {
         rpc_fail_text(&call->pub, GRPC_UNAVAILABLE,
-                      call->transport == &transport_http2
-                          ? RETRY_ELSEWHERE
-                          : config->unavailable);
+                      call->transport == &transport_http2 ? RETRY_ELSEWHERE
+                                                          : unavailable);
         return;
     }
     err = metadata_check(call);
@@ -206,8 +215,7 @@ void rpc_call_begin(struct call *call)
     /* The handler may answer before it returns, and with the answer the call's
      * memory would go. */
     rpc_hold(&call->pub);
-    if (call->pub.token.data != NULL && config->admit != NULL &&
-        !config->admit(config->ctx, &call->pub))
+    if (config->admit != NULL && !config->admit(config->ctx, &call->pub))
         return; /* held until rpc_admit, on this thread */
     start_call(call);
     rpc_release(&call->pub);

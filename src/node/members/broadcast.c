@@ -39,12 +39,16 @@ void members_ask_all(struct members *members, struct ask_all *ask)
     const struct cluster_member *m =
         cluster_members(members->domain->cluster, &n_members);
 
+    if (ask->ids != NULL)
+        n_members = ask->ids->count;
     ask->asked = mem_zalloc((n_members + 1) * sizeof(*ask->asked));
-    for (size_t i = 0; i < n_members; i++)
-        if (m[i].id != self)
+    for (size_t i = 0; i < n_members; i++) {
+        uint64_t id = ask->ids != NULL ? ask->ids->ids[i] : m[i].id;
+
+        if (id != self)
             ask->asked[n++] = (struct asked_member){
                 .ask = ask,
-                .call = {.to = m[i].id,
+                .call = {.to = id,
                          .method = ask->method,
                          .path = ask->path,
                          .content_type = ask->content_type,
@@ -52,6 +56,7 @@ void members_ask_all(struct members *members, struct ask_all *ask)
                          .response_max = ask->response_max,
                          .timeout_ms = timeout_ms,
                          .done = on_response}};
+    }
     ask->waiting = n;
     for (size_t i = 0; i < n; i++)
         peers_call(members->peers, &ask->asked[i].call);

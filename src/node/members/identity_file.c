@@ -159,10 +159,6 @@ int members_load_identity(struct members *members, const char *wal_dir,
         identity_stop_waiting(identity);
         changed = true;
     }
-    if (identity->forced && !config->force_new_cluster) {
-        identity->forced = false;
-        changed = true;
-    }
     members->saved_identity = *identity;
     return changed ? members_save_identity(members, msg) : 0;
 }

@@ -10,8 +10,6 @@
 /* A peer counts as reachable when it has been for that long (source: etcd's
  * HealthInterval). */
 #define HEALTHY_NS (5 * NS_PER_S)
-/* A removed member stops that long after the change (source: etcd). */
-#define REMOVED_DELAY_NS NS_PER_S
 
 /* ---- strict reconfiguration (source: etcd's mayAddMember and others) ---- */
 
@@ -269,30 +267,8 @@ void members_changed(struct members *members)
         cluster_find(members->domain->cluster, members->domain->member_id);
 
     atomic_store(&members->is_learner, self && self->is_learner);
+    /* A member publishes its client URLs only after it has caught up. */
+    if (self != NULL && self->client_urls[0] != NULL)
+        atomic_store(&members->caught_up, true);
     members_metrics_update(members);
-}
-
-/* ---- no member any more ---- */
-
-void members_removed_self(struct members *members)
-{
-    if (members->removed)
-        return;
-    members->removed = true;
-    /* The answer to the one who asked for it goes out first. */
-    members->removed_ns = clock_mono_ns();
-    log_warn("this member has been permanently removed from the cluster; its "
-             "data directory must be removed before it can join again",
-             LOG_HEX("local-member-id", members->domain->member_id),
-             LOG_STR("data-dir", members->config->data_dir));
-}
-
-void members_check_removed(struct members *members, uint64_t now_ns)
-{
-    if (!members->removed || members->removed_notified ||
-        now_ns - members->removed_ns < REMOVED_DELAY_NS)
-        return;
-    members->removed_notified = true;
-    if (members->config->removed != NULL)
-        members->config->removed(members->config->arg);
 }

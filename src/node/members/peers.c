@@ -35,13 +35,18 @@ void members_send(struct members *members, struct raft_message *messages,
                   size_t n)
 {
     uint64_t now_ns = 0;
+    size_t kept = 0;
 
-    if (members_await_founders(members)) {
-        for (size_t i = 0; i < n; i++)
-            raft_message_close(&messages[i]);
-        return;
-    }
     for (size_t i = 0; i < n; i++) {
+        struct raft_message message = messages[i];
+
+        messages[i] = (struct raft_message){0};
+        if (members_may_exchange(members, message.type))
+            messages[kept++] = message;
+        else
+            raft_message_close(&message);
+    }
+    for (size_t i = 0; i < kept; i++) {
         if (messages[i].type != RAFT_MSG_HEARTBEAT)
             continue;
         if (now_ns == 0)
@@ -50,8 +55,8 @@ void members_send(struct members *members, struct raft_message *messages,
     }
     if (now_ns != 0)
         members->last_beat_ns = now_ns;
-    if (n > 0)
-        peers_send(members->peers, messages, n);
+    if (kept > 0)
+        peers_send(members->peers, messages, kept);
 }
 
 /* ---- who they are ---- */

@@ -155,6 +155,8 @@ void members_put_status(const struct members *members, struct buf *out)
                domain->quota_bytes, members->started_ms);
     put_urls(out, members->config->console_urls);
     put_doctor_facts(out);
+    if (members->url_unregistered)
+        buf_printf(out, ",\"peer_url_unregistered\":true");
     if (members->defrag_state != NULL)
         buf_printf(out, ",\"defrag\":\"%s\"", members->defrag_state);
     if (members->put_backup_status != NULL) {

@@ -26,11 +26,15 @@ static bool must_drop(const struct peer_api *api,
 static const char *on_received(void *arg, const struct raft_message *message)
 {
     struct peer_api *api = arg;
+    const char *refusal;
 
-    if (members_await_founders(api->members) || must_drop(api, message))
+    if (!members_may_exchange(api->members, message->type) ||
+        must_drop(api, message))
         return NULL;
     peer_api_read_backlog(api, message);
-    return engine_hear(api->engine, message);
+    refusal = engine_hear(api->engine, message);
+    members_note_message(api->members, message, refusal);
+    return refusal;
 }
 
 /* Once for all that one read has brought: their entries are one append. */

@@ -1,14 +1,14 @@
 /* Keeps the state of a rejoin on disk, and moves the old data aside.
  *
- *   <data-dir>/rejoin.pending   everything in the directory is from before the rejoin
+ *   <data-dir>/rejoin.pending   a rejoin that no peer knows of yet
  *   <data-dir>/member/rejoin    the same file, renamed once the new WAL exists
  *   <data-dir>/lost/member      the old data; <wal-dir>/lost for a separate WAL
  *
- * state.h describes the content of the file. */
+ * Startup decides again whenever it finds the pending file, so that file never causes data
+ * to be moved or deleted by itself. state.h describes the content of the file. */
 #include "internal.h"
 #include "state.h"
 
-#include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 
@@ -19,9 +19,10 @@
 #include <string.h>
 #include <unistd.h>
 
-#define PENDING_FILE "%s/rejoin.pending"
+#define PENDING_NAME "rejoin.pending"
+#define PENDING_FILE "%s/" PENDING_NAME
 #define ACTIVE_FILE "%s/member/rejoin"
-#define LOST_DIR "%s/lost"
+#define LOST_NAME "lost"
 
 static int write_pending(const struct node_config *config,
                          const struct cluster_start *start, bool keep,
@@ -47,9 +48,8 @@ static int read_rejoin_file(const char *path, struct cluster_start *start,
     if (err == 0)
         err = rejoin_state_parse(bytes_of(text.data, text.len), start, keep);
     buf_close(&text);
-    /* Not ERR_CORRUPT, which would start a repair or another rejoin. */
     if (err == ERR_CORRUPT || err == ERR_TOOBIG)
-        return err_set(msg, ERR_INVALID,
+        return err_set(msg, ERR_CORRUPT,
                        "%s is damaged: empty the data directory and start the "
                        "member again",
                        path);
@@ -60,49 +60,57 @@ static int read_rejoin_file(const char *path, struct cluster_start *start,
     return err;
 }
 
-static int remove_lost_copy(const char *dir, struct errmsg *msg)
+int rejoin_read_pending(const struct node_config *config,
+                        struct cluster_start *start, bool *moving,
+                        struct errmsg *msg)
 {
-    char *lost = mem_printf(LOST_DIR, dir);
-    int err = 0;
+    char *path = mem_printf(PENDING_FILE, config->data_dir);
+    int err = read_rejoin_file(path, start, moving, msg);
 
-    if (file_exists(lost)) {
-        err = file_remove_tree(lost, msg);
-        if (err == 0)
-            err = file_sync_dir(dir, msg);
-    }
-    free(lost);
+    free(path);
     return err;
 }
 
-int rejoin_begin(const struct node_config *config, struct cluster_start *start,
-                 bool keep, struct errmsg *msg)
+int rejoin_write_pending(const struct node_config *config,
+                         const struct cluster_start *start, struct errmsg *msg)
 {
-    int err = keep ? remove_lost_copy(config->data_dir, msg) : 0;
-
-    if (err == 0 && keep && config->wal_dir != NULL)
-        err = remove_lost_copy(config->wal_dir, msg);
-    start->self = random_u64() | 1;
-    return err < 0 ? err : write_pending(config, start, keep, msg);
+    return write_pending(config, start, false, msg);
 }
 
-/* Moves dir/name to dir/lost/name, or removes it. */
-static int clear_entry(const char *dir, const char *name, bool keep,
-                       struct errmsg *msg)
+static int remove_durably(const char *dir, const char *name, struct errmsg *msg)
+{
+    char *path = mem_printf("%s/%s", dir, name);
+    int err = file_remove_tree(path, msg);
+
+    free(path);
+    return err < 0 ? err : file_sync_dir(dir, msg);
+}
+
+int rejoin_remove_pending(const struct node_config *config, struct errmsg *msg)
+{
+    return remove_durably(config->data_dir, PENDING_NAME, msg);
+}
+
+/* ---- the old data ---- */
+
+/* Moves dir/name to dir/lost/name, in place of an earlier copy. */
+static int move_entry(const char *dir, const char *name, struct errmsg *msg)
 {
     char *from = mem_printf("%s/%s", dir, name);
-    char *lost = mem_printf(LOST_DIR, dir);
+    char *lost = mem_printf("%s/" LOST_NAME, dir);
     char *to = mem_printf("%s/%s", lost, name);
-    int err = keep ? file_make_dirs(lost, msg) : file_remove_tree(from, msg);
+    int err = file_make_dirs(lost, msg);
 
-    if (err == 0 && keep && file_exists(from)) {
+    if (err == 0)
+        err = file_remove_tree(to, msg);
+    if (err == 0)
         err = rename(from, to) == 0
                   ? file_sync_dir(lost, msg)
                   : err_errno(msg, errno, "moving %s to %s", from, to);
-        if (err == 0)
-            log_warn("moved unusable data aside", LOG_STR("path", to));
-    }
     if (err == 0)
         err = file_sync_dir(dir, msg);
+    if (err == 0)
+        log_warn("moved unusable data aside", LOG_STR("path", to));
     free(to);
     free(lost);
     free(from);
@@ -110,63 +118,89 @@ static int clear_entry(const char *dir, const char *name, bool keep,
 }
 
 /* A separate WAL directory is often a mount point, which cannot be renamed. */
-static int clear_wal_dir(const char *path, bool keep, struct errmsg *msg)
+static int move_wal_files(const char *path, struct errmsg *msg)
 {
     DIR *dir = opendir(path);
     const struct dirent *entry;
     int err = 0;
 
     if (dir == NULL)
-        return errno == ENOENT ? 0 : err_errno(msg, errno, "reading %s", path);
+        return err_errno(msg, errno, "reading %s", path);
     while (err == 0 && (entry = readdir(dir)) != NULL)
         if (strstr(entry->d_name, ".wal") != NULL ||
             strcmp(entry->d_name, IDENTITY_FILE) == 0)
-            err = clear_entry(path, entry->d_name, keep, msg);
+            err = move_entry(path, entry->d_name, msg);
     (void)closedir(dir);
     return err;
 }
 
 /* The lock keeps this from clearing the directory of a running member. */
-static int clear_dirs(const struct node_config *config, bool keep,
-                      struct errmsg *msg)
+static int clear_member_dir(const struct node_config *config, bool keep,
+                            struct errmsg *msg)
 {
-    char *kv = mem_printf("%s/member/kv", config->data_dir);
+    char *member = mem_printf("%s/member", config->data_dir);
+    char *kv = mem_printf("%s/kv", member);
     int lock = -1;
     int err = file_exists(kv) ? store_lock(kv, &lock, msg) : 0;
 
     if (err == 0)
-        err = clear_entry(config->data_dir, "member", keep, msg);
-    if (err == 0 && config->wal_dir != NULL)
-        err = clear_wal_dir(config->wal_dir, keep, msg);
+        err = keep ? move_entry(config->data_dir, "member", msg)
+                   : remove_durably(member, "kv", msg);
     if (lock >= 0)
         (void)close(lock);
     free(kv);
+    free(member);
     return err;
 }
 
-int rejoin_clear_data(const struct node_config *config,
-                      struct cluster_start *start, struct errmsg *msg)
+/* `keep=1` in the pending file marks a WAL that may be incomplete, because its files are
+ * moved one at a time. The store goes first, so that a WAL beside its store is whole. */
+int rejoin_move_aside(const struct node_config *config,
+                      const struct cluster_start *start,
+                      struct rejoin_move move, struct errmsg *msg)
 {
-    char *path = mem_printf(PENDING_FILE, config->data_dir);
-    bool keep = false;
-    int err = 0;
+    char *inner = wal_dir_path(config->data_dir, NULL);
+    bool inner_wal = false;
+    bool outer_wal = false;
+    int err = wal_exists(inner, &inner_wal, msg);
 
-    if (file_exists(path)) {
-        err = read_rejoin_file(path, start, &keep, msg);
-        if (err == 0)
-            err = clear_dirs(config, keep, msg);
-        /* What an interrupted startup creates from here on is not worth keeping. */
-        if (err == 0 && keep)
-            err = write_pending(config, start, false, msg);
-    }
-    free(path);
+    free(inner);
+    if (err == 0 && config->wal_dir != NULL)
+        err = wal_exists(config->wal_dir, &outer_wal, msg);
+    if (err == 0 && outer_wal && !move.resumes)
+        err = remove_durably(config->wal_dir, LOST_NAME, msg);
+    if (err == 0)
+        err = write_pending(config, start, true, msg);
+    if (err == 0)
+        err = clear_member_dir(config, inner_wal || !move.empty_store, msg);
+    if (err == 0 && config->wal_dir != NULL && file_exists(config->wal_dir))
+        err = move_wal_files(config->wal_dir, msg);
+    return err < 0 ? err : write_pending(config, start, false, msg);
+}
+
+/* The store goes first: without its WAL, it would count as data. */
+int rejoin_remove_unused(const struct node_config *config,
+                         const struct cluster_start *start, struct errmsg *msg)
+{
+    char *wal_dir = wal_dir_path(config->data_dir, config->wal_dir);
+    int err = write_pending(config, start, false, msg);
+
+    if (err == 0)
+        err = clear_member_dir(config, false, msg);
+    if (err == 0)
+        err = wal_remove(wal_dir, msg);
+    free(wal_dir);
     return err;
 }
 
-static int activate_pending(const char *data_dir, const char *active,
-                            struct errmsg *msg)
+/* ---- the active rejoin ---- */
+
+int rejoin_activate(struct rejoin *rejoin, uint64_t member_id,
+                    struct errmsg *msg)
 {
+    const char *data_dir = rejoin->members->config->data_dir;
     char *pending = mem_printf(PENDING_FILE, data_dir);
+    char *active = mem_printf(ACTIVE_FILE, data_dir);
     char *member = mem_printf("%s/member", data_dir);
     int err = rename(pending, active) == 0
                   ? file_sync_dir(member, msg)
@@ -175,8 +209,9 @@ static int activate_pending(const char *data_dir, const char *active,
     if (err == 0)
         err = file_sync_dir(data_dir, msg);
     free(member);
+    free(active);
     free(pending);
-    return err;
+    return err < 0 ? err : rejoin_load(rejoin, member_id, msg);
 }
 
 int rejoin_remove_file(const struct node_config *config, struct errmsg *msg)
@@ -188,27 +223,20 @@ int rejoin_remove_file(const struct node_config *config, struct errmsg *msg)
     return err;
 }
 
-int rejoin_load(struct rejoin *rejoin, struct cluster_start *start,
-                bool log_is_empty, struct errmsg *msg)
+int rejoin_load(struct rejoin *rejoin, uint64_t member_id, struct errmsg *msg)
 {
-    const struct node_config *config = rejoin->members->config;
-    char *path = mem_printf(ACTIVE_FILE, config->data_dir);
+    char *path = mem_printf(ACTIVE_FILE, rejoin->members->config->data_dir);
     struct cluster_start saved = {0};
     bool keep;
-    int err = start->rejoin ? activate_pending(config->data_dir, path, msg) : 0;
+    int err = read_rejoin_file(path, &saved, &keep, msg);
 
-    if (err == 0 && file_exists(path))
-        err = read_rejoin_file(path, &saved, &keep, msg);
     free(path);
     /* A file that has outlived its WAL has another member id. */
-    if (err < 0 || saved.self != rejoin->members->domain->member_id) {
+    if (err < 0 || saved.self != member_id) {
         cluster_start_close(&saved);
-        return err;
+        return err == ERR_NOTFOUND ? 0 : err;
     }
     rejoin->active = true;
     rejoin->others = saved.list;
-    if (log_is_empty && start->self == 0)
-        *start = (struct cluster_start){
-            .cluster_id = saved.cluster_id, .self = saved.self, .join = true};
     return 0;
 }

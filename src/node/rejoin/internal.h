@@ -32,11 +32,6 @@ char *rejoin_path(const struct rejoin *rejoin, const char *prefix);
 /* ERR_INVALID unless the JSON has peer URLs. The caller closes `member` in any case. */
 int rejoin_read_member(struct bytes json, struct cluster_member *member);
 
-/* ---- detect.c ---- */
-
-/* The member has no data, and no entries but those that name the founders. */
-bool rejoin_log_is_new(const struct members *members);
-
 /* ---- leader.c ---- */
 
 void rejoin_lead(struct rejoin *rejoin, struct peers_request *request,

@@ -135,15 +135,13 @@ static void finish_rejoin(struct rejoin *rejoin)
              LOG_HEX("local-member-id", members->domain->member_id));
 }
 
-void rejoin_check(struct rejoin *rejoin, uint64_t now_ns)
+void rejoin_check(struct rejoin *rejoin)
 {
     struct members *members = rejoin->members;
     const struct cluster_member *self;
 
-    if (members->peers == NULL || engine_ends(members->engine))
-        return;
-    rejoin_detect(rejoin, now_ns);
-    if (!rejoin->active || members->removed)
+    if (members->peers == NULL || engine_ends(members->engine) ||
+        !rejoin->active || members->removed)
         return;
     self = cluster_find(members->domain->cluster, members->domain->member_id);
     if (self != NULL && (!self->is_learner || rejoin->accepted))

@@ -102,8 +102,8 @@ static void on_step_applied(struct node_change *change)
     }
 }
 
-/* The linearizable read has shown a quorum without the old member, so the removal
- * cannot cost the quorum. The learner gets the registered URLs, not the request's. */
+/* The linearizable read has shown a quorum while the old member was silent, so the
+ * removal cannot cost the quorum. The learner gets the registered URLs, not the request's. */
 static void propose_step(struct rejoin_job *job,
                          const struct cluster_member *member)
 {
@@ -166,6 +166,13 @@ static void on_confirmed(struct peers_call *call, int err, unsigned status,
     next = next_rejoin_step(job);
     if (next.step != job->step || next.member->id != job->member_id)
         end_job(job, REJOIN_WAIT, "the membership has changed");
+    else if (next.step == CLUSTER_REJOIN_REMOVE &&
+             !members_is_silent(job->rejoin->members, next.member->id))
+        refuse_job(job, REJOIN_WAIT,
+                   mem_printf("the leader still hears member %" PRIx64
+                              ", which is registered at %s; if it runs at "
+                              "another URL, use `etcdctl member update`",
+                              next.member->id, job->url));
     else
         propose_step(job, next.member);
 }

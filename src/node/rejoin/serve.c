@@ -1,6 +1,8 @@
 /* Serves the peer routes under /chorad/rejoin/. */
 #include "internal.h"
 
+#include "chorad/json.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -29,6 +31,41 @@ int rejoin_read_member(struct bytes json, struct cluster_member *member)
                : ERR_INVALID;
 }
 
+bool rejoin_log_is_new(const struct members *members)
+{
+    const struct engine *engine = members->engine;
+
+    return members->identity.origin <= 1 && engine->applied_term <= 1 &&
+           raft_last_index(engine->raft) == engine->applied &&
+           mvcc_revision(members->domain->mvcc) == 1;
+}
+
+char *rejoin_offer_request(const struct node_config *config, uint64_t history)
+{
+    const struct cluster_member self = {
+        .name = (char *)(uintptr_t)config->name,
+        .peer_urls = (char **)(uintptr_t)config->peer_urls};
+    char *member = cluster_member_json(&self);
+    char *request =
+        mem_printf("{\"history\":%" PRIu64 ",%s", history, member + 1);
+
+    free(member);
+    return request;
+}
+
+/* Data from before a recovery or a restore may hold writes that exist nowhere else. */
+static bool has_other_history(const struct members *members,
+                              struct bytes request)
+{
+    struct json_object *object = json_read(request, json_type_object);
+    uint64_t history =
+        json_object_get_uint64(json_member(object, "history", json_type_int));
+
+    json_object_put(object);
+    return history != 0 && members->identity.history != 0 &&
+           history != members->identity.history;
+}
+
 static unsigned offer_status(const struct members *members, char *const *urls)
 {
     enum cluster_seat seat = cluster_seat_at(members->domain->cluster, urls);
@@ -37,8 +74,9 @@ static unsigned offer_status(const struct members *members, char *const *urls)
         return CLUSTER_OFFER_NONE;
     if (seat == CLUSTER_SEAT_UNUSED)
         return CLUSTER_OFFER_UNUSED;
-    return members->engine->leader != RAFT_NONE ? CLUSTER_OFFER_READY
-                                                : CLUSTER_OFFER_NO_LEADER;
+    return members->engine->leader != RAFT_NONE && !members->damaged
+               ? CLUSTER_OFFER_READY
+               : CLUSTER_OFFER_NO_LEADER;
 }
 
 static void serve_offer(const struct rejoin *rejoin,
@@ -52,12 +90,19 @@ static void serve_offer(const struct rejoin *rejoin,
 
     if (rejoin_read_member(body, &joiner) < 0) {
         rejoin_respond(request, 400, "the request has no peer URLs");
+    } else if (members->removed || members->lost_entries ||
+               (members->damaged && !members->config->auto_rejoin)) {
+        rejoin_respond(request, CLUSTER_OFFER_UNKNOWN,
+                       "this member is damaged or was removed");
     } else if (!members->config->auto_rejoin) {
         rejoin_respond(request, CLUSTER_OFFER_DISABLED,
                        "--auto-rejoin is not set");
     } else if (rejoin_log_is_new(members) || rejoin->active) {
         rejoin_respond(request, CLUSTER_OFFER_UNKNOWN,
                        "this member has not joined a cluster yet");
+    } else if (has_other_history(members, body)) {
+        rejoin_respond(request, CLUSTER_OFFER_OTHER_HISTORY,
+                       "this cluster has another history");
     } else {
         char *list = cluster_list_json(m, n);
 

@@ -50,7 +50,7 @@ static bool parse_state_body(char *at, struct cluster_start *start, bool *keep)
 int rejoin_state_parse(struct bytes text, struct cluster_start *start,
                        bool *keep)
 {
-    struct cluster_start parsed = {.join = true, .rejoin = true};
+    struct cluster_start parsed = {.join = true};
     struct buf terminated = {0};
     struct bytes body;
     int err = checked_text_parse(STATE_VERSION, text, &body);

@@ -4,7 +4,7 @@
  *   <the other members, as the JSON of GET /members>
  *   crc=<see chorad/base/checked_text.h>
  *
- * Ids are hexadecimal. `keep` is 1 while old data has yet to be moved aside. */
+ * Ids are hexadecimal. `keep` is 1 while old data is being moved aside. */
 #ifndef CHORAD_NODE_REJOIN_STATE_H
 #define CHORAD_NODE_REJOIN_STATE_H
 

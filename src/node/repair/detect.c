@@ -1,5 +1,5 @@
-/* Decides what a running member does about damage in its store. A member that can still
- * serve restarts for a repair only after another member has offered to be the source. */
+/* Collects reports of damage in the store, and searches for a source. A member that can
+ * still serve restarts for a repair only after another member has offered to be one. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -16,6 +16,11 @@
 /* Keeps a repair that fails every time from restarting the member continuously. */
 #define AFTER_FAILURE_NS (60 * NS_PER_S)
 
+#define REPAIR_REMEDY                                                          \
+    "fix the cause and restart this member; or remove it with `etcdctl "       \
+    "member remove`, empty its data directory and add it again; or restore "   \
+    "the cluster with `chorad snapshot restore`"
+
 void repairs_init(struct repairs *repairs)
 {
     const struct node_config *config = repairs->config;
@@ -27,7 +32,7 @@ void repairs_init(struct repairs *repairs)
         NULL, 0);
     repairs->has_peers = peers.n > 0;
     repairs->peers_key = UINT64_MAX;
-    repairs->disarms = config->repaired;
+    repairs->disarms = repair_is_done(config);
     if (config->repair_failed)
         repairs->retry_ns = clock_mono_ns() + AFTER_FAILURE_NS;
     atomic_store(&repairs->possible, config->repair_limit > 0 && peers.n > 0 &&
@@ -83,96 +88,69 @@ static void save_sources(struct repairs *repairs)
     free(peers.members);
 }
 
-static int check_repair_allowed(const struct repairs *repairs,
-                                struct errmsg *msg)
+int repairs_check_allowed(const struct repairs *repairs, struct errmsg *why)
 {
     const struct node_config *config = repairs->config;
 
     if (config->repair_limit == 0)
-        return err_set(msg, ERR_UNSUPPORTED, "--auto-repair is off");
+        return err_set(why, ERR_UNSUPPORTED, "--auto-repair is off");
     if (!repairs->has_peers)
-        return err_set(msg, ERR_NOTFOUND, "no other member can be a source");
-    if (clock_mono_ns() < repairs->retry_ns)
-        return err_set(msg, ERR_AGAIN, "the previous attempt failed");
+        return err_set(why, ERR_NOTFOUND, "no other member can be a source");
     if (repair_read_history(config).last_day >= config->repair_limit)
-        return err_set(msg, ERR_TOOBIG,
+        return err_set(why, ERR_TOOBIG,
                        "--auto-repair-limit of %" PRIu64
                        " repairs in 24 hours is reached; replace the disk",
                        config->repair_limit);
+    if (clock_mono_ns() < repairs->retry_ns)
+        return err_set(why, ERR_AGAIN, "the previous attempt failed");
     return 0;
 }
 
-static void give_up_repair(struct repairs *repairs, const char *why)
+void repair_log_failure(const char *why)
 {
     log_error("cannot repair the damaged store", LOG_STR("reason", why),
               LOG_STR("remedy", REPAIR_REMEDY));
-    repairs->state = REPAIR_DAMAGED;
-    repairs->retry_ns = clock_mono_ns() + RETRY_ELECTIONS *
-                                              repairs->config->election_ms *
-                                              NS_PER_MS;
-    atomic_store(&repairs->possible, false);
-    atomic_store(&repairs->reported, false);
 }
 
-static bool request_repair(struct repairs *repairs, const char *reason)
+static void give_up_repair(struct repairs *repairs, enum repair_search result,
+                           const char *why)
 {
-    const struct node_config *config = repairs->config;
+    uint64_t retry_ns = clock_mono_ns() + RETRY_ELECTIONS *
+                                              repairs->config->election_ms *
+                                              NS_PER_MS;
+
+    repair_log_failure(why);
+    repairs->search = result;
+    repairs->search_until_ns = 0;
+    if (repairs->retry_ns < retry_ns)
+        repairs->retry_ns = retry_ns;
+}
+
+bool repairs_request(struct repairs *repairs, const char *reason)
+{
     struct errmsg msg = {""};
 
-    if (check_repair_allowed(repairs, &msg) < 0 ||
-        repair_write_marker(config, reason, &msg) < 0) {
-        give_up_repair(repairs, msg.text);
+    if (repair_write_marker(repairs->config, reason, &msg) < 0) {
+        give_up_repair(repairs, SEARCH_DELAYED, msg.text);
         return false;
     }
     log_warn("restarting to repair the damaged store",
              LOG_STR("reason", reason));
-    repairs->state = REPAIR_RESTARTING;
     return true;
-}
-
-static bool restart_for_repair(struct repairs *repairs, const char *reason,
-                               bool orderly)
-{
-    if (!request_repair(repairs, reason))
-        return false;
-    repairs->config->restart_to_repair(repairs->config->arg, orderly);
-    return true;
-}
-
-/* The restart returns if the member is already shutting down. */
-static void on_halted_hand_over(struct node_transfer *transfer)
-{
-    struct repairs *repairs = container_of(transfer, struct repairs, hand_over);
-
-    repairs->config->restart_to_repair(repairs->config->arg, false);
-    engine_fail(repairs->engine, "using the store", err_text(ERR_CORRUPT));
-}
-
-bool repairs_halt(struct repairs *repairs, const char *reason)
-{
-    if (!request_repair(repairs, reason))
-        return false;
-    repairs->engine->halted = true;
-    repairs->hand_over.done = on_halted_hand_over;
-    engine_hand_over(repairs->engine, &repairs->hand_over);
-    return true;
-}
-
-bool repairs_restart_now(struct repairs *repairs, const char *reason)
-{
-    return restart_for_repair(repairs, reason, false);
 }
 
 bool repairs_report(struct repairs *repairs, bool failed)
 {
-    bool possible = atomic_load(&repairs->possible);
-
     metric_inc(repairs->found);
-    /* A stopping member has no more ticks. */
-    if (failed && (!possible || atomic_load(&repairs->engine->stop_works)))
-        return false;
-    atomic_store(failed ? &repairs->store_failed : &repairs->reported, true);
-    return possible;
+    atomic_store(failed ? &repairs->store_failed : &repairs->damaged, true);
+    atomic_store(&repairs->unalarmed, true);
+    return !atomic_load(&repairs->engine->stop_works);
+}
+
+bool repairs_has_damage(const struct repairs *repairs)
+{
+    return atomic_load(&repairs->damaged) ||
+           atomic_load(&repairs->store_failed);
 }
 
 static void on_probe_response(struct ask_all *ask, uint64_t id, int err,
@@ -180,8 +158,9 @@ static void on_probe_response(struct ask_all *ask, uint64_t id, int err,
 {
     struct repairs *repairs = container_of(ask, struct repairs, ask);
 
+    repairs->any_responded |= err == 0;
     if (err == 0 && (status == REPAIR_ACCEPTED || status == REPAIR_SENDING))
-        repairs->has_source = true;
+        repairs->search = SEARCH_FOUND;
     else if (err == 0 || repairs->refusal.text[0] == '\0')
         repair_describe_refusal(&repairs->refusal, id, err, status, body);
 }
@@ -219,63 +198,41 @@ static void probe_sources(struct repairs *repairs)
     members_ask_all(repairs->members, &repairs->ask);
 }
 
-/* False: the search has failed. */
-static bool search_source(struct repairs *repairs, uint64_t now_ns)
+static void search_source(struct repairs *repairs, uint64_t now_ns)
 {
+    const struct node_config *config = repairs->config;
     struct errmsg msg = {""};
 
-    if (repairs->state != REPAIR_SEARCHING) {
-        if (check_repair_allowed(repairs, &msg) < 0) {
-            give_up_repair(repairs, msg.text);
-            return false;
+    if (repairs->search_until_ns == 0) {
+        if (repairs_check_allowed(repairs, &msg) < 0) {
+            give_up_repair(repairs, SEARCH_FAILED, msg.text);
+            return;
         }
-        repairs->state = REPAIR_SEARCHING;
-        repairs->has_source = false;
+        repairs->any_responded = false;
         repairs->refusal = msg;
-        repairs->search_until_ns = now_ns + SEARCH_ELECTIONS *
-                                                repairs->config->election_ms *
-                                                NS_PER_MS;
+        repairs->search_until_ns =
+            now_ns + SEARCH_ELECTIONS * config->election_ms * NS_PER_MS;
     }
-    if (repairs->has_source)
-        return restart_for_repair(
-            repairs,
-            "a record is damaged, or the hash differs from the majority's",
-            true);
-    if (repairs->asking)
-        return true;
-    if (now_ns >= repairs->search_until_ns) {
-        give_up_repair(repairs, repairs->refusal.text);
-        return false;
-    }
-    probe_sources(repairs);
-    return true;
+    if (now_ns < repairs->search_until_ns)
+        probe_sources(repairs);
+    else if (repairs->any_responded &&
+             repair_fits(repair_free_bytes(config),
+                         store_size(repairs->domain->store).in_use))
+        give_up_repair(repairs, SEARCH_FAILED, repairs->refusal.text);
+    else
+        give_up_repair(repairs, SEARCH_DELAYED, repairs->refusal.text);
 }
 
-bool repairs_check(struct repairs *repairs, uint64_t now_ns)
+void repairs_check(struct repairs *repairs, uint64_t now_ns)
 {
-    static const char failed[] = "a page of the store is damaged";
     bool waits = now_ns < repairs->retry_ns;
-    bool possible;
-    bool reported;
 
-    if (engine_ends(repairs->engine) || repairs->state == REPAIR_RESTARTING)
-        return false;
+    if (engine_ends(repairs->engine) || repairs->search == SEARCH_FOUND)
+        return;
     save_sources(repairs);
-    possible =
-        repairs->config->repair_limit > 0 && repairs->has_peers && !waits;
-    atomic_store(&repairs->possible, possible);
-    if (atomic_load(&repairs->store_failed)) {
-        if (!repairs_halt(repairs, failed))
-            engine_fail(repairs->engine, "writing the store", failed);
-        return false;
-    }
-    reported = atomic_load(&repairs->reported);
-    if (reported && waits) {
-        repairs->state = REPAIR_DAMAGED;
-        atomic_store(&repairs->reported, false);
-        return true;
-    }
-    if (reported || (repairs->state != REPAIR_SOUND && possible))
-        return !search_source(repairs, now_ns) && reported;
-    return false;
+    atomic_store(&repairs->possible, repairs->config->repair_limit > 0 &&
+                                         repairs->has_peers && !waits);
+    if (atomic_load(&repairs->damaged) && !repairs->asking &&
+        (!waits || repairs->search == SEARCH_NONE))
+        search_source(repairs, now_ns);
 }

@@ -1,6 +1,8 @@
-/* Decides when this member's CORRUPT alarm is disarmed after a repair. The alarm exists if
- * the damage was found while no source was available; it refers to the replaced store. */
+/* Decides when this member's CORRUPT alarm is disarmed after a repair. The alarm refers to
+ * the replaced store. */
 #include "internal.h"
+
+#include "chorad/base/log.h"
 
 #define ALARMS_CHECKED 64
 
@@ -18,15 +20,22 @@ bool repair_is_alarmed(const struct domain *domain, uint64_t member_id)
 
 bool repairs_is_suspected(const struct repairs *repairs)
 {
-    return repairs->state == REPAIR_SOUND && !repairs->disarms &&
+    return !repairs_has_damage(repairs) && !repairs->disarms &&
            atomic_load(&repairs->possible) &&
            repair_is_alarmed(repairs->domain, repairs->domain->member_id);
 }
 
 bool repairs_alarm_is_stale(struct repairs *repairs)
 {
-    repairs->disarms =
-        repairs->disarms && repairs->state == REPAIR_SOUND &&
-        repair_is_alarmed(repairs->domain, repairs->domain->member_id);
-    return repairs->disarms;
+    struct errmsg msg = {""};
+
+    if (!repairs->disarms ||
+        (!repairs_has_damage(repairs) &&
+         repair_is_alarmed(repairs->domain, repairs->domain->member_id)))
+        return repairs->disarms;
+    repairs->disarms = false;
+    if (repair_forget_done(repairs->config, &msg) < 0)
+        log_warn("failed to remove the record of the repair",
+                 LOG_STR("error", msg.text));
+    return false;
 }

@@ -51,12 +51,6 @@ struct repair {
     struct errmsg msg;
 };
 
-static void log_repair_failure(const struct errmsg *msg)
-{
-    log_error("cannot repair the damaged store", LOG_STR("reason", msg->text),
-              LOG_STR("remedy", REPAIR_REMEDY));
-}
-
 static void free_repair(struct repair *repair)
 {
     cluster_list_close(&repair->sources);
@@ -101,7 +95,7 @@ static void on_repair_peers_closed(void *arg)
 static void end_repair(struct repair *repair, int err)
 {
     if (err < 0)
-        log_repair_failure(&repair->msg);
+        repair_log_failure(repair->msg.text);
     repair->ended = true;
     repair->err = err;
     uv_timer_stop(&repair->timer);
@@ -348,7 +342,7 @@ int repair_start(uv_loop_t *loop, const struct node_config *config,
     err = repair->sources.n > 0 ? repair_target_open(&repair->target, &msg)
                                 : ERR_NOTFOUND;
     if (err < 0) {
-        log_repair_failure(&msg);
+        repair_log_failure(msg.text);
         repair_target_close(&repair->target);
         free_repair(repair);
         return err;

@@ -2,6 +2,7 @@
  *
  *   member/repair/peers     the possible sources, in the JSON of GET /members
  *   member/repair/pending   the marker; its text is for the operator only
+ *   member/repair/done      the renamed marker, until the member's alarm is disarmed
  *   member/repair/history   the Unix time of each completed repair, as big-endian u64 */
 #include "internal.h"
 
@@ -10,13 +11,16 @@
 #include "chorad/base/file.h"
 #include "chorad/base/units.h"
 
+#include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 #define PEERS "repair/peers"
 #define MARKER "repair/pending"
+#define DONE "repair/done"
 #define HISTORY "repair/history"
 #define FILE_MAX_BYTES ((size_t)4 << 20)
 #define DAY_S 86400
@@ -64,13 +68,24 @@ static int write_repair_file(const struct node_config *config, const char *name,
     return err;
 }
 
-bool repair_is_pending(const struct node_config *config)
+static bool repair_file_exists(const struct node_config *config,
+                               const char *name)
 {
-    char *path = repair_path(config, MARKER);
-    bool pending = config->repair_limit > 0 && file_exists(path);
+    char *path = repair_path(config, name);
+    bool exists = file_exists(path);
 
     free(path);
-    return pending;
+    return exists;
+}
+
+bool repair_is_pending(const struct node_config *config)
+{
+    return config->repair_limit > 0 && repair_file_exists(config, MARKER);
+}
+
+bool repair_is_done(const struct node_config *config)
+{
+    return repair_file_exists(config, DONE);
 }
 
 int repair_write_marker(const struct node_config *config, const char *reason,
@@ -79,10 +94,11 @@ int repair_write_marker(const struct node_config *config, const char *reason,
     return write_repair_file(config, MARKER, bytes_of_string(reason), msg);
 }
 
-int repair_remove_marker(const struct node_config *config, struct errmsg *msg)
+static int remove_repair_file(const struct node_config *config,
+                              const char *name, struct errmsg *msg)
 {
     char *dir = repair_path(config, "repair");
-    char *path = repair_path(config, MARKER);
+    char *path = repair_path(config, name);
     int err = 0;
 
     if (file_exists(path)) {
@@ -93,6 +109,46 @@ int repair_remove_marker(const struct node_config *config, struct errmsg *msg)
     free(path);
     free(dir);
     return err;
+}
+
+int repair_remove_marker(const struct node_config *config, struct errmsg *msg)
+{
+    return remove_repair_file(config, MARKER, msg);
+}
+
+int repair_forget_done(const struct node_config *config, struct errmsg *msg)
+{
+    return remove_repair_file(config, DONE, msg);
+}
+
+static int rename_in(const struct node_config *config, const char *dir_name,
+                     const char *from_name, const char *to_name,
+                     struct errmsg *msg)
+{
+    char *dir = repair_path(config, dir_name);
+    char *from = repair_path(config, from_name);
+    char *to = repair_path(config, to_name);
+    int err = rename(from, to) == 0 ? file_sync_dir(dir, msg)
+                                    : err_errno(msg, errno, "rename %s", from);
+
+    free(to);
+    free(from);
+    free(dir);
+    return err;
+}
+
+int repair_mark_done(const struct node_config *config, struct errmsg *msg)
+{
+    return rename_in(config, "repair", MARKER, DONE, msg);
+}
+
+int repair_undo_rename(const struct node_config *config, struct errmsg *msg)
+{
+    if (!repair_file_exists(config, MARKER) ||
+        repair_file_exists(config, "kv") ||
+        !repair_file_exists(config, "kv.damaged"))
+        return 0;
+    return rename_in(config, "", "kv.damaged", "kv", msg);
 }
 
 struct cluster_list repair_read_peers(const struct node_config *config)

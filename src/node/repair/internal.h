@@ -5,10 +5,6 @@
 #include "node/repair.h"
 
 #define REPAIR_RESPONSE_MAX ((size_t)256)
-#define REPAIR_REMEDY                                                          \
-    "fix the cause and restart this member; or remove it with `etcdctl "       \
-    "member remove`, empty its data directory and add it again; or restore "   \
-    "the cluster with `chorad snapshot restore`"
 
 /* ---- request.c: pure ---- */
 
@@ -39,6 +35,9 @@ int repair_request_get(struct bytes body, struct repair_request *out);
 /* Whether an image and a WAL together contain every entry. */
 bool repair_reaches_wal(uint64_t image_index, uint64_t wal_start);
 
+/* Whether there is space for an image of such a store and for the store built from it. */
+bool repair_fits(uint64_t free_bytes, uint64_t store_bytes);
+
 /* Describes a response other than REPAIR_ACCEPTED. */
 void repair_describe_refusal(struct errmsg *msg, uint64_t member, int err,
                              unsigned status, struct bytes body);
@@ -52,9 +51,11 @@ uint64_t repair_free_bytes(const struct node_config *config);
 int repair_write_marker(const struct node_config *config, const char *reason,
                         struct errmsg *msg);
 int repair_remove_marker(const struct node_config *config, struct errmsg *msg);
+/* Renames the marker, so that the member knows after any crash to disarm its alarm. */
+int repair_mark_done(const struct node_config *config, struct errmsg *msg);
+bool repair_is_done(const struct node_config *config);
+int repair_forget_done(const struct node_config *config, struct errmsg *msg);
 
-/* The members that can be sources. The list is empty if the file is missing or damaged. */
-struct cluster_list repair_read_peers(const struct node_config *config);
 int repair_write_peers(const struct node_config *config,
                        const struct cluster_list *peers, struct errmsg *msg);
 

@@ -22,19 +22,14 @@ struct replacement {
     struct raft_conf_state conf;
 };
 
-/* Frees space before a source checks it. If a crash came between the two renames, the
- * damaged copy is that of this repair and stays. */
-static int remove_old_copies(const struct node_config *config,
+/* Frees space before a source checks it. */
+static int remove_half_built(const struct node_config *config,
                              struct errmsg *msg)
 {
     char *current = repair_path(config, "kv");
     char *built = snapshots_install_dir(current);
-    char *damaged = repair_path(config, "kv.damaged");
     int err = file_remove_tree(built, msg);
 
-    if (err == 0 && file_exists(current))
-        err = file_remove_tree(damaged, msg);
-    free(damaged);
     free(built);
     free(current);
     return err;
@@ -54,7 +49,7 @@ int repair_target_open(struct repair_target *target, struct errmsg *msg)
     if (err == 0 && config->force_new_cluster && !target->identity.forced)
         err = err_set(msg, ERR_INVALID, "--force-new-cluster is set");
     if (err == 0)
-        err = remove_old_copies(config, msg);
+        err = remove_half_built(config, msg);
     free(wal_dir);
     return err;
 }
@@ -150,13 +145,15 @@ static int record_replacement(struct replacement *r, uint64_t source_term,
 static int rename_replacement(const struct replacement *r, struct errmsg *msg)
 {
     char *parent = mem_printf("%s/member", r->target->config->data_dir);
-    int err;
+    /* After a crash between the two renames, the damaged copy is that of this repair. */
+    bool replaces = file_exists(r->current);
+    int err = replaces ? file_remove_tree(r->damaged, msg) : 0;
 
-    if (file_exists(r->current) && rename(r->current, r->damaged) != 0)
+    if (err == 0 && replaces && rename(r->current, r->damaged) != 0)
         err = err_errno(msg, errno, "rename %s", r->current);
-    else if (rename(r->built, r->current) != 0)
+    if (err == 0 && rename(r->built, r->current) != 0)
         err = err_errno(msg, errno, "rename %s", r->built);
-    else
+    if (err == 0)
         err = file_sync_dir(parent, msg);
     free(parent);
     return err;
@@ -178,7 +175,7 @@ static int commit_replacement(struct replacement *r,
     if (err == 0)
         err = repair_add_to_history(config, msg);
     if (err == 0)
-        err = repair_remove_marker(config, msg);
+        err = repair_mark_done(config, msg);
     if (err == 0)
         log_info("repaired the store", LOG_HEX("source", message->from),
                  LOG_U64("applied-index", r->info.index),

@@ -6,6 +6,7 @@
 #include <inttypes.h>
 
 #define HEAD_BYTES 40
+#define SPARE_BYTES ((uint64_t)16 << 20)
 
 void repair_request_put(const struct repair_request *request, struct buf *out)
 {
@@ -37,6 +38,11 @@ int repair_request_get(struct bytes body, struct repair_request *out)
 bool repair_reaches_wal(uint64_t image_index, uint64_t wal_start)
 {
     return image_index >= wal_start;
+}
+
+bool repair_fits(uint64_t free_bytes, uint64_t store_bytes)
+{
+    return free_bytes >= 2 * store_bytes + SPARE_BYTES;
 }
 
 void repair_describe_refusal(struct errmsg *msg, uint64_t member, int err,

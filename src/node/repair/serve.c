@@ -4,9 +4,6 @@
 
 #include "chorad/base/log.h"
 
-/* Beyond the image and the store that is built from it. */
-#define SPARE_BYTES ((uint64_t)16 << 20)
-
 /* An alarm without a member id means that the damaged member is unknown. */
 static bool is_suspected(const struct domain *domain)
 {
@@ -40,13 +37,12 @@ static const char *source_refusal(const struct repairs *repairs,
 
     if (engine_ends(engine) || engine->replacing)
         return "it is stopping or installing a snapshot";
-    if (repairs->state != REPAIR_SOUND || atomic_load(&repairs->reported) ||
-        is_suspected(repairs->domain))
+    if (repairs_has_damage(repairs) || is_suspected(repairs->domain))
         return "its own store is damaged";
     if (!repair_reaches_wal(engine->applied, request->wal_start))
         return "its store is older than the start of this member's WAL";
-    if (request->free_bytes <
-        2 * store_size(repairs->domain->store).in_use + SPARE_BYTES)
+    if (!repair_fits(request->free_bytes,
+                     store_size(repairs->domain->store).in_use))
         return "this member needs free disk space of twice the store's size";
     if (request->action == REPAIR_SEND_IF_LEADER && engine->role != RAFT_LEADER)
         return "it is not the leader";

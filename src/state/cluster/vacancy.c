@@ -13,8 +13,8 @@ static bool urls_overlap(char *const *a, char *const *b)
     return false;
 }
 
-static struct cluster_member *member_at_urls(struct cluster_member *members,
-                                             size_t n, char *const *urls)
+struct cluster_member *cluster_member_at(struct cluster_member *members,
+                                         size_t n, char *const *urls)
 {
     for (size_t i = 0; i < n; i++)
         if (urls_overlap(members[i].peer_urls, urls))
@@ -25,8 +25,8 @@ static struct cluster_member *member_at_urls(struct cluster_member *members,
 static struct cluster_member *vacancy_at(const struct cluster *cluster,
                                          char *const *urls)
 {
-    return member_at_urls(cluster->vacancies.members, cluster->vacancies.n,
-                          urls);
+    return cluster_member_at(cluster->vacancies.members, cluster->vacancies.n,
+                             urls);
 }
 
 static void drop_listed(struct cluster_list *list,
@@ -94,7 +94,7 @@ enum cluster_seat cluster_seat_at(const struct cluster *cluster,
                                   char *const *urls)
 {
     const struct cluster_member *holder =
-        member_at_urls(cluster->members, cluster->len, urls);
+        cluster_member_at(cluster->members, cluster->len, urls);
 
     if (holder == NULL)
         return vacancy_at(cluster, urls) != NULL ? CLUSTER_SEAT_USED
@@ -139,7 +139,7 @@ struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
     }
     next = (struct cluster_rejoin){
         CLUSTER_REJOIN_REMOVE,
-        member_at_urls(cluster->members, cluster->len, joiner->peer_urls)};
+        cluster_member_at(cluster->members, cluster->len, joiner->peer_urls)};
     if (next.member == NULL)
         next = (struct cluster_rejoin){CLUSTER_REJOIN_ADD,
                                        vacancy_at(cluster, joiner->peer_urls)};
@@ -148,22 +148,22 @@ struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
     return check_other_learners(cluster, next, max_learners);
 }
 
-int cluster_start_rejoin(struct cluster_start *start, struct bytes members_json,
+int cluster_start_rejoin(struct cluster_start *start,
+                         const struct cluster_list *members,
                          uint64_t cluster_id, char *const *own_urls)
 {
-    struct cluster_list list;
-    struct cluster_member *old;
+    struct cluster_list list = {
+        mem_zalloc((members->n + 1) * sizeof(*list.members)), 0};
 
-    if (cluster_list_read(members_json, &list) < 0)
-        return ERR_INVALID;
-    while ((old = member_at_urls(list.members, list.n, own_urls)) != NULL)
-        drop_listed(&list, old);
+    for (size_t i = 0; i < members->n; i++)
+        if (!urls_overlap(members->members[i].peer_urls, own_urls))
+            list.members[list.n++] = cluster_member_copy(&members->members[i]);
     if (list.n == 0 || cluster_id == 0) {
         cluster_list_close(&list);
         return ERR_INVALID;
     }
     cluster_start_close(start);
     *start = (struct cluster_start){
-        .list = list, .cluster_id = cluster_id, .join = true, .rejoin = true};
+        .list = list, .cluster_id = cluster_id, .join = true};
     return 0;
 }

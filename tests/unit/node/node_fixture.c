@@ -1,5 +1,6 @@
 /* Members on one loop: opened, asked, waited for. */
 #include "node_fixture.h"
+#include "chorad/peer.h"
 
 #include "consensus/peer/internal.h"
 #include <inttypes.h>
@@ -54,6 +55,12 @@ static int on_start(void *arg, struct cluster_start *start, struct errmsg *msg)
             start->self = start->list.members[i].id;
     assert_true(start->self != 0);
     return 0;
+}
+
+/* The members share one thread, so none could respond while another starts. */
+static int fetch_nothing(struct peer_fetch *fetch, struct errmsg *msg)
+{
+    return err_set(msg, ERR_IO, "%s: no response", fetch->url);
 }
 
 static void on_ready(void *arg)
@@ -129,6 +136,7 @@ static void init_node(struct nodes *nodes, size_t at)
         .peer_urls = n->urls,
         .client_urls = n->urls,
         .start = on_start,
+        .fetch = fetch_nothing,
         .heartbeat_ms = 20,
         .election_ms = 200,
         .pre_vote = true,

@@ -47,12 +47,16 @@ static void add_errors(struct services *services, struct arena *arena,
 
     if (n > ALARMS_SHOWN)
         n = ALARMS_SHOWN;
-    out->errors = arena_alloc(arena, (n + 1) * sizeof(*out->errors));
+    out->errors = arena_alloc(arena, (n + 2) * sizeof(*out->errors));
     if (no_leader)
         out->errors[out->n_errors++] =
             (char *)(uintptr_t)err_text(ERR_NO_LEADER);
     for (size_t i = 0; i < n; i++)
         out->errors[out->n_errors++] = alarm_text(&alarms[i], arena);
+    if (node_peer_url_holder(services->node) != 0)
+        out->errors[out->n_errors++] =
+            (char *)(uintptr_t) "chorad: this member's peer URL is registered "
+                                "to another member; see its server log";
 }
 
 static int make_status(struct loop_job *job)

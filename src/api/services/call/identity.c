@@ -50,10 +50,7 @@ bool call_require_root(struct rpc_call *call)
     return require_who(call, true);
 }
 
-/* ---- a token that isn't known yet ---------------------------------------- */
-
-/* The member that was asked has applied the entry that gives a token out; this
- * one may be behind. */
+/* ---- calls that wait for this member to catch up ------------------------- */
 
 struct admission {
     struct rpc_call *call;
@@ -61,12 +58,22 @@ struct admission {
     struct rpc_task back;
 };
 
+/* A token that is still unknown after the wait is refused when it is used. */
 static void admit_waiting(struct rpc_task *task)
 {
     rpc_admit(container_of(task, struct admission, back)->call);
 }
 
-/* Known by now or not: that is seen when the token is used. */
+static void admit_if_caught_up(struct rpc_task *task)
+{
+    const struct admission *a = container_of(task, struct admission, back);
+
+    if (a->barrier.err < 0)
+        rpc_reject(a->call, a->barrier.err);
+    else
+        rpc_admit(a->call);
+}
+
 static void index_applied(struct node_barrier *barrier)
 {
     struct admission *a = container_of(barrier, struct admission, barrier);
@@ -74,21 +81,31 @@ static void index_applied(struct node_barrier *barrier)
     rpc_post(a->call->shard, &a->back);
 }
 
+static struct node_barrier *hold_call(struct rpc_call *call,
+                                      void (*then)(struct rpc_task *task))
+{
+    struct admission *a = arena_alloc(&call->arena, sizeof(*a));
+
+    *a = (struct admission){
+        .call = call, .barrier.done = index_applied, .back.run = then};
+    return &a->barrier;
+}
+
 bool call_admit(struct rpc_call *call)
 {
     struct services *services = services_of(call);
-    struct admission *a;
     uint64_t index;
 
-    if (!call_auth_on(call) ||
+    /* etcd serves no call before this point either. */
+    if (!node_has_caught_up(services->node)) {
+        node_barrier(services->node, hold_call(call, admit_if_caught_up));
+        return false;
+    }
+    if (call->token.data == NULL || !call_auth_on(call) ||
         !auth_token_pending(services->auth, auth_bare_token(call->token),
                             node_status(services->node).applied_index,
                             clock_mono_ns(), &index))
         return true;
-    a = arena_alloc(&call->arena, sizeof(*a));
-    a->call = call;
-    a->back.run = admit_waiting;
-    a->barrier.done = index_applied;
-    node_await_index(services->node, &a->barrier, index);
+    node_await_index(services->node, hold_call(call, admit_waiting), index);
     return false;
 }

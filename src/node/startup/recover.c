@@ -11,6 +11,8 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#define CANCELED_FILE "recovery.canceled"
+
 /* An interrupted attempt has appended only membership changes. Anything else means
  * that the member has run since, under a release that ignores the plan. */
 static bool plan_fits_log(const struct recovery_report *chosen,
@@ -52,48 +54,52 @@ static int check_pending_plan(const char *path, const struct wal_contents *log,
                    : 0;
 }
 
-static int retire_plan(const char *dir, const char *path, struct errmsg *msg)
+static char *pending_path(const struct startup *startup)
 {
-    char *done = mem_printf("%s/" RECOVERY_DONE_FILE, dir);
-    int err = rename(path, done) == 0
-                  ? file_sync_dir(dir, msg)
-                  : err_errno(msg, errno, "rename %s", path);
-
-    free(done);
-    return err;
+    return mem_printf("%s/member/" RECOVERY_PENDING_FILE,
+                      startup->config->data_dir);
 }
 
-static int carry_out_plan(struct node *node, struct wal_contents *log,
-                          uint64_t applied, struct errmsg *msg)
+static int retire_plan(const struct startup *startup, const char *name,
+                       struct errmsg *msg)
 {
-    int err = node_force_alone(node, log, applied, msg);
+    char *dir = mem_printf("%s/member", startup->config->data_dir);
+    char *from = pending_path(startup);
+    char *to = mem_printf("%s/%s", dir, name);
+    int err = rename(from, to) == 0 ? file_sync_dir(dir, msg)
+                                    : err_errno(msg, errno, "rename %s", from);
 
-    if (err < 0)
-        return err;
-    node->recovered = true;
-    identity_stop_waiting(&node->members.identity);
-    return members_begin_history(&node->members, log->hard_state.term + 1, msg);
-}
-
-int node_recover(struct node *node, struct wal_contents *log, uint64_t applied,
-                 struct errmsg *msg)
-{
-    char *dir = mem_printf("%s/member", node->config.data_dir);
-    char *path = mem_printf("%s/" RECOVERY_PENDING_FILE, dir);
-    int err = 0;
-
-    if (file_exists(path)) {
-        log_warn("carrying out the plan of `chorad recover apply`",
-                 LOG_STR("path", path));
-        err = check_pending_plan(path, log, msg);
-        if (err == 0)
-            err = carry_out_plan(node, log, applied, msg);
-        if (err == 0)
-            err = retire_plan(dir, path, msg);
-    }
-    if (err == 0)
-        members_note_removals(&node->members, log, applied);
-    free(path);
+    free(to);
+    free(from);
     free(dir);
     return err;
+}
+
+bool startup_recovery_is_pending(const struct startup *startup)
+{
+    char *path = pending_path(startup);
+    bool pending = file_exists(path);
+
+    free(path);
+    return pending;
+}
+
+int startup_cancel_recovery(const struct startup *startup, struct errmsg *msg)
+{
+    return retire_plan(startup, CANCELED_FILE, msg);
+}
+
+int startup_recover(struct startup *startup, struct wal_contents *log,
+                    uint64_t applied, struct errmsg *msg)
+{
+    char *path = pending_path(startup);
+    int err;
+
+    log_warn("carrying out the plan of `chorad recover apply`",
+             LOG_STR("path", path));
+    err = check_pending_plan(path, log, msg);
+    free(path);
+    if (err == 0)
+        err = startup_force_alone(startup, log, applied, msg);
+    return err < 0 ? err : retire_plan(startup, RECOVERY_DONE_FILE, msg);
 }

@@ -9,13 +9,14 @@
 #include <string.h>
 
 /* The configuration behind all entries, as far as voters and learners go. */
-static int conf_at_end(const struct node *node, const struct wal_contents *log,
-                       uint64_t applied, struct raft_conf_state *conf)
+static int conf_at_end(const struct startup *startup,
+                       const struct wal_contents *log, uint64_t applied,
+                       struct raft_conf_state *conf)
 {
-    for (size_t i = 0; i < node->engine.conf.voters.count; i++)
-        raft_ids_add(&conf->voters, node->engine.conf.voters.ids[i]);
-    for (size_t i = 0; i < node->engine.conf.learners.count; i++)
-        raft_ids_add(&conf->learners, node->engine.conf.learners.ids[i]);
+    for (size_t i = 0; i < startup->engine->conf.voters.count; i++)
+        raft_ids_add(&conf->voters, startup->engine->conf.voters.ids[i]);
+    for (size_t i = 0; i < startup->engine->conf.learners.count; i++)
+        raft_ids_add(&conf->learners, startup->engine->conf.learners.ids[i]);
     for (size_t i = 0; i < log->entry_count; i++) {
         const struct raft_entry *entry = &log->entries[i];
         struct raft_conf_change cc;
@@ -39,7 +40,7 @@ static int conf_at_end(const struct node *node, const struct wal_contents *log,
     return 0;
 }
 
-static bool removes_self(const struct node *node,
+static bool removes_self(const struct startup *startup,
                          const struct raft_entry *entry)
 {
     struct raft_conf_change cc;
@@ -49,7 +50,7 @@ static bool removes_self(const struct node *node,
                0 &&
            cc.change_count == 1 &&
            cc.changes[0].type == RAFT_CONF_REMOVE_NODE &&
-           cc.changes[0].node_id == node->domain.member_id;
+           cc.changes[0].node_id == startup->domain->member_id;
 }
 
 /* The newest entries may have been acknowledged: that they are committed is
@@ -57,14 +58,14 @@ static bool removes_self(const struct node *node,
  * asked for them was told nothing, so that either outcome is right, and no other
  * member is left to contradict. etcd drops both kinds. What would remove this
  * member goes, with all behind it: nobody could go on. */
-static void commit_rest(const struct node *node, struct wal_contents *log)
+static void commit_rest(const struct startup *startup, struct wal_contents *log)
 {
     uint64_t known = log->hard_state.commit;
     size_t kept = 0;
 
     while (kept < log->entry_count &&
            (log->entries[kept].index <= known ||
-            !removes_self(node, &log->entries[kept])))
+            !removes_self(startup, &log->entries[kept])))
         kept++;
     if (kept < log->entry_count)
         log_warn("discarding WAL entries from this member's removal onward",
@@ -96,10 +97,10 @@ static void append_change(struct wal_contents *log,
 }
 
 /* A learner becomes a voter: it will be the only one. */
-static void keep_self(const struct node *node, bool is_learner,
+static void keep_self(const struct startup *startup, bool is_learner,
                       struct wal_contents *log)
 {
-    struct cluster_member member = {.id = node->domain.member_id};
+    struct cluster_member member = {.id = startup->domain->member_id};
     char *json = is_learner ? cluster_promote_json(member.id)
                             : cluster_member_json(&member);
 
@@ -107,16 +108,16 @@ static void keep_self(const struct node *node, bool is_learner,
     free(json);
 }
 
-static void append_changes(const struct node *node,
+static void append_changes(const struct startup *startup,
                            const struct raft_conf_state *conf,
                            struct wal_contents *log)
 {
     const struct raft_ids *const lists[] = {&conf->voters, &conf->learners};
-    uint64_t self = node->domain.member_id;
+    uint64_t self = startup->domain->member_id;
 
     /* First: Raft keeps its last voter. */
     if (!raft_ids_has(&conf->voters, self))
-        keep_self(node, raft_ids_has(&conf->learners, self), log);
+        keep_self(startup, raft_ids_has(&conf->learners, self), log);
     for (size_t l = 0; l < 2; l++)
         for (size_t i = 0; i < lists[l]->count; i++)
             if (lists[l]->ids[i] != self)
@@ -124,7 +125,7 @@ static void append_changes(const struct node *node,
                               CLUSTER_VACATE);
 }
 
-static int save_forced(struct node *node, const struct wal_contents *log,
+static int save_forced(struct startup *startup, const struct wal_contents *log,
                        size_t from, struct errmsg *msg)
 {
     struct wal_batch batch = {
@@ -132,13 +133,13 @@ static int save_forced(struct node *node, const struct wal_contents *log,
         .entry_count = log->entry_count - from,
         .hard_state = &log->hard_state,
     };
-    int err = wal_append(node->engine.wal, &batch, msg);
+    int err = wal_append(startup->engine->wal, &batch, msg);
 
-    return err == 0 ? wal_sync(node->engine.wal, msg) : err;
+    return err == 0 ? wal_sync(startup->engine->wal, msg) : err;
 }
 
-int node_force_alone(struct node *node, struct wal_contents *log,
-                     uint64_t applied, struct errmsg *msg)
+static int remove_others(struct startup *startup, struct wal_contents *log,
+                         uint64_t applied, struct errmsg *msg)
 {
     struct raft_conf_state conf = {0};
     uint64_t committed;
@@ -149,7 +150,7 @@ int node_force_alone(struct node *node, struct wal_contents *log,
     if (log->hard_state.commit < applied)
         log->hard_state.commit = applied;
     committed = log->hard_state.commit;
-    commit_rest(node, log);
+    commit_rest(startup, log);
     kept = log->entry_count;
     /* A power failure may have kept entries without the state that came with
      * them. What follows can't be of an older term. */
@@ -157,42 +158,42 @@ int node_force_alone(struct node *node, struct wal_contents *log,
         log->hard_state.term = log->entries[kept - 1].term;
         log->hard_state.vote = 0;
     }
-    err = conf_at_end(node, log, applied, &conf);
+    err = conf_at_end(startup, log, applied, &conf);
     if (err == 0)
-        append_changes(node, &conf, log);
+        append_changes(startup, &conf, log);
     else
         (void)err_set(msg, err,
                       "the WAL contains a damaged configuration change; "
                       "restore a snapshot instead");
     raft_conf_state_close(&conf);
     if (err == 0)
-        err = save_forced(node, log, kept, msg);
+        err = save_forced(startup, log, kept, msg);
     if (err == 0)
         log_warn("forcing a new cluster with this member only",
-                 LOG_HEX("cluster-id", node->domain.cluster_id),
-                 LOG_HEX("local-member-id", node->domain.member_id),
+                 LOG_HEX("cluster-id", startup->domain->cluster_id),
+                 LOG_HEX("local-member-id", startup->domain->member_id),
                  LOG_U64("wal-commit-index", committed),
                  LOG_U64("commit-index", log->hard_state.commit));
     return err;
 }
 
-/* A flag that was left in the settings must not remove the members that have joined
- * since. A crash before the identity is saved only repeats the removal. */
-int node_force_once(struct node *node, struct wal_contents *contents,
-                    uint64_t applied, struct errmsg *msg)
+/* The WAL is marked as lost while it changes. If a crash interrupts this and the
+ * instruction is then withdrawn, the member cannot run with the appended removals. */
+int startup_force_alone(struct startup *startup, struct wal_contents *log,
+                        uint64_t applied, struct errmsg *msg)
 {
+    struct identity *identity = &startup->members->identity;
     int err;
 
-    if (node->members.identity.forced) {
-        log_warn("ignoring --force-new-cluster because it was already applied; "
-                 "remove it from the settings. To force a new cluster again, "
-                 "first start once without it");
-        return 0;
-    }
-    err = node_force_alone(node, contents, applied, msg);
+    identity->wal_lost = true;
+    err = members_save_identity(startup->members, msg);
+    if (err == 0)
+        err = remove_others(startup, log, applied, msg);
     if (err < 0)
         return err;
-    node->members.identity.forced = true;
-    return members_begin_history(&node->members, contents->hard_state.term + 1,
+    identity->wal_lost = false;
+    identity->forced = startup->config->force_new_cluster;
+    identity_stop_waiting(identity);
+    return members_begin_history(startup->members, log->hard_state.term + 1,
                                  msg);
 }

@@ -1,0 +1,44 @@
+/* Decides whether and how this member takes part in its cluster. At startup and on every
+ * tick it gathers the facts, passes them to the table in startup/decide.h, and carries
+ * out the action. No other module starts a repair, a rejoin or a new cluster.
+ *
+ * A running member never changes its data. It records what it has found, in the identity,
+ * the repair marker or rejoin.pending, and restarts. The next startup decides again. */
+#ifndef CHORAD_NODE_STARTUP_H
+#define CHORAD_NODE_STARTUP_H
+
+#include "node/maintenance.h"
+#include "node/rejoin.h"
+#include "node/repair.h"
+
+struct monitor;
+
+struct startup {
+    /* Set by the owner. */
+    const struct node_config *config;
+    struct engine *engine;
+    struct domain *domain;
+    struct members *members;
+    struct rejoin *rejoin;
+    struct snapshots *snapshots;
+    struct maintenance *maintenance;
+    struct repairs *repairs;
+    struct scrub *scrub;
+
+    char *wal_dir;
+    struct monitor *monitor; /* allocated by the first startup_check */
+};
+
+/* Opens the store, the WAL and Raft. Blocks while the member has to wait for its peers.
+ * Fills in `start` if the WAL is new; the caller closes it in any case. ERR_AGAIN if the
+ * config's `restart` has been called and has returned. */
+int startup_run(struct startup *startup, struct cluster_start *start,
+                struct errmsg *msg);
+
+/* Called on every tick, also while the engine is halted. */
+void startup_check(struct startup *startup, uint64_t now_ns);
+
+/* After the transport has closed. */
+void startup_close(struct startup *startup);
+
+#endif

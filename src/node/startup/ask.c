@@ -1,0 +1,161 @@
+/* Asks the peers about this member at startup, before the transport is open. */
+#include "internal.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define RESPONSE_MAX ((size_t)4 << 20)
+#define URLS_MAX 256
+/* etcd and every chorad release complete a linearizable read before they respond to this
+ * path. This member is not in Raft yet, so a response proves a quorum without it. */
+#define QUORUM_PATH "/downgrade/enabled"
+/* Members that have just started need this long to elect a leader. */
+#define QUORUM_ELECTIONS 3
+
+struct peer_urls {
+    const char *items[URLS_MAX];
+    size_t n;
+};
+
+static bool has_url(const char *const *urls, size_t n, const char *url)
+{
+    for (size_t i = 0; i < n && urls[i] != NULL; i++)
+        if (strcmp(urls[i], url) == 0)
+            return true;
+    return false;
+}
+
+static void add_peer_urls(struct peer_urls *urls, const char *const *own,
+                          const struct cluster_member *members, size_t n)
+{
+    for (size_t i = 0; i < n; i++)
+        for (char **url = members[i].peer_urls; *url != NULL; url++)
+            if (urls->n < URLS_MAX && !has_url(own, SIZE_MAX, *url) &&
+                !has_url(urls->items, urls->n, *url))
+                urls->items[urls->n++] = *url;
+}
+
+/* The status is 0 if there was no response. The caller closes the body. */
+static struct peer_fetch fetch_path(const struct boot *boot, const char *url,
+                                    const char *path, const char *request)
+{
+    const struct node_config *config = boot->startup->config;
+    struct peer_fetch f = {.url = url,
+                           .tls = config->peer_tls,
+                           .path = path,
+                           .request = bytes_of_string(request),
+                           .timeout_ms = STARTUP_ASK_TIMEOUT_MS,
+                           .response_max = RESPONSE_MAX};
+
+    if (strcmp(path, QUORUM_PATH) == 0)
+        f.timeout_ms += QUORUM_ELECTIONS * config->election_ms;
+    if (config->fetch(&f, NULL) < 0)
+        f.status = 0;
+    return f;
+}
+
+static bool take_members(struct peer_fetch *f, struct cluster_list *list)
+{
+    bool taken =
+        f->status != 0 && f->cluster_id != 0 &&
+        cluster_list_read(bytes_of(f->body.data, f->body.len), list) == 0;
+
+    buf_close(&f->body);
+    return taken;
+}
+
+/* The id under which a member without data would found the cluster. A cluster with
+ * another id can list the same member id, so there it matches no member. */
+static uint64_t founder_id(const struct boot *boot, uint64_t cluster_id)
+{
+    if (!startup_is(&boot->facts, WAL_NONE) || boot->start->join)
+        return 0;
+    return cluster_id == boot->start->cluster_id ? boot->start->self
+                                                 : UINT64_MAX;
+}
+
+static struct peer_report ask_for_offer(const struct boot *boot,
+                                        const char *url)
+{
+    const struct node_config *config = boot->startup->config;
+    char *request = rejoin_offer_request(config, boot->history);
+    struct peer_fetch offer =
+        fetch_path(boot, url, CLUSTER_OFFER_PATH, request);
+    struct peer_report response = {.cluster_id = offer.cluster_id};
+
+    if (!take_members(&offer, &response.members) && offer.status != 0) {
+        struct peer_fetch list = fetch_path(boot, url, "/members", "");
+
+        (void)take_members(&list, &response.members);
+        response.cluster_id = list.cluster_id;
+    }
+    response.peers =
+        report_classify(offer.status, &response.members, config->peer_urls,
+                        founder_id(boot, response.cluster_id));
+    free(request);
+    return response;
+}
+
+static bool serves_with_quorum(const struct boot *boot, const char *url,
+                               uint64_t cluster_id)
+{
+    uint64_t own = boot->log.metadata.cluster_id;
+    struct peer_fetch f;
+
+    /* Another cluster at the same address is no reason to cancel an instruction. */
+    if (!startup_is(&boot->facts, INSTRUCTION_NONE) && own != 0 &&
+        own != cluster_id)
+        return false;
+    f = fetch_path(boot, url, QUORUM_PATH, "");
+    buf_close(&f.body);
+    return f.status == 200;
+}
+
+static struct peer_report ask_peer_at(const struct boot *boot, const char *url)
+{
+    struct peer_report response = ask_for_offer(boot, url);
+
+    if (response.peers == PEERS_SILENT || !boot_has_data(boot) ||
+        !serves_with_quorum(boot, url, response.cluster_id))
+        return response;
+    /* After the linearizable read, the peer's membership is current. */
+    cluster_list_close(&response.members);
+    response = ask_for_offer(boot, url);
+    response.quorum = true;
+    return response;
+}
+
+void boot_ask_peers(struct boot *boot)
+{
+    const struct startup *startup = boot->startup;
+    const char *const *own = startup->config->peer_urls;
+    const struct cluster_list *initial = &boot->start->list;
+    struct cluster_list sources = repair_read_peers(startup->config);
+    struct peer_report *report = &boot->report;
+    struct peer_urls urls = {.n = 0};
+
+    if (startup->domain->cluster != NULL) {
+        size_t n;
+        const struct cluster_member *stored =
+            cluster_members(startup->domain->cluster, &n);
+
+        add_peer_urls(&urls, own, stored, n);
+    }
+    add_peer_urls(&urls, own, sources.members, sources.n);
+    add_peer_urls(&urls, own, boot->saved.list.members, boot->saved.list.n);
+    add_peer_urls(&urls, own, initial->members, initial->n);
+
+    cluster_list_close(&report->members);
+    *report = (struct peer_report){.peers = PEERS_SILENT};
+    for (size_t i = 0; i < urls.n; i++) {
+        struct peer_report response = ask_peer_at(boot, urls.items[i]);
+
+        report_merge(report, &response);
+        if (report->peers == PEERS_OFFERING &&
+            (report->quorum || !boot_has_data(boot)))
+            break;
+    }
+    report_to_facts(report, &boot->facts);
+    startup_set(&boot->facts, urls.n == 0 ? SIZE_ONE : SIZE_SEVERAL);
+    cluster_list_close(&sources);
+}

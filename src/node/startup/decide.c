@@ -1,0 +1,189 @@
+/* Holds the decision table, and finds the row that matches the facts. */
+#include "decide.h"
+
+#define REPLACE_MEMBER                                                         \
+    "remove this member with `etcdctl member remove`, empty its data "         \
+    "directory and add it again"
+#define RESTORE_QUORUM                                                         \
+    "start the stopped members, or run `chorad recover` on a survivor if a "   \
+    "majority has lost its data"
+
+const struct startup_row startup_table[] = {
+    {{WAL_FOREIGN},
+     ACTION_EXIT,
+     "the data directory was restored without --wal-dir"},
+
+    /* One-time instructions. */
+    {{INSTRUCTION_RECOVER, PEERS_UNASKED},
+     ACTION_ASK,
+     "the old members may be serving again"},
+    {{INSTRUCTION_FORCE, AUTO_ON, PEERS_UNASKED},
+     ACTION_ASK,
+     "the flag may be left over"},
+    {{INSTRUCTION_RECOVER, QUORUM_YES},
+     ACTION_CANCEL_INSTRUCTION,
+     "a quorum of the old members is serving; to recover anyway, stop them and "
+     "run `chorad recover apply` again"},
+    {{INSTRUCTION_FORCE, AUTO_ON, PEERS_REFUSING, PEERS_OTHER_HISTORY,
+      PEERS_OFFERING, QUORUM_YES},
+     ACTION_CANCEL_INSTRUCTION,
+     "a quorum of the other members is serving; remove the flag from the "
+     "settings"},
+    {{WAL_NONE, INSTRUCTION_FORCE, INSTRUCTION_RECOVER},
+     ACTION_CANCEL_INSTRUCTION,
+     "this member has no data to continue from"},
+    {{WAL_UNUSED, WAL_SOUND, WAL_BEHIND, STORE_SOUND, INSTRUCTION_RECOVER},
+     ACTION_RECOVER,
+     "the operator has chosen this member's data"},
+    {{WAL_UNUSED, WAL_SOUND, WAL_BEHIND, STORE_SOUND, INSTRUCTION_FORCE},
+     ACTION_FORCE,
+     "the operator has chosen this member's data"},
+    {{INSTRUCTION_FORCE, INSTRUCTION_RECOVER},
+     ACTION_EXIT,
+     "a new cluster cannot start from damaged data; choose another member, or "
+     "restore a backup"},
+
+    /* Decisions that need nothing from the peers. */
+    {{WAL_SOUND, STORE_SOUND, ID_VALID, REJOIN_NONE},
+     ACTION_RUN,
+     "the data is sound"},
+    {{PHASE_STARTUP, WAL_UNUSED, STORE_SOUND, REJOIN_NONE},
+     ACTION_RUN,
+     "the cluster has yet to elect its first leader"},
+    {{ID_REMOVED, AUTO_OFF}, ACTION_LEAVE, "this member was removed"},
+    {{WAL_BEHIND, AUTO_OFF},
+     ACTION_EXIT,
+     "this member must not vote without its acknowledged "
+     "entries; " REPLACE_MEMBER},
+    {{WAL_SOUND, STORE_BAD_RECORD, STORE_UNUSABLE, REPAIR_POSSIBLE, ID_VALID},
+     ACTION_REPAIR,
+     "the WAL is sound, so another member's store can replace this one"},
+    {{WAL_SOUND, WAL_DAMAGED, STORE_BAD_RECORD, ID_VALID, SIZE_ONE},
+     ACTION_ALARM,
+     "the only voter has a damaged record"},
+    {{WAL_NONE, REJOIN_NONE, AUTO_OFF, INITIAL_EXISTING},
+     ACTION_JOIN,
+     "the operator has added this member"},
+    {{PHASE_RUNNING, WAL_UNUSED, WAL_SOUND, STORE_SOUND, AUTO_OFF},
+     ACTION_RUN,
+     "the peers refuse this member if it belongs to another history"},
+    {{PEERS_UNASKED}, ACTION_ASK, "the next rows depend on the peers"},
+
+    /* Rejoins. */
+    {{WAL_NONE, WAL_UNUSED, AUTO_ON, PEERS_OFFERING},
+     ACTION_REJOIN,
+     "the cluster knows this member with another data directory"},
+    {{WAL_NONE, WAL_UNUSED, REJOIN_PENDING, AUTO_ON, PEERS_EXPECTING},
+     ACTION_REJOIN,
+     "the rejoin was requested before this startup"},
+    {{WAL_UNUSED, ID_REPLACED, AUTO_ON, PEERS_EXPECTING},
+     ACTION_REJOIN,
+     "the cluster knows this member with another data directory"},
+    {{WAL_SOUND, STORE_BAD_RECORD, REPAIR_DELAYED, ID_VALID, QUORUM_YES},
+     ACTION_REFUSE_CLIENTS,
+     "this member's store is damaged and awaits its repair"},
+    {{AUTO_ON, PEERS_OFFERING, QUORUM_YES},
+     ACTION_REJOIN,
+     "this member cannot continue with its data, and the others have a quorum"},
+    {{ID_REMOVED, PEERS_OFFERING},
+     ACTION_WAIT,
+     "the other members have no quorum; " RESTORE_QUORUM},
+    {{ID_REMOVED},
+     ACTION_LEAVE,
+     "an operator or a recovery removed this member"},
+    {{WAL_NONE, REJOIN_PENDING, PEERS_SILENT, PEERS_UNDECIDED},
+     ACTION_WAIT,
+     "no other member is reachable; " RESTORE_QUORUM},
+    {{WAL_NONE, WAL_UNUSED, WAL_SOUND, REJOIN_PENDING},
+     ACTION_CANCEL_REJOIN,
+     "the other members have no quorum, or offer no rejoin"},
+
+    /* A member without data. */
+    {{WAL_NONE, AUTO_ON, PEERS_UNDECIDED},
+     ACTION_WAIT,
+     "the reachable members have not caught up; " RESTORE_QUORUM},
+    {{WAL_NONE, AUTO_ON, INITIAL_EXISTING, SIZE_SEVERAL, PEERS_SILENT},
+     ACTION_WAIT,
+     "no other member is reachable; " RESTORE_QUORUM},
+    {{WAL_NONE, INITIAL_EXISTING},
+     ACTION_JOIN,
+     "the operator has added this member"},
+    {{WAL_NONE, PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING},
+     ACTION_FOUND,
+     "no reachable peer has seen this member before"},
+    {{WAL_NONE},
+     ACTION_EXIT,
+     "this member or the others run without --auto-rejoin"},
+
+    /* Damage that no rejoin cures now. A running member has its Raft log in memory,
+     * and a damaged record fails only the reads that meet it. */
+    {{PHASE_RUNNING, WAL_SOUND, WAL_DAMAGED, STORE_SOUND, STORE_BAD_RECORD,
+      QUORUM_NO},
+     ACTION_RUN,
+     "the others have no quorum without this member"},
+    {{WAL_SOUND, STORE_BAD_RECORD},
+     ACTION_REFUSE_CLIENTS,
+     "this member's store is damaged and cannot be repaired; its server log "
+     "has the reason"},
+    {{PHASE_RUNNING, WAL_UNUSED, WAL_SOUND, STORE_SOUND},
+     ACTION_RUN,
+     "the peers refuse this member if it belongs to another history"},
+    {{PEERS_OTHER_HISTORY},
+     ACTION_EXIT,
+     "the other members have another history, so this data may be the only "
+     "copy; to rejoin them, move the data and WAL directories away"},
+    {{PHASE_STARTUP, WAL_SOUND, REPAIR_FAILED, AUTO_ON, QUORUM_NO},
+     ACTION_REPAIR,
+     "a repair needs no quorum, so it is tried again"},
+    {{PHASE_RUNNING, STORE_UNUSABLE},
+     ACTION_EXIT,
+     "the store cannot be repaired; " REPLACE_MEMBER},
+    {{AUTO_ON, SIZE_SEVERAL, PEERS_SILENT, PEERS_UNDECIDED, PEERS_OFFERING},
+     ACTION_WAIT,
+     "the other members have no quorum, so the data stays in "
+     "place; " RESTORE_QUORUM},
+    {{0},
+     ACTION_EXIT,
+     "this member cannot continue with its data; " REPLACE_MEMBER
+     ", or restore a backup if it is the only member"},
+};
+
+const size_t startup_table_rows =
+    sizeof(startup_table) / sizeof(startup_table[0]);
+
+void startup_set(struct startup_facts *facts, enum startup_fact fact)
+{
+    facts->offsets[fact / STARTUP_GROUP_SIZE] =
+        (unsigned char)(fact % STARTUP_GROUP_SIZE - 1);
+}
+
+bool startup_is(const struct startup_facts *facts, enum startup_fact fact)
+{
+    return facts->offsets[fact / STARTUP_GROUP_SIZE] ==
+           fact % STARTUP_GROUP_SIZE - 1;
+}
+
+bool startup_matches(const struct startup_row *row,
+                     const struct startup_facts *facts)
+{
+    unsigned named = 0;
+    unsigned met = 0;
+
+    for (size_t i = 0; i < STARTUP_CONDITIONS_MAX && row->when[i] != 0; i++) {
+        unsigned group = 1u << (row->when[i] / STARTUP_GROUP_SIZE);
+
+        named |= group;
+        if (startup_is(facts, row->when[i]))
+            met |= group;
+    }
+    return met == named;
+}
+
+const struct startup_row *startup_decide(const struct startup_facts *facts)
+{
+    const struct startup_row *row = startup_table;
+
+    while (!startup_matches(row, facts))
+        row++;
+    return row;
+}

@@ -1,0 +1,258 @@
+/* Gathers the facts about the data directory at startup. */
+#include "internal.h"
+
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+#include "chorad/import.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+/* Turns ERR_CORRUPT into a fact. The WAL is inspected last, so its damage is the cause
+ * that is reported. */
+static int note_damage(struct boot *boot, enum startup_fact fact, int err,
+                       const struct errmsg *msg)
+{
+    if (err != ERR_CORRUPT)
+        return err;
+    startup_set(&boot->facts, fact);
+    boot->cause = *msg;
+    return 0;
+}
+
+/* ---- the store ---- */
+
+/* The store's lock keeps this from removing what a running member is building. */
+static int remove_unfinished_install(const char *kv_dir, struct errmsg *msg)
+{
+    char *unfinished = snapshots_install_dir(kv_dir);
+    int lock = -1;
+    int err = 0;
+
+    if (file_exists(unfinished) && file_exists(kv_dir))
+        err = store_lock(kv_dir, &lock, msg);
+    if (err == 0)
+        err = file_remove_tree(unfinished, msg);
+    if (lock >= 0)
+        (void)close(lock);
+    free(unfinished);
+    return err;
+}
+
+/* Imports a database that etcd has left, or that a leader sent before a crash. */
+static int inspect_store(struct boot *boot, const char *kv_dir,
+                         struct errmsg *msg)
+{
+    struct startup *startup = boot->startup;
+    const struct import_config import = {.data_dir = startup->config->data_dir,
+                                         .wal_dir = startup->wal_dir,
+                                         .kv_dir = kv_dir,
+                                         .version = CHORAD_VERSION};
+    int err = remove_unfinished_install(kv_dir, msg);
+
+    if (err == 0)
+        err = repair_undo_rename(startup->config, msg);
+    if (err == 0)
+        err = import_run(&import, msg);
+    if (err == 0)
+        err = domain_open(startup->domain, mem_strdup(kv_dir), msg);
+    if (err == 0)
+        store_consistent_index(startup->domain->store, &boot->applied,
+                               &boot->applied_term);
+    boot->empty_store = err == 0 && boot->applied == 0;
+    return note_damage(boot, STORE_UNUSABLE, err, msg);
+}
+
+/* ---- a restore that left --wal-dir out ---- */
+
+/* The cluster id of a WAL that a restore has written and no leader has used, or 0. */
+static uint64_t restored_cluster(const char *wal_dir)
+{
+    struct wal_contents log = {0};
+    uint64_t id = 0;
+
+    if (wal_read(wal_dir, NULL, &log, NULL) < 0)
+        return 0;
+    if (log.hard_state.term == 1 && log.snapshot.index > 0)
+        id = log.metadata.cluster_id;
+    wal_contents_close(&log);
+    return id;
+}
+
+static bool note_foreign_wal(struct boot *boot)
+{
+    const struct startup *startup = boot->startup;
+    char *inner = wal_dir_path(startup->config->data_dir, NULL);
+    uint64_t id =
+        startup->config->wal_dir != NULL ? restored_cluster(inner) : 0;
+    bool foreign = id != 0 && id != restored_cluster(startup->wal_dir);
+
+    if (foreign) {
+        startup_set(&boot->facts, WAL_FOREIGN);
+        (void)err_set(&boot->cause, ERR_INVALID,
+                      "%s holds the WAL of a restore, but --wal-dir is %s: "
+                      "empty both directories and restore again with --wal-dir",
+                      inner, startup->wal_dir);
+    }
+    free(inner);
+    return foreign;
+}
+
+/* ---- the WAL ---- */
+
+bool boot_log_is_empty(const struct boot *boot)
+{
+    return boot->log.entry_count == 0 && boot->log.snapshot.index == 0 &&
+           boot->log.hard_state.term == 0;
+}
+
+bool boot_has_data(const struct boot *boot)
+{
+    return !startup_is(&boot->facts, WAL_NONE) &&
+           !startup_is(&boot->facts, WAL_UNUSED);
+}
+
+/* The entries that name the founders have term 1, and the first leader has term 2. */
+static enum startup_fact classify_log(const struct boot *boot)
+{
+    const struct wal_contents *log = &boot->log;
+
+    if (boot->startup->rejoin->active || !startup_is(&boot->facts, STORE_SOUND))
+        return WAL_SOUND;
+    if (boot_log_is_empty(boot))
+        return WAL_NONE;
+    return log->snapshot.index == 0 && log->entry_count > 0 &&
+                   log->entries[log->entry_count - 1].term <= 1
+               ? WAL_UNUSED
+               : WAL_SOUND;
+}
+
+static int inspect_identity(struct boot *boot, struct errmsg *msg)
+{
+    const char *wal_dir = boot->startup->wal_dir;
+    struct identity identity;
+    int err =
+        identity_read_file(wal_dir, boot->log.metadata.node_id, &identity, msg);
+
+    if (err < 0)
+        return err == ERR_NOTFOUND ? 0 : err;
+    boot->history = identity.history;
+    if (identity.forced && startup_is(&boot->facts, INSTRUCTION_FORCE)) {
+        log_warn("ignoring --force-new-cluster because it is spent; remove it "
+                 "from the settings. To force a new cluster again, first start "
+                 "once without it");
+        startup_set(&boot->facts, INSTRUCTION_NONE);
+    }
+    if (identity.wal_lost) {
+        startup_set(&boot->facts, WAL_BEHIND);
+        (void)err_set(&boot->cause, ERR_CORRUPT,
+                      "the WAL in %s has lost entries that this member "
+                      "acknowledged: remove it with `etcdctl member remove`, "
+                      "empty its data directory and add it again",
+                      wal_dir);
+    }
+    return 0;
+}
+
+static int check_log_fits(struct boot *boot, struct errmsg *msg)
+{
+    const struct startup *startup = boot->startup;
+    uint64_t first = boot->log.snapshot.index;
+    uint64_t last = first + boot->log.entry_count;
+
+    if (boot->moving && boot->empty_store)
+        return err_set(msg, ERR_CORRUPT,
+                       "a rejoin has moved part of the WAL in %s to lost/: "
+                       "start the member with --auto-rejoin",
+                       startup->wal_dir);
+    if (boot->applied > last)
+        return err_set(msg, ERR_CORRUPT,
+                       "the store in %s has applied index %" PRIu64
+                       ", but the WAL in %s ends at %" PRIu64
+                       ": the WAL has lost entries; restore the member from a "
+                       "backup or remove it and add it again",
+                       startup->domain->dir, boot->applied, startup->wal_dir,
+                       last);
+    if (boot->applied < first && startup_is(&boot->facts, STORE_SOUND) &&
+        !startup_is(&boot->facts, WAL_BEHIND))
+        (void)err_set(&boot->cause, ERR_CORRUPT,
+                      "the store in %s ends at index %" PRIu64
+                      ", but the WAL in %s begins after %" PRIu64
+                      ": restore the member from a backup or remove it and add "
+                      "it again",
+                      startup->domain->dir, boot->applied, startup->wal_dir,
+                      first);
+    if (boot->applied < first)
+        startup_set(&boot->facts, STORE_UNUSABLE);
+    return 0;
+}
+
+/* The ids in the WAL count; the settings give them only for a new WAL. */
+static int inspect_wal(struct boot *boot, struct errmsg *msg)
+{
+    struct startup *startup = boot->startup;
+    struct wal_options options = {.unsafe_no_fsync =
+                                      startup->config->unsafe_no_fsync};
+    bool exists;
+    int err = wal_exists(startup->wal_dir, &exists, msg);
+
+    if (err < 0 || (!exists && boot->empty_store))
+        return err;
+    if (!exists)
+        return err_set(msg, ERR_CORRUPT,
+                       "found a database in %s but no WAL in %s: set --wal-dir "
+                       "to the WAL's location, restore the member with chorad "
+                       "snapshot restore, or remove it and add it again",
+                       startup->config->data_dir, startup->wal_dir);
+    err = wal_open(&startup->engine->wal, startup->wal_dir, &options,
+                   &boot->log, msg);
+    if (err == 0)
+        err = rejoin_load(startup->rejoin, boot->log.metadata.node_id, msg);
+    if (err < 0)
+        return err;
+    startup_set(&boot->facts, classify_log(boot));
+    err = inspect_identity(boot, msg);
+    return err < 0 ? err : check_log_fits(boot, msg);
+}
+
+/* ---- flags and pending files ---- */
+
+static int inspect_requests(struct boot *boot, struct errmsg *msg)
+{
+    const struct node_config *config = boot->startup->config;
+    int err = rejoin_read_pending(config, &boot->saved, &boot->moving, msg);
+
+    startup_set(&boot->facts, config->auto_rejoin ? AUTO_ON : AUTO_OFF);
+    if (startup_recovery_is_pending(boot->startup))
+        startup_set(&boot->facts, INSTRUCTION_RECOVER);
+    else if (config->force_new_cluster)
+        startup_set(&boot->facts, INSTRUCTION_FORCE);
+    if (err == ERR_NOTFOUND)
+        return 0;
+    startup_set(&boot->facts, REJOIN_PENDING);
+    /* A damaged file may have recorded that data was being moved. */
+    boot->moving |= err == ERR_CORRUPT;
+    return err == ERR_CORRUPT ? 0 : err;
+}
+
+int boot_inspect(struct boot *boot, struct errmsg *msg)
+{
+    char *kv_dir = mem_printf("%s/member/kv", boot->startup->config->data_dir);
+    int err = inspect_requests(boot, msg);
+    /* The import must not read the members from a foreign WAL. */
+    bool foreign = err == 0 && !file_exists(kv_dir) && note_foreign_wal(boot);
+
+    if (err == 0 && !foreign)
+        err = inspect_store(boot, kv_dir, msg);
+    free(kv_dir);
+    /* A store that has had a leader has outlived any WAL that a restore left. */
+    if (err < 0 || foreign ||
+        (boot->applied_term <= 1 && note_foreign_wal(boot)))
+        return err;
+    err = note_damage(boot, WAL_DAMAGED, inspect_wal(boot, msg), msg);
+    if (err == 0 && startup_is(&boot->facts, WAL_SOUND) &&
+        startup_is(&boot->facts, STORE_UNUSABLE))
+        startup_set(&boot->facts, startup_repair_fact(boot->startup->repairs));
+    return err;
+}

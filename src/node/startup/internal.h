@@ -1,0 +1,100 @@
+/* Declarations shared within src/node/startup. */
+#ifndef CHORAD_NODE_STARTUP_INTERNAL_H
+#define CHORAD_NODE_STARTUP_INTERNAL_H
+
+#include "chorad/base/units.h"
+#include "decide.h"
+#include "node/startup.h"
+
+#define STARTUP_ASK_TIMEOUT_MS 2000
+#define STARTUP_WAIT_LOG_NS (10 * NS_PER_S)
+
+/* ---- report.c: what the peers know about this member ---- */
+
+struct peer_report {
+    enum startup_fact peers; /* PEERS_* */
+    bool quorum;
+    uint64_t cluster_id;
+    struct cluster_list members; /* owned */
+};
+
+/* Pure. The PEERS_* fact for the status of an offer (chorad/cluster.h) and the peer's
+ * member list. `founder` is 0, or the id under which a member without data would run. */
+enum startup_fact report_classify(unsigned status,
+                                  const struct cluster_list *members,
+                                  const char *const *own_urls,
+                                  uint64_t founder);
+/* Keeps the more significant of the two in `report`, and closes the other. */
+void report_merge(struct peer_report *report, struct peer_report *response);
+void report_to_facts(const struct peer_report *report,
+                     struct startup_facts *facts);
+/* Describes a rejoin of the reported cluster under a new random id. */
+int report_to_rejoin(const struct peer_report *report,
+                     const struct node_config *config,
+                     struct cluster_start *start, struct errmsg *msg);
+
+/* ---- inspect.c ---- */
+
+/* The state of one startup. */
+struct boot {
+    struct startup *startup;
+    struct startup_facts facts;
+    struct errmsg cause; /* the damage that was found, or "" */
+
+    struct wal_contents log;
+    uint64_t applied; /* by the store */
+    uint64_t applied_term;
+    bool empty_store;           /* it has opened, and has applied nothing */
+    uint64_t history;           /* from the identity; 0 if unknown */
+    struct cluster_start saved; /* the content of rejoin.pending */
+    bool moving; /* an interrupted rejoin was moving data aside */
+
+    struct cluster_start
+        *start; /* from the settings; zeroed until it is needed */
+    struct peer_report report;
+    uint64_t wait_log_ns;
+};
+
+/* Opens the store and the WAL as far as they are usable, and sets the local facts. Damage
+ * is a fact, not an error. */
+int boot_inspect(struct boot *boot, struct errmsg *msg);
+/* Whether the member's data directory may hold anything of value. */
+bool boot_has_data(const struct boot *boot);
+bool boot_log_is_empty(const struct boot *boot);
+
+/* ---- ask.c ---- */
+
+/* Asks every member that the settings or the data directory name, and sets the report
+ * and its facts. Blocks. */
+void boot_ask_peers(struct boot *boot);
+
+/* ---- open_raft.c ---- */
+
+/* Creates the WAL if there is none, loads the identity and opens Raft. */
+int boot_open_raft(struct boot *boot, enum startup_action action,
+                   struct errmsg *msg);
+
+/* ---- monitor.c ---- */
+
+/* The REPAIR_* fact for an unusable store. Logs why no repair is possible. */
+enum startup_fact startup_repair_fact(const struct repairs *repairs);
+void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
+                      const char *cause);
+
+/* ---- recover.c ---- */
+
+bool startup_recovery_is_pending(const struct startup *startup);
+/* Renames the plan, so that it never acts. */
+int startup_cancel_recovery(const struct startup *startup, struct errmsg *msg);
+/* Carries out the pending plan, before Raft is opened. */
+int startup_recover(struct startup *startup, struct wal_contents *log,
+                    uint64_t applied, struct errmsg *msg);
+
+/* ---- force_new_cluster.c ---- */
+
+/* Appends the removal of all other members to the WAL and to `log`, and begins a new
+ * history. Raft must not be open yet. */
+int startup_force_alone(struct startup *startup, struct wal_contents *log,
+                        uint64_t applied, struct errmsg *msg);
+
+#endif

@@ -1,0 +1,356 @@
+/* Gathers the facts about a running member on every tick, and carries out the table's
+ * decision. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+#define REPORT_LIFETIME_NS NS_PER_S
+#define OFFER_MAX ((size_t)64 << 10)
+
+struct monitor {
+    struct startup *startup;
+    bool ending;                       /* the member restarts or exits */
+    enum startup_fact unusable_repair; /* set when the store becomes unusable */
+    struct node_transfer hand_over;
+    bool handing_over;
+    uint64_t wait_log_ns;
+
+    struct ask_all ask;
+    char *request; /* not NULL while the peers are being asked */
+    struct startup_facts asked_with;
+    struct peer_report report;
+    uint64_t report_ends_ns;
+    size_t sound_voters;
+    bool any_leader;
+};
+
+enum startup_fact startup_repair_fact(const struct repairs *repairs)
+{
+    struct errmsg why = {""};
+    int err = repairs_check_allowed(repairs, &why);
+
+    if (err == 0)
+        return REPAIR_POSSIBLE;
+    if (err == ERR_AGAIN)
+        return REPAIR_FAILED;
+    repair_log_failure(why.text);
+    return REPAIR_IMPOSSIBLE;
+}
+
+void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
+                      const char *cause)
+{
+    if (log_rate_is_due(logged_ns, clock_mono_ns(), STARTUP_WAIT_LOG_NS))
+        log_warn("waiting to rejoin the cluster",
+                 LOG_STR("reason", row->reason), LOG_STR("local-data", cause));
+}
+
+/* ---- local facts ---- */
+
+static enum startup_fact running_wal(const struct startup *startup)
+{
+    if (startup->members->lost_entries)
+        return WAL_BEHIND;
+    if (atomic_load(&startup->scrub->wal_damaged))
+        return WAL_DAMAGED;
+    return startup->members->identity.history == 0 &&
+                   !startup->rejoin->active &&
+                   rejoin_log_is_new(startup->members)
+               ? WAL_UNUSED
+               : WAL_SOUND;
+}
+
+/* A member that has had a leader, or was restored, keeps its data in a conflict: the
+ * operator has to choose between the two histories. */
+static enum startup_fact running_id(const struct members *members)
+{
+    if (members->removed)
+        return ID_REMOVED;
+    return members->refused_as_replaced && members->identity.history == 0 &&
+                   (members->identity.origin == 0 || rejoin_log_is_new(members))
+               ? ID_REPLACED
+               : ID_VALID;
+}
+
+static void gather_store(struct monitor *monitor, struct startup_facts *facts)
+{
+    const struct repairs *repairs = monitor->startup->repairs;
+
+    if (atomic_load(&repairs->store_failed)) {
+        monitor->startup->engine->halted = true;
+        if (monitor->unusable_repair == 0)
+            monitor->unusable_repair = startup_repair_fact(repairs);
+        startup_set(facts, STORE_UNUSABLE);
+        startup_set(facts, monitor->unusable_repair);
+    } else if (repairs->search != SEARCH_NONE) {
+        startup_set(facts, STORE_BAD_RECORD);
+        startup_set(facts, repairs->search == SEARCH_FOUND     ? REPAIR_POSSIBLE
+                           : repairs->search == SEARCH_DELAYED ? REPAIR_DELAYED
+                                                               : REPAIR_FAILED);
+    }
+}
+
+static struct startup_facts gather_running(struct monitor *monitor)
+{
+    const struct startup *startup = monitor->startup;
+    const struct raft_ids *voters = &startup->engine->conf.voters;
+    struct startup_facts facts = {0};
+
+    startup_set(&facts, PHASE_RUNNING);
+    startup_set(&facts, running_wal(startup));
+    startup_set(&facts, running_id(startup->members));
+    gather_store(monitor, &facts);
+    if (startup->config->auto_rejoin)
+        startup_set(&facts, AUTO_ON);
+    if (voters->count == 1 && voters->ids[0] == startup->domain->member_id)
+        startup_set(&facts, SIZE_ONE);
+    return facts;
+}
+
+/* The next startup may be unable to see the loss, so the identity records it. A single
+ * voter is exempt, because no other member can replace it. False until it is on disk. */
+static bool record_wal_loss(struct members *members,
+                            const struct startup_facts *facts)
+{
+    bool lost =
+        startup_is(facts, WAL_BEHIND) ||
+        (startup_is(facts, WAL_DAMAGED) && !startup_is(facts, SIZE_ONE));
+
+    members->identity_changed |= members->identity.wal_lost != lost;
+    members->identity.wal_lost = lost;
+    members_save_identity_later(members);
+    return members->saved_identity.wal_lost == lost;
+}
+
+/* ---- the peers ---- */
+
+static void on_offer(struct ask_all *ask, uint64_t id, int err, unsigned status,
+                     struct bytes body)
+{
+    struct monitor *monitor = container_of(ask, struct monitor, ask);
+    const struct members *members = monitor->startup->members;
+    uint64_t self = members->domain->member_id;
+    struct peer_report response = {.cluster_id = members->domain->cluster_id};
+    bool offers_nothing = status == CLUSTER_OFFER_DISABLED || status == 404;
+
+    if (err < 0)
+        return;
+    (void)cluster_list_read(body, &response.members);
+    response.peers = report_classify(
+        status, &response.members, members->config->peer_urls,
+        startup_is(&monitor->asked_with, WAL_UNUSED) ? self : 0);
+    /* This peer has not applied the removal yet, so it cannot tell who asked for it. */
+    for (size_t i = 0; members->removed && i < response.members.n; i++)
+        if (response.members.members[i].id == self)
+            response.peers = PEERS_SILENT;
+    monitor->any_leader |=
+        response.peers == PEERS_OFFERING && status == CLUSTER_OFFER_READY;
+    /* A member that is being repaired also responds with 404, but has no streams. */
+    if ((status == CLUSTER_OFFER_READY || offers_nothing) &&
+        peers_active_since(members->peers, id) != 0) {
+        monitor->sound_voters +=
+            raft_ids_has(&members->engine->conf.voters, id);
+        if (offers_nothing)
+            response.peers = PEERS_REFUSING;
+    }
+    report_merge(&monitor->report, &response);
+}
+
+/* While this member is in Raft, a leader may depend on it, so the others are counted.
+ * Startup verifies the quorum again before it moves any data. */
+static void on_offers_ended(struct ask_all *ask)
+{
+    struct monitor *monitor = container_of(ask, struct monitor, ask);
+    const struct engine *engine = monitor->startup->engine;
+    bool in_raft = startup_is(&monitor->asked_with, ID_VALID) &&
+                   !startup_is(&monitor->asked_with, WAL_BEHIND);
+
+    monitor->report.quorum =
+        in_raft ? engine->leader != RAFT_NONE &&
+                      monitor->sound_voters > engine->conf.voters.count / 2
+                : monitor->any_leader;
+    monitor->report_ends_ns = clock_mono_ns() + REPORT_LIFETIME_NS;
+    free(monitor->request);
+    monitor->request = NULL;
+}
+
+static void ask_for_offers(struct monitor *monitor,
+                           const struct startup_facts *facts)
+{
+    struct members *members = monitor->startup->members;
+
+    if (monitor->request != NULL)
+        return;
+    cluster_list_close(&monitor->report.members);
+    monitor->report = (struct peer_report){.peers = PEERS_SILENT};
+    monitor->report_ends_ns = 0;
+    monitor->sound_voters = 0;
+    monitor->any_leader = false;
+    monitor->asked_with = *facts;
+    monitor->request =
+        rejoin_offer_request(members->config, members->identity.history);
+    monitor->ask = (struct ask_all){.ids = &members->peer_ids,
+                                    .method = "GET",
+                                    .path = CLUSTER_OFFER_PATH,
+                                    .content_type = "application/json",
+                                    .body = bytes_of_string(monitor->request),
+                                    .response_max = OFFER_MAX,
+                                    .timeout_ms = STARTUP_ASK_TIMEOUT_MS,
+                                    .responded = on_offer,
+                                    .ended = on_offers_ended};
+    members_ask_all(members, &monitor->ask);
+}
+
+/* ---- actions ---- */
+
+/* The restart returns if the member is already shutting down. */
+static void on_handed_over(struct node_transfer *transfer)
+{
+    struct monitor *monitor = container_of(transfer, struct monitor, hand_over);
+    const struct startup *startup = monitor->startup;
+
+    monitor->handing_over = false;
+    if (!monitor->ending || !startup->engine->halted)
+        return;
+    startup->config->restart(startup->config->arg, false);
+    engine_fail(startup->engine, "using the store", err_text(ERR_CORRUPT));
+}
+
+static void give_up_leadership(struct monitor *monitor)
+{
+    if (monitor->handing_over)
+        return;
+    monitor->handing_over = true;
+    monitor->hand_over.done = on_handed_over;
+    engine_hand_over(monitor->startup->engine, &monitor->hand_over);
+}
+
+/* An orderly shutdown would write to the store, which a halted member must not do. */
+static void restart_member(struct monitor *monitor)
+{
+    const struct node_config *config = monitor->startup->config;
+
+    monitor->ending = true;
+    if (monitor->startup->engine->halted)
+        give_up_leadership(monitor);
+    else
+        config->restart(config->arg, true);
+}
+
+static void request_repair(struct monitor *monitor)
+{
+    const struct startup *startup = monitor->startup;
+
+    if (repairs_request(startup->repairs,
+                        startup->engine->halted
+                            ? "a page is damaged, or an entry met damage"
+                            : "a record is damaged, or the hash differs from "
+                              "the majority's"))
+        restart_member(monitor);
+    else if (startup->engine->halted)
+        monitor->unusable_repair = REPAIR_FAILED;
+}
+
+static void request_rejoin(struct monitor *monitor,
+                           const struct startup_row *row)
+{
+    const struct startup *startup = monitor->startup;
+    struct cluster_start start = {0};
+    struct errmsg msg = {""};
+    int err = report_to_rejoin(&monitor->report, startup->config, &start, &msg);
+
+    if (err == 0)
+        err = rejoin_write_pending(startup->config, &start, &msg);
+    cluster_start_close(&start);
+    if (err < 0) {
+        engine_fail(startup->engine, "beginning to rejoin", msg.text);
+        return;
+    }
+    log_warn("restarting to rejoin the cluster",
+             LOG_STR("reason", row->reason));
+    restart_member(monitor);
+}
+
+static void act_on_decision(struct monitor *monitor,
+                            const struct startup_facts *facts, uint64_t now_ns)
+{
+    const struct startup *startup = monitor->startup;
+    const struct startup_row *row = startup_decide(facts);
+
+    switch (row->action) {
+    case ACTION_ASK:
+        ask_for_offers(monitor, facts);
+        break;
+    case ACTION_WAIT:
+        startup_log_wait(&monitor->wait_log_ns, row, "");
+        break;
+    case ACTION_RUN:
+        members_refuse_clients(startup->members, NULL);
+        break;
+    case ACTION_REFUSE_CLIENTS:
+        members_refuse_clients(startup->members, row->reason);
+        /* A leader has to send snapshots from its store. */
+        give_up_leadership(monitor);
+        break;
+    case ACTION_ALARM:
+        members_refuse_clients(startup->members, NULL);
+        if (atomic_exchange(&startup->repairs->unalarmed, false))
+            maintenance_raise_alarm(startup->maintenance, ALARM_CORRUPT);
+        break;
+    case ACTION_REPAIR:
+        request_repair(monitor);
+        break;
+    case ACTION_REJOIN:
+        request_rejoin(monitor, row);
+        break;
+    case ACTION_LEAVE:
+        members_check_removed(startup->members, now_ns);
+        break;
+    default:
+        CHECK(row->action == ACTION_EXIT);
+        engine_fail(startup->engine,
+                    startup->engine->halted ? "using the store"
+                                            : "checking the WAL",
+                    row->reason);
+    }
+}
+
+void startup_check(struct startup *startup, uint64_t now_ns)
+{
+    struct monitor *monitor = startup->monitor;
+    struct startup_facts facts;
+
+    if (monitor == NULL) {
+        monitor = startup->monitor = mem_zalloc(sizeof(*monitor));
+        monitor->startup = startup;
+    }
+    if (monitor->ending || engine_ends(startup->engine))
+        return;
+    facts = gather_running(monitor);
+    /* Before this member asks: of two damaged members, at least one then sees that the
+     * other does not count towards a quorum. */
+    startup->members->damaged =
+        !startup_is(&facts, STORE_SOUND) || startup_is(&facts, WAL_DAMAGED);
+    if (!record_wal_loss(startup->members, &facts))
+        return;
+    if (now_ns < monitor->report_ends_ns &&
+        memcmp(&facts, &monitor->asked_with, sizeof(facts)) == 0)
+        report_to_facts(&monitor->report, &facts);
+    act_on_decision(monitor, &facts, now_ns);
+}
+
+void startup_close(struct startup *startup)
+{
+    if (startup->monitor != NULL) {
+        cluster_list_close(&startup->monitor->report.members);
+        free(startup->monitor->request);
+    }
+    free(startup->monitor);
+    free(startup->wal_dir);
+}

@@ -1,0 +1,150 @@
+/* Opens Raft once the table has decided that the member takes part in a cluster. */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+/* An empty WAL remains from an interrupted first startup, and has to be this member's. */
+static int create_wal(struct boot *boot, struct errmsg *msg)
+{
+    struct startup *startup = boot->startup;
+    struct wal_options options = {.unsafe_no_fsync =
+                                      startup->config->unsafe_no_fsync};
+    struct wal_metadata *ids = &boot->log.metadata;
+    int err;
+
+    if (startup->engine->wal != NULL)
+        return ids->node_id == boot->start->self &&
+                       ids->cluster_id == boot->start->cluster_id
+                   ? 0
+                   : err_set(msg, ERR_INVALID,
+                             "%s holds an interrupted first startup of another "
+                             "cluster or member: remove the directory",
+                             startup->config->data_dir);
+    *ids = (struct wal_metadata){boot->start->self, boot->start->cluster_id};
+    err = members_drop_identity(startup->wal_dir, msg);
+    return err < 0 ? err
+                   : wal_create(&startup->engine->wal, startup->wal_dir,
+                                &options, ids, msg);
+}
+
+/* A member cannot apply the entries of a newer cluster (source: etcd's
+ * MustDetectDowngrade). */
+static int check_cluster_version(const struct domain *domain,
+                                 struct errmsg *msg)
+{
+    const char *version = cluster_version(domain->cluster);
+
+    if (version == NULL || cluster_is_supported(version))
+        return 0;
+    return err_set(msg, ERR_UNSUPPORTED,
+                   "invalid downgrade; server version %s is lower than "
+                   "determined cluster version %s",
+                   CLUSTER_API_VERSION, version);
+}
+
+static int load_member(struct boot *boot, enum startup_action action,
+                       struct errmsg *msg)
+{
+    struct startup *startup = boot->startup;
+    struct raft_conf_state *conf = &startup->engine->conf;
+    struct identity *identity = &startup->members->identity;
+    uint64_t id = boot->log.metadata.node_id;
+    bool spent = startup->config->force_new_cluster && action != ACTION_FORCE;
+    int err = 0;
+
+    startup->engine->config.member_id = id;
+    startup->domain->member_id = id;
+    startup->domain->cluster_id = boot->log.metadata.cluster_id;
+    cluster_conf_state(startup->domain->cluster, &conf->voters.ids,
+                       &conf->voters.count, &conf->learners.ids,
+                       &conf->learners.count);
+    if (action == ACTION_REJOIN)
+        err = rejoin_activate(startup->rejoin, id, msg);
+    if (err == 0)
+        err =
+            members_load_identity(startup->members, startup->wal_dir,
+                                  boot->start, boot->log.hard_state.term, msg);
+    if (err < 0 || identity->forced == spent)
+        return err;
+    /* Before Raft starts: a flag that stays in the settings must never act later. */
+    identity->forced = spent;
+    return members_save_identity(startup->members, msg);
+}
+
+/* The first entries name the founders, and are the same in all their logs. */
+static int bootstrap_log(struct raft *raft, const struct cluster_list *list,
+                         struct errmsg *msg)
+{
+    struct raft_conf_change *changes = mem_zalloc(list->n * sizeof(*changes));
+    char **contexts = mem_zalloc(list->n * sizeof(char *));
+    int err;
+
+    for (size_t i = 0; i < list->n; i++) {
+        contexts[i] = cluster_member_json(&list->members[i]);
+        changes[i].v1 = true;
+        changes[i].change_count = 1;
+        changes[i].changes[0] =
+            (struct raft_conf_single){RAFT_CONF_ADD_NODE, list->members[i].id};
+        changes[i].context = bytes_of_string(contexts[i]);
+    }
+    err = raft_bootstrap(raft, changes, list->n);
+    for (size_t i = 0; i < list->n; i++)
+        free(contexts[i]);
+    free(contexts);
+    free(changes);
+    return err < 0
+               ? err_set(msg, err, "starting a new cluster: %s", err_text(err))
+               : 0;
+}
+
+static void log_member_start(const struct boot *boot)
+{
+    const struct domain *domain = boot->startup->domain;
+    const struct identity *identity = &boot->startup->members->identity;
+
+    log_info(boot->start->self == 0 ? "restarting local member"
+             : boot->start->join    ? "joining a cluster as a new member"
+                                    : "starting local member",
+             LOG_HEX("local-member-id", domain->member_id),
+             LOG_HEX("cluster-id", domain->cluster_id),
+             LOG_HEX("history-id", identity->history),
+             LOG_HEX("directory-id",
+                     identity_directory(identity, domain->member_id)),
+             LOG_U64("applied-index", boot->startup->engine->applied),
+             LOG_U64("entries-in-log", boot->log.entry_count),
+             LOG_I64("revision", mvcc_revision(domain->mvcc)));
+}
+
+int boot_open_raft(struct boot *boot, enum startup_action action,
+                   struct errmsg *msg)
+{
+    struct startup *startup = boot->startup;
+    int err = check_cluster_version(startup->domain, msg);
+
+    if (err == 0 && boot->start->self != 0)
+        err = create_wal(boot, msg);
+    if (err == 0)
+        err = load_member(boot, action, msg);
+    /* Raft sees the appended removals as ordinary committed entries. */
+    if (err == 0 && action == ACTION_FORCE)
+        err = startup_force_alone(startup, &boot->log, boot->applied, msg);
+    if (err == 0 && action == ACTION_RECOVER)
+        err = startup_recover(startup, &boot->log, boot->applied, msg);
+    if (err < 0)
+        return err;
+    members_note_removals(startup->members, &boot->log, boot->applied);
+    startup->snapshots->index = boot->log.snapshot.index;
+    err = engine_open_raft(startup->engine, &boot->log, boot->applied,
+                           boot->applied_term, msg);
+    if (err == 0 && action == ACTION_FOUND)
+        err = bootstrap_log(startup->engine->raft, &boot->start->list, msg);
+    if (err == 0)
+        log_member_start(boot);
+    if (err == 0 && action == ACTION_RUN && startup->config->initial_check &&
+        !startup->config->force_new_cluster && !boot_log_is_empty(boot))
+        err = maintenance_check_initially(startup->maintenance, msg);
+    return err;
+}

@@ -1,0 +1,218 @@
+/* Carries out the table's decisions at startup, until Raft is open or the member has to
+ * restart or exit. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <time.h>
+
+static int restart_process(const struct boot *boot, struct errmsg *msg)
+{
+    const struct node_config *config = boot->startup->config;
+
+    config->restart(config->arg, false);
+    return err_set(msg, ERR_AGAIN, "restarting");
+}
+
+static void pause_startup(void)
+{
+    (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
+}
+
+static void wait_for_peers(struct boot *boot, const struct startup_row *row)
+{
+    const struct node_config *config = boot->startup->config;
+
+    if (config->waiting != NULL)
+        config->waiting(config->arg);
+    startup_log_wait(&boot->wait_log_ns, row, boot->cause.text);
+    pause_startup();
+    startup_set(&boot->facts, PEERS_UNASKED);
+    startup_set(&boot->facts, QUORUM_NO);
+}
+
+/* The flag is spent when the identity is loaded. */
+static int cancel_instruction(struct boot *boot, const struct startup_row *row,
+                              struct errmsg *msg)
+{
+    bool recover = startup_is(&boot->facts, INSTRUCTION_RECOVER);
+
+    log_error(recover ? "canceled the pending recovery"
+                      : "ignoring --force-new-cluster",
+              LOG_STR("reason", row->reason));
+    startup_set(&boot->facts, INSTRUCTION_NONE);
+    return recover ? startup_cancel_recovery(boot->startup, msg) : 0;
+}
+
+static int cancel_rejoin(struct boot *boot, const struct startup_row *row,
+                         struct errmsg *msg)
+{
+    log_warn("canceled the pending rejoin", LOG_STR("reason", row->reason));
+    startup_set(&boot->facts, REJOIN_NONE);
+    return rejoin_remove_pending(boot->startup->config, msg);
+}
+
+static int begin_repair(struct boot *boot, struct errmsg *msg)
+{
+    if (startup_is(&boot->facts, REPAIR_FAILED))
+        pause_startup();
+    if (repairs_request(boot->startup->repairs, boot->cause.text))
+        return restart_process(boot, msg);
+    *msg = boot->cause;
+    return ERR_CORRUPT;
+}
+
+/* The store and the WAL are closed first. Their parts cannot be opened twice in one
+ * process, so the rejoin continues after a restart. */
+static int clear_for_rejoin(struct boot *boot, struct errmsg *msg)
+{
+    struct startup *startup = boot->startup;
+    /* A WAL volume that is not mounted stops the rejoin before anything is moved. */
+    int err = file_make_dirs(startup->wal_dir, msg);
+
+    if (err < 0)
+        return err;
+    (void)wal_close(startup->engine->wal, NULL);
+    startup->engine->wal = NULL;
+    domain_close(startup->domain);
+    *startup->domain = (struct domain){0};
+    if (boot_has_data(boot))
+        err = rejoin_move_aside(
+            startup->config, boot->start,
+            (struct rejoin_move){.empty_store = boot->empty_store,
+                                 .resumes = boot->moving},
+            msg);
+    else
+        err = rejoin_remove_unused(startup->config, boot->start, msg);
+    return err < 0 ? err : restart_process(boot, msg);
+}
+
+static int begin_rejoin(struct boot *boot, const struct startup_row *row,
+                        struct errmsg *msg)
+{
+    const struct node_config *config = boot->startup->config;
+    int err = report_to_rejoin(&boot->report, config, boot->start, msg);
+
+    if (err < 0)
+        return err;
+    if (boot_has_data(boot) || boot->startup->engine->wal != NULL) {
+        log_warn("restarting to rejoin the cluster",
+                 LOG_STR("reason", row->reason),
+                 LOG_STR("local-data", boot->cause.text));
+        return clear_for_rejoin(boot, msg);
+    }
+    err = rejoin_write_pending(config, boot->start, msg);
+    return err < 0 ? err : boot_open_raft(boot, ACTION_REJOIN, msg);
+}
+
+static int refuse_startup(const struct boot *boot,
+                          const struct startup_row *row, struct errmsg *msg)
+{
+    const struct cluster_member *listed = cluster_member_at(
+        boot->report.members.members, boot->report.members.n,
+        (char *const *)(uintptr_t)boot->startup->config->peer_urls);
+    uint64_t id = listed != NULL ? listed->id : boot->start->self;
+
+    log_error("this member cannot start", LOG_STR("reason", row->reason));
+    if (boot_has_data(boot)) {
+        *msg = boot->cause;
+        return ERR_CORRUPT;
+    }
+    return err_set(msg, ERR_EXISTS,
+                   "member %" PRIx64
+                   " has already been bootstrapped, but its data directory is "
+                   "empty: run `etcdctl member remove %" PRIx64
+                   "` and `etcdctl member add`, then start with "
+                   "--initial-cluster-state=existing",
+                   id, id);
+}
+
+/* The last action of a startup. */
+static int conclude_startup(struct boot *boot, const struct startup_row *row,
+                            struct errmsg *msg)
+{
+    const struct node_config *config = boot->startup->config;
+    int err = 0;
+
+    switch (row->action) {
+    case ACTION_EXIT:
+        return refuse_startup(boot, row, msg);
+    case ACTION_REPAIR:
+        return begin_repair(boot, msg);
+    case ACTION_REJOIN:
+        return begin_rejoin(boot, row, msg);
+    case ACTION_JOIN:
+        if (config->join != NULL)
+            err = config->join(config->arg, boot->start, msg);
+        break;
+    case ACTION_FOUND:
+        break;
+    default:
+        CHECK(row->action == ACTION_RUN || row->action == ACTION_FORCE ||
+              row->action == ACTION_RECOVER);
+        cluster_start_close(boot->start);
+    }
+    return err < 0 ? err : boot_open_raft(boot, row->action, msg);
+}
+
+static int decide_until_done(struct boot *boot, struct errmsg *msg)
+{
+    int err = 0;
+
+    while (err == 0) {
+        const struct startup_row *row = startup_decide(&boot->facts);
+
+        if (row->action == ACTION_ASK)
+            boot_ask_peers(boot);
+        else if (row->action == ACTION_WAIT)
+            wait_for_peers(boot, row);
+        else if (row->action == ACTION_CANCEL_INSTRUCTION)
+            err = cancel_instruction(boot, row, msg);
+        else if (row->action == ACTION_CANCEL_REJOIN)
+            err = cancel_rejoin(boot, row, msg);
+        else
+            return conclude_startup(boot, row, msg);
+    }
+    return err;
+}
+
+/* The settings may name a discovery service, so they are consulted only if they are
+ * needed. For a damaged member they only add peers to ask. */
+static int read_initial_cluster(struct boot *boot, struct errmsg *msg)
+{
+    const struct node_config *config = boot->startup->config;
+    bool required = startup_is(&boot->facts, WAL_NONE);
+    int err = 0;
+
+    if (required || (config->auto_rejoin && boot->cause.text[0] != '\0'))
+        err = config->start(config->arg, boot->start, msg);
+    startup_set(&boot->facts,
+                boot->start->join ? INITIAL_EXISTING : INITIAL_NEW);
+    return required ? err : 0;
+}
+
+int startup_run(struct startup *startup, struct cluster_start *start,
+                struct errmsg *msg)
+{
+    const struct node_config *config = startup->config;
+    struct boot boot = {.startup = startup, .start = start};
+    int err;
+
+    startup->wal_dir = wal_dir_path(config->data_dir, config->wal_dir);
+    startup->snapshots->dir = mem_printf("%s/member/snap", config->data_dir);
+    err = file_make_dirs(startup->snapshots->dir, msg);
+    if (err == 0)
+        err = boot_inspect(&boot, msg);
+    if (err == 0)
+        err = read_initial_cluster(&boot, msg);
+    if (err == 0)
+        err = decide_until_done(&boot, msg);
+    wal_contents_close(&boot.log);
+    cluster_start_close(&boot.saved);
+    cluster_list_close(&boot.report.members);
+    return err;
+}
