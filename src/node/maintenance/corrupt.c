@@ -33,6 +33,7 @@ struct corrupt_check {
 
     struct ask_all ask;
     struct buf body; /* the question */
+    struct corrupt_response own;
     struct corrupt_response *responses;
     size_t n;
 };
@@ -96,9 +97,15 @@ static void ask_for_hashes(struct corrupt_check *c)
      * the first is named. */
     c->responses = mem_realloc(c->responses, (n + 1) * sizeof(*c->responses));
     c->n = 0;
+    c->own = (struct corrupt_response){.id = members->domain->member_id,
+                                       .is_learner = true,
+                                       .hash = c->before};
     for (size_t i = 0; i < n; i++)
-        if (m[i].id != members->domain->member_id)
-            c->responses[c->n++] = (struct corrupt_response){.id = m[i].id};
+        if (m[i].id == c->own.id)
+            c->own.is_learner = m[i].is_learner;
+        else
+            c->responses[c->n++] = (struct corrupt_response){
+                .id = m[i].id, .is_learner = m[i].is_learner};
     c->body.len = 0;
     corrupt_put_request(&c->body, c->before.hash_rev);
     c->ask = (struct ask_all){
@@ -229,8 +236,7 @@ static void judge_stored(struct corrupt_check *c)
     uint64_t *ids = mem_alloc((c->n + 1) * sizeof(*ids));
     size_t n;
     enum corrupt_verdict verdict =
-        corrupt_compare(maintenance->domain->member_id, &c->before,
-                        c->responses, c->n, ids, &n);
+        corrupt_compare(&c->own, c->responses, c->n, ids, &n);
 
     if (verdict == CORRUPT_ALL_EQUAL)
         maintenance->compact_checked_rev = c->before.hash_rev;
@@ -268,7 +274,7 @@ static void judge_own(struct corrupt_check *c)
     uint64_t *ids = mem_zalloc((c->n + 1) * sizeof(*ids));
     size_t n;
 
-    (void)corrupt_compare(self, &c->before, c->responses, c->n, ids, &n);
+    (void)corrupt_compare(&c->own, c->responses, c->n, ids, &n);
     maintenance->outvoted = n > 0 && ids[0] == self;
     free(ids);
     if (maintenance->outvoted)

@@ -48,10 +48,11 @@ static uint64_t find_outvoted(const struct corrupt_view *own,
                               size_t n)
 {
     uint64_t *ids = mem_zalloc((n + 1) * sizeof(*ids));
+    struct corrupt_response leader = {.id = own->self, .hash = own->before};
     size_t n_ids;
     uint64_t id;
 
-    (void)corrupt_compare(own->self, &own->before, responses, n, ids, &n_ids);
+    (void)corrupt_compare(&leader, responses, n, ids, &n_ids);
     id = ids[0];
     free(ids);
     return id;
@@ -85,49 +86,53 @@ bool corrupt_find(const struct corrupt_view *own,
     return false;
 }
 
-/* Those with a hash, the member itself included. */
-static size_t count_equal(const struct mvcc_hash *own,
-                          const struct corrupt_response *responses, size_t n,
-                          uint32_t hash)
+static bool is_majority_hash(const struct corrupt_response *own,
+                             const struct corrupt_response *responses, size_t n,
+                             uint32_t hash)
 {
-    size_t found = own->hash == hash;
+    size_t voters = !own->is_learner;
+    size_t equal = !own->is_learner && own->hash.hash == hash;
 
-    for (size_t i = 0; i < n; i++)
-        found += responses[i].known &&
-                 responses[i].hash.compact_rev == own->compact_rev &&
-                 responses[i].hash.hash == hash;
-    return found;
+    for (size_t i = 0; i < n; i++) {
+        const struct corrupt_response *a = &responses[i];
+
+        if (a->is_learner)
+            continue;
+        voters++;
+        equal += a->known && a->hash.compact_rev == own->hash.compact_rev &&
+                 a->hash.hash == hash;
+    }
+    return 2 * equal > voters;
 }
 
-enum corrupt_verdict corrupt_compare(uint64_t self, const struct mvcc_hash *own,
+enum corrupt_verdict corrupt_compare(const struct corrupt_response *own,
                                      const struct corrupt_response *responses,
                                      size_t n, uint64_t *ids, size_t *n_ids)
 {
-    size_t quorum = (n + 1) / 2 + 1;
     size_t compared = 0;
     bool differ = false;
-    uint32_t most = own->hash;
+    uint32_t most = own->hash.hash;
 
     *n_ids = 0;
     for (size_t i = 0; i < n; i++) {
         const struct corrupt_response *a = &responses[i];
 
-        if (!a->known || a->hash.compact_rev != own->compact_rev)
+        if (!a->known || a->hash.compact_rev != own->hash.compact_rev)
             continue;
         compared++;
-        differ |= a->hash.hash != own->hash;
-        if (count_equal(own, responses, n, a->hash.hash) >= quorum)
+        differ |= a->hash.hash != own->hash.hash;
+        if (is_majority_hash(own, responses, n, a->hash.hash))
             most = a->hash.hash;
     }
     if (!differ)
         return compared == n ? CORRUPT_ALL_EQUAL : CORRUPT_UNDECIDED;
-    if (count_equal(own, responses, n, most) < quorum)
+    if (!is_majority_hash(own, responses, n, most))
         return CORRUPT_ANY;
-    if (own->hash != most)
-        ids[(*n_ids)++] = self;
+    if (own->hash.hash != most)
+        ids[(*n_ids)++] = own->id;
     for (size_t i = 0; i < n; i++)
         if (responses[i].known &&
-            responses[i].hash.compact_rev == own->compact_rev &&
+            responses[i].hash.compact_rev == own->hash.compact_rev &&
             responses[i].hash.hash != most)
             ids[(*n_ids)++] = responses[i].id;
     return CORRUPT_SOME;

@@ -31,6 +31,7 @@ void maintenance_check_corruption(struct maintenance *maintenance,
 /* What a member has answered. */
 struct corrupt_response {
     uint64_t id;
+    bool is_learner;
     bool known; /* else it didn't answer, or doesn't have that revision */
     int64_t revision;
     struct mvcc_hash hash;
@@ -68,8 +69,9 @@ enum corrupt_verdict {
     CORRUPT_ANY,  /* there is no majority to tell who */
 };
 
-/* The hashes stored with one compaction: `ids` has room for n + 1. */
-enum corrupt_verdict corrupt_compare(uint64_t self, const struct mvcc_hash *own,
+/* Compares the hashes of one revision. Only voters count towards the majority, but a
+ * learner can differ from it. `ids` has room for n + 1. */
+enum corrupt_verdict corrupt_compare(const struct corrupt_response *own,
                                      const struct corrupt_response *responses,
                                      size_t n, uint64_t *ids, size_t *n_ids);
 

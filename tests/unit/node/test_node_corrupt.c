@@ -82,28 +82,51 @@ static void finds_itself(void **state)
 static void compares_compactions(void **state)
 {
     struct corrupt_response a[2] = {answer(2, 77, 5), answer(3, 77, 5)};
+    struct corrupt_response self = answer(SELF, 77, 5);
     uint64_t ids[3];
     size_t n;
 
     (void)state;
-    assert_int_equal(corrupt_compare(SELF, &own, a, 2, ids, &n),
-                     CORRUPT_ALL_EQUAL);
+    assert_int_equal(corrupt_compare(&self, a, 2, ids, &n), CORRUPT_ALL_EQUAL);
     a[0].hash.compact_rev = 4;
-    assert_int_equal(corrupt_compare(SELF, &own, a, 2, ids, &n),
-                     CORRUPT_UNDECIDED);
+    assert_int_equal(corrupt_compare(&self, a, 2, ids, &n), CORRUPT_UNDECIDED);
     a[0] = answer(2, 78, 5);
-    assert_int_equal(corrupt_compare(SELF, &own, a, 2, ids, &n), CORRUPT_SOME);
+    assert_int_equal(corrupt_compare(&self, a, 2, ids, &n), CORRUPT_SOME);
     assert_int_equal(n, 1);
     assert_int_equal(ids[0], 2);
     a[1] = answer(3, 78, 5);
-    assert_int_equal(corrupt_compare(SELF, &own, a, 2, ids, &n), CORRUPT_SOME);
+    assert_int_equal(corrupt_compare(&self, a, 2, ids, &n), CORRUPT_SOME);
     assert_int_equal(n, 1);
     assert_int_equal(ids[0], SELF);
     a[1] = answer(3, 79, 5);
-    assert_int_equal(corrupt_compare(SELF, &own, a, 2, ids, &n), CORRUPT_ANY);
+    assert_int_equal(corrupt_compare(&self, a, 2, ids, &n), CORRUPT_ANY);
     assert_int_equal(n, 0);
     /* One of two that differ: who is right? */
-    assert_int_equal(corrupt_compare(SELF, &own, a, 1, ids, &n), CORRUPT_ANY);
+    assert_int_equal(corrupt_compare(&self, a, 1, ids, &n), CORRUPT_ANY);
+}
+
+static void counts_only_voters(void **state)
+{
+    struct corrupt_response a[4] = {answer(2, 77, 5), answer(3, 78, 5),
+                                    answer(4, 78, 5), answer(5, 78, 5)};
+    struct corrupt_response self = answer(SELF, 77, 5);
+    uint64_t ids[5];
+    size_t n;
+
+    (void)state;
+    /* One voter and two learners do not outvote two voters. */
+    a[2].is_learner = a[3].is_learner = true;
+    assert_true(find(&own, 9, a, 4, ids));
+    assert_int_equal(ids[0], 3);
+    assert_int_equal(corrupt_compare(&self, a, 4, ids, &n), CORRUPT_SOME);
+    assert_int_equal(n, 3);
+    /* A learner breaks no tie, whichever member compares. */
+    assert_int_equal(corrupt_compare(&self, a + 1, 2, ids, &n), CORRUPT_ANY);
+    self.is_learner = true;
+    assert_int_equal(corrupt_compare(&self, a, 2, ids, &n), CORRUPT_ANY);
+    /* A single voter outvotes a learner. */
+    assert_int_equal(corrupt_compare(&self, a + 1, 1, ids, &n), CORRUPT_SOME);
+    assert_int_equal(ids[0], SELF);
 }
 
 static int read_text(const char *text, struct corrupt_response *a)
@@ -142,6 +165,7 @@ int main(void)
         cmocka_unit_test(finds_who_is_ahead),
         cmocka_unit_test(finds_itself),
         cmocka_unit_test(compares_compactions),
+        cmocka_unit_test(counts_only_voters),
         cmocka_unit_test(reads_answers),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
