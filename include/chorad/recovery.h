@@ -12,7 +12,8 @@
  *   An acknowledged write is in the logs of a majority. If the inspected logs intersect
  *   every majority, one of them has the write, and then so has the chosen log. Exactly
  *   half of the voters intersect every majority too, but not those of the previous
- *   membership, which a leader uses until it has applied the change.
+ *   membership, which a leader uses until it has applied the change. A log whose
+ *   identity has `wal_lost` can be chosen, but proves nothing.
  *
  * Both files are ASCII JSON objects with "format", "version" and "checksum". The
  * checksum is the CRC-32C of the object as this module writes it without that field,

@@ -193,6 +193,7 @@ int node_force_once(struct node *node, struct wal_contents *contents,
     if (err < 0)
         return err;
     node->members.identity.forced = true;
+    node->members.identity.wal_lost = false;
     return members_begin_history(&node->members, contents->hard_state.term + 1,
                                  msg);
 }

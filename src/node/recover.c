@@ -71,6 +71,8 @@ static int carry_out_plan(struct node *node, struct wal_contents *log,
     if (err < 0)
         return err;
     node->recovered = true;
+    /* No member is left that relies on what this one acknowledged. */
+    node->members.identity.wal_lost = false;
     identity_stop_waiting(&node->members.identity);
     return members_begin_history(&node->members, log->hard_state.term + 1, msg);
 }

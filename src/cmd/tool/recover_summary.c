@@ -38,9 +38,12 @@ void recover_print_reports(FILE *out, const struct recovery_plan *plan)
         else
             (void)fprintf(out,
                           ": last term %" PRIu64 ", last index %" PRIu64
-                          ", revision %" PRIu64 ", history %" PRIx64 "\n",
+                          ", revision %" PRIu64 ", history %" PRIx64 "%s\n",
                           report->last_term, report->last_index,
-                          report->revision, report->identity.history);
+                          report->revision, report->identity.history,
+                          report->identity.wal_lost
+                              ? "; its WAL has lost acknowledged entries"
+                              : "");
     }
 }
 

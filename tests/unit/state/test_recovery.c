@@ -95,6 +95,24 @@ static void counts_no_learner_and_no_damaged_or_empty_log(void **state)
     assert_int_equal(loss(), RECOVERY_MAY_LOSE);
 }
 
+static void chooses_but_does_not_count_a_wal_that_lost_entries(void **state)
+{
+    struct buf text = {0};
+
+    (void)state;
+    make_reports(2, 3);
+    plan.reports[1].last_index = 11;
+    plan.reports[1].identity.wal_lost = true;
+    (void)chosen();
+    recovery_format_plan(&plan, &text);
+    assert_int_equal(
+        recovery_parse_plan(bytes_of(text.data, text.len), &plan, &msg), 0);
+    assert_int_equal(chosen(), 1);
+    assert_false(recovery_has_log(&plan, 2));
+    assert_int_equal(loss(), RECOVERY_MAY_LOSE);
+    buf_close(&text);
+}
+
 static void refuses_different_histories(void **state)
 {
     struct recovery_report *other = &plan.reports[0];
@@ -193,6 +211,7 @@ int main(void)
         cmocka_unit_test(chooses_by_term_then_index),
         cmocka_unit_test(loses_nothing_only_if_every_majority_was_seen),
         cmocka_unit_test(counts_no_learner_and_no_damaged_or_empty_log),
+        cmocka_unit_test(chooses_but_does_not_count_a_wal_that_lost_entries),
         cmocka_unit_test(refuses_different_histories),
         cmocka_unit_test(reads_files_as_windows_saves_them),
         cmocka_unit_test(refuses_damaged_files),
