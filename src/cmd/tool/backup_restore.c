@@ -128,7 +128,7 @@ static void print_restore_json(const struct backup_restore *r,
 }
 
 static void print_restore_text(const struct backup_restore *r,
-                               const char *data_dir, const char *repeat)
+                               const char *repeat)
 {
     const struct backup_mark *at = &r->status.at;
 
@@ -148,9 +148,8 @@ static void print_restore_text(const struct backup_restore *r,
         (void)printf("The new cluster starts at revision %" PRIu64
                      "; earlier revisions are compacted.\n",
                      at->revision + r->bump);
-    (void)printf("Restore the other members with: %s\n"
-                 "Then start chorad --name %s with --data-dir %s\n",
-                 repeat, r->options->name, data_dir);
+    (void)printf("Restore the other members with: %s\nThen ", repeat);
+    restore_print_start(r->options);
 }
 
 static void print_restore(const struct backup_restore *r)
@@ -170,7 +169,7 @@ static void print_restore(const struct backup_restore *r)
     if (strcmp(r->options->write_out, "json") == 0)
         print_restore_json(r, data_dir, repeat);
     else
-        print_restore_text(r, data_dir, repeat);
+        print_restore_text(r, repeat);
     free(repeat);
     free(data_dir);
 }

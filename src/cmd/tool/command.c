@@ -18,7 +18,8 @@ const struct command tool_commands[] = {
      "create the data directory of a new member from a snapshot file",
      "Run it once for each member of the new cluster, with the same file\n"
      "and the same --initial-cluster. The data directory must be new or\n"
-     "empty. If the command is interrupted, run it again.",
+     "empty. If the member has a --wal-dir, move its contents away and pass\n"
+     "it too. If the command is interrupted, run it again.",
      restore_run},
     {"backup list", "", 0, 0, F_BACKUP | F_REPORT_OUT,
      "show the times and revisions that a continuous backup can restore",
@@ -40,7 +41,8 @@ const struct command tool_commands[] = {
      "state. Run it once for each member of the new cluster. The first run\n"
      "prints the flags that give the other members the same state; members\n"
      "with different states refuse each other. The data directory must be\n"
-     "new or empty. If the command is interrupted, run it again.",
+     "new or empty. If the member has a --wal-dir, move its contents away and\n"
+     "pass it too. If the command is interrupted, run it again.",
      backup_restore_run},
     {"backup prune", "", 0, 0,
      F_BACKUP | F_HISTORY | F_PRUNE | F_DRY_RUN | F_REPORT_OUT | F_PROGRESS,

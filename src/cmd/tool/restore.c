@@ -318,25 +318,46 @@ static int write_first_log(const struct restore *r, const char *dir)
     return err;
 }
 
-/* One that a restore which was cut off has left goes; any other may be in use.
- * The directory itself may be there, as a mount is. */
+/* The note is written before the WAL. It is stale once the directory has a member. */
+static bool is_interrupted_in(const struct restore *r, const char *wal_dir)
+{
+    char *note = mem_printf("%s/" WAL_DIR_FILE, r->tmp);
+    char *member = mem_printf("%s/member", r->data_dir);
+    struct buf noted = {0};
+    bool interrupted =
+        !file_exists(member) && file_read(note, 4096, &noted, NULL) == 0 &&
+        bytes_cmp(bytes_of(noted.data, noted.len), bytes_of_string(wal_dir)) ==
+            0;
+
+    buf_close(&noted);
+    free(member);
+    free(note);
+    return interrupted;
+}
+
+/* Removes what an interrupted restore has left, and refuses any other WAL or identity.
+ * The directory itself may exist, because it is often a mount point. */
 static int clear_wal_dir(const struct restore *r, const char *dir)
 {
-    char *file = mem_printf("%s/" WAL_DIR_FILE, r->tmp);
-    struct buf noted = {0};
-    bool exists = false;
+    char *identity = mem_printf("%s/" IDENTITY_FILE, dir);
+    bool has_wal = false;
     int err = 0;
 
-    /* The note is made before the log, and goes when all is in place. */
-    if (file_read(file, 4096, &noted, NULL) == 0 && noted.len == strlen(dir) &&
-        memcmp(noted.data, dir, noted.len) == 0)
-        err = wal_remove(dir, r->msg);
+    if (is_interrupted_in(r, dir)) {
+        err = file_remove_tree(identity, r->msg);
+        if (err == 0)
+            err = wal_remove(dir, r->msg);
+    }
     if (err == 0)
-        err = wal_exists(dir, &exists, r->msg);
-    if (err == 0 && exists)
-        err = err_set(r->msg, ERR_EXISTS, "wal-dir \"%s\" exists", dir);
-    buf_close(&noted);
-    free(file);
+        err = wal_exists(dir, &has_wal, r->msg);
+    if (err == 0 && (has_wal || file_exists(identity)))
+        err =
+            err_set(r->msg, ERR_EXISTS,
+                    "wal-dir \"%s\" exists and holds a member's %s, which "
+                    "does not belong to the restored data; stop the member, "
+                    "move the directory's contents away and repeat the command",
+                    dir, has_wal ? "WAL" : "identity file");
+    free(identity);
     return err;
 }
 
@@ -391,12 +412,15 @@ static int make_elsewhere(struct restore *r, const char *wal_dir)
     return err;
 }
 
+static bool has_wal_dir(const struct options *options)
+{
+    return options->wal_dir != NULL && options->wal_dir[0] != '\0';
+}
+
 static int restore_all(struct restore *r)
 {
-    const char *wal_dir = r->options->wal_dir;
-
-    return wal_dir != NULL && wal_dir[0] != '\0' ? make_elsewhere(r, wal_dir)
-                                                 : make_within(r);
+    return has_wal_dir(r->options) ? make_elsewhere(r, r->options->wal_dir)
+                                   : make_within(r);
 }
 
 /* Also after a start that failed half way: zeroed fields are fine. */
@@ -416,6 +440,18 @@ char *restore_data_dir(const struct options *options)
     return options->data_dir != NULL && options->data_dir[0] != '\0'
                ? mem_strdup(options->data_dir)
                : mem_printf("%s.etcd", options->name);
+}
+
+void restore_print_start(const struct options *options)
+{
+    char *data_dir = restore_data_dir(options);
+
+    (void)printf("start chorad --name %s with --data-dir %s", options->name,
+                 data_dir);
+    if (has_wal_dir(options))
+        (void)printf(" --wal-dir %s", options->wal_dir);
+    (void)putchar('\n');
+    free(data_dir);
 }
 
 int restore_member(const struct options *options,

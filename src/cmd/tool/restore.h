@@ -26,6 +26,9 @@ struct restore_source {
 /* --data-dir, or its default. The caller frees it. */
 char *restore_data_dir(const struct options *options);
 
+/* Ends a line of standard output with the flags that start the restored member. */
+void restore_print_start(const struct options *options);
+
 /* Creates the data directory for the member that the flags describe. After an error,
  * there is no directory from which that member could start with partial data. */
 int restore_member(const struct options *options,

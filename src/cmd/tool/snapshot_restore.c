@@ -46,7 +46,6 @@ int restore_run(const struct options *options)
     struct snapshot_restore r = {options, {.file = {.fd = -1}}};
     struct restore_source source = {check_image, build_from_image, &r};
     struct errmsg msg = {""};
-    char *data_dir;
     int err;
 
     if ((options->bump_revision > 0) != options->mark_compacted) {
@@ -59,9 +58,7 @@ int restore_run(const struct options *options)
     bbolt_file_close(&r.image);
     if (err < 0)
         return tool_fail(&msg);
-    data_dir = restore_data_dir(options);
-    (void)printf("restored %s: start chorad --name %s with --data-dir %s\n",
-                 options->args[0], options->name, data_dir);
-    free(data_dir);
+    (void)printf("restored %s: ", options->args[0]);
+    restore_print_start(options);
     return EXIT_OK;
 }

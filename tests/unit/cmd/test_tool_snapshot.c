@@ -139,6 +139,47 @@ static void a_log_elsewhere_is_made_there(void **state)
     assert_non_null(strstr(f->err, "/w\" exists"));
 }
 
+#define RESTORE_WITH_WAL_DIR                                                   \
+    "snapshot restore " MEMBER_FLAGS "--wal-dir %/w --data-dir %/r %/image"
+
+static void write_below_root(const struct tool_fixture *f, const char *name,
+                             const char *text)
+{
+    char *path = tool_path(f, name);
+    char *slash = strrchr(path, '/');
+
+    *slash = '\0';
+    assert_int_equal(file_make_dirs(path, NULL), 0);
+    *slash = '/';
+    assert_int_equal(file_write_atomic(path, text, strlen(text), 0600, NULL),
+                     0);
+    free(path);
+}
+
+static void only_its_own_leftovers_leave_the_wal_dir(void **state)
+{
+    struct tool_fixture *f = *state;
+    char *wal = tool_path(f, "w");
+    char *identity = tool_path(f, "w/identity");
+
+    tool_member(f, "m");
+    tool_image(f, "m", "image", true);
+    write_below_root(f, "w/identity", "of the old member");
+    assert_int_equal(tool_run(f, RESTORE_WITH_WAL_DIR), EXIT_FAILED);
+    assert_non_null(strstr(f->err, "contents away"));
+    assert_true(file_exists(identity));
+    /* An interrupted restore wrote it. */
+    write_below_root(f, "r/member.tmp/wal-dir", wal);
+    assert_non_null(strstr(tool_must(f, RESTORE_WITH_WAL_DIR), "--wal-dir"));
+    assert_false(file_exists(identity));
+    /* A member has been created since the interruption. */
+    write_below_root(f, "r/member.tmp/wal-dir", wal);
+    assert_int_equal(tool_run(f, RESTORE_WITH_WAL_DIR), EXIT_FAILED);
+    (void)tool_must(f, "check --data-dir %/r --wal-dir %/w");
+    free(identity);
+    free(wal);
+}
+
 static void revisions_can_be_bumped(void **state)
 {
     struct tool_fixture *f = *state;
@@ -185,6 +226,7 @@ int main(void)
         TEST(what_is_damaged_is_refused),
         TEST(restore_makes_a_new_member),
         TEST(a_log_elsewhere_is_made_there),
+        TEST(only_its_own_leftovers_leave_the_wal_dir),
         TEST(revisions_can_be_bumped),
         TEST(settings_are_checked_as_a_members),
     };
