@@ -91,6 +91,11 @@ void mvcc_close(struct mvcc *mvcc);
  * closed, before its store, by a worker. The loop. */
 void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store);
 
+/* Queues an empty record at `rev`, which is above the store's revision, and a compaction
+ * up to it. The caller marks the store. Both take effect at the next mvcc_open; an mvcc
+ * that is open on the store must not be written to again. */
+void mvcc_bump_store(struct store *store, int64_t rev);
+
 /* Whether the directory has a checkpoint, fitting or not; and that it goes, for
  * good. */
 bool mvcc_has_checkpoint(const char *dir);

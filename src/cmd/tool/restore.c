@@ -8,7 +8,6 @@
  * member.tmp/wal-dir says whose it is. */
 #include "restore.h"
 
-#include "chorad/base/be.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
@@ -164,21 +163,6 @@ static int note_newest(void *arg, struct bytes key, struct bytes value)
     return 0;
 }
 
-/* An empty record at the new revision, and a compaction up to there, which the member
- * carries out (source: etcdutl). Clients that have seen later revisions of the old
- * cluster must not meet them again with other contents. */
-static void raise_revision(struct store *store, uint64_t revision)
-{
-    uint8_t key[17] = {0};
-
-    be_put_u64(key, revision);
-    key[8] = '_';
-    (void)store_put(store, STORE_KEY, bytes_of(key, sizeof(key)),
-                    bytes_of_string(""));
-    (void)store_put(store, STORE_META, bytes_of_string("scheduledCompactRev"),
-                    bytes_of(key, sizeof(key)));
-}
-
 static int bump_revision(const struct restore *r, struct store *store)
 {
     uint64_t by = r->edits.bump_by;
@@ -192,7 +176,7 @@ static int bump_revision(const struct restore *r, struct store *store)
                        "--bump-revision: revision %" PRId64
                        " would overflow; use a smaller value",
                        newest);
-    raise_revision(store, (uint64_t)newest + by);
+    mvcc_bump_store(store, newest + (int64_t)by);
     return 0;
 }
 
@@ -231,7 +215,7 @@ static int edit_store(const struct restore *r, struct store *store)
     if (err < 0)
         return err;
     if (r->edits.bump_to > 0)
-        raise_revision(store, r->edits.bump_to);
+        mvcc_bump_store(store, (int64_t)r->edits.bump_to);
     /* As if the entries that add the members had been applied. */
     store_mark(store, r->n, TERM);
     err = store_flush_wait(store);
