@@ -65,6 +65,9 @@ struct recovery_report {
 struct recovery_plan {
     size_t count;
     size_t chosen;
+    /* The revision at which the recovered member starts; earlier ones are compacted.
+     * 0 keeps the revision, and is left out of the file. Set by `chorad recover apply`. */
+    uint64_t new_revision;
     struct recovery_report reports[RECOVERY_MEMBERS_MAX];
 };
 
@@ -101,6 +104,13 @@ struct recovery_outcome {
 struct recovery_outcome recovery_assess(const struct recovery_plan *plan);
 /* Whether the plan has a log of that member which proves what it acknowledged. */
 bool recovery_has_log(const struct recovery_plan *plan, uint64_t id);
+
+/* Sets plan->new_revision to at least `*bump` above the revision that the chosen log
+ * leads to; 0 keeps the revision. If `bump` is NULL and writes may be lost, it is a
+ * multiple of 10^9, and at least 10^9 above that of every report. After recovery_choose.
+ * ERR_INVALID: it would overflow. */
+int recovery_set_revision(struct recovery_plan *plan, const uint64_t *bump,
+                          struct errmsg *msg);
 
 /* ---- file_write.c, file_read.c ---- */
 

@@ -14,7 +14,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     struct buf file = {0};
 
     if (recovery_parse_plan(bytes_of(data, size), &plan, NULL) == 0)
-        (void)recovery_assess(&plan);
+        (void)recovery_set_revision(&plan, NULL, NULL);
     /* The fields are read before the checksum is compared, so they are worth a round
      * trip whatever the result. */
     (void)recovery_parse_report(bytes_of(data, size), &first, NULL);

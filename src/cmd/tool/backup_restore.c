@@ -22,19 +22,9 @@ struct backup_restore {
 
 static int read_restore_flags(struct backup_restore *r, struct errmsg *msg)
 {
-    const struct backup_options *o = &r->options->backup;
+    int err = flags_read_bump(r->options, &r->bump, msg);
 
-    if (o->bump_revision != NULL &&
-        !flags_parse_number(o->bump_revision, &r->bump))
-        return err_set(
-            msg, ERR_INVALID,
-            "invalid value \"%.40s\" for --bump-revision: expected a "
-            "non-negative integer",
-            o->bump_revision);
-    if (!o->mark_compacted && (o->bump_revision == NULL || r->bump > 0))
-        return err_set(msg, ERR_INVALID,
-                       "--mark-compacted=false requires --bump-revision 0");
-    return location_read_target(r->options, &r->target, msg);
+    return err < 0 ? err : location_read_target(r->options, &r->target, msg);
 }
 
 static int check_backup(void *arg, struct errmsg *msg)

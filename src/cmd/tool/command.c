@@ -88,12 +88,14 @@ const struct command tool_commands[] = {
      "last index. The explanation goes to standard error.",
      recover_plan_run},
     {"recover apply", "[<plan>]", 0, 1,
-     F_DATA_DIR | F_WAL_DIR | F_CONFIRM | F_PROGRESS,
+     F_DATA_DIR | F_WAL_DIR | F_RECOVER_APPLY | F_PROGRESS,
      "rebuild the cluster from the chosen member, or from the only survivor",
      "Run it on the stopped member that the plan chose. If only one member\n"
      "survives, omit the plan. Without --confirm, it only shows what it\n"
      "would keep and what may be lost. With --confirm, the member's next\n"
      "startup removes all other members and starts a new history, once.\n"
+     "If writes may be lost, it also increases the revision and compacts all\n"
+     "earlier ones, which cancels old watches.\n"
      "It refuses a directory that has changed since it was inspected.",
      recover_apply_run},
     {"undo", "", 0, 0,

@@ -61,8 +61,12 @@ const struct flag_info tool_flags[] = {
      "members."},
     {F_CERTS, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
      "Validity in days. The CA is valid ten times as long."},
-    {F_CONFIRM, "confirm", 0, FLAG_IS_BOOL, AT(confirm), NULL, NULL,
+    {F_RECOVER_APPLY, "confirm", 0, FLAG_IS_BOOL, AT(confirm), NULL, NULL,
      "Apply the plan. Without this flag, the command is a dry run."},
+    {F_RECOVER_APPLY, "bump-revision", 0, FLAG_IS_TEXT,
+     AT(backup.bump_revision), "N", NULL,
+     "Increase the revision by at least N. 0 keeps it, and the keys' history.\n"
+     "By default, it rises by at least 10^9 if writes may be lost."},
     {F_UNDO, "prefix", 0, FLAG_IS_TEXT, AT(prefix), "PREFIX", NULL,
      "Prefix of the keys. An empty prefix selects all keys."},
     {F_TARGET, "to-revision", 0, FLAG_IS_POSITIVE, AT(to_revision), "N", NULL,
@@ -84,7 +88,7 @@ const struct flag_info tool_flags[] = {
      "Increase the restored revision by N. 0 keeps it, and the keys' history.\n"
      "By default, it rises at least 10^9 above every revision in the "
      "location."},
-    {F_BACKUP_RESTORE, "mark-compacted", 0, FLAG_IS_BOOL,
+    {F_BACKUP_RESTORE | F_RECOVER_APPLY, "mark-compacted", 0, FLAG_IS_BOOL,
      AT(backup.mark_compacted), NULL, "true",
      "Mark all earlier revisions as compacted, which cancels old watches.\n"
      "An increased revision always implies it."},
@@ -165,6 +169,24 @@ bool flags_parse_number(const char *text, uint64_t *out)
     errno = 0;
     *out = strtoull(text, &end, 10);
     return errno == 0 && *text >= '0' && *text <= '9' && *end == '\0';
+}
+
+int flags_read_bump(const struct options *options, uint64_t *bump,
+                    struct errmsg *msg)
+{
+    const struct backup_options *o = &options->backup;
+
+    *bump = 0;
+    if (o->bump_revision != NULL && !flags_parse_number(o->bump_revision, bump))
+        return err_set(
+            msg, ERR_INVALID,
+            "invalid value \"%.40s\" for --bump-revision: expected a "
+            "non-negative integer",
+            o->bump_revision);
+    if (!o->mark_compacted && (o->bump_revision == NULL || *bump > 0))
+        return err_set(msg, ERR_INVALID,
+                       "--mark-compacted=false requires --bump-revision 0");
+    return 0;
 }
 
 static bool take_flag_value(const struct flag_info *info,

@@ -99,7 +99,7 @@ enum flag {
     F_PROGRESS = 1 << 7,
     F_HELP = 1 << 8,
     F_CERTS = 1 << 9, /* folder, members, hosts, days */
-    F_CONFIRM = 1 << 10,
+    F_RECOVER_APPLY = 1 << 10,
     F_CONNECTION = 1 << 11, /* etcdctl's, each with its ETCDCTL_ variable */
     F_TARGET = 1 << 12,     /* --to-revision, --to-time */
     F_UNDO = 1 << 13,
@@ -145,6 +145,10 @@ bool flags_read(const struct command *command, int argc, char *argv[],
 
 /* Reads a decimal number without a sign. */
 bool flags_parse_number(const char *text, uint64_t *out);
+/* Checks --bump-revision and --mark-compacted of `backup restore` and `recover apply`.
+ * *bump is 0 if it was not given. */
+int flags_read_bump(const struct options *options, uint64_t *bump,
+                    struct errmsg *msg);
 
 void help_print(FILE *out, const struct command *command);
 int completion_run(const struct options *options);

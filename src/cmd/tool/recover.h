@@ -23,6 +23,8 @@ int recover_write_result(struct buf *text, struct errmsg *msg);
 void recover_print_reports(FILE *out, const struct recovery_plan *plan);
 /* The choice, what it keeps and what it may lose. */
 void recover_print_outcome(FILE *out, const struct recovery_plan *plan);
+/* What happens to the revision, after recovery_set_revision. */
+void recover_print_revision(FILE *out, const struct recovery_plan *plan);
 /* What to do with the members that were not chosen. */
 void recover_print_others(FILE *out, const struct recovery_plan *plan);
 

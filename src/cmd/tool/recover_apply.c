@@ -67,6 +67,23 @@ static int check_plan_fits(const struct recovery_report *chosen,
     return 0;
 }
 
+/* An interrupted startup may have removed the other members but not yet increased the
+ * revision. The member then looks as if it could lose nothing. */
+static void keep_pending_revision(const char *data_dir,
+                                  struct recovery_plan *plan)
+{
+    char *path = mem_printf("%s/member/" RECOVERY_PENDING_FILE, data_dir);
+    struct recovery_plan *pending = mem_zalloc(sizeof(*pending));
+    const struct recovery_report *chosen = &plan->reports[plan->chosen];
+    struct errmsg msg = {""};
+
+    if (chosen->member_count == 1 && read_plan_file(path, pending, &msg) == 0 &&
+        pending->new_revision >= chosen->revision)
+        plan->new_revision = pending->new_revision;
+    free(pending);
+    free(path);
+}
+
 /* The command often runs as root, and the member as the owner of its directory. */
 static int leave_plan(const char *data_dir, const struct recovery_plan *plan,
                       struct errmsg *msg)
@@ -109,8 +126,9 @@ static int confirm_plan(const struct options *options,
 }
 
 /* The directory stays locked from its inspection until the plan is in it. */
-static int apply_plan(const struct options *options, struct recovery_plan *plan,
-                      struct check *check, struct errmsg *msg)
+static int apply_plan(const struct options *options, const uint64_t *bump,
+                      struct recovery_plan *plan, struct check *check,
+                      struct errmsg *msg)
 {
     bool has_file = options->n_args > 0;
     struct recovery_report found = {0};
@@ -127,20 +145,31 @@ static int apply_plan(const struct options *options, struct recovery_plan *plan,
         plan->reports[plan->count++] = found;
     recover_print_reports(stdout, plan);
     err = recovery_choose(plan, msg);
+    if (err == 0)
+        err = recovery_set_revision(plan, bump, msg);
     if (err < 0)
         return err;
+    if (bump == NULL && plan->new_revision == 0)
+        keep_pending_revision(options->data_dir, plan);
     recover_print_outcome(stdout, plan);
+    recover_print_revision(stdout, plan);
     recover_print_others(stdout, plan);
     return confirm_plan(options, plan, msg);
 }
 
 int recover_apply_run(const struct options *options)
 {
-    struct recovery_plan *plan = mem_zalloc(sizeof(*plan));
+    bool has_bump = options->backup.bump_revision != NULL;
+    struct recovery_plan *plan;
     struct errmsg msg = {""};
     struct check check = {0};
-    int err = apply_plan(options, plan, &check, &msg);
+    uint64_t bump;
+    int err = flags_read_bump(options, &bump, &msg);
 
+    if (err < 0)
+        return tool_misuse(msg.text);
+    plan = mem_zalloc(sizeof(*plan));
+    err = apply_plan(options, has_bump ? &bump : NULL, plan, &check, &msg);
     check_close(&check);
     free(plan);
     (void)fflush(stdout);

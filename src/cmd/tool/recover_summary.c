@@ -54,8 +54,7 @@ static void print_possible_loss(FILE *out, const struct recovery_plan *plan)
     (void)fprintf(out,
                   "MAY BE LOST: any write that the cluster acknowledged after "
                   "index %" PRIu64 " (revision %" PRIu64 ")\n"
-                  "and that is not among the kept entries. Clients may see "
-                  "revisions reused.\n"
+                  "and that is not among the kept entries.\n"
                   "Only these members can have such writes:\n",
                   chosen->commit, chosen->revision);
     for (size_t i = 0; i < chosen->member_count; i++) {
@@ -108,6 +107,23 @@ void recover_print_outcome(FILE *out, const struct recovery_plan *plan)
                     out);
     else
         (void)fputs(" and the failure did not interrupt a membership change.\n",
+                    out);
+}
+
+void recover_print_revision(FILE *out, const struct recovery_plan *plan)
+{
+    if (plan->new_revision != 0)
+        (void)fprintf(out,
+                      "The recovered cluster starts at revision %" PRIu64
+                      ". Earlier revisions are compacted,\nwhich cancels "
+                      "watches that resume from them. --bump-revision 0 keeps "
+                      "them.\n",
+                      plan->new_revision);
+    else if (recovery_assess(plan).loss == RECOVERY_LOSES_NOTHING)
+        (void)fputs("The revision is kept.\n", out);
+    else
+        (void)fputs("The revision is kept. Clients may see revisions reused; "
+                    "restart all clients that\nwatch or cache keys.\n",
                     out);
 }
 

@@ -171,10 +171,11 @@ static int read_plan_fields(const json_object *object,
     const json_object *list = json_member(object, "reports", json_type_array);
 
     out->count = list_length(list);
+    out->new_revision = (uint64_t)json_int64(object, "new_revision");
     for (size_t i = 0; i < out->count; i++)
         read_report_fields(json_object_array_get_idx(list, i),
                            &out->reports[i]);
-    if (recovery_choose(out, NULL) < 0 ||
+    if (recovery_choose(out, NULL) < 0 || out->new_revision > INT64_MAX ||
         hex_field(object, "chosen") != out->reports[out->chosen].member_id ||
         hex_field(object, "checksum") != recovery_plan_checksum(out))
         return checksum_mismatch(msg);

@@ -108,6 +108,9 @@ static json_object *plan_json(const struct recovery_plan *plan)
     json_object *list = json_object_new_array();
 
     add_hex_field(object, "chosen", plan->reports[plan->chosen].member_id);
+    if (plan->new_revision != 0)
+        json_object_object_add(object, "new_revision",
+                               json_object_new_uint64(plan->new_revision));
     for (size_t i = 0; i < plan->count; i++)
         json_object_array_add(list, add_report_fields(json_object_new_object(),
                                                       &plan->reports[i]));

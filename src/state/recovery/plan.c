@@ -3,6 +3,9 @@
 
 #include <inttypes.h>
 
+/* As in a restore from a continuous backup. */
+#define REVISION_STEP UINT64_C(1000000000)
+
 const struct recovery_member *recovery_find_member(
     const struct recovery_report *report, uint64_t id)
 {
@@ -165,4 +168,33 @@ struct recovery_outcome recovery_assess(const struct recovery_plan *plan)
              !changing)
         outcome.loss = RECOVERY_LOSES_NOTHING_IF_STABLE;
     return outcome;
+}
+
+/* An entry increases the revision by at most 1. */
+static uint64_t revision_bound(const struct recovery_report *report)
+{
+    return report->last_index > report->applied
+               ? report->revision + (report->last_index - report->applied)
+               : report->revision;
+}
+
+int recovery_set_revision(struct recovery_plan *plan, const uint64_t *bump,
+                          struct errmsg *msg)
+{
+    uint64_t from = revision_bound(&plan->reports[plan->chosen]);
+    uint64_t by = bump != NULL ? *bump : 0;
+
+    if (bump == NULL && recovery_assess(plan).loss != RECOVERY_LOSES_NOTHING) {
+        for (size_t i = 0; i < plan->count; i++)
+            if (from < revision_bound(&plan->reports[i]))
+                from = revision_bound(&plan->reports[i]);
+        by = 2 * REVISION_STEP - from % REVISION_STEP;
+    }
+    if (from > INT64_MAX || by > INT64_MAX - from)
+        return err_set(msg, ERR_INVALID,
+                       "revision %" PRIu64
+                       " would overflow; use a smaller --bump-revision",
+                       from);
+    plan->new_revision = by > 0 ? from + by : 0;
+    return 0;
 }

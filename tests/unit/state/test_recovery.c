@@ -113,6 +113,30 @@ static void chooses_but_does_not_count_a_wal_that_lost_entries(void **state)
     buf_close(&text);
 }
 
+static uint64_t new_revision(const uint64_t *bump)
+{
+    (void)chosen();
+    assert_int_equal(recovery_set_revision(&plan, bump, &msg), 0);
+    return plan.new_revision;
+}
+
+static void bumps_the_revision_unless_nothing_is_lost(void **state)
+{
+    (void)state;
+    make_reports(2, 3);
+    assert_int_equal(new_revision(NULL), 0);
+    assert_int_equal(new_revision(&(uint64_t){5}), 15);
+    make_reports(2, 4);
+    assert_int_equal(new_revision(NULL), 2000000000);
+    assert_int_equal(new_revision(&(uint64_t){0}), 0);
+    /* Unapplied entries count, also those of a member that was left out. */
+    plan.reports[1].problem[0] = 'x';
+    plan.reports[1].revision = 999999995;
+    assert_int_equal(new_revision(NULL), 3000000000);
+    plan.reports[1].revision = INT64_MAX - 20;
+    assert_int_equal(recovery_set_revision(&plan, NULL, &msg), ERR_INVALID);
+}
+
 static void refuses_different_histories(void **state)
 {
     struct recovery_report *other = &plan.reports[0];
@@ -186,13 +210,15 @@ static void refuses_damaged_files(void **state)
 
     (void)state;
     make_reports(1, 3);
+    plan.new_revision = 2000000000;
     recovery_format_plan(&plan, &text);
     for (size_t i = 0; i + 1 < text.len; i++) {
         assert_true(parse_plan(&text, i) < 0);
         text.data[i] ^= 1;
         if (parse_plan(&text, text.len) == 0)
             assert_true(
-                recovery_same_report(&parsed.reports[0], &plan.reports[0]));
+                recovery_same_report(&parsed.reports[0], &plan.reports[0]) &&
+                parsed.new_revision == plan.new_revision);
         text.data[i] ^= 1;
     }
     assert_int_equal(parse_plan(&text, text.len / 2), ERR_CORRUPT);
@@ -212,6 +238,7 @@ int main(void)
         cmocka_unit_test(loses_nothing_only_if_every_majority_was_seen),
         cmocka_unit_test(counts_no_learner_and_no_damaged_or_empty_log),
         cmocka_unit_test(chooses_but_does_not_count_a_wal_that_lost_entries),
+        cmocka_unit_test(bumps_the_revision_unless_nothing_is_lost),
         cmocka_unit_test(refuses_different_histories),
         cmocka_unit_test(reads_files_as_windows_saves_them),
         cmocka_unit_test(refuses_damaged_files),

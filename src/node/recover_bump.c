@@ -1,0 +1,123 @@
+/* Applies a recovered member's WAL without Raft, and then increases its revision (step 2
+ * in recover.c). */
+#include "recover_bump.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+
+#include <inttypes.h>
+
+/* The caller closes `conf`. */
+static void read_stored_conf(const struct domain *domain,
+                             struct raft_conf_state *conf)
+{
+    cluster_conf_state(domain->cluster, &conf->voters.ids, &conf->voters.count,
+                       &conf->learners.ids, &conf->learners.count);
+}
+
+static int apply_change_without_raft(struct domain *domain,
+                                     const struct raft_entry *entry)
+{
+    struct raft_conf_state conf = {0};
+    struct raft_conf_change cc;
+    struct cluster_change change;
+    int err =
+        raft_conf_change_decode(&cc, entry->type, entry->data, entry->len);
+
+    if (err < 0 || !cc.v1 || cc.change_count != 1)
+        return err < 0 ? err : ERR_UNSUPPORTED;
+    change = (struct cluster_change){
+        .type = (enum cluster_change_type)cc.changes[0].type,
+        .id = cc.changes[0].node_id,
+        .context = cc.context,
+    };
+    if (cluster_check(domain->cluster, &change, domain->config->max_learners) ==
+        0)
+        cluster_apply(domain->cluster, &change);
+    read_stored_conf(domain, &conf);
+    cluster_save_conf_state(domain->cluster, conf.voters.ids, conf.voters.count,
+                            conf.learners.ids, conf.learners.count);
+    raft_conf_state_close(&conf);
+    store_mark(domain->store, entry->index, entry->term);
+    return 0;
+}
+
+static int apply_without_raft(struct domain *domain,
+                              const struct raft_entry *entry)
+{
+    struct apply_job job = {.entry = entry, .now_ns = clock_mono_ns()};
+    struct apply_result result = {0};
+    int err = entry->type == RAFT_ENTRY_NORMAL
+                  ? apply_entry(domain->apply, &job, &result)
+                  : apply_change_without_raft(domain, entry);
+
+    buf_close(&result.body);
+    if (err == 0 &&
+        domain_unflushed_bytes(domain) > DOMAIN_HOLD_PROPOSALS_BYTES)
+        err = store_flush_wait(domain->store);
+    return err;
+}
+
+static int flush_recovered_store(const struct domain *domain,
+                                 struct errmsg *msg)
+{
+    int err = store_flush_wait(domain->store);
+
+    return err < 0 ? err_set(msg, err, "failed to write the store in %s: %s",
+                             domain->dir, err_text(err))
+                   : 0;
+}
+
+static int apply_whole_log(struct domain *domain,
+                           const struct wal_contents *log, uint64_t applied,
+                           struct errmsg *msg)
+{
+    domain_start(domain);
+    for (size_t i = applied - log->snapshot.index; i < log->entry_count; i++) {
+        int err = apply_without_raft(domain, &log->entries[i]);
+
+        if (err < 0)
+            return err_set(msg, err, "failed to apply entry %" PRIu64 ": %s",
+                           log->entries[i].index, err_text(err));
+    }
+    return flush_recovered_store(domain, msg);
+}
+
+static int record_snapshot_at(struct node *node, struct wal_position last,
+                              struct errmsg *msg)
+{
+    struct raft_conf_state conf = {0};
+    struct raft_snapshot *snapshot;
+    int err;
+
+    read_stored_conf(&node->domain, &conf);
+    snapshot = raft_snapshot_new(last.index, last.term, &conf, NULL);
+    err = wal_append(node->engine.wal,
+                     &(struct wal_batch){.snapshot = snapshot}, msg);
+    raft_snapshot_unref(snapshot);
+    raft_conf_state_close(&conf);
+    return err == 0 ? wal_sync(node->engine.wal, msg) : err;
+}
+
+int node_bump_revision(struct node *node, const struct wal_contents *log,
+                       uint64_t applied, int64_t revision, struct errmsg *msg)
+{
+    struct domain *domain = &node->domain;
+    size_t n = log->entry_count;
+    struct wal_position last = {log->snapshot.index + n,
+                                n > 0 ? log->entries[n - 1].term
+                                      : log->snapshot.term};
+    int err = apply_whole_log(domain, log, applied, msg);
+
+    if (err == 0 && n > 0)
+        err = record_snapshot_at(node, last, msg);
+    if (err < 0 || mvcc_revision(domain->mvcc) >= revision)
+        return err;
+    log_warn("increasing the revision and compacting all earlier ones",
+             LOG_I64("revision", mvcc_revision(domain->mvcc)),
+             LOG_I64("new-revision", revision));
+    mvcc_drop_checkpoint(domain->dir);
+    mvcc_bump_store(domain->store, revision);
+    store_mark(domain->store, last.index, last.term);
+    return flush_recovered_store(domain, msg);
+}
