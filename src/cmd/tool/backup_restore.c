@@ -22,19 +22,9 @@ struct backup_restore {
 
 static int read_restore_flags(struct backup_restore *r, struct errmsg *msg)
 {
-    const struct backup_options *o = &r->options->backup;
+    int err = flags_read_bump(r->options, &r->bump, msg);
 
-    if (o->bump_revision != NULL &&
-        !flags_parse_number(o->bump_revision, &r->bump))
-        return err_set(
-            msg, ERR_INVALID,
-            "invalid value \"%.40s\" for --bump-revision: expected a "
-            "non-negative integer",
-            o->bump_revision);
-    if (!o->mark_compacted && (o->bump_revision == NULL || r->bump > 0))
-        return err_set(msg, ERR_INVALID,
-                       "--mark-compacted=false requires --bump-revision 0");
-    return location_read_target(r->options, &r->target, msg);
+    return err < 0 ? err : location_read_target(r->options, &r->target, msg);
 }
 
 static int check_backup(void *arg, struct errmsg *msg)
@@ -128,7 +118,7 @@ static void print_restore_json(const struct backup_restore *r,
 }
 
 static void print_restore_text(const struct backup_restore *r,
-                               const char *data_dir, const char *repeat)
+                               const char *repeat)
 {
     const struct backup_mark *at = &r->status.at;
 
@@ -148,9 +138,8 @@ static void print_restore_text(const struct backup_restore *r,
         (void)printf("The new cluster starts at revision %" PRIu64
                      "; earlier revisions are compacted.\n",
                      at->revision + r->bump);
-    (void)printf("Restore the other members with: %s\n"
-                 "Then start chorad --name %s with --data-dir %s\n",
-                 repeat, r->options->name, data_dir);
+    (void)printf("Restore the other members with: %s\nThen ", repeat);
+    restore_print_start(r->options);
 }
 
 static void print_restore(const struct backup_restore *r)
@@ -170,7 +159,7 @@ static void print_restore(const struct backup_restore *r)
     if (strcmp(r->options->write_out, "json") == 0)
         print_restore_json(r, data_dir, repeat);
     else
-        print_restore_text(r, data_dir, repeat);
+        print_restore_text(r, repeat);
     free(repeat);
     free(data_dir);
 }

@@ -18,7 +18,8 @@ const struct command tool_commands[] = {
      "create the data directory of a new member from a snapshot file",
      "Run it once for each member of the new cluster, with the same file\n"
      "and the same --initial-cluster. The data directory must be new or\n"
-     "empty. If the command is interrupted, run it again.",
+     "empty. If the member has a --wal-dir, move its contents away and pass\n"
+     "it too. If the command is interrupted, run it again.",
      restore_run},
     {"backup list", "", 0, 0, F_BACKUP | F_REPORT_OUT,
      "show the times and revisions that a continuous backup can restore",
@@ -40,7 +41,8 @@ const struct command tool_commands[] = {
      "state. Run it once for each member of the new cluster. The first run\n"
      "prints the flags that give the other members the same state; members\n"
      "with different states refuse each other. The data directory must be\n"
-     "new or empty. If the command is interrupted, run it again.",
+     "new or empty. If the member has a --wal-dir, move its contents away and\n"
+     "pass it too. If the command is interrupted, run it again.",
      backup_restore_run},
     {"backup prune", "", 0, 0,
      F_BACKUP | F_HISTORY | F_PRUNE | F_DRY_RUN | F_REPORT_OUT | F_PROGRESS,
@@ -86,12 +88,14 @@ const struct command tool_commands[] = {
      "last index. The explanation goes to standard error.",
      recover_plan_run},
     {"recover apply", "[<plan>]", 0, 1,
-     F_DATA_DIR | F_WAL_DIR | F_CONFIRM | F_PROGRESS,
+     F_DATA_DIR | F_WAL_DIR | F_RECOVER_APPLY | F_PROGRESS,
      "rebuild the cluster from the chosen member, or from the only survivor",
      "Run it on the stopped member that the plan chose. If only one member\n"
      "survives, omit the plan. Without --confirm, it only shows what it\n"
      "would keep and what may be lost. With --confirm, the member's next\n"
      "startup removes all other members and starts a new history, once.\n"
+     "If writes may be lost, it also increases the revision and compacts all\n"
+     "earlier ones, which cancels old watches.\n"
      "It refuses a directory that has changed since it was inspected.",
      recover_apply_run},
     {"undo", "", 0, 0,

@@ -106,6 +106,20 @@ int members_drop_identity(const char *wal_dir, struct errmsg *msg)
     return err;
 }
 
+int members_mark_wal_lost(const char *wal_dir, uint64_t member_id,
+                          struct errmsg *msg)
+{
+    char *path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
+    struct identity identity;
+    int err = identity_read_file(wal_dir, member_id, &identity, msg);
+
+    identity.wal_lost = true;
+    if (err == 0)
+        err = write_identity(&identity, path, msg);
+    free(path);
+    return err;
+}
+
 static int read_identity(struct members *members, const char *wal_dir,
                          struct errmsg *msg)
 {

@@ -128,6 +128,17 @@ static enum startup_fact classify_log(const struct boot *boot)
                : WAL_SOUND;
 }
 
+void boot_note_wal_behind(struct boot *boot)
+{
+    startup_set(&boot->facts, WAL_BEHIND);
+    (void)err_set(&boot->cause, ERR_CORRUPT,
+                  "the WAL in %s has lost entries that this member "
+                  "acknowledged, or holds an interrupted recovery: remove the "
+                  "member with `etcdctl member remove`, empty its data "
+                  "directory and add it again",
+                  boot->startup->wal_dir);
+}
+
 static int inspect_identity(struct boot *boot, struct errmsg *msg)
 {
     const char *wal_dir = boot->startup->wal_dir;
@@ -144,14 +155,8 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
                  "once without it");
         startup_set(&boot->facts, INSTRUCTION_NONE);
     }
-    if (identity.wal_lost) {
-        startup_set(&boot->facts, WAL_BEHIND);
-        (void)err_set(&boot->cause, ERR_CORRUPT,
-                      "the WAL in %s has lost entries that this member "
-                      "acknowledged: remove it with `etcdctl member remove`, "
-                      "empty its data directory and add it again",
-                      wal_dir);
-    }
+    if (identity.wal_lost)
+        boot_note_wal_behind(boot);
     return 0;
 }
 

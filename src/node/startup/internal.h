@@ -61,6 +61,7 @@ int boot_inspect(struct boot *boot, struct errmsg *msg);
 /* Whether the member's data directory may hold anything of value. */
 bool boot_has_data(const struct boot *boot);
 bool boot_log_is_empty(const struct boot *boot);
+void boot_note_wal_behind(struct boot *boot);
 
 /* ---- ask.c ---- */
 
@@ -85,10 +86,18 @@ void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
 
 bool startup_recovery_is_pending(const struct startup *startup);
 /* Renames the plan, so that it never acts. */
-int startup_cancel_recovery(const struct startup *startup, struct errmsg *msg);
+int boot_cancel_recovery(struct boot *boot, struct errmsg *msg);
 /* Carries out the pending plan, before Raft is opened. */
 int startup_recover(struct startup *startup, struct wal_contents *log,
                     uint64_t applied, struct errmsg *msg);
+
+/* ---- recover_bump.c ---- */
+
+/* All of `log` must be committed, and Raft not open. Durable on return. The member must
+ * restart afterwards, because its index and `log` are out of date. */
+int startup_bump_revision(struct startup *startup,
+                          const struct wal_contents *log, uint64_t applied,
+                          int64_t revision, struct errmsg *msg);
 
 /* ---- force_new_cluster.c ---- */
 

@@ -1,6 +1,17 @@
 /* Carries out, at startup, the plan that `chorad recover apply` left in the data
- * directory (chorad/recovery.h). The plan is renamed before Raft starts, so a crash
- * can repeat the recovery only while no other member can have joined. */
+ * directory (chorad/recovery.h).
+ *
+ *   1. Commit the WAL's entries, and append the removals of the other members.
+ *   2. If the plan has a new revision:
+ *      a. Apply all entries, because they refer to the old revisions.
+ *      b. Append a snapshot record. The new revision is in no entry, so no member may
+ *         build its store from the earlier ones; new members get a snapshot.
+ *      c. Write the new revision to the store. It is absolute, so it acts only once.
+ *   3. Rename the plan.
+ *   4. After step 2, restart, so that the index is built from the changed store.
+ *
+ * Each step is durable before the next begins, and can be repeated. Raft starts only
+ * after step 3, so no client or other member sees a state in between. */
 #include "internal.h"
 
 #include "chorad/base/file.h"
@@ -13,51 +24,46 @@
 
 #define CANCELED_FILE "recovery.canceled"
 
-/* An interrupted attempt has appended only membership changes. Anything else means
- * that the member has run since, under a release that ignores the plan. */
-static bool plan_fits_log(const struct recovery_report *chosen,
-                          const struct wal_contents *log)
+/* An interrupted attempt has appended only membership changes and, once the member was
+ * alone, a snapshot record. Anything else means that the member has run since, under a
+ * release that ignores the plan. */
+static bool plan_fits_log(const struct recovery_plan *plan,
+                          const struct wal_contents *log,
+                          const struct raft_conf_state *conf)
 {
+    const struct recovery_report *chosen = &plan->reports[plan->chosen];
     uint64_t first = log->snapshot.index;
 
     if (chosen->member_id != log->metadata.node_id ||
-        chosen->cluster_id != log->metadata.cluster_id ||
-        chosen->last_index < first ||
-        chosen->last_index - first > log->entry_count)
+        chosen->cluster_id != log->metadata.cluster_id)
         return false;
+    if (chosen->last_index < first)
+        return plan->new_revision != 0 && log->entry_count == 0 &&
+               conf->voters.count + conf->learners.count == 1;
     for (size_t i = chosen->last_index - first; i < log->entry_count; i++)
         if (log->entries[i].type == RAFT_ENTRY_NORMAL)
             return false;
-    return true;
-}
-
-static int check_pending_plan(const char *path, const struct wal_contents *log,
-                              struct errmsg *msg)
-{
-    struct recovery_plan *plan = mem_zalloc(sizeof(*plan));
-    struct buf text = {0};
-    int err = file_read(path, RECOVERY_FILE_MAX, &text, msg);
-
-    if (err == 0)
-        err = recovery_parse_plan(bytes_of(text.data, text.len), plan, msg);
-    if (err == 0 && !plan_fits_log(&plan->reports[plan->chosen], log))
-        err = err_set(msg, ERR_INVALID,
-                      "the WAL has changed since the plan was applied");
-    buf_close(&text);
-    free(plan);
-    /* Not ERR_CORRUPT: the member's own data is sound and needs no repair. */
-    return err < 0 ? err_wrap(msg, ERR_INVALID,
-                              "cannot carry out the recovery; delete %s, and "
-                              "run `chorad recover apply` again if the cluster "
-                              "still has no quorum",
-                              path)
-                   : 0;
+    return chosen->last_index - first <= log->entry_count;
 }
 
 static char *pending_path(const struct startup *startup)
 {
     return mem_printf("%s/member/" RECOVERY_PENDING_FILE,
                       startup->config->data_dir);
+}
+
+/* The caller frees *plan, also after an error. */
+static int read_plan(const char *path, struct recovery_plan **plan,
+                     struct errmsg *msg)
+{
+    struct buf text = {0};
+    int err = file_read(path, RECOVERY_FILE_MAX, &text, msg);
+
+    *plan = mem_zalloc(sizeof(**plan));
+    if (err == 0)
+        err = recovery_parse_plan(bytes_of(text.data, text.len), *plan, msg);
+    buf_close(&text);
+    return err;
 }
 
 static int retire_plan(const struct startup *startup, const char *name,
@@ -84,22 +90,66 @@ bool startup_recovery_is_pending(const struct startup *startup)
     return pending;
 }
 
-int startup_cancel_recovery(const struct startup *startup, struct errmsg *msg)
+/* Whether an interrupted attempt has appended its removals. */
+static bool plan_has_begun(const struct recovery_plan *plan,
+                           const struct wal_contents *log)
 {
-    return retire_plan(startup, CANCELED_FILE, msg);
+    const struct recovery_report *chosen = &plan->reports[plan->chosen];
+    const struct raft_entry *last =
+        log->entry_count > 0 ? &log->entries[log->entry_count - 1] : NULL;
+
+    return chosen->member_id == log->metadata.node_id &&
+           log->snapshot.index + log->entry_count > chosen->last_index &&
+           (last == NULL || last->type != RAFT_ENTRY_NORMAL);
+}
+
+int boot_cancel_recovery(struct boot *boot, struct errmsg *msg)
+{
+    const struct startup *startup = boot->startup;
+    char *path = pending_path(startup);
+    struct recovery_plan *plan;
+    int err = 0;
+
+    if (read_plan(path, &plan, NULL) == 0 &&
+        startup_is(&boot->facts, WAL_SOUND) &&
+        plan_has_begun(plan, &boot->log)) {
+        err = members_mark_wal_lost(startup->wal_dir,
+                                    boot->log.metadata.node_id, msg);
+        boot_note_wal_behind(boot);
+    }
+    free(plan);
+    free(path);
+    return err < 0 ? err : retire_plan(startup, CANCELED_FILE, msg);
 }
 
 int startup_recover(struct startup *startup, struct wal_contents *log,
                     uint64_t applied, struct errmsg *msg)
 {
     char *path = pending_path(startup);
-    int err;
+    struct recovery_plan *plan;
+    int err = read_plan(path, &plan, msg);
+    int64_t new_revision = (int64_t)plan->new_revision;
 
     log_warn("carrying out the plan of `chorad recover apply`",
              LOG_STR("path", path));
-    err = check_pending_plan(path, log, msg);
+    if (err == 0 && !plan_fits_log(plan, log, &startup->engine->conf))
+        err = err_set(msg, ERR_INVALID,
+                      "the WAL has changed since the plan was applied");
+    if (err < 0)
+        err_wrap(msg, err,
+                 "cannot carry out the recovery; delete %s, and run `chorad "
+                 "recover apply` again if the cluster still has no quorum",
+                 path);
+    free(plan);
     free(path);
     if (err == 0)
         err = startup_force_alone(startup, log, applied, msg);
-    return err < 0 ? err : retire_plan(startup, RECOVERY_DONE_FILE, msg);
+    if (err == 0 && new_revision != 0)
+        err = startup_bump_revision(startup, log, applied, new_revision, msg);
+    if (err == 0)
+        err = retire_plan(startup, RECOVERY_DONE_FILE, msg);
+    if (err < 0 || new_revision == 0)
+        return err;
+    startup->config->restart(startup->config->arg, false);
+    return err_set(msg, ERR_AGAIN, "restarting at the new revision");
 }

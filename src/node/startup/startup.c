@@ -45,7 +45,7 @@ static int cancel_instruction(struct boot *boot, const struct startup_row *row,
                       : "ignoring --force-new-cluster",
               LOG_STR("reason", row->reason));
     startup_set(&boot->facts, INSTRUCTION_NONE);
-    return recover ? startup_cancel_recovery(boot->startup, msg) : 0;
+    return recover ? boot_cancel_recovery(boot, msg) : 0;
 }
 
 static int cancel_rejoin(struct boot *boot, const struct startup_row *row,
