@@ -1,0 +1,242 @@
+package api
+
+// Recoveries, --force-new-cluster and restores act once, and only where they were meant to.
+
+import (
+	"context"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"chorad.tests/api/harness"
+)
+
+// confirmRecovery kills the member and leaves a pending recovery in its directory.
+func confirmRecovery(t *testing.T, s *harness.Server) {
+	t.Helper()
+	s.Kill()
+	mustRun(t, s.Binary, append([]string{"recover", "apply", "--data-dir", s.DataDir, "--confirm"},
+		walDirFlag(s)...)...)
+}
+
+// requireInstructionSpent restarts the member while the others are down, which is when a
+// recovery or --force-new-cluster would act.
+func requireInstructionSpent(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
+	t.Helper()
+	s.Kill()
+	putOnce(t, cluster.Others(s)[0], "only at the others")
+	cluster.Kill()
+	launchMembers(t, s)
+	awaitStatusResponse(t, s)
+	launchMembers(t, cluster.Others(s)...)
+	requireVoters(t, cluster, "only at the others")
+}
+
+func TestStartupRejoinSpendsForceFlag(t *testing.T) {
+	t.Parallel()
+	withEachWALDir(t, []string{autoRejoin, requireAllFlag}, func(t *testing.T, cluster *harness.Cluster) {
+		s := follower(t, cluster)
+		id := memberID(t, s)
+		emptyVolume(t, s)
+		s.AddArgs("--force-new-cluster")
+		launchMembers(t, s)
+		requireNewID(t, cluster, s, id, "before")
+		requireInstructionSpent(t, cluster, s)
+	})
+}
+
+func TestStartupIgnoresForceFlagBesideQuorum(t *testing.T) {
+	t.Parallel()
+	withEachWALDir(t, []string{autoRejoin}, func(t *testing.T, cluster *harness.Cluster) {
+		s := follower(t, cluster)
+		s.Kill()
+		s.AddArgs("--force-new-cluster")
+		putOnce(t, cluster.Others(s)[0], "after")
+		launchMembers(t, s)
+		requireVoters(t, cluster, "after")
+		requireInstructionSpent(t, cluster, s)
+	})
+}
+
+func TestStartupCancelsRecoveryBesideQuorum(t *testing.T) {
+	t.Parallel()
+	withEachWALDir(t, nil, func(t *testing.T, cluster *harness.Cluster) {
+		s := follower(t, cluster)
+		confirmRecovery(t, s)
+		putOnce(t, cluster.Others(s)[0], "after")
+		launchMembers(t, s)
+		requireVoters(t, cluster, "after")
+		awaitLogs(t, "canceled the pending recovery", s)
+		requireInstructionSpent(t, cluster, s)
+	})
+}
+
+// recoverFirstMember returns the other members, which are stopped and have their old data.
+func recoverFirstMember(t *testing.T, cluster *harness.Cluster) []*harness.Server {
+	t.Helper()
+	cluster.Kill()
+	survivor := cluster.Members[0]
+	confirmRecovery(t, survivor)
+	survivor.Restart(t)
+	putOnce(t, survivor, "recovered")
+	return cluster.Others(survivor)
+}
+
+// The two removed members are a majority of the old cluster.
+func TestStartupRemovedMembersServeNothing(t *testing.T) {
+	t.Parallel()
+	removed := recoverFirstMember(t, clusterWithKey(t, false, fastElections...))
+	// The first member learns of its removal before the second can vote for it.
+	launchMembers(t, removed[0])
+	harness.Eventually(harness.Patience(), func() bool {
+		return !removed[0].Alive() || strings.Contains(removed[0].Log(), "removed from")
+	})
+	launchMembers(t, removed[1])
+
+	ctx, cancel := context.WithCancel(context.Background())
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	defer cancel()
+	for _, s := range removed {
+		clients.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {
+				// A new connection has no reconnect backoff.
+				kv := pb.NewKVClient(plain(t, s))
+				call, done := context.WithTimeout(ctx, 200*time.Millisecond)
+				_, putErr := kv.Put(call, &pb.PutRequest{Key: []byte("lost")})
+				_, getErr := kv.Range(call, &pb.RangeRequest{Key: []byte("recovered")})
+				done()
+				if putErr == nil || getErr == nil {
+					t.Errorf("%s serves after its removal: put: %v, get: %v", s.Name, putErr, getErr)
+					return
+				}
+			}
+		})
+	}
+	for _, s := range removed {
+		awaitExitStatus(t, s)
+	}
+}
+
+func TestStartupRemovedByRecoveryKeepsData(t *testing.T) {
+	t.Parallel()
+	withEachWALDir(t, []string{autoRejoin}, func(t *testing.T, cluster *harness.Cluster) {
+		s := recoverFirstMember(t, cluster)[0]
+		requireKept := keepsFiles(t, firstSegmentOf(s), storeFileOf(s))
+		launchMembers(t, s)
+		requireExitStatus1(t, s)
+		requireKept()
+		for _, dir := range []string{s.DataDir, walDirOf(s)} {
+			if pathExists(filepath.Join(dir, "lost")) {
+				t.Errorf("data was moved aside in %s", dir)
+			}
+		}
+	})
+}
+
+func saveSnapshotOf(t *testing.T, s *harness.Server) string {
+	t.Helper()
+	file := filepath.Join(harness.TempDir(t), "snapshot.db")
+	mustRun(t, harness.Tool(t, "etcdctl"), "--endpoints", s.Endpoint, "snapshot", "save", file)
+	return file
+}
+
+// restoreWithNewToken restores all members, whose settings keep the old token. It returns
+// a follower and its ID.
+func restoreWithNewToken(t *testing.T, cluster *harness.Cluster) (*harness.Server, uint64) {
+	t.Helper()
+	file := saveSnapshotOf(t, cluster.Members[0])
+	for _, s := range cluster.Members {
+		emptyVolume(t, s)
+		mustTool(t, slices.Concat(restoreArgs(s, file), walDirFlag(s),
+			[]string{"--initial-cluster-token", "restored"})...)
+	}
+	runWithKey(t, cluster, false)
+	s := follower(t, cluster)
+	return s, memberID(t, s)
+}
+
+func TestStartupEmptiedAfterRestore(t *testing.T) {
+	t.Parallel()
+	runParallel(t, "rejoins", func(t *testing.T) {
+		withEachWALDir(t, []string{autoRejoin}, func(t *testing.T, cluster *harness.Cluster) {
+			s, id := restoreWithNewToken(t, cluster)
+			emptyVolume(t, s)
+			launchMembers(t, s)
+			requireNewID(t, cluster, s, id, "before")
+		})
+	})
+	runParallel(t, "rejoins after starting first", func(t *testing.T) {
+		withEachWALDir(t, []string{autoRejoin, requireAllFlag}, func(t *testing.T, cluster *harness.Cluster) {
+			s, id := restoreWithNewToken(t, cluster)
+			cluster.Kill()
+			emptyVolume(t, s)
+			launchMembers(t, s)
+			awaitCondition(t, s, "it is live", func() bool { return passesProbe(s, "/livez") })
+			launchMembers(t, cluster.Others(s)...)
+			requireNewID(t, cluster, s, id, "before")
+		})
+	})
+	runParallel(t, "exits without the flag", func(t *testing.T) {
+		cluster := clusterWithKey(t, false)
+		s, id := restoreWithNewToken(t, cluster)
+		emptyVolume(t, s)
+		launchMembers(t, s)
+		requireExitStatus1(t, s)
+		requireMember(t, cluster.Others(s)[0], id, true)
+	})
+}
+
+// volumeChecksums leaves out LMDB's lock file, which holds no data.
+func volumeChecksums(t *testing.T, s *harness.Server) map[string]uint32 {
+	t.Helper()
+	sums := map[string]uint32{}
+	volume := os.DirFS(volumeOf(s))
+	mustCall(t)(nil, fs.WalkDir(volume, ".", func(path string, entry fs.DirEntry, err error) error {
+		if err != nil || entry.IsDir() || entry.Name() == "lock.mdb" {
+			return err
+		}
+		data, err := fs.ReadFile(volume, path)
+		sums[path] = crc32.ChecksumIEEE(data)
+		return err
+	}))
+	return sums
+}
+
+func TestStartupRefusesOldWALAfterRestore(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		token   string // with the default token, the restore derives the old IDs again
+		rejoins bool
+	}{{"restored", false}, {"restored", true}, {"etcd-cluster", false}, {"etcd-cluster", true}} {
+		flag := fmt.Sprint(autoRejoin, "=", c.rejoins)
+		runParallel(t, c.token+" "+flag, func(t *testing.T) {
+			cluster := clusterWithKey(t, true, flag)
+			s := follower(t, cluster)
+			file := saveSnapshotOf(t, s)
+			putOnce(t, s, "only in the old WAL")
+			emptyMembers(t, s)
+			mustTool(t, append(restoreArgs(s, file), "--initial-cluster-token", c.token)...)
+			before := volumeChecksums(t, s)
+
+			launchMembers(t, s)
+			requireExitStatus1(t, s)
+			if line := lastLogLine(s); !strings.Contains(line, "--wal-dir") {
+				t.Errorf("the last log line does not name --wal-dir: %s", line)
+			}
+			if after := volumeChecksums(t, s); !maps.Equal(before, after) {
+				t.Errorf("the files have changed\nbefore: %v\nafter:  %v", before, after)
+			}
+		})
+	}
+}
