@@ -24,7 +24,7 @@ var writeReleaseFlag = flag.String("write-release", "",
 var releases = []struct {
 	commit     string
 	checkpoint bool // it writes index checkpoints
-}{{"79bf2fb", false}, {"36d8719", true}}
+}{{"79bf2fb", false}, {"36d8719", true}, {"27240440", true}}
 
 func fixturePath(commit string) string {
 	return filepath.Join("testdata", "releases", commit+".tar.gz")
@@ -108,11 +108,22 @@ func checkReleasedMember(t *testing.T, s *harness.Server, expected []string) {
 	sameContent(t, before, fixtureContent(t, s))
 }
 
-// TestReleasedCluster runs members of the newest release together with this build.
+// TestReleasedCluster runs members of the two newest releases together with this build.
 func TestReleasedCluster(t *testing.T) {
-	old := releasedBinary(t, releases[len(releases)-1].commit)
+	previous, newest := releases[len(releases)-2].commit, releases[len(releases)-1].commit
+	binaries := map[string]string{previous: releasedBinary(t, previous), newest: releasedBinary(t, newest)}
 	t.Parallel()
+	for commit, old := range binaries {
+		t.Run(commit, func(t *testing.T) { testBesideRelease(t, old) })
+	}
+	t.Run("interrupted", func(t *testing.T) {
+		testInterruptedRepair(t, binaries[newest])
+		testInterruptedRejoin(t, binaries[newest])
+		testPendingRecovery(t, binaries[newest])
+	})
+}
 
+func testBesideRelease(t *testing.T, old string) {
 	t.Run("rolling upgrade", func(t *testing.T) {
 		cluster := harness.StartCluster(t, harness.Options{}, old, old, old)
 		leader(t, cluster)
