@@ -1,5 +1,5 @@
 /* Writes and reads the write-ahead log (WAL), which makes Raft's state durable.
- * The format is byte for byte that of etcd's WAL directory.
+ * The format is that of etcd's WAL directory.
  *
  * Terms
  *
@@ -8,7 +8,9 @@
  *   record           One checksummed item in a segment.
  *   snapshot record  Marks that replay needs no entry up to its index. It is
  *                    valid once a hard state in the WAL commits that index.
- *   torn write       An incomplete last write, left by a crash.
+ *   sync mark        A crc record that ends each write, and states how much of
+ *                    the segment had been synced before it; see wal/mark.h.
+ *   torn write       What a crash leaves of the writes since the last sync.
  *   damage           Any other invalid content.
  *
  * Format
@@ -28,7 +30,7 @@
  *
  * crc is the CRC-32C of the data of all records so far, across all segments.
  * The first segment begins with crc, metadata and the snapshot 0/0; later ones
- * begin with crc, metadata and state.
+ * begin with crc, metadata and state. A sync mark precedes the metadata.
  *
  * Algorithm
  *
@@ -44,6 +46,8 @@
  * truncated, and damage fails with ERR_CORRUPT. In the last segment, an invalid
  * record counts as torn if the file ends inside it or it touches an unwritten
  * (all-zero) sector, unless its content shows that its length was corrupted.
+ * The end of the valid records is damage, however it looks, if a sync mark
+ * later in the file states that more had been synced.
  *
  * Invariants
  *
@@ -150,8 +154,8 @@ int wal_create(struct wal **out, const char *dir,
  * caller closes. A torn end (the last write of a crashed member) is cut off,
  * with a warning, after a copy of the segment has been made under its name
  * plus ".broken". What is returned is durable.
- * ERR_NOTFOUND: no log; ERR_BUSY: locked; ERR_CORRUPT: damaged elsewhere than
- * at its end, the text names file and byte. On error nothing is to be
+ * ERR_NOTFOUND: no log; ERR_BUSY: locked; ERR_CORRUPT: damaged; nothing was
+ * changed, and the text names file and byte. On error nothing is to be
  * closed. */
 int wal_open(struct wal **out, const char *dir,
              const struct wal_options *options, struct wal_contents *contents,

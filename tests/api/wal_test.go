@@ -146,6 +146,18 @@ func TestDamagedLog(t *testing.T) {
 		})
 		refuses(t, s, file)
 	})
+	t.Run("zeroed sector before acknowledged writes", func(t *testing.T) {
+		s, file := filled(t)
+		if !s.IsChorad() {
+			return // etcd takes it for a torn write
+		}
+		edit(t, file, func(data []byte) []byte {
+			i := bytes.Index(data, []byte("value-35"))
+			clear(data[i&^511:][:512])
+			return data
+		})
+		refuses(t, s, file)
+	})
 }
 
 // refuses sees that the server doesn't start, and that chorad says why: it

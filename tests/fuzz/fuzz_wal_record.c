@@ -1,6 +1,7 @@
 /* The log's small decoders: whatever decodes is encoded and decodes again to
  * the same bytes. */
 #include "chorad/base/check.h"
+#include "consensus/wal/mark.h"
 #include "consensus/wal/record.h"
 #include <stdlib.h>
 #include <string.h>
@@ -38,6 +39,20 @@ static void snapshots(struct bytes in)
         raft_conf_state_close(&record.conf_state);
 }
 
+static void sync_mark(struct bytes in)
+{
+    uint8_t out[WAL_MARK_BYTES];
+    struct wal_record record;
+    struct wal_mark mark;
+
+    if (in.len < WAL_MARK_BYTES || !wal_mark_get(&mark, in.data, in.len))
+        return;
+    wal_mark_put(out, in.len, mark.salt, mark);
+    CHECK(memcmp(out + 17, in.data + 17, 7) == 0);
+    CHECK(wal_record_get(&record, bytes_of(out + WAL_FRAME_BYTES, 9)) == 0);
+    CHECK(record.type == WAL_CRC && record.crc == mark.salt);
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes in = bytes_of(data, size);
@@ -51,5 +66,6 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
         entry(record.data);
     entry(in);
     snapshots(in);
+    sync_mark(in);
     return 0;
 }

@@ -36,6 +36,9 @@ void wal_put_head(struct wal *wal)
 {
     uint8_t *p = wal_buf_reserve(wal, WAL_RECORD_OVERHEAD);
     wal->len = (size_t)(wal_record_put_crc(p, wal->crc) - wal->buf);
+    /* Before the metadata, so that a segment cannot lose its salt and remain valid. */
+    wal->salt = (uint32_t)random_u64();
+    wal_put_mark(wal);
     put_wal_record(wal, WAL_METADATA,
                    bytes_of(wal->metadata.data, wal->metadata.len));
 }

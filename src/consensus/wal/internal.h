@@ -95,6 +95,10 @@ struct wal {
     size_t cap;
     bool direct; /* past the page cache */
     uint32_t crc;
+    /* The bytes of the last segment that are durable. */
+    uint64_t synced;
+    uint32_t salt;    /* see mark.h */
+    bool has_written; /* since the open */
 
     /* Repeated at the head of each segment. */
     struct buf metadata;
@@ -117,8 +121,9 @@ struct wal {
 /* Room for `extra` more bytes in the write buffer. */
 uint8_t *wal_buf_reserve(struct wal *wal, size_t extra);
 
-/* Appends crc and metadata records, a segment's head, to the buffer. */
+/* Appends a segment's head to the buffer: crc record, sync mark and metadata. */
 void wal_put_head(struct wal *wal);
+void wal_put_mark(struct wal *wal);
 void wal_put_snapshot(struct wal *wal, uint64_t index, uint64_t term,
                       const struct raft_conf_state *cs);
 
@@ -137,6 +142,9 @@ int wal_still_good(const struct wal *wal, struct errmsg *msg);
 /* Remembers the error as final and returns it. */
 int wal_fail(struct wal *wal, int err, const struct errmsg *why,
              struct errmsg *msg);
+
+/* Adds a sync mark to the buffer and writes it, even if it holds nothing else. */
+int wal_write_marked(struct wal *wal, struct errmsg *msg);
 
 /* fdatasync of the last segment, measured. */
 int wal_datasync(struct wal *wal, struct errmsg *msg);

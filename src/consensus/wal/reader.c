@@ -7,6 +7,7 @@
 #include "chorad/base/crc32c.h"
 #include "chorad/base/file.h"
 #include "chorad/base/pb.h"
+#include "mark.h"
 #include <errno.h>
 #include <stdarg.h>
 #include <stdio.h>
@@ -317,8 +318,21 @@ static int parse_record(struct wal_reader *r, struct wal_record *record,
     return 0;
 }
 
-int wal_reader_next(struct wal_reader *r, struct wal_record *record,
-                    struct errmsg *msg)
+/* A segment that etcd or an older release began has no mark before its metadata
+ * record. Its salt is the checksum of that record. */
+static void learn_salt(struct wal_reader *r, const struct wal_record *record,
+                       const uint8_t *frame, uint64_t size)
+{
+    struct wal_mark mark;
+
+    if (record->type == WAL_METADATA && r->offset < WAL_MARK_BYTES)
+        r->salt = record->crc;
+    else if (size == WAL_MARK_BYTES && wal_mark_get(&mark, frame, r->offset))
+        r->salt = mark.salt;
+}
+
+static int read_wal_record(struct wal_reader *r, struct wal_record *record,
+                           struct errmsg *msg)
 {
     uint64_t rest = r->source->size - r->offset;
     const uint8_t *p;
@@ -352,14 +366,66 @@ int wal_reader_next(struct wal_reader *r, struct wal_record *record,
         return wal_reader_damaged(
             r, msg, "record length of %llu bytes exceeds the limit",
             (unsigned long long)len);
-    err = load_window(r, r->offset + WAL_FRAME_BYTES, (size_t)got, &p, msg);
+    err = load_window(r, r->offset, WAL_FRAME_BYTES + (size_t)got, &p, msg);
     if (err < 0)
         return err;
     if (got < len + pad)
         return judge_broken(r, (size_t)got, len, true,
                             "record extends past the end of the segment", msg);
-    err = parse_record(r, record, p, (size_t)len, msg);
-    if (err == 0 && !r->ended)
-        r->offset += WAL_FRAME_BYTES + len + pad;
-    return err;
+    err = parse_record(r, record, p + WAL_FRAME_BYTES, (size_t)len, msg);
+    if (err < 0 || r->ended)
+        return err;
+    learn_salt(r, record, p, WAL_FRAME_BYTES + got);
+    r->offset += WAL_FRAME_BYTES + got;
+    return 0;
+}
+
+/* ---- holes --------------------------------------------------------------- */
+
+/* Sets *synced to the highest offset that a mark after the last valid record states as
+ * synced, or to 0. Reads the rest of the file once, one window at a time. */
+static int find_synced_offset(struct wal_reader *r, uint64_t *synced,
+                              struct errmsg *msg)
+{
+    *synced = 0;
+    for (uint64_t at = r->offset; at + WAL_MARK_BYTES <= r->source->size;) {
+        const uint8_t *p;
+        int err = load_window(r, at, WAL_MARK_BYTES, &p, msg);
+
+        if (err < 0)
+            return err;
+        for (uint64_t end = r->window_offset + r->window->len;
+             at + WAL_MARK_BYTES <= end; at += 8, p += 8) {
+            struct wal_mark mark;
+
+            if (p[0] != 0 && wal_mark_get(&mark, p, at) &&
+                mark.salt == r->salt && mark.synced > *synced)
+                *synced = mark.synced;
+        }
+    }
+    return 0;
+}
+
+int wal_reader_next(struct wal_reader *r, struct wal_record *record,
+                    struct errmsg *msg)
+{
+    uint64_t synced;
+    int err = read_wal_record(r, record, msg);
+
+    if (err < 0 || !r->ended || !r->last || !r->find_holes)
+        return err;
+    err = find_synced_offset(r, &synced, msg);
+    if (err < 0 || synced <= r->offset)
+        return err;
+    /* A running member may have written both the record and the mark since the first
+     * read. */
+    wal_reader_close(r);
+    r->ended = false;
+    r->torn = false;
+    err = read_wal_record(r, record, msg);
+    if (err < 0 || !r->ended)
+        return err;
+    return wal_reader_damaged(
+        r, msg, "no valid record, but the segment was synced up to byte %llu",
+        (unsigned long long)synced);
 }

@@ -25,6 +25,9 @@ struct wal_reader {
     const struct wal_source *source;
     /* The log's last segment, the only one whose end may be torn. */
     bool last;
+    /* Set after init: at the end of the last segment, search the rest of the file for
+     * proof that synced records are missing. */
+    bool find_holes;
     /* The running checksum is known: a crc record must agree with it. */
     bool seeded;
     /* Out: there are no more records; `torn`: because the last one wasn't
@@ -32,6 +35,8 @@ struct wal_reader {
     bool ended;
     bool torn;
     uint32_t crc;
+    /* Of the segment's sync marks. */
+    uint32_t salt;
     /* Behind the last good record. */
     uint64_t offset;
     /* Of the record last returned. */

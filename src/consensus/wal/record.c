@@ -162,6 +162,9 @@ int wal_record_get(struct wal_record *record, struct bytes in)
             return ERR_CORRUPT;
         }
     }
+    /* Without data, only a sync mark is this long: its type has changed. */
+    if (record->data.data == NULL && in.len > 8 && record->type != WAL_CRC)
+        return ERR_CORRUPT;
     return more == 0 && has_type && has_crc ? 0 : ERR_CORRUPT;
 }
 

@@ -33,6 +33,7 @@ struct wal_replay {
     uint64_t offset;
     uint64_t size;
     uint32_t crc;
+    uint32_t salt;
     bool torn;
     /* Of the last entry written, or of a snapshot after it. */
     uint64_t last_index;

@@ -194,6 +194,7 @@ int wal_replay_run_segment(struct wal_replay_run *run,
         wal_reader_next_segment(r, source, last);
     else
         wal_reader_init(r, source, last);
+    r->find_holes = true;
     run->segment_has_metadata = false;
     while ((err = wal_reader_next(r, &record, msg)) == 0 && !r->ended) {
         err = replay_record(run, &record, msg);
@@ -208,6 +209,7 @@ int wal_replay_run_segment(struct wal_replay_run *run,
     run->replay->offset = r->offset;
     run->replay->size = source->size;
     run->replay->crc = r->crc;
+    run->replay->salt = r->salt;
     run->replay->torn = r->torn;
     return 0;
 }

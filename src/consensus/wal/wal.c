@@ -55,6 +55,11 @@ int wal_close(struct wal *wal, struct errmsg *msg)
     if (wal == NULL)
         return 0;
     int err = wal_sync(wal, msg);
+    /* No later write will state that the last one was synced. */
+    if (err == 0 && wal->has_written)
+        err = wal_write_marked(wal, msg);
+    if (err == 0 && wal->has_written)
+        err = wal_datasync(wal, msg);
     free_wal(wal);
     return err;
 }
@@ -72,6 +77,7 @@ void wal_push_segment(struct wal *wal, struct wal_name name, int fd,
     wal->segments =
         mem_realloc(wal->segments, (wal->count + 1) * sizeof(wal->segments[0]));
     wal->segments[wal->count++] = (struct wal_segment){name, fd};
+    wal->synced = 0;
     CHECK(pthread_mutex_unlock(&wal->lock) == 0);
     wal->fd = fd;
     wal->seq = name.seq;
@@ -250,6 +256,8 @@ static int adopt_segments(struct wal *wal, struct wal_replay *replay,
         segment->fd = -1;
     }
     wal->crc = replay->crc;
+    wal->salt = replay->salt;
+    wal->synced = replay->offset;
     wal->metadata = replay->metadata;
     replay->metadata = (struct buf){0};
     wal->hard_state = contents->hard_state;

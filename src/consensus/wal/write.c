@@ -7,6 +7,7 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
+#include "mark.h"
 #include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
@@ -151,15 +152,22 @@ static int write_blocks(struct wal *wal, struct errmsg *msg)
     return 0;
 }
 
-int wal_flush(struct wal *wal, struct errmsg *msg)
+void wal_put_mark(struct wal *wal)
+{
+    wal_mark_put(wal_buf_reserve(wal, WAL_MARK_BYTES), wal->offset + wal->len,
+                 wal->crc, (struct wal_mark){wal->synced, wal->salt});
+    wal->len += WAL_MARK_BYTES;
+}
+
+int wal_write_marked(struct wal *wal, struct errmsg *msg)
 {
     struct errmsg why;
-    int err = wal_still_good(wal, msg);
 
-    if (err < 0 || wal->len == wal->written)
-        return err;
+    /* Last, so that it survives a hole that reaches into this write. */
+    wal_put_mark(wal);
+    wal->has_written = true;
     uint64_t began = clock_mono_ns();
-    err = write_blocks(wal, &why);
+    int err = write_blocks(wal, &why);
     if (err < 0)
         return wal_fail(wal, err, &why, msg);
     metric_observe(wal->metrics->write,
@@ -167,6 +175,15 @@ int wal_flush(struct wal *wal, struct errmsg *msg)
     metric_add(wal->metrics->bytes, (double)(wal->len - wal->written));
     forget_written(wal);
     return 0;
+}
+
+int wal_flush(struct wal *wal, struct errmsg *msg)
+{
+    int err = wal_still_good(wal, msg);
+
+    if (err < 0 || wal->len == wal->written)
+        return err;
+    return wal_write_marked(wal, msg);
 }
 
 int wal_datasync(struct wal *wal, struct errmsg *msg)
@@ -193,7 +210,10 @@ int wal_datasync(struct wal *wal, struct errmsg *msg)
 int wal_sync(struct wal *wal, struct errmsg *msg)
 {
     int err = wal_flush(wal, msg);
-    if (err < 0)
-        return err;
-    return wal_datasync(wal, msg);
+
+    if (err == 0)
+        err = wal_datasync(wal, msg);
+    if (err == 0)
+        wal->synced = wal->offset + wal->len;
+    return err;
 }

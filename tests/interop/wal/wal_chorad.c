@@ -60,7 +60,8 @@ static int append(struct wal *wal, uint64_t index, struct errmsg *msg)
         entry.data = data;
         entry.len = (uint32_t)index * 5;
     }
-    return wal_append(wal, &batch, msg);
+    int err = wal_append(wal, &batch, msg);
+    return err < 0 ? err : wal_sync(wal, msg);
 }
 
 static int write_log(const char *dir)

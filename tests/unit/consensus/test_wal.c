@@ -220,7 +220,7 @@ static void full_segments_are_cut(void **state)
         assert_int_equal(stat(wal_fixture_path(f, i), &st), 0);
         assert_true(st.st_size >= 16 * 1024);
     }
-    assert_int_equal(names[1].index, 17);
+    assert_int_equal(names[1].index, 16);
     free(names);
     assert_int_equal(wal_fixture_reopen(f), 0);
     assert_int_equal(f->contents.entry_count, 100);
@@ -374,8 +374,8 @@ static void the_next_segment_follows_a_snapshot(void **state)
     free(names);
     struct bytes content = wal_fixture_read(wal_fixture_path(f, 1));
     size_t at = 0;
-    static const uint8_t types[] = {4, 1, 3};
-    for (size_t i = 0; i < 3; i++) {
+    static const uint8_t types[] = {4, 4, 1, 3, 4};
+    for (size_t i = 0; i < sizeof(types); i++) {
         assert_int_equal(content.data[at + 9], types[i]);
         at += 8 + (size_t)content.data[at] + (content.data[at + 7] & 7);
     }

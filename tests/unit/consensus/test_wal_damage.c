@@ -1,5 +1,6 @@
 /* Torn ends are repaired, everything else that is damaged is refused. */
 #include "chorad/base/log.h"
+#include "consensus/wal/record.h"
 #include "wal_fixture.h"
 #include <setjmp.h>
 #include <stdarg.h>
@@ -28,22 +29,6 @@ static uint64_t frame_at(const uint8_t *p)
     return frame;
 }
 
-/* The offset behind the record at `at`. */
-static size_t next_record(struct bytes content, size_t at)
-{
-    uint64_t frame = frame_at(content.data + at);
-    uint64_t pad = frame >> 63 ? frame >> 56 & 7 : 0;
-    return at + 8 + (size_t)((frame & ((UINT64_C(1) << 56) - 1)) + pad);
-}
-
-static size_t end_of_records(struct bytes content)
-{
-    size_t at = 0;
-    while (at + 8 <= content.len && frame_at(content.data + at) != 0)
-        at = next_record(content, at);
-    return at;
-}
-
 static int setup(void **state)
 {
     struct damage *d = calloc(1, sizeof(*d));
@@ -60,8 +45,22 @@ static int setup(void **state)
     wal_fixture_shut(&d->f);
     (void)snprintf(d->path, sizeof(d->path), "%s", wal_fixture_path(&d->f, 0));
     d->content = wal_fixture_read(d->path);
-    d->end = end_of_records(d->content);
+    d->end = wal_fixture_end(d->content);
     *state = d;
+    return 0;
+}
+
+/* Without sync marks, nothing shows that the records were not a single write. */
+static int setup_unmarked(void **state)
+{
+    struct damage *d;
+
+    setup(state);
+    d = *state;
+    free((void *)(uintptr_t)d->content.data);
+    wal_fixture_remove_marks(d->path);
+    d->content = wal_fixture_read(d->path);
+    d->end = wal_fixture_end(d->content);
     return 0;
 }
 
@@ -96,8 +95,18 @@ static bool knows_what_was_committed(const struct wal_contents *c)
 static size_t records_within(const struct damage *d, size_t len)
 {
     size_t at = 0;
-    while (at < d->end && next_record(d->content, at) <= len)
-        at = next_record(d->content, at);
+    while (at < d->end && wal_fixture_next(d->content, at) <= len)
+        at = wal_fixture_next(d->content, at);
+    return at;
+}
+
+/* The offset of the snapshot record, which follows the metadata. */
+static size_t head_bytes(const struct damage *d)
+{
+    size_t at = 0;
+
+    while (d->content.data[at + 9] != WAL_SNAPSHOT)
+        at = wal_fixture_next(d->content, at);
     return at;
 }
 
@@ -107,16 +116,16 @@ static void cut_short_at_every_length(void **state)
 {
     struct damage *d = *state;
     struct wal_fixture *f = &d->f;
-    size_t head = next_record(d->content, next_record(d->content, 0));
+    size_t head = head_bytes(d);
     char broken[300];
 
     (void)snprintf(broken, sizeof(broken), "%s.broken", d->path);
     /* Without head and first snapshot there is no log to go on with. */
-    for (size_t len = 0; len < next_record(d->content, head); len++) {
+    for (size_t len = 0; len < wal_fixture_next(d->content, head); len++) {
         wal_fixture_write(d->path, bytes_of(d->content.data, len));
         assert_int_equal(wal_fixture_reopen(f), ERR_CORRUPT);
     }
-    for (size_t len = next_record(d->content, head); len < d->end; len++) {
+    for (size_t len = wal_fixture_next(d->content, head); len < d->end; len++) {
         size_t whole = records_within(d, len);
         wal_fixture_write(d->path, bytes_of(d->content.data, len));
         (void)unlink(broken);
@@ -157,7 +166,7 @@ static void one_change_after_the_other(void **state)
     for (int i = 0; i < 5; i++)
         raft_entry_unref(&entries[i]);
     all = wal_fixture_read(d->path);
-    for (size_t len = d->end; len < end_of_records(all); len++) {
+    for (size_t len = d->end; len < wal_fixture_end(all); len++) {
         wal_fixture_write(d->path, bytes_of(all.data, len));
         assert_int_equal(wal_fixture_reopen(f), 0);
         assert_true(f->contents.entry_count < 11 ||
@@ -223,11 +232,11 @@ static void nothing_of_a_record_there(void **state)
     struct damage *d = *state;
     struct wal_fixture *f = &d->f;
     uint8_t *torn = malloc(d->content.len);
-    size_t at = next_record(d->content, 0);
+    size_t at = wal_fixture_next(d->content, 0);
 
     assert_non_null(torn);
-    at = next_record(d->content, next_record(d->content, at));
-    for (; at + SECTOR < d->end; at = next_record(d->content, at)) {
+    at = wal_fixture_next(d->content, wal_fixture_next(d->content, at));
+    for (; at + SECTOR < d->end; at = wal_fixture_next(d->content, at)) {
         size_t gap = SECTOR - at % SECTOR;
         memcpy(torn, d->content.data, d->content.len);
         memset(torn + at, 0, gap);
@@ -249,7 +258,7 @@ static bool in_padding(const struct damage *d, size_t byte)
     size_t at = records_within(d, byte);
     uint64_t frame = frame_at(d->content.data + at);
     uint64_t pad = frame >> 63 ? frame >> 56 & 7 : 0;
-    return byte >= next_record(d->content, at) - pad;
+    return byte >= wal_fixture_next(d->content, at) - pad;
 }
 
 /* No flipped bit passes for a log, nor for a torn end. */
@@ -304,12 +313,12 @@ static void damaged_length_and_record(void **state)
                                        (UINT64_C(1) << 56) - 8};
     struct damage *d = *state;
     uint8_t *bytes = malloc(d->content.len);
-    size_t at = next_record(d->content, next_record(d->content, 0));
+    size_t at = head_bytes(d);
 
     assert_non_null(bytes);
-    for (at = next_record(d->content, at); at < d->end;
-         at = next_record(d->content, at)) {
-        size_t end = next_record(d->content, at);
+    for (at = wal_fixture_next(d->content, at); at < d->end;
+         at = wal_fixture_next(d->content, at)) {
+        size_t end = wal_fixture_next(d->content, at);
         for (size_t i = 0; i < sizeof(lengths) / sizeof(lengths[0]); i++) {
             memcpy(bytes, d->content.data, d->content.len);
             memcpy(bytes + at, &lengths[i], 8);
@@ -384,9 +393,10 @@ static void older_segments_may_not_end_early(void **state)
     /* Right behind a record, only the next segment's checksum tells. */
     struct bytes content = wal_fixture_read(d->path);
     size_t at = 0;
-    while (next_record(content, at) + 8 < content.len &&
-           next_record(content, next_record(content, at)) <= content.len)
-        at = next_record(content, at);
+    while (wal_fixture_next(content, at) + 8 < content.len &&
+           wal_fixture_next(content, wal_fixture_next(content, at)) <=
+               content.len)
+        at = wal_fixture_next(content, at);
     free((void *)(uintptr_t)content.data);
     assert_int_equal(truncate(d->path, (off_t)at), 0);
     assert_int_equal(wal_fixture_reopen(f), ERR_CORRUPT);
@@ -401,8 +411,10 @@ int main(void)
         TEST(cut_short_at_every_length),
         TEST(one_change_after_the_other),
         TEST(zeros_from_every_sector_on),
-        TEST(one_sector_missing),
-        TEST(nothing_of_a_record_there),
+        cmocka_unit_test_setup_teardown(one_sector_missing, setup_unmarked,
+                                        teardown),
+        cmocka_unit_test_setup_teardown(nothing_of_a_record_there,
+                                        setup_unmarked, teardown),
         TEST(every_flipped_bit_is_found),
         TEST(damaged_length_and_record),
         TEST(zeros_in_payloads),

@@ -1,6 +1,8 @@
 /* Logs in a temporary directory, and their files changed behind their back. */
 #include "wal_fixture.h"
+#include "chorad/base/be.h"
 #include "chorad/base/check.h"
+#include "consensus/wal/record.h"
 #include <dirent.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -151,4 +153,42 @@ void wal_fixture_write(const char *path, struct bytes content)
     FILE *file = fopen(path, "wb");
     CHECK(file && fwrite(content.data, 1, content.len, file) == content.len);
     CHECK(fclose(file) == 0);
+}
+
+size_t wal_fixture_next(struct bytes segment, size_t at)
+{
+    uint64_t frame = le_get_u64(segment.data + at);
+
+    return at + WAL_FRAME_BYTES + wal_frame_record_bytes(frame) +
+           wal_frame_pad_bytes(frame);
+}
+
+size_t wal_fixture_end(struct bytes segment)
+{
+    size_t at = 0;
+
+    while (at + WAL_FRAME_BYTES <= segment.len &&
+           le_get_u64(segment.data + at) != 0)
+        at = wal_fixture_next(segment, at);
+    return at;
+}
+
+void wal_fixture_remove_marks(const char *path)
+{
+    struct bytes in = wal_fixture_read(path);
+    uint8_t *out = mem_zalloc(in.len);
+    size_t len = 0;
+
+    for (size_t at = 0, end = wal_fixture_end(in); at < end;) {
+        size_t next = wal_fixture_next(in, at);
+
+        if (at == 0 || in.data[at + WAL_FRAME_BYTES + 1] != WAL_CRC) {
+            memcpy(out + len, in.data + at, next - at);
+            len += next - at;
+        }
+        at = next;
+    }
+    wal_fixture_write(path, bytes_of(out, in.len));
+    free(out);
+    free((void *)(uintptr_t)in.data);
 }

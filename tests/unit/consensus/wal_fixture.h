@@ -48,4 +48,10 @@ const char *wal_fixture_path(const struct wal_fixture *f, size_t n);
 struct bytes wal_fixture_read(const char *path);
 void wal_fixture_write(const char *path, struct bytes content);
 
+/* The offset after the record at `at`, and after the last record. */
+size_t wal_fixture_next(struct bytes segment, size_t at);
+size_t wal_fixture_end(struct bytes segment);
+/* Rewrites a segment as etcd would have written it, without sync marks. */
+void wal_fixture_remove_marks(const char *path);
+
 #endif

@@ -1,12 +1,14 @@
 // Command wal reads a WAL directory with etcd's own package and prints what is
 // in it, or writes one, for comparison with chorad's wal module.
 //
-//	wal read DIR    one line per item, as wal_print does
-//	wal write DIR   a log of 200 entries in several segments
+//	wal read DIR     one line per item, as wal_print does
+//	wal write DIR    a log of 200 entries in several segments
+//	wal unmark FILE  a full segment without chorad's sync marks
 package main
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"os"
 
@@ -70,11 +72,30 @@ func write(dir string) {
 	check(w.Close())
 }
 
+func unmark(file string) {
+	data, err := os.ReadFile(file)
+	check(err)
+	for at := 0; at < len(data); {
+		frame := binary.LittleEndian.Uint64(data[at:])
+		size := int(frame & (1<<56 - 1))
+		next := at + 8 + size + int(frame>>56&7)
+		var record walpb.Record
+		check(proto.Unmarshal(data[at+8:at+8+size], &record))
+		if at == 0 || record.GetType() != wal.CrcType {
+			_, err = os.Stdout.Write(data[at:next])
+			check(err)
+		}
+		at = next
+	}
+}
+
 func main() {
 	if len(os.Args) == 3 && os.Args[1] == "read" {
 		read(os.Args[2])
 	} else if len(os.Args) == 3 && os.Args[1] == "write" {
 		write(os.Args[2])
+	} else if len(os.Args) == 3 && os.Args[1] == "unmark" {
+		unmark(os.Args[2])
 	} else {
 		os.Exit(2)
 	}
