@@ -60,7 +60,8 @@
  *    pages, so every later call returns the same error, and the member must
  *    stop.
  * 5. One thread at a time uses a `struct wal`, except that any thread may call
- *    wal_release, wal_hold, wal_purge and wal_purged_before concurrently. */
+ *    wal_release, wal_hold, wal_purge, wal_purged_before and wal_scrub
+ *    concurrently. */
 #ifndef CHORAD_WAL_H
 #define CHORAD_WAL_H
 
@@ -170,15 +171,16 @@ int wal_read(const char *dir, const struct wal_options *options,
 int wal_close(struct wal *wal, struct errmsg *msg);
 
 struct wal_scrub {
-    const char *dir;
+    struct wal *wal;         /* must stay open during the scrub */
     uint64_t snapshot_index; /* segments that end before it are skipped */
     /* Called after each read. ERR_CANCELED ends the scrub. */
     int (*pause)(void *arg, uint64_t bytes);
     void *arg;
 };
 
-/* Verifies the records of a WAL that may be in use. Blocks. ERR_CORRUPT, ERR_IO: `msg`
- * names the file. */
+/* Reads from the disk what has been synced to the unreleased segments, and verifies it.
+ * Blocks. ERR_CORRUPT: a segment is missing, or its valid records end before its synced
+ * offset. ERR_IO: it could not be read. `msg` names the file. */
 int wal_scrub(const struct wal_scrub *scrub, struct errmsg *msg);
 
 /* ---- reading committed entries ------------------------------------------ */

@@ -109,6 +109,8 @@ struct scrub {
     struct metric *bytes;
     struct metric *store_findings;
     struct metric *wal_findings;
+    /* Set by the thread, and never cleared: the WAL has lost synced records. */
+    atomic_bool wal_damaged;
 
     /* The thread's while it runs. */
     uint64_t snapshot_index;

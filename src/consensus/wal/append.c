@@ -77,7 +77,7 @@ static int finish_segment(struct wal *wal, struct errmsg *msg)
         err = err_errno(&why, errno, "%s: ftruncate", wal->path);
         return wal_fail(wal, err, &why, msg);
     }
-    return wal_datasync(wal, msg);
+    return wal_sync(wal, msg);
 }
 
 static int publish_segment(struct wal *wal, struct wal_name name,
@@ -127,11 +127,15 @@ static int cut_segment(struct wal *wal, struct errmsg *msg)
     wal_put_head(wal);
     if (wal->hard_state.term != 0)
         append_state(wal);
-    err = wal_sync(wal, msg);
+    /* Not wal_sync: the scrub must not look for the segment before it has its name. */
+    err = wal_flush(wal, msg);
+    if (err == 0)
+        err = wal_datasync(wal, msg);
     if (err == 0)
         err = publish_segment(wal, name, msg);
     if (err < 0)
         return err;
+    wal->synced = wal->offset + wal->len;
     wal_prealloc_start(&wal->prealloc);
     log_info("created a new WAL segment", LOG_STR("path", wal->path));
     return 0;

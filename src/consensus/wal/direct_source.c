@@ -47,11 +47,19 @@ int wal_direct_open(struct wal_direct_source *direct, const char *path,
                     struct errmsg *msg)
 {
     int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    *direct = (struct wal_direct_source){0};
+    if (fd < 0)
+        return err_errno(msg, errno, "open %s", path);
+    return wal_direct_adopt(direct, path, fd, msg);
+}
+
+int wal_direct_adopt(struct wal_direct_source *direct, const char *path, int fd,
+                     struct errmsg *msg)
+{
     int err;
 
     *direct = (struct wal_direct_source){.source.fd = fd};
-    if (fd < 0)
-        return err_errno(msg, errno, "open %s", path);
     (void)wal_fd_set_direct(fd, true);
     direct->memory = mem_alloc(PIECE_BYTES + ALIGNMENT);
     err = wal_source_file(&direct->source, path, fd, msg);

@@ -16,6 +16,9 @@ struct wal_direct_source {
 /* `path` stays the caller's. Close the source also after an error. */
 int wal_direct_open(struct wal_direct_source *direct, const char *path,
                     struct errmsg *msg);
+/* The same for an open file, which the source takes over. */
+int wal_direct_adopt(struct wal_direct_source *direct, const char *path, int fd,
+                     struct errmsg *msg);
 /* Accepts zeroed memory. */
 void wal_direct_close(struct wal_direct_source *direct);
 

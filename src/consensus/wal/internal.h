@@ -95,8 +95,9 @@ struct wal {
     size_t cap;
     bool direct; /* past the page cache */
     uint32_t crc;
-    /* The bytes of the last segment that are durable. */
-    uint64_t synced;
+    /* The bytes of the last segment that are durable; 0 until it has its name. The
+     * scrub reads it under the lock. */
+    _Atomic uint64_t synced;
     uint32_t salt;    /* see mark.h */
     bool has_written; /* since the open */
 

@@ -133,6 +133,14 @@ int wal_reader_damaged(const struct wal_reader *r, struct errmsg *msg,
                    r->source->name, (unsigned long long)r->record_offset, what);
 }
 
+int wal_reader_lost(struct wal_reader *r, uint64_t synced, struct errmsg *msg)
+{
+    r->record_offset = r->offset;
+    return wal_reader_damaged(
+        r, msg, "no valid record, but the segment was synced up to byte %llu",
+        (unsigned long long)synced);
+}
+
 /* A crash leaves sectors that were never written: zeros all over, as the
  * segment was preallocated. Is there one among those that the `len` bytes at
  * `offset` touch? `p` is what lies at `offset`, up to the end of the last of
@@ -425,7 +433,5 @@ int wal_reader_next(struct wal_reader *r, struct wal_record *record,
     err = read_wal_record(r, record, msg);
     if (err < 0 || !r->ended)
         return err;
-    return wal_reader_damaged(
-        r, msg, "no valid record, but the segment was synced up to byte %llu",
-        (unsigned long long)synced);
+    return wal_reader_lost(r, synced, msg);
 }

@@ -66,6 +66,9 @@ int wal_reader_damaged(const struct wal_reader *r, struct errmsg *msg,
                        const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
+/* The same for valid records that end before `synced`. */
+int wal_reader_lost(struct wal_reader *r, uint64_t synced, struct errmsg *msg);
+
 #define WAL_ADVICE                                                             \
     "the WAL is damaged: remove this member from the cluster and add it "      \
     "again with an empty data directory, or restore a snapshot"

@@ -70,7 +70,7 @@ static int list_segments(struct wal_replay *replay, struct errmsg *msg)
     replay->count = count;
     replay->segments = mem_alloc(count * sizeof(replay->segments[0]));
     for (size_t i = 0; i < count; i++)
-        replay->segments[i] = (struct wal_segment){names[i], -1};
+        replay->segments[i] = (struct wal_segment){names[i], -1, 0};
     free(names);
     return 0;
 }
@@ -228,6 +228,7 @@ static int read_segments(struct wal_replay *replay,
         if (err == 0)
             err = wal_replay_run_segment(&run, &source, i + 1 == replay->count,
                                          msg);
+        replay->segments[i].synced = replay->offset;
         free(path);
     }
     wal_replay_run_close(&run);

@@ -9,6 +9,8 @@
 struct wal_segment {
     struct wal_name name;
     int fd; /* -1: not opened */
+    /* Where its records end. For the segment being written, see wal->synced. */
+    uint64_t synced;
 };
 
 /* Zeroed but for the first four before wal_replay. */

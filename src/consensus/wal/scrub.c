@@ -1,63 +1,104 @@
-/* Verifies the checksums of a WAL that its member is appending to and purging. */
-#include "chorad/wal.h"
+/* Verifies the synced part of each segment of a WAL that is being appended to and purged.
+ * Synced bytes never change, and a segment is released before it is purged, so every
+ * failure in a segment that is still unreleased afterwards is a finding. */
+#include "internal.h"
 
-#include "chorad/base/file.h"
-#include "dir.h"
+#include "chorad/base/check.h"
 #include "direct_source.h"
 
+#include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
 
-/* *end is the offset after the last valid record. */
-static int scrub_records(const struct wal_scrub *scrub, const char *path,
-                         bool last, uint64_t *end, struct errmsg *msg)
+/* Finds the first segment from `seq` on that a restart needs. `out->fd` is not usable. */
+static bool find_needed_segment(const struct wal_scrub *scrub, uint64_t seq,
+                                struct wal_segment *out)
 {
-    struct wal_direct_source segment;
+    struct wal *wal = scrub->wal;
+    bool found = false;
+
+    CHECK(pthread_mutex_lock(&wal->lock) == 0);
+    for (size_t i = wal->count; i-- > 0 && wal->segments[i].name.seq >= seq;) {
+        *out = wal->segments[i];
+        if (i + 1 == wal->count)
+            out->synced = wal->synced;
+        found = true;
+        /* Without a synced byte, it may not have its name yet. */
+        if (out->synced > 0 && out->name.index <= scrub->snapshot_index)
+            break;
+    }
+    CHECK(pthread_mutex_unlock(&wal->lock) == 0);
+    return found && out->synced > 0;
+}
+
+static int scrub_records(struct wal_source *source, uint64_t synced,
+                         struct errmsg *msg)
+{
     struct wal_reader reader;
     struct wal_record record;
-    int err = wal_direct_open(&segment, path, msg);
+    int err = 0;
 
-    segment.pause = scrub->pause;
-    segment.arg = scrub->arg;
-    wal_reader_init(&reader, &segment.source, last);
+    if (source->size > synced)
+        source->size = synced;
+    /* Not `last`: nothing that was synced can be torn. */
+    wal_reader_init(&reader, source, false);
     while (err == 0 && !reader.ended)
         err = wal_reader_next(&reader, &record, msg);
-    *end = reader.offset;
+    if (err == 0 && reader.offset < synced)
+        err = wal_reader_lost(&reader, synced, msg);
     wal_reader_close(&reader);
-    wal_direct_close(&segment);
     return err;
 }
 
-/* A concurrent append, the end of the segment or its removal can make one read fail.
- * Only damage fails twice at the same offset. */
-static int scrub_segment(const struct wal_scrub *scrub, struct wal_name name,
-                         bool last, struct errmsg *msg)
+static int scrub_segment(const struct wal_scrub *scrub,
+                         const struct wal_segment *segment, struct errmsg *msg)
 {
+    struct wal_direct_source direct = {0};
+    char *path = wal_segment_path(scrub->wal->dir, segment->name);
     char text[WAL_NAME_SIZE];
-    uint64_t first_end = 0;
-    uint64_t second_end = 0;
-    char *path;
+    int fd;
     int err;
 
-    wal_name_print(text, name);
-    path = mem_printf("%s/%s", scrub->dir, text);
-    err = scrub_records(scrub, path, last, &first_end, msg);
-    if (err < 0 && err != ERR_CANCELED)
-        err = scrub_records(scrub, path, last, &second_end, msg);
-    if (err != ERR_CANCELED && (first_end != second_end || !file_exists(path)))
-        err = 0;
+    /* Not by path: renaming the directory does not damage the WAL. */
+    wal_name_print(text, segment->name);
+    fd = openat(scrub->wal->dir_fd, text, O_RDONLY | O_CLOEXEC);
+    if (fd >= 0)
+        err = wal_direct_adopt(&direct, path, fd, msg);
+    else if (errno == ENOENT)
+        err = err_set(msg, ERR_CORRUPT, "%s is missing; " WAL_ADVICE, path);
+    else
+        err = err_errno(msg, errno, "open %s", path);
+    direct.pause = scrub->pause;
+    direct.arg = scrub->arg;
+    if (err == 0)
+        err = scrub_records(&direct.source, segment->synced, msg);
+    wal_direct_close(&direct);
     free(path);
     return err;
 }
 
 int wal_scrub(const struct wal_scrub *scrub, struct errmsg *msg)
 {
-    struct wal_name *names = NULL;
-    size_t n = 0;
-    int err = wal_dir_list(scrub->dir, &names, &n, msg);
+    struct wal_segment segment;
+    uint64_t last;
 
-    for (size_t i = 0; i < n && err == 0; i++)
-        if (i + 1 == n || names[i + 1].index > scrub->snapshot_index)
-            err = scrub_segment(scrub, names[i], i + 1 == n, msg);
-    free(names);
-    return err;
+    /* Without this bound, fast writers could keep a pass from ending. */
+    CHECK(pthread_mutex_lock(&scrub->wal->lock) == 0);
+    last = scrub->wal->segments[scrub->wal->count - 1].name.seq;
+    CHECK(pthread_mutex_unlock(&scrub->wal->lock) == 0);
+    for (uint64_t seq = 0;
+         find_needed_segment(scrub, seq, &segment) && segment.name.seq <= last;
+         seq++) {
+        int err = scrub_segment(scrub, &segment, msg);
+
+        seq = segment.name.seq;
+        /* One bad read does not prove that the disk holds bad data. */
+        if (err < 0 && err != ERR_CANCELED)
+            err = scrub_segment(scrub, &segment, msg);
+        if (err == ERR_CANCELED ||
+            (err < 0 && find_needed_segment(scrub, seq, &segment) &&
+             segment.name.seq == seq))
+            return err;
+    }
+    return 0;
 }

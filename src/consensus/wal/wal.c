@@ -76,7 +76,9 @@ void wal_push_segment(struct wal *wal, struct wal_name name, int fd,
     CHECK(pthread_mutex_lock(&wal->lock) == 0);
     wal->segments =
         mem_realloc(wal->segments, (wal->count + 1) * sizeof(wal->segments[0]));
-    wal->segments[wal->count++] = (struct wal_segment){name, fd};
+    if (wal->count > 0)
+        wal->segments[wal->count - 1].synced = wal->synced;
+    wal->segments[wal->count++] = (struct wal_segment){name, fd, 0};
     wal->synced = 0;
     CHECK(pthread_mutex_unlock(&wal->lock) == 0);
     wal->fd = fd;
@@ -250,6 +252,7 @@ static int adopt_segments(struct wal *wal, struct wal_replay *replay,
     for (size_t i = replay->start; i < replay->count; i++) {
         struct wal_segment *segment = &replay->segments[i];
         wal_push_segment(wal, segment->name, segment->fd, replay->size);
+        wal->synced = segment->synced;
         if (i + 1 == replay->count)
             wal->path = wal_segment_path(wal->dir, segment->name);
         /* The log's now; wal_replay_close leaves it open. */
@@ -257,7 +260,6 @@ static int adopt_segments(struct wal *wal, struct wal_replay *replay,
     }
     wal->crc = replay->crc;
     wal->salt = replay->salt;
-    wal->synced = replay->offset;
     wal->metadata = replay->metadata;
     replay->metadata = (struct buf){0};
     wal->hard_state = contents->hard_state;

@@ -109,7 +109,7 @@ static bool is_finding(int err)
 static void *run_scrub(void *arg)
 {
     struct scrub *scrub = arg;
-    const struct wal_scrub wal = {scrub->wal_dir, scrub->snapshot_index,
+    const struct wal_scrub wal = {scrub->engine->wal, scrub->snapshot_index,
                                   pause_scrub, scrub};
     struct errmsg msg = {""};
     int store_err;
@@ -128,10 +128,12 @@ static void *run_scrub(void *arg)
     wal_err = wal_scrub(&wal, &msg);
     if (is_finding(wal_err)) {
         metric_inc(scrub->wal_findings);
-        log_error("the scrub found damage in the WAL; this member may fail to "
-                  "restart",
+        log_error("the scrub found damage in the WAL",
                   LOG_STR("error", msg.text));
     }
+    /* ERR_IO proves nothing about the data: it may be a lack of file descriptors. */
+    if (wal_err == ERR_CORRUPT)
+        atomic_store(&scrub->wal_damaged, true);
     scrub->completed = (store_err == 0 || store_err == ERR_CORRUPT) &&
                        (wal_err == 0 || is_finding(wal_err));
     engine_run(scrub->engine, &scrub->ended);
