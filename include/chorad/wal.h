@@ -1,5 +1,5 @@
 /* Writes and reads the write-ahead log (WAL), which makes Raft's state durable.
- * The format is byte for byte that of etcd's WAL directory.
+ * The format is that of etcd's WAL directory.
  *
  * Terms
  *
@@ -8,7 +8,9 @@
  *   record           One checksummed item in a segment.
  *   snapshot record  Marks that replay needs no entry up to its index. It is
  *                    valid once a hard state in the WAL commits that index.
- *   torn write       An incomplete last write, left by a crash.
+ *   sync mark        A crc record that ends each write, and states how much of
+ *                    the segment had been synced before it; see wal/mark.h.
+ *   torn write       What a crash leaves of the writes since the last sync.
  *   damage           Any other invalid content.
  *
  * Format
@@ -28,7 +30,7 @@
  *
  * crc is the CRC-32C of the data of all records so far, across all segments.
  * The first segment begins with crc, metadata and the snapshot 0/0; later ones
- * begin with crc, metadata and state.
+ * begin with crc, metadata and state. A sync mark precedes the metadata.
  *
  * Algorithm
  *
@@ -44,6 +46,8 @@
  * truncated, and damage fails with ERR_CORRUPT. In the last segment, an invalid
  * record counts as torn if the file ends inside it or it touches an unwritten
  * (all-zero) sector, unless its content shows that its length was corrupted.
+ * The end of the valid records is damage, however it looks, if a sync mark
+ * later in the file states that more had been synced.
  *
  * Invariants
  *
@@ -56,7 +60,8 @@
  *    pages, so every later call returns the same error, and the member must
  *    stop.
  * 5. One thread at a time uses a `struct wal`, except that any thread may call
- *    wal_release, wal_hold, wal_purge and wal_purged_before concurrently. */
+ *    wal_release, wal_hold, wal_purge, wal_purged_before and wal_scrub
+ *    concurrently. */
 #ifndef CHORAD_WAL_H
 #define CHORAD_WAL_H
 
@@ -150,8 +155,8 @@ int wal_create(struct wal **out, const char *dir,
  * caller closes. A torn end (the last write of a crashed member) is cut off,
  * with a warning, after a copy of the segment has been made under its name
  * plus ".broken". What is returned is durable.
- * ERR_NOTFOUND: no log; ERR_BUSY: locked; ERR_CORRUPT: damaged elsewhere than
- * at its end, the text names file and byte. On error nothing is to be
+ * ERR_NOTFOUND: no log; ERR_BUSY: locked; ERR_CORRUPT: damaged; nothing was
+ * changed, and the text names file and byte. On error nothing is to be
  * closed. */
 int wal_open(struct wal **out, const char *dir,
              const struct wal_options *options, struct wal_contents *contents,
@@ -166,15 +171,16 @@ int wal_read(const char *dir, const struct wal_options *options,
 int wal_close(struct wal *wal, struct errmsg *msg);
 
 struct wal_scrub {
-    const char *dir;
+    struct wal *wal;         /* must stay open during the scrub */
     uint64_t snapshot_index; /* segments that end before it are skipped */
     /* Called after each read. ERR_CANCELED ends the scrub. */
     int (*pause)(void *arg, uint64_t bytes);
     void *arg;
 };
 
-/* Verifies the records of a WAL that may be in use. Blocks. ERR_CORRUPT, ERR_IO: `msg`
- * names the file. */
+/* Reads from the disk what has been synced to the unreleased segments, and verifies it.
+ * Blocks. ERR_CORRUPT: a segment is missing, or its valid records end before its synced
+ * offset. ERR_IO: it could not be read. `msg` names the file. */
 int wal_scrub(const struct wal_scrub *scrub, struct errmsg *msg);
 
 /* ---- reading committed entries ------------------------------------------ */

@@ -36,6 +36,9 @@ void wal_put_head(struct wal *wal)
 {
     uint8_t *p = wal_buf_reserve(wal, WAL_RECORD_OVERHEAD);
     wal->len = (size_t)(wal_record_put_crc(p, wal->crc) - wal->buf);
+    /* Before the metadata, so that a segment cannot lose its salt and remain valid. */
+    wal->salt = (uint32_t)random_u64();
+    wal_put_mark(wal);
     put_wal_record(wal, WAL_METADATA,
                    bytes_of(wal->metadata.data, wal->metadata.len));
 }
@@ -74,7 +77,7 @@ static int finish_segment(struct wal *wal, struct errmsg *msg)
         err = err_errno(&why, errno, "%s: ftruncate", wal->path);
         return wal_fail(wal, err, &why, msg);
     }
-    return wal_datasync(wal, msg);
+    return wal_sync(wal, msg);
 }
 
 static int publish_segment(struct wal *wal, struct wal_name name,
@@ -124,11 +127,15 @@ static int cut_segment(struct wal *wal, struct errmsg *msg)
     wal_put_head(wal);
     if (wal->hard_state.term != 0)
         append_state(wal);
-    err = wal_sync(wal, msg);
+    /* Not wal_sync: the scrub must not look for the segment before it has its name. */
+    err = wal_flush(wal, msg);
+    if (err == 0)
+        err = wal_datasync(wal, msg);
     if (err == 0)
         err = publish_segment(wal, name, msg);
     if (err < 0)
         return err;
+    wal->synced = wal->offset + wal->len;
     wal_prealloc_start(&wal->prealloc);
     log_info("created a new WAL segment", LOG_STR("path", wal->path));
     return 0;

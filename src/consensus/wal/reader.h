@@ -25,6 +25,9 @@ struct wal_reader {
     const struct wal_source *source;
     /* The log's last segment, the only one whose end may be torn. */
     bool last;
+    /* Set after init: at the end of the last segment, search the rest of the file for
+     * proof that synced records are missing. */
+    bool find_holes;
     /* The running checksum is known: a crc record must agree with it. */
     bool seeded;
     /* Out: there are no more records; `torn`: because the last one wasn't
@@ -32,6 +35,8 @@ struct wal_reader {
     bool ended;
     bool torn;
     uint32_t crc;
+    /* Of the segment's sync marks. */
+    uint32_t salt;
     /* Behind the last good record. */
     uint64_t offset;
     /* Of the record last returned. */
@@ -60,6 +65,9 @@ int wal_reader_next(struct wal_reader *r, struct wal_record *record,
 int wal_reader_damaged(const struct wal_reader *r, struct errmsg *msg,
                        const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
+
+/* The same for valid records that end before `synced`. */
+int wal_reader_lost(struct wal_reader *r, uint64_t synced, struct errmsg *msg);
 
 #define WAL_ADVICE                                                             \
     "the WAL is damaged: remove this member from the cluster and add it "      \

@@ -9,6 +9,8 @@
 struct wal_segment {
     struct wal_name name;
     int fd; /* -1: not opened */
+    /* Where its records end. For the segment being written, see wal->synced. */
+    uint64_t synced;
 };
 
 /* Zeroed but for the first four before wal_replay. */
@@ -33,6 +35,7 @@ struct wal_replay {
     uint64_t offset;
     uint64_t size;
     uint32_t crc;
+    uint32_t salt;
     bool torn;
     /* Of the last entry written, or of a snapshot after it. */
     uint64_t last_index;
