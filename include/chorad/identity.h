@@ -10,8 +10,8 @@
  *   origin         The revision at which a history began: 1 if the cluster was founded
  *                  empty, or the revision of the restored snapshot. `chorad backup
  *                  restore` stores a hash of its target instead. 0 is unknown.
- *   history id     A random name for the history, chosen by its first leader. It is
- *                  shown to operators and plays no part in the decision.
+ *   history id     A random name for the history, chosen by its first leader. A recovery
+ *                  changes it. It plays no part in the comparison below.
  *
  * Algorithm
  *   Each member keeps a table from member ids to directory ids, its own included, and
@@ -100,7 +100,8 @@ int identity_parse(struct bytes text, struct identity *out);
 void identity_format_file(const struct identity *identity, struct buf *out);
 int identity_parse_file(struct bytes text, struct identity *out);
 
-/* Reads the identity file of `member`. ERR_NOTFOUND: there is none. ERR_CORRUPT: it is
+/* Reads the identity file of `member`, or of any member if that is 0.
+ * ERR_NOTFOUND: there is none. ERR_CORRUPT: it is
  * damaged or belongs to another member. *out is zeroed after any error. */
 int identity_read_file(const char *wal_dir, uint64_t member,
                        struct identity *out, struct errmsg *msg);

@@ -147,6 +147,8 @@ void peers_add_secure_connection(struct peers *peers, int fd);
 /* Sets the text that peers pass to their `admit`. It is copied, and sent with every
  * later request and stream. */
 void peers_set_identity(struct peers *peers, const char *identity);
+/* Probes every member now, so that each receives that text without delay. */
+void peers_probe_now(struct peers *peers);
 
 /* URLs ended by NULL, copied. Adding one that is there changes its URLs. */
 void peers_add(struct peers *peers, uint64_t id, const char *const *urls);

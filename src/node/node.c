@@ -129,7 +129,6 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     }
     maintenance_open(&node->maintenance, clock_mono_ns());
     repairs_open(&node->repairs);
-    node->scrub.wal_dir = node->startup.wal_dir;
     scrub_open(&node->scrub, clock_mono_ns());
     members_metrics_open(&node->members);
     rejoin_open(&node->rejoin);

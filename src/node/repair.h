@@ -103,7 +103,6 @@ struct scrub {
     /* Set by the owner. */
     struct engine *engine;
     struct domain *domain;
-    const char *wal_dir;
     uint64_t interval_ns; /* 0: never */
 
     uint64_t due_ns;

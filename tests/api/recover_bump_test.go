@@ -110,7 +110,7 @@ func TestRecoverBumpCanBeChosen(t *testing.T) {
 	bumpRequire(t, s, 5)
 
 	// It is the only voter now, so nothing can be lost.
-	s.Kill()
+	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
 	apply(0, "The revision is kept")
 	s.Restart(t)
 	bumpRequire(t, s, 5)

@@ -262,8 +262,18 @@ func TestRecoverIsNotTakenDownByTheOldCluster(t *testing.T) {
 		t.Fatal(err)
 	}
 	putOnce(t, old, "old history")
-	recoverCommand(t, 0, "Recovery is confirmed", "apply", "--data-dir", kept.DataDir, "--confirm")
-	kept.Restart(t)
+	recoverCommand(t, 0, "Recovery is confirmed", "apply", "--data-dir", kept.DataDir, "--confirm",
+		"--bump-revision=0")
+	// A serving quorum would cancel the recovery, so it is suspended until the plan has acted.
+	signalOld := func(signal syscall.Signal) {
+		for _, s := range cluster.Others(kept) {
+			mustCall(t)(nil, syscall.Kill(s.Pid(), signal))
+		}
+	}
+	signalOld(syscall.SIGSTOP)
+	launchMembers(t, kept)
+	awaitLogs(t, "carrying out the plan", kept)
+	signalOld(syscall.SIGCONT)
 	putOnce(t, kept, "new history")
 	requireKey(t, kept, "199/99")
 	if got, err := httpClient(t, kept).Get(timeout(t), "old history"); err != nil || got.Count != 0 {

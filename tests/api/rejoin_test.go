@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -266,7 +268,9 @@ func TestRejoinKeepsAcknowledgedWrite(t *testing.T) {
 			if _, err := httpClient(t, b).Get(ctx, "before", clientv3.WithSerializable()); err == nil {
 				t.Error("the waiting member serves reads from its empty store")
 			}
-			id := memberID(t, b)
+			id, err := strconv.ParseUint(regexp.MustCompile(`under a new member id.*"local-member-id":"(\w+)"`).
+				FindStringSubmatch(b.Log())[1], 16, 64)
+			mustCall(t)(id, err)
 			b.Kill()
 			launchMembers(t, b, a)
 			requireRejoined(t, cluster.Cluster, "acknowledged", b)

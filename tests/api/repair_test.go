@@ -25,7 +25,8 @@ import (
 )
 
 const (
-	repairFailed = "cannot repair the damaged store"
+	repairFailed   = "cannot repair the damaged store"
+	refusesClients = "refusing clients while the other members have a quorum"
 )
 
 // repairMetric is -1 while the member does not serve its metrics.
@@ -389,8 +390,10 @@ func TestRepairImpossible(t *testing.T) {
 		if code := readCode(t, victim, "key"); code != codes.DataLoss {
 			t.Errorf("the read of a damaged record returns %v", code)
 		}
-		alarmed(t, cluster, memberID(t, victim))
 		requireNoRepair(t, victim, "--auto-repair is off")
+		awaitLogs(t, refusesClients, victim)
+		putOnce(t, cluster.Members[0], "after")
+		requireNoAlarm(t, cluster)
 	})
 	t.Run("limit reached", func(t *testing.T) {
 		t.Parallel()
@@ -415,7 +418,6 @@ func TestRepairImpossible(t *testing.T) {
 		damageKey(t, victim, "key")
 		readCode(t, victim, "key")
 		requireNoRepair(t, victim, "is unreachable")
-		awaitLogs(t, "raising an alarm", victim)
 		if code := readCode(t, victim, "key/next"); code != codes.OK {
 			t.Errorf("the read of a sound record returns %v", code)
 		}
@@ -468,14 +470,16 @@ func TestRepairNeedsFreeSpace(t *testing.T) {
 	damageKey(t, victim, "key")
 	readCode(t, victim, "key")
 	requireNoRepair(t, victim, "needs free disk space")
-	alarmed(t, cluster, memberID(t, victim))
+	awaitLogs(t, refusesClients, victim)
+	putOnce(t, cluster.Members[0], "beside the damage")
 	if strings.Contains(victim.Log(), "restarting in place") {
 		t.Error("the member restarted without room for a repair")
 	}
 
 	mustCall(t)(nil, ballast.Truncate(0))
 	awaitRepairs(t, victim, 1)
-	putOnce(t, victim, "after the alarm")
+	putOnce(t, victim, "after the repair")
+	requireNoAlarm(t, cluster)
 	requireRepairedValue(t, httpClient(t, victim), "key")
 }
 
@@ -543,8 +547,5 @@ func TestScrub(t *testing.T) {
 			flipText(t, path, repairValue("key"))
 		}
 	}
-	awaitRepairMetric(t, other, walFindings, 1)
-	if _, err = other.Stop(syscall.SIGTERM, harness.Patience()); err != nil {
-		t.Error(err)
-	}
+	requireStartupFailure(t, other, "the scrub found damage in the WAL")
 }

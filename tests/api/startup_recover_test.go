@@ -203,7 +203,8 @@ func volumeChecksums(t *testing.T, s *harness.Server) map[string]uint32 {
 	sums := map[string]uint32{}
 	volume := os.DirFS(volumeOf(s))
 	mustCall(t)(nil, fs.WalkDir(volume, ".", func(path string, entry fs.DirEntry, err error) error {
-		if err != nil || entry.IsDir() || entry.Name() == "lock.mdb" {
+		// Opening the store rewrites its files.
+		if err != nil || entry.IsDir() || strings.Contains(path, "/kv/") {
 			return err
 		}
 		data, err := fs.ReadFile(volume, path)

@@ -225,6 +225,7 @@ static void on_restart(void *arg, bool orderly)
 
     sim_say("%u restarts in place", life->slot);
     life->restarts = true;
+    members[life->slot].restarts_itself = true;
     if (orderly)
         sim_at(SIM_US, life, stop_to_restart, life);
     else
@@ -381,7 +382,9 @@ void member_start(struct member *m)
     CHECK(m->life == NULL);
     life->slot = m->slot;
     life->number = ++lives;
-    life->starts_alone = refound_has_emptied(m->slot) || sim_chance(400);
+    life->starts_alone = !m->restarts_itself &&
+                         (refound_has_emptied(m->slot) || sim_chance(400));
+    m->restarts_itself = false;
     m->life = life;
     m->restarts_at = 0;
     task_start(life, boot, life);

@@ -7,12 +7,13 @@
 
 struct member {
     unsigned slot;
-    struct life *life; /* NULL: down */
-    uint64_t id;       /* 0: none in this slot */
-    bool started;      /* has booted once */
-    bool flipped;      /* a bit of its disk was */
-    bool lost;         /* it can't start any more: its disk is damaged */
-    bool emptied;      /* lost its disk, and runs under its old id */
+    struct life *life;    /* NULL: down */
+    uint64_t id;          /* 0: none in this slot */
+    bool started;         /* has booted once */
+    bool flipped;         /* a bit of its disk was */
+    bool lost;            /* it can't start any more: its disk is damaged */
+    bool emptied;         /* lost its disk, and runs under its old id */
+    bool restarts_itself; /* its next life is a restart in place */
     bool removed;
     bool damaged;  /* its store is, and has not been repaired yet */
     bool repaired; /* and has not started since */

@@ -521,6 +521,12 @@ void peers_set_identity(struct peers *peers, const char *identity)
     (void)snprintf(peers->identity, sizeof(peers->identity), "%s", identity);
 }
 
+/* Every simulated message carries the identity. */
+void peers_probe_now(struct peers *peers)
+{
+    (void)peers;
+}
+
 struct peers *peers_open(const struct peers_config *config)
 {
     struct peers *peers = mem_zalloc(sizeof(*peers));

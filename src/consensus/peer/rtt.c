@@ -179,6 +179,13 @@ void rtt_open(struct rtt *rtt, struct peer *peer)
                   peer->peers->limits.probe_first_ms);
 }
 
+void peers_probe_now(struct peers *peers)
+{
+    for (struct peer *peer = peers->list; peer != NULL; peer = peer->next)
+        if (peer->rtt.peer != NULL && !peer->rtt.busy)
+            net_timer_set(&peers->net, &peer->rtt.timer, 0);
+}
+
 /* A probe under way ends with the pool. */
 void rtt_close(struct rtt *rtt)
 {

@@ -190,8 +190,10 @@ void members_check_identity(struct members *members)
 
     if (members->peers == NULL)
         return;
-    if (engine->role == RAFT_LEADER && members->identity.history == 0)
+    if (engine->role == RAFT_LEADER && members->identity.history == 0) {
         members_choose_history(members, engine->term);
+        peers_probe_now(members->peers);
+    }
     if (members->identity_changed || refresh_identity(members))
         members_publish_identity(members);
     members_save_identity_later(members);

@@ -161,13 +161,10 @@ int rejoin_move_aside(const struct node_config *config,
 {
     char *inner = wal_dir_path(config->data_dir, NULL);
     bool inner_wal = false;
-    bool outer_wal = false;
     int err = wal_exists(inner, &inner_wal, msg);
 
     free(inner);
-    if (err == 0 && config->wal_dir != NULL)
-        err = wal_exists(config->wal_dir, &outer_wal, msg);
-    if (err == 0 && outer_wal && !move.resumes)
+    if (err == 0 && config->wal_dir != NULL && !move.resumes)
         err = remove_durably(config->wal_dir, LOST_NAME, msg);
     if (err == 0)
         err = write_pending(config, start, true, msg);

@@ -64,14 +64,16 @@ static bool take_members(struct peer_fetch *f, struct cluster_list *list)
     return taken;
 }
 
-/* The id under which a member without data would found the cluster. A cluster with
- * another id can list the same member id, so there it matches no member. */
-static uint64_t founder_id(const struct boot *boot, uint64_t cluster_id)
+/* A cluster with another id can list the same member id. */
+static uint64_t usable_id(const struct boot *boot, uint64_t cluster_id)
 {
-    if (!startup_is(&boot->facts, WAL_NONE) || boot->start->join)
-        return 0;
+    if (!startup_is(&boot->facts, WAL_NONE) ||
+        startup_is(&boot->facts, REJOIN_PENDING))
+        return REPORT_NO_ID;
+    if (boot->start->join)
+        return REPORT_ANY_ID;
     return cluster_id == boot->start->cluster_id ? boot->start->self
-                                                 : UINT64_MAX;
+                                                 : REPORT_NO_ID;
 }
 
 static struct peer_report ask_for_offer(const struct boot *boot,
@@ -91,7 +93,7 @@ static struct peer_report ask_for_offer(const struct boot *boot,
     }
     response.peers =
         report_classify(offer.status, &response.members, config->peer_urls,
-                        founder_id(boot, response.cluster_id));
+                        usable_id(boot, response.cluster_id));
     free(request);
     return response;
 }

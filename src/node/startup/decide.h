@@ -59,7 +59,7 @@ enum startup_fact {
     PEERS_UNASKED = STARTUP_GROUP(10),
     PEERS_SILENT,
     PEERS_UNLISTED,
-    PEERS_EXPECTING, /* listed as a member that has never started */
+    PEERS_EXPECTING, /* listed as a member that has yet to start, as this one */
     PEERS_UNDECIDED, /* listed by a peer that has not caught up itself */
     PEERS_REFUSING,  /* listed by a peer without --auto-rejoin */
     PEERS_OTHER_HISTORY,

@@ -212,6 +212,9 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
                        startup->config->data_dir, startup->wal_dir);
     err = wal_open(&startup->engine->wal, startup->wal_dir, &options,
                    &boot->log, msg);
+    /* Also for an unreadable WAL: it has the history id and the spent flag. */
+    if (err == ERR_CORRUPT)
+        (void)inspect_identity(boot, NULL);
     if (err == 0)
         err = rejoin_load(startup->rejoin, boot->log.metadata.node_id, msg);
     if (err < 0)

@@ -18,12 +18,15 @@ struct peer_report {
     struct cluster_list members; /* owned */
 };
 
+/* For `own_id`: this member takes the id that the peers list, or cannot use any. */
+#define REPORT_ANY_ID 0
+#define REPORT_NO_ID UINT64_MAX
+
 /* Pure. The PEERS_* fact for the status of an offer (chorad/cluster.h) and the peer's
- * member list. `founder` is 0, or the id under which a member without data would run. */
+ * member list. `own_id` is the id under which this member could still start. */
 enum startup_fact report_classify(unsigned status,
                                   const struct cluster_list *members,
-                                  const char *const *own_urls,
-                                  uint64_t founder);
+                                  const char *const *own_urls, uint64_t own_id);
 /* Keeps the more significant of the two in `report`, and closes the other. */
 void report_merge(struct peer_report *report, struct peer_report *response);
 void report_to_facts(const struct peer_report *report,

@@ -130,25 +130,54 @@ static bool record_wal_loss(struct members *members,
 
 /* ---- the peers ---- */
 
+/* A removed member comes back only to the place that a rejoin has opened or taken. */
+static enum startup_fact classify_for_removed(const struct monitor *monitor,
+                                              unsigned status,
+                                              const struct cluster_list *list)
+{
+    const struct members *members = monitor->startup->members;
+    const char *const *urls = members->config->peer_urls;
+    enum startup_fact fact = report_classify(status, list, urls, REPORT_ANY_ID);
+
+    /* This peer has not applied the removal, so it cannot tell who asked for it. */
+    for (size_t i = 0; i < list->n; i++)
+        if (list->members[i].id == members->domain->member_id)
+            return PEERS_SILENT;
+    /* Without a history id, a recovery's vacancy looks the same as a rejoin's. */
+    if (fact == PEERS_OFFERING && members->identity.history == 0 &&
+        cluster_member_at(list->members, list->n,
+                          (char *const *)(uintptr_t)urls) == NULL)
+        return PEERS_OTHER_HISTORY;
+    return fact;
+}
+
+static enum startup_fact classify_offer(const struct monitor *monitor,
+                                        unsigned status,
+                                        const struct cluster_list *list)
+{
+    const struct members *members = monitor->startup->members;
+    bool unused = startup_is(&monitor->asked_with, WAL_UNUSED);
+    bool valid = startup_is(&monitor->asked_with, ID_VALID);
+
+    if (members->removed && !unused)
+        return classify_for_removed(monitor, status, list);
+    return report_classify(status, list, members->config->peer_urls,
+                           unused && valid ? members->domain->member_id
+                                           : REPORT_NO_ID);
+}
+
 static void on_offer(struct ask_all *ask, uint64_t id, int err, unsigned status,
                      struct bytes body)
 {
     struct monitor *monitor = container_of(ask, struct monitor, ask);
     const struct members *members = monitor->startup->members;
-    uint64_t self = members->domain->member_id;
     struct peer_report response = {.cluster_id = members->domain->cluster_id};
     bool offers_nothing = status == CLUSTER_OFFER_DISABLED || status == 404;
 
     if (err < 0)
         return;
     (void)cluster_list_read(body, &response.members);
-    response.peers = report_classify(
-        status, &response.members, members->config->peer_urls,
-        startup_is(&monitor->asked_with, WAL_UNUSED) ? self : 0);
-    /* This peer has not applied the removal yet, so it cannot tell who asked for it. */
-    for (size_t i = 0; members->removed && i < response.members.n; i++)
-        if (response.members.members[i].id == self)
-            response.peers = PEERS_SILENT;
+    response.peers = classify_offer(monitor, status, &response.members);
     monitor->any_leader |=
         response.peers == PEERS_OFFERING && status == CLUSTER_OFFER_READY;
     /* A member that is being repaired also responds with 404, but has no streams. */

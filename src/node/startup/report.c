@@ -5,12 +5,12 @@
 
 enum startup_fact report_classify(unsigned status,
                                   const struct cluster_list *members,
-                                  const char *const *own_urls, uint64_t founder)
+                                  const char *const *own_urls, uint64_t own_id)
 {
     const struct cluster_member *listed = cluster_member_at(
         members->members, members->n, (char *const *)(uintptr_t)own_urls);
-    /* A founder must not start a second cluster beside one that lists its URL. */
-    bool other_id = listed != NULL && founder != 0 && listed->id != founder;
+    bool other_id =
+        listed != NULL && own_id != REPORT_ANY_ID && listed->id != own_id;
     bool used = other_id || (listed != NULL && listed->client_urls[0] != NULL);
 
     if (status == CLUSTER_OFFER_OTHER_HISTORY)
@@ -26,7 +26,7 @@ enum startup_fact report_classify(unsigned status,
         return used ? PEERS_REFUSING : PEERS_EXPECTING;
     /* The operator may have changed the founder's peer URL since. */
     for (size_t i = 0; i < members->n; i++)
-        if (members->members[i].id == founder &&
+        if (members->members[i].id == own_id &&
             members->members[i].client_urls[0] != NULL)
             return PEERS_REFUSING;
     return PEERS_UNLISTED;

@@ -14,7 +14,7 @@ int identity_read_file(const char *wal_dir, uint64_t member,
 
     if (err == 0)
         err = identity_parse_file(bytes_of(text.data, text.len), out);
-    if (err == 0 && identity_directory(out, member) == 0)
+    if (err == 0 && member != 0 && identity_directory(out, member) == 0)
         err = err_set(msg, ERR_CORRUPT, "%s belongs to another member", path);
     else if (err == ERR_CORRUPT || err == ERR_TOOBIG)
         err = err_set(msg, ERR_CORRUPT, "%s is damaged", path);
