@@ -179,13 +179,13 @@ static void assert_echoed(struct client_call *c)
 
 /* ---- tests ----------------------------------------------------------- */
 
-static void test_without_a_token_nobody_is_asked(void **state)
+static void test_a_call_without_a_token_is_checked_too(void **state)
 {
     struct client_call c;
 
     call_with(*state, &c, "test.Service/Echo", "other", "wait");
     assert_echoed(&c);
-    assert_int_equal(noted(&seen.asked), 0);
+    assert_int_equal(noted(&seen.asked), 1);
 }
 
 static void test_most_go_in_at_once(void **state)
@@ -306,7 +306,7 @@ int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_without_a_token_nobody_is_asked),
+        TEST(test_a_call_without_a_token_is_checked_too),
         TEST(test_most_go_in_at_once),
         TEST(test_one_waits),
         TEST(test_a_client_that_goes_while_it_waits),
