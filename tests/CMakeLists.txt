@@ -30,6 +30,9 @@ foreach(source ${unit_tests})
   add_test(NAME unit.${stem} COMMAND ${stem})
 endforeach()
 
+target_compile_definitions(test_startup_decide PRIVATE
+  STARTUP_PAGE="${CMAKE_SOURCE_DIR}/docs/internals/startup.md")
+
 # Members do the same with TLS.
 foreach(stem test_peer test_peer_snapshot)
   add_test(NAME unit.${stem}.tls COMMAND ${stem} tls)
