@@ -30,8 +30,9 @@ foreach(source ${unit_tests})
   add_test(NAME unit.${stem} COMMAND ${stem})
 endforeach()
 
-target_compile_definitions(test_startup_decide PRIVATE
-  STARTUP_PAGE="${CMAKE_SOURCE_DIR}/docs/internals/startup.md")
+# It reads a page of the manual.
+set_tests_properties(unit.test_startup_decide PROPERTIES
+  WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 
 # Members do the same with TLS.
 foreach(stem test_peer test_peer_snapshot)

@@ -18,7 +18,8 @@ QUICK = ["TestAuth", "TestAuthEtcdctl", "TestCluster", "TestDifferential", "Test
          "TestRecipes", "TestSnapshot", "TestTLS"]
 # Regular expressions for the tests that also run against a sanitized server.
 UNDER_ASAN = ["TestDifferential$", "TestBadInput", "TestHTTP", "TestRecipes$", "TestWaitingStop",
-              "TestWidePrefix", "TestAuthMatrix", "TestAuthOwnKey"]
+              "TestWidePrefix", "TestAuthMatrix", "TestAuthOwnKey",
+              "TestStartupRolledBackMemberRejoins", "TestStartupEmptyMemberServesNothing"]
 UNDER_TSAN = ["TestDifferential$", "TestCrash$", "TestDaemon", "TestRealTimeOrder$", "TestHTTP",
               "TestSlowWatcher", "TestLockRace", "TestElectionRace", "TestWidePrefix",
               "TestAuthMatrix"]

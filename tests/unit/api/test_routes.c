@@ -77,6 +77,12 @@ struct auth *node_auth(struct node *n)
     return NULL;
 }
 
+const char *node_refusal(const struct node *n)
+{
+    (void)n;
+    return NULL;
+}
+
 bool auth_enabled(const struct auth *auth)
 {
     (void)auth;

@@ -290,7 +290,8 @@ static void a_log_that_misses_entries_is_no_start(void **state)
     (void)snprintf(wal, sizeof(wal), "%s/member/wal", n->dir);
     assert_int_equal(file_remove_tree(wal, &msg), 0);
     assert_int_equal(nodes_try_start(n, &msg), ERR_CORRUPT);
-    assert_non_null(strstr(msg.text, "the WAL has lost entries"));
+    assert_non_null(strstr(msg.text, "but no WAL in"));
+    assert_false(file_exists(wal));
 }
 
 static void a_directory_serves_one_process(void **state)

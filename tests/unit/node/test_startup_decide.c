@@ -11,6 +11,7 @@
 
 #include <cmocka.h>
 
+#define STARTUP_PAGE "docs/internals/startup.md"
 #define COUNT(array) (sizeof(array) / sizeof((array)[0]))
 #define NAME(name) [name] = #name
 
