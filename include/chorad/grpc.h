@@ -202,6 +202,8 @@ bool rpc_must_refuse_unread(struct rpc_call *call);
 
 /* Lets a call in that had to wait; the shard's thread. */
 void rpc_admit(struct rpc_call *call);
+/* Whether its client still waits for such a call, and the server is not stopping. */
+bool rpc_may_wait(struct rpc_call *pub);
 /* Fails such a call instead. */
 void rpc_reject(struct rpc_call *pub, int err);
 

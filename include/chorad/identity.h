@@ -32,7 +32,10 @@
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The field lost=1 is
- * present only while `wal_lost` is set. */
+ * present only while `wal_lost` is set.
+ *
+ * The store's directory has a copy of the file, which ties the store to its history when
+ * the WAL is on another volume. A restore writes one without entries there. */
 #ifndef CHORAD_IDENTITY_H
 #define CHORAD_IDENTITY_H
 
@@ -87,6 +90,9 @@ enum identity_verdict identity_compare(const struct identity *own,
                                        const struct identity *peer,
                                        uint64_t *member);
 
+/* Whether the two do not conflict, and have a directory id in common. */
+bool identity_is_related(const struct identity *a, const struct identity *b);
+
 /* Takes over the origin and history id of a peer that does not conflict. Returns
  * whether `own` changed. */
 bool identity_adopt_history(struct identity *own, const struct identity *peer);
@@ -99,6 +105,10 @@ int identity_parse(struct bytes text, struct identity *out);
 /* The same for the file. ERR_CORRUPT; ERR_UNSUPPORTED for a newer version. */
 void identity_format_file(const struct identity *identity, struct buf *out);
 int identity_parse_file(struct bytes text, struct identity *out);
+
+/* Replaces the identity file in `dir`, durably. */
+int identity_write_file(const char *dir, const struct identity *identity,
+                        struct errmsg *msg);
 
 /* Reads the identity file of `member`, or of any member if that is 0.
  * ERR_NOTFOUND: there is none. ERR_CORRUPT: it is

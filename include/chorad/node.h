@@ -169,8 +169,8 @@ struct auth *node_auth(struct node *node);
 /* The loop only. */
 struct lessor *node_lessor(struct node *node);
 struct cluster *node_cluster(struct node *node);
-/* The other member that is registered at this member's peer URL, or 0. */
-uint64_t node_peer_url_holder(const struct node *node);
+/* This member advertises none of its registered peer URLs. */
+bool node_peer_url_differs(const struct node *node);
 
 /* The store has room for a request of that cost. Any thread. */
 bool node_within_quota(const struct node *node, uint64_t cost);

@@ -30,9 +30,11 @@ struct node_backup_config {
 
 struct node_config {
     const char *name;
-    const char *data_dir;           /* made 0700 */
-    const char *wal_dir;            /* NULL: <data_dir>/member/wal */
-    const char *const *peer_urls;   /* own, advertised; ended by NULL */
+    const char *data_dir;         /* made 0700 */
+    const char *wal_dir;          /* NULL: <data_dir>/member/wal */
+    const char *const *peer_urls; /* own, advertised; ended by NULL */
+    bool
+        peer_urls_unset; /* they are the default, which a restart need not correct */
     const char *const *client_urls; /* advertised; ended by NULL */
     /* Where browsers find this member's console, for them to be told by other
      * members; ended by NULL, or NULL. */

@@ -424,6 +424,8 @@ void raft_tick(struct raft *raft);
 
 /* The refusal of a heartbeat that commits more than this member can have acknowledged. */
 #define RAFT_COMMIT_BEYOND_LOG "commit-beyond-log"
+/* The refusal of entries that differ from those that are committed here. */
+#define RAFT_CONTRADICTS_COMMITTED "contradicts-committed"
 
 /* Why a message from the network can't be: NULL, or a word of a fixed set,
  * "commit-beyond-log". To be asked before raft_step(), which takes for granted

@@ -176,9 +176,9 @@ bool node_has_caught_up(const struct node *node)
     return atomic_load_explicit(&node->members.caught_up, memory_order_acquire);
 }
 
-uint64_t node_peer_url_holder(const struct node *node)
+bool node_peer_url_differs(const struct node *node)
 {
-    return node->members.url_holder;
+    return node->members.url_unregistered;
 }
 
 bool node_is_learner(const struct node *node)

@@ -20,6 +20,12 @@ struct members_metrics {
     char *shown_version;
 };
 
+/* What a refused message says about this member, until it is refuted or believed. */
+struct claim {
+    uint64_t term; /* of the message; 0: there is no claim */
+    unsigned ticks;
+};
+
 struct heard_member {
     uint64_t id;
     uint64_t at_ns;
@@ -40,24 +46,25 @@ struct members {
     struct identity saved_identity; /* what the file is known to hold */
     bool identity_changed;          /* since the last save began */
     bool saving_identity;           /* on a worker */
-    char *identity_path;
-    uint64_t conflict_log_ns; /* when each may be logged again */
+    const char *wal_dir;            /* where the file is */
+    uint64_t conflict_log_ns;       /* when each may be logged again */
     uint64_t waiting_log_ns;
     /* For node/rejoin.h. */
     bool awaits_admission; /* trusts no peer's identity before the leader's */
-    bool refused_as_replaced; /* a peer knows another directory for it */
-    bool damaged;             /* its store or its WAL; see node/startup.h */
+    bool
+        refused_as_replaced; /* a peer knows another directory for it, or another origin */
+    bool damaged;            /* its store or its WAL; see node/startup.h */
 
     /* standing.c */
     const char *_Atomic refusal; /* why clients are refused, or NULL */
     atomic_bool caught_up;       /* at least once, with this data directory */
     bool lost_entries;           /* a leader has proved it */
-    uint64_t claim_term;         /* of a heartbeat that may prove it, or 0 */
-    unsigned claim_ticks;
+    bool diverged;               /* the leader contradicts a committed entry */
+    struct claim loss_claim;
+    struct claim divergence_claim;
     struct heard_member heard[IDENTITY_MEMBERS_MAX];
     size_t heard_count;
     bool url_unregistered;
-    uint64_t url_holder; /* the other member registered at its peer URL, or 0 */
 
     uint64_t leader_seen_ns;
     uint64_t quorum_log_ns;      /* when a lost quorum may be logged again */

@@ -35,9 +35,11 @@ struct rejoin {
     bool accepted; /* the leader has nothing more to do */
     char *path;    /* of the call */
     char *self_json;
-    size_t cursor; /* the peer to ask */
-    size_t misses; /* peers in a row that do not lead */
-    bool saw_older;
+    size_t cursor;  /* the peer to ask */
+    size_t misses;  /* peers in a row that do not lead */
+    bool saw_older; /* these three are about those peers */
+    bool saw_own_cluster;
+    bool saw_other_cluster;
     struct errmsg reason; /* for waiting, as last logged */
     uint64_t reason_log_ns;
 

@@ -115,7 +115,7 @@ struct scrub {
     struct metric *bytes;
     struct metric *store_findings;
     struct metric *wal_findings;
-    /* Set by the thread, and never cleared: the WAL has lost synced records. */
+    /* The latest pass found that a needed WAL segment has lost synced records. */
     atomic_bool wal_damaged;
 
     /* The thread's while it runs. */

@@ -26,7 +26,7 @@ import (
 
 const (
 	repairFailed   = "cannot repair the damaged store"
-	refusesClients = "refusing clients while the other members have a quorum"
+	refusesClients = "refusing clients"
 )
 
 // repairMetric is -1 while the member does not serve its metrics.

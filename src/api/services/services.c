@@ -102,7 +102,11 @@ bool services_is_repairing(void *ctx)
 bool services_admit(void *ctx, struct rpc_call *call)
 {
     (void)ctx;
-    return call->service == &service_health || call_admit(call);
+    /* A member that waits for its first leader still reports its health and its peers. */
+    if (!node_has_caught_up(services_of(call)->node) &&
+        (call->service == &service_health || call->service == &service_cluster))
+        return true;
+    return call_admit(call);
 }
 
 const char *services_refusal(void *ctx)

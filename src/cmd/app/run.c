@@ -96,6 +96,8 @@ static struct node_config node_settings(struct app *app)
     app->client_urls = url_texts(&app->config->advertise_client_urls);
     app->console_urls = url_texts(&app->config->advertise_console_urls);
     config.peer_urls = app->peer_urls;
+    config.peer_urls_unset =
+        !config_is_set(app->config, "initial-advertise-peer-urls");
     config.client_urls = app->client_urls;
     config.console_urls = app->console_urls;
     config.peer_tls = certificates_tls(app->peer_tls);

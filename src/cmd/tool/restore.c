@@ -237,6 +237,9 @@ static int build_restored_store(struct restore *r)
         err = edit_store(r, store);
         store_close(store);
     }
+    /* Marks the store as restored, so that it never starts on another WAL. */
+    if (err == 0)
+        err = identity_write_file(dir, &(struct identity){0}, r->msg);
     if (err < 0)
         (void)file_remove_tree(r->tmp, NULL);
     free(dir);
@@ -248,17 +251,10 @@ static int build_restored_store(struct restore *r)
 static int write_origin(const struct restore *r, const char *wal_dir)
 {
     struct identity identity = {.origin = r->edits.origin};
-    char *path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
-    struct buf text = {0};
-    int err;
 
     (void)identity_add(&identity,
                        (struct identity_entry){r->own_id, random_u64() | 1});
-    identity_format_file(&identity, &text);
-    err = file_write_atomic(path, text.data, text.len, 0600, r->msg);
-    buf_close(&text);
-    free(path);
-    return err;
+    return identity_write_file(wal_dir, &identity, r->msg);
 }
 
 static int write_first_log(const struct restore *r, const char *dir)

@@ -148,11 +148,11 @@ static const char *wrong_append(const struct raft *r,
                                 const struct raft_message *m)
 {
     if (contradicts(r, m->index, m->log_term))
-        return "contradicts-committed";
+        return RAFT_CONTRADICTS_COMMITTED;
     for (size_t i = 0;
          i < m->entry_count && m->entries[i].index <= r->log.committed; i++)
         if (contradicts(r, m->entries[i].index, m->entries[i].term))
-            return "contradicts-committed";
+            return RAFT_CONTRADICTS_COMMITTED;
     return NULL;
 }
 
@@ -185,10 +185,10 @@ static const char *wrong_restore(const struct raft *r,
 {
     /* An old one comes to nothing. */
     if (s->index <= r->log.committed)
-        return contradicts(r, s->index, s->term) ? "contradicts-committed"
+        return contradicts(r, s->index, s->term) ? RAFT_CONTRADICTS_COMMITTED
                                                  : NULL;
     if (s->term < rlog_term_or_zero(&r->log, r->log.committed))
-        return "contradicts-committed";
+        return RAFT_CONTRADICTS_COMMITTED;
     return conf_can_be(r, s) ? NULL : "no-configuration";
 }
 

@@ -173,6 +173,12 @@ void rpc_admit(struct rpc_call *pub)
     rpc_release(pub);
 }
 
+bool rpc_may_wait(struct rpc_call *pub)
+{
+    return !pub->shard->draining && !rpc_cancelled(pub) &&
+           (pub->method->kind == RPC_UNARY || stream_is_open(call_of(pub)));
+}
+
 void rpc_reject(struct rpc_call *pub, int err)
 {
     if (pub->method->kind == RPC_UNARY || stream_is_open(call_of(pub)))

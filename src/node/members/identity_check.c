@@ -132,7 +132,10 @@ static void note_conflict(struct members *members, const struct identity *peer)
     uint64_t known = identity_directory(peer, self);
 
     metric_inc(members->metrics.identity_conflicts);
-    if (known != 0 && known != identity_directory(&members->identity, self))
+    /* The second case: an empty founder beside a running cluster that was restored. */
+    if ((known != 0 && known != identity_directory(&members->identity, self)) ||
+        (members->identity.origin == 1 && members->identity.history == 0 &&
+         peer->origin > 1 && peer->history != 0))
         members->refused_as_replaced = true;
 }
 

@@ -19,15 +19,16 @@ static uint64_t random_id(void)
     return random_u64() | 1;
 }
 
-static int write_identity(const struct identity *identity, const char *path,
-                          struct errmsg *msg)
+/* The store's copy is only evidence, so the member can run without it. */
+static int write_identity(const struct members *members,
+                          const struct identity *identity, struct errmsg *msg)
 {
-    struct buf text = {0};
-    int err;
+    char *kv_dir = mem_printf("%s/member/kv", members->config->data_dir);
+    int err = identity_write_file(members->wal_dir, identity, msg);
 
-    identity_format_file(identity, &text);
-    err = file_write_atomic(path, text.data, text.len, 0600, msg);
-    buf_close(&text);
+    if (err == 0)
+        (void)identity_write_file(kv_dir, identity, NULL);
+    free(kv_dir);
     return err;
 }
 
@@ -36,7 +37,7 @@ int members_save_identity(struct members *members, struct errmsg *msg)
     int err;
 
     CHECK(!members->saving_identity);
-    err = write_identity(&members->identity, members->identity_path, msg);
+    err = write_identity(members, &members->identity, msg);
     if (err == 0) {
         members->saved_identity = members->identity;
         members->identity_changed = false;
@@ -56,8 +57,7 @@ static void run_identity_save(struct node_work *work)
 {
     struct identity_save *save = container_of(work, struct identity_save, work);
 
-    save->err = write_identity(&save->identity, save->members->identity_path,
-                               &save->msg);
+    save->err = write_identity(save->members, &save->identity, &save->msg);
 }
 
 static void end_identity_save(struct node_work *work)
@@ -109,15 +109,11 @@ int members_drop_identity(const char *wal_dir, struct errmsg *msg)
 int members_mark_wal_lost(const char *wal_dir, uint64_t member_id,
                           struct errmsg *msg)
 {
-    char *path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
     struct identity identity;
     int err = identity_read_file(wal_dir, member_id, &identity, msg);
 
     identity.wal_lost = true;
-    if (err == 0)
-        err = write_identity(&identity, path, msg);
-    free(path);
-    return err;
+    return err < 0 ? err : identity_write_file(wal_dir, &identity, msg);
 }
 
 static int read_identity(struct members *members, const char *wal_dir,
@@ -158,10 +154,11 @@ int members_load_identity(struct members *members, const char *wal_dir,
 {
     struct identity *identity = &members->identity;
     const struct node_config *config = members->config;
+    struct identity copy;
     bool changed;
     int err;
 
-    members->identity_path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
+    members->wal_dir = wal_dir;
     err = read_identity(members, wal_dir, msg);
     if (err < 0 && err != ERR_NOTFOUND)
         return err;
@@ -173,6 +170,10 @@ int members_load_identity(struct members *members, const char *wal_dir,
         identity_stop_waiting(identity);
         changed = true;
     }
+    changed |=
+        identity_read_file(members->domain->dir, members->domain->member_id,
+                           &copy, NULL) < 0 ||
+        copy.history != identity->history;
     members->saved_identity = *identity;
     return changed ? members_save_identity(members, msg) : 0;
 }

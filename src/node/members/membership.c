@@ -229,9 +229,6 @@ static int change_configuration(struct members *members,
     save_configuration(members);
     change_peers(members, &change);
     members_changed(members);
-    if (change.type == CLUSTER_REMOVE &&
-        change.id == members->domain->member_id)
-        members_removed_self(members);
     return 0;
 }
 
@@ -270,5 +267,8 @@ void members_changed(struct members *members)
     /* A member publishes its client URLs only after it has caught up. */
     if (self != NULL && self->client_urls[0] != NULL)
         atomic_store(&members->caught_up, true);
+    if (cluster_is_removed(members->domain->cluster,
+                           members->domain->member_id))
+        members_removed_self(members);
     members_metrics_update(members);
 }

@@ -130,5 +130,4 @@ void members_close(struct members *members)
     raft_ids_close(&members->metrics.shown_ids);
     raft_ids_close(&members->peer_ids);
     raft_ids_close(&members->leaving_ids);
-    free(members->identity_path);
 }

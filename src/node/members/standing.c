@@ -28,8 +28,7 @@ void members_refuse_clients(struct members *members, const char *reason)
 {
     if (!is_out_of_raft(members) &&
         atomic_exchange(&members->refusal, reason) != reason && reason != NULL)
-        log_error("refusing clients while the other members have a quorum",
-                  LOG_STR("reason", reason));
+        log_error("refusing clients", LOG_STR("reason", reason));
 }
 
 bool members_may_exchange(const struct members *members,
@@ -41,7 +40,7 @@ bool members_may_exchange(const struct members *members,
      * completes the request for it. */
     if (members->removed)
         return type == RAFT_MSG_APP || type == RAFT_MSG_HEARTBEAT;
-    return members->claim_term == 0 ||
+    return members->loss_claim.term == 0 ||
            (type != RAFT_MSG_VOTE && type != RAFT_MSG_PRE_VOTE &&
             type != RAFT_MSG_TIMEOUT_NOW);
 }
@@ -73,37 +72,58 @@ void members_check_removed(struct members *members, uint64_t now_ns)
 
 /* ---- lost entries ---- */
 
-/* A heartbeat's commit index never exceeds what its receiver has acknowledged. One that
- * does claims that this member has lost entries. A single invalid message must not stop
- * a member, so the claim counts only if no valid heartbeat of that term refutes it within
- * an election timeout. The member takes no part in elections meanwhile. */
-static void note_heartbeat(struct members *members, uint64_t term,
-                           const char *refusal)
+/* Two refusals say something about this member's own data: a heartbeat that commits more
+ * than it has, and entries that contradict its committed ones. A single invalid message
+ * must not stop a member, so each is only a claim. It counts if no valid heartbeat of
+ * the leader refutes it within an election timeout. */
+static void note_refusal_as_claim(struct members *members, uint64_t term,
+                                  const char *refusal)
 {
-    if (refusal == NULL && term <= members->claim_term &&
-        term >= members->engine->term) {
-        members->claim_term = 0;
-    } else if (refusal != NULL && members->claim_term == 0 &&
-               members->engine->role != RAFT_LEADER &&
-               strcmp(refusal, RAFT_COMMIT_BEYOND_LOG) == 0) {
-        members->claim_term = term;
-        members->claim_ticks = 0;
-    }
+    struct claim *claim = strcmp(refusal, RAFT_COMMIT_BEYOND_LOG) == 0
+                              ? &members->loss_claim
+                          : strcmp(refusal, RAFT_CONTRADICTS_COMMITTED) == 0
+                              ? &members->divergence_claim
+                              : NULL;
+
+    if (claim != NULL && claim->term == 0 &&
+        members->engine->role != RAFT_LEADER)
+        *claim = (struct claim){.term = term};
 }
 
-static void check_claim(struct members *members)
+/* A new leader has seen no acknowledgement, so it refutes no loss. A commit index shows
+ * that the leader's log and this one have matched. */
+static void refute_claims(struct members *members,
+                          const struct raft_message *heartbeat)
+{
+    if (heartbeat->term < members->engine->term)
+        return;
+    if (heartbeat->term <= members->loss_claim.term)
+        members->loss_claim.term = 0;
+    if (heartbeat->commit > 0)
+        members->divergence_claim.term = 0;
+}
+
+static bool claim_stands(const struct members *members, struct claim *claim)
 {
     const struct node_config *config = members->config;
 
-    if (members->claim_term == 0 || is_out_of_raft(members) ||
-        ++members->claim_ticks < config->election_ms / config->heartbeat_ms)
+    return claim->term != 0 &&
+           ++claim->ticks >= config->election_ms / config->heartbeat_ms;
+}
+
+static void check_claims(struct members *members)
+{
+    if (is_out_of_raft(members))
+        return;
+    members->diverged = claim_stands(members, &members->divergence_claim);
+    if (!claim_stands(members, &members->loss_claim))
         return;
     members->lost_entries = true;
     leave_raft(members, "this member has lost entries that it acknowledged");
     log_error(
         "the leader has seen this member acknowledge entries that its WAL "
         "lacks; its directory may have been put back from an older copy",
-        LOG_U64("term", members->claim_term),
+        LOG_U64("term", members->loss_claim.term),
         LOG_U64("last-index", raft_last_index(members->engine->raft)));
 }
 
@@ -130,8 +150,10 @@ void members_note_message(struct members *members,
                           const struct raft_message *message,
                           const char *refusal)
 {
-    if (message->type == RAFT_MSG_HEARTBEAT)
-        note_heartbeat(members, message->term, refusal);
+    if (refusal != NULL)
+        note_refusal_as_claim(members, message->term, refusal);
+    else if (message->type == RAFT_MSG_HEARTBEAT)
+        refute_claims(members, message);
     else if (message->type == RAFT_MSG_HEARTBEAT_RESP ||
              message->type == RAFT_MSG_PRE_VOTE)
         note_heard(members, message->from);
@@ -166,25 +188,26 @@ static void check_peer_url(struct members *members)
                           (char *const *)(uintptr_t)members->config->peer_urls);
     bool differs = self != NULL && holder != self;
 
-    members->url_holder = differs && holder != NULL ? holder->id : 0;
     if (differs && !members->url_unregistered)
-        log_warn("this member's peer URL differs from the registered one",
-                 LOG_STR("advertised-peer-url", members->config->peer_urls[0]),
-                 LOG_STR("registered-peer-url",
-                         self->peer_urls[0] != NULL ? self->peer_urls[0] : ""),
-                 LOG_HEX("member-registered-there", members->url_holder),
-                 LOG_STR("remedy",
-                         "check that the data directory belongs to this host; "
-                         "correct --initial-advertise-peer-urls, or run "
-                         "`etcdctl member update`"));
+        log_warn(
+            "this member's peer URL differs from the registered one",
+            LOG_STR("advertised-peer-url", members->config->peer_urls[0]),
+            LOG_STR("registered-peer-url",
+                    self->peer_urls[0] != NULL ? self->peer_urls[0] : ""),
+            LOG_HEX("member-registered-there", holder != NULL ? holder->id : 0),
+            LOG_STR("remedy",
+                    "check that the data directory belongs to this host; "
+                    "correct --initial-advertise-peer-urls, or run "
+                    "`etcdctl member update`"));
     members->url_unregistered = differs;
 }
 
 void members_check_standing(struct members *members, bool published)
 {
-    check_claim(members);
+    check_claims(members);
     if (!published)
         return;
     atomic_store(&members->caught_up, true);
-    check_peer_url(members);
+    if (!members->config->peer_urls_unset)
+        check_peer_url(members);
 }

@@ -110,7 +110,9 @@ static int move_entry(const char *dir, const char *name, struct errmsg *msg)
     if (err == 0)
         err = file_sync_dir(dir, msg);
     if (err == 0)
-        log_warn("moved unusable data aside", LOG_STR("path", to));
+        log_warn("moved unusable data aside", LOG_STR("path", to),
+                 LOG_STR("remedy", "delete it after the rejoin, or now if the "
+                                   "disk has no space for a second copy"));
     free(to);
     free(lost);
     free(from);

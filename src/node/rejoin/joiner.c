@@ -66,12 +66,19 @@ static void try_next_peer(struct rejoin *rejoin, unsigned status)
 {
     rejoin->cursor++;
     rejoin->saw_older |= status == 404;
+    rejoin->saw_own_cluster |= status == REJOIN_NOT_LEADER;
+    rejoin->saw_other_cluster |= status == REJOIN_OTHER_CLUSTER;
     if (++rejoin->misses < rejoin->members->peer_ids.count)
         return;
     log_waiting(rejoin,
                 bytes_of_string(rejoin->saw_older ? OLDER_LEADER : NO_QUORUM));
+    /* The cluster has been restored under another id since this rejoin began. */
+    if (rejoin->saw_other_cluster && !rejoin->saw_own_cluster)
+        rejoin->members->refused_as_replaced = true;
     rejoin->misses = 0;
     rejoin->saw_older = false;
+    rejoin->saw_own_cluster = false;
+    rejoin->saw_other_cluster = false;
 }
 
 static void on_rejoin_response(struct peers_call *call, int err,

@@ -170,8 +170,9 @@ static void on_confirmed(struct peers_call *call, int err, unsigned status,
              !members_is_silent(job->rejoin->members, next.member->id))
         refuse_job(job, REJOIN_WAIT,
                    mem_printf("the leader still hears member %" PRIx64
-                              ", which is registered at %s; if it runs at "
-                              "another URL, use `etcdctl member update`",
+                              ", which is registered at %s; if a copy of it "
+                              "runs at another URL, stop that process; if it "
+                              "has moved, use `etcdctl member update`",
                               next.member->id, job->url));
     else
         propose_step(job, next.member);

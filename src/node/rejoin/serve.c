@@ -141,6 +141,7 @@ void rejoin_serve(struct rejoin *rejoin, struct peers_request *request,
     else if (is_rejoin_call(query, "POST", rejoin->path))
         rejoin_lead(rejoin, request, query->body);
     else
-        rejoin_respond(request, 412, "unknown request, or cluster ID mismatch");
+        rejoin_respond(request, REJOIN_OTHER_CLUSTER,
+                       "unknown request, or cluster ID mismatch");
     free(confirm);
 }

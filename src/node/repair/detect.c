@@ -18,7 +18,8 @@
 
 #define REPAIR_REMEDY                                                          \
     "fix the cause and restart this member; or remove it with `etcdctl "       \
-    "member remove`, empty its data directory and add it again; or restore "   \
+    "member remove`, empty its data and WAL directories and add it again; or " \
+    "restore "                                                                 \
     "the cluster with `chorad snapshot restore`"
 
 void repairs_init(struct repairs *repairs)

@@ -132,8 +132,8 @@ static void *run_scrub(void *arg)
                   LOG_STR("error", msg.text));
     }
     /* ERR_IO proves nothing about the data: it may be a lack of file descriptors. */
-    if (wal_err == ERR_CORRUPT)
-        atomic_store(&scrub->wal_damaged, true);
+    if (wal_err == 0 || wal_err == ERR_CORRUPT)
+        atomic_store(&scrub->wal_damaged, wal_err == ERR_CORRUPT);
     scrub->completed = (store_err == 0 || store_err == ERR_CORRUPT) &&
                        (wal_err == 0 || is_finding(wal_err));
     engine_run(scrub->engine, &scrub->ended);

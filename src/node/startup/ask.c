@@ -64,9 +64,12 @@ static bool take_members(struct peer_fetch *f, struct cluster_list *list)
     return taken;
 }
 
-/* A cluster with another id can list the same member id. */
+/* Data of an unknown history is not given up for a cluster that has never seen this
+ * member. A cluster with another id can list the same member id. */
 static uint64_t usable_id(const struct boot *boot, uint64_t cluster_id)
 {
+    if (boot_has_data(boot) && boot->history == 0 && !boot->store_has_no_keys)
+        return REPORT_ANY_ID;
     if (!startup_is(&boot->facts, WAL_NONE) ||
         startup_is(&boot->facts, REJOIN_PENDING))
         return REPORT_NO_ID;
@@ -116,15 +119,31 @@ static bool serves_with_quorum(const struct boot *boot, const char *url,
 static struct peer_report ask_peer_at(const struct boot *boot, const char *url)
 {
     struct peer_report response = ask_for_offer(boot, url);
+    /* A lagging peer may still list the member that a new one has replaced. */
+    bool matters = boot_has_data(boot)
+                       ? response.peers != PEERS_SILENT
+                       : boot->start->join && response.peers == PEERS_REFUSING;
 
-    if (response.peers == PEERS_SILENT || !boot_has_data(boot) ||
-        !serves_with_quorum(boot, url, response.cluster_id))
+    if (!matters || !serves_with_quorum(boot, url, response.cluster_id))
         return response;
     /* After the linearizable read, the peer's membership is current. */
     cluster_list_close(&response.members);
     response = ask_for_offer(boot, url);
     response.quorum = true;
     return response;
+}
+
+/* This member does not listen yet, so a response comes from the member that its data was
+ * copied from. Forcing such a copy is a way to clone a cluster. */
+static bool is_forced_copy(const struct boot *boot)
+{
+    struct peer_fetch f;
+
+    if (!startup_is(&boot->facts, INSTRUCTION_FORCE) || !boot->report.quorum)
+        return false;
+    f = fetch_path(boot, boot->startup->config->peer_urls[0], "/members", "");
+    buf_close(&f.body);
+    return f.status == 200;
 }
 
 void boot_ask_peers(struct boot *boot)
@@ -157,6 +176,8 @@ void boot_ask_peers(struct boot *boot)
             (report->quorum || !boot_has_data(boot)))
             break;
     }
+    if (is_forced_copy(boot))
+        report->peers = PEERS_UNLISTED;
     report_to_facts(report, &boot->facts);
     startup_set(&boot->facts, urls.n == 0 ? SIZE_ONE : SIZE_SEVERAL);
     cluster_list_close(&sources);

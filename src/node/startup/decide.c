@@ -2,8 +2,9 @@
 #include "decide.h"
 
 #define REPLACE_MEMBER                                                         \
-    "remove this member with `etcdctl member remove`, empty its data "         \
-    "directory and add it again"
+    "remove this member with `etcdctl member remove`, empty its data and WAL " \
+    "directories and add it again; if the others have no quorum, use `chorad " \
+    "recover`"
 #define RESTORE_QUORUM                                                         \
     "start the stopped members, or run `chorad recover` on a survivor if a "   \
     "majority has lost its data"
@@ -11,21 +12,24 @@
 const struct startup_row startup_table[] = {
     {{WAL_FOREIGN},
      ACTION_EXIT,
-     "the data directory was restored without --wal-dir"},
+     "the WAL does not belong to the restored data directory"},
+    {{ID_DIVERGED},
+     ACTION_EXIT,
+     "the cluster has lost writes that this member has; keep a copy of its "
+     "data, "
+     "then either replace it or rebuild the cluster from it with `chorad "
+     "recover`"},
 
     /* One-time instructions. */
-    {{INSTRUCTION_RECOVER, PEERS_UNASKED},
+    {{INSTRUCTION_FORCE, INSTRUCTION_RECOVER, PEERS_UNASKED},
      ACTION_ASK,
-     "the old members may be serving again"},
-    {{INSTRUCTION_FORCE, AUTO_ON, PEERS_UNASKED},
-     ACTION_ASK,
-     "the flag may be left over"},
+     "the other members may be serving"},
     {{INSTRUCTION_RECOVER, QUORUM_YES},
      ACTION_CANCEL_INSTRUCTION,
      "a quorum of the old members is serving; to recover anyway, stop them and "
      "run `chorad recover apply` again"},
-    {{INSTRUCTION_FORCE, AUTO_ON, PEERS_REFUSING, PEERS_OTHER_HISTORY,
-      PEERS_OFFERING, QUORUM_YES},
+    {{INSTRUCTION_FORCE, PEERS_REFUSING, PEERS_OTHER_HISTORY, PEERS_OFFERING,
+      QUORUM_YES},
      ACTION_CANCEL_INSTRUCTION,
      "a quorum of the other members is serving; remove the flag from the "
      "settings"},
@@ -65,9 +69,11 @@ const struct startup_row startup_table[] = {
     {{WAL_SOUND, WAL_DAMAGED, STORE_BAD_RECORD, ID_VALID, SIZE_ONE},
      ACTION_ALARM,
      "the only voter has a damaged record"},
-    {{WAL_NONE, REJOIN_NONE, AUTO_OFF, INITIAL_EXISTING},
-     ACTION_JOIN,
-     "the operator has added this member"},
+    {{WAL_UNUSED, WAL_SOUND, STORE_SOUND, ID_REPLACED, SIZE_ONE},
+     ACTION_REFUSE_CLIENTS,
+     "this member has founded a second cluster beside the one that lists it; "
+     "empty its data and WAL directories, and start it with all members in "
+     "--initial-cluster and with --initial-cluster-state=existing"},
     {{PHASE_RUNNING, WAL_UNUSED, WAL_SOUND, STORE_SOUND, AUTO_OFF},
      ACTION_RUN,
      "the peers refuse this member if it belongs to another history"},
@@ -103,7 +109,8 @@ const struct startup_row startup_table[] = {
     {{WAL_NONE, AUTO_ON, INITIAL_EXISTING, SIZE_SEVERAL, PEERS_SILENT},
      ACTION_WAIT,
      "no other member is reachable; " RESTORE_QUORUM},
-    {{WAL_NONE, INITIAL_EXISTING},
+    {{WAL_NONE, INITIAL_EXISTING, PEERS_SILENT, PEERS_UNLISTED,
+      PEERS_EXPECTING},
      ACTION_JOIN,
      "the operator has added this member"},
     {{WAL_NONE, PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING},
@@ -111,7 +118,8 @@ const struct startup_row startup_table[] = {
      "no reachable peer has seen this member before"},
     {{WAL_NONE},
      ACTION_EXIT,
-     "this member or the others run without --auto-rejoin"},
+     "this member or the others run without --auto-rejoin, or do not support "
+     "--auto-rejoin"},
 
     /* Damage that no rejoin cures now. A running member has its Raft log in memory,
      * and a damaged record fails only the reads that meet it. */
@@ -126,7 +134,7 @@ const struct startup_row startup_table[] = {
     {{PHASE_RUNNING, WAL_UNUSED, WAL_SOUND, STORE_SOUND},
      ACTION_RUN,
      "the peers refuse this member if it belongs to another history"},
-    {{PEERS_OTHER_HISTORY},
+    {{PEERS_OTHER_HISTORY, QUORUM_YES},
      ACTION_EXIT,
      "the other members have another history, so this data may be the only "
      "copy; to rejoin them, move the data and WAL directories away"},
@@ -136,14 +144,15 @@ const struct startup_row startup_table[] = {
     {{PHASE_RUNNING, STORE_UNUSABLE},
      ACTION_EXIT,
      "the store cannot be repaired; " REPLACE_MEMBER},
-    {{AUTO_ON, SIZE_SEVERAL, PEERS_SILENT, PEERS_UNDECIDED, PEERS_OFFERING},
+    {{AUTO_ON, SIZE_SEVERAL, PEERS_SILENT, PEERS_UNDECIDED, PEERS_OTHER_HISTORY,
+      PEERS_OFFERING},
      ACTION_WAIT,
      "the other members have no quorum, so the data stays in "
      "place; " RESTORE_QUORUM},
     {{0},
      ACTION_EXIT,
      "this member cannot continue with its data; " REPLACE_MEMBER
-     ", or restore a backup if it is the only member"},
+     " or restore a backup"},
 };
 
 const size_t startup_table_rows =

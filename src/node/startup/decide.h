@@ -37,6 +37,7 @@ enum startup_fact {
     ID_VALID = STARTUP_GROUP(4),
     ID_REPLACED, /* the peers know this id with another directory */
     ID_REMOVED,
+    ID_DIVERGED, /* the leader's log contradicts entries that are committed here */
 
     REJOIN_NONE = STARTUP_GROUP(5),
     REJOIN_PENDING, /* requested, and not yet announced to any peer */

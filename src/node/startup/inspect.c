@@ -61,10 +61,12 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
         store_consistent_index(startup->domain->store, &boot->applied,
                                &boot->applied_term);
     boot->empty_store = err == 0 && boot->applied == 0;
+    boot->store_has_no_keys =
+        err == 0 && mvcc_revision(startup->domain->mvcc) == 1;
     return note_damage(boot, STORE_UNUSABLE, err, msg);
 }
 
-/* ---- a restore that left --wal-dir out ---- */
+/* ---- a restored store beside another WAL ---- */
 
 /* The cluster id of a WAL that a restore has written and no leader has used, or 0. */
 static uint64_t restored_cluster(const char *wal_dir)
@@ -80,23 +82,33 @@ static uint64_t restored_cluster(const char *wal_dir)
     return id;
 }
 
-static bool note_foreign_wal(struct boot *boot)
+/* `marked`: chorad has marked the store as restored. The restores of etcd and of older
+ * releases can be recognized only by the WAL that they left in the data directory. */
+static bool note_foreign_wal(struct boot *boot, bool marked)
 {
     const struct startup *startup = boot->startup;
-    char *inner = wal_dir_path(startup->config->data_dir, NULL);
-    uint64_t id =
-        startup->config->wal_dir != NULL ? restored_cluster(inner) : 0;
-    bool foreign = id != 0 && id != restored_cluster(startup->wal_dir);
+    char *inner;
+    uint64_t inner_id;
+    uint64_t outer_id;
 
-    if (foreign) {
-        startup_set(&boot->facts, WAL_FOREIGN);
-        (void)err_set(&boot->cause, ERR_INVALID,
-                      "%s holds the WAL of a restore, but --wal-dir is %s: "
-                      "empty both directories and restore again with --wal-dir",
-                      inner, startup->wal_dir);
-    }
+    if (startup->config->wal_dir == NULL)
+        return false;
+    inner = wal_dir_path(startup->config->data_dir, NULL);
+    inner_id = restored_cluster(inner);
     free(inner);
-    return foreign;
+    if (!marked && inner_id == 0)
+        return false;
+    outer_id = restored_cluster(startup->wal_dir);
+    if (outer_id != 0 && (inner_id == 0 || inner_id == outer_id))
+        return false;
+    startup_set(&boot->facts, WAL_FOREIGN);
+    (void)err_set(
+        &boot->cause, ERR_INVALID,
+        "%s has been restored, but --wal-dir %s does not hold the WAL "
+        "of that restore: correct --wal-dir, or empty both "
+        "directories and restore again with it",
+        startup->config->data_dir, startup->wal_dir);
+    return true;
 }
 
 /* ---- the WAL ---- */
@@ -117,11 +129,12 @@ bool boot_has_data(const struct boot *boot)
 static enum startup_fact classify_log(const struct boot *boot)
 {
     const struct wal_contents *log = &boot->log;
+    bool rejoins = boot->startup->rejoin->active;
 
-    if (boot->startup->rejoin->active || !startup_is(&boot->facts, STORE_SOUND))
+    if (!startup_is(&boot->facts, STORE_SOUND))
         return WAL_SOUND;
     if (boot_log_is_empty(boot))
-        return WAL_NONE;
+        return rejoins ? WAL_UNUSED : WAL_NONE;
     return log->snapshot.index == 0 && log->entry_count > 0 &&
                    log->entries[log->entry_count - 1].term <= 1
                ? WAL_UNUSED
@@ -134,8 +147,8 @@ void boot_note_wal_behind(struct boot *boot)
     (void)err_set(&boot->cause, ERR_CORRUPT,
                   "the WAL in %s has lost entries that this member "
                   "acknowledged, or holds an interrupted recovery: remove the "
-                  "member with `etcdctl member remove`, empty its data "
-                  "directory and add it again",
+                  "member with `etcdctl member remove`, empty its data and WAL "
+                  "directories and add it again",
                   boot->startup->wal_dir);
 }
 
@@ -148,7 +161,17 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
 
     if (err < 0)
         return err == ERR_NOTFOUND ? 0 : err;
-    boot->history = identity.history;
+    if (identity.history != 0)
+        boot->history = identity.history;
+    if (boot->store_copy.n > 0 &&
+        !identity_is_related(&identity, &boot->store_copy)) {
+        startup_set(&boot->facts, STORE_UNUSABLE);
+        (void)err_set(
+            &boot->cause, ERR_CORRUPT,
+            "the store in %s and the WAL in %s belong to different "
+            "clusters: mount the right volumes, or replace this member",
+            boot->startup->config->data_dir, wal_dir);
+    }
     if (identity.forced && startup_is(&boot->facts, INSTRUCTION_FORCE)) {
         log_warn("ignoring --force-new-cluster because it is spent; remove it "
                  "from the settings. To force a new cluster again, first start "
@@ -219,8 +242,12 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
         err = rejoin_load(startup->rejoin, boot->log.metadata.node_id, msg);
     if (err < 0)
         return err;
-    startup_set(&boot->facts, classify_log(boot));
     err = inspect_identity(boot, msg);
+    if (!startup_is(&boot->facts, WAL_BEHIND))
+        startup_set(&boot->facts, classify_log(boot));
+    /* An empty log has nothing to force a cluster from. */
+    if (boot_log_is_empty(boot) && startup_is(&boot->facts, INSTRUCTION_FORCE))
+        startup_set(&boot->facts, INSTRUCTION_NONE);
     return err < 0 ? err : check_log_fits(boot, msg);
 }
 
@@ -248,15 +275,19 @@ int boot_inspect(struct boot *boot, struct errmsg *msg)
 {
     char *kv_dir = mem_printf("%s/member/kv", boot->startup->config->data_dir);
     int err = inspect_requests(boot, msg);
+    bool marked = identity_read_file(kv_dir, 0, &boot->store_copy, NULL) == 0 &&
+                  boot->store_copy.n == 0;
     /* The import must not read the members from a foreign WAL. */
-    bool foreign = err == 0 && !file_exists(kv_dir) && note_foreign_wal(boot);
+    bool foreign =
+        err == 0 && !file_exists(kv_dir) && note_foreign_wal(boot, false);
 
+    boot->history = boot->store_copy.history;
     if (err == 0 && !foreign)
         err = inspect_store(boot, kv_dir, msg);
     free(kv_dir);
-    /* A store that has had a leader has outlived any WAL that a restore left. */
+    /* A restore writes term 1, and the first leader has term 2. */
     if (err < 0 || foreign ||
-        (boot->applied_term <= 1 && note_foreign_wal(boot)))
+        (boot->applied_term == 1 && note_foreign_wal(boot, marked)))
         return err;
     err = note_damage(boot, WAL_DAMAGED, inspect_wal(boot, msg), msg);
     if (err == 0 && startup_is(&boot->facts, WAL_SOUND) &&

@@ -47,7 +47,9 @@ struct boot {
     struct wal_contents log;
     uint64_t applied; /* by the store */
     uint64_t applied_term;
-    bool empty_store;           /* it has opened, and has applied nothing */
+    bool empty_store; /* it has opened, and has applied nothing */
+    bool store_has_no_keys;
+    struct identity store_copy; /* zeroed if the store has none */
     uint64_t history;           /* from the identity; 0 if unknown */
     struct cluster_start saved; /* the content of rejoin.pending */
     bool moving; /* an interrupted rejoin was moving data aside */
@@ -55,6 +57,7 @@ struct boot {
     struct cluster_start
         *start; /* from the settings; zeroed until it is needed */
     struct peer_report report;
+    uint64_t fingerprint; /* of the directories that were inspected */
     uint64_t wait_log_ns;
 };
 

@@ -66,14 +66,27 @@ static enum startup_fact running_wal(const struct startup *startup)
                : WAL_SOUND;
 }
 
-/* A member that has had a leader, or was restored, keeps its data in a conflict: the
- * operator has to choose between the two histories. */
+static bool is_only_voter(const struct members *members)
+{
+    const struct raft_ids *voters = &members->engine->conf.voters;
+
+    return voters->count == 1 && voters->ids[0] == members->domain->member_id;
+}
+
+/* In a conflict between two histories, the operator has to choose. A member counts as
+ * replaced only if it has none of its own, or has founded its own alone and empty. */
 static enum startup_fact running_id(const struct members *members)
 {
+    const struct identity *identity = &members->identity;
+    bool has_none = identity->history == 0 &&
+                    (identity->origin == 0 || rejoin_log_is_new(members));
+    bool founded_alone = identity->origin == 1 && is_only_voter(members);
+
     if (members->removed)
         return ID_REMOVED;
-    return members->refused_as_replaced && members->identity.history == 0 &&
-                   (members->identity.origin == 0 || rejoin_log_is_new(members))
+    if (members->diverged)
+        return ID_DIVERGED;
+    return members->refused_as_replaced && (has_none || founded_alone)
                ? ID_REPLACED
                : ID_VALID;
 }
@@ -99,7 +112,6 @@ static void gather_store(struct monitor *monitor, struct startup_facts *facts)
 static struct startup_facts gather_running(struct monitor *monitor)
 {
     const struct startup *startup = monitor->startup;
-    const struct raft_ids *voters = &startup->engine->conf.voters;
     struct startup_facts facts = {0};
 
     startup_set(&facts, PHASE_RUNNING);
@@ -108,19 +120,17 @@ static struct startup_facts gather_running(struct monitor *monitor)
     gather_store(monitor, &facts);
     if (startup->config->auto_rejoin)
         startup_set(&facts, AUTO_ON);
-    if (voters->count == 1 && voters->ids[0] == startup->domain->member_id)
+    if (is_only_voter(startup->members))
         startup_set(&facts, SIZE_ONE);
     return facts;
 }
 
-/* The next startup may be unable to see the loss, so the identity records it. A single
- * voter is exempt, because no other member can replace it. False until it is on disk. */
-static bool record_wal_loss(struct members *members,
-                            const struct startup_facts *facts)
+/* The next startup could not see the loss, so the identity records it, already while it is
+ * a claim. False until the identity is on disk. */
+static bool record_wal_loss(struct members *members)
 {
-    bool lost =
-        startup_is(facts, WAL_BEHIND) ||
-        (startup_is(facts, WAL_DAMAGED) && !startup_is(facts, SIZE_ONE));
+    bool lost = members->lost_entries || (members->loss_claim.term != 0 &&
+                                          members->loss_claim.ticks > 0);
 
     members->identity_changed |= members->identity.wal_lost != lost;
     members->identity.wal_lost = lost;
@@ -343,9 +353,7 @@ static void act_on_decision(struct monitor *monitor,
         break;
     default:
         CHECK(row->action == ACTION_EXIT);
-        engine_fail(startup->engine,
-                    startup->engine->halted ? "using the store"
-                                            : "checking the WAL",
+        engine_fail(startup->engine, "checking this member's data",
                     row->reason);
     }
 }
@@ -366,7 +374,7 @@ void startup_check(struct startup *startup, uint64_t now_ns)
      * other does not count towards a quorum. */
     startup->members->damaged =
         !startup_is(&facts, STORE_SOUND) || startup_is(&facts, WAL_DAMAGED);
-    if (!record_wal_loss(startup->members, &facts))
+    if (!record_wal_loss(startup->members))
         return;
     if (now_ns < monitor->report_ends_ns &&
         memcmp(&facts, &monitor->asked_with, sizeof(facts)) == 0)

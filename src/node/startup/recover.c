@@ -116,6 +116,7 @@ int boot_cancel_recovery(struct boot *boot, struct errmsg *msg)
         err = members_mark_wal_lost(startup->wal_dir,
                                     boot->log.metadata.node_id, msg);
         boot_note_wal_behind(boot);
+        boot->history = 0; /* no member has run with the recovery's history */
     }
     free(plan);
     free(path);

@@ -8,6 +8,7 @@
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 
 static int restart_process(const struct boot *boot, struct errmsg *msg)
@@ -23,7 +24,30 @@ static void pause_startup(void)
     (void)nanosleep(&(struct timespec){.tv_sec = 1}, NULL);
 }
 
-static void wait_for_peers(struct boot *boot, const struct startup_row *row)
+/* Changes when a volume is mounted or a directory is put back. */
+static uint64_t disk_fingerprint(const struct startup *startup)
+{
+    char *kv_dir = mem_printf("%s/member/kv", startup->config->data_dir);
+    struct stat st = {0};
+    bool has_wal = false;
+
+    (void)stat(kv_dir, &st);
+    (void)wal_exists(startup->wal_dir, &has_wal, NULL);
+    free(kv_dir);
+    return ((uint64_t)st.st_dev << 40 ^ st.st_ino) << 1 | has_wal;
+}
+
+static int restart_if_disk_changed(const struct boot *boot, struct errmsg *msg)
+{
+    if (disk_fingerprint(boot->startup) == boot->fingerprint)
+        return 0;
+    log_warn(
+        "the data or WAL directory has changed during startup; restarting");
+    return restart_process(boot, msg);
+}
+
+static int wait_for_peers(struct boot *boot, const struct startup_row *row,
+                          struct errmsg *msg)
 {
     const struct node_config *config = boot->startup->config;
 
@@ -33,6 +57,7 @@ static void wait_for_peers(struct boot *boot, const struct startup_row *row)
     pause_startup();
     startup_set(&boot->facts, PEERS_UNASKED);
     startup_set(&boot->facts, QUORUM_NO);
+    return restart_if_disk_changed(boot, msg);
 }
 
 /* The flag is spent when the identity is loaded. */
@@ -95,8 +120,10 @@ static int begin_rejoin(struct boot *boot, const struct startup_row *row,
                         struct errmsg *msg)
 {
     const struct node_config *config = boot->startup->config;
-    int err = report_to_rejoin(&boot->report, config, boot->start, msg);
+    int err = restart_if_disk_changed(boot, msg);
 
+    if (err == 0)
+        err = report_to_rejoin(&boot->report, config, boot->start, msg);
     if (err < 0)
         return err;
     if (boot_has_data(boot) || boot->startup->engine->wal != NULL) {
@@ -169,7 +196,7 @@ static int decide_until_done(struct boot *boot, struct errmsg *msg)
         if (row->action == ACTION_ASK)
             boot_ask_peers(boot);
         else if (row->action == ACTION_WAIT)
-            wait_for_peers(boot, row);
+            err = wait_for_peers(boot, row, msg);
         else if (row->action == ACTION_CANCEL_INSTRUCTION)
             err = cancel_instruction(boot, row, msg);
         else if (row->action == ACTION_CANCEL_REJOIN)
@@ -207,6 +234,7 @@ int startup_run(struct startup *startup, struct cluster_start *start,
     err = file_make_dirs(startup->snapshots->dir, msg);
     if (err == 0)
         err = boot_inspect(&boot, msg);
+    boot.fingerprint = disk_fingerprint(startup);
     if (err == 0)
         err = read_initial_cluster(&boot, msg);
     if (err == 0)

@@ -1,9 +1,23 @@
-/* Reads a member's identity file. */
+/* Reads and writes a member's identity file. */
 #include "chorad/identity.h"
 
 #include "chorad/base/file.h"
 
 #include <stdlib.h>
+
+int identity_write_file(const char *dir, const struct identity *identity,
+                        struct errmsg *msg)
+{
+    char *path = mem_printf("%s/" IDENTITY_FILE, dir);
+    struct buf text = {0};
+    int err;
+
+    identity_format_file(identity, &text);
+    err = file_write_atomic(path, text.data, text.len, 0600, msg);
+    buf_close(&text);
+    free(path);
+    return err;
+}
 
 int identity_read_file(const char *wal_dir, uint64_t member,
                        struct identity *out, struct errmsg *msg)

@@ -76,6 +76,19 @@ enum identity_verdict identity_compare(const struct identity *own,
                : IDENTITY_SAME;
 }
 
+bool identity_is_related(const struct identity *a, const struct identity *b)
+{
+    uint64_t member;
+
+    if (identity_compare(a, b, &member) != IDENTITY_SAME)
+        return false;
+    for (size_t i = 0; i < a->n; i++)
+        if (a->entries[i].directory != 0 &&
+            identity_directory(b, a->entries[i].member) != 0)
+            return true;
+    return false;
+}
+
 bool identity_adopt_history(struct identity *own, const struct identity *peer)
 {
     bool takes_origin = own->origin == 0 && peer->origin != 0;

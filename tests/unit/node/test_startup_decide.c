@@ -34,6 +34,7 @@ static const char *const fact_names[STARTUP_GROUPS * STARTUP_GROUP_SIZE] = {
     NAME(ID_VALID),
     NAME(ID_REPLACED),
     NAME(ID_REMOVED),
+    NAME(ID_DIVERGED),
     NAME(REJOIN_NONE),
     NAME(REJOIN_PENDING),
     NAME(INSTRUCTION_NONE),
@@ -115,7 +116,8 @@ static bool can_occur(const struct startup_facts *f)
     if (IS(PHASE_RUNNING))
         return !IS(WAL_NONE, WAL_FOREIGN, REJOIN_PENDING, INSTRUCTION_FORCE,
                    INSTRUCTION_RECOVER);
-    return !IS(ID_REPLACED, ID_REMOVED, STORE_BAD_RECORD, REPAIR_DELAYED) &&
+    return !IS(ID_REPLACED, ID_REMOVED, ID_DIVERGED, STORE_BAD_RECORD,
+               REPAIR_DELAYED) &&
            !(IS(WAL_NONE, WAL_UNUSED) && IS(STORE_UNUSABLE));
 }
 
@@ -131,7 +133,8 @@ static bool votes_only_with_its_wal(const struct startup_facts *f,
         IS(PHASE_RUNNING) && IS(WAL_DAMAGED) && IS(QUORUM_NO, SIZE_ONE);
 
     if (DOES(ACTION_FOUND, ACTION_JOIN))
-        return IS(WAL_NONE);
+        return IS(WAL_NONE) &&
+               IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING);
     if (DOES(ACTION_REPAIR))
         return IS(WAL_SOUND);
     if (DOES(ACTION_FORCE, ACTION_RECOVER))
@@ -144,7 +147,8 @@ static bool keeps_the_last_copy(const struct startup_facts *f,
                                 enum startup_action a)
 {
     return !DOES(ACTION_REJOIN) || IS(WAL_NONE, WAL_UNUSED) ||
-           (IS(QUORUM_YES) && !IS(WAL_FOREIGN, PEERS_OTHER_HISTORY));
+           (IS(QUORUM_YES) &&
+            !IS(WAL_FOREIGN, ID_DIVERGED, PEERS_OTHER_HISTORY));
 }
 
 /* The leader checks the rest: it removes no member that it hears. */
@@ -173,6 +177,8 @@ static bool keeps_a_fault_local(const struct startup_facts *f,
 static bool serves_only_as_a_member(const struct startup_facts *f,
                                     enum startup_action a)
 {
+    if (IS(ID_DIVERGED))
+        return DOES(ACTION_EXIT);
     return IS(ID_REMOVED)
                ? DOES(ACTION_ASK, ACTION_WAIT, ACTION_REJOIN, ACTION_LEAVE)
                : !DOES(ACTION_LEAVE);
@@ -188,7 +194,7 @@ static bool acts_once_on_instructions(const struct startup_facts *f,
     if (DOES(ACTION_RECOVER))
         return IS(INSTRUCTION_RECOVER) && !IS(PEERS_UNASKED, QUORUM_YES);
     if (DOES(ACTION_FORCE))
-        return IS(INSTRUCTION_FORCE) && !(IS(AUTO_ON) && left_over);
+        return IS(INSTRUCTION_FORCE) && !left_over;
     /* A member never runs with an instruction that could act later. */
     return IS(INSTRUCTION_NONE) ? !DOES(ACTION_CANCEL_INSTRUCTION)
                                 : DOES(ACTION_ASK, ACTION_CANCEL_INSTRUCTION,
@@ -215,7 +221,7 @@ static bool has_no_dead_end(const struct startup_facts *f,
     if (DOES(ACTION_FOUND))
         return IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING);
     if (!IS(AUTO_ON) || !IS(PEERS_OFFERING) || !IS(QUORUM_YES) ||
-        IS(WAL_FOREIGN, SIZE_ONE))
+        IS(WAL_FOREIGN, ID_DIVERGED, SIZE_ONE))
         return true;
     return DOES(ACTION_REJOIN, ACTION_CANCEL_INSTRUCTION) ||
            (DOES(ACTION_RUN) && sound) ||

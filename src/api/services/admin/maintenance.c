@@ -53,10 +53,10 @@ static void add_errors(struct services *services, struct arena *arena,
             (char *)(uintptr_t)err_text(ERR_NO_LEADER);
     for (size_t i = 0; i < n; i++)
         out->errors[out->n_errors++] = alarm_text(&alarms[i], arena);
-    if (node_peer_url_holder(services->node) != 0)
+    if (node_peer_url_differs(services->node))
         out->errors[out->n_errors++] =
-            (char *)(uintptr_t) "chorad: this member's peer URL is registered "
-                                "to another member; see its server log";
+            (char *)(uintptr_t) "chorad: this member's peer URL differs from "
+                                "the registered one";
 }
 
 static int make_status(struct loop_job *job)

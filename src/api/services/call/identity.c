@@ -66,12 +66,14 @@ static void admit_waiting(struct rpc_task *task)
 
 static void admit_if_caught_up(struct rpc_task *task)
 {
-    const struct admission *a = container_of(task, struct admission, back);
+    struct admission *a = container_of(task, struct admission, back);
 
-    if (a->barrier.err < 0)
+    if (a->barrier.err == 0)
+        rpc_admit(a->call);
+    else if (a->barrier.err == ERR_STOPPED || !rpc_may_wait(a->call))
         rpc_reject(a->call, a->barrier.err);
     else
-        rpc_admit(a->call);
+        node_barrier(services_of(a->call)->node, &a->barrier);
 }
 
 static void index_applied(struct node_barrier *barrier)
