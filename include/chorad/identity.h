@@ -31,8 +31,8 @@
  *   origin=1 history=9f3c term=2 revision=3e8 unapplied=0 8e9e05c52164694d=77d0 ...
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
- * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The field lost=1 is
- * present only while `wal_lost` is set.
+ * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields lost=1 and
+ * removed=1 are present only while they are set.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume. A restore writes one without entries there. */
@@ -63,6 +63,7 @@ struct identity {
     uint64_t unapplied; /* entries in the Raft log that may be committed */
     bool forced;        /* --force-new-cluster is spent and is still set */
     bool wal_lost; /* the WAL lacks something that this member acknowledged */
+    bool removed;  /* a peer has reported this member's removal */
     size_t n;
     struct identity_entry entries[IDENTITY_MEMBERS_MAX];
 };

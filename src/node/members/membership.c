@@ -267,7 +267,8 @@ void members_changed(struct members *members)
     /* A member publishes its client URLs only after it has caught up. */
     if (self != NULL && self->client_urls[0] != NULL)
         atomic_store(&members->caught_up, true);
-    if (cluster_is_removed(members->domain->cluster,
+    if (members->identity.removed ||
+        cluster_is_removed(members->domain->cluster,
                            members->domain->member_id))
         members_removed_self(members);
     members_metrics_update(members);

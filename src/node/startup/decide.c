@@ -28,8 +28,8 @@ const struct startup_row startup_table[] = {
      ACTION_CANCEL_INSTRUCTION,
      "a quorum of the old members is serving; to recover anyway, stop them and "
      "run `chorad recover apply` again"},
-    {{INSTRUCTION_FORCE, PEERS_REFUSING, PEERS_OTHER_HISTORY, PEERS_OFFERING,
-      QUORUM_YES},
+    {{INSTRUCTION_FORCE, PEERS_EXPECTING, PEERS_UNDECIDED, PEERS_REFUSING,
+      PEERS_OTHER_HISTORY, PEERS_OFFERING, QUORUM_YES},
      ACTION_CANCEL_INSTRUCTION,
      "a quorum of the other members is serving; remove the flag from the "
      "settings"},

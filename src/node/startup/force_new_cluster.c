@@ -192,6 +192,7 @@ int startup_force_alone(struct startup *startup, struct wal_contents *log,
     if (err < 0)
         return err;
     identity->wal_lost = false;
+    identity->removed = false;
     identity->forced = startup->config->force_new_cluster;
     identity_stop_waiting(identity);
     return members_begin_history(startup->members, log->hard_state.term + 1,

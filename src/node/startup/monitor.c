@@ -55,13 +55,15 @@ void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
 
 static enum startup_fact running_wal(const struct startup *startup)
 {
-    if (startup->members->lost_entries)
+    const struct members *members = startup->members;
+
+    if (members->lost_entries)
         return WAL_BEHIND;
     if (atomic_load(&startup->scrub->wal_damaged))
         return WAL_DAMAGED;
-    return startup->members->identity.history == 0 &&
-                   !startup->rejoin->active &&
-                   rejoin_log_is_new(startup->members)
+    if (startup->rejoin->active && !members->refused_as_replaced)
+        return WAL_SOUND;
+    return members->identity.history == 0 && rejoin_log_is_new(members)
                ? WAL_UNUSED
                : WAL_SOUND;
 }
@@ -125,17 +127,22 @@ static struct startup_facts gather_running(struct monitor *monitor)
     return facts;
 }
 
-/* The next startup could not see the loss, so the identity records it, already while it is
- * a claim. False until the identity is on disk. */
-static bool record_wal_loss(struct members *members)
+/* The next startup could not see a loss or a removal, so the identity records them. A loss
+ * is recorded already while it is a claim. False until the identity is on disk. */
+static bool record_standing(struct members *members)
 {
+    struct identity *identity = &members->identity;
     bool lost = members->lost_entries || (members->loss_claim.term != 0 &&
                                           members->loss_claim.ticks > 0);
+    bool removed = members->removed && identity->history != 0;
 
-    members->identity_changed |= members->identity.wal_lost != lost;
-    members->identity.wal_lost = lost;
+    members->identity_changed |=
+        identity->wal_lost != lost || identity->removed != removed;
+    identity->wal_lost = lost;
+    identity->removed = removed;
     members_save_identity_later(members);
-    return members->saved_identity.wal_lost == lost;
+    return members->saved_identity.wal_lost == lost &&
+           members->saved_identity.removed == removed;
 }
 
 /* ---- the peers ---- */
@@ -374,7 +381,7 @@ void startup_check(struct startup *startup, uint64_t now_ns)
      * other does not count towards a quorum. */
     startup->members->damaged =
         !startup_is(&facts, STORE_SOUND) || startup_is(&facts, WAL_DAMAGED);
-    if (!record_wal_loss(startup->members))
+    if (!record_standing(startup->members))
         return;
     if (now_ns < monitor->report_ends_ns &&
         memcmp(&facts, &monitor->asked_with, sizeof(facts)) == 0)

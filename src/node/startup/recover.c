@@ -116,7 +116,9 @@ int boot_cancel_recovery(struct boot *boot, struct errmsg *msg)
         err = members_mark_wal_lost(startup->wal_dir,
                                     boot->log.metadata.node_id, msg);
         boot_note_wal_behind(boot);
-        boot->history = 0; /* no member has run with the recovery's history */
+        /* No member has run with the recovery's history, so it is no obstacle. */
+        boot->history = 0;
+        boot_ask_peers(boot);
     }
     free(plan);
     free(path);

@@ -18,6 +18,8 @@ void identity_format(const struct identity *identity, struct buf *out)
                identity->revision, identity->unapplied);
     if (identity->wal_lost)
         buf_printf(out, " lost=1");
+    if (identity->removed)
+        buf_printf(out, " removed=1");
     for (size_t i = 0; i < identity->n; i++)
         buf_printf(out, " %" PRIx64 "=%" PRIx64, identity->entries[i].member,
                    identity->entries[i].directory);
@@ -89,6 +91,8 @@ static int parse_identity_field(struct bytes field, struct identity *out)
         out->forced = name_is(field, "1");
     if (name_is(name, "lost"))
         out->wal_lost = name_is(field, "1");
+    if (name_is(name, "removed"))
+        out->removed = name_is(field, "1");
     uint64_t *target = name_is(name, "origin")      ? &out->origin
                        : name_is(name, "history")   ? &out->history
                        : name_is(name, "term")      ? &out->history_term

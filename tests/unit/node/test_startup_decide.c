@@ -188,8 +188,7 @@ static bool acts_once_on_instructions(const struct startup_facts *f,
                                       enum startup_action a)
 {
     bool left_over = IS(PEERS_UNASKED) ||
-                     (IS(QUORUM_YES) &&
-                      IS(PEERS_REFUSING, PEERS_OFFERING, PEERS_OTHER_HISTORY));
+                     (IS(QUORUM_YES) && !IS(PEERS_SILENT, PEERS_UNLISTED));
 
     if (DOES(ACTION_RECOVER))
         return IS(INSTRUCTION_RECOVER) && !IS(PEERS_UNASKED, QUORUM_YES);
