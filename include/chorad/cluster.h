@@ -240,8 +240,8 @@ struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
                                           const struct cluster_member *joiner,
                                           size_t max_learners);
 
-/* A GET on the peer port, whose body is the caller as a member's JSON, with its history
- * id in "history". The first four statuses come with the member list. */
+/* A GET on the peer port, whose body is the caller as a member's JSON, with the identity
+ * of its data in "identity". The first four statuses come with the member list. */
 #define CLUSTER_OFFER_PATH "/chorad/rejoin/offer"
 enum {
     CLUSTER_OFFER_READY = 200,

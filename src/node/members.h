@@ -53,7 +53,10 @@ struct members {
     bool awaits_admission; /* trusts no peer's identity before the leader's */
     bool
         refused_as_replaced; /* a peer knows another directory for it, or another origin */
-    bool damaged;            /* its store or its WAL; see node/startup.h */
+    bool started_empty;
+    bool
+        founded_beside; /* that was so as soon as this member had started empty */
+    bool damaged;       /* its store or its WAL; see node/startup.h */
 
     /* standing.c */
     const char *_Atomic refusal; /* why clients are refused, or NULL */

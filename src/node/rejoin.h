@@ -100,8 +100,10 @@ void rejoin_check(struct rejoin *rejoin);
 
 /* The member has no data, and no entries but those that name the founders. */
 bool rejoin_log_is_new(const struct members *members);
-/* The body of a request for an offer; the caller frees it. `history` may be 0. */
-char *rejoin_offer_request(const struct node_config *config, uint64_t history);
+/* The body of a request for an offer; the caller frees it. `identity` is NULL for a member
+ * without data. */
+char *rejoin_offer_request(const struct node_config *config,
+                           const struct identity *identity);
 void rejoin_serve(struct rejoin *rejoin, struct peers_request *request,
                   const struct peers_query *query);
 

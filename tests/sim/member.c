@@ -361,8 +361,8 @@ static void *boot(void *arg)
              "%u was repaired to index %" PRIu64
              ", but had released its WAL up to %" PRIu64,
              m->slot, node->engine.applied, m->wal_start);
-    m->damaged = m->repaired = false;
     sim_rejoin_booted(m, node);
+    m->damaged = m->repaired = false;
     m->id = node->domain.member_id;
     watcher_life_begins(life);
     rules_booted(life);

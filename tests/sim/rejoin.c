@@ -36,6 +36,7 @@ static void follow_rejoin(void *arg)
 
 void sim_rejoin_booted(struct member *m, const struct node *node)
 {
+
     if (m->id == node->domain.member_id || !member_settings.auto_rejoin)
         return;
     CHECK(former_count < FORMER_MAX);
@@ -43,7 +44,8 @@ void sim_rejoin_booted(struct member *m, const struct node *node)
     former[former_count++].slot = m->slot;
     if (!node->rejoin.active)
         return;
-    SIM_RULE(m->emptied || m->flipped || refound_has_emptied(m->slot),
+    SIM_RULE(m->damaged || m->emptied || m->flipped ||
+                 refound_has_emptied(m->slot),
              "%u rejoins although its data is sound", m->slot);
     sim_say("%u rejoins", m->slot);
     rules_forget(m->slot);

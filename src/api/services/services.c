@@ -102,11 +102,7 @@ bool services_is_repairing(void *ctx)
 bool services_admit(void *ctx, struct rpc_call *call)
 {
     (void)ctx;
-    /* A member that waits for its first leader still reports its health and its peers. */
-    if (!node_has_caught_up(services_of(call)->node) &&
-        (call->service == &service_health || call->service == &service_cluster))
-        return true;
-    return call_admit(call);
+    return call->service == &service_health || call_admit(call);
 }
 
 const char *services_refusal(void *ctx)

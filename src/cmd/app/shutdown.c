@@ -107,7 +107,9 @@ void app_on_removed(void *arg)
                       "it was removed by `etcdctl member remove`, `chorad "
                       "recover` or --force-new-cluster; to use this machine "
                       "again, empty the data directory and run `etcdctl member "
-                      "add`. After a recovery, --auto-rejoin adds it instead"));
+                      "add`. After a recovery, --auto-rejoin adds it instead. "
+                      "If the recovery was a mistake, keep this data and "
+                      "rebuild the cluster from it with `chorad recover`"));
     /* As in etcd, only a startup fails; a running member just stops. */
     app->exit_status = app->was_ready ? 0 : 1;
     begin_stop(app);

@@ -195,6 +195,11 @@ static void judge_stream(struct inbound *inbound)
         inbound_refuse(inbound, 404, "invalid from");
         return;
     }
+    /* The path names the sender, as in etcd. The identity comes first, because a member
+     * of another history must not be told that it was removed. */
+    inbound->sender = from;
+    if (!check_identity(inbound))
+        return;
     if (peers->config.is_removed(peers->config.arg, from)) {
         if (inbound_may_complain(inbound))
             log_warn("rejected stream from remote peer because it was removed",
@@ -215,10 +220,6 @@ static void judge_stream(struct inbound *inbound)
         inbound_refuse(inbound, 412, "to field mismatch");
         return;
     }
-    /* The path names the sender, as in etcd. */
-    inbound->sender = from;
-    if (!check_identity(inbound))
-        return;
     inbound->writer =
         &peer->writers[msgapp != NULL ? FRAME_MSGAPP : FRAME_MESSAGE];
 }

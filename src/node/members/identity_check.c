@@ -12,6 +12,8 @@
 #include <stdlib.h>
 
 #define LOG_EVERY_NS (10 * NS_PER_S)
+/* Members that are running reach a new one well within this time. */
+#define FIRST_CONTACT_NS (3 * NS_PER_S)
 
 /* Returns whether the identity changed. */
 static bool refresh_identity(struct members *members)
@@ -137,6 +139,12 @@ static void note_conflict(struct members *members, const struct identity *peer)
         (members->identity.origin == 1 && members->identity.history == 0 &&
          peer->origin > 1 && peer->history != 0))
         members->refused_as_replaced = true;
+    members->founded_beside |=
+        members->refused_as_replaced && members->started_empty &&
+        members->identity.origin == 1 &&
+        (mvcc_revision(members->domain->mvcc) == 1 ||
+         clock_mono_ns() - members->engine->leadership.opened_ns <
+             FIRST_CONTACT_NS);
 }
 
 static bool merge_identity(struct members *members, uint64_t from,

@@ -159,6 +159,7 @@ int members_load_identity(struct members *members, const char *wal_dir,
     int err;
 
     members->wal_dir = wal_dir;
+    members->started_empty = mvcc_revision(members->domain->mvcc) == 1;
     err = read_identity(members, wal_dir, msg);
     if (err < 0 && err != ERR_NOTFOUND)
         return err;

@@ -40,30 +40,52 @@ bool rejoin_log_is_new(const struct members *members)
            mvcc_revision(members->domain->mvcc) == 1;
 }
 
-char *rejoin_offer_request(const struct node_config *config, uint64_t history)
+char *rejoin_offer_request(const struct node_config *config,
+                           const struct identity *identity)
 {
     const struct cluster_member self = {
         .name = (char *)(uintptr_t)config->name,
         .peer_urls = (char **)(uintptr_t)config->peer_urls};
     char *member = cluster_member_json(&self);
-    char *request =
-        mem_printf("{\"history\":%" PRIu64 ",%s", history, member + 1);
+    struct buf request = {0};
 
+    buf_printf(&request, "{\"identity\":\"");
+    if (identity != NULL)
+        identity_format(identity, &request);
+    buf_printf(&request, "\",%s", member + 1);
+    buf_append(&request, "", 1);
     free(member);
-    return request;
+    return (char *)request.data;
 }
 
-/* Data from before a recovery or a restore may hold writes that exist nowhere else. */
-static bool has_other_history(const struct members *members,
+/* Data from before a recovery, a restore or a second founding may hold writes that exist
+ * nowhere else. The caller's own directory id may differ, because it may have lost it. */
+static bool has_other_history(const struct members *members, char *const *urls,
                               struct bytes request)
 {
+    const struct identity *own = &members->identity;
     struct json_object *object = json_read(request, json_type_object);
-    uint64_t history =
-        json_object_get_uint64(json_member(object, "history", json_type_int));
+    struct json_object *text =
+        json_member(object, "identity", json_type_string);
+    size_t n;
+    const struct cluster_member *all =
+        cluster_members(members->domain->cluster, &n);
+    const struct cluster_member *caller =
+        cluster_member_at((struct cluster_member *)(uintptr_t)all, n, urls);
+    struct identity peer;
+    uint64_t differing;
+    bool known = text != NULL &&
+                 identity_parse(bytes_of_string(json_object_get_string(text)),
+                                &peer) == 0;
 
     json_object_put(object);
-    return history != 0 && members->identity.history != 0 &&
-           history != members->identity.history;
+    if (!known)
+        return false;
+    if (caller != NULL)
+        identity_remove(&peer, caller->id);
+    return identity_compare(own, &peer, &differing) != IDENTITY_SAME ||
+           (peer.history != 0 && own->history != 0 &&
+            peer.history != own->history);
 }
 
 static unsigned offer_status(const struct members *members, char *const *urls)
@@ -100,7 +122,7 @@ static void serve_offer(const struct rejoin *rejoin,
     } else if (rejoin_log_is_new(members) || rejoin->active) {
         rejoin_respond(request, CLUSTER_OFFER_UNKNOWN,
                        "this member has not joined a cluster yet");
-    } else if (has_other_history(members, body)) {
+    } else if (has_other_history(members, joiner.peer_urls, body)) {
         rejoin_respond(request, CLUSTER_OFFER_OTHER_HISTORY,
                        "this cluster has another history");
     } else {

@@ -68,7 +68,8 @@ static bool take_members(struct peer_fetch *f, struct cluster_list *list)
  * member. A cluster with another id can list the same member id. */
 static uint64_t usable_id(const struct boot *boot, uint64_t cluster_id)
 {
-    if (boot_has_data(boot) && boot->history == 0 && !boot->store_has_no_keys)
+    if (boot_has_data(boot) && !boot->store_has_no_keys &&
+        boot->identity.history == 0 && boot->identity.n < 2)
         return REPORT_ANY_ID;
     if (!startup_is(&boot->facts, WAL_NONE) ||
         startup_is(&boot->facts, REJOIN_PENDING))
@@ -83,7 +84,8 @@ static struct peer_report ask_for_offer(const struct boot *boot,
                                         const char *url)
 {
     const struct node_config *config = boot->startup->config;
-    char *request = rejoin_offer_request(config, boot->history);
+    char *request = rejoin_offer_request(
+        config, boot_has_data(boot) ? &boot->identity : NULL);
     struct peer_fetch offer =
         fetch_path(boot, url, CLUSTER_OFFER_PATH, request);
     struct peer_report response = {.cluster_id = offer.cluster_id};

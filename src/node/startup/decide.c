@@ -71,8 +71,9 @@ const struct startup_row startup_table[] = {
      "the only voter has a damaged record"},
     {{WAL_UNUSED, WAL_SOUND, STORE_SOUND, ID_REPLACED, SIZE_ONE},
      ACTION_REFUSE_CLIENTS,
-     "this member has founded a second cluster beside the one that lists it; "
-     "empty its data and WAL directories, and start it with all members in "
+     "this member has founded a second cluster beside one that lists it; if "
+     "that was intended, stop the old members and restart this one. Otherwise "
+     "move its data and WAL directories away, and start it with all members in "
      "--initial-cluster and with --initial-cluster-state=existing"},
     {{PHASE_RUNNING, WAL_UNUSED, WAL_SOUND, STORE_SOUND, AUTO_OFF},
      ACTION_RUN,

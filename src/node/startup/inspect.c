@@ -161,8 +161,7 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
 
     if (err < 0)
         return err == ERR_NOTFOUND ? 0 : err;
-    if (identity.history != 0)
-        boot->history = identity.history;
+    boot->identity = identity;
     if (boot->store_copy.n > 0 &&
         !identity_is_related(&identity, &boot->store_copy)) {
         startup_set(&boot->facts, STORE_UNUSABLE);
@@ -281,7 +280,7 @@ int boot_inspect(struct boot *boot, struct errmsg *msg)
     bool foreign =
         err == 0 && !file_exists(kv_dir) && note_foreign_wal(boot, false);
 
-    boot->history = boot->store_copy.history;
+    boot->identity = boot->store_copy;
     if (err == 0 && !foreign)
         err = inspect_store(boot, kv_dir, msg);
     free(kv_dir);

@@ -50,7 +50,7 @@ struct boot {
     bool empty_store; /* it has opened, and has applied nothing */
     bool store_has_no_keys;
     struct identity store_copy; /* zeroed if the store has none */
-    uint64_t history;           /* from the identity; 0 if unknown */
+    struct identity identity;   /* the WAL's, or else that copy */
     struct cluster_start saved; /* the content of rejoin.pending */
     bool moving; /* an interrupted rejoin was moving data aside */
 

@@ -82,7 +82,7 @@ static enum startup_fact running_id(const struct members *members)
     const struct identity *identity = &members->identity;
     bool has_none = identity->history == 0 &&
                     (identity->origin == 0 || rejoin_log_is_new(members));
-    bool founded_alone = identity->origin == 1 && is_only_voter(members);
+    bool founded_alone = members->founded_beside && is_only_voter(members);
 
     if (members->removed)
         return ID_REMOVED;
@@ -239,8 +239,9 @@ static void ask_for_offers(struct monitor *monitor,
     monitor->sound_voters = 0;
     monitor->any_leader = false;
     monitor->asked_with = *facts;
-    monitor->request =
-        rejoin_offer_request(members->config, members->identity.history);
+    monitor->request = rejoin_offer_request(
+        members->config,
+        startup_is(facts, WAL_UNUSED) ? NULL : &members->identity);
     monitor->ask = (struct ask_all){.ids = &members->peer_ids,
                                     .method = "GET",
                                     .path = CLUSTER_OFFER_PATH,

@@ -117,7 +117,7 @@ int boot_cancel_recovery(struct boot *boot, struct errmsg *msg)
                                     boot->log.metadata.node_id, msg);
         boot_note_wal_behind(boot);
         /* No member has run with the recovery's history, so it is no obstacle. */
-        boot->history = 0;
+        boot->identity.history = 0;
         boot_ask_peers(boot);
     }
     free(plan);

@@ -83,6 +83,11 @@ static int cancel_rejoin(struct boot *boot, const struct startup_row *row,
 
 static int begin_repair(struct boot *boot, struct errmsg *msg)
 {
+    /* A rejoin that was requested because of this damage is not needed after all. */
+    int err = rejoin_remove_pending(boot->startup->config, msg);
+
+    if (err < 0)
+        return err;
     if (startup_is(&boot->facts, REPAIR_FAILED))
         pause_startup();
     if (repairs_request(boot->startup->repairs, boot->cause.text))
