@@ -50,7 +50,6 @@ chorad_proto(proto PkgConfig::PROTOBUF_C)
 chorad_module(json base PkgConfig::JSONC)
 chorad_module(codec base proto)
 chorad_module(protojson base PkgConfig::PROTOBUF_C)
-chorad_module(filter base PkgConfig::ZSTD)
 
 chorad_group(net)
 chorad_module(tls base PkgConfig::OPENSSL)
@@ -70,7 +69,6 @@ chorad_module(trace client codec base)
 # libcurl is loaded on first use, so only its headers are needed.
 chorad_module(curl_client base DIR curl HEADERS chorad/libcurl.h chorad/http_get.h)
 target_include_directories(curl_client SYSTEM PUBLIC ${CURL_INCLUDE_DIRS})
-chorad_module(objstore curl_client base PkgConfig::OPENSSL PkgConfig::EXPAT)
 
 chorad_group(consensus)
 chorad_module(raft base)
@@ -85,8 +83,6 @@ chorad_module(mvcc store proto base)
 chorad_module(snapshot store bbolt base)
 
 chorad_group(state)
-chorad_module(identity base)
-chorad_module(recovery identity json)
 chorad_module(lease store proto base)
 chorad_module(cluster store json base PkgConfig::OPENSSL)
 chorad_module(alarm store proto base)
@@ -94,10 +90,18 @@ chorad_module(auth store json base PkgConfig::OPENSSL PkgConfig::CRYPT)
 chorad_module(request lease auth cluster raft codec)
 chorad_module(apply request mvcc alarm)
 chorad_module(feed mvcc base)
+
+# The formats and rules that both a member and the commands use to protect a cluster.
+chorad_group(ops)
+chorad_module(identity base)
+chorad_module(recovery identity json)
 chorad_module(doctor json base m)
-chorad_module(backup raft base PkgConfig::OPENSSL)
-chorad_module(backup_io backup objstore)
-chorad_module(replay backup_io filter apply snapshot)
+chorad_module(filter base PkgConfig::ZSTD DIR backup/stream)
+chorad_module(objstore curl_client base PkgConfig::OPENSSL PkgConfig::EXPAT
+  DIR backup/objstore)
+chorad_module(backup raft base PkgConfig::OPENSSL DIR backup/format)
+chorad_module(backup_io backup objstore DIR backup/io)
+chorad_module(replay backup_io filter apply snapshot DIR backup/replay)
 
 # The engine drives Raft and reaches the other parts only through hooks; node connects
 # them.

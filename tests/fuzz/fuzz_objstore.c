@@ -1,8 +1,8 @@
 /* Feeds one input to the decoders between a backup and its storage: S3's XML and
  * Content-Range, the credentials file, and the zstd filter. */
 #include "chorad/filter.h"
-#include "net/objstore/s3_credentials.h"
-#include "net/objstore/s3_xml.h"
+#include "ops/backup/objstore/s3_credentials.h"
+#include "ops/backup/objstore/s3_xml.h"
 
 #include <stdlib.h>
 

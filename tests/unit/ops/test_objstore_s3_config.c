@@ -1,7 +1,7 @@
 /* Tests the S3 settings, credentials and XML decoder. Nothing here opens a connection. */
-#include "net/objstore/s3_config.h"
-#include "net/objstore/s3_credentials.h"
-#include "net/objstore/s3_xml.h"
+#include "ops/backup/objstore/s3_config.h"
+#include "ops/backup/objstore/s3_credentials.h"
+#include "ops/backup/objstore/s3_xml.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
