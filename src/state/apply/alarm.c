@@ -2,7 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
-#include "encode.h"
+#include "state/query/encode.h"
 #include <inttypes.h>
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* Applies the Auth service's requests. */
 #include "internal.h"
 
-#include "encode.h"
+#include "state/query/encode.h"
 
 /* The answers (proto/rpc_auth.proto): behind the header at most these. */
 enum { STATUS_ENABLED = 2, STATUS_REVISION = 3 };

@@ -7,7 +7,7 @@
 #include "chorad/base/metrics.h"
 #include "chorad/base/pb.h"
 #include "raft_internal.pb-c.h"
-#include "view.h"
+#include "state/query/view.h"
 
 /* An entry that is applied in slices: copies of the first call's arguments. */
 struct sliced_entry {

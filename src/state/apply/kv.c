@@ -1,7 +1,7 @@
 /* Applies puts, deletes, transactions and compactions. */
 #include "internal.h"
 
-#include "encode.h"
+#include "state/query/encode.h"
 #include "txn.h"
 #include <string.h>
 

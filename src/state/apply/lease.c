@@ -1,7 +1,7 @@
 /* Applies lease grants, revocations and checkpoints. */
 #include "internal.h"
 
-#include "encode.h"
+#include "state/query/encode.h"
 
 /* etcdserverpb.LeaseGrantResponse (proto/rpc_lease.proto). */
 enum { GRANT_ID = 2, GRANT_TTL = 3 };

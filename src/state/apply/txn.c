@@ -2,9 +2,9 @@
  * operation can succeed, then executes them. */
 #include "txn.h"
 
-#include "encode.h"
 #include "internal.h"
-#include "range.h"
+#include "state/query/encode.h"
+#include "state/query/range.h"
 #include <string.h>
 
 /* ---- compares ---- */

@@ -8,8 +8,8 @@
 #ifndef CHORAD_APPLY_TXN_H
 #define CHORAD_APPLY_TXN_H
 
-#include "txn_rests.h"
-#include "view.h"
+#include "state/query/txn_rests.h"
+#include "state/query/view.h"
 
 /* Zeroed but for the first members. The steps find the branches again by going
  * through the tree in the same order. */

@@ -1,6 +1,6 @@
 /* Builds nested protobuf messages in one buffer. */
-#ifndef CHORAD_APPLY_ENCODE_H
-#define CHORAD_APPLY_ENCODE_H
+#ifndef CHORAD_QUERY_ENCODE_H
+#define CHORAD_QUERY_ENCODE_H
 
 #include "chorad/base/mem.h"
 #include "chorad/base/pb.h"

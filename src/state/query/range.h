@@ -1,6 +1,6 @@
 /* Declares what the range files share. */
-#ifndef CHORAD_APPLY_RANGE_H
-#define CHORAD_APPLY_RANGE_H
+#ifndef CHORAD_QUERY_RANGE_H
+#define CHORAD_QUERY_RANGE_H
 
 #include "view.h"
 

@@ -1,10 +1,10 @@
 /* Declares a view, which a request reads from: either a reader at one revision
  * or the transaction being applied. Also declares the parts of requests that
  * work on both. */
-#ifndef CHORAD_APPLY_VIEW_H
-#define CHORAD_APPLY_VIEW_H
+#ifndef CHORAD_QUERY_VIEW_H
+#define CHORAD_QUERY_VIEW_H
 
-#include "chorad/apply.h"
+#include "chorad/query.h"
 
 struct view {
     int (*range)(void *source, const struct mvcc_range *range,

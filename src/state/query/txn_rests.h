@@ -1,9 +1,9 @@
 /* Collects the rests of a read-only transaction's long ranges. The response is encoded
  * with a hole for each rest, and the length of every message includes its holes. */
-#ifndef CHORAD_APPLY_TXN_RESTS_H
-#define CHORAD_APPLY_TXN_RESTS_H
+#ifndef CHORAD_QUERY_TXN_RESTS_H
+#define CHORAD_QUERY_TXN_RESTS_H
 
-#include "chorad/apply.h"
+#include "chorad/query.h"
 
 struct txn_hole {
     struct txn_hole *earlier;
