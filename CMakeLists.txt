@@ -133,7 +133,8 @@ chorad_module(node node_peer_api node_startup node_backup DIR .)
 chorad_group(api)
 chorad_module(services_call grpc trace node DIR services/call
   HEADERS services/call.h services/access.h services/closed.h services/config.h
-    services/phases.h services/spans.h)
+    services/phases.h)
+chorad_module(services_trace services_call DIR services/trace HEADERS services/spans.h)
 chorad_module(services_changes services_call DIR services/changes
   HEADERS services/changes.h services/range_index.h)
 chorad_module(services_kv services_call DIR services/kv HEADERS services/kv.h)
@@ -145,7 +146,7 @@ chorad_module(services_auth services_call PkgConfig::OPENSSL
 chorad_module(services_admin services_call snapshot PkgConfig::OPENSSL
   DIR services/admin HEADERS services/admin.h)
 chorad_module(services services_kv services_watch services_lease services_lock
-  services_auth services_admin)
+  services_auth services_admin services_trace)
 chorad_module(gateway protojson websocket grpc http base proto)
 include(cmake/Openapi.cmake)
 chorad_module(routes gateway http node)

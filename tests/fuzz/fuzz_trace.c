@@ -1,6 +1,6 @@
 /* A client's trace headers and request, up to the encoded spans. A newline separates
  * traceparent from tracestate, and the whole input is also the request. */
-#include "api/services/call/operation.h"
+#include "api/services/trace/operation.h"
 #include "net/trace/otlp.h"
 
 #include "chorad/base/check.h"
