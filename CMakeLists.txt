@@ -157,11 +157,24 @@ chorad_group(cmd)
 chorad_module(logrotate base PkgConfig::ZLIB)
 chorad_module(config logrotate tls json base PkgConfig::YAML)
 chorad_module(discovery client config codec base)
-chorad_module(undo client proto base)
 chorad_module(app config listener services routes console node peer tls json
   discovery resolv)
-chorad_module(tool undo doctor curl_client app config tls snapshot bbolt mvcc lease alarm cluster wal raft
-  recovery replay store PkgConfig::OPENSSL PkgConfig::JSONC)
+# One folder for each family of commands. tool has the table that dispatches to them.
+chorad_module(cli client snapshot json HEADERS cmd/cli.h cmd/connection.h)
+chorad_module(offline cli config mvcc alarm cluster wal identity
+  HEADERS cmd/offline.h cmd/restore.h)
+chorad_module(cmd_snapshot offline DIR snapshot HEADERS cmd/snapshot.h)
+chorad_module(cmd_hashkv offline DIR hashkv HEADERS cmd/hashkv.h)
+chorad_module(cmd_defrag offline DIR defrag HEADERS cmd/defrag.h)
+chorad_module(cmd_export offline DIR export HEADERS cmd/export.h)
+chorad_module(cmd_certs cli tls DIR certs HEADERS cmd/certs.h)
+chorad_module(cmd_check offline lease auth DIR check HEADERS cmd/check.h)
+chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
+chorad_module(cmd_doctor cmd_check doctor curl_client DIR doctor HEADERS cmd/doctor.h)
+chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h)
+chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
+chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
+  cmd_doctor undo app)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)
   add_executable(chorad src/cmd/main.c)

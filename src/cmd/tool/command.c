@@ -3,6 +3,16 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
+#include "cmd/backup.h"
+#include "cmd/certs.h"
+#include "cmd/check.h"
+#include "cmd/defrag.h"
+#include "cmd/doctor.h"
+#include "cmd/export.h"
+#include "cmd/hashkv.h"
+#include "cmd/recover.h"
+#include "cmd/snapshot.h"
+#include "cmd/undo.h"
 
 #include <limits.h>
 #include <string.h>

@@ -1,4 +1,5 @@
 /* Which command is meant, its flags, and how results are printed. */
+#include "cmd/offline.h"
 #include "cmd/tool/internal.h"
 #include "tool_fixture.h"
 

@@ -1,4 +1,5 @@
 /* The tools on a member's directory: check, hashkv, defrag, export. */
+#include "cmd/offline.h"
 #include "cmd/tool/internal.h"
 #include "tool_fixture.h"
 

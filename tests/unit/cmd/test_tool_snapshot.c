@@ -1,4 +1,5 @@
 /* The tools on a snapshot's file: status and restore. */
+#include "cmd/offline.h"
 #include "cmd/tool/internal.h"
 #include "tool_fixture.h"
 

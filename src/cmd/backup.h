@@ -1,0 +1,52 @@
+/* Declares what the commands that read a continuous backup share. */
+#ifndef CHORAD_CMD_BACKUP_H
+#define CHORAD_CMD_BACKUP_H
+
+#include "chorad/replay.h"
+#include "cmd/offline.h"
+
+#include <json-c/json.h>
+
+struct backup_location {
+    const struct options *options;
+    struct objstore *store;
+    struct backup_catalog catalog;
+    const struct backup_history *history; /* after location_choose_history */
+    struct progress_meter meter;
+};
+
+/* The flag's value, or else that of the server's variable, or else NULL. */
+const char *location_setting(const char *flag, const char *variable);
+
+/* Opens and lists the location that the flags or ETCD_BACKUP_* specify. Close it after
+ * an error too. */
+int location_open(struct backup_location *location,
+                  const struct options *options, struct errmsg *msg);
+void location_close(struct backup_location *location);
+
+/* Takes --history, or else the newest one. Reports on stderr if there are others. */
+int location_choose_history(struct backup_location *location,
+                            struct errmsg *msg);
+
+/* Reads --to-revision, --to-time and --to-index, of which at most one may be given. */
+int location_read_target(const struct options *options,
+                         struct backup_target *target, struct errmsg *msg);
+
+/* For a replay of the chosen history in `dir`, with a progress bar. Call
+ * progress_meter_end on the location's meter before printing. */
+struct replay_config location_replay_config(struct backup_location *location,
+                                            const char *dir);
+
+/* Adds "index", "revision" and "time" to a new object. */
+json_object *backup_mark_json(struct backup_mark mark);
+void backup_json_add_history(json_object *object, uint64_t history);
+/* Prints the object on one line and frees it. */
+void backup_json_print(json_object *object);
+
+/* Each returns an `enum exit_code`. */
+int backup_list_run(const struct options *options);
+int backup_verify_run(const struct options *options);
+int backup_restore_run(const struct options *options);
+int backup_prune_run(const struct options *options);
+
+#endif

@@ -1,0 +1,203 @@
+/* Opens the backup location of a command, and reads the flags that choose a history and
+ * a target in it. */
+#include "cmd/backup.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/units.h"
+
+#include <errno.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define HISTORIES_REPORTED 5
+
+const char *location_setting(const char *flag, const char *variable)
+{
+    const char *value = flag != NULL ? flag : getenv(variable);
+
+    return value != NULL && value[0] != '\0' ? value : NULL;
+}
+
+int location_open(struct backup_location *location,
+                  const struct options *options, struct errmsg *msg)
+{
+    const struct backup_options *o = &options->backup;
+    const char *url = location_setting(o->url, "ETCD_BACKUP_URL");
+    struct objstore_options s3 = {
+        .endpoint = location_setting(o->s3_endpoint, "ETCD_BACKUP_S3_ENDPOINT"),
+        .region = location_setting(o->s3_region, "ETCD_BACKUP_S3_REGION"),
+        .ca_file = location_setting(o->s3_ca_file, "ETCD_BACKUP_S3_CA_FILE"),
+        .credentials_file = location_setting(o->s3_credentials_file,
+                                             "ETCD_BACKUP_S3_CREDENTIALS_FILE"),
+    };
+    int err;
+
+    *location = (struct backup_location){.options = options};
+    if (url == NULL)
+        return err_set(msg, ERR_INVALID,
+                       "--backup-url or ETCD_BACKUP_URL is required");
+    if (o->identity_file != NULL && access(o->identity_file, R_OK) != 0)
+        return err_errno(msg, errno, "--backup-identity-file %s",
+                         o->identity_file);
+    err = objstore_open(&location->store, url, &s3, msg);
+    if (err == 0)
+        err = backup_list(location->store, "", &location->catalog, msg);
+    if (err == 0 && location->catalog.history_count == 0)
+        return err_set(msg, ERR_NOTFOUND,
+                       "there are no backups in %s; use the same URL as the "
+                       "members' --backup-url",
+                       objstore_url(location->store));
+    return err;
+}
+
+void location_close(struct backup_location *location)
+{
+    progress_meter_end(&location->meter);
+    backup_catalog_close(&location->catalog);
+    objstore_close(location->store);
+}
+
+/* The newest one may be that of an empty cluster that replaced a lost one, so the
+ * operator needs to see the others' revisions. */
+static void report_histories(const struct backup_location *location)
+{
+    const struct backup_catalog *catalog = &location->catalog;
+    size_t count = catalog->history_count;
+
+    (void)fprintf(stderr,
+                  "%s has %zu histories; --history chooses among them:\n",
+                  objstore_url(location->store), count);
+    for (size_t i = count; i > 0; i--) {
+        const struct backup_history *h = &catalog->histories[i - 1];
+        bool chosen = h == location->history;
+
+        if (chosen || count - i < HISTORIES_REPORTED)
+            (void)fprintf(
+                stderr, "  %016" PRIx64 " ends at %s, revision %" PRIu64 "%s\n",
+                h->id, backup_time_text(h->head.time_ms).text, h->head.revision,
+                chosen ? " (using this one)" : "");
+    }
+}
+
+int location_choose_history(struct backup_location *location,
+                            struct errmsg *msg)
+{
+    const char *wanted = location->options->backup.history;
+    const char *url = objstore_url(location->store);
+    const struct backup_history *conflict =
+        backup_catalog_find_conflict(&location->catalog);
+    size_t digits =
+        wanted != NULL ? strspn(wanted, "0123456789abcdefABCDEF") : 0;
+    uint64_t id = digits > 0 ? strtoull(wanted, NULL, 16) : 0;
+
+    if (wanted != NULL && (id == 0 || digits > 16 || wanted[digits] != '\0'))
+        return err_set(msg, ERR_INVALID,
+                       "invalid --history \"%.40s\": use an id from \"chorad "
+                       "backup list\"",
+                       wanted);
+    location->history = backup_catalog_find(&location->catalog, id);
+    if (location->history == NULL && id != 0)
+        return err_set(msg, ERR_NOTFOUND,
+                       "%s has no history %s; see \"chorad backup list\"", url,
+                       wanted);
+    if (location->history == NULL && conflict != NULL)
+        return err_set(
+            msg, ERR_EXISTS,
+            "two clusters wrote to history %016" PRIx64 ", so the "
+            "newest backup may be either one's; choose with --history "
+            "(see \"chorad backup list\"). When the location holds only "
+            "one cluster's backups, delete %s/%s",
+            conflict->id, url, backup_conflict_name(conflict->id).text);
+    if (location->history == NULL)
+        return err_set(msg, ERR_NOTFOUND, "%s has no complete base snapshot",
+                       url);
+    if (id == 0 && location->catalog.history_count > 1)
+        report_histories(location);
+    if (location->history->has_conflict)
+        (void)fprintf(
+            stderr,
+            "Warning: two clusters wrote to history %016" PRIx64 ". The "
+            "one that noticed it has left this history, so the latest "
+            "states in it are the other one's.\n",
+            id);
+    return 0;
+}
+
+int location_read_target(const struct options *options,
+                         struct backup_target *target, struct errmsg *msg)
+{
+    uint64_t index = options->backup.to_index;
+    uint64_t revision = options->to_revision;
+
+    *target = (struct backup_target){BACKUP_TO_LATEST};
+    if ((revision > 0) + (options->to_time != NULL) + (index > 0) > 1)
+        return err_set(
+            msg, ERR_INVALID,
+            "use only one of --to-revision, --to-time and --to-index");
+    if (revision > 0)
+        *target = (struct backup_target){BACKUP_TO_REVISION, revision};
+    if (index > 0)
+        *target = (struct backup_target){BACKUP_TO_INDEX, index};
+    if (options->to_time == NULL)
+        return 0;
+    target->kind = BACKUP_TO_TIME;
+    return backup_time_parse(options->to_time, clock_wall_ns() / NS_PER_MS,
+                             &target->value, msg);
+}
+
+static void report_replay(void *arg, const char *step, uint64_t done,
+                          uint64_t total, uint64_t records)
+{
+    struct backup_location *location = arg;
+
+    if (location->meter.what != step) {
+        progress_meter_end(&location->meter);
+        tool_progress_meter(&location->meter, location->options, step);
+    }
+    progress_meter_at(&location->meter, done, total, records);
+}
+
+struct replay_config location_replay_config(struct backup_location *location,
+                                            const char *dir)
+{
+    /* Replayed entries would repeat the cluster's old warnings, such as alarms. */
+    log_set_level(LOG_ERROR);
+    return (struct replay_config){
+        .objects = location->store,
+        .history = location->history,
+        .identity_file = location->options->backup.identity_file,
+        .dir = dir,
+        .progress = report_replay,
+        .arg = location,
+    };
+}
+
+json_object *backup_mark_json(struct backup_mark mark)
+{
+    json_object *out = json_object_new_object();
+
+    json_object_object_add(out, "index", json_object_new_uint64(mark.index));
+    json_object_object_add(out, "revision",
+                           json_object_new_uint64(mark.revision));
+    json_object_object_add(
+        out, "time",
+        json_object_new_string(backup_time_text(mark.time_ms).text));
+    return out;
+}
+
+void backup_json_add_history(json_object *object, uint64_t history)
+{
+    char id[17];
+
+    (void)snprintf(id, sizeof(id), "%016" PRIx64, history);
+    json_object_object_add(object, "history", json_object_new_string(id));
+}
+
+void backup_json_print(json_object *object)
+{
+    (void)puts(
+        json_object_to_json_string_ext(object, JSON_C_TO_STRING_NOSLASHESCAPE));
+    json_object_put(object);
+}

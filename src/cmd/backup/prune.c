@@ -1,0 +1,107 @@
+/* Implements "chorad backup prune", which applies the leader's retention policy to one
+ * history. */
+#include "cmd/backup.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/duration.h"
+#include "chorad/base/size.h"
+#include "chorad/base/units.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+#define DEFAULT_RETENTION "168h"
+/* A younger upload may belong to a running leader. */
+#define ABANDONED_UPLOAD_S (24 * 3600)
+
+/* A cutoff of 0 keeps everything, as a retention of 0 does in the server. */
+static int read_cutoff(const struct options *options, uint64_t *cutoff_ms,
+                       struct errmsg *msg)
+{
+    const char *text =
+        location_setting(options->backup.retention, "ETCD_BACKUP_RETENTION");
+    uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
+    int64_t ns = 0;
+
+    if (text == NULL)
+        text = DEFAULT_RETENTION;
+    if (duration_parse(text, &ns) < 0 || ns < 0)
+        return err_set(msg, ERR_INVALID,
+                       "invalid --backup-retention \"%.40s\": use a duration "
+                       "such as 30m or 168h",
+                       text);
+    *cutoff_ms = ns == 0 || (uint64_t)ns / NS_PER_MS > now_ms
+                     ? 0
+                     : now_ms - (uint64_t)ns / NS_PER_MS;
+    return 0;
+}
+
+static void report_pruning(void *meter, uint64_t done, uint64_t total)
+{
+    progress_meter_at(meter, done, total, done);
+}
+
+static int prune_history(struct backup_location *location,
+                         struct backup_pruning *pruning, struct errmsg *msg)
+{
+    const struct backup_history *history = location->history;
+    int err = backup_check_format(history, msg);
+
+    if (err < 0 || pruning->cutoff_ms == 0)
+        return err;
+    pruning->progress = report_pruning;
+    pruning->arg = &location->meter;
+    tool_progress_meter(&location->meter, location->options, "pruning");
+    err = backup_prune(location->store, history, pruning, msg);
+    progress_meter_end(&location->meter);
+    if (err < 0 || pruning->dry_run)
+        return err;
+    return objstore_abort_uploads(location->store,
+                                  backup_prefix_of(history->id, 0).text,
+                                  ABANDONED_UPLOAD_S, msg);
+}
+
+static void print_pruning(uint64_t history, const struct backup_pruning *p,
+                          bool as_json)
+{
+    json_object *out;
+
+    if (!as_json) {
+        char *size = size_text(p->bytes);
+
+        (void)printf(
+            "%s %" PRIu64 " object(s), %s, from history %016" PRIx64 "\n",
+            p->dry_run ? "would remove" : "removed", p->objects, size, history);
+        free(size);
+        return;
+    }
+    out = json_object_new_object();
+    backup_json_add_history(out, history);
+    json_object_object_add(out, "objects", json_object_new_uint64(p->objects));
+    json_object_object_add(out, "bytes", json_object_new_uint64(p->bytes));
+    json_object_object_add(out, "dryRun", json_object_new_boolean(p->dry_run));
+    backup_json_print(out);
+}
+
+int backup_prune_run(const struct options *options)
+{
+    struct backup_pruning pruning = {.dry_run = options->backup.dry_run};
+    struct backup_location location;
+    struct errmsg msg = {""};
+    int err;
+
+    if (!print_knows_report(options->write_out))
+        return EXIT_BAD_USAGE;
+    if (read_cutoff(options, &pruning.cutoff_ms, &msg) < 0)
+        return tool_misuse(msg.text);
+    err = location_open(&location, options, &msg);
+    if (err == 0)
+        err = location_choose_history(&location, &msg);
+    if (err == 0)
+        err = prune_history(&location, &pruning, &msg);
+    if (err == 0)
+        print_pruning(location.history->id, &pruning,
+                      strcmp(options->write_out, "json") == 0);
+    location_close(&location);
+    return err == 0 ? EXIT_OK : tool_fail(&msg);
+}

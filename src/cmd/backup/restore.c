@@ -1,0 +1,183 @@
+/* Implements "chorad backup restore", which restores a member from a continuous backup.
+ *
+ * The members of the new cluster are restored separately, and "latest" or "-15m" may
+ * mean another entry each time. The command therefore prints the flags that repeat its
+ * choice, and derives the member's origin from that choice: members with different
+ * origins refuse to exchange messages. */
+#include "cmd/restore.h"
+#include "cmd/backup.h"
+
+#include "chorad/base/clock.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct backup_restore {
+    const struct options *options;
+    struct backup_location location;
+    struct backup_target target;
+    uint64_t bump; /* given by --bump-revision, or chosen after the replay */
+    struct replay_status status;
+};
+
+static int read_restore_flags(struct backup_restore *r, struct errmsg *msg)
+{
+    int err = flags_read_bump(r->options, &r->bump, msg);
+
+    return err < 0 ? err : location_read_target(r->options, &r->target, msg);
+}
+
+static int check_backup(void *arg, struct errmsg *msg)
+{
+    struct backup_restore *r = arg;
+    const struct backup_chain *chain;
+    int err = location_open(&r->location, r->options, msg);
+
+    if (err == 0)
+        err = location_choose_history(&r->location, msg);
+    return err < 0 ? err
+                   : backup_plan(r->location.history, r->target, &chain, msg);
+}
+
+/* The top bit keeps it apart from the origins that are revisions. */
+static uint64_t origin_of(const struct backup_restore *r)
+{
+    struct prng mix = {r->location.history->id};
+
+    mix.state = prng_next(&mix) ^ r->status.at.index;
+    mix.state = prng_next(&mix) ^ r->bump;
+    return prng_next(&mix) | UINT64_C(1) << 63;
+}
+
+static int choose_edits(struct backup_restore *r, struct restore_edits *edits,
+                        struct errmsg *msg)
+{
+    uint64_t revision = r->status.at.revision;
+
+    if (r->options->backup.bump_revision == NULL)
+        r->bump = backup_raised_revision(&r->location.catalog) - revision;
+    if (r->bump > INT64_MAX - revision)
+        return err_set(msg, ERR_INVALID,
+                       "--bump-revision: revision %" PRIu64
+                       " would overflow; use a smaller value",
+                       revision);
+    edits->bump_to = r->bump > 0 ? revision + r->bump : 0;
+    edits->clear_alarms = true;
+    edits->origin = origin_of(r);
+    return 0;
+}
+
+static int build_from_backup(void *arg, const char *dir,
+                             struct restore_edits *edits, struct errmsg *msg)
+{
+    struct backup_restore *r = arg;
+    struct replay_config config = location_replay_config(&r->location, dir);
+    struct replay *replay;
+    int err;
+
+    config.durable = true;
+    config.check_hashes = !r->options->skip_hash_check;
+    err = replay_to_target(&config, r->target, &replay, msg);
+    if (err == 0)
+        r->status = replay_status(replay);
+    replay_close(replay);
+    progress_meter_end(&r->location.meter);
+    return err < 0 ? err : choose_edits(r, edits, msg);
+}
+
+/* ---- the result ---- */
+
+/* Writes after the last restored one may have been marked late: after a restart, a
+ * long outage of the target, or a clock that was ahead. */
+static uint64_t restore_tolerance_ms(const struct backup_restore *r)
+{
+    uint64_t restored_ms = r->status.at.time_ms;
+
+    return r->target.kind == BACKUP_TO_TIME &&
+                   r->target.value > restored_ms + BACKUP_MARK_INTERVAL_MS
+               ? r->target.value - restored_ms
+               : BACKUP_MARK_INTERVAL_MS;
+}
+
+static void print_restore_json(const struct backup_restore *r,
+                               const char *data_dir, const char *repeat)
+{
+    const struct backup_mark *at = &r->status.at;
+    json_object *out = backup_mark_json(*at);
+
+    backup_json_add_history(out, r->location.history->id);
+    json_object_object_add(out, "toleranceMs",
+                           json_object_new_uint64(restore_tolerance_ms(r)));
+    json_object_object_add(out, "newRevision",
+                           json_object_new_uint64(at->revision + r->bump));
+    json_object_object_add(out, "entries",
+                           json_object_new_uint64(r->status.entries));
+    json_object_object_add(out, "dataDir", json_object_new_string(data_dir));
+    json_object_object_add(out, "repeatWith", json_object_new_string(repeat));
+    backup_json_print(out);
+}
+
+static void print_restore_text(const struct backup_restore *r,
+                               const char *repeat)
+{
+    const struct backup_mark *at = &r->status.at;
+
+    (void)printf(
+        "restored revision %" PRIu64 " of %s (%" PRIu64 " entries replayed)\n",
+        at->revision, backup_time_text(at->time_ms).text, r->status.entries);
+    if (r->target.kind == BACKUP_TO_TIME &&
+        at->index == r->location.history->head.index)
+        (void)puts("This is the end of the backup: later writes, if any, were "
+                   "not uploaded.");
+    else if (r->target.kind == BACKUP_TO_TIME)
+        (void)printf(
+            "It has no write after %s, and may lack those of the %" PRIu64
+            " ms before, if there were any.\n",
+            backup_time_text(r->target.value).text, restore_tolerance_ms(r));
+    if (r->bump > 0)
+        (void)printf("The new cluster starts at revision %" PRIu64
+                     "; earlier revisions are compacted.\n",
+                     at->revision + r->bump);
+    (void)printf("Restore the other members with: %s\nThen ", repeat);
+    restore_print_start(r->options);
+}
+
+static void print_restore(const struct backup_restore *r)
+{
+    const struct backup_history *history = r->location.history;
+    char *data_dir = restore_data_dir(r->options);
+    char *repeat = mem_printf("--history %016" PRIx64 " --to-index %" PRIu64
+                              " --bump-revision %" PRIu64,
+                              history->id, r->status.at.index, r->bump);
+
+    if (r->status.at.revision + r->bump < history->head.revision)
+        (void)fprintf(stderr,
+                      "Warning: clients may have seen revision %" PRIu64
+                      ", which is above the new cluster's; restart all clients "
+                      "that watch or cache keys\n",
+                      history->head.revision);
+    if (strcmp(r->options->write_out, "json") == 0)
+        print_restore_json(r, data_dir, repeat);
+    else
+        print_restore_text(r, repeat);
+    free(repeat);
+    free(data_dir);
+}
+
+int backup_restore_run(const struct options *options)
+{
+    struct backup_restore r = {.options = options};
+    struct restore_source source = {check_backup, build_from_backup, &r};
+    struct errmsg msg = {""};
+    int err;
+
+    if (!print_knows_report(options->write_out))
+        return EXIT_BAD_USAGE;
+    if (read_restore_flags(&r, &msg) < 0)
+        return tool_misuse(msg.text);
+    err = restore_member(options, &source, &msg);
+    if (err == 0)
+        print_restore(&r);
+    location_close(&r.location);
+    return err == 0 ? EXIT_OK : tool_fail(&msg);
+}

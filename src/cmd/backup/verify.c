@@ -1,0 +1,224 @@
+/* Implements "chorad backup verify". Each chain is restored into a temporary store and
+ * replayed up to the next base, whose manifest must describe the result. A chain that
+ * passes gets a marker, which retention and the leader's metrics read. */
+#include "cmd/backup.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/file.h"
+#include "chorad/base/units.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+
+struct verification {
+    struct backup_location location;
+    bool as_json;
+    json_object *chains;
+    json_object *problems;
+};
+
+static void add_problem(struct verification *v, const char *text)
+{
+    json_object_array_add(v->problems, json_object_new_string(text));
+    if (!v->as_json)
+        (void)printf("problem: %s\n", text);
+}
+
+static void add_verified_chain(struct verification *v,
+                               const struct backup_chain *chain,
+                               const struct replay_status *status)
+{
+    const struct backup_object *base = &chain->base;
+    struct backup_mark from = {base->first, base->revision, base->time_ms};
+    json_object *out = json_object_new_object();
+
+    json_object_object_add(out, "from", backup_mark_json(from));
+    json_object_object_add(out, "to", backup_mark_json(status->at));
+    json_object_object_add(out, "entries",
+                           json_object_new_uint64(status->entries));
+    json_object_object_add(out, "hashesCompared",
+                           json_object_new_uint64(status->hashes_compared));
+    json_object_array_add(v->chains, out);
+    if (!v->as_json)
+        (void)printf("verified revisions %" PRIu64 " to %" PRIu64
+                     " (%s): %" PRIu64 " entries replayed, %" PRIu64
+                     " HashKV value(s) match\n",
+                     from.revision, status->at.revision,
+                     backup_time_text(status->at.time_ms).text, status->entries,
+                     status->hashes_compared);
+}
+
+/* The next chain if the log reaches it, else NULL. */
+static const struct backup_chain *successor_of(const struct backup_history *h,
+                                               const struct backup_chain *chain)
+{
+    return chain + 1 < h->chains + h->chain_count &&
+                   chain[1].base.first <= chain->end.index
+               ? chain + 1
+               : NULL;
+}
+
+static int replay_chain(struct verification *v,
+                        const struct backup_chain *chain,
+                        struct replay_status *status, struct errmsg *msg)
+{
+    const struct backup_chain *next = successor_of(v->location.history, chain);
+    struct replay_config config;
+    struct replay *replay;
+    char *dir;
+    int err = tool_make_temp_dir("verify", &dir, msg);
+
+    if (err < 0)
+        return err;
+    config = location_replay_config(&v->location, dir);
+    config.check_hashes = true;
+    err = replay_open(&config, chain, &replay, msg);
+    if (err == 0)
+        err = next != NULL
+                  ? replay_to_base(replay, next, msg)
+                  : replay_run(replay, (struct backup_target){BACKUP_TO_LATEST},
+                               msg);
+    *status = replay_status(replay);
+    replay_close(replay);
+    progress_meter_end(&v->location.meter);
+    (void)file_remove_tree(dir, NULL);
+    free(dir);
+    return err;
+}
+
+/* ERR_CORRUPT if the chain ends where an object was lost. */
+static int check_chain_end(const struct backup_history *h,
+                           const struct backup_chain *chain, struct errmsg *msg)
+{
+    const struct backup_range *range = backup_range_of(h, chain);
+
+    if (successor_of(h, chain) != NULL || range->gap == BACKUP_GAP_NONE)
+        return 0;
+    /* A recorded gap stays until retention passes it. It fails the verification only
+     * while no newer base exists. */
+    if (range->gap == BACKUP_GAP_MISSING ||
+        range == &h->ranges[h->range_count - 1])
+        return backup_describe_gap(range, msg);
+    if (range->gap == BACKUP_GAP_RECORDED) {
+        (void)backup_describe_gap(range, msg);
+        (void)fprintf(stderr, "Warning: %s\n", msg->text);
+    }
+    return 0;
+}
+
+static int write_verified_marker(const struct verification *v,
+                                 const struct backup_chain *chain,
+                                 struct backup_mark reached, struct errmsg *msg)
+{
+    struct backup_envelope marker = {
+        .object = {.kind = BACKUP_VERIFIED,
+                   .history = chain->base.history,
+                   .first = chain->base.first,
+                   .last = reached.index,
+                   .revision = reached.revision,
+                   .time_ms = clock_wall_ns() / NS_PER_MS}};
+    int err = v->location.options->backup.dry_run
+                  ? 0
+                  : backup_put(v->location.store, &marker, msg);
+
+    if (err < 0 && err != ERR_EXISTS)
+        return err_wrap(msg, err,
+                        "failed to record the verification (--dry-run verifies "
+                        "without write access)");
+    return 0;
+}
+
+static int verify_chain(struct verification *v,
+                        const struct backup_chain *chain, struct errmsg *msg)
+{
+    struct replay_status status = {0};
+    int err = replay_chain(v, chain, &status, msg);
+
+    if (err == 0)
+        err = check_chain_end(v->location.history, chain, msg);
+    if (err == ERR_CORRUPT || err == ERR_MALFORMED || err == ERR_TOOBIG) {
+        add_problem(v, msg->text);
+        return 0;
+    }
+    if (err < 0)
+        return err;
+    add_verified_chain(v, chain, &status);
+    return write_verified_marker(v, chain, status.at, msg);
+}
+
+/* Retention removes a manifest before its base, so this is never its work. */
+static void find_lost_bases(struct verification *v)
+{
+    const struct backup_history *h = v->location.history;
+
+    for (size_t i = 0; i < h->object_count; i++) {
+        char *text;
+
+        if (h->objects[i].kind != BACKUP_MANIFEST || backup_has_base(h, i))
+            continue;
+        text = mem_printf("the base of %s is missing",
+                          backup_name_of(&h->objects[i]).text);
+        add_problem(v, text);
+        free(text);
+    }
+}
+
+static int verify_history(struct verification *v, struct errmsg *msg)
+{
+    const struct backup_history *h = v->location.history;
+    int err = backup_check_restorable(h, msg);
+
+    if (err < 0)
+        return err;
+    find_lost_bases(v);
+    for (size_t i = v->location.options->backup.newest ? h->chain_count - 1 : 0;
+         i < h->chain_count && err == 0; i++)
+        err = verify_chain(v, &h->chains[i], msg);
+    return err;
+}
+
+static int print_verification(const struct verification *v)
+{
+    size_t problems = json_object_array_length(v->problems);
+    uint64_t history = v->location.history->id;
+
+    if (v->as_json) {
+        json_object *out = json_object_new_object();
+
+        backup_json_add_history(out, history);
+        json_object_object_add(out, "sound",
+                               json_object_new_boolean(problems == 0));
+        json_object_object_add(out, "chains", json_object_get(v->chains));
+        json_object_object_add(out, "problems", json_object_get(v->problems));
+        backup_json_print(out);
+    } else {
+        (void)printf("history %016" PRIx64
+                     ": %zu chain(s) verified, %zu problem(s)\n",
+                     history, json_object_array_length(v->chains), problems);
+    }
+    return problems == 0 ? EXIT_OK : EXIT_DAMAGED;
+}
+
+int backup_verify_run(const struct options *options)
+{
+    struct verification v = {.as_json =
+                                 strcmp(options->write_out, "json") == 0};
+    struct errmsg msg = {""};
+    int status;
+    int err;
+
+    if (!print_knows_report(options->write_out))
+        return EXIT_BAD_USAGE;
+    v.chains = json_object_new_array();
+    v.problems = json_object_new_array();
+    err = location_open(&v.location, options, &msg);
+    if (err == 0)
+        err = location_choose_history(&v.location, &msg);
+    if (err == 0)
+        err = verify_history(&v, &msg);
+    status = err == 0 ? print_verification(&v) : tool_fail(&msg);
+    json_object_put(v.chains);
+    json_object_put(v.problems);
+    location_close(&v.location);
+    return status;
+}

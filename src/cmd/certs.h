@@ -1,0 +1,10 @@
+/* Declares `chorad certs`. */
+#ifndef CHORAD_CMD_CERTS_H
+#define CHORAD_CMD_CERTS_H
+
+#include "cmd/cli.h"
+
+/* Returns an `enum exit_code`. */
+int certs_run(const struct options *options);
+
+#endif

@@ -1,0 +1,303 @@
+/* Implements "chorad certs", which generates a cluster's TLS certificates.
+ *
+ *   <out>/ca.pem, ca.key           the authority, with the key to sign others
+ *         client.pem, client.key   for etcdctl and other clients
+ *         <member>/server.pem, server.key, peer.pem, peer.key
+ *
+ * A later run with the same folder adds members, signed by the authority that
+ * is there. */
+#include "cmd/certs.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/file.h"
+#include "chorad/base/quote.h"
+#include "chorad/base/units.h"
+#include "chorad/tls.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define DAY_S ((int64_t)24 * 3600)
+/* A clock that is a little behind shall take them, too. */
+#define EARLIER_S 300
+#define DAYS_MAX 36500
+#define FILE_MAX_BYTES ((size_t)1 << 20)
+#define HOSTS_MAX 64
+
+struct certs {
+    const char *out;
+    struct tls_list members;
+    struct tls_list hosts;
+    int64_t now_s;
+    int64_t until_s;
+    struct tls_pair ca;
+    struct errmsg *msg;
+};
+
+/* ---- lists of names ------------------------------------------------------ */
+
+/* Cuts `text` at its commas; the names stay in there. */
+static int split_names(char *text, const char *flag, struct tls_list *out,
+                       struct errmsg *msg)
+{
+    char *rest = text;
+    char *name;
+
+    while ((name = strsep(&rest, ",")) != NULL) {
+        if (name[0] == '\0' || name[0] == '.' || strpbrk(name, "/ ") != NULL)
+            return err_set(
+                msg, ERR_INVALID,
+                "--%s: \"%s\" is not a valid name: it must not be empty, start "
+                "with a dot, or contain a slash or a space",
+                flag, name);
+        if (out->n == HOSTS_MAX)
+            return err_set(msg, ERR_INVALID, "--%s: more than %d names", flag,
+                           HOSTS_MAX);
+        out->items[out->n++] = name;
+    }
+    return 0;
+}
+
+/* ---- files --------------------------------------------------------------- */
+
+static int refuse_present(const char *path, struct errmsg *msg)
+{
+    return file_exists(path)
+               ? err_set(msg, ERR_EXISTS,
+                         "%s already exists; remove it or choose another --out",
+                         path)
+               : 0;
+}
+
+/* Before anything is written, so that nothing is left half done. */
+static int check_absent(const struct certs *certs)
+{
+    int err = 0;
+
+    for (size_t i = 0; i < certs->members.n && err == 0; i++) {
+        char *path = mem_printf("%s/%s", certs->out, certs->members.items[i]);
+
+        err = refuse_present(path, certs->msg);
+        free(path);
+    }
+    return err;
+}
+
+/* The key first: a certificate without one would be taken for whole. */
+static int write_issued(const struct certs *certs, const char *name,
+                        const struct tls_pair *pair)
+{
+    char *key = mem_printf("%s/%s.key", certs->out, name);
+    char *cert = mem_printf("%s/%s.pem", certs->out, name);
+    int err = refuse_present(key, certs->msg);
+
+    if (err == 0)
+        err = refuse_present(cert, certs->msg);
+    if (err == 0)
+        err = file_write_atomic(key, pair->key.data, pair->key.len, 0600,
+                                certs->msg);
+    if (err == 0)
+        err = file_write_atomic(cert, pair->cert.data, pair->cert.len, 0644,
+                                certs->msg);
+    free(key);
+    free(cert);
+    return err;
+}
+
+/* ---- certificates -------------------------------------------------------- */
+
+static int issue_ca(struct certs *certs)
+{
+    /* It outlives what it signs: renewing it means to touch every machine. */
+    const struct tls_request request = {
+        .common_name = "chorad CA",
+        .uses = TLS_USE_CA,
+        .from_s = certs->now_s - EARLIER_S,
+        .until_s = certs->now_s + 10 * (certs->until_s - certs->now_s),
+    };
+    int err = tls_issue(&request, NULL, &certs->ca, certs->msg);
+
+    return err == 0 ? write_issued(certs, "ca", &certs->ca) : err;
+}
+
+static int read_ca(struct certs *certs, const char *cert, const char *key)
+{
+    int err = file_read(cert, FILE_MAX_BYTES, &certs->ca.cert, certs->msg);
+
+    return err == 0 ? file_read(key, FILE_MAX_BYTES, &certs->ca.key, certs->msg)
+                    : err;
+}
+
+static int find_ca(struct certs *certs)
+{
+    char *cert = mem_printf("%s/ca.pem", certs->out);
+    char *key = mem_printf("%s/ca.key", certs->out);
+    int err = file_exists(cert) || file_exists(key) ? read_ca(certs, cert, key)
+                                                    : issue_ca(certs);
+
+    free(cert);
+    free(key);
+    return err;
+}
+
+static int issue_cert(const struct certs *certs, const char *file,
+                      const char *common_name, const struct tls_list *hosts)
+{
+    /* Members call each other with what they show to callers, and etcd's
+     * gateway calls its own member. */
+    const struct tls_request request = {
+        .common_name = common_name,
+        .hosts = *hosts,
+        .uses = hosts->n > 0 ? TLS_USE_SERVER | TLS_USE_CLIENT : TLS_USE_CLIENT,
+        .from_s = certs->now_s - EARLIER_S,
+        .until_s = certs->until_s,
+    };
+    struct tls_pair pair = {0};
+    int err = tls_issue(&request, &certs->ca, &pair, certs->msg);
+
+    if (err == 0)
+        err = write_issued(certs, file, &pair);
+    tls_pair_close(&pair);
+    return err;
+}
+
+/* Its own name, what --host says, and with localhost the addresses of that. */
+static struct tls_list hosts_of(const struct certs *certs, char *member,
+                                char *room[HOSTS_MAX + 3])
+{
+    static char v4[] = "127.0.0.1";
+    static char v6[] = "::1";
+    struct tls_list hosts = {room, 0};
+    bool is_local = false;
+
+    hosts.items[hosts.n++] = member;
+    for (size_t i = 0; i < certs->hosts.n; i++) {
+        hosts.items[hosts.n++] = certs->hosts.items[i];
+        is_local = is_local || strcmp(certs->hosts.items[i], "localhost") == 0;
+    }
+    if (is_local) {
+        hosts.items[hosts.n++] = v4;
+        hosts.items[hosts.n++] = v6;
+    }
+    return hosts;
+}
+
+static int issue_member(const struct certs *certs, char *member)
+{
+    char *room[HOSTS_MAX + 3];
+    struct tls_list hosts = hosts_of(certs, member, room);
+    char *dir = mem_printf("%s/%s", certs->out, member);
+    char *server = mem_printf("%s/server", member);
+    char *peer = mem_printf("%s/peer", member);
+    int err = file_make_dirs(dir, certs->msg);
+
+    if (err == 0)
+        err = issue_cert(certs, server, member, &hosts);
+    if (err == 0)
+        err = issue_cert(certs, peer, member, &hosts);
+    free(dir);
+    free(server);
+    free(peer);
+    return err;
+}
+
+static int issue_client(const struct certs *certs)
+{
+    const struct tls_list nowhere = {0};
+    char *cert = mem_printf("%s/client.pem", certs->out);
+    int err =
+        file_exists(cert) ? 0 : issue_cert(certs, "client", "client", &nowhere);
+
+    free(cert);
+    return err;
+}
+
+static int issue_all(struct certs *certs)
+{
+    int err = check_absent(certs);
+
+    if (err == 0)
+        err = file_make_dirs(certs->out, certs->msg);
+    if (err == 0)
+        err = find_ca(certs);
+    if (err == 0)
+        err = issue_client(certs);
+    for (size_t i = 0; i < certs->members.n && err == 0; i++)
+        err = issue_member(certs, certs->members.items[i]);
+    return err;
+}
+
+/* ---- what to do with them ------------------------------------------------ */
+
+static char *shell_word(const char *text)
+{
+    struct buf word = {0};
+
+    quote_shell_word(&word, bytes_of_string(text));
+    buf_append(&word, "", 1);
+    return (char *)word.data;
+}
+
+static void print_use(const struct certs *certs)
+{
+    char *out = realpath(certs->out, NULL);
+    char *dir = shell_word(out != NULL ? out : certs->out);
+    char *name = shell_word(certs->members.items[0]);
+    char *host = shell_word(certs->hosts.items[0]);
+    bool is_v6 = strchr(host, ':') != NULL;
+
+    (void)printf(
+        "# Run this on each member, with that member's name:\nNAME=%s\n", name);
+    (void)printf("export ETCD_CERT_FILE=%s/$NAME/server.pem\n"
+                 "export ETCD_KEY_FILE=%s/$NAME/server.key\n"
+                 "export ETCD_TRUSTED_CA_FILE=%s/ca.pem\n"
+                 "export ETCD_CLIENT_CERT_AUTH=true\n",
+                 dir, dir, dir);
+    (void)printf("export ETCD_PEER_CERT_FILE=%s/$NAME/peer.pem\n"
+                 "export ETCD_PEER_KEY_FILE=%s/$NAME/peer.key\n"
+                 "export ETCD_PEER_TRUSTED_CA_FILE=%s/ca.pem\n"
+                 "export ETCD_PEER_CLIENT_CERT_AUTH=true\n",
+                 dir, dir, dir);
+    (void)printf("# Use https:// in the member's URLs, then check it with:\n"
+                 "etcdctl --endpoints https://%s%s%s:2379 --cacert %s/ca.pem "
+                 "--cert %s/client.pem --key %s/client.key endpoint health\n",
+                 is_v6 ? "[" : "", host, is_v6 ? "]" : "", dir, dir, dir);
+    free(host);
+    free(name);
+    free(dir);
+    free(out);
+}
+
+int certs_run(const struct options *options)
+{
+    struct errmsg msg = {""};
+    char *members[HOSTS_MAX];
+    char *hosts[HOSTS_MAX];
+    char *member_text = mem_strdup(options->members);
+    char *host_text = mem_strdup(options->host);
+    int64_t now_s = (int64_t)(clock_wall_ns() / NS_PER_S);
+    struct certs certs = {
+        .out = options->out,
+        .members = {members, 0},
+        .hosts = {hosts, 0},
+        .now_s = now_s,
+        .until_s = now_s + (int64_t)options->days * DAY_S,
+        .msg = &msg,
+    };
+    int err = split_names(member_text, "members", &certs.members, &msg);
+
+    if (err == 0)
+        err = split_names(host_text, "host", &certs.hosts, &msg);
+    if (err == 0 && (options->days == 0 || options->days > DAYS_MAX))
+        err =
+            err_set(&msg, ERR_INVALID, "--days must be from 1 to %d", DAYS_MAX);
+    if (err == 0)
+        err = issue_all(&certs);
+    if (err == 0)
+        print_use(&certs);
+    tls_pair_close(&certs.ca);
+    free(member_text);
+    free(host_text);
+    return err == 0 ? EXIT_OK : tool_fail(&msg);
+}

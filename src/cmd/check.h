@@ -1,0 +1,50 @@
+/* Declares the state and functions that the parts of "chorad check" share. */
+#ifndef CHORAD_CMD_CHECK_H
+#define CHORAD_CMD_CHECK_H
+
+#include "cmd/offline.h"
+
+/* More problems than that are counted, not told. */
+#define CHECK_REPORTED_MAX 100
+
+struct check {
+    const struct options *options;
+    bool quiet; /* as JSON at the end */
+    struct place place;
+    char **problems; /* the first CHECK_REPORTED_MAX */
+    uint64_t n;
+    struct progress_meter meter;
+
+    /* What was found, for the result. */
+    uint64_t records;
+    uint64_t keys;
+    int64_t revision;
+    size_t segments;
+    uint64_t first_entry;
+    uint64_t last_entry;
+    uint64_t commit;
+    uint64_t applied;
+    uint64_t applied_term;
+};
+
+/* Runs all checks on the directory that check->options names. An error means that
+ * they could not run. Call check_close in any case. */
+int check_directory(struct check *check, struct errmsg *msg);
+void check_close(struct check *check);
+
+/* Something is wrong. */
+void check_found(struct check *check, const char *fmt, ...)
+    __attribute__((format(printf, 2, 3)));
+
+/* check_keys.c: the records of the bucket key against each other, and an index
+ * made of them against the records. */
+void check_keys(struct check *check);
+/* check_buckets.c: what else the store holds. */
+void check_buckets(struct check *check);
+/* check_log.c: the log, and whether the store fits to it. */
+void check_wal(struct check *check);
+
+/* Returns an `enum exit_code`. */
+int check_run(const struct options *options);
+
+#endif

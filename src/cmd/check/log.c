@@ -1,0 +1,120 @@
+/* Checks every WAL segment, and that the store is consistent with the WAL. */
+#include "cmd/check.h"
+
+#include "chorad/base/pb.h"
+#include "chorad/raft.h"
+
+#include <inttypes.h>
+
+/* What an entry is for can't be told without applying it; that it can be read
+ * can. */
+static bool is_readable(const struct raft_entry *entry)
+{
+    struct pb_reader r = {entry->data, entry->data + entry->len};
+    struct raft_conf_change cc;
+    struct pb_field f;
+    int err;
+
+    if (entry->type != RAFT_ENTRY_NORMAL)
+        return raft_conf_change_decode(&cc, entry->type, entry->data,
+                                       entry->len) == 0;
+    while ((err = pb_next(&r, &f)) > 0)
+        continue;
+    return err == 0;
+}
+
+static void check_log_entries(struct check *c, const struct wal_contents *log)
+{
+    uint64_t term = log->snapshot.term;
+
+    for (size_t i = 0; i < log->entry_count; i++) {
+        const struct raft_entry *entry = &log->entries[i];
+
+        /* Terms only go up: a log that says otherwise was put together of two.
+         */
+        if (entry->term < term)
+            check_found(c,
+                        "%s: entry %" PRIu64 " has term %" PRIu64
+                        ", but the previous entry has term %" PRIu64,
+                        c->place.wal_dir, entry->index, entry->term, term);
+        term = entry->term;
+        if (!is_readable(entry))
+            check_found(c, "%s: entry %" PRIu64 " cannot be decoded",
+                        c->place.wal_dir, entry->index);
+    }
+    if (log->hard_state.term < term)
+        check_found(c,
+                    "%s: entries have term %" PRIu64
+                    ", but the member's current term is %" PRIu64,
+                    c->place.wal_dir, term, log->hard_state.term);
+    /* What was committed was on this disk. */
+    if (log->hard_state.commit > c->last_entry)
+        check_found(
+            c, "%s: committed up to %" PRIu64 ", but the WAL ends at %" PRIu64,
+            c->place.wal_dir, log->hard_state.commit, c->last_entry);
+}
+
+/* Also the segments that a start doesn't read any more. */
+static void check_whole_log(struct check *c)
+{
+    struct errmsg msg = {""};
+    struct wal_contents log;
+
+    if (wal_read_whole(c->place.wal_dir, &log, &c->segments, &msg) < 0) {
+        check_found(c, "%s", msg.text);
+        return;
+    }
+    c->first_entry = log.snapshot.index + 1;
+    c->last_entry = log.snapshot.index + log.entry_count;
+    c->commit = log.hard_state.commit;
+    check_log_entries(c, &log);
+    if (log.repaired && !c->quiet)
+        (void)printf("%s: the last write is incomplete; the next startup will "
+                     "truncate it\n",
+                     c->place.wal_dir);
+    wal_contents_close(&log);
+}
+
+/* As at a start: from the newest snapshot on. */
+static void check_store_fits(struct check *c)
+{
+    struct errmsg msg = {""};
+    struct wal_contents log;
+    uint64_t first;
+    uint64_t last;
+    uint64_t term;
+
+    if (wal_read(c->place.wal_dir, NULL, &log, &msg) < 0) {
+        check_found(c, "%s", msg.text);
+        return;
+    }
+    first = log.snapshot.index;
+    last = first + log.entry_count;
+    if (c->applied < first || c->applied > last) {
+        check_found(c,
+                    "the store ends at entry %" PRIu64
+                    ", but the WAL has entries %" PRIu64 " to %" PRIu64,
+                    c->applied, first + 1, last);
+    } else {
+        /* The entry that the log begins behind is known by its snapshot record
+         * alone. */
+        term = c->applied == first ? log.snapshot.term
+                                   : log.entries[c->applied - first - 1].term;
+        if (term != c->applied_term)
+            check_found(c,
+                        "entry %" PRIu64 " has term %" PRIu64
+                        " in the WAL, but term %" PRIu64 " in the store",
+                        c->applied, term, c->applied_term);
+    }
+    wal_contents_close(&log);
+}
+
+void check_wal(struct check *c)
+{
+    uint64_t before = c->n;
+
+    check_whole_log(c);
+    /* Where the log or the store cannot be decoded there is nothing to fit. */
+    if (c->n == before && c->place.store != NULL)
+        check_store_fits(c);
+}

@@ -1,0 +1,168 @@
+/* Declares what all commands share: flags, exit codes and output. */
+#ifndef CHORAD_CMD_CLI_H
+#define CHORAD_CMD_CLI_H
+
+#include "chorad/base/err.h"
+#include "chorad/base/progress_meter.h"
+#include "chorad/snapshot.h"
+
+#include <stdio.h>
+
+enum exit_code {
+    EXIT_OK = 0,
+    EXIT_FAILED = 1,
+    EXIT_DAMAGED = 3, /* also: skipped keys, warnings */
+    EXIT_CRITICAL = 4,
+    EXIT_BAD_USAGE = 128,
+};
+
+/* ---- commands and flags ---- */
+
+/* A NULL text was not given. */
+struct backup_options {
+    const char *url;
+    const char *s3_endpoint;
+    const char *s3_region;
+    const char *s3_ca_file;
+    const char *s3_credentials_file;
+    const char *identity_file;
+    const char *history;
+    const char *retention;
+    const char *bump_revision;
+    uint64_t to_index;
+    bool mark_compacted;
+    bool newest;
+    bool dry_run;
+};
+
+/* Every flag of every command; commands name those they take. */
+struct options {
+    struct backup_options backup;
+    const char *data_dir;
+    const char *wal_dir;
+    const char *to;
+    const char *name;
+    const char *initial_cluster;
+    const char *initial_cluster_token;
+    const char *initial_advertise_peer_urls;
+    const char *write_out;
+    const char *map_size; /* for etcdutl's sake */
+    const char *out;
+    const char *members;
+    const char *host;
+    const char *endpoints;
+    const char *cacert;
+    const char *cert;
+    const char *key;
+    const char *user;
+    const char *password;
+    const char *dial_timeout;
+    const char *command_timeout;
+    const char *prefix;
+    const char *to_time;
+    uint64_t to_revision;
+    uint64_t until_revision;
+    uint64_t days;
+    uint64_t rev;
+    uint64_t bump_revision;
+    bool skip_hash_check;
+    bool mark_compacted;
+    bool progress;
+    bool confirm;
+    bool insecure_skip_tls_verify;
+    bool overwrite;
+    bool yes;
+    bool help;
+    char **args; /* what isn't a flag */
+    int n_args;
+};
+
+enum flag {
+    F_DATA_DIR = 1 << 0,
+    F_WAL_DIR = 1 << 1,
+    F_TO = 1 << 2,
+    F_MEMBER = 1 << 3, /* name, initial cluster, token, peer URLs */
+    F_WRITE_OUT = 1 << 4,
+    F_REV = 1 << 5,
+    F_RESTORE = 1 << 6, /* hash check, revision */
+    F_PROGRESS = 1 << 7,
+    F_HELP = 1 << 8,
+    F_CERTS = 1 << 9, /* folder, members, hosts, days */
+    F_RECOVER_APPLY = 1 << 10,
+    F_CONNECTION = 1 << 11, /* etcdctl's, each with its ETCDCTL_ variable */
+    F_TARGET = 1 << 12,     /* --to-revision, --to-time */
+    F_UNDO = 1 << 13,
+    F_REPORT_OUT = 1 << 14, /* -w simple|json */
+    F_BACKUP = 1 << 15,     /* the location */
+    F_HISTORY = 1 << 16,
+    F_DECRYPT = 1 << 17,
+    F_BACKUP_RESTORE = 1 << 18,
+    F_VERIFY = 1 << 19,
+    F_PRUNE = 1 << 20,
+    F_DRY_RUN = 1 << 21,
+};
+
+struct flag_info {
+    enum flag flag;
+    const char *name;
+    char letter; /* 0: none */
+    enum { FLAG_IS_TEXT, FLAG_IS_BOOL, FLAG_IS_NUMBER, FLAG_IS_POSITIVE } type;
+    size_t at;         /* in struct options */
+    const char *value; /* what stands for it in the help; NULL for bools */
+    const char *fallback;
+    const char *help;
+};
+extern const struct flag_info tool_flags[];
+extern const size_t tool_flag_count;
+
+struct command {
+    const char *name; /* one word or two */
+    const char *args; /* "<file>" */
+    int min_args;
+    int max_args;
+    unsigned flags;
+    const char *brief;
+    const char *help; /* what `brief` leaves unsaid */
+    int (*run)(const struct options *options);
+};
+
+/* Reads argv[first] and the following. False after saying what is wrong. */
+bool flags_read(const struct command *command, int argc, char *argv[],
+                int first, struct options *options);
+
+/* Reads a decimal number without a sign. */
+bool flags_parse_number(const char *text, uint64_t *out);
+/* Checks --bump-revision and --mark-compacted of `backup restore` and `recover apply`.
+ * *bump is 0 if it was not given. */
+int flags_read_bump(const struct options *options, uint64_t *bump,
+                    struct errmsg *msg);
+
+/* ---- results ---- */
+
+struct print_field {
+    const char *column; /* of the table: "total keys" */
+    const char *json;   /* "totalKey" */
+    const char *label;  /* of -w fields: "Keys" */
+    const char *text;
+    const char *json_text; /* NULL: `text`, in quotes */
+};
+
+/* Is it a format? Says so if it isn't. To be asked before long work. */
+bool print_knows(const char *format);
+/* The same for F_REPORT_OUT. */
+bool print_knows_report(const char *format);
+/* Prints them in that format; EXIT_OK. */
+int print_fields(const char *format, const struct print_field *fields,
+                 size_t n);
+/* "Error: <text>" on stderr; EXIT_FAILED. */
+int tool_fail(const struct errmsg *msg);
+/* The same for wrong usage; EXIT_BAD_USAGE. */
+int tool_misuse(const char *text);
+
+/* The bar on a terminal, else lines if --progress was given. */
+void tool_progress_meter(struct progress_meter *meter,
+                         const struct options *options, const char *what);
+/* A snapshot_progress_cb with that as its argument. */
+int tool_report(void *meter, const struct snapshot_progress *at);
+
+#endif

@@ -1,0 +1,322 @@
+/* Parses an offline command's flags into struct options with getopt_long. */
+#include "cmd/cli.h"
+
+#include "chorad/base/check.h"
+
+#include <ctype.h>
+#include <errno.h>
+#include <getopt.h>
+#include <stddef.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define AT(field) offsetof(struct options, field)
+
+const struct flag_info tool_flags[] = {
+    {F_DATA_DIR, "data-dir", 0, FLAG_IS_TEXT, AT(data_dir), "DIR", NULL,
+     "The member's data directory."},
+    {F_WAL_DIR, "wal-dir", 0, FLAG_IS_TEXT, AT(wal_dir), "DIR", NULL,
+     "The WAL directory. By default, the WAL is in the data directory."},
+    {F_TO, "to", 0, FLAG_IS_TEXT, AT(to), "DIR", NULL,
+     "The destination directory. It must be new or empty."},
+    {F_MEMBER, "name", 0, FLAG_IS_TEXT, AT(name), "NAME", "default",
+     "Name of this member."},
+    {F_MEMBER, "initial-cluster", 0, FLAG_IS_TEXT, AT(initial_cluster),
+     "NAME=URL,...", "default=http://localhost:2380",
+     "All members of the new cluster, with their peer URLs."},
+    {F_MEMBER, "initial-cluster-token", 0, FLAG_IS_TEXT,
+     AT(initial_cluster_token), "TOKEN", "etcd-cluster",
+     "Token from which the new cluster's IDs are derived. Use the same one\n"
+     "for all members."},
+    {F_MEMBER, "initial-advertise-peer-urls", 0, FLAG_IS_TEXT,
+     AT(initial_advertise_peer_urls), "URL,...", "http://localhost:2380",
+     "Peer URLs of this member."},
+    {F_RESTORE, "skip-hash-check", 0, FLAG_IS_BOOL, AT(skip_hash_check), NULL,
+     NULL,
+     "Accept a file whose trailing checksum is missing or wrong, such as a\n"
+     "copy of etcd's database file."},
+    {F_RESTORE, "bump-revision", 0, FLAG_IS_NUMBER, AT(bump_revision), "N",
+     NULL,
+     "Increase the revision by N, so that clients never see it decrease.\n"
+     "Requires --mark-compacted."},
+    {F_RESTORE, "mark-compacted", 0, FLAG_IS_BOOL, AT(mark_compacted), NULL,
+     NULL,
+     "Mark all earlier revisions as compacted, which cancels old watches.\n"
+     "Requires --bump-revision."},
+    {F_RESTORE | F_BACKUP_RESTORE, "initial-memory-map-size", 0, FLAG_IS_TEXT,
+     AT(map_size), "N", NULL,
+     "[no effect] Accepted for compatibility with etcdutl."},
+    {F_REV, "rev", 0, FLAG_IS_NUMBER, AT(rev), "N", NULL,
+     "Highest revision to hash. The default is the latest."},
+    {F_WRITE_OUT, "write-out", 'w', FLAG_IS_TEXT, AT(write_out),
+     "simple|fields|json|table", "simple", "Output format."},
+    {F_PROGRESS, "progress", 0, FLAG_IS_BOOL, AT(progress), NULL, NULL,
+     "Print progress periodically. A terminal always shows a progress bar."},
+    {F_CERTS, "out", 0, FLAG_IS_TEXT, AT(out), "DIR", "certs",
+     "Output directory. It is created if necessary."},
+    {F_CERTS, "members", 0, FLAG_IS_TEXT, AT(members), "NAME,...", "default",
+     "Host names at which the members reach each other."},
+    {F_CERTS, "host", 0, FLAG_IS_TEXT, AT(host), "HOST,...", "localhost",
+     "Additional host names and addresses at which clients reach the\n"
+     "members."},
+    {F_CERTS, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
+     "Validity in days. The CA is valid ten times as long."},
+    {F_RECOVER_APPLY, "confirm", 0, FLAG_IS_BOOL, AT(confirm), NULL, NULL,
+     "Apply the plan. Without this flag, the command is a dry run."},
+    {F_RECOVER_APPLY, "bump-revision", 0, FLAG_IS_TEXT,
+     AT(backup.bump_revision), "N", NULL,
+     "Increase the revision by at least N. 0 keeps it, and the keys' history.\n"
+     "By default, it rises by at least 10^9 if writes may be lost."},
+    {F_UNDO, "prefix", 0, FLAG_IS_TEXT, AT(prefix), "PREFIX", NULL,
+     "Prefix of the keys. An empty prefix selects all keys."},
+    {F_TARGET, "to-revision", 0, FLAG_IS_POSITIVE, AT(to_revision), "N", NULL,
+     "Return to the state at this revision."},
+    {F_TARGET, "to-time", 0, FLAG_IS_TEXT, AT(to_time), "TIME", NULL,
+     "Return to the state at this time, given in RFC 3339 format or as a\n"
+     "negative duration such as -15m."},
+    {F_UNDO, "until-revision", 0, FLAG_IS_NUMBER, AT(until_revision), "N", NULL,
+     "The last revision of the mistake. Reverts all puts and deletes up to\n"
+     "this revision, and keeps the keys that were written later."},
+    {F_UNDO, "overwrite", 0, FLAG_IS_BOOL, AT(overwrite), NULL, NULL,
+     "Revert all puts and deletes up to the current revision."},
+    {F_UNDO, "yes", 0, FLAG_IS_BOOL, AT(yes), NULL, NULL,
+     "Apply the changes. Without this flag, the command is a preview."},
+    {F_BACKUP_RESTORE, "to-index", 0, FLAG_IS_POSITIVE, AT(backup.to_index),
+     "N", NULL, "Return to the state after this Raft entry."},
+    {F_BACKUP_RESTORE, "bump-revision", 0, FLAG_IS_TEXT,
+     AT(backup.bump_revision), "N", NULL,
+     "Increase the restored revision by N. 0 keeps it, and the keys' history.\n"
+     "By default, it rises at least 10^9 above every revision in the "
+     "location."},
+    {F_BACKUP_RESTORE | F_RECOVER_APPLY, "mark-compacted", 0, FLAG_IS_BOOL,
+     AT(backup.mark_compacted), NULL, "true",
+     "Mark all earlier revisions as compacted, which cancels old watches.\n"
+     "An increased revision always implies it."},
+    {F_BACKUP_RESTORE, "skip-hash-check", 0, FLAG_IS_BOOL, AT(skip_hash_check),
+     NULL, NULL,
+     "Do not compare HashKV with the values that the cluster recorded. The\n"
+     "objects' checksums are still verified."},
+    {F_BACKUP, "backup-url", 0, FLAG_IS_TEXT, AT(backup.url), "URL", NULL,
+     "The backup location: file:///dir or s3://bucket/prefix. This flag and\n"
+     "the S3 flags default to the server's variables, such as "
+     "ETCD_BACKUP_URL."},
+    {F_BACKUP, "backup-s3-endpoint", 0, FLAG_IS_TEXT, AT(backup.s3_endpoint),
+     "URL", NULL, "URL of an S3-compatible server. The default is Amazon S3."},
+    {F_BACKUP, "backup-s3-region", 0, FLAG_IS_TEXT, AT(backup.s3_region),
+     "REGION", NULL,
+     "Region of the bucket. The default is AWS_REGION or us-east-1."},
+    {F_BACKUP, "backup-s3-ca-file", 0, FLAG_IS_TEXT, AT(backup.s3_ca_file),
+     "FILE", NULL, "CA certificates that verify the S3 server."},
+    {F_BACKUP, "backup-s3-credentials-file", 0, FLAG_IS_TEXT,
+     AT(backup.s3_credentials_file), "FILE", NULL,
+     "S3 credentials in the format of ~/.aws/credentials. By default, they\n"
+     "come from the AWS_* variables."},
+    {F_DECRYPT, "backup-identity-file", 0, FLAG_IS_TEXT,
+     AT(backup.identity_file), "FILE", NULL,
+     "The age private key that decrypts the backup."},
+    {F_HISTORY, "history", 0, FLAG_IS_TEXT, AT(backup.history), "ID", NULL,
+     "A history from \"chorad backup list\". The default is the one that was\n"
+     "written last."},
+    {F_VERIFY, "newest", 0, FLAG_IS_BOOL, AT(backup.newest), NULL, NULL,
+     "Verify only the newest base and the log after it."},
+    {F_PRUNE, "backup-retention", 0, FLAG_IS_TEXT, AT(backup.retention),
+     "DURATION", NULL,
+     "How far back a restore stays possible; 0 keeps everything. The default\n"
+     "is ETCD_BACKUP_RETENTION or 168h."},
+    {F_DRY_RUN, "dry-run", 0, FLAG_IS_BOOL, AT(backup.dry_run), NULL, NULL,
+     "Change nothing in the backup location."},
+    {F_REPORT_OUT, "write-out", 'w', FLAG_IS_TEXT, AT(write_out), "simple|json",
+     "simple", "Output format."},
+    {F_CONNECTION, "endpoints", 0, FLAG_IS_TEXT, AT(endpoints), "URL,...",
+     "127.0.0.1:2379",
+     "Client URLs of the cluster. This flag and the following ones default to\n"
+     "etcdctl's variables, such as ETCDCTL_ENDPOINTS."},
+    {F_CONNECTION, "cacert", 0, FLAG_IS_TEXT, AT(cacert), "FILE", NULL,
+     "CA certificates that verify the servers."},
+    {F_CONNECTION, "cert", 0, FLAG_IS_TEXT, AT(cert), "FILE", NULL,
+     "Client certificate."},
+    {F_CONNECTION, "key", 0, FLAG_IS_TEXT, AT(key), "FILE", NULL,
+     "Private key of the client certificate."},
+    {F_CONNECTION, "insecure-skip-tls-verify", 0, FLAG_IS_BOOL,
+     AT(insecure_skip_tls_verify), NULL, NULL,
+     "Accept any server certificate."},
+    {F_CONNECTION, "user", 0, FLAG_IS_TEXT, AT(user), "NAME[:PASSWORD]", NULL,
+     "User name. Without a password, the command prompts for it."},
+    {F_CONNECTION, "password", 0, FLAG_IS_TEXT, AT(password), "PASSWORD", NULL,
+     "Password. With this flag, --user is only the name."},
+    {F_CONNECTION, "dial-timeout", 0, FLAG_IS_TEXT, AT(dial_timeout),
+     "DURATION", "2s", "Timeout of one connection attempt."},
+    {F_CONNECTION, "command-timeout", 0, FLAG_IS_TEXT, AT(command_timeout),
+     "DURATION", "5s", "Timeout of one request, including its retries."},
+    {F_HELP, "help", 'h', FLAG_IS_BOOL, AT(help), NULL, NULL,
+     "Print this help."},
+};
+const size_t tool_flag_count = sizeof(tool_flags) / sizeof(tool_flags[0]);
+
+#define FLAGS_MAX 64
+
+static char program[] = "chorad";
+
+static void *option_field(const struct flag_info *info, struct options *options)
+{
+    return (char *)options + info->at;
+}
+
+bool flags_parse_number(const char *text, uint64_t *out)
+{
+    char *end;
+
+    errno = 0;
+    *out = strtoull(text, &end, 10);
+    return errno == 0 && *text >= '0' && *text <= '9' && *end == '\0';
+}
+
+int flags_read_bump(const struct options *options, uint64_t *bump,
+                    struct errmsg *msg)
+{
+    const struct backup_options *o = &options->backup;
+
+    *bump = 0;
+    if (o->bump_revision != NULL && !flags_parse_number(o->bump_revision, bump))
+        return err_set(
+            msg, ERR_INVALID,
+            "invalid value \"%.40s\" for --bump-revision: expected a "
+            "non-negative integer",
+            o->bump_revision);
+    if (!o->mark_compacted && (o->bump_revision == NULL || *bump > 0))
+        return err_set(msg, ERR_INVALID,
+                       "--mark-compacted=false requires --bump-revision 0");
+    return 0;
+}
+
+static bool take_flag_value(const struct flag_info *info,
+                            struct options *options, const char *value)
+{
+    uint64_t *number;
+
+    if (info->type == FLAG_IS_TEXT) {
+        *(const char **)option_field(info, options) = value;
+        return true;
+    }
+    if (info->type == FLAG_IS_BOOL) {
+        /* With or without a value, as etcdutl's flags are. */
+        bool off = value != NULL &&
+                   (strcmp(value, "false") == 0 || strcmp(value, "0") == 0);
+
+        *(bool *)option_field(info, options) = !off;
+        return value == NULL || off || strcmp(value, "true") == 0 ||
+               strcmp(value, "1") == 0;
+    }
+    number = option_field(info, options);
+    return flags_parse_number(value, number) &&
+           (info->type == FLAG_IS_NUMBER || *number > 0);
+}
+
+/* Those that the command takes, for getopt; *letters gets the short ones. */
+/* A flag that the command doesn't take is unknown to getopt, too. */
+static void make_table(const struct command *command, struct option *table,
+                       char *letters)
+{
+    size_t n = 0;
+
+    /* One more for the end of the table. */
+    CHECK(tool_flag_count < FLAGS_MAX);
+    for (size_t i = 0; i < tool_flag_count; i++) {
+        const struct flag_info *info = &tool_flags[i];
+
+        if (!((command->flags | F_HELP) & (unsigned)info->flag))
+            continue;
+        table[n++] = (struct option){
+            info->name,
+            info->type == FLAG_IS_BOOL ? optional_argument : required_argument,
+            /* Above all characters, which are the short ones. */
+            NULL, (int)i + 256};
+        if (info->letter != 0) {
+            *letters++ = info->letter;
+            if (info->type != FLAG_IS_BOOL)
+                *letters++ = ':';
+        }
+    }
+    table[n] = (struct option){0};
+    *letters = '\0';
+}
+
+static const struct flag_info *find_flag(int c)
+{
+    if (c >= 256)
+        return &tool_flags[c - 256];
+    for (size_t i = 0; i < tool_flag_count; i++)
+        if (tool_flags[i].letter == c)
+            return &tool_flags[i];
+    return NULL;
+}
+
+/* As etcdctl does, reads ETCDCTL_DIAL_TIMEOUT for --dial-timeout. */
+static bool take_variable(const struct flag_info *info, struct options *options)
+{
+    char *name = mem_printf("ETCDCTL_%s", info->name);
+    const char *value;
+    bool valid;
+
+    for (char *c = name; *c != '\0'; c++)
+        *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));
+    value = getenv(name);
+    valid = value == NULL || value[0] == '\0' ||
+            take_flag_value(info, options, value);
+    if (!valid)
+        (void)fprintf(stderr, "Error: %s must be true or false\n", name);
+    free(name);
+    return valid;
+}
+
+static bool take_defaults(const struct command *command,
+                          struct options *options)
+{
+    *options = (struct options){0};
+    for (size_t i = 0; i < tool_flag_count; i++) {
+        const struct flag_info *info = &tool_flags[i];
+
+        if (info->fallback != NULL)
+            (void)take_flag_value(info, options, info->fallback);
+        if ((command->flags & (unsigned)info->flag) == F_CONNECTION &&
+            !take_variable(info, options))
+            return false;
+    }
+    return true;
+}
+
+bool flags_read(const struct command *command, int argc, char *argv[],
+                int first, struct options *options)
+{
+    struct option table[FLAGS_MAX + 1];
+    char letters[2 * FLAGS_MAX + 1];
+    int c;
+
+    if (!take_defaults(command, options))
+        return false;
+    make_table(command, table, letters);
+    /* getopt takes the word before the flags for the program's name. */
+    argv += first - 1;
+    argc -= first - 1;
+    argv[0] = program;
+    /* glibc's way to make getopt begin anew, also with another table. */
+    optind = 0;
+    while ((c = getopt_long(argc, argv, letters, table, NULL)) != -1) {
+        const struct flag_info *info = find_flag(c);
+
+        if (info == NULL)
+            return false;
+        if (!take_flag_value(info, options, optarg)) {
+            (void)fprintf(
+                stderr, "Error: invalid value \"%s\" for --%s: expected %s\n",
+                optarg, info->name,
+                info->type == FLAG_IS_BOOL       ? "true or false"
+                : info->type == FLAG_IS_POSITIVE ? "a positive integer"
+                                                 : "a non-negative integer");
+            return false;
+        }
+    }
+    options->args = argv + optind;
+    options->n_args = argc - optind;
+    return true;
+}

@@ -1,0 +1,94 @@
+/* Collects the facts of "chorad doctor" from a data directory. */
+#include "doctor.h"
+
+#include "chorad/alarm.h"
+#include "chorad/base/file.h"
+#include "chorad/base/file_system.h"
+#include "chorad/cluster.h"
+#include "cmd/check.h"
+
+#include <stdlib.h>
+
+/* The check has already reported a bucket that cannot be read. */
+static void read_stored_state(struct store *store,
+                              struct doctor_cluster *cluster)
+{
+    const struct cluster_member *stored;
+    struct cluster *membership;
+    struct alarms *alarms;
+    size_t count;
+
+    if (alarms_open(store, &alarms, NULL) == 0) {
+        cluster->nospace_alarm = alarms_active(alarms, ALARM_NOSPACE);
+        cluster->corrupt_alarm = alarms_active(alarms, ALARM_CORRUPT);
+        alarms_close(alarms);
+    }
+    if (cluster_open(store, &membership, NULL) < 0)
+        return;
+    stored = cluster_members(membership, &count);
+    for (size_t i = 0; i < count && i + 1 < DOCTOR_MEMBERS_MAX; i++) {
+        struct doctor_member *member =
+            doctor_add_member(cluster, stored[i].id, stored[i].name);
+
+        member->learner = stored[i].is_learner;
+        doctor_add_urls(member, stored[i].client_urls, stored[i].peer_urls);
+    }
+    cluster->members_unknown = count == 0;
+    cluster_close(membership);
+}
+
+/* The directory has an entry of its own, which does not count as a voter. */
+static void add_directory(const struct place *place,
+                          struct doctor_cluster *cluster)
+{
+    struct doctor_member *self = doctor_add_member(cluster, 0, place->data_dir);
+
+    self->learner = true;
+    self->reachable = true;
+    self->facts[DOCTOR_NETWORK_FS] = file_system_is_network(place->data_dir) ||
+                                     file_system_is_network(place->wal_dir);
+    if (place->store != NULL) {
+        struct store_size size = store_size(place->store);
+
+        self->facts[DOCTOR_DB_SIZE] = (double)size.total;
+        self->facts[DOCTOR_DB_IN_USE] = (double)size.in_use;
+    }
+}
+
+static bool is_etcd_directory(const char *data_dir)
+{
+    char *db = mem_printf("%s/member/snap/db", data_dir);
+    bool exists = file_exists(db);
+
+    free(db);
+    return exists;
+}
+
+int doctor_collect_directory(const struct options *options,
+                             struct doctor_cluster *cluster, struct errmsg *msg)
+{
+    struct check check = {.options = options, .quiet = true};
+    int err = check_directory(&check, msg);
+
+    cluster->offline = true;
+    cluster->members_unknown = true;
+    cluster->data_dir = doctor_text_of(options->data_dir);
+    if (err == ERR_BUSY)
+        cluster->unverified = doctor_text_of(
+            "the directory is in use; run doctor with --endpoints instead");
+    else if (err == ERR_NOTFOUND && is_etcd_directory(options->data_dir))
+        cluster->unverified = doctor_text_of(
+            "the directory is etcd's; run doctor with --endpoints instead");
+    else if (err == 0 && check.place.store == NULL)
+        cluster->unverified = doctor_text_of("the database cannot be opened");
+    if (cluster->unverified.text[0] != '\0')
+        err = 0;
+    if (check.n > 0)
+        cluster->damage = doctor_text_of(check.problems[0]);
+    if (check.place.store != NULL)
+        read_stored_state(check.place.store, cluster);
+    if (err == 0)
+        add_directory(&check.place, cluster);
+    check_close(&check);
+    return err;
+}

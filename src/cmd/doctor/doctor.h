@@ -1,0 +1,28 @@
+/* Declares how "chorad doctor" collects its facts. */
+#ifndef CHORAD_CMD_DOCTOR_DOCTOR_H
+#define CHORAD_CMD_DOCTOR_DOCTOR_H
+
+#include "chorad/doctor.h"
+#include "cmd/connection.h"
+#include "cmd/doctor.h"
+
+/* Queries the endpoints, and then the client URLs of the members that were not
+ * among them. An error means that no member could be examined. */
+int doctor_collect_cluster(const struct tool_connection *connection,
+                           struct doctor_cluster *cluster, struct errmsg *msg);
+
+/* Reads the data directory that the options name. */
+int doctor_collect_directory(const struct options *options,
+                             struct doctor_cluster *cluster,
+                             struct errmsg *msg);
+
+/* Adds the member's metrics, clock, certificate and release from its /metrics.
+ * A failure is recorded in the member's `error`. */
+void doctor_scrape(const struct tool_connection *connection,
+                   struct doctor_member *member);
+
+/* Sets DOCTOR_CLIENT_CAS by connecting without a client certificate. */
+void doctor_probe_client_auth(const struct tool_connection *connection,
+                              struct doctor_member *member);
+
+#endif

@@ -1,0 +1,110 @@
+/* Sends the gRPC requests of "chorad doctor". */
+#include "probe.h"
+
+#include "rpc_auth.pb-c.h"
+
+static int call_probe(struct collector *c, struct probe *probe,
+                      struct client_call call, ProtobufCMessage **response)
+{
+    call.timeout_ns = c->connection->timeout_ns;
+    call.arena = &c->arena;
+    return client_call(probe->client, &call, response, &probe->msg);
+}
+
+static int read_status(struct collector *c, struct probe *probe)
+{
+    Etcdserverpb__StatusRequest request = ETCDSERVERPB__STATUS_REQUEST__INIT;
+    const struct client_call call = {
+        .method = "/etcdserverpb.Maintenance/Status",
+        .request = &request.base,
+        .response_type = &etcdserverpb__status_response__descriptor};
+    ProtobufCMessage *response;
+    int err = call_probe(c, probe, call, &response);
+
+    if (err < 0)
+        return err;
+    if (((Etcdserverpb__StatusResponse *)response)->header == NULL)
+        return err_set(&probe->msg, ERR_MALFORMED, "the status has no header");
+    probe->status = (Etcdserverpb__StatusResponse *)response;
+    return 0;
+}
+
+struct probe *probe_url(struct collector *c, const char *url)
+{
+    struct probe *probe = c->probes;
+
+    for (; probe < c->probes + c->probe_count; probe++)
+        if (strcmp(probe->url, url) == 0)
+            return probe;
+    if (c->probe_count == (size_t)PROBES_MAX)
+        return NULL;
+    c->probe_count++;
+    probe->url = url;
+    probe->config = c->connection->config;
+    probe->config.endpoints = &probe->url;
+    probe->config.n_endpoints = 1;
+    probe->config.no_retry = true;
+    probe->err = client_open(&probe->config, &probe->client, &probe->msg);
+    if (probe->err == 0)
+        probe->err = read_status(c, probe);
+    return probe;
+}
+
+int probe_members(struct collector *c, struct probe *probe,
+                  const Etcdserverpb__MemberListResponse **list)
+{
+    Etcdserverpb__MemberListRequest request =
+        ETCDSERVERPB__MEMBER_LIST_REQUEST__INIT;
+    const struct client_call call = {
+        .method = "/etcdserverpb.Cluster/MemberList",
+        .request = &request.base,
+        .response_type = &etcdserverpb__member_list_response__descriptor};
+    ProtobufCMessage *response;
+    int err = call_probe(c, probe, call, &response);
+
+    if (err == 0)
+        *list = (Etcdserverpb__MemberListResponse *)response;
+    return err;
+}
+
+void probe_auth(struct collector *c, struct probe *probe)
+{
+    Etcdserverpb__AuthStatusRequest request =
+        ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
+    const struct client_call call = {
+        .method = "/etcdserverpb.Auth/AuthStatus",
+        .request = &request.base,
+        .response_type = &etcdserverpb__auth_status_response__descriptor};
+    ProtobufCMessage *response;
+    int err = call_probe(c, probe, call, &response);
+
+    if (err == 0 && !((Etcdserverpb__AuthStatusResponse *)response)->enabled)
+        c->cluster->auth = DOCTOR_AUTH_OFF;
+    else if (err == 0 || err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
+        c->cluster->auth = DOCTOR_AUTH_ON;
+}
+
+void probe_hash(struct collector *c, struct probe *probe)
+{
+    Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
+    const struct client_call call = {
+        .method = "/etcdserverpb.Maintenance/HashKV",
+        .request = &request.base,
+        .response_type = &etcdserverpb__hash_kvresponse__descriptor};
+    const Etcdserverpb__HashKVResponse *hash;
+    ProtobufCMessage *response;
+    int err;
+
+    request.revision = c->cluster->hash_revision;
+    err = call_probe(c, probe, call, &response);
+    if (err < 0) {
+        c->cluster->no_hashes = doctor_text_of(
+            err == ERR_DEADLINE ? "HashKV timed out; raise --command-timeout"
+                                : probe->msg.text);
+        return;
+    }
+    hash = (Etcdserverpb__HashKVResponse *)response;
+    probe->member->has_hash = true;
+    probe->member->hash = hash->hash;
+    probe->member->compact_revision = hash->compact_revision;
+}

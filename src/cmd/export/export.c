@@ -1,0 +1,242 @@
+/* Implements "chorad export": writes the store as an etcd database, plus a WAL
+ * with the entries that the store does not contain yet. */
+#include "cmd/export.h"
+#include "cmd/offline.h"
+
+#include "chorad/base/file.h"
+#include "chorad/identity.h"
+#include "chorad/raft.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+#include <unistd.h>
+
+#define BUFFER_BYTES ((size_t)1 << 20)
+
+struct export
+{
+    const struct options *options;
+    struct place place;
+    struct wal_contents log;
+    char *dir; /* <to>/member.tmp */
+    struct progress_meter meter;
+    /* The database's file. */
+    char *path;
+    int fd;
+    uint8_t *buffer;
+    size_t filled;
+    struct errmsg *msg;
+};
+
+/* ---- the database ---- */
+
+/* The error names the file, as it may be on another disk than the store. */
+static int flush_image(struct export *e)
+{
+    int err = file_write_all(e->fd, e->buffer, e->filled, e->msg);
+
+    e->filled = 0;
+    return err < 0 ? err_wrap(e->msg, err, "%s", e->path) : 0;
+}
+
+static int append_image(void *arg, struct bytes bytes)
+{
+    struct export *e = arg;
+
+    /* Pages come one by one, and a write for each would take most of the time.
+     */
+    if (bytes.len > BUFFER_BYTES - e->filled) {
+        int err = flush_image(e);
+
+        if (err < 0)
+            return err;
+    }
+    if (bytes.len > BUFFER_BYTES) {
+        int err = file_write_all(e->fd, bytes.data, bytes.len, e->msg);
+
+        return err < 0 ? err_wrap(e->msg, err, "%s", e->path) : 0;
+    }
+    memcpy(e->buffer + e->filled, bytes.data, bytes.len);
+    e->filled += bytes.len;
+    return 0;
+}
+
+static int report_export(void *arg, const struct snapshot_progress *at)
+{
+    struct export *e = arg;
+
+    return tool_report(&e->meter, at);
+}
+
+/* One transaction: keys, leases and users of one moment. */
+static int read_exported_store(struct export *e)
+{
+    struct snapshot_sink sink = {NULL, append_image, report_export, e};
+    struct store_reader *reader;
+    int err = store_reader_open(e->place.store, &reader);
+
+    if (err < 0)
+        return err_set(e->msg, err, "failed to read the store: %s",
+                       err_text(err));
+    err = store_read_begin(reader);
+    if (err == 0) {
+        err = snapshot_write(reader, &sink, e->msg);
+        store_read_end(reader);
+    } else {
+        (void)err_set(e->msg, err, "failed to read the store: %s",
+                      err_text(err));
+    }
+    store_reader_close(reader);
+    return err;
+}
+
+static int write_database(struct export *e)
+{
+    int err;
+
+    /* O_EXCL: the directory was made for this, and no file of another process
+     * is overwritten. */
+    e->fd = open(e->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    if (e->fd < 0)
+        return err_errno(e->msg, errno, "%s", e->path);
+    e->buffer = mem_alloc(BUFFER_BYTES);
+    tool_progress_meter(&e->meter, e->options, "exporting");
+    err = read_exported_store(e);
+    if (err == 0)
+        err = flush_image(e);
+    progress_meter_end(&e->meter);
+    if (err == 0 && fsync(e->fd) != 0)
+        err = err_errno(e->msg, errno, "%s", e->path);
+    if (close(e->fd) != 0 && err == 0)
+        err = err_errno(e->msg, errno, "%s", e->path);
+    free(e->buffer);
+    return err;
+}
+
+/* ---- the log ---- */
+
+/* The store's newest entry has to be in the log, or where it begins. */
+static int check_log_has_applied(const struct export *e, uint64_t applied)
+{
+    uint64_t first = e->log.snapshot.index;
+    uint64_t last = first + e->log.entry_count;
+
+    if (applied >= first && applied <= last)
+        return 0;
+    return err_set(e->msg, ERR_CORRUPT,
+                   "the store in %s ends at entry %" PRIu64
+                   ", but the WAL in %s has entries %" PRIu64 " to %" PRIu64,
+                   e->place.kv_dir, applied, e->place.wal_dir, first + 1, last);
+}
+
+/* What was applied was committed, also if the log doesn't say so yet. */
+static int write_exported_log(struct export *e, uint64_t applied)
+{
+    const struct wal_snapshot *start = &e->log.snapshot;
+    struct raft_snapshot *snapshot =
+        start->index == 0 ? NULL
+                          : raft_snapshot_new(start->index, start->term,
+                                              &start->conf_state, NULL);
+    char *dir = mem_printf("%s/wal", e->dir);
+    struct new_log log = {
+        .dir = dir,
+        .metadata = e->log.metadata,
+        .before = snapshot,
+        .entries = e->log.entries,
+        .entry_count = e->log.entry_count,
+        .hard_state = e->log.hard_state,
+    };
+    int err;
+
+    if (log.hard_state.commit < applied)
+        log.hard_state.commit = applied;
+    err = new_log_write(&log, e->msg);
+    raft_snapshot_unref(snapshot);
+    free(dir);
+    return err;
+}
+
+/* etcd ignores the file. Peers need it to recognize this member if chorad takes the
+ * directory over again. */
+static int export_identity(struct export *e)
+{
+    char *from = mem_printf("%s/" IDENTITY_FILE, e->place.wal_dir);
+    char *to = mem_printf("%s/wal/" IDENTITY_FILE, e->dir);
+    struct buf text = {0};
+    int err = file_read(from, IDENTITY_TEXT_MAX, &text, e->msg);
+
+    if (err == 0)
+        err = file_write_atomic(to, text.data, text.len, 0600, e->msg);
+    else if (err == ERR_NOTFOUND)
+        err = 0;
+    buf_close(&text);
+    free(to);
+    free(from);
+    return err;
+}
+
+/* ---- all of it ---- */
+
+static int export_all(struct export *e)
+{
+    char *snap = mem_printf("%s/snap", e->dir);
+    uint64_t applied;
+    uint64_t term;
+    int err;
+
+    e->path = mem_printf("%s/db", snap);
+    store_consistent_index(e->place.store, &applied, &term);
+    /* Before anything is made: entries between log and store would be lost, and
+     * etcd would start all the same. */
+    err = check_log_has_applied(e, applied);
+    if (err == 0)
+        err = place_prepare(e->options->to, e->msg);
+    if (err == 0)
+        err = file_make_dirs(snap, e->msg);
+    if (err == 0)
+        err = write_database(e);
+    if (err == 0)
+        /* Each level before the one above it, the name that makes it valid
+         * last. */
+        err = file_sync_dir(snap, e->msg);
+    if (err == 0)
+        err = write_exported_log(e, applied);
+    if (err == 0)
+        err = export_identity(e);
+    if (err == 0)
+        err = place_finish(e->options->to, e->msg);
+    if (err < 0)
+        (void)file_remove_tree(e->dir, NULL);
+    free(snap);
+    free(e->path);
+    return err;
+}
+
+int export_run(const struct options *options)
+{
+    struct errmsg msg = {""};
+    struct export e = {.options = options, .msg = &msg};
+    int err = place_open(&e.place, options, &msg);
+
+    if (err == 0 && (options->to == NULL || options->to[0] == '\0'))
+        err = err_set(&msg, ERR_INVALID, "--to is required");
+    if (err == 0)
+        err = wal_read(e.place.wal_dir, NULL, &e.log, &msg);
+    if (err == 0) {
+        e.dir = mem_printf("%s/member.tmp", options->to);
+        err = export_all(&e);
+        free(e.dir);
+    }
+    if (err == 0)
+        (void)printf("exported member %" PRIx64 " of cluster %" PRIx64
+                     ": start etcd 3.7 with --data-dir %s\n",
+                     e.log.metadata.node_id, e.log.metadata.cluster_id,
+                     options->to);
+    wal_contents_close(&e.log);
+    place_close(&e.place);
+    return err == 0 ? EXIT_OK : tool_fail(&msg);
+}

@@ -1,0 +1,454 @@
+/* Turns a restored store into the data directory of a member of a new cluster.
+ *
+ *   <data-dir>/member.tmp/kv    the store, with the new members
+ *              member.tmp/wal   their additions to the cluster, committed
+ *
+ * When all of it is on disk member.tmp becomes member. A log elsewhere
+ * (--wal-dir) is finished before; should the command be cut off in between,
+ * member.tmp/wal-dir says whose it is. */
+#include "cmd/restore.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+#include "chorad/cluster.h"
+#include "chorad/config.h"
+#include "chorad/identity.h"
+#include "chorad/mvcc.h"
+#include "chorad/raft.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define TERM 1
+#define WAL_DIR_FILE "wal-dir"
+
+struct restore {
+    const struct options *options;
+    struct config config;
+    struct cluster_member *members; /* sorted by id */
+    uint64_t *ids;
+    size_t n;
+    uint64_t own_id;
+    uint64_t cluster_id;
+    char *data_dir;
+    char *tmp;
+    const struct restore_source *source;
+    struct restore_edits edits;
+    struct errmsg *msg;
+};
+
+/* ---- who belongs to the cluster ---- */
+
+/* The settings are read and checked as those of a member are. */
+static int read_settings(struct restore *r)
+{
+    const struct options *o = r->options;
+    char *argv[] = {
+        (char[]){"chorad"},
+        (char[]){"--name"},
+        (char *)(uintptr_t)o->name,
+        (char[]){"--initial-cluster"},
+        (char *)(uintptr_t)o->initial_cluster,
+        (char[]){"--initial-cluster-token"},
+        (char *)(uintptr_t)o->initial_cluster_token,
+        (char[]){"--initial-advertise-peer-urls"},
+        (char *)(uintptr_t)o->initial_advertise_peer_urls,
+        NULL,
+    };
+    char *env[] = {NULL};
+
+    /* No variables: ETCD_* in this shell may be those of the old member. */
+    if (config_load(9, argv, env, &r->config, r->msg) != CONFIG_RUN)
+        return ERR_INVALID;
+    /* What isn't given follows from the rest, as it will at the member's start.
+     */
+    config_settle(&r->config, NULL);
+    return config_check_bootstrap(&r->config, NULL, r->msg);
+}
+
+static int compare_member_ids(const void *a, const void *b)
+{
+    const struct cluster_member *x = a;
+    const struct cluster_member *y = b;
+
+    return x->id < y->id ? -1 : x->id > y->id;
+}
+
+/* Sorted by id, as the store and Raft have them. */
+static void name_members(struct restore *r)
+{
+    const struct config *c = &r->config;
+
+    r->n = c->n_members;
+    r->members = mem_zalloc(r->n * sizeof(r->members[0]));
+    r->ids = mem_zalloc(r->n * sizeof(r->ids[0]));
+    for (size_t i = 0; i < r->n; i++) {
+        const struct config_member *from = &c->members[i];
+        struct cluster_member *member = &r->members[i];
+
+        member->name = mem_strdup(from->name);
+        member->peer_urls =
+            mem_zalloc((from->peer_urls.n + 1) * sizeof(char *));
+        for (size_t u = 0; u < from->peer_urls.n; u++)
+            member->peer_urls[u] = mem_strdup(from->peer_urls.items[u].text);
+        /* From URLs and token, so that each member of the new cluster comes to
+         * the same ids by itself. */
+        member->id = cluster_member_id((const char *const *)member->peer_urls,
+                                       c->initial_cluster_token);
+        if (strcmp(from->name, c->name) == 0)
+            r->own_id = member->id;
+    }
+    qsort(r->members, r->n, sizeof(r->members[0]), compare_member_ids);
+    for (size_t i = 0; i < r->n; i++)
+        r->ids[i] = r->members[i].id;
+    r->cluster_id = cluster_id(r->ids, r->n);
+}
+
+/* ---- the store ---- */
+
+struct deletion {
+    struct store *store;
+    enum store_bucket bucket;
+};
+
+static int delete_record(void *arg, struct bytes key, struct bytes value)
+{
+    struct deletion *d = arg;
+
+    (void)value;
+    store_delete(d->store, d->bucket, key);
+    return 0;
+}
+
+/* The records of the buckets members and members_removed are those of the old
+ * cluster. */
+static int put_new_members(const struct restore *r, struct store *store)
+{
+    struct deletion members = {store, STORE_MEMBERS};
+    struct deletion removed = {store, STORE_MEMBERS_REMOVED};
+    char key[17];
+    /* The old members stay nowhere: they may still run, and must not be taken
+     * for members of this cluster. */
+    int err = store_load(store, STORE_MEMBERS, delete_record, &members);
+
+    if (err == 0)
+        err = store_load(store, STORE_MEMBERS_REMOVED, delete_record, &removed);
+    if (err < 0)
+        return err_set(r->msg, err, "failed to write the membership: %s",
+                       err_text(err));
+    for (size_t i = 0; i < r->n; i++) {
+        char *json = cluster_member_json(&r->members[i]);
+
+        (void)snprintf(key, sizeof(key), "%" PRIx64, r->members[i].id);
+        (void)store_put(store, STORE_MEMBERS, bytes_of_string(key),
+                        bytes_of_string(json));
+        free(json);
+    }
+    return 0;
+}
+
+static int note_newest(void *arg, struct bytes key, struct bytes value)
+{
+    struct mvcc_rev rev;
+    bool tombstone;
+
+    (void)value;
+    if (mvcc_decode_rev(key, &rev, &tombstone) < 0)
+        return ERR_CORRUPT;
+    if (rev.main > *(int64_t *)arg)
+        *(int64_t *)arg = rev.main;
+    return 0;
+}
+
+static int bump_revision(const struct restore *r, struct store *store)
+{
+    uint64_t by = r->edits.bump_by;
+    int64_t newest = 0;
+    int err = store_load(store, STORE_KEY, note_newest, &newest);
+
+    if (err < 0)
+        return err_set(r->msg, err, "bucket key: %s", err_text(err));
+    if (by > (uint64_t)(INT64_MAX - newest))
+        return err_set(r->msg, ERR_INVALID,
+                       "--bump-revision: revision %" PRId64
+                       " would overflow; use a smaller value",
+                       newest);
+    mvcc_bump_store(store, newest + (int64_t)by);
+    return 0;
+}
+
+static int clear_alarms(const struct restore *r, struct store *store)
+{
+    struct deletion alarms = {store, STORE_ALARM};
+    int err = store_load(store, STORE_ALARM, delete_record, &alarms);
+
+    return err < 0 ? err_set(r->msg, err, "bucket alarm: %s", err_text(err))
+                   : 0;
+}
+
+/* All of them vote: a new cluster has no learners. */
+static int save_voters(const struct restore *r, struct store *store)
+{
+    struct cluster *cluster;
+    int err = cluster_open(store, &cluster, r->msg);
+
+    if (err < 0)
+        return err;
+    cluster_save_conf_state(cluster, r->ids, r->n, NULL, 0);
+    cluster_close(cluster);
+    return 0;
+}
+
+static int edit_store(const struct restore *r, struct store *store)
+{
+    int err = save_voters(r, store);
+
+    if (err == 0)
+        err = put_new_members(r, store);
+    if (err == 0 && r->edits.clear_alarms)
+        err = clear_alarms(r, store);
+    if (err == 0 && r->edits.bump_by > 0)
+        err = bump_revision(r, store);
+    if (err < 0)
+        return err;
+    if (r->edits.bump_to > 0)
+        mvcc_bump_store(store, (int64_t)r->edits.bump_to);
+    /* As if the entries that add the members had been applied. */
+    store_mark(store, r->n, TERM);
+    err = store_flush_wait(store);
+    return err < 0 ? err_set(r->msg, err, "failed to write the store: %s",
+                             err_text(err))
+                   : 0;
+}
+
+static int build_restored_store(struct restore *r)
+{
+    char *dir = mem_printf("%s/kv", r->tmp);
+    struct store_config config = {.dir = dir};
+    struct store *store;
+    int err = r->source->build(r->source->arg, r->tmp, &r->edits, r->msg);
+
+    if (err == 0)
+        err = store_open(&config, &store, r->msg);
+    if (err == 0) {
+        err = edit_store(r, store);
+        store_close(store);
+    }
+    /* Marks the store as restored, so that it never starts on another WAL. */
+    if (err == 0)
+        err = identity_write_file(dir, &(struct identity){0}, r->msg);
+    if (err < 0)
+        (void)file_remove_tree(r->tmp, NULL);
+    free(dir);
+    return err;
+}
+
+/* ---- the log ---- */
+
+static int write_origin(const struct restore *r, const char *wal_dir)
+{
+    struct identity identity = {.origin = r->edits.origin};
+
+    (void)identity_add(&identity,
+                       (struct identity_entry){r->own_id, random_u64() | 1});
+    return identity_write_file(wal_dir, &identity, r->msg);
+}
+
+static int write_first_log(const struct restore *r, const char *dir)
+{
+    struct raft_entry *entries = mem_zalloc(r->n * sizeof(entries[0]));
+    struct raft_conf_state conf = {0};
+    struct new_log log = {
+        .dir = dir,
+        .metadata = {r->own_id, r->cluster_id},
+        .entries = entries,
+        .entry_count = r->n,
+        .hard_state = {TERM, r->ids[0], r->n},
+    };
+    int err;
+
+    for (size_t i = 0; i < r->n; i++) {
+        char *json = cluster_member_json(&r->members[i]);
+        struct raft_conf_change cc = {
+            .v1 = true,
+            .change_count = 1,
+            .changes = {{RAFT_CONF_ADD_NODE, r->ids[i]}},
+            .context = bytes_of_string(json),
+        };
+
+        entries[i] = raft_conf_change_entry(&cc);
+        /* Committed by hand: there are no voters yet. */
+        entries[i].term = TERM;
+        entries[i].index = i + 1;
+        raft_ids_add(&conf.voters, r->ids[i]);
+        free(json);
+    }
+    log.after = raft_snapshot_new(r->n, TERM, &conf, NULL);
+    err = new_log_write(&log, r->msg);
+    if (err == 0 && r->edits.origin != 0)
+        err = write_origin(r, dir);
+    raft_snapshot_unref(log.after);
+    raft_conf_state_close(&conf);
+    for (size_t i = 0; i < r->n; i++)
+        raft_entry_unref(&entries[i]);
+    free(entries);
+    return err;
+}
+
+/* The note is written before the WAL. It is stale once the directory has a member. */
+static bool is_interrupted_in(const struct restore *r, const char *wal_dir)
+{
+    char *note = mem_printf("%s/" WAL_DIR_FILE, r->tmp);
+    char *member = mem_printf("%s/member", r->data_dir);
+    struct buf noted = {0};
+    bool interrupted =
+        !file_exists(member) && file_read(note, 4096, &noted, NULL) == 0 &&
+        bytes_cmp(bytes_of(noted.data, noted.len), bytes_of_string(wal_dir)) ==
+            0;
+
+    buf_close(&noted);
+    free(member);
+    free(note);
+    return interrupted;
+}
+
+/* Removes what an interrupted restore has left, and refuses any other WAL or identity.
+ * The directory itself may exist, because it is often a mount point. */
+static int clear_wal_dir(const struct restore *r, const char *dir)
+{
+    char *identity = mem_printf("%s/" IDENTITY_FILE, dir);
+    bool has_wal = false;
+    int err = 0;
+
+    if (is_interrupted_in(r, dir)) {
+        err = file_remove_tree(identity, r->msg);
+        if (err == 0)
+            err = wal_remove(dir, r->msg);
+    }
+    if (err == 0)
+        err = wal_exists(dir, &has_wal, r->msg);
+    if (err == 0 && (has_wal || file_exists(identity)))
+        err =
+            err_set(r->msg, ERR_EXISTS,
+                    "wal-dir \"%s\" exists and holds a member's %s, which "
+                    "does not belong to the restored data; stop the member, "
+                    "move the directory's contents away and repeat the command",
+                    dir, has_wal ? "WAL" : "identity file");
+    free(identity);
+    return err;
+}
+
+static int note_wal_dir(const struct restore *r, const char *dir)
+{
+    char *file = mem_printf("%s/" WAL_DIR_FILE, r->tmp);
+    int err = file_write_atomic(file, dir, strlen(dir), 0600, r->msg);
+
+    free(file);
+    return err;
+}
+
+/* ---- all of it ---- */
+
+static int make_within(struct restore *r)
+{
+    char *dir = mem_printf("%s/wal", r->tmp);
+    int err = place_prepare(r->data_dir, r->msg);
+
+    if (err == 0)
+        err = build_restored_store(r);
+    if (err == 0)
+        err = write_first_log(r, dir);
+    if (err == 0)
+        err = place_finish(r->data_dir, r->msg);
+    free(dir);
+    return err;
+}
+
+/* Two file systems, and no rename that covers both: the log is complete before
+ * the store gets its name. */
+static int make_elsewhere(struct restore *r, const char *wal_dir)
+{
+    char *note = mem_printf("%s/member/" WAL_DIR_FILE, r->data_dir);
+    /* First, as the note that says whose log it is lies in what place_prepare
+     * removes. */
+    int err = clear_wal_dir(r, wal_dir);
+
+    if (err == 0)
+        err = place_prepare(r->data_dir, r->msg);
+    if (err == 0)
+        err = build_restored_store(r);
+    if (err == 0)
+        err = note_wal_dir(r, wal_dir);
+    if (err == 0)
+        err = write_first_log(r, wal_dir);
+    if (err == 0)
+        err = place_finish(r->data_dir, r->msg);
+    if (err == 0)
+        (void)file_remove_tree(note, NULL);
+    free(note);
+    return err;
+}
+
+static bool has_wal_dir(const struct options *options)
+{
+    return options->wal_dir != NULL && options->wal_dir[0] != '\0';
+}
+
+static int restore_all(struct restore *r)
+{
+    return has_wal_dir(r->options) ? make_elsewhere(r, r->options->wal_dir)
+                                   : make_within(r);
+}
+
+/* Also after a start that failed half way: zeroed fields are fine. */
+static void close_restore(struct restore *r)
+{
+    for (size_t i = 0; i < r->n; i++)
+        cluster_member_close(&r->members[i]);
+    free(r->members);
+    free(r->ids);
+    free(r->data_dir);
+    free(r->tmp);
+    config_close(&r->config);
+}
+
+char *restore_data_dir(const struct options *options)
+{
+    return options->data_dir != NULL && options->data_dir[0] != '\0'
+               ? mem_strdup(options->data_dir)
+               : mem_printf("%s.etcd", options->name);
+}
+
+void restore_print_start(const struct options *options)
+{
+    char *data_dir = restore_data_dir(options);
+
+    (void)printf("start chorad --name %s with --data-dir %s", options->name,
+                 data_dir);
+    if (has_wal_dir(options))
+        (void)printf(" --wal-dir %s", options->wal_dir);
+    (void)putchar('\n');
+    free(data_dir);
+}
+
+int restore_member(const struct options *options,
+                   const struct restore_source *source, struct errmsg *msg)
+{
+    struct restore r = {.options = options, .source = source, .msg = msg};
+    int err;
+
+    r.data_dir = restore_data_dir(options);
+    r.tmp = mem_printf("%s/member.tmp", r.data_dir);
+    err = read_settings(&r);
+    if (err == 0) {
+        name_members(&r);
+        err = source->check(source->arg, msg);
+    }
+    if (err == 0)
+        err = restore_all(&r);
+    close_restore(&r);
+    return err;
+}

@@ -1,0 +1,37 @@
+/* Declares how a restored store becomes the data directory of a new member. */
+#ifndef CHORAD_CMD_RESTORE_H
+#define CHORAD_CMD_RESTORE_H
+
+#include "cmd/offline.h"
+
+/* What changes in the restored state, besides the membership. */
+struct restore_edits {
+    /* The new revision, relative to the newest record or absolute. All earlier
+     * revisions are compacted. Both 0: the revision stays. */
+    uint64_t bump_by;
+    uint64_t bump_to;
+    bool clear_alarms;
+    uint64_t origin; /* see identity.h; 0: the member derives it at startup */
+};
+
+struct restore_source {
+    /* Checks the source before anything is written. */
+    int (*check)(void *arg, struct errmsg *msg);
+    /* Builds a durable, closed store in <dir>/kv. */
+    int (*build)(void *arg, const char *dir, struct restore_edits *edits,
+                 struct errmsg *msg);
+    void *arg;
+};
+
+/* --data-dir, or its default. The caller frees it. */
+char *restore_data_dir(const struct options *options);
+
+/* Ends a line of standard output with the flags that start the restored member. */
+void restore_print_start(const struct options *options);
+
+/* Creates the data directory for the member that the flags describe. After an error,
+ * there is no directory from which that member could start with partial data. */
+int restore_member(const struct options *options,
+                   const struct restore_source *source, struct errmsg *msg);
+
+#endif

@@ -1,0 +1,65 @@
+/* Implements "chorad snapshot restore", which restores a member from a snapshot file. */
+#include "cmd/restore.h"
+#include "cmd/snapshot.h"
+
+#include <stdlib.h>
+
+struct snapshot_restore {
+    const struct options *options;
+    struct bbolt_file image;
+};
+
+static int check_image(void *arg, struct errmsg *msg)
+{
+    struct snapshot_restore *r = arg;
+    const struct options *o = r->options;
+    int err = bbolt_file_open(&r->image, o->args[0], msg);
+
+    /* A copy of etcd's own database file has no trailing checksum. */
+    if (err < 0 || o->skip_hash_check)
+        return err;
+    if (!r->image.has_sum)
+        return err_set(msg, ERR_INVALID,
+                       "snapshot missing hash but --skip-hash-check=false");
+    return bbolt_file_check_sum(&r->image, msg);
+}
+
+static int build_from_image(void *arg, const char *dir,
+                            struct restore_edits *edits, struct errmsg *msg)
+{
+    const struct snapshot_restore *r = arg;
+    char *kv_dir = mem_printf("%s/kv", dir);
+    struct progress_meter meter;
+    struct snapshot_build build = {r->image.file, kv_dir, tool_report, &meter};
+    struct snapshot_info info;
+    int err;
+
+    tool_progress_meter(&meter, r->options, "restoring");
+    err = snapshot_build(&build, &info, msg);
+    progress_meter_end(&meter);
+    free(kv_dir);
+    edits->bump_by = r->options->bump_revision;
+    return err;
+}
+
+int restore_run(const struct options *options)
+{
+    struct snapshot_restore r = {options, {.file = {.fd = -1}}};
+    struct restore_source source = {check_image, build_from_image, &r};
+    struct errmsg msg = {""};
+    int err;
+
+    if ((options->bump_revision > 0) != options->mark_compacted) {
+        (void)fputs("Error: --bump-revision and --mark-compacted must be used "
+                    "together\n",
+                    stderr);
+        return EXIT_BAD_USAGE;
+    }
+    err = restore_member(options, &source, &msg);
+    bbolt_file_close(&r.image);
+    if (err < 0)
+        return tool_fail(&msg);
+    (void)printf("restored %s: ", options->args[0]);
+    restore_print_start(options);
+    return EXIT_OK;
+}

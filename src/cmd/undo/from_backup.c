@@ -1,0 +1,190 @@
+/* Reads times and past keys from a continuous backup for "chorad undo". */
+#include "from_backup.h"
+
+#include "chorad/base/file.h"
+#include "chorad/codec.h"
+#include "kv.pb-c.h"
+
+#include <errno.h>
+#include <stdlib.h>
+
+/* The file is a sequence of a size_t and a KeyValue message of that length. */
+struct extract {
+    struct undo_source source; /* first, so that it can be cast */
+    FILE *file;
+    struct arena arena;
+    struct undo_kv kv;
+};
+
+static void keep_if_later(struct backup_mark *best, struct backup_mark mark,
+                          uint64_t time_ms)
+{
+    if (mark.time_ms <= time_ms && mark.index >= best->index)
+        *best = mark;
+}
+
+int undo_backup_find_time(const struct backup_location *location,
+                          uint64_t time_ms, struct backup_mark *mark,
+                          struct errmsg *msg)
+{
+    const struct backup_history *history = location->history;
+    const struct backup_object *next = NULL;
+    const struct backup_chain *chain;
+    struct backup_envelope segment;
+    struct buf data = {0};
+    int err = backup_plan(
+        history, (struct backup_target){BACKUP_TO_TIME, time_ms}, &chain, msg);
+
+    if (err < 0)
+        return err;
+    *mark = (struct backup_mark){chain->base.last, chain->base.revision,
+                                 chain->base.time_ms};
+    for (size_t i = 0; i < history->object_count && next == NULL; i++) {
+        const struct backup_object *o = &history->objects[i];
+
+        if (o->kind != BACKUP_SEGMENT || o->last <= mark->index)
+            continue;
+        if (o->time_ms > time_ms)
+            next = o;
+        keep_if_later(mark,
+                      (struct backup_mark){o->last, o->revision, o->time_ms},
+                      time_ms);
+    }
+    if (next == NULL)
+        return 0;
+    err = backup_get(location->store, next, &data, &segment, msg);
+    for (size_t i = 0; err == 0 && i < backup_mark_count(&segment); i++)
+        keep_if_later(mark, backup_mark_at(&segment, i), time_ms);
+    buf_close(&data);
+    return err;
+}
+
+static int next_in_extract(struct undo_source *source,
+                           const struct undo_kv **kv, struct errmsg *msg)
+{
+    struct extract *extract = (struct extract *)source;
+    const Mvccpb__KeyValue *record = NULL;
+    size_t len;
+
+    *kv = NULL;
+    arena_reset(&extract->arena);
+    if (fread(&len, sizeof(len), 1, extract->file) == 1) {
+        uint8_t *data = arena_alloc(&extract->arena, len);
+
+        if (fread(data, 1, len, extract->file) == len)
+            record = (const Mvccpb__KeyValue *)codec_unpack(
+                &mvccpb__key_value__descriptor, &extract->arena,
+                bytes_of(data, len));
+    } else if (feof(extract->file)) {
+        return 0;
+    }
+    if (record == NULL)
+        return err_set(msg, ERR_IO, "cannot read the temporary file of keys");
+    extract->kv = (struct undo_kv){
+        .key = bytes_of(record->key.data, record->key.len),
+        .value = bytes_of(record->value.data, record->value.len),
+        .mod_revision = record->mod_revision,
+        .lease = record->lease};
+    *kv = &extract->kv;
+    return 0;
+}
+
+static void close_extract(struct undo_source *source)
+{
+    struct extract *extract = (struct extract *)source;
+
+    if (extract->file != NULL)
+        (void)fclose(extract->file);
+    arena_close(&extract->arena);
+    free(extract);
+}
+
+void undo_backup_rewind(struct undo_source *source)
+{
+    rewind(((struct extract *)source)->file);
+}
+
+static int write_extracted(void *file, const struct mvcc_kv *kv)
+{
+    size_t len = kv->record.len;
+
+    return fwrite(&len, sizeof(len), 1, file) == 1 &&
+                   fwrite(kv->record.data, 1, len, file) == len
+               ? 0
+               : ERR_IO;
+}
+
+static int extract_prefix(struct mvcc *mvcc, struct bytes prefix, FILE *file,
+                          struct errmsg *msg)
+{
+    struct mvcc_range range = {.key = prefix.len > 0 ? prefix : bytes_of("", 1),
+                               .want = MVCC_RECORDS};
+    struct mvcc_range_result result;
+    struct mvcc_reader *reader;
+    struct buf end = {0};
+    int err = mvcc_reader_open(mvcc, &reader);
+
+    if (err == 0) {
+        undo_prefix_end(&end, prefix);
+        range.end = bytes_of(end.data, end.len);
+        err = mvcc_range(reader, &range, write_extracted, file, &result);
+        mvcc_reader_close(reader);
+        buf_close(&end);
+    }
+    if (ferror(file) || fflush(file) != 0)
+        return err_errno(msg, errno, "cannot write to $TMPDIR");
+    if (err < 0)
+        return err_set(msg, err, "cannot read the keys: %s", err_text(err));
+    rewind(file);
+    return 0;
+}
+
+static int replay_and_extract(const struct replay_config *config,
+                              struct bytes prefix, int64_t revision,
+                              struct extract *extract, struct errmsg *msg)
+{
+    struct backup_target target = {BACKUP_TO_REVISION, (uint64_t)revision};
+    char *path = mem_printf("%s/keys", config->dir);
+    struct replay *replay = NULL;
+    int err;
+
+    extract->file = fopen(path, "w+e");
+    if (extract->file == NULL)
+        err = err_errno(msg, errno, "%s", path);
+    else
+        err = replay_to_target(config, target, &replay, msg);
+    if (err == 0 && extract->file != NULL)
+        err = extract_prefix(replay_mvcc(replay), prefix, extract->file, msg);
+    replay_close(replay);
+    free(path);
+    return err;
+}
+
+int undo_backup_open(struct backup_location *location, struct bytes prefix,
+                     int64_t revision, struct undo_source **out,
+                     struct errmsg *msg)
+{
+    struct replay_config config;
+    struct extract *extract;
+    char *dir;
+    int err = tool_make_temp_dir("undo", &dir, msg);
+
+    if (err < 0)
+        return err;
+    extract = mem_zalloc(sizeof(*extract));
+    extract->source = (struct undo_source){next_in_extract, close_extract};
+    config = location_replay_config(location, dir);
+    config.check_hashes = true;
+    err = replay_and_extract(&config, prefix, revision, extract, msg);
+    progress_meter_end(&location->meter);
+    if (err == 0)
+        err = file_remove_tree(dir, msg);
+    else
+        (void)file_remove_tree(dir, NULL);
+    free(dir);
+    if (err < 0)
+        close_extract(&extract->source);
+    else
+        *out = &extract->source;
+    return err;
+}

@@ -1,0 +1,24 @@
+/* Gives "chorad undo" the times and the compacted revisions that only a
+ * continuous backup has. */
+#ifndef CHORAD_CMD_UNDO_FROM_BACKUP_H
+#define CHORAD_CMD_UNDO_FROM_BACKUP_H
+
+#include "chorad/undo.h"
+#include "cmd/backup.h"
+
+/* Finds the last mark up to that time. It reads at most one segment, and needs
+ * no private key. */
+int undo_backup_find_time(const struct backup_location *location,
+                          uint64_t time_ms, struct backup_mark *mark,
+                          struct errmsg *msg);
+
+/* Replays the backup in $TMPDIR and keeps the keys under the prefix in an
+ * unlinked file there. */
+int undo_backup_open(struct backup_location *location, struct bytes prefix,
+                     int64_t revision, struct undo_source **out,
+                     struct errmsg *msg);
+
+/* Returns a source from undo_backup_open to its first key. */
+void undo_backup_rewind(struct undo_source *source);
+
+#endif

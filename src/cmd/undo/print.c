@@ -1,0 +1,193 @@
+/* Formats the output of "chorad undo". */
+#include "print.h"
+
+#include "chorad/base/base64.h"
+#include "chorad/base/json_string.h"
+#include "chorad/base/quote.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+static const struct {
+    const char *name;    /* in JSON */
+    const char *label;   /* before a key */
+    const char *planned; /* after a count, in a preview */
+    const char *applied;
+} actions[UNDO_ACTION_COUNT] = {
+    [UNDO_UNCHANGED] = {"unchanged", "", "unchanged", "unchanged"},
+    [UNDO_RESTORE] = {"restore", "restore", "to restore", "restored"},
+    [UNDO_REVERT] = {"revert", "revert", "to revert", "reverted"},
+    [UNDO_DELETE] = {"delete", "delete", "to delete", "deleted"},
+    [UNDO_CREATED_SINCE] = {"created_since", "keep (created since)",
+                            "created since", "created since"},
+    [UNDO_CHANGED_SINCE] = {"changed_since", "skip (changed since)",
+                            "changed since", "changed since"},
+    [UNDO_LEASE_GONE] = {"lease_gone", "skip (lease gone)",
+                         "without their lease", "without their lease"},
+    [UNDO_TOO_LARGE] = {"too_large", "skip (too large)", "too large",
+                        "too large"},
+};
+
+static void write_and_close(struct buf *out)
+{
+    (void)fwrite(out->data, 1, out->len, stdout);
+    buf_close(out);
+}
+
+/* Bytes that are not printable text go into NAME64, as base64. */
+static void append_bytes_field(struct buf *out, const char *name,
+                               struct bytes bytes)
+{
+    if (quote_is_printable(bytes)) {
+        buf_printf(out, "\"%s\":", name);
+        (void)json_append_string(out, bytes, JSON_PLAIN);
+        return;
+    }
+    buf_printf(out, "\"%s64\":\"", name);
+    base64_encode(out, BASE64_PADDED, bytes);
+    buf_printf(out, "\"");
+}
+
+void undo_print_begin(const struct undo_printer *printer)
+{
+    const struct undo_run *run = printer->run;
+    const char *source = printer->from_backup ? "backup" : "history";
+    struct buf out = {0};
+
+    if (printer->json) {
+        buf_printf(&out, "{");
+        append_bytes_field(&out, "prefix", run->cluster->prefix);
+        buf_printf(&out,
+                   ",\"to_revision\":%" PRId64 ",\"until_revision\":%" PRId64
+                   ",\"start_revision\":%" PRId64
+                   ",\"source\":\"%s\",\"applied\":%s,\"keys\":[",
+                   run->target_revision, run->until_revision,
+                   printer->start_revision, source,
+                   run->apply ? "true" : "false");
+    } else {
+        buf_printf(&out, "Comparing prefix ");
+        quote_bytes(&out, run->cluster->prefix);
+        buf_printf(&out,
+                   " at revision %" PRId64
+                   " (from the %s) with the current revision %" PRId64 ".\n",
+                   run->target_revision, source, printer->start_revision);
+    }
+    write_and_close(&out);
+    /* The start revision is needed to reverse a run that is killed. */
+    (void)fflush(stdout);
+}
+
+void undo_print_key(void *arg, enum undo_action action, struct bytes key,
+                    int64_t lease)
+{
+    struct undo_printer *printer = arg;
+    struct buf out = {0};
+
+    if (printer->json) {
+        buf_printf(&out, "%s\n{\"action\":\"%s\",",
+                   printer->printed_keys > 0 ? "," : "", actions[action].name);
+        append_bytes_field(&out, "key", key);
+        if (lease != 0)
+            buf_printf(&out, ",\"lease\":\"%" PRIx64 "\"", (uint64_t)lease);
+        buf_printf(&out, "}");
+    } else {
+        buf_printf(&out, "%-21s ", actions[action].label);
+        quote_bytes(&out, key);
+        if (lease != 0)
+            buf_printf(&out, " lease %" PRIx64, (uint64_t)lease);
+        buf_printf(&out, "\n");
+    }
+    printer->printed_keys++;
+    write_and_close(&out);
+}
+
+static void append_json_end(struct buf *out, const struct undo_result *result,
+                            const struct errmsg *failure)
+{
+    buf_printf(out, "],\n\"counts\":");
+    for (int i = 0; i < UNDO_ACTION_COUNT; i++)
+        buf_printf(out, "%c\"%s\":%" PRIu64, i == 0 ? '{' : ',',
+                   actions[i].name, result->counts[i]);
+    buf_printf(out, "}");
+    if (result->last_revision != 0)
+        buf_printf(out,
+                   ",\"reverse\":{\"to_revision\":%" PRId64
+                   ",\"until_revision\":%" PRId64 "}",
+                   result->before_revision, result->last_revision);
+    if (failure != NULL) {
+        buf_printf(out, ",\"error\":");
+        (void)json_append_string(out, bytes_of_string(failure->text),
+                                 JSON_PLAIN);
+    }
+    buf_printf(out, "}\n");
+}
+
+static void append_counts(struct buf *out, const struct undo_run *run,
+                          const struct undo_result *result)
+{
+    buf_printf(out, "Keys: ");
+    for (int i = UNDO_UNCHANGED + 1; i < UNDO_ACTION_COUNT; i++)
+        if (result->counts[i] > 0)
+            buf_printf(out, "%" PRIu64 " %s, ", result->counts[i],
+                       run->apply ? actions[i].applied : actions[i].planned);
+    buf_printf(out, "%" PRIu64 " unchanged.\n", result->counts[UNDO_UNCHANGED]);
+}
+
+/* Names revisions, because --to-time and --overwrite depend on the clock. */
+static void append_flags(struct buf *out, struct bytes prefix,
+                         int64_t to_revision, int64_t until_revision)
+{
+    buf_printf(out, "  --prefix ");
+    quote_shell_word(out, prefix);
+    buf_printf(out, " --to-revision %" PRId64, to_revision);
+    if (until_revision != 0)
+        buf_printf(out, " --until-revision %" PRId64, until_revision);
+}
+
+static void append_advice(struct buf *out, const struct undo_run *run,
+                          const struct undo_result *result)
+{
+    const uint64_t *counts = result->counts;
+
+    if (run->until_revision == 0 &&
+        counts[UNDO_CHANGED_SINCE] + counts[UNDO_CREATED_SINCE] > 0)
+        buf_printf(out, "Existing keys are kept. To revert them too, add "
+                        "--until-revision with the last\nrevision of the "
+                        "mistake, or --overwrite to discard all later "
+                        "writes.\n");
+    if (counts[UNDO_TOO_LARGE] > 0)
+        buf_printf(out, "To restore the large keys, raise the members' "
+                        "--max-request-bytes.\n");
+    if (counts[UNDO_RESTORE] + counts[UNDO_REVERT] + counts[UNDO_DELETE] == 0) {
+        buf_printf(out, "There is nothing to write.\n");
+    } else if (!run->apply) {
+        buf_printf(out, "This is a preview. To apply it, run chorad undo "
+                        "with:\n");
+        append_flags(out, run->cluster->prefix, run->target_revision,
+                     run->until_revision);
+        buf_printf(out, " --yes\n");
+    }
+}
+
+void undo_print_end(const struct undo_printer *printer,
+                    const struct undo_result *result,
+                    const struct errmsg *failure)
+{
+    struct buf out = {0};
+
+    if (printer->json) {
+        append_json_end(&out, result, failure);
+        write_and_close(&out);
+        return;
+    }
+    append_counts(&out, printer->run, result);
+    if (failure == NULL)
+        append_advice(&out, printer->run, result);
+    if (result->last_revision != 0) {
+        buf_printf(&out, "To reverse these writes, run chorad undo with:\n");
+        append_flags(&out, printer->run->cluster->prefix,
+                     result->before_revision, result->last_revision);
+        buf_printf(&out, "\n");
+    }
+    write_and_close(&out);
+}
