@@ -113,8 +113,10 @@ chorad_module(node_engine request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
 chorad_module(node_domain apply feed
   DIR domain HEADERS node/domain.h chorad/node_config.h)
-chorad_module(node_members node_domain node_engine peer identity doctor json
-  DIR members HEADERS node/members.h chorad/node_calls.h)
+chorad_module(node_remote node_domain node_engine peer
+  DIR remote HEADERS node/remote.h chorad/node_calls.h)
+chorad_module(node_members node_remote identity doctor json
+  DIR members HEADERS node/members.h)
 chorad_module(node_rejoin node_members DIR rejoin HEADERS node/rejoin.h)
 chorad_module(node_leases node_members codec DIR leases HEADERS node/leases.h)
 chorad_module(node_snapshot node_members snapshot DIR snapshot HEADERS node/snapshot.h)

@@ -66,12 +66,12 @@ void node_work(struct node *node, struct node_work *work)
 
 void node_add_peer_connection(struct node *node, int fd)
 {
-    peers_add_connection(node->members.peers, fd);
+    peers_add_connection(node->members.remote.peers, fd);
 }
 
 void node_add_secure_peer_connection(struct node *node, int fd)
 {
-    peers_add_secure_connection(node->members.peers, fd);
+    peers_add_secure_connection(node->members.remote.peers, fd);
 }
 
 void node_change_members(struct node *node, struct node_change *change)
@@ -91,7 +91,7 @@ void node_put_version(const struct node *node, struct buf *out)
 
 void node_status_poll(struct node *node, struct node_status_poll *poll)
 {
-    members_status_poll(&node->members, poll);
+    remote_status_poll(&node->members.remote, poll);
 }
 
 void node_put_status(const struct node *node, struct buf *out)
@@ -101,19 +101,19 @@ void node_put_status(const struct node *node, struct buf *out)
 
 uint64_t node_disconnected_since(const struct node *node, uint64_t id)
 {
-    return peers_inactive_since(node->members.peers, id);
+    return peers_inactive_since(node->members.remote.peers, id);
 }
 
 void node_send_admin_request(struct node *node,
                              struct node_admin_request *admin)
 {
-    members_send_admin_request(&node->members, admin);
+    remote_send_admin_request(&node->members.remote, admin);
 }
 
 void node_cancel_admin_request(struct node *node,
                                struct node_admin_request *admin)
 {
-    members_cancel_admin_request(&node->members, admin);
+    remote_cancel_admin_request(&node->members.remote, admin);
 }
 
 void node_renew(struct node *node, struct node_renewal *renewal)

@@ -174,7 +174,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
     members_check_standing(&node->members,
                            atomic_load(&node->maintenance.published));
     peer_api_check_backlog(&node->peer_api);
-    members_check_forwards(&node->members, now_ns);
+    remote_check_forwards(&node->members.remote, now_ns);
     members_check_identity(&node->members);
     members_check_quorum(&node->members, now_ns);
     rejoin_check(&node->rejoin);
@@ -223,7 +223,7 @@ static uint64_t hook_active_since(void *arg, uint64_t id)
 {
     const struct node *node = arg;
 
-    return peers_active_since(node->members.peers, id);
+    return peers_active_since(node->members.remote.peers, id);
 }
 
 static bool hook_is_removed(void *arg, uint64_t id)

@@ -3,6 +3,7 @@
  *
  *   engine     drives Raft: requests, read barriers, the log, leadership
  *   domain     what entries are applied to: store, index, leases, auth
+ *   remote     requests to the leader and to the other members
  *   members    who belongs to the cluster, how they are reached, their version
  *   rejoin     replaces a member that lost its data
  *   leases     renewed, looked at, let expire

@@ -1,5 +1,5 @@
-/* Manages the cluster's members: the membership, the transport to them,
- * requests to the leader, and the cluster version. */
+/* Manages the cluster's members: the membership, their identities,
+ * Raft's messages to them, and the cluster version. */
 #ifndef CHORAD_NODE_MEMBERS_H
 #define CHORAD_NODE_MEMBERS_H
 
@@ -9,6 +9,7 @@
 #include "chorad/peer.h"
 #include "node/domain.h"
 #include "node/engine.h"
+#include "node/remote.h"
 
 struct version_poll;
 
@@ -35,12 +36,10 @@ struct members {
     const struct node_config *config;
     struct engine *engine;
     struct domain *domain;
+    struct remote remote;
 
-    uint64_t started_ms;      /* since 1970 */
-    struct peers *peers;      /* the transport */
-    struct raft_ids peer_ids; /* whom it knows */
-    uint64_t last_beat_ns;    /* heartbeats sent; 0: none as this leader */
-    struct forward *forwards;
+    uint64_t started_ms;   /* since 1970 */
+    uint64_t last_beat_ns; /* heartbeats sent; 0: none as this leader */
 
     struct identity identity;
     struct identity saved_identity; /* what the file is known to hold */
@@ -184,81 +183,10 @@ void members_note_removals(struct members *members,
 /* Whether one of those removes the member. No messages are exchanged with it. */
 bool members_is_leaving(const struct members *members, uint64_t id);
 
-/* ---- forward.c: requests to the one that leads ---- */
+/* ---- status.c ---- */
 
-/* Tried again until it is answered or its time is over. */
-struct forward {
-    /* Set by the owner, lent until one of the callbacks that end it. */
-    const char *method;
-    char path[64];
-    const char *content_type;
-    const char *authorization; /* or NULL */
-    struct buf body;           /* goes with the forward */
-    size_t response_max;
-    void *arg;
-    /* This member leads itself: true ends it, false waits on. */
-    bool (*local)(struct forward *forward);
-    /* The leader has answered: true ends it, false tries again. */
-    bool (*responded)(struct forward *forward, unsigned status,
-                      struct bytes body);
-    /* Ends it: ERR_TIMEOUT, ERR_NO_LEADER, ERR_STOPPED. */
-    void (*failed)(struct forward *forward, int err);
-
-    struct members *members;
-    struct peers_call call;
-    bool calling;
-    bool canceled;
-    uint64_t timeout_ns;
-    struct forward *next;
-    struct forward **prev;
-};
-
-struct forward *forward_new(struct members *members, const char *method,
-                            const char *path);
-void forward_start(struct forward *forward);
-/* None of its callbacks is called any more. */
-void forward_cancel(struct forward *forward);
-/* What has ended, or never begun. */
-void forward_free(struct forward *forward);
-void members_check_forwards(struct members *members, uint64_t now_ns);
-void members_fail_forwards(struct members *members, int err);
-
-/* ---- broadcast.c: the same question to all others ---- */
-
-struct ask_all {
-    /* Set by the caller, lent until `ended`. */
-    const struct raft_ids *ids; /* NULL: the membership */
-    const char *method;
-    const char *path;
-    const char *content_type; /* or NULL */
-    struct bytes body;
-    size_t response_max;
-    uint64_t timeout_ms; /* 0: that of requests */
-    /* Once for each of them. */
-    void (*responded)(struct ask_all *ask, uint64_t id, int err,
-                      unsigned status, struct bytes body);
-    /* All have answered, or can't; maybe from inside. May free it. */
-    void (*ended)(struct ask_all *ask);
-
-    struct asked_member *asked;
-    size_t waiting;
-};
-
-void members_ask_all(struct members *members, struct ask_all *ask);
-
-/* ---- status_poll.c: how they are ---- */
-
-void members_status_poll(struct members *members,
-                         struct node_status_poll *poll);
 /* What answers GET /chorad/status. */
 void members_put_status(const struct members *members, struct buf *out);
-
-/* ---- admin_request.c: what another member is to do ---- */
-
-void members_send_admin_request(struct members *members,
-                                struct node_admin_request *admin);
-void members_cancel_admin_request(struct members *members,
-                                  struct node_admin_request *admin);
 
 /* ---- version.c, downgrade.c: the cluster's version ---- */
 

@@ -13,8 +13,10 @@ static void tie_parts(struct node *node)
     struct domain *domain = &node->domain;
     struct members *members = &node->members;
 
-    *members =
-        (struct members){.config = config, .engine = engine, .domain = domain};
+    *members = (struct members){.config = config,
+                                .engine = engine,
+                                .domain = domain,
+                                .remote = {.engine = engine, .domain = domain}};
     node->rejoin.members = members;
     node->leases =
         (struct leases){.engine = engine, .domain = domain, .members = members};
@@ -147,7 +149,7 @@ void node_stop(struct node *node)
     uploader_stop(node->uploader);
     /* Renewals that wait for the lessor end with it. */
     lessor_demote(node->domain.lessor);
-    members_fail_forwards(&node->members, ERR_STOPPED);
+    remote_fail_forwards(&node->members.remote, ERR_STOPPED);
 }
 
 /* ---- the end: transport, work under way, store and log, handles ---- */
@@ -174,7 +176,7 @@ static void on_peers_closed(void *arg)
 {
     struct node *node = arg;
 
-    node->members.peers = NULL;
+    node->members.remote.peers = NULL;
     snapshots_forget_sends(&node->snapshots);
     /* Workers that wait for a flush need the entry's mark. */
     apply_finish(node->domain.apply);
@@ -186,5 +188,5 @@ void node_close(struct node *node, void (*closed)(void *arg), void *arg)
     CHECK(node->engine.stopping);
     node->closed = closed;
     node->closed_arg = arg;
-    peers_close(node->members.peers, on_peers_closed, node);
+    peers_close(node->members.remote.peers, on_peers_closed, node);
 }

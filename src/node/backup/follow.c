@@ -102,7 +102,7 @@ void uploader_follow(struct uploader *u, uint64_t now_ns)
     u->polling = true;
     u->polled_ns = now_ns;
     u->polled_leader = leader;
-    forward = forward_new(u->members, "GET", "/chorad/status");
+    forward = forward_new(&u->members->remote, "GET", "/chorad/status");
     forward->response_max = RESPONSE_MAX;
     forward->arg = u;
     forward->local = end_backup_poll_as_leader;

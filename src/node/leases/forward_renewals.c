@@ -83,7 +83,7 @@ static void one_failed(struct forward *forward, int err)
 static void pass_on_one(struct node_renewal *renewal)
 {
     struct forward *forward =
-        forward_new(renewal->leases->members, "POST", "/leases");
+        forward_new(&renewal->leases->members->remote, "POST", "/leases");
     uint8_t *at = buf_reserve(&forward->body, KEEP_ALIVE_MAX);
     uint8_t *end = pb_put_u64(at, KEEP_ALIVE_ID,
                               (uint64_t)renewal->kept[renewal->renewed].id);
@@ -239,7 +239,7 @@ static void send_message(struct leases *leases)
     if (leases->asking || list_is_empty(&leases->waiting))
         return;
     leases->asking = true;
-    forward = forward_new(leases->members, "POST", "/chorad/leases");
+    forward = forward_new(&leases->members->remote, "POST", "/chorad/leases");
     fill_message(leases, forward);
     forward->content_type = "application/octet-stream";
     forward->response_max = LEASES_MESSAGE_MAX;

@@ -141,8 +141,8 @@ static void query_failed(struct forward *forward, int err)
 
 static void forward_query(struct node_lease_query *query)
 {
-    struct forward *forward =
-        forward_new(query->leases->members, "POST", "/leases/internal");
+    struct forward *forward = forward_new(&query->leases->members->remote,
+                                          "POST", "/leases/internal");
     Leasepb__LeaseInternalRequest request =
         LEASEPB__LEASE_INTERNAL_REQUEST__INIT;
     Etcdserverpb__LeaseTimeToLiveRequest inner =

@@ -193,7 +193,7 @@ static void poll_for_defrag(struct auto_defrag *d, bool claim)
                                .timeout_ms = POLL_TIMEOUT_MS,
                                .responded = on_defrag_status,
                                .ended = on_defrag_poll_ended};
-    members_ask_all(maintenance->members, &d->poll);
+    remote_ask_all(&maintenance->members->remote, &d->poll);
 }
 
 static void check_auto_defrag(struct auto_defrag *d, uint64_t now_ns)

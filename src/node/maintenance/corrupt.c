@@ -117,7 +117,7 @@ static void ask_for_hashes(struct corrupt_check *c)
         .responded = hash_responded,
         .ended = all_responded,
     };
-    members_ask_all(members, &c->ask);
+    remote_ask_all(&members->remote, &c->ask);
 }
 
 /* ---- all that is stored ---- */

@@ -34,10 +34,11 @@ static enum peer_versions peer_versions(const struct members *members)
 {
     enum peer_versions result = PEERS_CAPABLE;
 
-    for (size_t i = 0; members->peers != NULL && i < members->peer_ids.count;
+    for (size_t i = 0;
+         members->remote.peers != NULL && i < members->remote.peer_ids.count;
          i++) {
-        unsigned minor =
-            peers_minor_version(members->peers, members->peer_ids.ids[i]);
+        unsigned minor = peers_minor_version(members->remote.peers,
+                                             members->remote.peer_ids.ids[i]);
 
         if (minor == 0)
             result = PEERS_UNKNOWN;

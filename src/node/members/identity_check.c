@@ -47,7 +47,7 @@ void members_publish_identity(struct members *members)
     (void)refresh_identity(members);
     identity_format(&members->identity, &text);
     buf_append(&text, "", 1);
-    peers_set_identity(members->peers, (const char *)text.data);
+    peers_set_identity(members->remote.peers, (const char *)text.data);
     buf_close(&text);
 }
 
@@ -110,7 +110,7 @@ static bool learn_identity(struct members *members, const struct identity *peer)
 
     for (size_t i = 0; i < peer->n; i++)
         if (peer->entries[i].directory != 0 &&
-            raft_ids_has(&members->peer_ids, peer->entries[i].member))
+            raft_ids_has(&members->remote.peer_ids, peer->entries[i].member))
             changed |= identity_add(&members->identity, peer->entries[i]);
     return changed;
 }
@@ -162,7 +162,7 @@ static bool merge_identity(struct members *members, uint64_t from,
             log_conflict(members, from, &peer, member);
         return false;
     }
-    if (raft_ids_has(&members->peer_ids, from) &&
+    if (raft_ids_has(&members->remote.peer_ids, from) &&
         learn_identity(members, &peer)) {
         members->identity_changed = true;
         members_publish_identity(members);
@@ -199,11 +199,11 @@ void members_check_identity(struct members *members)
 {
     struct engine *engine = members->engine;
 
-    if (members->peers == NULL)
+    if (members->remote.peers == NULL)
         return;
     if (engine->role == RAFT_LEADER && members->identity.history == 0) {
         members_choose_history(members, engine->term);
-        peers_probe_now(members->peers);
+        peers_probe_now(members->remote.peers);
     }
     if (members->identity_changed || refresh_identity(members))
         members_publish_identity(members);

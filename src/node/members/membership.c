@@ -67,7 +67,7 @@ static int may_remove(const struct members *members, uint64_t id)
         return ERR_NOT_ENOUGH_STARTED;
     /* One that is down is no part of the active quorum. */
     if (id != members->domain->member_id &&
-        peers_active_since(members->peers, id) == 0)
+        peers_active_since(members->remote.peers, id) == 0)
         return 0;
     active = healthy_voters(members);
     if (active < 1 || active - 1 < 1 + (voters - 1) / 2) {

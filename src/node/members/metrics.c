@@ -128,6 +128,6 @@ void members_close(struct members *members)
     metric_forget(members);
     free(members->metrics.shown_version);
     raft_ids_close(&members->metrics.shown_ids);
-    raft_ids_close(&members->peer_ids);
+    raft_ids_close(&members->remote.peer_ids);
     raft_ids_close(&members->leaving_ids);
 }

@@ -56,7 +56,7 @@ void members_send(struct members *members, struct raft_message *messages,
     if (now_ns != 0)
         members->last_beat_ns = now_ns;
     if (kept > 0)
-        peers_send(members->peers, messages, kept);
+        peers_send(members->remote.peers, messages, kept);
 }
 
 /* ---- who they are ---- */
@@ -64,20 +64,22 @@ void members_send(struct members *members, struct raft_message *messages,
 void members_know_peer(struct members *members,
                        const struct cluster_member *member)
 {
-    if (member->id == members->domain->member_id || members->peers == NULL ||
+    if (member->id == members->domain->member_id ||
+        members->remote.peers == NULL ||
         members_is_leaving(members, member->id))
         return;
-    raft_ids_add(&members->peer_ids, member->id);
-    peers_add(members->peers, member->id,
+    raft_ids_add(&members->remote.peer_ids, member->id);
+    peers_add(members->remote.peers, member->id,
               (const char *const *)(uintptr_t)member->peer_urls);
 }
 
 void members_forget_peer(struct members *members, uint64_t id)
 {
-    if (!raft_ids_has(&members->peer_ids, id) || members->peers == NULL)
+    if (!raft_ids_has(&members->remote.peer_ids, id) ||
+        members->remote.peers == NULL)
         return;
-    raft_ids_remove(&members->peer_ids, id);
-    peers_remove(members->peers, id);
+    raft_ids_remove(&members->remote.peer_ids, id);
+    peers_remove(members->remote.peers, id);
 }
 
 void members_know_peers(struct members *members)
@@ -87,10 +89,10 @@ void members_know_peers(struct members *members)
         cluster_members(members->domain->cluster, &n);
 
     /* From behind, as forgetting one takes it out of the list. */
-    for (size_t i = members->peer_ids.count; i-- > 0;)
-        if (cluster_find(members->domain->cluster, members->peer_ids.ids[i]) ==
-            NULL)
-            members_forget_peer(members, members->peer_ids.ids[i]);
+    for (size_t i = members->remote.peer_ids.count; i-- > 0;)
+        if (cluster_find(members->domain->cluster,
+                         members->remote.peer_ids.ids[i]) == NULL)
+            members_forget_peer(members, members->remote.peer_ids.ids[i]);
     for (size_t i = 0; i < n; i++)
         members_know_peer(members, &m[i]);
 }
@@ -112,7 +114,7 @@ void members_connect(struct members *members, struct peers_config *config,
     config->read_timeout_ms = own->peer_read_timeout_ms;
     config->write_timeout_ms = own->peer_write_timeout_ms;
     members->started_ms = clock_wall_ns() / NS_PER_MS;
-    members->peers = peers_open(config);
+    members->remote.peers = peers_open(config);
     members_publish_identity(members);
     /* The membership comes with the log: until then the member knows them from
      * where it begins. */

@@ -92,7 +92,8 @@ static void finish_promotion(struct forward *forward, int err)
 static bool promote_local(struct forward *forward)
 {
     struct node_change *change = forward->arg;
-    struct members *members = forward->members;
+    struct members *members =
+        container_of(forward->remote, struct members, remote);
 
     forward_free(forward);
     change->forward = NULL;
@@ -147,7 +148,7 @@ void members_promote(struct members *members, struct node_change *change)
         return;
     }
     snprintf(path, sizeof(path), "/members/promote/%" PRIu64, change->id);
-    forward = forward_new(members, "POST", path);
+    forward = forward_new(&members->remote, "POST", path);
     forward->authorization = change->authorization;
     forward->response_max = RESPONSE_MAX;
     forward->arg = change;

@@ -141,7 +141,7 @@ static void start_poll(struct members *members)
         .ended = conclude_poll,
     };
     members->version_poll = poll;
-    members_ask_all(members, &poll->ask);
+    remote_ask_all(&members->remote, &poll->ask);
 }
 
 /* At once when the first entry of a leader's term is applied, then every few

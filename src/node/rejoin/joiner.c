@@ -68,7 +68,7 @@ static void try_next_peer(struct rejoin *rejoin, unsigned status)
     rejoin->saw_older |= status == 404;
     rejoin->saw_own_cluster |= status == REJOIN_NOT_LEADER;
     rejoin->saw_other_cluster |= status == REJOIN_OTHER_CLUSTER;
-    if (++rejoin->misses < rejoin->members->peer_ids.count)
+    if (++rejoin->misses < rejoin->members->remote.peer_ids.count)
         return;
     log_waiting(rejoin,
                 bytes_of_string(rejoin->saw_older ? OLDER_LEADER : NO_QUORUM));
@@ -106,7 +106,7 @@ static void on_rejoin_response(struct peers_call *call, int err,
 static void send_rejoin_request(struct rejoin *rejoin)
 {
     struct members *members = rejoin->members;
-    const struct raft_ids *peers = &members->peer_ids;
+    const struct raft_ids *peers = &members->remote.peer_ids;
 
     /* While old entries are replayed, the membership may lack today's members. */
     if (peers->count == 0)
@@ -123,7 +123,7 @@ static void send_rejoin_request(struct rejoin *rejoin)
         .response_max = REJOIN_BODY_MAX,
         .timeout_ms = engine_timeout_ns(members->engine) / NS_PER_MS,
         .done = on_rejoin_response};
-    peers_call(members->peers, &rejoin->call);
+    peers_call(members->remote.peers, &rejoin->call);
 }
 
 static void finish_rejoin(struct rejoin *rejoin)
@@ -147,7 +147,7 @@ void rejoin_check(struct rejoin *rejoin)
     struct members *members = rejoin->members;
     const struct cluster_member *self;
 
-    if (members->peers == NULL || engine_ends(members->engine) ||
+    if (members->remote.peers == NULL || engine_ends(members->engine) ||
         !rejoin->active || members->removed)
         return;
     self = cluster_find(members->domain->cluster, members->domain->member_id);

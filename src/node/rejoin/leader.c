@@ -195,7 +195,7 @@ static void confirm_step(struct rejoin_job *job, struct cluster_rejoin next)
                                     .response_max = REJOIN_BODY_MAX,
                                     .timeout_ms = CONFIRM_TIMEOUT_MS,
                                     .done = on_confirmed};
-    peers_call(rejoin->members->peers, &job->call);
+    peers_call(rejoin->members->remote.peers, &job->call);
 }
 
 static bool learner_caught_up(struct rejoin *rejoin, uint64_t id)

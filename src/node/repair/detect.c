@@ -196,7 +196,7 @@ static void probe_sources(struct repairs *repairs)
         .responded = on_probe_response,
         .ended = on_probes_ended,
     };
-    members_ask_all(repairs->members, &repairs->ask);
+    remote_ask_all(&repairs->members->remote, &repairs->ask);
 }
 
 static void search_source(struct repairs *repairs, uint64_t now_ns)

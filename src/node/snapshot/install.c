@@ -197,8 +197,8 @@ static void refuse_image(struct install *in)
 {
     struct snapshots *snapshots = in->snapshots;
 
-    if (snapshots->members->peers != NULL && !is_own_fault(in->err))
-        peers_note_refusal(snapshots->members->peers, &in->message,
+    if (snapshots->members->remote.peers != NULL && !is_own_fault(in->err))
+        peers_note_refusal(snapshots->members->remote.peers, &in->message,
                            "bad-database", in->msg.text);
     else if (in->err != ERR_CANCELED)
         log_warn("failed to receive a snapshot",
@@ -218,7 +218,8 @@ static void install_prepared(struct node_work *work)
         return;
     }
     /* Raft hears of it now that it is certain to be one. */
-    if (snapshots->members->peers != NULL && !snapshots->engine->stopping) {
+    if (snapshots->members->remote.peers != NULL &&
+        !snapshots->engine->stopping) {
         (void)engine_hear(snapshots->engine, &in->message);
         engine_pump(snapshots->engine);
     }
@@ -296,7 +297,7 @@ void snapshots_take(struct snapshots *snapshots, struct peers_request *request,
     if (why == NULL)
         why = engine_hear(snapshots->engine, message);
     if (why != NULL)
-        peers_note_refusal(snapshots->members->peers, message, why, "");
+        peers_note_refusal(snapshots->members->remote.peers, message, why, "");
     peers_respond(request, why == NULL ? 204 : 400, NULL, bytes_of(NULL, 0));
     engine_pump(snapshots->engine);
 }

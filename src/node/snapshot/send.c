@@ -221,7 +221,8 @@ static void send_begun(struct node_task *task)
     struct snapshots *snapshots = s->snapshots;
     bool for_repair = snapshots_is_for_repair(&s->message);
 
-    if (engine_ends(snapshots->engine) || snapshots->members->peers == NULL ||
+    if (engine_ends(snapshots->engine) ||
+        snapshots->members->remote.peers == NULL ||
         (snapshots->engine->role != RAFT_LEADER && !for_repair)) {
         /* Or the thread would wait for ever for somebody to read. */
         close_pipe_end(s);
@@ -236,8 +237,8 @@ static void send_begun(struct node_task *task)
     }
     s->with_peers = true;
     s->owed = false;
-    peers_send_snapshot(snapshots->members->peers, &s->message, s->pipe[0],
-                        &s->complete);
+    peers_send_snapshot(snapshots->members->remote.peers, &s->message,
+                        s->pipe[0], &s->complete);
     s->pipe[0] = -1;
 }
 

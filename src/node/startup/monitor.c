@@ -199,7 +199,7 @@ static void on_offer(struct ask_all *ask, uint64_t id, int err, unsigned status,
         response.peers == PEERS_OFFERING && status == CLUSTER_OFFER_READY;
     /* A member that is being repaired also responds with 404, but has no streams. */
     if ((status == CLUSTER_OFFER_READY || offers_nothing) &&
-        peers_active_since(members->peers, id) != 0) {
+        peers_active_since(members->remote.peers, id) != 0) {
         monitor->sound_voters +=
             raft_ids_has(&members->engine->conf.voters, id);
         if (offers_nothing)
@@ -242,7 +242,7 @@ static void ask_for_offers(struct monitor *monitor,
     monitor->request = rejoin_offer_request(
         members->config,
         startup_is(facts, WAL_UNUSED) ? NULL : &members->identity);
-    monitor->ask = (struct ask_all){.ids = &members->peer_ids,
+    monitor->ask = (struct ask_all){.ids = &members->remote.peer_ids,
                                     .method = "GET",
                                     .path = CLUSTER_OFFER_PATH,
                                     .content_type = "application/json",
@@ -251,7 +251,7 @@ static void ask_for_offers(struct monitor *monitor,
                                     .timeout_ms = STARTUP_ASK_TIMEOUT_MS,
                                     .responded = on_offer,
                                     .ended = on_offers_ended};
-    members_ask_all(members, &monitor->ask);
+    remote_ask_all(&members->remote, &monitor->ask);
 }
 
 /* ---- actions ---- */

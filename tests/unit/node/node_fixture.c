@@ -184,8 +184,8 @@ int nodes_try_start(struct test_node *n, struct errmsg *msg)
         return err;
     }
     /* Tests don't wait as long as people do. */
-    n->node->members.peers->limits.redial_ms = 20;
-    n->node->members.peers->limits.linger_ms = 200;
+    n->node->members.remote.peers->limits.redial_ms = 20;
+    n->node->members.remote.peers->limits.linger_ms = 200;
     return 0;
 }
 

@@ -1,6 +1,6 @@
 /* Forwards a client's admin request to another member's peer port, with a token
  * for that client. */
-#include "internal.h"
+#include "node/remote.h"
 
 #include "chorad/base/pb.h"
 #include "raft_internal.pb-c.h"
@@ -12,7 +12,7 @@
 
 struct admin_request {
     struct peers_call call;
-    struct members *members;
+    struct remote *remote;
     struct node_admin_request *admin; /* NULL: called back before it was sent */
     struct internal_request own;
     bool asks; /* for a token */
@@ -86,17 +86,17 @@ static void start_admin_request(struct admin_request *inner)
         .response_max = RESPONSE_MAX,
         .timeout_ms = admin->timeout_ms,
         .done = on_admin_request_done};
-    peers_call(inner->members->peers, &inner->call);
+    peers_call(inner->remote->peers, &inner->call);
 }
 
 /* ---- a token ---- */
 
 /* A simple token lives on where it is used, and ends everywhere else. So the
  * errand takes a new one along: the user has shown the old one here. */
-static bool needs_token(const struct members *members,
+static bool needs_token(const struct remote *remote,
                         const struct node_admin_request *admin)
 {
-    const struct auth *auth = members->domain->auth;
+    const struct auth *auth = remote->domain->auth;
 
     return admin->user != NULL && auth_enabled(auth) && !auth_signs(auth);
 }
@@ -147,35 +147,35 @@ static void ask_for_token(struct admin_request *inner)
         ETCDSERVERPB__INTERNAL_AUTHENTICATE_REQUEST__INIT;
     char prefix[AUTH_PREFIX_LEN + 1] = "";
 
-    (void)auth_new_prefix(inner->members->domain->auth, prefix);
+    (void)auth_new_prefix(inner->remote->domain->auth, prefix);
     req.name = (char *)(uintptr_t)inner->admin->user;
     req.simple_token = prefix;
     inner->asks = true;
-    engine_propose_awaited(inner->members->engine, &inner->own,
+    engine_propose_awaited(inner->remote->engine, &inner->own,
                            REQUEST_AUTHENTICATE, &req.base, got_token);
 }
 
-void members_send_admin_request(struct members *members,
-                                struct node_admin_request *admin)
+void remote_send_admin_request(struct remote *remote,
+                               struct node_admin_request *admin)
 {
     struct admin_request *inner = mem_zalloc(sizeof(*inner));
 
-    inner->members = members;
+    inner->remote = remote;
     inner->admin = admin;
     admin->inner = inner;
-    if (needs_token(members, admin))
+    if (needs_token(remote, admin))
         ask_for_token(inner);
     else
         start_admin_request(inner);
 }
 
-void members_cancel_admin_request(struct members *members,
-                                  struct node_admin_request *admin)
+void remote_cancel_admin_request(struct remote *remote,
+                                 struct node_admin_request *admin)
 {
     struct admin_request *inner = admin->inner;
 
     if (!inner->asks) {
-        peers_call_cancel(members->peers, &inner->call);
+        peers_call_cancel(remote->peers, &inner->call);
         return;
     }
     inner->admin = NULL;

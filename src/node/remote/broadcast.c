@@ -1,5 +1,5 @@
 /* Sends one request to all other members concurrently. */
-#include "internal.h"
+#include "node/remote.h"
 
 #include "chorad/base/units.h"
 #include <stdlib.h>
@@ -28,16 +28,16 @@ static void on_response(struct peers_call *call, int err, unsigned status,
         all_have_responded(ask);
 }
 
-void members_ask_all(struct members *members, struct ask_all *ask)
+void remote_ask_all(struct remote *remote, struct ask_all *ask)
 {
-    uint64_t self = members->domain->member_id;
+    uint64_t self = remote->domain->member_id;
     size_t n_members;
     size_t n = 0;
     uint64_t timeout_ms = ask->timeout_ms > 0
                               ? ask->timeout_ms
-                              : engine_timeout_ns(members->engine) / NS_PER_MS;
+                              : engine_timeout_ns(remote->engine) / NS_PER_MS;
     const struct cluster_member *m =
-        cluster_members(members->domain->cluster, &n_members);
+        cluster_members(remote->domain->cluster, &n_members);
 
     if (ask->ids != NULL)
         n_members = ask->ids->count;
@@ -59,7 +59,7 @@ void members_ask_all(struct members *members, struct ask_all *ask)
     }
     ask->waiting = n;
     for (size_t i = 0; i < n; i++)
-        peers_call(members->peers, &ask->asked[i].call);
+        peers_call(remote->peers, &ask->asked[i].call);
     if (n == 0)
         all_have_responded(ask);
 }

@@ -5,7 +5,7 @@
  *      |   '- this member leads: local  | no answer, or one that isn't final
  *      '--------- a tick later ---------'
  */
-#include "internal.h"
+#include "node/remote.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
@@ -15,13 +15,13 @@
 
 static void list_forward(struct forward *forward)
 {
-    struct members *members = forward->members;
+    struct remote *remote = forward->remote;
 
-    forward->next = members->forwards;
-    forward->prev = &members->forwards;
+    forward->next = remote->forwards;
+    forward->prev = &remote->forwards;
     if (forward->next != NULL)
         forward->next->prev = &forward->next;
-    members->forwards = forward;
+    remote->forwards = forward;
 }
 
 static void unlist_forward(struct forward *forward)
@@ -31,16 +31,16 @@ static void unlist_forward(struct forward *forward)
         forward->next->prev = forward->prev;
 }
 
-struct forward *forward_new(struct members *members, const char *method,
+struct forward *forward_new(struct remote *remote, const char *method,
                             const char *path)
 {
     struct forward *forward = mem_zalloc(sizeof(*forward));
 
-    forward->members = members;
+    forward->remote = remote;
     forward->method = method;
     CHECK((size_t)snprintf(forward->path, sizeof(forward->path), "%s", path) <
           sizeof(forward->path));
-    forward->timeout_ns = clock_mono_ns() + engine_timeout_ns(members->engine);
+    forward->timeout_ns = clock_mono_ns() + engine_timeout_ns(remote->engine);
     return forward;
 }
 
@@ -60,11 +60,11 @@ static void on_called(struct peers_call *call, int err, unsigned status,
 
 static void call_leader(struct forward *forward, uint64_t now_ns)
 {
-    struct members *members = forward->members;
+    struct remote *remote = forward->remote;
 
     forward->calling = true;
     forward->call = (struct peers_call){
-        .to = members->engine->leader,
+        .to = remote->engine->leader,
         .method = forward->method,
         .path = forward->path,
         .content_type = forward->content_type,
@@ -75,41 +75,41 @@ static void call_leader(struct forward *forward, uint64_t now_ns)
         .timeout_ms = (forward->timeout_ns - now_ns) / NS_PER_MS + 1,
         .done = on_called,
     };
-    peers_call(members->peers, &forward->call);
+    peers_call(remote->peers, &forward->call);
 }
 
 /* May end it. */
 static void advance_forward(struct forward *forward, uint64_t now_ns)
 {
-    struct members *members = forward->members;
+    struct remote *remote = forward->remote;
 
     /* Whoever leads no more may not even be there to say so. */
-    if (forward->calling && members->engine->leader != RAFT_NONE &&
-        forward->call.to != members->engine->leader)
-        peers_call_cancel(members->peers, &forward->call);
+    if (forward->calling && remote->engine->leader != RAFT_NONE &&
+        forward->call.to != remote->engine->leader)
+        peers_call_cancel(remote->peers, &forward->call);
     if (forward->calling)
         return;
     if (forward->timeout_ns <= now_ns) {
         unlist_forward(forward);
-        forward->failed(forward, members->engine->leader == RAFT_NONE
+        forward->failed(forward, remote->engine->leader == RAFT_NONE
                                      ? ERR_NO_LEADER
                                      : ERR_TIMEOUT);
-    } else if (members->engine->role == RAFT_LEADER) {
+    } else if (remote->engine->role == RAFT_LEADER) {
         unlist_forward(forward);
         if (!forward->local(forward))
             list_forward(forward);
-    } else if (members->engine->leader != RAFT_NONE &&
-               raft_ids_has(&members->peer_ids, members->engine->leader)) {
+    } else if (remote->engine->leader != RAFT_NONE &&
+               raft_ids_has(&remote->peer_ids, remote->engine->leader)) {
         call_leader(forward, now_ns);
     }
 }
 
 void forward_start(struct forward *forward)
 {
-    struct members *members = forward->members;
+    struct remote *remote = forward->remote;
 
     list_forward(forward);
-    if (engine_ends(members->engine)) {
+    if (engine_ends(remote->engine)) {
         unlist_forward(forward);
         forward->failed(forward, ERR_STOPPED);
         return;
@@ -122,7 +122,7 @@ void forward_cancel(struct forward *forward)
     unlist_forward(forward);
     forward->canceled = true;
     if (forward->calling)
-        peers_call_cancel(forward->members->peers, &forward->call);
+        peers_call_cancel(forward->remote->peers, &forward->call);
 }
 
 void forward_free(struct forward *forward)
@@ -131,21 +131,21 @@ void forward_free(struct forward *forward)
     free(forward);
 }
 
-void members_check_forwards(struct members *members, uint64_t now_ns)
+void remote_check_forwards(struct remote *remote, uint64_t now_ns)
 {
     struct forward *next;
 
     /* The one at hand may end and free itself. */
-    for (struct forward *f = members->forwards; f != NULL; f = next) {
+    for (struct forward *f = remote->forwards; f != NULL; f = next) {
         next = f->next;
         advance_forward(f, now_ns);
     }
 }
 
-void members_fail_forwards(struct members *members, int err)
+void remote_fail_forwards(struct remote *remote, int err)
 {
-    while (members->forwards != NULL) {
-        struct forward *forward = members->forwards;
+    while (remote->forwards != NULL) {
+        struct forward *forward = remote->forwards;
         forward_cancel(forward);
         forward->failed(forward, err);
     }
