@@ -89,7 +89,7 @@ chorad_module(alarm store proto base)
 chorad_module(auth store json base PkgConfig::OPENSSL PkgConfig::CRYPT)
 chorad_module(request lease auth cluster raft codec)
 chorad_module(query request mvcc HEADERS chorad/query.h state/query/encode.h
-  state/query/range.h state/query/txn_rests.h state/query/view.h)
+  state/query/range.h state/query/txn_remainders.h state/query/view.h)
 chorad_module(apply query alarm)
 chorad_module(feed mvcc base)
 

@@ -28,7 +28,7 @@ int apply_txn_read(struct mvcc *mvcc, struct mvcc_reader *reader,
                    const Etcdserverpb__TxnRequest *req,
                    struct apply_header header, struct arena *arena,
                    struct buf *out);
-/* The same with a rest, as apply_range_begin. The header's revision is ignored. */
+/* The same with a rest, as query_range_begin. The header's revision is ignored. */
 struct apply_txn_reader {
     struct mvcc *mvcc;
     struct mvcc_reader *reader;
@@ -37,7 +37,7 @@ struct apply_txn_reader {
 int apply_txn_begin(const struct apply_txn_reader *from,
                     const Etcdserverpb__TxnRequest *req,
                     struct apply_header header, struct buf *out,
-                    struct apply_rest *rest);
+                    struct query_remainder *rest);
 
 /* ---- applying: the loop thread ---- */
 

@@ -120,10 +120,10 @@ void http2_expect(struct http2_stream *stream, size_t len);
 void http2_hold(struct http2_stream *stream, bool hold);
 /* The request is all that the handler will ever need of the client: it may
  * take its time now. Until then a stream whose client does nothing ends, after
- * a minute, or, where it is `patient`, when the memory budget is
+ * a minute, or, where it is `long_lived`, when the memory budget is
  * exceeded. */
 void http2_settle(struct http2_stream *stream);
-void http2_patient(struct http2_stream *stream);
+void http2_set_long_lived(struct http2_stream *stream);
 /* Exempts the stream's connection from gRPC's keepalive policy, which other
  * HTTP/2 clients do not know. The rate limit on pings still applies. */
 void http2_allow_pings(struct http2_stream *stream);

@@ -26,17 +26,17 @@ void apply_put_header(struct buf *out, const struct apply_header *header);
 /* ---- reading: any thread, with its own reader ---- */
 
 /* Appends an encoded RangeResponse. header.revision is filled in. */
-int apply_range(struct mvcc_reader *reader,
+int query_range(struct mvcc_reader *reader,
                 const Etcdserverpb__RangeRequest *req,
                 struct apply_header header, struct buf *out);
 
 /* The part of a long response that is not encoded yet: kvs at one revision, and the
  * bytes that follow them. A transaction has one for each long range, in a chain. Zeroed
- * except for `max` at first; apply_rest_close frees it. */
-struct apply_rest {
+ * except for `max` at first; query_remainder_close frees it. */
+struct query_remainder {
     size_t max; /* bytes that are made at first: the caller's choice */
     size_t len; /* bytes that are left, those of the chain included */
-    struct apply_rest *next;
+    struct query_remainder *next;
     struct buf
         order; /* if not in key order: each key after its uint32_t length */
     size_t order_at;
@@ -49,22 +49,23 @@ struct apply_rest {
     enum mvcc_want want;
 };
 
-/* As apply_range; but the kvs that don't fit into
+/* As query_range; but the kvs that don't fit into
  * rest->max bytes are measured only, and left to the rest. When sorted by value,
  * everything is made, and rest->len stays 0. */
-int apply_range_begin(struct mvcc_reader *reader,
+int query_range_begin(struct mvcc_reader *reader,
                       const Etcdserverpb__RangeRequest *req,
                       struct apply_header header, struct buf *out,
-                      struct apply_rest *rest);
+                      struct query_remainder *rest);
 /* Appends the next bytes, about `max` of them or fewer; rest->len falls by as
  * many. ERR_COMPACTED: its revision is gone; ERR_CORRUPT. */
-int apply_range_rest(struct mvcc_reader *reader, struct apply_rest *rest,
-                     size_t max, struct buf *out);
+int query_range_continue(struct mvcc_reader *reader,
+                         struct query_remainder *rest, size_t max,
+                         struct buf *out);
 /* The range is sorted or filtered in a way that collects all its keys in memory. */
-bool apply_range_collects(const Etcdserverpb__RangeRequest *req);
+bool query_range_collects(const Etcdserverpb__RangeRequest *req);
 /* The memory that the rest holds. */
-size_t apply_rest_bytes(const struct apply_rest *rest);
-void apply_rest_close(struct apply_rest *rest);
+size_t query_remainder_bytes(const struct query_remainder *rest);
+void query_remainder_close(struct query_remainder *rest);
 
 /* The keys from `req` on, at most `limit`, as the kvs of a RangeResponse
  * without header: a piece of a stream. *rev: in the revision to read at (0: the
@@ -73,7 +74,7 @@ void apply_rest_close(struct apply_rest *rest);
  * *last_key: behind which the next piece begins, in
  * the arena. With is_last none will be asked for. Where the request says what
  * to sort by, the piece is sorted. */
-struct apply_chunk {
+struct query_chunk {
     int64_t rev;
     int64_t current_rev;
     int64_t limit;
@@ -82,9 +83,9 @@ struct apply_chunk {
     int64_t count;
     struct bytes last_key;
 };
-int apply_range_chunk(struct mvcc_reader *reader,
+int query_range_chunk(struct mvcc_reader *reader,
                       const Etcdserverpb__RangeRequest *req, struct bytes from,
-                      struct arena *arena, struct apply_chunk *chunk,
+                      struct arena *arena, struct query_chunk *chunk,
                       struct buf *out);
 
 #endif

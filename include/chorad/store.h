@@ -165,7 +165,7 @@ typedef int64_t (*store_step_cb)(void *arg, struct store_txn *txn);
 
 /* Somebody waits for a job that has to wait itself, see check_later. Any
  * thread. */
-void store_hurry(struct store *store);
+void store_unthrottle_check(struct store *store);
 
 /* Queues a job; it starts after everything queued before is on disk. Jobs run
  * one after the other; flushing goes on between the steps. Any thread. On

@@ -163,7 +163,7 @@ struct apply_header node_header(const struct node *node)
 
 bool node_repairs_damage(const struct node *node)
 {
-    return atomic_load(&node->repairs.possible);
+    return atomic_load(&node->damage.possible);
 }
 
 const char *node_refusal(const struct node *node)

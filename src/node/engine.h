@@ -403,8 +403,8 @@ void engine_died(struct engine *engine, uint64_t id);
 const char *engine_refusal(struct engine *engine,
                            const struct raft_message *message);
 /* Gives it to Raft unless there is a reason not to, which is returned. */
-const char *engine_hear(struct engine *engine,
-                        const struct raft_message *message);
+const char *engine_receive(struct engine *engine,
+                           const struct raft_message *message);
 
 /* ---- leadership.c: handing it on ---- */
 

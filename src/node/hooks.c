@@ -78,7 +78,7 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
         return false;
     }
     if (err < 0) {
-        if (err == ERR_CORRUPT && repairs_report(&node->repairs, true))
+        if (err == ERR_CORRUPT && damage_report(&node->damage, true))
             engine->halted = true;
         else
             engine_fail(engine, "applying an entry", err_text(err));
@@ -126,7 +126,7 @@ static void hook_idle(void *arg)
 {
     struct node *node = arg;
 
-    snapshots_check(&node->snapshots);
+    snapshotter_check(&node->snapshotter);
 }
 
 static void hook_install(void *arg, const struct raft_snapshot *snapshot)
@@ -134,7 +134,7 @@ static void hook_install(void *arg, const struct raft_snapshot *snapshot)
     struct node *node = arg;
 
     if (!node->engine.halted)
-        snapshots_install(&node->snapshots, snapshot);
+        snapshotter_install(&node->snapshotter, snapshot);
 }
 
 /* ---- leadership ---- */
@@ -180,17 +180,17 @@ static void hook_tick(void *arg, uint64_t now_ns)
     rejoin_check(&node->rejoin);
     members_check_versions(&node->members, now_ns);
     maintenance_check(&node->maintenance, now_ns);
-    if (maintenance_check_own_hash(
-            &node->maintenance, repairs_is_suspected(&node->repairs), now_ns))
-        (void)repairs_report(&node->repairs, false);
-    repairs_check(&node->repairs, now_ns);
+    if (maintenance_check_own_hash(&node->maintenance,
+                                   damage_is_suspected(&node->damage), now_ns))
+        (void)damage_report(&node->damage, false);
+    damage_check(&node->damage, now_ns);
     if (atomic_load(&node->maintenance.published) &&
-        repairs_alarm_is_stale(&node->repairs))
+        damage_alarm_is_stale(&node->damage))
         maintenance_disarm(
             &node->maintenance,
             (struct alarm){node->domain.member_id, ALARM_CORRUPT},
             "disarming this member's CORRUPT alarm after the repair");
-    scrub_check(&node->scrub, node->snapshots.index, now_ns);
+    scrub_check(&node->scrub, node->snapshotter.index, now_ns);
     uploader_check(node->uploader, now_ns);
     loop_timer_part(TURN_LEASES);
     if (node->engine.role == RAFT_LEADER)
@@ -209,7 +209,7 @@ static void hook_send(void *arg, struct raft_message *messages, size_t n)
     for (size_t i = 0; i < n; i++) {
         peer_api_write_backlog(&node->peer_api, &messages[i]);
         if (messages[i].type == RAFT_MSG_SNAP)
-            snapshots_send(&node->snapshots, &messages[i]);
+            snapshotter_send(&node->snapshotter, &messages[i]);
         else
             messages[kept++] = messages[i];
     }
@@ -289,7 +289,7 @@ static void hook_store_failed(void *arg, int err, const char *why)
 {
     struct node *node = arg;
 
-    if (err == ERR_CORRUPT && repairs_report(&node->repairs, true))
+    if (err == ERR_CORRUPT && damage_report(&node->damage, true))
         log_error("the store is damaged", LOG_STR("error", why));
     else
         engine_fail(&node->engine, "writing the store", why);
@@ -301,7 +301,7 @@ static void hook_corrupt(void *arg)
 
     /* Startup finds its damage through the error that opening the store returns. */
     if (node->domain.apply != NULL)
-        (void)repairs_report(&node->repairs, false);
+        (void)damage_report(&node->damage, false);
 }
 
 const struct domain_hooks node_domain_hooks = {

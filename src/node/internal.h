@@ -39,9 +39,9 @@ struct node {
     struct members members;
     struct rejoin rejoin;
     struct leases leases;
-    struct snapshots snapshots;
+    struct snapshotter snapshotter;
     struct maintenance maintenance;
-    struct repairs repairs;
+    struct damage damage;
     struct scrub scrub;
     struct uploader *uploader; /* NULL without a backup URL */
     struct startup startup;

@@ -111,7 +111,7 @@ void members_check_removed(struct members *members, uint64_t now_ns);
 /* Whether a Raft message of that type may be sent or received now. */
 bool members_may_exchange(const struct members *members,
                           enum raft_message_type type);
-/* Call for each received message, with the result of engine_hear. */
+/* Call for each received message, with the result of engine_receive. */
 void members_note_message(struct members *members,
                           const struct raft_message *message,
                           const char *refusal);

@@ -20,19 +20,19 @@ static void tie_parts(struct node *node)
     node->rejoin.members = members;
     node->leases =
         (struct leases){.engine = engine, .domain = domain, .members = members};
-    node->snapshots = (struct snapshots){.config = config,
-                                         .engine = engine,
-                                         .domain = domain,
-                                         .members = members};
+    node->snapshotter = (struct snapshotter){.config = config,
+                                             .engine = engine,
+                                             .domain = domain,
+                                             .members = members};
     node->maintenance = (struct maintenance){.config = config,
                                              .engine = engine,
                                              .domain = domain,
                                              .members = members};
-    node->repairs = (struct repairs){.config = config,
-                                     .engine = engine,
-                                     .domain = domain,
-                                     .members = members,
-                                     .snapshots = &node->snapshots};
+    node->damage = (struct damage){.config = config,
+                                   .engine = engine,
+                                   .domain = domain,
+                                   .members = members,
+                                   .snapshotter = &node->snapshotter};
     node->scrub = (struct scrub){.engine = engine,
                                  .domain = domain,
                                  .interval_ns = config->scrub_interval_ns};
@@ -41,17 +41,17 @@ static void tie_parts(struct node *node)
                                      .domain = domain,
                                      .members = members,
                                      .rejoin = &node->rejoin,
-                                     .snapshots = &node->snapshots,
+                                     .snapshotter = &node->snapshotter,
                                      .maintenance = &node->maintenance,
-                                     .repairs = &node->repairs,
+                                     .damage = &node->damage,
                                      .scrub = &node->scrub};
     node->peer_api = (struct peer_api){.engine = engine,
                                        .domain = domain,
                                        .members = members,
                                        .rejoin = &node->rejoin,
                                        .leases = &node->leases,
-                                       .repairs = &node->repairs,
-                                       .snapshots = &node->snapshots};
+                                       .damage = &node->damage,
+                                       .snapshotter = &node->snapshotter};
 }
 
 static void set_engine_config(struct node *node)
@@ -82,7 +82,7 @@ static int open_parts(struct node *node, struct errmsg *msg)
     }
     /* The transport is opened last, because only a running loop can close it. */
     if (err == 0) {
-        peers.snap_dir = node->snapshots.dir;
+        peers.snap_dir = node->snapshotter.dir;
         peer_api_serve(&node->peer_api, &peers);
         members_connect(&node->members, &peers, &start);
         uploader_start(node->uploader, node->startup.wal_dir);
@@ -95,7 +95,7 @@ static void close_parts(struct node *node)
 {
     uploader_close(node->uploader);
     engine_shut(&node->engine);
-    snapshots_shut(&node->snapshots);
+    snapshotter_shut(&node->snapshotter);
     domain_close(&node->domain);
     rejoin_close(&node->rejoin);
     members_close(&node->members);
@@ -118,7 +118,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     node->config = *config;
     tie_parts(node);
     set_engine_config(node);
-    repairs_init(&node->repairs);
+    damage_init(&node->damage);
     /* Takes the tokens at once: a start that fails closes them as well. */
     domain_init(&node->domain, &node->config, &node_domain_hooks, node);
     err = engine_init(&node->engine, loop, &node_engine_hooks, node, msg);
@@ -130,7 +130,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
         return err;
     }
     maintenance_open(&node->maintenance, clock_mono_ns());
-    repairs_open(&node->repairs);
+    damage_open(&node->damage);
     scrub_open(&node->scrub, clock_mono_ns());
     members_metrics_open(&node->members);
     rejoin_open(&node->rejoin);
@@ -177,7 +177,7 @@ static void on_peers_closed(void *arg)
     struct node *node = arg;
 
     node->members.remote.peers = NULL;
-    snapshots_forget_sends(&node->snapshots);
+    snapshotter_forget_sends(&node->snapshotter);
     /* Workers that wait for a flush need the entry's mark. */
     apply_finish(node->domain.apply);
     engine_detach(&node->engine, on_works_ended);

@@ -21,8 +21,8 @@ struct peer_api {
     struct members *members;
     struct rejoin *rejoin;
     struct leases *leases;
-    struct snapshots *snapshots;
-    struct repairs *repairs;
+    struct snapshotter *snapshotter;
+    struct damage *damage;
     struct peer_backlog backlog;
 };
 

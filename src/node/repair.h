@@ -18,12 +18,12 @@ enum repair_search {
     SEARCH_FAILED,
 };
 
-struct repairs {
+struct damage {
     const struct node_config *config;
     struct engine *engine;
     struct domain *domain;
     struct members *members;
-    struct snapshots *snapshots;
+    struct snapshotter *snapshotter;
 
     /* Any thread. */
     atomic_bool possible;     /* damage would start a search */
@@ -50,27 +50,27 @@ struct repairs {
 /* ---- detect.c ---- */
 
 /* Called before the store is opened. */
-void repairs_init(struct repairs *repairs);
+void damage_init(struct damage *damage);
 /* Called once the node has opened. */
-void repairs_open(struct repairs *repairs);
+void damage_open(struct damage *damage);
 
 /* Any thread: a record is damaged, or the store has `failed` because of damage. False:
  * the member is stopping and will not act on it. */
-bool repairs_report(struct repairs *repairs, bool failed);
+bool damage_report(struct damage *damage, bool failed);
 
 /* Whether damage has been reported since startup. Any thread. */
-bool repairs_has_damage(const struct repairs *repairs);
+bool damage_is_found(const struct damage *damage);
 
 /* ERR_AGAIN: a repair has just failed. Other errors: the settings, the limit or the lack
  * of other members rule a repair out. */
-int repairs_check_allowed(const struct repairs *repairs, struct errmsg *why);
+int damage_may_repair(const struct damage *damage, struct errmsg *why);
 void repair_log_failure(const char *why);
 
 /* Writes the marker; the caller then restarts the process. False if that has failed. */
-bool repairs_request(struct repairs *repairs, const char *reason);
+bool damage_request_repair(struct damage *damage, const char *reason);
 
 /* Called on every tick. Searches for a source while a record is damaged. */
-void repairs_check(struct repairs *repairs, uint64_t now_ns);
+void damage_check(struct damage *damage, uint64_t now_ns);
 
 /* ---- files.c ---- */
 
@@ -85,17 +85,17 @@ int repair_undo_rename(const struct node_config *config, struct errmsg *msg);
 
 /* Whether a CORRUPT alarm names this member although it has found no damage, and a repair
  * would be possible. */
-bool repairs_is_suspected(const struct repairs *repairs);
+bool damage_is_suspected(const struct damage *damage);
 
 /* Called on every tick once the member has caught up with the log. True: its
  * CORRUPT alarm is from before the repair, so the caller disarms it. */
-bool repairs_alarm_is_stale(struct repairs *repairs);
+bool damage_alarm_is_stale(struct damage *damage);
 
 /* ---- serve.c ---- */
 
 /* Handles POST REPAIR_PATH. */
-void repairs_serve(struct repairs *repairs, struct peers_request *request,
-                   struct bytes body);
+void damage_serve_repair(struct damage *damage, struct peers_request *request,
+                         struct bytes body);
 
 /* ---- scrub.c ---- */
 

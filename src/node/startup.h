@@ -20,9 +20,9 @@ struct startup {
     struct domain *domain;
     struct members *members;
     struct rejoin *rejoin;
-    struct snapshots *snapshots;
+    struct snapshotter *snapshotter;
     struct maintenance *maintenance;
-    struct repairs *repairs;
+    struct damage *damage;
     struct scrub *scrub;
 
     char *wal_dir;

@@ -200,7 +200,7 @@ static void read_all(struct env *env, struct buf *out)
 
     req.key = (ProtobufCBinaryData){1, &zero};
     req.range_end = req.key;
-    CHECK(apply_range(env->reader, &req, header, out) == 0);
+    CHECK(query_range(env->reader, &req, header, out) == 0);
     lessor_list(env->lessor, &arena, &leases, &n);
     lease_sort(leases, n);
     for (size_t i = 0; i < n; i++) {

@@ -339,7 +339,7 @@ static void read_now(struct call *call)
     if (op != NULL) {
         req.key = data_of("key-");
         req.range_end = data_of("key.");
-        CHECK(apply_range(watcher_reader(call->life), &req,
+        CHECK(query_range(watcher_reader(call->life), &req,
                           node_header(call->life->node), &out) == 0);
         op->end_ns = sim.now_ns;
         take_kvs(op, &out);

@@ -88,7 +88,7 @@ static void end_life(struct life *life)
 
     life->dead = true;
     if (life->up)
-        m->wal_start = life->node->snapshots.index;
+        m->wal_start = life->node->snapshotter.index;
     net_life_ended(life);
     watcher_life_ended(life);
     client_life_ended(life);

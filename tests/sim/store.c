@@ -233,7 +233,7 @@ void store_stop(struct store *store)
     store->jobs = NULL;
 }
 
-void store_hurry(struct store *store)
+void store_unthrottle_check(struct store *store)
 {
     (void)store;
 }

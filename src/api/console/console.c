@@ -119,25 +119,25 @@ static void on_console_body(struct http_exchange *x, struct bytes part)
 
 static void on_console_request(struct http_exchange *x)
 {
-    struct asker *asker = http_user(x);
+    struct responder *responder = http_user(x);
 
-    asker->asked(asker);
+    responder->asked(responder);
 }
 
 static void on_console_drained(struct http_exchange *x)
 {
-    struct asker *asker = http_user(x);
+    struct responder *responder = http_user(x);
 
-    if (asker != NULL && asker->drained != NULL)
-        asker->drained(asker);
+    if (responder != NULL && responder->drained != NULL)
+        responder->drained(responder);
 }
 
 static void on_console_closed(struct http_exchange *x)
 {
-    struct asker *asker = http_user(x);
+    struct responder *responder = http_user(x);
 
-    if (asker != NULL)
-        asker->closed(asker);
+    if (responder != NULL)
+        responder->closed(responder);
 }
 
 static const struct http_handler handler = {

@@ -124,7 +124,7 @@ static bool use_ticket(struct console *console, const char *text,
 
 /* A call of Maintenance.Snapshot, whose pieces are the file's. */
 struct download {
-    struct asker asker;
+    struct responder responder;
     struct console *console;
     struct http_exchange *x;
     struct rpc_local *call; /* NULL: it has ended */
@@ -180,11 +180,12 @@ static void on_snapshot_end(void *user, int code, const char *text)
     }
 }
 
-static void start_download(struct asker *asker)
+static void start_download(struct responder *responder)
 {
     static const struct rpc_local_handler handler = {
         .on_message = on_snapshot_piece, .on_end = on_snapshot_end};
-    struct download *download = container_of(asker, struct download, asker);
+    struct download *download =
+        container_of(responder, struct download, responder);
     struct rpc_metadata metadata = {
         .peer = connection_peer(http_connection(download->x))};
 
@@ -198,18 +199,20 @@ static void start_download(struct asker *asker)
     rpc_local_half_close(download->call);
 }
 
-static void on_download_drained(struct asker *asker)
+static void on_download_drained(struct responder *responder)
 {
-    struct download *download = container_of(asker, struct download, asker);
+    struct download *download =
+        container_of(responder, struct download, responder);
 
     if (download->paused && download->call != NULL)
         rpc_local_resume(download->call);
     download->paused = false;
 }
 
-static void on_download_closed(struct asker *asker)
+static void on_download_closed(struct responder *responder)
 {
-    struct download *download = container_of(asker, struct download, asker);
+    struct download *download =
+        container_of(responder, struct download, responder);
 
     if (download->call != NULL)
         rpc_local_cancel(download->call);
@@ -223,14 +226,14 @@ static void new_snapshot(struct http_exchange *x, struct console *console,
     struct download *download = mem_zalloc(sizeof(*download));
 
     *download = (struct download){
-        .asker = {.closed = on_download_closed,
-                  .drained = on_download_drained,
-                  .asked = start_download},
+        .responder = {.closed = on_download_closed,
+                      .drained = on_download_drained,
+                      .asked = start_download},
         .console = console,
         .x = x,
         .ticket = *ticket,
     };
-    http_set_user(x, &download->asker);
+    http_set_user(x, &download->responder);
 }
 
 /* ---- GET /console/v1/export ----------------------------------------------- */

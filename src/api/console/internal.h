@@ -22,11 +22,11 @@
 struct job;
 
 /* What an exchange's user begins with. Called on its shard. */
-struct asker {
-    void (*closed)(struct asker *asker);
-    void (*drained)(struct asker *asker); /* may be NULL */
+struct responder {
+    void (*closed)(struct responder *responder);
+    void (*drained)(struct responder *responder); /* may be NULL */
     /* All of the request is there; not for one that is answered already. */
-    void (*asked)(struct asker *asker);
+    void (*asked)(struct responder *responder);
 };
 
 /* One to get a file by. */
@@ -84,7 +84,7 @@ struct console {
  * In turns of a few milliseconds, one after the other for all jobs, so that a
  * quick one doesn't wait for a long one. */
 struct job {
-    struct asker asker;
+    struct responder responder;
     struct console *console;
     const struct endpoint *endpoint;
     struct arena arena; /* for `run` */

@@ -77,14 +77,14 @@ static void respond_job(struct job *job)
         respond_json(job->x, bytes_of(job->text.data, job->text.len));
 }
 
-static void start_job(struct asker *asker);
+static void start_job(struct responder *responder);
 
-static void on_piece_taken(struct asker *asker)
+static void on_piece_taken(struct responder *responder)
 {
-    struct job *job = container_of(asker, struct job, asker);
+    struct job *job = container_of(responder, struct job, responder);
 
     if (!job->started)
-        start_job(asker);
+        start_job(responder);
 }
 
 /* The console may stop while the client takes its time: no thread and no list
@@ -95,10 +95,10 @@ static void await_client(struct job *job)
     job->started = false;
     /* It has been copied, and a slow client may wait for long. */
     buf_close(&job->text);
-    job->asker.drained = on_piece_taken;
+    job->responder.drained = on_piece_taken;
     http_set_user(job->x, job);
     if (http_queued(job->x) < HTTP_LOW_BYTES)
-        start_job(&job->asker);
+        start_job(&job->responder);
 }
 
 static void on_job_back(struct shard_task *back)
@@ -250,9 +250,9 @@ static void *run_jobs(void *arg)
 
 /* ---- the shard's side ----------------------------------------------------- */
 
-static void forget_job(struct asker *asker)
+static void forget_job(struct responder *responder)
 {
-    struct job *job = container_of(asker, struct job, asker);
+    struct job *job = container_of(responder, struct job, responder);
 
     if (!job->started) {
         job_free(job);
@@ -292,9 +292,9 @@ static int check_room(const struct console *console, const struct job *job)
                : 0;
 }
 
-static void start_job(struct asker *asker)
+static void start_job(struct responder *responder)
 {
-    struct job *job = container_of(asker, struct job, asker);
+    struct job *job = container_of(responder, struct job, responder);
     struct console *console = job->console;
     int err;
 
@@ -333,7 +333,8 @@ struct job *job_new(struct http_exchange *x, struct console *console,
     struct job *job = mem_zalloc(sizeof(*job));
     const char *token = http_value(x, "authorization");
 
-    job->asker = (struct asker){.closed = forget_job, .asked = start_job};
+    job->responder =
+        (struct responder){.closed = forget_job, .asked = start_job};
     job->console = console;
     job->caller.auth = console->auth;
     job->endpoint = endpoint;

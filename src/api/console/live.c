@@ -109,16 +109,18 @@ static void on_lines(struct shard_task *task)
     unref_stream(stream);
 }
 
-static void on_stream_drained(struct asker *asker)
+static void on_stream_drained(struct responder *responder)
 {
-    struct live_stream *stream = container_of(asker, struct live_stream, asker);
+    struct live_stream *stream =
+        container_of(responder, struct live_stream, responder);
 
     atomic_store(&stream->with_shard, false);
 }
 
-static void on_stream_closed(struct asker *asker)
+static void on_stream_closed(struct responder *responder)
 {
-    struct live_stream *stream = container_of(asker, struct live_stream, asker);
+    struct live_stream *stream =
+        container_of(responder, struct live_stream, responder);
 
     stream->x = NULL;
     atomic_store(&stream->gone, true);
@@ -166,15 +168,15 @@ void live_reply(struct job *job)
     stream->shard = job->shard;
     stream->x = job->x;
     stream->task.run = on_lines;
-    stream->asker = (struct asker){.closed = on_stream_closed,
-                                   .drained = on_stream_drained};
+    stream->responder = (struct responder){.closed = on_stream_closed,
+                                           .drained = on_stream_drained};
     atomic_store(&stream->refs, 2);
     if (!add_stream(job->console->live, stream)) {
         respond_failure(job->x, ERR_TOO_MANY_REQUESTS, NULL);
         return;
     }
     job->state = NULL;
-    http_set_user(job->x, &stream->asker);
+    http_set_user(job->x, &stream->responder);
     http_begin(job->x, &(struct http_response){
                            .status = 200, .fields = fields, .fields_n = 2});
 }

@@ -18,7 +18,7 @@ struct live_watch {
 };
 
 struct live_stream {
-    struct asker asker;
+    struct responder responder;
     struct list link;
     struct bytes owner; /* the user, or the address where there are none */
     atomic_uint refs;

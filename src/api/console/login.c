@@ -19,7 +19,7 @@ enum { RESPONSE_HEADER = 1, RESPONSE_TOKEN = 2 };
 enum { HEADER_IDS = 4 };
 
 struct login {
-    struct asker asker;
+    struct responder responder;
     struct attempts *attempts;
     struct http_exchange *x;
     struct rpc_local *call; /* NULL: it has ended */
@@ -95,9 +95,9 @@ static void on_login_end(void *user, int code, const char *text)
     buf_close(&json);
 }
 
-static void on_login_closed(struct asker *asker)
+static void on_login_closed(struct responder *responder)
 {
-    struct login *login = container_of(asker, struct login, asker);
+    struct login *login = container_of(responder, struct login, responder);
 
     if (login->call != NULL)
         rpc_local_cancel(login->call);
@@ -166,9 +166,9 @@ static void login_reply(struct job *job)
         .peer = connection_peer(http_connection(job->x))};
 
     job->state = NULL;
-    login->asker.closed = on_login_closed;
+    login->responder.closed = on_login_closed;
     login->x = job->x;
-    http_set_user(job->x, &login->asker);
+    http_set_user(job->x, &login->responder);
     login->call = rpc_local_open(job->console->config.rpc, job->shard,
                                  "/etcdserverpb.Auth/Authenticate", &metadata,
                                  &handler, login);

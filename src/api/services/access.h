@@ -12,13 +12,13 @@
 
 #include "services/call.h"
 
-struct access_door;
+struct access_source;
 
 /* Zeroed: to nothing. Only the functions below make anything else of it. It is
  * good while the shard is there, on any thread; what it was given for may be
  * over before: access_ended. */
 struct access {
-    const struct access_door *door;
+    const struct access_source *source;
     uint64_t rev; /* of auth, when it was given; 0: auth was off */
 };
 
@@ -37,7 +37,7 @@ int access_ask_txn(const struct rpc_call *call,
 static inline int access_range(const struct rpc_call *call, struct bytes key,
                                struct bytes end, struct access *access)
 {
-    *access = (struct access){.door = local_of(call)->door};
+    *access = (struct access){.source = local_of(call)->source};
     return call_auth_on(call) ? access_ask_range(call, key, end, access) : 0;
 }
 
@@ -46,7 +46,7 @@ static inline int access_txn(const struct rpc_call *call,
                              const Etcdserverpb__TxnRequest *req,
                              struct access *access)
 {
-    *access = (struct access){.door = local_of(call)->door};
+    *access = (struct access){.source = local_of(call)->source};
     return call_auth_on(call) ? access_ask_txn(call, req, access) : 0;
 }
 
@@ -90,9 +90,9 @@ int access_open_store(const struct access *access, struct store_reader **out);
 int64_t access_count(const struct rpc_call *call,
                      const struct mvcc_range *range, int64_t most);
 
-/* ---- a shard's door ---- */
+/* ---- a shard's source ---- */
 
-struct access_door *access_door_open(struct services *services);
-void access_door_close(struct access_door *door);
+struct access_source *access_source_open(struct services *services);
+void access_source_close(struct access_source *source);
 
 #endif

@@ -51,7 +51,7 @@ enum service_type {
 
 /* ---- what all calls share ------------------------------------------------ */
 
-struct access_door;
+struct access_source;
 struct admin;
 struct changes;
 struct password_pool;
@@ -91,7 +91,7 @@ struct services {
 struct service_local {
     struct services *services;
     unsigned index;
-    struct access_door *door;          /* to the store: access.h */
+    struct access_source *source;      /* to the store: access.h */
     struct call_barrier *last_barrier; /* of those that have yet to leave */
     struct proposal_queue *proposals;
     /* Made when they are first wanted, NULL before; given back by

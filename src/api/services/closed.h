@@ -1,6 +1,6 @@
 /* Hides the functions that read the store without a permission check. A service
  * file that names one of them does not compile; it must use services/access.h.
- * The few exceptions define SERVICES_ASK_NOBODY and explain why. */
+ * The few exceptions define SERVICES_UNCHECKED_ACCESS and explain why. */
 #ifndef CHORAD_SERVICES_CLOSED_H
 #define CHORAD_SERVICES_CLOSED_H
 
@@ -12,7 +12,7 @@
 #include "chorad/node.h"
 #include "chorad/store.h"
 
-#ifndef SERVICES_ASK_NOBODY
+#ifndef SERVICES_UNCHECKED_ACCESS
 #pragma GCC poison mvcc_reader_open mvcc_txn_range mvcc_hash_kv
 #pragma GCC poison store_reader_open
 #pragma GCC poison node_feed feed_subscribe

@@ -60,7 +60,7 @@ void *services_open_local(void *ctx, unsigned shard)
 
     local->services = ctx;
     local->index = shard;
-    local->door = access_door_open(ctx);
+    local->source = access_source_open(ctx);
     local->proposals = proposal_queue_open(ctx);
     return local;
 }
@@ -72,7 +72,7 @@ void services_close_local(void *ctx, void *arg)
     (void)ctx;
     wait_queues_close(local->queues);
     proposal_queue_close(local->proposals);
-    access_door_close(local->door);
+    access_source_close(local->source);
     free(local);
 }
 

@@ -141,7 +141,7 @@ static void open_call(struct rpc_shard *shard, struct slot *slot,
     if (slot->method->kind != RPC_BIDI)
         return;
     /* Who opens a watch may think about what to watch. */
-    http2_patient(stream);
+    http2_set_long_lived(stream);
     rpc_call_begin(call);
 }
 

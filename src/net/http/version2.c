@@ -234,7 +234,7 @@ static void wait_for_stream_body(struct http2_exchange *t)
     size_t len = t->x.length < t->x.body_max ? t->x.length : t->x.body_max;
 
     if (t->x.body_max == HTTP_ENDLESS)
-        http2_patient(t->stream);
+        http2_set_long_lived(t->stream);
     else if (len > HTTP2_STREAM_WINDOW)
         http2_expect(t->stream, len);
     if (!t->x.begun &&

@@ -176,7 +176,7 @@ struct http2_stream {
     struct list in_all;
     struct list in_unsettled;
     bool unsettled;
-    bool patient;
+    bool long_lived;
     size_t charged; /* to the budget, while it is unsettled */
     uint64_t opened_ns;
     uint64_t since_ns; /* unsettled, or heard of last */

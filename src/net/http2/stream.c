@@ -70,7 +70,7 @@ static void make_unsettled(struct http2_stream *s)
 
 void stream_unsettled(struct http2_stream *s)
 {
-    s->patient = false;
+    s->long_lived = false;
     if (!s->unsettled)
         make_unsettled(s);
 }
@@ -245,11 +245,11 @@ static void widen_window(struct budget_reservation *reservation)
 
     /* Until now it was we who kept the client waiting. */
     stream_touch(s);
-    /* A window stays as large as it once was. A patient stream goes on behind
+    /* A window stays as large as it once was. A long_lived stream goes on behind
      * this message, where nobody may be reading: it gets through by the
      * ordinary window. Never shrink a window: it is 64 KiB until the client has
      * acknowledged our SETTINGS, and shrinking it twice stalls the stream. */
-    if (!s->patient &&
+    if (!s->long_lived &&
         (int64_t)s->expected >
             nghttp2_session_get_stream_effective_local_window_size(session->ng,
                                                                    s->id))
@@ -326,9 +326,9 @@ void http2_settle(struct http2_stream *s)
     stream_settled(s);
 }
 
-void http2_patient(struct http2_stream *s)
+void http2_set_long_lived(struct http2_stream *s)
 {
-    s->patient = true;
+    s->long_lived = true;
 }
 
 void http2_allow_pings(struct http2_stream *s)

@@ -25,7 +25,7 @@ struct digest_sink {
 };
 
 struct base_upload {
-    struct store_job *job;
+    struct base_job *job;
     struct backup_envelope manifest;
     struct digest_sink plain;
     struct digest_sink stored;
@@ -118,7 +118,7 @@ static int begin_base_object(void *arg, const struct snapshot_info *info)
 
     object->first = object->last = info->index;
     upload->manifest.term = info->term;
-    err = objstore_create(upload->job->store, backup_name_of(object).text,
+    err = objstore_create(upload->job->objstore, backup_name_of(object).text,
                           &sink, upload->msg);
     if (err < 0)
         return err;
@@ -190,10 +190,10 @@ static int finish_base(struct base_upload *upload)
     manifest.object.kind = BACKUP_MANIFEST;
     manifest.plain_size = upload->plain.size + sizeof(trailer);
     manifest.stored_size = upload->stored.size;
-    return backup_put(upload->job->store, &manifest, upload->msg);
+    return backup_put(upload->job->objstore, &manifest, upload->msg);
 }
 
-int store_job_upload_base(struct store_job *job, struct errmsg *msg)
+int base_job_upload_base(struct base_job *job, struct errmsg *msg)
 {
     struct base_upload upload = {
         .job = job,

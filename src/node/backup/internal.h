@@ -34,7 +34,7 @@ struct upload_thread {
 struct log_job {
     struct upload_thread thread;
     const struct upload_settings *settings;
-    struct objstore *store;
+    struct objstore *objstore;
 
     /* Input. */
     enum planner_log_step step;
@@ -75,17 +75,17 @@ struct withdrawal {
 };
 
 /* Uploads a base or takes a hash, then prunes. */
-struct store_job {
+struct base_job {
     struct upload_thread thread;
     const struct upload_settings *settings;
     struct domain *domain;
     /* Opened by the thread and closed by the loop, because a cancellation is final. */
-    struct objstore *_Atomic store;
+    struct objstore *_Atomic objstore;
     atomic_bool canceled;
     atomic_bool reading; /* a read transaction is open */
 
     /* Input. */
-    enum planner_store_step step;
+    enum planner_base_step step;
     uint64_t history;
     int64_t revision; /* applied before the job began */
     struct store_long_read read;
@@ -120,7 +120,7 @@ struct uploader {
     struct upload_metrics metrics;
     struct planner planner;
     struct log_job log;
-    struct store_job store;
+    struct base_job base_job;
     struct backup_hash hash; /* for the next segment */
     struct withdrawal withdrawal;
 
@@ -203,7 +203,7 @@ int uploader_find_other_history(struct objstore *store, uint64_t history,
 
 /* ---- base.c, maintain.c: the store job's thread ---- */
 
-int store_job_upload_base(struct store_job *job, struct errmsg *msg);
-int store_job_run(struct store_job *job, struct errmsg *msg);
+int base_job_upload_base(struct base_job *job, struct errmsg *msg);
+int base_job_run(struct base_job *job, struct errmsg *msg);
 
 #endif

@@ -83,36 +83,37 @@ static void report_upload_failure(struct uploader *u, struct errmsg *error,
 
 /* ---- the store job ---- */
 
-static void *run_store_job(void *arg)
+static void *run_base_job(void *arg)
 {
     struct uploader *u = arg;
 
     (void)pthread_setname_np(pthread_self(), "backup-base");
     pacing_mark_background();
-    u->store.thread.err = store_job_run(&u->store, &u->store.thread.msg);
-    engine_run(u->engine, &u->store.thread.ended);
+    u->base_job.thread.err =
+        base_job_run(&u->base_job, &u->base_job.thread.msg);
+    engine_run(u->engine, &u->base_job.thread.ended);
     return NULL;
 }
 
-static void on_store_job_ended(struct node_task *task)
+static void on_base_job_ended(struct node_task *task)
 {
     struct uploader *u =
-        container_of(task, struct uploader, store.thread.ended);
-    struct store_job *job = &u->store;
+        container_of(task, struct uploader, base_job.thread.ended);
+    struct base_job *job = &u->base_job;
     uint64_t now_ns = clock_mono_ns();
 
     end_upload_thread(u, &job->thread);
-    objstore_close(atomic_exchange(&job->store, NULL));
+    objstore_close(atomic_exchange(&job->objstore, NULL));
     if (job->base.first != 0)
         log_info("uploaded a backup base", LOG_U64("index", job->base.first),
                  LOG_U64("revision", job->base.revision),
                  LOG_U64("bytes", job->base.size));
     if (job->history != u->planner.history)
         return;
-    if (job->step == PLANNER_STORE_BASE)
+    if (job->step == PLANNER_BASE_UPLOAD)
         planner_base_done(&u->planner, job->base.first, job->base.time_ms,
                           now_ns);
-    else if (job->step == PLANNER_STORE_MAINTAIN)
+    else if (job->step == PLANNER_BASE_MAINTAIN)
         u->hash = job->hash;
     if (job->thread.err == 0 && job->withdrawal.count > 0)
         u->withdrawal.count = 0;
@@ -127,15 +128,15 @@ static void on_store_job_ended(struct node_task *task)
         report_upload_failure(u, &u->store_error, &job->thread.msg, now_ns);
 }
 
-static void start_store_job(struct uploader *u, const struct planner_view *view)
+static void start_base_job(struct uploader *u, const struct planner_view *view)
 {
-    enum planner_store_step step = planner_next_store_step(&u->planner, view);
+    enum planner_base_step step = planner_next_base_step(&u->planner, view);
     struct domain *domain = u->members->domain;
 
-    if (step == PLANNER_STORE_WAIT)
+    if (step == PLANNER_BASE_WAIT)
         return;
-    u->store = (struct store_job){
-        .thread.ended.run = on_store_job_ended,
+    u->base_job = (struct base_job){
+        .thread.ended.run = on_base_job_ended,
         .settings = &u->settings,
         .domain = domain,
         .step = step,
@@ -145,16 +146,16 @@ static void start_store_job(struct uploader *u, const struct planner_view *view)
         .deadline_ns = view->now_ns + READ_TIME_MIN_NS +
                        view->db_bytes / READ_BYTES_PER_S_MIN * NS_PER_S,
     };
-    if (step == PLANNER_STORE_BASE || u->planner.progress.base_index != 0)
-        u->store.withdrawal = u->withdrawal;
-    start_upload_thread(u, &u->store.thread, run_store_job);
+    if (step == PLANNER_BASE_UPLOAD || u->planner.progress.base_index != 0)
+        u->base_job.withdrawal = u->withdrawal;
+    start_upload_thread(u, &u->base_job.thread, run_base_job);
 }
 
 /* The loop watches the read transaction, because the thread may be waiting for the
  * target. */
-static void watch_store_job(struct uploader *u, const struct planner_view *view)
+static void watch_base_job(struct uploader *u, const struct planner_view *view)
 {
-    struct store_job *job = &u->store;
+    struct base_job *job = &u->base_job;
     struct objstore *target;
     int err = 0;
 
@@ -169,7 +170,7 @@ static void watch_store_job(struct uploader *u, const struct planner_view *view)
     if (err == 0 && view->leads && view->history == job->history)
         return;
     atomic_store(&job->canceled, true);
-    target = atomic_load(&job->store);
+    target = atomic_load(&job->objstore);
     if (target != NULL)
         objstore_cancel(target);
 }
@@ -260,7 +261,7 @@ static void on_log_job_ended(struct node_task *task)
     planner_log_done(&u->planner, &job->result, now_ns);
     if (job->result.joined)
         log_info("shipping the WAL to the backup",
-                 LOG_STR("url", objstore_url(job->store)),
+                 LOG_STR("url", objstore_url(job->objstore)),
                  LOG_HEX("history-id", job->history),
                  LOG_U64("shipped-index", job->shipped));
     if (job->thread.err == 0) {
@@ -309,10 +310,10 @@ void uploader_run_jobs(struct uploader *u, uint64_t now_ns)
 {
     struct planner_view view = planner_view_of(u, now_ns);
 
-    if (u->store.thread.running)
-        watch_store_job(u, &view);
+    if (u->base_job.thread.running)
+        watch_base_job(u, &view);
     else
-        start_store_job(u, &view);
+        start_base_job(u, &view);
     if (!u->log.thread.running && !u->confirming && !u->engine->failed)
         start_log_job(u, &view);
     if (!u->log.thread.running &&

@@ -44,7 +44,7 @@ static int compare_with_wal(struct log_job *job,
     struct backup_envelope envelope;
     uint8_t sum[BACKUP_SHA256_SIZE];
     struct buf data = {0};
-    int err = backup_get(job->store, segment, &data, &envelope, msg);
+    int err = backup_get(job->objstore, segment, &data, &envelope, msg);
 
     *equal = true;
     if (err == ERR_CORRUPT) {
@@ -113,7 +113,7 @@ static int adopt_listed_log(struct log_job *job,
         job->conflict_ahead = equal ? tip->last : UINT64_MAX;
         return err_set(msg, ERR_EXISTS,
                        "%s/%s does not match this member's WAL",
-                       objstore_url(job->store), backup_name_of(tip).text);
+                       objstore_url(job->objstore), backup_name_of(tip).text);
     }
     /* The gap's writer may have failed or lost the leadership before its base. */
     if (gap_end > job->result.base_needed)
@@ -131,7 +131,8 @@ int log_job_check(struct log_job *job, struct errmsg *msg)
 {
     const uint64_t range[2] = {job->checked + 1, UINT64_MAX};
     struct backup_catalog catalog = {0};
-    int err = uploader_list_log(job->store, job->history, range, &catalog, msg);
+    int err =
+        uploader_list_log(job->objstore, job->history, range, &catalog, msg);
 
     backup_catalog_finish(&catalog);
     if (err == 0)
@@ -148,7 +149,7 @@ int log_job_check(struct log_job *job, struct errmsg *msg)
 int log_job_mark_conflict(struct log_job *job, struct errmsg *msg)
 {
     int err = objstore_put(
-        job->store, backup_conflict_name(job->history).text,
+        job->objstore, backup_conflict_name(job->history).text,
         bytes_of_string("Two clusters wrote to this history. While this object "
                         "exists, the chorad backup commands need --history.\n"),
         msg);
@@ -167,7 +168,7 @@ static int list_recent_objects(struct log_job *job,
     uint64_t range[2] = {0, UINT64_MAX};
     struct backup_catalog bases = {0};
     const struct backup_history *history;
-    int err = uploader_list_bases(job->store, job->history, &bases, msg);
+    int err = uploader_list_bases(job->objstore, job->history, &bases, msg);
 
     backup_catalog_finish(&bases);
     history = backup_catalog_find(&bases, job->history);
@@ -175,9 +176,10 @@ static int list_recent_objects(struct log_job *job,
         range[0] = history->chains[history->chain_count - 2].base.first;
     backup_catalog_close(&bases);
     if (err == 0)
-        err = uploader_list_bases(job->store, job->history, catalog, msg);
+        err = uploader_list_bases(job->objstore, job->history, catalog, msg);
     if (err == 0)
-        err = uploader_list_log(job->store, job->history, range, catalog, msg);
+        err =
+            uploader_list_log(job->objstore, job->history, range, catalog, msg);
     backup_catalog_finish(catalog);
     return err;
 }
@@ -205,13 +207,13 @@ static int warn_about_other_history(struct log_job *job, struct errmsg *msg)
 {
     uint64_t other;
     int err =
-        uploader_find_other_history(job->store, job->history, &other, msg);
+        uploader_find_other_history(job->objstore, job->history, &other, msg);
 
     if (err == 0 && other != 0)
         log_warn(
             "the backup location already holds another history, which is "
             "kept and never pruned by this cluster",
-            LOG_STR("url", objstore_url(job->store)),
+            LOG_STR("url", objstore_url(job->objstore)),
             LOG_HEX("history-id", job->history),
             LOG_HEX("other-history-id", other),
             LOG_STR("remedy",

@@ -10,7 +10,7 @@
 
 /* The hash of the live store, which verification compares with the replayed one. A
  * compaction can overtake it; the next job then takes one. */
-static int take_live_hash(struct store_job *job, struct errmsg *msg)
+static int take_live_hash(struct base_job *job, struct errmsg *msg)
 {
     struct mvcc_hash hash;
     int err = mvcc_hash_kv(job->domain->mvcc, job->revision, &hash);
@@ -24,12 +24,12 @@ static int take_live_hash(struct store_job *job, struct errmsg *msg)
 }
 
 /* Sets *before to the index before which objects may have expired, or to 0. */
-static int inspect_bases(struct store_job *job, uint64_t cutoff_ms,
+static int inspect_bases(struct base_job *job, uint64_t cutoff_ms,
                          uint64_t *before, struct errmsg *msg)
 {
     struct backup_catalog catalog = {0};
     const struct backup_history *history;
-    int err = uploader_list_bases(job->store, job->history, &catalog, msg);
+    int err = uploader_list_bases(job->objstore, job->history, &catalog, msg);
 
     backup_catalog_finish(&catalog);
     history = backup_catalog_find(&catalog, job->history);
@@ -45,21 +45,22 @@ static int inspect_bases(struct store_job *job, uint64_t cutoff_ms,
 }
 
 /* Retention depends only on the bases, so the segments that stay need not be listed. */
-static int prune_before(struct store_job *job, uint64_t cutoff_ms,
+static int prune_before(struct base_job *job, uint64_t cutoff_ms,
                         uint64_t before, struct errmsg *msg)
 {
     const uint64_t range[2] = {0, before};
     struct backup_pruning pruning = {.cutoff_ms = cutoff_ms};
     struct backup_catalog catalog = {0};
     const struct backup_history *history;
-    int err = uploader_list_bases(job->store, job->history, &catalog, msg);
+    int err = uploader_list_bases(job->objstore, job->history, &catalog, msg);
 
     if (err == 0)
-        err = uploader_list_log(job->store, job->history, range, &catalog, msg);
+        err = uploader_list_log(job->objstore, job->history, range, &catalog,
+                                msg);
     backup_catalog_finish(&catalog);
     history = backup_catalog_find(&catalog, job->history);
     if (err == 0 && history != NULL)
-        err = backup_prune(job->store, history, &pruning, msg);
+        err = backup_prune(job->objstore, history, &pruning, msg);
     backup_catalog_close(&catalog);
     if (pruning.objects > 0)
         log_info("pruned expired backups", LOG_U64("objects", pruning.objects),
@@ -67,7 +68,7 @@ static int prune_before(struct store_job *job, uint64_t cutoff_ms,
     return err;
 }
 
-static int prune_history(struct store_job *job, struct errmsg *msg)
+static int prune_history(struct base_job *job, struct errmsg *msg)
 {
     uint64_t retention_ms = job->settings->config->retention_ns / NS_PER_MS;
     uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
@@ -80,25 +81,25 @@ static int prune_history(struct store_job *job, struct errmsg *msg)
     if (err == 0 && before > 0)
         err = prune_before(job, cutoff_ms, before, msg);
     if (err == 0)
-        err = objstore_abort_uploads(job->store,
+        err = objstore_abort_uploads(job->objstore,
                                      backup_prefix_of(job->history, 0).text,
                                      ABANDONED_UPLOAD_S, msg);
     return err < 0 ? err_wrap(msg, err, "prune") : 0;
 }
 
 /* Newest first, so that an interruption leaves no hole. */
-static int withdraw_objects(struct store_job *job, struct errmsg *msg)
+static int withdraw_objects(struct base_job *job, struct errmsg *msg)
 {
     int err = 0;
 
     for (size_t i = job->withdrawal.count; i > 0 && err == 0; i--)
         err = objstore_delete(
-            job->store, backup_name_of(&job->withdrawal.objects[i - 1]).text,
+            job->objstore, backup_name_of(&job->withdrawal.objects[i - 1]).text,
             msg);
     return err;
 }
 
-int store_job_run(struct store_job *job, struct errmsg *msg)
+int base_job_run(struct base_job *job, struct errmsg *msg)
 {
     struct objstore *store;
     uint64_t unused;
@@ -106,13 +107,13 @@ int store_job_run(struct store_job *job, struct errmsg *msg)
 
     if (err < 0)
         return err;
-    atomic_store(&job->store, store);
+    atomic_store(&job->objstore, store);
     if (atomic_load(&job->canceled))
         return ERR_CANCELED;
-    if (job->step != PLANNER_STORE_INSPECT)
+    if (job->step != PLANNER_BASE_INSPECT)
         err = take_live_hash(job, msg);
-    if (err == 0 && job->step == PLANNER_STORE_BASE)
-        err = store_job_upload_base(job, msg);
+    if (err == 0 && job->step == PLANNER_BASE_UPLOAD)
+        err = base_job_upload_base(job, msg);
     /* The store reports a wrong checksum itself, but not a damaged page. */
     if (err == ERR_CORRUPT)
         job->domain->hooks->corrupt(job->domain->arg);
@@ -120,7 +121,7 @@ int store_job_run(struct store_job *job, struct errmsg *msg)
         err = withdraw_objects(job, msg);
     if (err < 0)
         return err;
-    return job->step == PLANNER_STORE_INSPECT
+    return job->step == PLANNER_BASE_INSPECT
                ? inspect_bases(job, 0, &unused, msg)
                : prune_history(job, msg);
 }

@@ -144,23 +144,23 @@ void planner_retry_log_now(struct planner *p)
     p->log_due_ns = 0;
 }
 
-enum planner_store_step planner_next_store_step(struct planner *p,
-                                                const struct planner_view *view)
+enum planner_base_step planner_next_base_step(struct planner *p,
+                                              const struct planner_view *view)
 {
     uint64_t interval_ns = p->base_interval_ns / MAINTENANCES_PER_BASE_INTERVAL;
     bool base_due = is_base_due(p, view);
 
     if (!view->leads || view->term != p->term || view->history != p->history ||
         !p->joined || p->log_running || is_check_due(p, view))
-        return PLANNER_STORE_WAIT;
+        return PLANNER_BASE_WAIT;
     if (!base_due && view->now_ns - p->maintained_ns < interval_ns)
-        return PLANNER_STORE_WAIT;
+        return PLANNER_BASE_WAIT;
     p->maintained_ns = view->now_ns;
     if (!base_due && view->applied <= p->maintained_index)
-        return PLANNER_STORE_INSPECT;
+        return PLANNER_BASE_INSPECT;
     p->maintained_index = view->applied;
     p->base_running = base_due;
-    return base_due ? PLANNER_STORE_BASE : PLANNER_STORE_MAINTAIN;
+    return base_due ? PLANNER_BASE_UPLOAD : PLANNER_BASE_MAINTAIN;
 }
 
 void planner_base_done(struct planner *p, uint64_t index, uint64_t time_ms,

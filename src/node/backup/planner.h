@@ -33,11 +33,11 @@ enum planner_log_step {
     PLANNER_LOG_SHIP,
 };
 
-enum planner_store_step {
-    PLANNER_STORE_WAIT,
-    PLANNER_STORE_BASE,     /* upload a base, then prune */
-    PLANNER_STORE_MAINTAIN, /* take a HashKV for the next segment, then prune */
-    PLANNER_STORE_INSPECT, /* nothing was applied: only list the verification markers */
+enum planner_base_step {
+    PLANNER_BASE_WAIT,
+    PLANNER_BASE_UPLOAD,   /* upload a base, then prune */
+    PLANNER_BASE_MAINTAIN, /* take a HashKV for the next segment, then prune */
+    PLANNER_BASE_INSPECT, /* nothing was applied: only list the verification markers */
 };
 
 struct planner_log_result {
@@ -82,8 +82,8 @@ struct planner {
 /* Call these two only while no step of their kind is running. */
 enum planner_log_step planner_next_log_step(struct planner *planner,
                                             const struct planner_view *view);
-enum planner_store_step planner_next_store_step(
-    struct planner *planner, const struct planner_view *view);
+enum planner_base_step planner_next_base_step(struct planner *planner,
+                                              const struct planner_view *view);
 
 void planner_log_done(struct planner *planner,
                       const struct planner_log_result *result, uint64_t now_ns);

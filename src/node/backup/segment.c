@@ -98,8 +98,9 @@ static int put_log_object(struct log_job *job, struct backup_envelope *envelope,
     job->encoded.len = 0;
     err = backup_encode(envelope, &job->encoded, msg);
     if (err == 0)
-        err = objstore_put(job->store, backup_name_of(&envelope->object).text,
-                           bytes_of(job->encoded.data, job->encoded.len), msg);
+        err =
+            objstore_put(job->objstore, backup_name_of(&envelope->object).text,
+                         bytes_of(job->encoded.data, job->encoded.len), msg);
     buf_close(&marks);
     if (err < 0 && err != ERR_EXISTS)
         return err;

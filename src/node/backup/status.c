@@ -112,8 +112,8 @@ void uploader_put_status(const void *arg, struct buf *out)
                metric_value(u->metrics.gaps),
                metric_value(u->metrics.conflicts),
                u->settings.recipients != NULL ? "true" : "false");
-    (void)json_append_string(out, bytes_of_string(objstore_url(u->log.store)),
-                             JSON_PLAIN);
+    (void)json_append_string(
+        out, bytes_of_string(objstore_url(u->log.objstore)), JSON_PLAIN);
     if (error[0] != '\0') {
         buf_printf(out, ",\"error\":");
         (void)json_append_string(out, bytes_of_string(error), JSON_PLAIN);

@@ -65,7 +65,7 @@ int uploader_open(struct uploader **out, struct members *members,
     u->planner.segment_interval_ns = config->segment_interval_ns;
     u->planner.base_interval_ns = config->base_interval_ns;
     u->log.settings = &u->settings;
-    err = uploader_open_target(config, &u->log.store, msg);
+    err = uploader_open_target(config, &u->log.objstore, msg);
     err = err < 0 ? err_wrap(msg, err, "--backup-url")
                   : open_recipients(&u->settings, msg);
     if (err < 0) {
@@ -143,7 +143,7 @@ static void on_flush_deadline(uv_timer_t *timer)
     log_warn("shutting down before all entries are in the backup",
              LOG_U64("shipped-index", u->planner.progress.shipped),
              LOG_U64("applied-index", u->engine->applied));
-    objstore_cancel(u->log.store);
+    objstore_cancel(u->log.objstore);
 }
 
 void uploader_stop(struct uploader *u)
@@ -165,7 +165,7 @@ void uploader_close(struct uploader *u)
     wal_cursor_close(u->log.cursor);
     log_job_free_buffers(&u->log);
     buf_close(&u->log.marks);
-    objstore_close(u->log.store);
+    objstore_close(u->log.objstore);
     free(u->settings.recipients);
     free(u);
 }

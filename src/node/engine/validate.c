@@ -77,8 +77,8 @@ const char *engine_refusal(struct engine *engine,
     return why != NULL ? why : refuse_entries(engine, message);
 }
 
-const char *engine_hear(struct engine *engine,
-                        const struct raft_message *message)
+const char *engine_receive(struct engine *engine,
+                           const struct raft_message *message)
 {
     const char *why;
     int err;

@@ -32,7 +32,7 @@ static const char *on_received(void *arg, const struct raft_message *message)
         must_drop(api, message))
         return NULL;
     peer_api_read_backlog(api, message);
-    refusal = engine_hear(api->engine, message);
+    refusal = engine_receive(api->engine, message);
     members_note_message(api->members, message, refusal);
     return refusal;
 }
@@ -50,7 +50,7 @@ static const char *on_announced(void *arg, const struct raft_message *message)
     const struct peer_api *api = arg;
 
     /* It was sent for a repair that has ended since. */
-    if (snapshots_is_for_repair(message))
+    if (snapshotter_is_for_repair(message))
         return "not-repairing";
     return engine_refusal(api->engine, message);
 }
@@ -60,7 +60,7 @@ static void on_snapshot(void *arg, struct peers_request *request,
 {
     const struct peer_api *api = arg;
 
-    snapshots_take(api->snapshots, request, message, path);
+    snapshotter_take(api->snapshotter, request, message, path);
 }
 
 static void on_unreachable(void *arg, uint64_t id)
@@ -82,7 +82,7 @@ static void on_snapshot_sent(void *arg, uint64_t id, bool ok)
 {
     const struct peer_api *api = arg;
 
-    snapshots_sent(api->snapshots, id, ok);
+    snapshotter_sent(api->snapshotter, id, ok);
     if (api->engine->raft == NULL)
         return;
     raft_report_snapshot(api->engine->raft, id, ok);

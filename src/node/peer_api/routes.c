@@ -88,7 +88,7 @@ static void on_repair(void *arg, struct peers_request *request,
     const struct peer_api *api = arg;
 
     if (route_method(request, query, "POST"))
-        repairs_serve(api->repairs, request, query->body);
+        damage_serve_repair(api->damage, request, query->body);
 }
 
 /* ---- /members/promote/<id> ---- */

@@ -22,28 +22,28 @@
     "restore "                                                                 \
     "the cluster with `chorad snapshot restore`"
 
-void repairs_init(struct repairs *repairs)
+void damage_init(struct damage *damage)
 {
-    const struct node_config *config = repairs->config;
+    const struct node_config *config = damage->config;
     struct cluster_list peers = repair_read_peers(config);
 
-    repairs->found = metric_counter(
+    damage->found = metric_counter(
         "chorad_store_damage_found_total",
         "Times that damage was found in the store since the process started.",
         NULL, 0);
-    repairs->has_peers = peers.n > 0;
-    repairs->peers_key = UINT64_MAX;
-    repairs->disarms = repair_is_done(config);
+    damage->has_peers = peers.n > 0;
+    damage->peers_key = UINT64_MAX;
+    damage->disarms = repair_is_done(config);
     if (config->repair_failed)
-        repairs->retry_ns = clock_mono_ns() + AFTER_FAILURE_NS;
-    atomic_store(&repairs->possible, config->repair_limit > 0 && peers.n > 0 &&
-                                         !config->repair_failed);
+        damage->retry_ns = clock_mono_ns() + AFTER_FAILURE_NS;
+    atomic_store(&damage->possible, config->repair_limit > 0 && peers.n > 0 &&
+                                        !config->repair_failed);
     cluster_list_close(&peers);
 }
 
-void repairs_open(struct repairs *repairs)
+void damage_open(struct damage *damage)
 {
-    struct repair_history history = repair_read_history(repairs->config);
+    struct repair_history history = repair_read_history(damage->config);
     struct errmsg msg = {""};
 
     metric_set(metric_counter("chorad_store_repairs_total",
@@ -53,16 +53,16 @@ void repairs_open(struct repairs *repairs)
     metric_set(metric_gauge("chorad_store_last_repair_timestamp_seconds",
                             "Unix time of the latest repair, or 0.", NULL, 0),
                (double)history.last_s);
-    if (repair_remove_marker(repairs->config, &msg) < 0)
+    if (repair_remove_marker(damage->config, &msg) < 0)
         log_warn("failed to remove the repair marker",
                  LOG_STR("error", msg.text));
 }
 
 /* Only members that have presented an identity have the repair route. */
-static void save_sources(struct repairs *repairs)
+static void save_sources(struct damage *damage)
 {
-    const struct identity *identity = &repairs->members->identity;
-    uint64_t key = repairs->members->conf_index << 16;
+    const struct identity *identity = &damage->members->identity;
+    uint64_t key = damage->members->conf_index << 16;
     struct cluster_list peers = {0};
     const struct cluster_member *members;
     struct errmsg msg = {""};
@@ -70,39 +70,39 @@ static void save_sources(struct repairs *repairs)
 
     for (size_t i = 0; i < identity->n; i++)
         key += identity->entries[i].directory != 0;
-    if (key == repairs->peers_key)
+    if (key == damage->peers_key)
         return;
-    members = cluster_members(repairs->domain->cluster, &n);
+    members = cluster_members(damage->domain->cluster, &n);
     peers.members = mem_zalloc((n + 1) * sizeof(*members));
     for (size_t i = 0; i < n; i++)
-        if (members[i].id != repairs->domain->member_id &&
+        if (members[i].id != damage->domain->member_id &&
             identity_directory(identity, members[i].id) != 0)
             peers.members[peers.n++] = members[i];
-    if (repair_write_peers(repairs->config, &peers, &msg) == 0) {
-        repairs->peers_key = key;
-        repairs->has_peers = peers.n > 0;
-    } else if (!repairs->peers_warned) {
-        repairs->peers_warned = true;
+    if (repair_write_peers(damage->config, &peers, &msg) == 0) {
+        damage->peers_key = key;
+        damage->has_peers = peers.n > 0;
+    } else if (!damage->peers_warned) {
+        damage->peers_warned = true;
         log_warn("failed to save the peer URLs that a repair needs",
                  LOG_STR("error", msg.text));
     }
     free(peers.members);
 }
 
-int repairs_check_allowed(const struct repairs *repairs, struct errmsg *why)
+int damage_may_repair(const struct damage *damage, struct errmsg *why)
 {
-    const struct node_config *config = repairs->config;
+    const struct node_config *config = damage->config;
 
     if (config->repair_limit == 0)
         return err_set(why, ERR_UNSUPPORTED, "--auto-repair is off");
-    if (!repairs->has_peers)
+    if (!damage->has_peers)
         return err_set(why, ERR_NOTFOUND, "no other member can be a source");
     if (repair_read_history(config).last_day >= config->repair_limit)
         return err_set(why, ERR_TOOBIG,
                        "--auto-repair-limit of %" PRIu64
                        " repairs in 24 hours is reached; replace the disk",
                        config->repair_limit);
-    if (clock_mono_ns() < repairs->retry_ns)
+    if (clock_mono_ns() < damage->retry_ns)
         return err_set(why, ERR_AGAIN, "the previous attempt failed");
     return 0;
 }
@@ -113,26 +113,26 @@ void repair_log_failure(const char *why)
               LOG_STR("remedy", REPAIR_REMEDY));
 }
 
-static void give_up_repair(struct repairs *repairs, enum repair_search result,
+static void give_up_repair(struct damage *damage, enum repair_search result,
                            const char *why)
 {
     uint64_t retry_ns = clock_mono_ns() + RETRY_ELECTIONS *
-                                              repairs->config->election_ms *
+                                              damage->config->election_ms *
                                               NS_PER_MS;
 
     repair_log_failure(why);
-    repairs->search = result;
-    repairs->search_until_ns = 0;
-    if (repairs->retry_ns < retry_ns)
-        repairs->retry_ns = retry_ns;
+    damage->search = result;
+    damage->search_until_ns = 0;
+    if (damage->retry_ns < retry_ns)
+        damage->retry_ns = retry_ns;
 }
 
-bool repairs_request(struct repairs *repairs, const char *reason)
+bool damage_request_repair(struct damage *damage, const char *reason)
 {
     struct errmsg msg = {""};
 
-    if (repair_write_marker(repairs->config, reason, &msg) < 0) {
-        give_up_repair(repairs, SEARCH_DELAYED, msg.text);
+    if (repair_write_marker(damage->config, reason, &msg) < 0) {
+        give_up_repair(damage, SEARCH_DELAYED, msg.text);
         return false;
     }
     log_warn("restarting to repair the damaged store",
@@ -140,100 +140,99 @@ bool repairs_request(struct repairs *repairs, const char *reason)
     return true;
 }
 
-bool repairs_report(struct repairs *repairs, bool failed)
+bool damage_report(struct damage *damage, bool failed)
 {
-    metric_inc(repairs->found);
-    atomic_store(failed ? &repairs->store_failed : &repairs->damaged, true);
-    atomic_store(&repairs->unalarmed, true);
-    return !atomic_load(&repairs->engine->stop_works);
+    metric_inc(damage->found);
+    atomic_store(failed ? &damage->store_failed : &damage->damaged, true);
+    atomic_store(&damage->unalarmed, true);
+    return !atomic_load(&damage->engine->stop_works);
 }
 
-bool repairs_has_damage(const struct repairs *repairs)
+bool damage_is_found(const struct damage *damage)
 {
-    return atomic_load(&repairs->damaged) ||
-           atomic_load(&repairs->store_failed);
+    return atomic_load(&damage->damaged) || atomic_load(&damage->store_failed);
 }
 
 static void on_probe_response(struct ask_all *ask, uint64_t id, int err,
                               unsigned status, struct bytes body)
 {
-    struct repairs *repairs = container_of(ask, struct repairs, ask);
+    struct damage *damage = container_of(ask, struct damage, ask);
 
-    repairs->any_responded |= err == 0;
+    damage->any_responded |= err == 0;
     if (err == 0 && (status == REPAIR_ACCEPTED || status == REPAIR_SENDING))
-        repairs->search = SEARCH_FOUND;
-    else if (err == 0 || repairs->refusal.text[0] == '\0')
-        repair_describe_refusal(&repairs->refusal, id, err, status, body);
+        damage->search = SEARCH_FOUND;
+    else if (err == 0 || damage->refusal.text[0] == '\0')
+        repair_describe_refusal(&damage->refusal, id, err, status, body);
 }
 
 static void on_probes_ended(struct ask_all *ask)
 {
-    struct repairs *repairs = container_of(ask, struct repairs, ask);
+    struct damage *damage = container_of(ask, struct damage, ask);
 
-    repairs->asking = false;
-    buf_close(&repairs->request);
+    damage->asking = false;
+    buf_close(&damage->request);
 }
 
-static void probe_sources(struct repairs *repairs)
+static void probe_sources(struct damage *damage)
 {
     const struct repair_request request = {
         .action = REPAIR_PROBE,
-        .cluster_id = repairs->domain->cluster_id,
-        .member_id = repairs->domain->member_id,
-        .wal_start = repairs->snapshots->index,
-        .free_bytes = repair_free_bytes(repairs->config),
-        .identity = repairs->members->identity,
+        .cluster_id = damage->domain->cluster_id,
+        .member_id = damage->domain->member_id,
+        .wal_start = damage->snapshotter->index,
+        .free_bytes = repair_free_bytes(damage->config),
+        .identity = damage->members->identity,
     };
 
-    repair_request_put(&request, &repairs->request);
-    repairs->asking = true;
-    repairs->ask = (struct ask_all){
+    repair_request_put(&request, &damage->request);
+    damage->asking = true;
+    damage->ask = (struct ask_all){
         .method = "POST",
         .path = REPAIR_PATH,
-        .body = bytes_of(repairs->request.data, repairs->request.len),
+        .body = bytes_of(damage->request.data, damage->request.len),
         .response_max = REPAIR_RESPONSE_MAX,
-        .timeout_ms = SEARCH_ELECTIONS * repairs->config->election_ms,
+        .timeout_ms = SEARCH_ELECTIONS * damage->config->election_ms,
         .responded = on_probe_response,
         .ended = on_probes_ended,
     };
-    remote_ask_all(&repairs->members->remote, &repairs->ask);
+    remote_ask_all(&damage->members->remote, &damage->ask);
 }
 
-static void search_source(struct repairs *repairs, uint64_t now_ns)
+static void search_source(struct damage *damage, uint64_t now_ns)
 {
-    const struct node_config *config = repairs->config;
+    const struct node_config *config = damage->config;
     struct errmsg msg = {""};
 
-    if (repairs->search_until_ns == 0) {
-        if (repairs_check_allowed(repairs, &msg) < 0) {
-            give_up_repair(repairs, SEARCH_FAILED, msg.text);
+    if (damage->search_until_ns == 0) {
+        if (damage_may_repair(damage, &msg) < 0) {
+            give_up_repair(damage, SEARCH_FAILED, msg.text);
             return;
         }
-        repairs->any_responded = false;
-        repairs->refusal = msg;
-        repairs->search_until_ns =
+        damage->any_responded = false;
+        damage->refusal = msg;
+        damage->search_until_ns =
             now_ns + SEARCH_ELECTIONS * config->election_ms * NS_PER_MS;
     }
-    if (now_ns < repairs->search_until_ns)
-        probe_sources(repairs);
-    else if (repairs->any_responded &&
+    if (now_ns < damage->search_until_ns)
+        probe_sources(damage);
+    else if (damage->any_responded &&
              repair_fits(repair_free_bytes(config),
-                         store_size(repairs->domain->store).in_use))
-        give_up_repair(repairs, SEARCH_FAILED, repairs->refusal.text);
+                         store_size(damage->domain->store).in_use))
+        give_up_repair(damage, SEARCH_FAILED, damage->refusal.text);
     else
-        give_up_repair(repairs, SEARCH_DELAYED, repairs->refusal.text);
+        give_up_repair(damage, SEARCH_DELAYED, damage->refusal.text);
 }
 
-void repairs_check(struct repairs *repairs, uint64_t now_ns)
+void damage_check(struct damage *damage, uint64_t now_ns)
 {
-    bool waits = now_ns < repairs->retry_ns;
+    bool waits = now_ns < damage->retry_ns;
 
-    if (engine_ends(repairs->engine) || repairs->search == SEARCH_FOUND)
+    if (engine_ends(damage->engine) || damage->search == SEARCH_FOUND)
         return;
-    save_sources(repairs);
-    atomic_store(&repairs->possible, repairs->config->repair_limit > 0 &&
-                                         repairs->has_peers && !waits);
-    if (atomic_load(&repairs->damaged) && !repairs->asking &&
-        (!waits || repairs->search == SEARCH_NONE))
-        search_source(repairs, now_ns);
+    save_sources(damage);
+    atomic_store(&damage->possible, damage->config->repair_limit > 0 &&
+                                        damage->has_peers && !waits);
+    if (atomic_load(&damage->damaged) && !damage->asking &&
+        (!waits || damage->search == SEARCH_NONE))
+        search_source(damage, now_ns);
 }

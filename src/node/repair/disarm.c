@@ -18,23 +18,23 @@ bool repair_is_alarmed(const struct domain *domain, uint64_t member_id)
     return false;
 }
 
-bool repairs_is_suspected(const struct repairs *repairs)
+bool damage_is_suspected(const struct damage *damage)
 {
-    return !repairs_has_damage(repairs) && !repairs->disarms &&
-           atomic_load(&repairs->possible) &&
-           repair_is_alarmed(repairs->domain, repairs->domain->member_id);
+    return !damage_is_found(damage) && !damage->disarms &&
+           atomic_load(&damage->possible) &&
+           repair_is_alarmed(damage->domain, damage->domain->member_id);
 }
 
-bool repairs_alarm_is_stale(struct repairs *repairs)
+bool damage_alarm_is_stale(struct damage *damage)
 {
     struct errmsg msg = {""};
 
-    if (!repairs->disarms ||
-        (!repairs_has_damage(repairs) &&
-         repair_is_alarmed(repairs->domain, repairs->domain->member_id)))
-        return repairs->disarms;
-    repairs->disarms = false;
-    if (repair_forget_done(repairs->config, &msg) < 0)
+    if (!damage->disarms ||
+        (!damage_is_found(damage) &&
+         repair_is_alarmed(damage->domain, damage->domain->member_id)))
+        return damage->disarms;
+    damage->disarms = false;
+    if (repair_forget_done(damage->config, &msg) < 0)
         log_warn("failed to remove the record of the repair",
                  LOG_STR("error", msg.text));
     return false;

@@ -32,7 +32,7 @@ const char *repair_progress_begin(void *arg, const struct raft_message *message)
     (void)arg;
     metric_set(fetched, 0);
     metric_set(size,
-               snapshots_is_for_repair(message) ? (double)message->index : 0);
+               snapshotter_is_for_repair(message) ? (double)message->index : 0);
     return NULL;
 }
 

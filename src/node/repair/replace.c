@@ -27,7 +27,7 @@ static int remove_half_built(const struct node_config *config,
                              struct errmsg *msg)
 {
     char *current = repair_path(config, "kv");
-    char *built = snapshots_install_dir(current);
+    char *built = snapshotter_install_dir(current);
     int err = file_remove_tree(built, msg);
 
     free(built);
@@ -166,7 +166,7 @@ static int commit_replacement(struct replacement *r,
     const struct node_config *config = r->target->config;
     /* A snapshot that the leader sent by itself is as good as a requested one. */
     uint64_t term =
-        snapshots_is_for_repair(message) ? message->log_term : message->term;
+        snapshotter_is_for_repair(message) ? message->log_term : message->term;
     int err =
         record_replacement(r, term > r->info.term ? term : r->info.term, msg);
 
@@ -195,7 +195,7 @@ int repair_replace_store(struct repair_target *target,
     };
     int err;
 
-    r.built = snapshots_install_dir(r.current);
+    r.built = snapshotter_install_dir(r.current);
     err = build_replacement(&r, path, msg);
     (void)file_remove_tree(path, NULL);
     if (err == 0)

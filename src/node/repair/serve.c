@@ -13,16 +13,16 @@ static bool is_suspected(const struct domain *domain)
 
 /* The caller has to know this member's directory id. Its own may still be unknown here, if
  * the damage came before it had sent a message. */
-static bool is_from_member(const struct repairs *repairs,
+static bool is_from_member(const struct damage *damage,
                            const struct repair_request *request)
 {
-    const struct identity *own = &repairs->members->identity;
-    uint64_t self = repairs->domain->member_id;
+    const struct identity *own = &damage->members->identity;
+    uint64_t self = damage->domain->member_id;
     uint64_t id = request->member_id;
     uint64_t differing;
 
-    return request->cluster_id == repairs->domain->cluster_id && id != self &&
-           cluster_find(repairs->domain->cluster, id) != NULL &&
+    return request->cluster_id == damage->domain->cluster_id && id != self &&
+           cluster_find(damage->domain->cluster, id) != NULL &&
            identity_directory(&request->identity, id) != 0 &&
            identity_directory(&request->identity, self) != 0 &&
            identity_compare(own, &request->identity, &differing) ==
@@ -30,19 +30,19 @@ static bool is_from_member(const struct repairs *repairs,
 }
 
 /* NULL if this member can be the source. */
-static const char *source_refusal(const struct repairs *repairs,
+static const char *source_refusal(const struct damage *damage,
                                   const struct repair_request *request)
 {
-    const struct engine *engine = repairs->engine;
+    const struct engine *engine = damage->engine;
 
     if (engine_ends(engine) || engine->replacing)
         return "it is stopping or installing a snapshot";
-    if (repairs_has_damage(repairs) || is_suspected(repairs->domain))
+    if (damage_is_found(damage) || is_suspected(damage->domain))
         return "its own store is damaged";
     if (!repair_reaches_wal(engine->applied, request->wal_start))
         return "its store is older than the start of this member's WAL";
     if (!repair_fits(request->free_bytes,
-                     store_size(repairs->domain->store).in_use))
+                     store_size(damage->domain->store).in_use))
         return "this member needs free disk space of twice the store's size";
     if (request->action == REPAIR_SEND_IF_LEADER && engine->role != RAFT_LEADER)
         return "it is not the leader";
@@ -56,8 +56,8 @@ static void respond_to_damaged(struct peers_request *request, unsigned status,
                   bytes_of_string(text));
 }
 
-void repairs_serve(struct repairs *repairs, struct peers_request *request,
-                   struct bytes body)
+void damage_serve_repair(struct damage *damage, struct peers_request *request,
+                         struct bytes body)
 {
     struct repair_request asked;
     const char *refusal;
@@ -66,16 +66,16 @@ void repairs_serve(struct repairs *repairs, struct peers_request *request,
         respond_to_damaged(request, 400, "malformed repair request");
         return;
     }
-    if (!is_from_member(repairs, &asked)) {
+    if (!is_from_member(damage, &asked)) {
         respond_to_damaged(request, REPAIR_REFUSED,
                            "it does not know this member or its history");
         return;
     }
-    if (snapshots_is_sending(repairs->snapshots, asked.member_id)) {
+    if (snapshotter_is_sending(damage->snapshotter, asked.member_id)) {
         respond_to_damaged(request, REPAIR_SENDING, "");
         return;
     }
-    refusal = source_refusal(repairs, &asked);
+    refusal = source_refusal(damage, &asked);
     if (refusal != NULL) {
         respond_to_damaged(request, REPAIR_REFUSED, refusal);
         return;
@@ -83,7 +83,7 @@ void repairs_serve(struct repairs *repairs, struct peers_request *request,
     if (asked.action != REPAIR_PROBE) {
         log_info("sending the store to a member that is repairing its own",
                  LOG_HEX("remote-peer-id", asked.member_id));
-        snapshots_send_for_repair(repairs->snapshots, asked.member_id);
+        snapshotter_send_for_repair(damage->snapshotter, asked.member_id);
     }
     respond_to_damaged(request, REPAIR_ACCEPTED, "");
 }

@@ -36,7 +36,7 @@
 #define INDEX_AHEAD_MAX (UINT64_C(1) << 24)
 
 struct install {
-    struct snapshots *snapshots;
+    struct snapshotter *snapshotter;
     struct peers_request *request; /* of who sent it; NULL: answered */
     struct raft_message message;
     struct raft_snapshot *snapshot;
@@ -63,7 +63,7 @@ static int on_build_progress(void *arg,
     struct install *in = arg;
 
     (void)progress;
-    return atomic_load(&in->snapshots->engine->stop_works) ? ERR_CANCELED : 0;
+    return atomic_load(&in->snapshotter->engine->stop_works) ? ERR_CANCELED : 0;
 }
 
 static int build_from_image(struct install *in)
@@ -93,7 +93,7 @@ static int build_from_image(struct install *in)
  * the member believe that it was removed. */
 static int check_self_in_image(struct install *in)
 {
-    uint64_t id = in->snapshots->domain->member_id;
+    uint64_t id = in->snapshotter->domain->member_id;
 
     if (cluster_find(in->made.cluster, id) != NULL &&
         !cluster_is_removed(in->made.cluster, id))
@@ -108,7 +108,7 @@ static int place_image(struct install *in)
         return err_errno(&in->msg, errno, "rename %s", in->received);
     free(in->received);
     in->received = NULL;
-    return file_sync_dir(in->snapshots->dir, &in->msg);
+    return file_sync_dir(in->snapshotter->dir, &in->msg);
 }
 
 static void prepare_install(struct node_work *work)
@@ -117,7 +117,7 @@ static void prepare_install(struct node_work *work)
 
     in->err = build_from_image(in);
     if (in->err == 0)
-        in->err = domain_open_aside(&in->made, in->snapshots->domain, in->dir,
+        in->err = domain_open_aside(&in->made, in->snapshotter->domain, in->dir,
                                     &in->msg);
     if (in->err == 0)
         in->err = check_self_in_image(in);
@@ -130,7 +130,7 @@ static void replace_store(struct node_work *work)
     struct install *in = container_of(work, struct install, work);
 
     in->err =
-        store_replace(in->snapshots->domain->store, in->made.store, &in->msg);
+        store_replace(in->snapshotter->domain->store, in->made.store, &in->msg);
 }
 
 /* ---- a worker: let go of ---- */
@@ -144,7 +144,7 @@ static void close_install(struct node_work *work)
     domain_close(&in->made);
     if ((in->dir != NULL && file_remove_tree(in->dir, &msg) < 0) ||
         ((!in->wanted || in->done) &&
-         file_remove_slowly(image, &in->snapshots->engine->stop_works, &msg) <
+         file_remove_slowly(image, &in->snapshotter->engine->stop_works, &msg) <
              0))
         log_warn("failed to remove the temporary files of a snapshot",
                  LOG_STR("error", msg.text));
@@ -164,8 +164,8 @@ static void install_closed(struct node_work *work)
 {
     struct install *in = container_of(work, struct install, work);
 
-    if (in->snapshots->install == in)
-        in->snapshots->install = NULL;
+    if (in->snapshotter->install == in)
+        in->snapshotter->install = NULL;
     free_install(in);
 }
 
@@ -173,7 +173,7 @@ static void clean_up_install(struct install *in)
 {
     in->work.run = close_install;
     in->work.done = install_closed;
-    engine_work(in->snapshots->engine, &in->work);
+    engine_work(in->snapshotter->engine, &in->work);
 }
 
 /* ---- the loop: is it one? ---- */
@@ -195,10 +195,10 @@ static bool is_own_fault(int err)
 
 static void refuse_image(struct install *in)
 {
-    struct snapshots *snapshots = in->snapshots;
+    struct snapshotter *snapshotter = in->snapshotter;
 
-    if (snapshots->members->remote.peers != NULL && !is_own_fault(in->err))
-        peers_note_refusal(snapshots->members->remote.peers, &in->message,
+    if (snapshotter->members->remote.peers != NULL && !is_own_fault(in->err))
+        peers_note_refusal(snapshotter->members->remote.peers, &in->message,
                            "bad-database", in->msg.text);
     else if (in->err != ERR_CANCELED)
         log_warn("failed to receive a snapshot",
@@ -210,7 +210,7 @@ static void refuse_image(struct install *in)
 static void install_prepared(struct node_work *work)
 {
     struct install *in = container_of(work, struct install, work);
-    struct snapshots *snapshots = in->snapshots;
+    struct snapshotter *snapshotter = in->snapshotter;
 
     if (in->err < 0) {
         refuse_image(in);
@@ -218,101 +218,104 @@ static void install_prepared(struct node_work *work)
         return;
     }
     /* Raft hears of it now that it is certain to be one. */
-    if (snapshots->members->remote.peers != NULL &&
-        !snapshots->engine->stopping) {
-        (void)engine_hear(snapshots->engine, &in->message);
-        engine_pump(snapshots->engine);
+    if (snapshotter->members->remote.peers != NULL &&
+        !snapshotter->engine->stopping) {
+        (void)engine_receive(snapshotter->engine, &in->message);
+        engine_pump(snapshotter->engine);
     }
     /* Meanwhile the log may have come as far. */
-    in->wanted = snapshots->engine->replacing;
+    in->wanted = snapshotter->engine->replacing;
     respond_to_sender(in, 204, "");
     if (!in->wanted)
         clean_up_install(in);
 }
 
-static bool is_newer(const struct snapshots *snapshots,
+static bool is_newer(const struct snapshotter *snapshotter,
                      const struct raft_snapshot *snap)
 {
     struct raft_status status;
 
-    raft_status(snapshots->engine->raft, &status);
+    raft_status(snapshotter->engine->raft, &status);
     return snap->index > status.commit;
 }
 
 /* Large files take their time. */
-static void drop_image(struct snapshots *snapshots, const char *path)
+static void drop_image(struct snapshotter *snapshotter, const char *path)
 {
     struct install *in = mem_zalloc(sizeof(*in));
 
-    in->snapshots = snapshots;
+    in->snapshotter = snapshotter;
     in->received = mem_strdup(path);
     in->work.queue = NODE_QUEUE_CLEANUP;
     clean_up_install(in);
 }
 
-static void start_install(struct snapshots *snapshots,
+static void start_install(struct snapshotter *snapshotter,
                           struct peers_request *request,
                           const struct raft_message *message, const char *path)
 {
     struct install *in = mem_zalloc(sizeof(*in));
 
-    in->snapshots = snapshots;
+    in->snapshotter = snapshotter;
     in->request = request;
     in->message = raft_message_copy(message);
     in->snapshot = raft_snapshot_ref(message->snapshot);
     in->received = mem_strdup(path);
-    in->image = mem_printf("%s/%016" PRIx64 ".snap.db", snapshots->dir,
+    in->image = mem_printf("%s/%016" PRIx64 ".snap.db", snapshotter->dir,
                            in->snapshot->index);
-    in->dir = snapshots_install_dir(snapshots->domain->dir);
+    in->dir = snapshotter_install_dir(snapshotter->domain->dir);
     in->began_ns = clock_mono_ns();
     in->work.queue = NODE_QUEUE_INSTALL;
     in->work.run = prepare_install;
     in->work.done = install_prepared;
-    snapshots->install = in;
-    engine_work(snapshots->engine, &in->work);
+    snapshotter->install = in;
+    engine_work(snapshotter->engine, &in->work);
 }
 
-void snapshots_take(struct snapshots *snapshots, struct peers_request *request,
-                    const struct raft_message *message, const char *path)
+void snapshotter_take(struct snapshotter *snapshotter,
+                      struct peers_request *request,
+                      const struct raft_message *message, const char *path)
 {
     static const char busy[] = "cannot accept a snapshot now; retry later\n";
     const char *why = NULL;
 
-    if (engine_ends(snapshots->engine) || snapshots->engine->raft == NULL ||
-        snapshots->install != NULL ||
-        cluster_is_removed(snapshots->domain->cluster, message->from)) {
-        drop_image(snapshots, path);
+    if (engine_ends(snapshotter->engine) || snapshotter->engine->raft == NULL ||
+        snapshotter->install != NULL ||
+        cluster_is_removed(snapshotter->domain->cluster, message->from)) {
+        drop_image(snapshotter, path);
         peers_respond(request, 503, "text/plain; charset=utf-8",
                       bytes_of(busy, sizeof(busy) - 1));
         return;
     }
-    if (is_newer(snapshots, message->snapshot))
-        why = engine_refusal(snapshots->engine, message);
-    if (why == NULL && is_newer(snapshots, message->snapshot)) {
-        start_install(snapshots, request, message, path);
+    if (is_newer(snapshotter, message->snapshot))
+        why = engine_refusal(snapshotter->engine, message);
+    if (why == NULL && is_newer(snapshotter, message->snapshot)) {
+        start_install(snapshotter, request, message, path);
         return;
     }
     /* Nothing to install: Raft only says how far this member is. */
-    drop_image(snapshots, path);
+    drop_image(snapshotter, path);
     if (why == NULL)
-        why = engine_hear(snapshots->engine, message);
+        why = engine_receive(snapshotter->engine, message);
     if (why != NULL)
-        peers_note_refusal(snapshots->members->remote.peers, message, why, "");
+        peers_note_refusal(snapshotter->members->remote.peers, message, why,
+                           "");
     peers_respond(request, why == NULL ? 204 : 400, NULL, bytes_of(NULL, 0));
-    engine_pump(snapshots->engine);
+    engine_pump(snapshotter->engine);
 }
 
 /* ---- the loop: it takes the place ---- */
 
-static void take_over_image(struct snapshots *snapshots, struct install *in)
+static void take_over_image(struct snapshotter *snapshotter, struct install *in)
 {
-    struct domain *domain = snapshots->domain;
-    struct members *members = snapshots->members;
+    struct domain *domain = snapshotter->domain;
+    struct members *members = snapshotter->members;
     uint64_t index = in->snapshot->index;
 
     domain_swap(domain, &in->made);
-    engine_jump(snapshots->engine, in->snapshot, in->info.index, in->info.term);
-    snapshots->index = index;
+    engine_jump(snapshotter->engine, in->snapshot, in->info.index,
+                in->info.term);
+    snapshotter->index = index;
     members->conf_index = index;
     members_know_peers(members);
     members_changed(members);
@@ -324,56 +327,56 @@ static void take_over_image(struct snapshots *snapshots, struct install *in)
 static void store_is_replaced(struct node_work *work)
 {
     struct install *in = container_of(work, struct install, work);
-    struct snapshots *snapshots = in->snapshots;
-    struct engine *engine = snapshots->engine;
+    struct snapshotter *snapshotter = in->snapshotter;
+    struct engine *engine = snapshotter->engine;
 
     if (in->err < 0) {
         if (!engine->stopping)
             engine_fail(engine, "installing a snapshot", in->msg.text);
     } else if (engine->raft != NULL && !engine->failed) {
-        take_over_image(snapshots, in);
-        snapshots_release_log(snapshots, in->snapshot->index);
+        take_over_image(snapshotter, in);
+        snapshotter_release_log(snapshotter, in->snapshot->index);
         log_info("applied snapshot",
                  LOG_U64("snapshot-index", in->snapshot->index),
                  LOG_U64("snapshot-term", in->snapshot->term),
-                 LOG_I64("revision", mvcc_revision(snapshots->domain->mvcc)),
+                 LOG_I64("revision", mvcc_revision(snapshotter->domain->mvcc)),
                  LOG_NS("took", clock_mono_ns() - in->began_ns));
     } else {
         /* The member stops; nobody looks at it again. */
-        store_replaced(snapshots->domain->store, in->made.store);
+        store_replaced(snapshotter->domain->store, in->made.store);
     }
     in->done = in->err == 0;
     engine_installed(engine, in->err < 0);
     clean_up_install(in);
 }
 
-char *snapshots_install_dir(const char *kv_dir)
+char *snapshotter_install_dir(const char *kv_dir)
 {
     return mem_printf("%s.new", kv_dir);
 }
 
-void snapshots_install(struct snapshots *snapshots,
-                       const struct raft_snapshot *snapshot)
+void snapshotter_install(struct snapshotter *snapshotter,
+                         const struct raft_snapshot *snapshot)
 {
-    struct install *in = snapshots->install;
+    struct install *in = snapshotter->install;
 
     CHECK(in != NULL && in->snapshot->index == snapshot->index);
     in->work.run = replace_store;
     in->work.done = store_is_replaced;
     log_info("applying snapshot",
-             LOG_U64("current-snapshot-index", snapshots->index),
-             LOG_U64("current-applied-index", snapshots->engine->applied),
+             LOG_U64("current-snapshot-index", snapshotter->index),
+             LOG_U64("current-applied-index", snapshotter->engine->applied),
              LOG_U64("incoming-leader-snapshot-index", snapshot->index),
              LOG_U64("incoming-leader-snapshot-term", snapshot->term));
-    engine_work(snapshots->engine, &in->work);
+    engine_work(snapshotter->engine, &in->work);
 }
 
-void snapshots_shut(struct snapshots *snapshots)
+void snapshotter_shut(struct snapshotter *snapshotter)
 {
-    if (snapshots->install != NULL) {
-        domain_close(&snapshots->install->made);
-        free_install(snapshots->install);
+    if (snapshotter->install != NULL) {
+        domain_close(&snapshotter->install->made);
+        free_install(snapshotter->install);
     }
-    snapshots->install = NULL;
-    free(snapshots->dir);
+    snapshotter->install = NULL;
+    free(snapshotter->dir);
 }

@@ -5,6 +5,6 @@
 #include "node/snapshot.h"
 
 /* send.c: entries behind a snapshot under way have to stay in memory. */
-bool snapshots_hold(const struct snapshots *snapshots);
+bool snapshotter_hold(const struct snapshotter *snapshotter);
 
 #endif

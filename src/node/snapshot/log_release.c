@@ -16,14 +16,14 @@
 
 struct purge {
     struct node_work work;
-    struct snapshots *snapshots;
+    struct snapshotter *snapshotter;
     uint64_t index;
 };
 
 /* Images from a leader which a crash has left behind. */
-static void purge_images(const struct snapshots *snapshots, uint64_t before)
+static void purge_images(const struct snapshotter *snapshotter, uint64_t before)
 {
-    DIR *dir = opendir(snapshots->dir);
+    DIR *dir = opendir(snapshotter->dir);
     const struct dirent *entry;
 
     while (dir != NULL && (entry = readdir(dir)) != NULL) {
@@ -47,11 +47,11 @@ static void purge(struct node_work *work)
     const struct purge *p = container_of(work, struct purge, work);
     struct errmsg msg;
 
-    if (wal_purge(p->snapshots->engine->wal, p->snapshots->config->max_wals,
+    if (wal_purge(p->snapshotter->engine->wal, p->snapshotter->config->max_wals,
                   &msg) < 0)
         log_warn("failed to remove old WAL segments",
                  LOG_STR("error", msg.text));
-    purge_images(p->snapshots, p->index);
+    purge_images(p->snapshotter, p->index);
 }
 
 static void purged(struct node_work *work)
@@ -59,23 +59,23 @@ static void purged(struct node_work *work)
     free(container_of(work, struct purge, work));
 }
 
-void snapshots_release_log(struct snapshots *snapshots, uint64_t index)
+void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index)
 {
     struct purge *p = mem_zalloc(sizeof(*p));
 
-    wal_release(snapshots->engine->wal, index);
-    p->snapshots = snapshots;
+    wal_release(snapshotter->engine->wal, index);
+    p->snapshotter = snapshotter;
     p->index = index;
     p->work.queue = NODE_QUEUE_CLEANUP;
     p->work.run = purge;
     p->work.done = purged;
-    engine_work(snapshots->engine, &p->work);
+    engine_work(snapshotter->engine, &p->work);
 }
 
 /* ---- the record ---- */
 
 struct snapshot_job {
-    struct snapshots *snapshots;
+    struct snapshotter *snapshotter;
     struct node_task task;
     struct wal_job wal;
     struct raft_snapshot *snapshot;
@@ -85,8 +85,8 @@ struct snapshot_job {
 
 static void snapshot_end(struct snapshot_job *job)
 {
-    job->snapshots->under_way = false;
-    job->snapshots->engine->works--;
+    job->snapshotter->under_way = false;
+    job->snapshotter->engine->works--;
     raft_snapshot_unref(job->snapshot);
     free(job);
 }
@@ -95,13 +95,13 @@ static void snapshot_end(struct snapshot_job *job)
 static void snapshot_recorded(struct node_task *task)
 {
     struct snapshot_job *job = container_of(task, struct snapshot_job, task);
-    struct snapshots *snapshots = job->snapshots;
+    struct snapshotter *snapshotter = job->snapshotter;
     uint64_t index = job->snapshot->index;
 
-    if (job->err == 0 && !snapshots->engine->failed &&
-        snapshots->engine->wal != NULL) {
-        snapshots->index = index;
-        snapshots_release_log(snapshots, index);
+    if (job->err == 0 && !snapshotter->engine->failed &&
+        snapshotter->engine->wal != NULL) {
+        snapshotter->index = index;
+        snapshotter_release_log(snapshotter, index);
         log_info("saved snapshot record to the WAL",
                  LOG_U64("snapshot-index", index));
     }
@@ -116,39 +116,39 @@ static void snapshot_written(struct wal_job *wal, int err,
 
     job->err = err;
     if (err < 0)
-        engine_fail(job->snapshots->engine, "writing the WAL", msg->text);
+        engine_fail(job->snapshotter->engine, "writing the WAL", msg->text);
     job->task.run = snapshot_recorded;
-    engine_run(job->snapshots->engine, &job->task);
+    engine_run(job->snapshotter->engine, &job->task);
 }
 
 /* The loop: all that was applied when it began is on disk. */
 static void snapshot_flushed(struct node_task *task)
 {
     struct snapshot_job *job = container_of(task, struct snapshot_job, task);
-    struct snapshots *snapshots = job->snapshots;
-    uint64_t index = store_flushed_index(snapshots->domain->store);
+    struct snapshotter *snapshotter = job->snapshotter;
+    uint64_t index = store_flushed_index(snapshotter->domain->store);
     struct raft_status status;
     uint64_t term;
 
     /* The record carries the configuration as of now, so no change may lie
      * behind its index; the next record will do. */
-    if (job->err < 0 || engine_ends(snapshots->engine) ||
-        snapshots->engine->replacing || index <= snapshots->index ||
-        index < snapshots->members->conf_index ||
-        raft_term_at(snapshots->engine->raft, index, &term) < 0) {
+    if (job->err < 0 || engine_ends(snapshotter->engine) ||
+        snapshotter->engine->replacing || index <= snapshotter->index ||
+        index < snapshotter->members->conf_index ||
+        raft_term_at(snapshotter->engine->raft, index, &term) < 0) {
         snapshot_end(job);
         return;
     }
-    raft_status(snapshots->engine->raft, &status);
+    raft_status(snapshotter->engine->raft, &status);
     job->snapshot =
-        raft_snapshot_new(index, term, &snapshots->engine->conf, NULL);
+        raft_snapshot_new(index, term, &snapshotter->engine->conf, NULL);
     job->hard_state =
         (struct raft_hard_state){status.term, status.vote, status.commit};
     job->wal.batch.snapshot = job->snapshot;
     job->wal.batch.hard_state = &job->hard_state;
     job->wal.must_sync = true;
     job->wal.done = snapshot_written;
-    wal_writer_submit(snapshots->engine->writer, &job->wal);
+    wal_writer_submit(snapshotter->engine->writer, &job->wal);
 }
 
 /* The store's thread. */
@@ -158,7 +158,7 @@ static void flush_done(void *arg, int err)
 
     job->err = err;
     job->task.run = snapshot_flushed;
-    engine_run(job->snapshots->engine, &job->task);
+    engine_run(job->snapshotter->engine, &job->task);
 }
 
 /* ---- the entries in memory ---- */
@@ -177,12 +177,12 @@ static void flush_done(void *arg, int err)
 
 /* Whoever needs older entries is sent a snapshot, in the place of this one, by
  * send.c. */
-static void set_snapshot(struct snapshots *snapshots)
+static void set_snapshot(struct snapshotter *snapshotter)
 {
-    raft_set_snapshot(snapshots->engine->raft,
-                      raft_snapshot_new(snapshots->engine->applied,
-                                        snapshots->engine->applied_term,
-                                        &snapshots->engine->conf, NULL));
+    raft_set_snapshot(snapshotter->engine->raft,
+                      raft_snapshot_new(snapshotter->engine->applied,
+                                        snapshotter->engine->applied_term,
+                                        &snapshotter->engine->conf, NULL));
 }
 
 static bool is_alone(const struct raft_conf_state *conf)
@@ -234,43 +234,46 @@ static uint64_t first_by_count(const struct engine *engine, uint64_t upto,
                                                               : first;
 }
 
-static void compact_memory(struct snapshots *snapshots)
+static void compact_memory(struct snapshotter *snapshotter)
 {
-    struct engine *engine = snapshots->engine;
+    struct engine *engine = snapshotter->engine;
     uint64_t first = first_by_bytes(engine);
     uint64_t by_count;
 
     /* The term of the flushed index has to stay known for the snapshot. */
-    uint64_t upto = store_flushed_index(snapshots->domain->store);
+    uint64_t upto = store_flushed_index(snapshotter->domain->store);
     if (upto > engine->applied)
         upto = engine->applied;
-    by_count = first_by_count(engine, upto, snapshots->config->catchup_entries);
+    by_count =
+        first_by_count(engine, upto, snapshotter->config->catchup_entries);
     if (first < by_count)
         first = by_count;
     if (first > upto + 1)
         first = upto + 1;
     /* A member that is being sent a snapshot needs the entries behind it
      * next. */
-    if (first <= raft_first_index(engine->raft) || snapshots_hold(snapshots))
+    if (first <= raft_first_index(engine->raft) ||
+        snapshotter_hold(snapshotter))
         return;
-    set_snapshot(snapshots);
+    set_snapshot(snapshotter);
     (void)raft_compact(engine->raft, first - 1);
 }
 
-void snapshots_check(struct snapshots *snapshots)
+void snapshotter_check(struct snapshotter *snapshotter)
 {
     struct snapshot_job *job;
 
-    if (engine_ends(snapshots->engine) || snapshots->engine->replacing)
+    if (engine_ends(snapshotter->engine) || snapshotter->engine->replacing)
         return;
-    compact_memory(snapshots);
-    if (snapshots->under_way || snapshots->engine->applied - snapshots->index <
-                                    snapshots->config->snapshot_count)
+    compact_memory(snapshotter);
+    if (snapshotter->under_way ||
+        snapshotter->engine->applied - snapshotter->index <
+            snapshotter->config->snapshot_count)
         return;
     job = mem_zalloc(sizeof(*job));
-    job->snapshots = snapshots;
-    snapshots->under_way = true;
+    job->snapshotter = snapshotter;
+    snapshotter->under_way = true;
     /* The member doesn't close before this has come back. */
-    snapshots->engine->works++;
-    store_flush(snapshots->domain->store, flush_done, job);
+    snapshotter->engine->works++;
+    store_flush(snapshotter->domain->store, flush_done, job);
 }

@@ -35,7 +35,7 @@
 #define HOLD_BYTES ((uint64_t)1 << 30)
 
 struct snapshot_send {
-    struct snapshots *snapshots;
+    struct snapshotter *snapshotter;
     struct snapshot_send *next;
     uint64_t to;
     struct raft_message message; /* the peers', once they have the pipe */
@@ -101,13 +101,13 @@ static int on_image_begin(void *arg, const struct snapshot_info *info)
     s->image_bytes = info->bytes;
     raft_conf_state_close(&conf);
     cluster_close(cluster);
-    engine_run(s->snapshots->engine, &s->begin);
+    engine_run(s->snapshotter->engine, &s->begin);
     return 0;
 }
 
 static int pipe_piece(struct image *image)
 {
-    const struct store *store = image->send->snapshots->domain->store;
+    const struct store *store = image->send->snapshotter->domain->store;
     int err = store_check_long_read(store, &image->read, image->msg);
     uint64_t began_ns;
 
@@ -150,15 +150,15 @@ static int read_for_image(struct image *image)
 static int make_image(struct snapshot_send *s, struct errmsg *msg)
 {
     struct image image = {.send = s, .msg = msg};
-    int err = store_flush_wait(s->snapshots->domain->store);
+    int err = store_flush_wait(s->snapshotter->domain->store);
 
     if (err == 0)
-        err = store_reader_open(s->snapshots->domain->store, &image.reader);
+        err = store_reader_open(s->snapshotter->domain->store, &image.reader);
     if (err < 0)
         return err_set(msg, err, "reading the store: %s", err_text(err));
     /* After more writes than the log is held for, the snapshot is useless anyway. */
     image.read = (struct store_long_read){
-        store_size(s->snapshots->domain->store).file, HOLD_BYTES};
+        store_size(s->snapshotter->domain->store).file, HOLD_BYTES};
     err = read_for_image(&image);
     store_reader_close(image.reader);
     return err;
@@ -178,7 +178,7 @@ static void *send_thread(void *arg)
     else
         atomic_store(&s->complete, true);
     CHECK(close(s->pipe[1]) == 0);
-    engine_run(s->snapshots->engine, &s->end);
+    engine_run(s->snapshotter->engine, &s->end);
     return NULL;
 }
 
@@ -186,7 +186,7 @@ static void *send_thread(void *arg)
 
 static void unlink_send(struct snapshot_send *s)
 {
-    struct snapshot_send **at = &s->snapshots->sends;
+    struct snapshot_send **at = &s->snapshotter->sends;
 
     while (*at != s)
         at = &(*at)->next;
@@ -196,7 +196,7 @@ static void unlink_send(struct snapshot_send *s)
 /* Over when both the thread and the peers are done with it. */
 static void free_if_over(struct snapshot_send *s)
 {
-    struct raft *raft = s->snapshots->engine->raft;
+    struct raft *raft = s->snapshotter->engine->raft;
 
     if (!s->ended || s->with_peers)
         return;
@@ -218,12 +218,12 @@ static void close_pipe_end(struct snapshot_send *s)
 static void send_begun(struct node_task *task)
 {
     struct snapshot_send *s = container_of(task, struct snapshot_send, begin);
-    struct snapshots *snapshots = s->snapshots;
-    bool for_repair = snapshots_is_for_repair(&s->message);
+    struct snapshotter *snapshotter = s->snapshotter;
+    bool for_repair = snapshotter_is_for_repair(&s->message);
 
-    if (engine_ends(snapshots->engine) ||
-        snapshots->members->remote.peers == NULL ||
-        (snapshots->engine->role != RAFT_LEADER && !for_repair)) {
+    if (engine_ends(snapshotter->engine) ||
+        snapshotter->members->remote.peers == NULL ||
+        (snapshotter->engine->role != RAFT_LEADER && !for_repair)) {
         /* Or the thread would wait for ever for somebody to read. */
         close_pipe_end(s);
         return;
@@ -232,12 +232,12 @@ static void send_begun(struct node_task *task)
     s->message.snapshot = s->snapshot;
     s->snapshot = NULL;
     if (for_repair) {
-        s->message.log_term = snapshots->engine->term;
+        s->message.log_term = snapshotter->engine->term;
         s->message.index = s->image_bytes;
     }
     s->with_peers = true;
     s->owed = false;
-    peers_send_snapshot(snapshots->members->remote.peers, &s->message,
+    peers_send_snapshot(snapshotter->members->remote.peers, &s->message,
                         s->pipe[0], &s->complete);
     s->pipe[0] = -1;
 }
@@ -245,12 +245,12 @@ static void send_begun(struct node_task *task)
 static void send_ended(struct node_task *task)
 {
     struct snapshot_send *s = container_of(task, struct snapshot_send, end);
-    struct snapshots *snapshots = s->snapshots;
+    struct snapshotter *snapshotter = s->snapshotter;
 
     if (s->has_thread)
         CHECK(pthread_join(s->thread, NULL) == 0);
     s->ended = true;
-    snapshots->engine->works--;
+    snapshotter->engine->works--;
     close_pipe_end(s);
     free_if_over(s);
 }
@@ -266,11 +266,11 @@ static int open_send_pipe(struct snapshot_send *s)
 
 static void start_send(struct snapshot_send *s)
 {
-    struct snapshots *snapshots = s->snapshots;
+    struct snapshotter *snapshotter = s->snapshotter;
 
     s->begin.run = send_begun;
     s->end.run = send_ended;
-    snapshots->engine->works++;
+    snapshotter->engine->works++;
     if (open_send_pipe(s) == 0 &&
         pthread_create(&s->thread, NULL, send_thread, s) == 0) {
         s->has_thread = true;
@@ -280,91 +280,93 @@ static void start_send(struct snapshot_send *s)
              LOG_HEX("to", s->to), LOG_STR("error", strerror(errno)));
     if (s->pipe[1] >= 0)
         CHECK(close(s->pipe[1]) == 0);
-    engine_run(snapshots->engine, &s->end);
+    engine_run(snapshotter->engine, &s->end);
 }
 
-static struct snapshot_send *find_send(const struct snapshots *snapshots,
+static struct snapshot_send *find_send(const struct snapshotter *snapshotter,
                                        uint64_t to)
 {
-    struct snapshot_send *s = snapshots->sends;
+    struct snapshot_send *s = snapshotter->sends;
 
     while (s != NULL && s->to != to)
         s = s->next;
     return s;
 }
 
-void snapshots_send(struct snapshots *snapshots, struct raft_message *message)
+void snapshotter_send(struct snapshotter *snapshotter,
+                      struct raft_message *message)
 {
-    struct snapshot_send *s = find_send(snapshots, message->to);
+    struct snapshot_send *s = find_send(snapshotter, message->to);
 
     /* One at a time: Raft asks again when it hears that this one has failed. */
     if (s != NULL)
         s->owed = true;
-    if (s != NULL || snapshots->engine->stopping) {
+    if (s != NULL || snapshotter->engine->stopping) {
         raft_message_close(message);
         return;
     }
     s = mem_zalloc(sizeof(*s));
-    s->snapshots = snapshots;
+    s->snapshotter = snapshotter;
     s->owed = true;
     s->to = message->to;
     s->message = *message;
-    s->next = snapshots->sends;
-    snapshots->sends = s;
+    s->next = snapshotter->sends;
+    snapshotter->sends = s;
     *message = (struct raft_message){0};
     start_send(s);
 }
 
-void snapshots_send_for_repair(struct snapshots *snapshots, uint64_t to)
+void snapshotter_send_for_repair(struct snapshotter *snapshotter, uint64_t to)
 {
-    struct raft_message message = {
-        .type = RAFT_MSG_SNAP, .from = snapshots->domain->member_id, .to = to};
+    struct raft_message message = {.type = RAFT_MSG_SNAP,
+                                   .from = snapshotter->domain->member_id,
+                                   .to = to};
 
-    snapshots_send(snapshots, &message);
+    snapshotter_send(snapshotter, &message);
 }
 
-bool snapshots_is_sending(const struct snapshots *snapshots, uint64_t to)
+bool snapshotter_is_sending(const struct snapshotter *snapshotter, uint64_t to)
 {
-    return find_send(snapshots, to) != NULL;
+    return find_send(snapshotter, to) != NULL;
 }
 
-void snapshots_sent(struct snapshots *snapshots, uint64_t id, bool ok)
+void snapshotter_sent(struct snapshotter *snapshotter, uint64_t id, bool ok)
 {
-    struct snapshot_send *s = snapshots->sends;
+    struct snapshot_send *s = snapshotter->sends;
 
     while (s != NULL && !(s->with_peers && s->to == id))
         s = s->next;
     if (s == NULL)
         return;
     if (ok) {
-        snapshots->hold_until_ns = clock_mono_ns() + HOLD_NS;
+        snapshotter->hold_until_ns = clock_mono_ns() + HOLD_NS;
         s->owed = false;
     }
     s->with_peers = false;
     free_if_over(s);
 }
 
-void snapshots_forget_sends(struct snapshots *snapshots)
+void snapshotter_forget_sends(struct snapshotter *snapshotter)
 {
     struct snapshot_send *next;
 
-    for (struct snapshot_send *s = snapshots->sends; s != NULL; s = next) {
+    for (struct snapshot_send *s = snapshotter->sends; s != NULL; s = next) {
         next = s->next;
         s->with_peers = false;
         free_if_over(s);
     }
 }
 
-bool snapshots_hold(const struct snapshots *snapshots)
+bool snapshotter_hold(const struct snapshotter *snapshotter)
 {
-    const struct raft *raft = snapshots->engine->raft;
-    uint64_t kept = snapshots->engine->applied - raft_first_index(raft);
+    const struct raft *raft = snapshotter->engine->raft;
+    uint64_t kept = snapshotter->engine->applied - raft_first_index(raft);
 
     /* But no further than the bound: a member that never catches up mustn't
      * fill this one's memory. */
-    return (snapshots->sends != NULL ||
-            snapshots->hold_until_ns >
-                snapshots->engine->freshness.last_tick_ns) &&
-           kept < HOLD_ENTRIES + snapshots->config->catchup_entries &&
+    return (snapshotter->sends != NULL ||
+            snapshotter->hold_until_ns >
+                snapshotter->engine->freshness.last_tick_ns) &&
+           kept < HOLD_ENTRIES + snapshotter->config->catchup_entries &&
            raft_first_within(raft, HOLD_BYTES) == raft_first_index(raft);
 }

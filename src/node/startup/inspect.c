@@ -26,7 +26,7 @@ static int note_damage(struct boot *boot, enum startup_fact fact, int err,
 /* The store's lock keeps this from removing what a running member is building. */
 static int remove_unfinished_install(const char *kv_dir, struct errmsg *msg)
 {
-    char *unfinished = snapshots_install_dir(kv_dir);
+    char *unfinished = snapshotter_install_dir(kv_dir);
     int lock = -1;
     int err = 0;
 
@@ -291,6 +291,6 @@ int boot_inspect(struct boot *boot, struct errmsg *msg)
     err = note_damage(boot, WAL_DAMAGED, inspect_wal(boot, msg), msg);
     if (err == 0 && startup_is(&boot->facts, WAL_SOUND) &&
         startup_is(&boot->facts, STORE_UNUSABLE))
-        startup_set(&boot->facts, startup_repair_fact(boot->startup->repairs));
+        startup_set(&boot->facts, startup_repair_fact(boot->startup->damage));
     return err;
 }

@@ -84,7 +84,7 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
 /* ---- monitor.c ---- */
 
 /* The REPAIR_* fact for an unusable store. Logs why no repair is possible. */
-enum startup_fact startup_repair_fact(const struct repairs *repairs);
+enum startup_fact startup_repair_fact(const struct damage *damage);
 void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
                       const char *cause);
 

@@ -30,10 +30,10 @@ struct monitor {
     bool any_leader;
 };
 
-enum startup_fact startup_repair_fact(const struct repairs *repairs)
+enum startup_fact startup_repair_fact(const struct damage *damage)
 {
     struct errmsg why = {""};
-    int err = repairs_check_allowed(repairs, &why);
+    int err = damage_may_repair(damage, &why);
 
     if (err == 0)
         return REPAIR_POSSIBLE;
@@ -95,19 +95,19 @@ static enum startup_fact running_id(const struct members *members)
 
 static void gather_store(struct monitor *monitor, struct startup_facts *facts)
 {
-    const struct repairs *repairs = monitor->startup->repairs;
+    const struct damage *damage = monitor->startup->damage;
 
-    if (atomic_load(&repairs->store_failed)) {
+    if (atomic_load(&damage->store_failed)) {
         monitor->startup->engine->halted = true;
         if (monitor->unusable_repair == 0)
-            monitor->unusable_repair = startup_repair_fact(repairs);
+            monitor->unusable_repair = startup_repair_fact(damage);
         startup_set(facts, STORE_UNUSABLE);
         startup_set(facts, monitor->unusable_repair);
-    } else if (repairs->search != SEARCH_NONE) {
+    } else if (damage->search != SEARCH_NONE) {
         startup_set(facts, STORE_BAD_RECORD);
-        startup_set(facts, repairs->search == SEARCH_FOUND     ? REPAIR_POSSIBLE
-                           : repairs->search == SEARCH_DELAYED ? REPAIR_DELAYED
-                                                               : REPAIR_FAILED);
+        startup_set(facts, damage->search == SEARCH_FOUND     ? REPAIR_POSSIBLE
+                           : damage->search == SEARCH_DELAYED ? REPAIR_DELAYED
+                                                              : REPAIR_FAILED);
     }
 }
 
@@ -294,11 +294,12 @@ static void request_repair(struct monitor *monitor)
 {
     const struct startup *startup = monitor->startup;
 
-    if (repairs_request(startup->repairs,
-                        startup->engine->halted
-                            ? "a page is damaged, or an entry met damage"
-                            : "a record is damaged, or the hash differs from "
-                              "the majority's"))
+    if (damage_request_repair(
+            startup->damage,
+            startup->engine->halted
+                ? "a page is damaged, or an entry met damage"
+                : "a record is damaged, or the hash differs from "
+                  "the majority's"))
         restart_member(monitor);
     else if (startup->engine->halted)
         monitor->unusable_repair = REPAIR_FAILED;
@@ -347,7 +348,7 @@ static void act_on_decision(struct monitor *monitor,
         break;
     case ACTION_ALARM:
         members_refuse_clients(startup->members, NULL);
-        if (atomic_exchange(&startup->repairs->unalarmed, false))
+        if (atomic_exchange(&startup->damage->unalarmed, false))
             maintenance_raise_alarm(startup->maintenance, ALARM_CORRUPT);
         break;
     case ACTION_REPAIR:

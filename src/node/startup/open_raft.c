@@ -136,7 +136,7 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
     if (err < 0)
         return err;
     members_note_removals(startup->members, &boot->log, boot->applied);
-    startup->snapshots->index = boot->log.snapshot.index;
+    startup->snapshotter->index = boot->log.snapshot.index;
     err = engine_open_raft(startup->engine, &boot->log, boot->applied,
                            boot->applied_term, msg);
     if (err == 0 && action == ACTION_FOUND)

@@ -90,7 +90,7 @@ static int begin_repair(struct boot *boot, struct errmsg *msg)
         return err;
     if (startup_is(&boot->facts, REPAIR_FAILED))
         pause_startup();
-    if (repairs_request(boot->startup->repairs, boot->cause.text))
+    if (damage_request_repair(boot->startup->damage, boot->cause.text))
         return restart_process(boot, msg);
     *msg = boot->cause;
     return ERR_CORRUPT;
@@ -235,8 +235,8 @@ int startup_run(struct startup *startup, struct cluster_start *start,
     int err;
 
     startup->wal_dir = wal_dir_path(config->data_dir, config->wal_dir);
-    startup->snapshots->dir = mem_printf("%s/member/snap", config->data_dir);
-    err = file_make_dirs(startup->snapshots->dir, msg);
+    startup->snapshotter->dir = mem_printf("%s/member/snap", config->data_dir);
+    err = file_make_dirs(startup->snapshotter->dir, msg);
     if (err == 0)
         err = boot_inspect(&boot, msg);
     boot.fingerprint = disk_fingerprint(startup);

@@ -263,14 +263,14 @@ static int execute_range(struct txn_run *run,
                          const Etcdserverpb__RangeRequest *req, struct buf *out)
 {
     const struct apply_header bare = {0};
-    struct apply_rest rest = {.max = run->rests.max};
+    struct query_remainder rest = {.max = run->rests.max};
     int err = range_respond(run->responses, req, bare, out,
                             run->streamed ? &rest : NULL);
 
     if (err == 0 && rest.len > 0)
-        txn_rests_add(&run->rests, out, &rest);
+        txn_remainders_add(&run->rests, out, &rest);
     else
-        apply_rest_close(&rest);
+        query_remainder_close(&rest);
     return err;
 }
 
@@ -310,7 +310,7 @@ static int execute_op(struct txn_run *run, const Etcdserverpb__RequestOp *op,
         return 0;
     }
     if (err == 0)
-        txn_rests_end_message(&run->rests, out, mark);
+        txn_remainders_end_message(&run->rests, out, mark);
     return err;
 }
 
@@ -327,7 +327,7 @@ static int execute_branch(struct txn_run *run,
 
         if (err < 0)
             return err;
-        txn_rests_end_message(&run->rests, out, mark);
+        txn_remainders_end_message(&run->rests, out, mark);
     }
     return 0;
 }
@@ -348,7 +348,7 @@ int txn_execute(struct txn_run *run, const Etcdserverpb__TxnRequest *req,
         run->apply != NULL ? apply_txn_revision(run->apply) : run->rev;
     apply_put_header(&head, &header);
     memcpy(encode_insert(out, start, head.len), head.data, head.len);
-    txn_rests_shift(&run->rests, start, head.len);
+    txn_remainders_shift(&run->rests, start, head.len);
     buf_close(&head);
     return 0;
 }
@@ -371,7 +371,7 @@ static int read_pinned(struct mvcc *mvcc, struct txn_run *run,
 int apply_txn_begin(const struct apply_txn_reader *from,
                     const Etcdserverpb__TxnRequest *req,
                     struct apply_header header, struct buf *out,
-                    struct apply_rest *rest)
+                    struct query_remainder *rest)
 {
     struct view_pinned pinned = {.reader = from->reader};
     struct view view = view_of_pinned(&pinned);
@@ -394,9 +394,9 @@ int apply_txn_begin(const struct apply_txn_reader *from,
         pinned.rev = run.rev;
         err = read_pinned(from->mvcc, &run, req, header, out);
         if (rest != NULL)
-            txn_rests_finish(&run.rests, out, rest);
+            txn_remainders_finish(&run.rests, out, rest);
         if (rest != NULL && err < 0)
-            apply_rest_reset(rest);
+            query_remainder_reset(rest);
     } while (err == ERR_COMPACTED && pinned.rev < mvcc_compacted(from->mvcc) &&
              range_may_begin_anew(&until_ns));
     return err;

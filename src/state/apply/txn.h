@@ -8,7 +8,7 @@
 #ifndef CHORAD_APPLY_TXN_H
 #define CHORAD_APPLY_TXN_H
 
-#include "state/query/txn_rests.h"
+#include "state/query/txn_remainders.h"
 #include "state/query/view.h"
 
 /* Zeroed but for the first members. The steps find the branches again by going
@@ -21,7 +21,7 @@ struct txn_run {
     int64_t compacted;
     struct arena *arena;
     bool streamed; /* long ranges are left to `rests` */
-    struct txn_rests rests;
+    struct txn_remainders rests;
 
     bool *taken; /* by transaction: true for the branch of success */
     size_t len;

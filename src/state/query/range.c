@@ -80,7 +80,7 @@ void range_put_tail(struct buf *out, bool more, int64_t count)
 
 void range_end_response(const struct mvcc_range *range,
                         const struct mvcc_range_result *result, bool more,
-                        struct buf *out, struct apply_rest *rest)
+                        struct buf *out, struct query_remainder *rest)
 {
     /* Everything has gone out. */
     if (rest == NULL || rest->keys == 0) {
@@ -103,14 +103,15 @@ struct emit {
     struct apply_header header;
     struct mvcc_range_result result;
     bool started;
-    struct apply_rest *rest; /* what doesn't fit; NULL: everything goes out */
+    struct query_remainder
+        *rest; /* what doesn't fit; NULL: everything goes out */
 };
 
 /* Once one kv has been left to the rest, those behind it are, too. Its place in
  * the answer is behind them, and what is left is made in key order. */
 static bool leave_to_rest(struct emit *emit, const struct mvcc_kv *kv)
 {
-    struct apply_rest *rest = emit->rest;
+    struct query_remainder *rest = emit->rest;
     size_t size = range_kv_size(kv);
 
     if (rest == NULL || (rest->keys == 0 && emit->out->len + size <= rest->max))
@@ -145,7 +146,7 @@ static int respond_in_order(const struct view *view,
                             const Etcdserverpb__RangeRequest *req,
                             const struct mvcc_range *range, struct emit *emit)
 {
-    struct apply_rest *rest = emit->rest;
+    struct query_remainder *rest = emit->rest;
     struct mvcc_range asked = *range;
     bool more;
     int err;
@@ -217,7 +218,7 @@ struct mvcc_range range_of(const Etcdserverpb__RangeRequest *req)
 int range_respond(const struct view *view,
                   const Etcdserverpb__RangeRequest *req,
                   struct apply_header header, struct buf *out,
-                  struct apply_rest *rest)
+                  struct query_remainder *rest)
 {
     struct mvcc_range range = range_of(req);
     struct emit emit = {.out = out, .header = header, .rest = rest};
@@ -243,17 +244,17 @@ bool range_may_begin_anew(uint64_t *until_ns)
     return now_ns < *until_ns;
 }
 
-int apply_range(struct mvcc_reader *reader,
+int query_range(struct mvcc_reader *reader,
                 const Etcdserverpb__RangeRequest *req,
                 struct apply_header header, struct buf *out)
 {
-    return apply_range_begin(reader, req, header, out, NULL);
+    return query_range_begin(reader, req, header, out, NULL);
 }
 
-int apply_range_begin(struct mvcc_reader *reader,
+int query_range_begin(struct mvcc_reader *reader,
                       const Etcdserverpb__RangeRequest *req,
                       struct apply_header header, struct buf *out,
-                      struct apply_rest *rest)
+                      struct query_remainder *rest)
 {
     struct view view = view_of_reader(reader);
     size_t before = out->len;
@@ -269,6 +270,6 @@ int apply_range_begin(struct mvcc_reader *reader,
             return err;
         out->len = before;
         if (rest != NULL)
-            apply_rest_reset(rest);
+            query_remainder_reset(rest);
     }
 }

@@ -21,7 +21,7 @@ void range_put_tail(struct buf *out, bool more, int64_t count);
 /* Appends those fields to `out`, or to the rest if that has kvs, and completes it. */
 void range_end_response(const struct mvcc_range *range,
                         const struct mvcc_range_result *result, bool more,
-                        struct buf *out, struct apply_rest *rest);
+                        struct buf *out, struct query_remainder *rest);
 
 /* What the request wants of mvcc. */
 struct mvcc_range range_of(const Etcdserverpb__RangeRequest *req);
@@ -31,10 +31,11 @@ bool range_in_key_order(const Etcdserverpb__RangeRequest *req);
 
 /* ---- range_slices.c ---- */
 
-/* As it was before apply_range_begin. */
-void apply_rest_reset(struct apply_rest *rest);
+/* As it was before query_range_begin. */
+void query_remainder_reset(struct query_remainder *rest);
 /* Adds a kv to a rest that is not in key order. */
-void apply_rest_add(struct apply_rest *rest, const struct mvcc_kv *kv);
+void query_remainder_add(struct query_remainder *rest,
+                         const struct mvcc_kv *kv);
 
 /* ---- range_sorted.c ---- */
 
@@ -54,8 +55,8 @@ struct sorted_kvs {
     struct sorted_kv *items;
     size_t len;
     size_t cap;
-    struct apply_rest *rest; /* as for apply_range_begin, or NULL */
-    size_t seen;             /* that no filter left out, kept here or not */
+    struct query_remainder *rest; /* as for query_range_begin, or NULL */
+    size_t seen; /* that no filter left out, kept here or not */
 };
 
 /* An mvcc_visit_cb on struct sorted_kvs: adds what no filter leaves out. */

@@ -6,7 +6,7 @@
 struct chunk_emit {
     struct buf *out;
     struct arena *arena;
-    struct apply_chunk *chunk;
+    struct query_chunk *chunk;
 };
 
 static int visit_chunk(void *arg, const struct mvcc_kv *kv)
@@ -23,14 +23,14 @@ static int visit_chunk(void *arg, const struct mvcc_kv *kv)
 }
 
 /* Each piece by itself: of a range that is one piece the answer is that of
- * apply_range, and no key is left out of a longer one. */
+ * query_range, and no key is left out of a longer one. */
 static int put_sorted_chunk(struct mvcc_reader *reader,
                             const Etcdserverpb__RangeRequest *req,
                             struct mvcc_range range, struct chunk_emit *emit,
                             struct mvcc_range_result *result)
 {
     struct sorted_kvs kvs = {.arena = emit->arena, .req = req};
-    struct apply_chunk *chunk = emit->chunk;
+    struct query_chunk *chunk = emit->chunk;
     size_t limit = (size_t)chunk->limit;
     int err;
 
@@ -51,9 +51,9 @@ static int put_sorted_chunk(struct mvcc_reader *reader,
     return err;
 }
 
-int apply_range_chunk(struct mvcc_reader *reader,
+int query_range_chunk(struct mvcc_reader *reader,
                       const Etcdserverpb__RangeRequest *req, struct bytes from,
-                      struct arena *arena, struct apply_chunk *chunk,
+                      struct arena *arena, struct query_chunk *chunk,
                       struct buf *out)
 {
     struct mvcc_range range = range_of(req);

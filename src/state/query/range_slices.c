@@ -1,4 +1,4 @@
-/* Encodes large responses in slices. The part that apply_range_begin only
+/* Encodes large responses in slices. The part that query_range_begin only
  * measured is read again, at the same revision, when there is buffer space for
  * it. */
 #include "range.h"
@@ -8,7 +8,7 @@
 #include <string.h>
 
 struct slice {
-    struct apply_rest *rest;
+    struct query_remainder *rest;
     struct buf *out;
     size_t room;
     size_t skip; /* bytes of the kv under way that have been made before */
@@ -32,7 +32,7 @@ static void put_slice_part(struct slice *slice, struct bytes part)
 static int visit_slice(void *arg, const struct mvcc_kv *kv)
 {
     struct slice *slice = arg;
-    struct apply_rest *rest = slice->rest;
+    struct query_remainder *rest = slice->rest;
     size_t size = range_kv_size(kv);
     size_t left = size - rest->skip;
     bool whole = left <= slice->room;
@@ -67,14 +67,14 @@ static int visit_slice(void *arg, const struct mvcc_kv *kv)
 }
 
 /* Bytes of the rest without its tail and its chain. */
-static size_t kvs_len(const struct apply_rest *rest)
+static size_t kvs_len(const struct query_remainder *rest)
 {
     return rest->len - rest->tail.len -
            (rest->next != NULL ? rest->next->len : 0);
 }
 
 /* About as many as fit: keys are found before they are visited. */
-static int64_t keys_for(const struct apply_rest *rest, size_t max)
+static int64_t keys_for(const struct query_remainder *rest, size_t max)
 {
     size_t each = (rest->skip + kvs_len(rest)) / (size_t)rest->keys + 1;
     int64_t keys = (int64_t)(max / each) + 2;
@@ -84,7 +84,7 @@ static int64_t keys_for(const struct apply_rest *rest, size_t max)
 
 static int slice_in_key_order(struct mvcc_reader *reader, struct slice *slice)
 {
-    struct apply_rest *rest = slice->rest;
+    struct query_remainder *rest = slice->rest;
     int64_t keys = keys_for(rest, slice->room);
     int64_t left = rest->keys - keys;
     /* `from` moves on while it is read. */
@@ -106,7 +106,7 @@ static int slice_in_key_order(struct mvcc_reader *reader, struct slice *slice)
     return err == 0 && rest->keys > left ? ERR_CORRUPT : err;
 }
 
-void apply_rest_add(struct apply_rest *rest, const struct mvcc_kv *kv)
+void query_remainder_add(struct query_remainder *rest, const struct mvcc_kv *kv)
 {
     uint32_t len = (uint32_t)kv->key.len;
 
@@ -119,7 +119,7 @@ void apply_rest_add(struct apply_rest *rest, const struct mvcc_kv *kv)
 static int slice_in_listed_order(struct mvcc_reader *reader,
                                  struct slice *slice)
 {
-    struct apply_rest *rest = slice->rest;
+    struct query_remainder *rest = slice->rest;
     struct mvcc_range range = {.rev = rest->rev, .want = rest->want};
     struct mvcc_range_result result;
     int err = 0;
@@ -140,7 +140,7 @@ static int slice_in_listed_order(struct mvcc_reader *reader,
     return err;
 }
 
-static void close_link(struct apply_rest *rest)
+static void close_link(struct query_remainder *rest)
 {
     buf_close(&rest->order);
     buf_close(&rest->from);
@@ -148,17 +148,18 @@ static void close_link(struct apply_rest *rest)
     buf_close(&rest->tail);
 }
 
-static void advance_chain(struct apply_rest *rest)
+static void advance_chain(struct query_remainder *rest)
 {
-    struct apply_rest *next = rest->next;
+    struct query_remainder *next = rest->next;
 
     close_link(rest);
     *rest = *next;
     free(next);
 }
 
-int apply_range_rest(struct mvcc_reader *reader, struct apply_rest *rest,
-                     size_t max, struct buf *out)
+int query_range_continue(struct mvcc_reader *reader,
+                         struct query_remainder *rest, size_t max,
+                         struct buf *out)
 {
     struct slice slice = {rest, out, max, rest->skip};
     size_t measured = kvs_len(rest);
@@ -185,7 +186,7 @@ int apply_range_rest(struct mvcc_reader *reader, struct apply_rest *rest,
     return 0;
 }
 
-size_t apply_rest_bytes(const struct apply_rest *rest)
+size_t query_remainder_bytes(const struct query_remainder *rest)
 {
     size_t bytes = 0;
 
@@ -195,18 +196,18 @@ size_t apply_rest_bytes(const struct apply_rest *rest)
     return bytes;
 }
 
-void apply_rest_reset(struct apply_rest *rest)
+void query_remainder_reset(struct query_remainder *rest)
 {
     size_t max = rest->max;
 
-    apply_rest_close(rest);
+    query_remainder_close(rest);
     rest->max = max;
 }
 
-void apply_rest_close(struct apply_rest *rest)
+void query_remainder_close(struct query_remainder *rest)
 {
     while (rest->next != NULL)
         advance_chain(rest);
     close_link(rest);
-    *rest = (struct apply_rest){0};
+    *rest = (struct query_remainder){0};
 }

@@ -134,7 +134,7 @@ static bool wants_few(const Etcdserverpb__RangeRequest *req)
            req->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
 }
 
-bool apply_range_collects(const Etcdserverpb__RangeRequest *req)
+bool query_range_collects(const Etcdserverpb__RangeRequest *req)
 {
     return !req->count_only && !range_in_key_order(req) && !wants_few(req);
 }
@@ -209,7 +209,7 @@ static int visit_sorted_record(void *out, const struct mvcc_kv *kv)
 static int put_measured(const struct view *view, struct sorted_kvs *kvs,
                         size_t n, struct mvcc_range one, struct buf *out)
 {
-    struct apply_rest *rest = kvs->rest;
+    struct query_remainder *rest = kvs->rest;
     struct mvcc_range_result result;
     bool by_value = kvs->req->sort_target ==
                     ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
@@ -227,7 +227,7 @@ static int put_measured(const struct view *view, struct sorted_kvs *kvs,
         if (by_value && kvs->req->keys_only)
             range_put_bare(out, kv, kvs->items[i].lease);
         else if (rest->keys > 0 || out->len + range_kv_size(kv) > rest->max)
-            apply_rest_add(rest, kv);
+            query_remainder_add(rest, kv);
         else if (one.want == MVCC_KEYS)
             range_put_kv(out, kv);
         else

@@ -38,11 +38,11 @@ struct view_pinned {
 };
 struct view view_of_pinned(struct view_pinned *pinned);
 
-/* Appends a RangeResponse's content. `rest` is NULL, or as for apply_range_begin. */
+/* Appends a RangeResponse's content. `rest` is NULL, or as for query_range_begin. */
 int range_respond(const struct view *view,
                   const Etcdserverpb__RangeRequest *req,
                   struct apply_header header, struct buf *out,
-                  struct apply_rest *rest);
+                  struct query_remainder *rest);
 
 /* A read of the current revision was passed by a compaction: it may begin anew, at
  * a newer one, but not for ever. *until_ns: 0 at first. */

@@ -358,6 +358,6 @@ int mvcc_compact(struct mvcc *mvcc, int64_t rev,
      * a store that lacks records and doesn't say so. */
     compact_start(mvcc, &request);
     if (done != NULL)
-        store_hurry(mvcc->store);
+        store_unthrottle_check(mvcc->store);
     return 0;
 }

@@ -37,9 +37,9 @@ struct store_check {
     uint64_t since_ns; /* see pacing_pause */
 };
 
-void store_hurry(struct store *store)
+void store_unthrottle_check(struct store *store)
 {
-    atomic_store(&store->hurry_check, true);
+    atomic_store(&store->check_unthrottled, true);
 }
 
 static int pause_check(void *arg, uint64_t done, uint64_t total)
@@ -48,7 +48,7 @@ static int pause_check(void *arg, uint64_t done, uint64_t total)
 
     (void)done;
     (void)total;
-    if (!atomic_load(&c->store->hurry_check))
+    if (!atomic_load(&c->store->check_unthrottled))
         pacing_pause(&c->since_ns);
     return atomic_load(&c->stop) ? ERR_CANCELED : 0;
 }
@@ -59,7 +59,7 @@ static bool await_start(const struct store_check *c)
     static const struct timespec ts = {.tv_nsec = FIRST_THROTTLE_NS};
 
     for (int i = 0; i < FIRST_THROTTLES && !atomic_load(&c->stop) &&
-                    !atomic_load(&c->store->hurry_check);
+                    !atomic_load(&c->store->check_unthrottled);
          i++)
         (void)nanosleep(&ts, NULL);
     return !atomic_load(&c->stop);

@@ -32,7 +32,7 @@ int store_claim_file(struct store *store, bool replaces, struct errmsg *msg)
 {
     int err = 0;
 
-    store_hurry(store);
+    store_unthrottle_check(store);
     pthread_mutex_lock(&store->lock);
     while (replaces ? store->defragging : store->checking && !store->ends_jobs)
         pthread_cond_wait(&store->parked, &store->lock);

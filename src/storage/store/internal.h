@@ -297,8 +297,8 @@ struct store {
     struct store_env *env;
     struct store_reader *readers;
 
-    struct store_check *check; /* from open to stop */
-    atomic_bool hurry_check;   /* somebody waits for its end */
+    struct store_check *check;     /* from open to stop */
+    atomic_bool check_unthrottled; /* somebody waits for its end */
 
     /* The defragmentation's, and the close's. */
     struct retiree *retirees;

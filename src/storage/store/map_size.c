@@ -107,7 +107,7 @@ static bool try_remap(struct store *store, uint64_t bytes)
     bool checking;
 
     /* The page check holds a transaction and pointers into the map. */
-    atomic_store(&store->hurry_check, true);
+    atomic_store(&store->check_unthrottled, true);
     pthread_mutex_lock(&store->lock);
     checking = store->checking;
     pthread_mutex_unlock(&store->lock);

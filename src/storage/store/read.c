@@ -265,7 +265,7 @@ static bool is_early(const struct store_reader *reader,
 /* What else is damaged is to be known soon. */
 static void report_damage(struct store *store, struct bytes key)
 {
-    atomic_store(&store->hurry_check, true);
+    atomic_store(&store->check_unthrottled, true);
     store_report_corrupt(store, STORE_KEY, key);
 }
 

@@ -213,7 +213,7 @@ static void test_ticket(void **state)
     x.query = query;
     download_new(&x, &rig.console);
     assert_non_null(http_user(&x));
-    ((struct asker *)http_user(&x))->closed(http_user(&x));
+    ((struct responder *)http_user(&x))->closed(http_user(&x));
     job_free(job);
     /* Who asks for many has no others' places. */
     for (int i = 0; i < 100; i++) {

@@ -38,7 +38,7 @@ static void open_world(struct world *w, struct kv *kv)
     w->services.auth = w->auth;
     w->services.auth_on = auth_switch(w->auth);
     w->local.services = &w->services;
-    w->local.door = access_door_open(&w->services);
+    w->local.source = access_source_open(&w->services);
     w->server.config.ctx = &w->services;
     w->shard.server = &w->server;
     w->shard.local = &w->local;
@@ -52,7 +52,7 @@ static void open_world(struct world *w, struct kv *kv)
 
 static void close_world(struct world *w)
 {
-    access_door_close(w->local.door);
+    access_source_close(w->local.source);
     auth_close(w->auth);
     buf_close(&w->token);
 }
@@ -96,7 +96,7 @@ static int ask(struct world *w, const char *key, const char *end)
     if (err == 0)
         assert_non_null(access_reader(&access));
     else
-        assert_null(access.door);
+        assert_null(access.source);
     return err;
 }
 

@@ -78,7 +78,7 @@ static void make_world(struct world *w, struct kv *kv, uint64_t seed)
     w->services.mvcc = kv->mvcc;
     w->services.auth_on = &w->auth_on;
     w->local.services = &w->services;
-    w->local.door = access_door_open(&w->services);
+    w->local.source = access_source_open(&w->services);
     w->server.config.ctx = &w->services;
     w->shard.server = &w->server;
     w->shard.local = &w->local;
@@ -437,7 +437,7 @@ static void close_world(struct world *w)
     wait_queues_close(w->local.queues);
     feed_stop(w->node.domain.feed);
     changes_close_all(&w->services);
-    access_door_close(w->local.door);
+    access_source_close(w->local.source);
     feed_free(w->node.domain.feed);
     queue_close(&w->shard.posted);
     queue_close(&w->thread.posted);

@@ -55,7 +55,7 @@ static void test_window_after_a_message(void **state)
     struct http_fixture *f = *state;
 
     http_post(f, "/");
-    http2_patient(last);
+    http2_set_long_lived(last);
     http2_expect(last, MESSAGE);
     for (size_t sent = 0; sent < MESSAGE; sent += PART)
         http_post_part(f, bytes_of(part, PART));

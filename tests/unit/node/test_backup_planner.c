@@ -27,9 +27,9 @@ static enum planner_log_step log_step(struct scene *s)
     return planner_next_log_step(&s->planner, &s->view);
 }
 
-static enum planner_store_step store_step(struct scene *s)
+static enum planner_base_step store_step(struct scene *s)
 {
-    return planner_next_store_step(&s->planner, &s->view);
+    return planner_next_base_step(&s->planner, &s->view);
 }
 
 static void log_done(struct scene *s, struct planner_log_result result)
@@ -46,7 +46,7 @@ static void ship(struct scene *s, enum planner_log_step step, uint64_t bytes)
 
 static void take_base(struct scene *s)
 {
-    assert_int_equal(store_step(s), PLANNER_STORE_BASE);
+    assert_int_equal(store_step(s), PLANNER_BASE_UPLOAD);
     planner_base_done(&s->planner, s->view.applied, s->view.now_ms,
                       s->view.now_ns);
 }
@@ -60,7 +60,7 @@ static struct scene leading(void)
         {NS_PER_HOUR, 1000000000, true, 2, 7, 10, 1 << 20},
     };
 
-    assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
     log_done(&s, (struct planner_log_result){.joined = true,
                                              .progress.shipped = 10,
@@ -76,14 +76,14 @@ static void an_idle_leader_only_inspects(void **state)
     (void)state;
     pass(&s, 1000 * NS_PER_HOUR);
     assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
-    assert_int_equal(store_step(&s), PLANNER_STORE_INSPECT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_INSPECT);
     pass(&s, NS_PER_HOUR - 1);
-    assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     pass(&s, 1);
-    assert_int_equal(store_step(&s), PLANNER_STORE_INSPECT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_INSPECT);
     /* The overdue base waits for the check. */
     s.view.applied++;
-    assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     ship(&s, PLANNER_LOG_CHECK, 100);
     take_base(&s);
 }
@@ -135,7 +135,7 @@ static void checks_after_a_failure_and_takes_no_base_meanwhile(void **state)
                                                  .progress.shipped = 10,
                                                  .base_needed = 11});
         assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
-        assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+        assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     }
 }
 
@@ -150,12 +150,12 @@ static void a_base_from_before_a_gap_does_not_close_it(void **state)
     log_done(&s, (struct planner_log_result){.progress.shipped = 90,
                                              .base_needed = 90});
     planner_base_done(&s.planner, 50, s.view.now_ms, s.view.now_ns);
-    assert_int_equal(store_step(&s), PLANNER_STORE_BASE);
+    assert_int_equal(store_step(&s), PLANNER_BASE_UPLOAD);
     planner_base_done(&s.planner, 0, 0, s.view.now_ns);
-    assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     pass(&s, 2 * NS_PER_S);
     take_base(&s);
-    assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
 }
 
 static void a_large_log_brings_a_base_forward(void **state)
@@ -165,19 +165,19 @@ static void a_large_log_brings_a_base_forward(void **state)
     (void)state;
     s.view.db_bytes = 100 << 20;
     for (int i = 0; i < 3; i++) {
-        assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+        assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
         s.view.applied++;
         pass(&s, 2 * NS_PER_S);
         ship(&s, PLANNER_LOG_SHIP, 100 << 20);
     }
-    assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     pass(&s, 2 * NS_PER_S);
     ship(&s, PLANNER_LOG_CHECK, 0);
     take_base(&s);
     s.view.applied++;
     pass(&s, NS_PER_HOUR);
     ship(&s, PLANNER_LOG_CHECK, 1);
-    assert_int_equal(store_step(&s), PLANNER_STORE_MAINTAIN);
+    assert_int_equal(store_step(&s), PLANNER_BASE_MAINTAIN);
 }
 
 static void a_former_leader_ships_once_more(void **state)
@@ -191,7 +191,7 @@ static void a_former_leader_ships_once_more(void **state)
     s.view.applied++;
     pass(&s, 7 * NS_PER_HOUR);
     assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
-    assert_int_equal(store_step(&s), PLANNER_STORE_WAIT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     s.view.leads = true;
     s.view.term++;
     assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);

@@ -106,12 +106,12 @@ static void records_let_the_log_begin_later(void **state)
     started(nodes);
     for (int i = 0; i < 400; i++)
         assert_int_equal(nodes_put(n, "key", "value"), 0);
-    nodes_until(nodes, n->node->snapshots.index > 200);
+    nodes_until(nodes, n->node->snapshotter.index > 200);
     assert_true(raft_first_index(n->node->engine.raft) > 1);
-    index = n->node->snapshots.index;
+    index = n->node->snapshotter.index;
     nodes_stop(n);
     nodes_start(n);
-    assert_true(n->node->snapshots.index >= index);
+    assert_true(n->node->snapshotter.index >= index);
     assert_true(raft_first_index(n->node->engine.raft) > index);
     nodes_until(nodes, n->ready);
     assert_int_equal(revision(n), 401);

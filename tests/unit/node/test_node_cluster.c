@@ -229,10 +229,10 @@ static void a_member_that_fell_behind_is_sent_all_of_it(void **state)
     keep_false_record(n);
     nodes_start(late);
     nodes_until(nodes, are_equal(nodes, revision(n)));
-    assert_true(late->node->snapshots.index > 300);
+    assert_true(late->node->snapshotter.index > 300);
     /* It goes on with it: as a store, and as a log. */
     assert_int_equal(nodes_put(late, "key", "value"), 0);
-    nodes_until(nodes, late->node->snapshots.install == NULL);
+    nodes_until(nodes, late->node->snapshotter.install == NULL);
     nodes_stop(late);
     nodes_start(late);
     assert_int_equal(late->node->engine.conf.voters.count, 3);
@@ -282,7 +282,7 @@ static void hear_from(const struct test_node *n, uint64_t id)
                                 .to = id_of(n),
                                 .term = engine->term};
 
-    assert_null(engine_hear(engine, &beat));
+    assert_null(engine_receive(engine, &beat));
     engine_pump(engine);
     assert_true(awaits_snapshot(n, id));
 }
@@ -294,7 +294,7 @@ static void a_snapshot_that_is_begun_keeps_no_leader_from_stopping(void **state)
     struct test_node *n = leave_behind(nodes, &late);
 
     hear_from(n, late);
-    assert_non_null(n->node->snapshots.sends);
+    assert_non_null(n->node->snapshotter.sends);
     nodes_stop(n);
 }
 

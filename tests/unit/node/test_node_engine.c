@@ -542,7 +542,7 @@ static struct raft_message message(const struct bench *b,
 
 static void hear(struct bench *b, const struct raft_message *m)
 {
-    assert_null(engine_hear(&b->engine, m));
+    assert_null(engine_receive(&b->engine, m));
     engine_pump(&b->engine);
 }
 
@@ -651,9 +651,10 @@ static void refuses_what_no_member_says(void **state)
     m.entries = &entry;
     m.entry_count = 1;
     assert_string_equal(engine_refusal(&b->engine, &m), "no-request");
-    assert_string_equal(engine_hear(&b->engine, &m), "no-request");
+    assert_string_equal(engine_receive(&b->engine, &m), "no-request");
     entry.type = RAFT_ENTRY_CONF_CHANGE;
-    assert_string_equal(engine_hear(&b->engine, &m), "no-configuration-change");
+    assert_string_equal(engine_receive(&b->engine, &m),
+                        "no-configuration-change");
 }
 
 /* What it said as the leader may come when it is none, and no member. */
@@ -664,9 +665,9 @@ static void ignores_who_was_removed(void **state)
 
     m.term++;
     m.from = 98;
-    assert_string_equal(engine_hear(&b->engine, &m), "stranger");
+    assert_string_equal(engine_receive(&b->engine, &m), "stranger");
     m.from = 99;
-    assert_null(engine_hear(&b->engine, &m));
+    assert_null(engine_receive(&b->engine, &m));
 }
 
 /* A proposal that came before there was anybody to take it. */

@@ -218,7 +218,7 @@ static inline Etcdserverpb__RangeResponse *read_range(
     struct buf out = {0};
     struct bytes body;
 
-    assert_int_equal(apply_range(env->kv->reader, req, header, &out), 0);
+    assert_int_equal(query_range(env->kv->reader, req, header, &out), 0);
     body = bytes_of(arena_dup(&env->arena, out.data, out.len), out.len);
     buf_close(&out);
     return answer(env, (struct outcome){.body = body},

@@ -214,10 +214,10 @@ static void test_refused_revisions(void **state)
     assert_int_equal(kv_compact(env->kv, 5), 0);
     req.key = data("c");
     req.revision = 8;
-    assert_int_equal(apply_range(env->kv->reader, &req, header, &out),
+    assert_int_equal(query_range(env->kv->reader, &req, header, &out),
                      ERR_FUTURE_REV);
     req.revision = 4;
-    assert_int_equal(apply_range(env->kv->reader, &req, header, &out),
+    assert_int_equal(query_range(env->kv->reader, &req, header, &out),
                      ERR_COMPACTED);
     req.revision = 5;
     assert_string_equal(kvs_text(env, read_range(env, &req)->kvs, 1), "c=7");
@@ -230,24 +230,24 @@ static void assert_sliced(struct env *env, Etcdserverpb__RangeRequest *req,
                           size_t max, struct bytes want)
 {
     struct apply_header header = {CLUSTER_ID, MEMBER_ID, 0, TERM};
-    struct apply_rest rest = {.max = max};
+    struct query_remainder rest = {.max = max};
     struct buf out = {0};
     size_t left;
 
     assert_int_equal(
-        apply_range_begin(env->kv->reader, req, header, &out, &rest), 0);
+        query_range_begin(env->kv->reader, req, header, &out, &rest), 0);
     assert_int_equal(out.len + rest.len, want.len);
     while ((left = rest.len) > 0) {
         size_t before = out.len;
 
         assert_int_equal(
-            apply_range_rest(env->kv->reader, &rest, rest.max, &out), 0);
+            query_range_continue(env->kv->reader, &rest, rest.max, &out), 0);
         assert_true(out.len > before);
         assert_int_equal(left - rest.len, out.len - before);
     }
     assert_int_equal(out.len, want.len);
     assert_memory_equal(out.data, want.data, want.len);
-    apply_rest_close(&rest);
+    query_remainder_close(&rest);
     buf_close(&out);
 }
 
@@ -271,7 +271,7 @@ static void test_slices(void **state)
             struct buf out = {0};
 
             req.keys_only = keys_only;
-            assert_int_equal(apply_range(env->kv->reader, &req, header, &out),
+            assert_int_equal(query_range(env->kv->reader, &req, header, &out),
                              0);
             for (size_t max = 1; max < 6000; max += max < 100 ? 1 : 977)
                 assert_sliced(env, &req, max, bytes_of(out.data, out.len));
@@ -280,7 +280,8 @@ static void test_slices(void **state)
     }
 }
 
-static void begin(struct env *env, struct apply_rest *rest, struct buf *out)
+static void begin(struct env *env, struct query_remainder *rest,
+                  struct buf *out)
 {
     Etcdserverpb__RangeRequest req = ETCDSERVERPB__RANGE_REQUEST__INIT;
     struct apply_header header = {0};
@@ -288,14 +289,14 @@ static void begin(struct env *env, struct apply_rest *rest, struct buf *out)
     req.key = data("a");
     req.range_end = data("z");
     assert_int_equal(
-        apply_range_begin(env->kv->reader, &req, header, out, rest), 0);
+        query_range_begin(env->kv->reader, &req, header, out, rest), 0);
 }
 
 /* A rest is of its revision, as long as that is there. */
 static void test_slices_of_the_past(void **state)
 {
     struct env *env = *state;
-    struct apply_rest rest = {.max = 10};
+    struct query_remainder rest = {.max = 10};
     struct buf out = {0};
     Etcdserverpb__RangeResponse *got;
 
@@ -305,21 +306,22 @@ static void test_slices_of_the_past(void **state)
     put(env, "aa", "later");
     while (rest.len > 0)
         assert_int_equal(
-            apply_range_rest(env->kv->reader, &rest, rest.max, &out), 0);
+            query_range_continue(env->kv->reader, &rest, rest.max, &out), 0);
     got = (void *)codec_unpack(&etcdserverpb__range_response__descriptor,
                                &env->arena, bytes_of(out.data, out.len));
     assert_non_null(got);
     assert_string_equal(kvs_text(env, got->kvs, got->n_kvs), "a=8,b=5,c=6,d=1");
-    apply_rest_close(&rest);
+    query_remainder_close(&rest);
 
     out.len = 0;
-    rest = (struct apply_rest){.max = 10};
+    rest = (struct query_remainder){.max = 10};
     begin(env, &rest, &out);
     put(env, "c", "later");
     assert_int_equal(kv_compact(env->kv, 10), 0);
-    assert_int_equal(apply_range_rest(env->kv->reader, &rest, rest.max, &out),
-                     ERR_COMPACTED);
-    apply_rest_close(&rest);
+    assert_int_equal(
+        query_range_continue(env->kv->reader, &rest, rest.max, &out),
+        ERR_COMPACTED);
+    query_remainder_close(&rest);
     buf_close(&out);
 }
 
@@ -328,7 +330,7 @@ static void test_chunks(void **state)
 {
     struct env *env = *state;
     Etcdserverpb__RangeRequest req = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    struct apply_chunk chunk = {.limit = 3};
+    struct query_chunk chunk = {.limit = 3};
     struct bytes from = {(const uint8_t *)"a", 1};
     struct buf out = {0};
     Etcdserverpb__RangeResponse *got;
@@ -336,7 +338,7 @@ static void test_chunks(void **state)
     fill(env);
     req.key = data("a");
     req.range_end = data("z");
-    assert_int_equal(apply_range_chunk(env->kv->reader, &req, from, &env->arena,
+    assert_int_equal(query_range_chunk(env->kv->reader, &req, from, &env->arena,
                                        &chunk, &out),
                      0);
     assert_int_equal(chunk.sent, 3);
@@ -345,7 +347,7 @@ static void test_chunks(void **state)
     assert_memory_equal(chunk.last_key.data, "c", 1);
     put(env, "a", "later");
     from = bytes_of("c\0", 2);
-    assert_int_equal(apply_range_chunk(env->kv->reader, &req, from, &env->arena,
+    assert_int_equal(query_range_chunk(env->kv->reader, &req, from, &env->arena,
                                        &chunk, &out),
                      0);
     assert_int_equal(chunk.sent, 1);
@@ -358,7 +360,7 @@ static void test_chunks(void **state)
     buf_close(&out);
 }
 
-static const char *read_chunk(struct env *env, struct apply_chunk *chunk,
+static const char *read_chunk(struct env *env, struct query_chunk *chunk,
                               const char *from, size_t len)
 {
     Etcdserverpb__RangeRequest req = ETCDSERVERPB__RANGE_REQUEST__INIT;
@@ -368,7 +370,7 @@ static const char *read_chunk(struct env *env, struct apply_chunk *chunk,
     req.key = data("a");
     req.range_end = data("z");
     req.sort_target = ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE;
-    assert_int_equal(apply_range_chunk(env->kv->reader, &req,
+    assert_int_equal(query_range_chunk(env->kv->reader, &req,
                                        bytes_of(from, len), &env->arena, chunk,
                                        &out),
                      0);
@@ -384,7 +386,7 @@ static const char *read_chunk(struct env *env, struct apply_chunk *chunk,
 static void test_sorted_chunks(void **state)
 {
     struct env *env = *state;
-    struct apply_chunk chunk = {.limit = 3};
+    struct query_chunk chunk = {.limit = 3};
 
     fill(env);
     assert_string_equal(read_chunk(env, &chunk, "a", 1), "b=5,c=6,a=8");
@@ -423,12 +425,12 @@ static int read_many(struct follower *f, struct arena *arena, struct buf *out)
     op.request_range = &req;
     txn.success = ops;
     txn.n_success = 1;
-    err = apply_range(f->reader, &req, header, out);
+    err = query_range(f->reader, &req, header, out);
     if (err == 0)
         err = apply_txn_read(f->env->kv->mvcc, f->reader, &txn, header, arena,
                              out);
     req.sort_order = ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
-    return err < 0 ? err : apply_range(f->reader, &req, header, out);
+    return err < 0 ? err : query_range(f->reader, &req, header, out);
 }
 
 static void *keep_reading(void *arg)

@@ -208,7 +208,7 @@ static void assert_streamed(struct env *env,
     struct apply_txn_reader from = {env->kv->mvcc, env->kv->reader,
                                     &env->arena};
     struct apply_header header = {CLUSTER_ID, MEMBER_ID, 0, TERM};
-    struct apply_rest rest = {.max = max};
+    struct query_remainder rest = {.max = max};
     struct buf out = {0};
 
     assert_int_equal(apply_txn_begin(&from, req, header, &out, &rest), 0);
@@ -216,10 +216,10 @@ static void assert_streamed(struct env *env,
     assert_true(out.len < max + 100);
     while (rest.len > 0)
         assert_int_equal(
-            apply_range_rest(env->kv->reader, &rest, max + 1, &out), 0);
+            query_range_continue(env->kv->reader, &rest, max + 1, &out), 0);
     assert_int_equal(out.len, want->len);
     assert_memory_equal(out.data, want->data, want->len);
-    apply_rest_close(&rest);
+    query_remainder_close(&rest);
     buf_close(&out);
 }
 

@@ -259,9 +259,9 @@ static void test_waited_compaction(void **state)
     kv->store_config.check_later = 1;
     kv_reopen(kv);
     assert_int_equal(mvcc_compact(kv->mvcc, 1, NULL, NULL), 0);
-    assert_false(atomic_load(&kv->store->hurry_check));
+    assert_false(atomic_load(&kv->store->check_unthrottled));
     assert_int_equal(kv_compact(kv, 2), 0);
-    assert_true(atomic_load(&kv->store->hurry_check));
+    assert_true(atomic_load(&kv->store->check_unthrottled));
 }
 
 /* A key with more revisions than are looked at under one hold of the lock, in

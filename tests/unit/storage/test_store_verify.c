@@ -206,7 +206,7 @@ static void await_check(struct store *store)
     sem_t ended;
 
     assert_int_equal(sem_init(&ended, 0, 0), 0);
-    atomic_store(&store->hurry_check, true);
+    atomic_store(&store->check_unthrottled, true);
     store_job(store, no_step, post, &ended);
     while (sem_wait(&ended) != 0) {
     }

@@ -21,8 +21,8 @@ struct admin {
 
 /* ---- snapshot_rpc.c: Maintenance.Snapshot ---- */
 
-void backup_open(struct rpc_call *call);
-void backup_drained(struct rpc_call *call);
-void backup_done(struct rpc_call *call);
+void snapshot_stream_open(struct rpc_call *call);
+void snapshot_stream_drained(struct rpc_call *call);
+void snapshot_stream_done(struct rpc_call *call);
 
 #endif

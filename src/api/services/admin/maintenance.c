@@ -361,10 +361,10 @@ static const struct rpc_method methods[] = {
     {.name = "HashKV", .kind = RPC_UNARY, .open = open_hash_kv},
     {.name = "Snapshot",
      .kind = RPC_SERVER_STREAM,
-     .open = backup_open,
+     .open = snapshot_stream_open,
      .on_learner = on_learner,
-     .on_drained = backup_drained,
-     .on_done = backup_done},
+     .on_drained = snapshot_stream_drained,
+     .on_done = snapshot_stream_done},
     {.name = "MoveLeader", .kind = RPC_UNARY, .open = open_move_leader},
     {.name = "Downgrade", .kind = RPC_UNARY, .open = open_downgrade},
 };

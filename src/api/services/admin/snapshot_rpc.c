@@ -19,9 +19,9 @@ enum { RESPONSE_REMAINING = 2, RESPONSE_BLOB = 3, RESPONSE_VERSION = 4 };
 
 /* Not in the call's arena: the maker and the flush may still point to it when
  * the call is long gone. */
-static struct backup *new_backup(struct rpc_call *call)
+static struct snapshot_stream *new_backup(struct rpc_call *call)
 {
-    struct backup *s = mem_zalloc(sizeof(*s));
+    struct snapshot_stream *s = mem_zalloc(sizeof(*s));
     pthread_condattr_t attr;
 
     s->services = services_of(call);
@@ -36,17 +36,17 @@ static struct backup *new_backup(struct rpc_call *call)
     return s;
 }
 
-static void free_backup(struct backup *s)
+static void free_backup(struct snapshot_stream *s)
 {
     for (; s->n > 0; s->n--, s->first++)
-        shared_unref(s->pieces[s->first % BACKUP_WAITING].blob);
+        shared_unref(s->pieces[s->first % STREAM_WAITING].blob);
     pthread_cond_destroy(&s->changed);
     pthread_mutex_destroy(&s->lock);
     free(s);
 }
 
 /* Lets go of the lock and of one reference. */
-static void unlock_backup(struct backup *s)
+static void unlock_backup(struct snapshot_stream *s)
 {
     bool last = --s->refs == 0;
 
@@ -59,7 +59,7 @@ static void unlock_backup(struct backup *s)
 
 /* With the lock held. After `over` nothing is posted, so that the shard may
  * be gone then. */
-static void post_backup_turn(struct backup *s)
+static void post_backup_turn(struct snapshot_stream *s)
 {
     if (s->posted || s->over)
         return;
@@ -69,38 +69,39 @@ static void post_backup_turn(struct backup *s)
 }
 
 /* With the lock held. */
-static int await_free_slot(struct backup *s)
+static int await_free_slot(struct snapshot_stream *s)
 {
     const struct store *store = node_store(s->services->node);
-    uint64_t stalled_ns = clock_mono_ns() + BACKUP_STALL_NS;
+    uint64_t stalled_ns = clock_mono_ns() + STREAM_STALL_NS;
 
     while (!s->over) {
-        uint64_t until_ns = clock_mono_ns() + BACKUP_POLL_NS;
+        uint64_t until_ns = clock_mono_ns() + STREAM_POLL_NS;
         struct timespec until = {(time_t)(until_ns / NS_PER_S),
                                  (long)(until_ns % NS_PER_S)};
         int err = store_check_long_read(store, &s->read, &s->msg);
 
-        if (err < 0 || s->n < BACKUP_WAITING)
+        if (err < 0 || s->n < STREAM_WAITING)
             return err;
         if (until_ns > stalled_ns)
             return err_set(
                 &s->msg, ERR_TIMEOUT,
                 "the client did not read the snapshot for %d seconds",
-                (int)(BACKUP_STALL_NS / NS_PER_S));
+                (int)(STREAM_STALL_NS / NS_PER_S));
         (void)pthread_cond_timedwait(&s->changed, &s->lock, &until);
     }
     return ERR_CANCELED;
 }
 
-int backup_give(struct backup *s, struct shared *blob, uint64_t remaining)
+int snapshot_stream_give(struct snapshot_stream *s, struct shared *blob,
+                         uint64_t remaining)
 {
     int err;
 
     pthread_mutex_lock(&s->lock);
     err = await_free_slot(s);
     if (err == 0) {
-        s->pieces[(s->first + s->n++) % BACKUP_WAITING] =
-            (struct backup_piece){blob, remaining};
+        s->pieces[(s->first + s->n++) % STREAM_WAITING] =
+            (struct snapshot_stream_piece){blob, remaining};
         post_backup_turn(s);
     }
     pthread_mutex_unlock(&s->lock);
@@ -111,13 +112,13 @@ int backup_give(struct backup *s, struct shared *blob, uint64_t remaining)
 
 static void *run_maker(void *arg)
 {
-    struct backup *s = arg;
+    struct snapshot_stream *s = arg;
     struct admin *admin = s->services->admin;
     int err;
 
     (void)pthread_setname_np(pthread_self(), "snapshot");
     pacing_mark_background();
-    err = backup_make(s);
+    err = snapshot_stream_make(s);
     if (err < 0 && err != ERR_CANCELED)
         log_warn("failed to send database snapshot to client",
                  LOG_STR("error",
@@ -134,7 +135,7 @@ static void *run_maker(void *arg)
     return NULL;
 }
 
-static int start_maker(struct backup *s)
+static int start_maker(struct snapshot_stream *s)
 {
     struct admin *admin = s->services->admin;
     pthread_attr_t attr;
@@ -146,7 +147,7 @@ static int start_maker(struct backup *s)
     pthread_mutex_lock(&admin->backups_lock);
     /* For the thread, which may be at its end before this goes on. */
     s->refs++;
-    if (admin->backups < BACKUPS_MAX &&
+    if (admin->backups < STREAMS_MAX &&
         pthread_create(&thread, &attr, run_maker, s) == 0) {
         admin->backups++;
         err = 0;
@@ -160,8 +161,8 @@ static int start_maker(struct backup *s)
 
 /* ---- the shard's side ---- */
 
-static void send_backup_piece(struct backup *s,
-                              const struct backup_piece *piece)
+static void send_backup_piece(struct snapshot_stream *s,
+                              const struct snapshot_stream_piece *piece)
 {
     struct bytes version = bytes_of(s->version, strlen(s->version));
     struct rpc_piece parts[3];
@@ -181,7 +182,8 @@ static void send_backup_piece(struct backup *s,
 
 /* Room for the next one is told at once, so that it is made while this one is
  * sent. */
-static bool take_piece(struct backup *s, struct backup_piece *piece)
+static bool take_piece(struct snapshot_stream *s,
+                       struct snapshot_stream_piece *piece)
 {
     bool there;
 
@@ -189,7 +191,7 @@ static bool take_piece(struct backup *s, struct backup_piece *piece)
     there = s->n > 0;
     if (there) {
         *piece = s->pieces[s->first];
-        s->first = (s->first + 1) % BACKUP_WAITING;
+        s->first = (s->first + 1) % STREAM_WAITING;
         s->n--;
         pthread_cond_broadcast(&s->changed);
     }
@@ -198,7 +200,7 @@ static bool take_piece(struct backup *s, struct backup_piece *piece)
 }
 
 /* Operators look for these lines, which are etcd's. */
-static void log_sent(const struct backup *s)
+static void log_sent(const struct snapshot_stream *s)
 {
     char *size = size_text(s->total);
     uint64_t took_ns = clock_mono_ns() - s->began_ns;
@@ -210,7 +212,7 @@ static void log_sent(const struct backup *s)
     metric_observe(s->services->admin->backup_took, (double)took_ns / NS_PER_S);
 }
 
-static void finish_backup(struct backup *s, int err)
+static void finish_backup(struct snapshot_stream *s, int err)
 {
     s->finished = true;
     if (err == 0)
@@ -220,9 +222,9 @@ static void finish_backup(struct backup *s, int err)
 
 /* Sends what there is and the client has room for. A failure doesn't wait for
  * that room. */
-static void pump_backup(struct backup *s)
+static void pump_backup(struct snapshot_stream *s)
 {
-    struct backup_piece piece;
+    struct snapshot_stream_piece piece;
     bool made;
     int err;
 
@@ -243,7 +245,8 @@ static void pump_backup(struct backup *s)
 
 static void run_backup_turn(struct rpc_task *task)
 {
-    struct backup *s = container_of(task, struct backup, turn);
+    struct snapshot_stream *s =
+        container_of(task, struct snapshot_stream, turn);
 
     pthread_mutex_lock(&s->lock);
     s->posted = false;
@@ -254,9 +257,9 @@ static void run_backup_turn(struct rpc_task *task)
     unlock_backup(s);
 }
 
-void backup_open(struct rpc_call *call)
+void snapshot_stream_open(struct rpc_call *call)
 {
-    struct backup *s = new_backup(call);
+    struct snapshot_stream *s = new_backup(call);
     int err;
 
     call->state = s;
@@ -270,14 +273,14 @@ void backup_open(struct rpc_call *call)
         rpc_finish(call, err);
 }
 
-void backup_drained(struct rpc_call *call)
+void snapshot_stream_drained(struct rpc_call *call)
 {
     pump_backup(call->state);
 }
 
-void backup_done(struct rpc_call *call)
+void snapshot_stream_done(struct rpc_call *call)
 {
-    struct backup *s = call->state;
+    struct snapshot_stream *s = call->state;
     struct store *store = node_store(s->services->node);
 
     pthread_mutex_lock(&s->lock);

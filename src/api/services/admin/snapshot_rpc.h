@@ -9,8 +9,8 @@
  * read transaction and waits whenever a few pieces wait to be sent. One that
  * waits too long gives up, because an open read transaction keeps the store
  * from using freed pages again. */
-#ifndef CHORAD_SERVICES_ADMIN_BACKUP_H
-#define CHORAD_SERVICES_ADMIN_BACKUP_H
+#ifndef CHORAD_SERVICES_ADMIN_SNAPSHOT_RPC_H
+#define CHORAD_SERVICES_ADMIN_SNAPSHOT_RPC_H
 
 #include "internal.h"
 
@@ -19,21 +19,21 @@
 
 /* Pieces, and how many of them wait at most (source: etcd's
  * snapshotSendBufferSize). */
-#define BACKUP_PIECE ((size_t)32 * 1024)
-#define BACKUP_WAITING 4
+#define STREAM_PIECE ((size_t)32 * 1024)
+#define STREAM_WAITING 4
 /* A client that takes nothing for so long is given up. */
-#define BACKUP_STALL_NS (120 * NS_PER_S)
+#define STREAM_STALL_NS (120 * NS_PER_S)
 /* How often a maker that waits for its client checks the file's growth. */
-#define BACKUP_POLL_NS (20 * NS_PER_MS)
+#define STREAM_POLL_NS (20 * NS_PER_MS)
 /* At once; each has a thread and a read transaction. */
-#define BACKUPS_MAX 64
+#define STREAMS_MAX 64
 
-struct backup_piece {
+struct snapshot_stream_piece {
     struct shared *blob;
     uint64_t remaining;
 };
 
-struct backup {
+struct snapshot_stream {
     struct services *services;
     struct rpc_shard *shard;
     struct access access;
@@ -54,7 +54,7 @@ struct backup {
     pthread_cond_t changed;
     unsigned refs;         /* shard, maker, turn */
     struct rpc_call *call; /* NULL once `over` */
-    struct backup_piece pieces[BACKUP_WAITING];
+    struct snapshot_stream_piece pieces[STREAM_WAITING];
     unsigned first;
     unsigned n;
     bool posted; /* `turn` is under way */
@@ -69,11 +69,12 @@ struct backup {
 
 /* Hands a piece over, and waits while there is no room. ERR_CANCELED: nobody
  * wants it any more; ERR_TIMEOUT. Takes over the blob. The maker. */
-int backup_give(struct backup *s, struct shared *blob, uint64_t remaining);
+int snapshot_stream_give(struct snapshot_stream *s, struct shared *blob,
+                         uint64_t remaining);
 
 /* ---- snapshot_rpc_make.c ---- */
 
 /* Reads the store and gives all pieces. */
-int backup_make(struct backup *s);
+int snapshot_stream_make(struct snapshot_stream *s);
 
 #endif

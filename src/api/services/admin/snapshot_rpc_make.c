@@ -18,7 +18,7 @@
 #define GROWTH_WITHOUT_QUOTA_BYTES (UINT64_C(4) << 30)
 
 struct maker {
-    struct backup *s;
+    struct snapshot_stream *s;
     EVP_MD_CTX *sum;
     struct shared *blob; /* the piece that fills */
     size_t filled;
@@ -42,7 +42,7 @@ static int give_blob(struct maker *m)
         return ERR_NOMEM;
     }
     began_ns = clock_mono_ns();
-    err = backup_give(m->s, blob, m->s->total - m->sent);
+    err = snapshot_stream_give(m->s, blob, m->s->total - m->sent);
     /* It may have waited for the client. */
     m->since_ns += clock_mono_ns() - began_ns;
     return err;
@@ -52,7 +52,7 @@ static void begin_blob(struct maker *m)
 {
     uint64_t left = m->s->total - m->sent;
 
-    m->blob = shared_new(left < BACKUP_PIECE ? (size_t)left : BACKUP_PIECE);
+    m->blob = shared_new(left < STREAM_PIECE ? (size_t)left : STREAM_PIECE);
     m->filled = 0;
 }
 
@@ -96,7 +96,7 @@ static int give_sum(struct maker *m)
     log_info("sending database sha256 checksum to client",
              LOG_U64("total-bytes", m->s->total),
              LOG_I64("checksum-size", SUM_BYTES));
-    return backup_give(m->s, blob, 0);
+    return snapshot_stream_give(m->s, blob, 0);
 }
 
 /* ---- the image ---- */
@@ -160,7 +160,7 @@ static int write_image(struct maker *m)
 
 /* The image is read from LMDB, which applied writes reach a little later:
  * without the wait the newest would be missing in the backup. */
-int backup_make(struct backup *s)
+int snapshot_stream_make(struct snapshot_stream *s)
 {
     struct maker m = {.s = s};
     int err = store_flush_wait_unless(node_store(s->services->node), &s->over);

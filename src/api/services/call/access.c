@@ -1,32 +1,32 @@
 /* Implements the only path to the store's content, which closed.h enforces.
  * Permissions are checked when access is requested, and can be rechecked during
  * the read. */
-#define SERVICES_ASK_NOBODY
+#define SERVICES_UNCHECKED_ACCESS
 #include "services/access.h"
 
 #include "chorad/base/check.h"
 
 #include <stdlib.h>
 
-struct access_door {
+struct access_source {
     struct services *services;
     struct mvcc_reader *reader; /* the shard's */
 };
 
-struct access_door *access_door_open(struct services *services)
+struct access_source *access_source_open(struct services *services)
 {
-    struct access_door *door = mem_zalloc(sizeof(*door));
+    struct access_source *source = mem_zalloc(sizeof(*source));
 
-    door->services = services;
+    source->services = services;
     /* Fails only when more readers are opened than LMDB has been made for. */
-    CHECK(mvcc_reader_open(services->mvcc, &door->reader) == 0);
-    return door;
+    CHECK(mvcc_reader_open(services->mvcc, &source->reader) == 0);
+    return source;
 }
 
-void access_door_close(struct access_door *door)
+void access_source_close(struct access_source *source)
 {
-    mvcc_reader_close(door->reader);
-    free(door);
+    mvcc_reader_close(source->reader);
+    free(source);
 }
 
 /* ---- asking ---- */
@@ -68,7 +68,7 @@ bool access_all(struct rpc_call *call, struct access *access)
 {
     bool may = call_require_root(call);
 
-    *access = (struct access){.door = may ? local_of(call)->door : NULL};
+    *access = (struct access){.source = may ? local_of(call)->source : NULL};
     return may;
 }
 
@@ -97,7 +97,7 @@ int access_keys(const struct rpc_call *call, const struct auth_who *who,
 
 int access_ask_again(const struct access *access)
 {
-    return access->rev != auth_revision(access->door->services->auth)
+    return access->rev != auth_revision(access->source->services->auth)
                ? ERR_AUTH_OLD_REVISION
                : 0;
 }
@@ -105,10 +105,10 @@ int access_ask_again(const struct access *access)
 /* ---- reading ---- */
 
 /* Whoever forgets to ask finds out here, with the first call. */
-static const struct access_door *opened(const struct access *access)
+static const struct access_source *opened(const struct access *access)
 {
-    CHECK(access->door != NULL);
-    return access->door;
+    CHECK(access->source != NULL);
+    return access->source;
 }
 
 struct mvcc_reader *access_reader(const struct access *access)
@@ -146,7 +146,7 @@ int64_t access_count(const struct rpc_call *call,
     counted.want = MVCC_COUNT;
     /* Of the past they are counted one by one. */
     counted.enough = most;
-    if (mvcc_range(local_of(call)->door->reader, &counted, NULL, NULL,
+    if (mvcc_range(local_of(call)->source->reader, &counted, NULL, NULL,
                    &result) < 0)
         return 0;
     return result.count < most ? result.count : most;

@@ -1,7 +1,7 @@
 /* Passes batches of changes from the loop to the subscribers on this shard. It
  * uses what closed.h hides from other files, because it receives all changes;
  * the subscribers check who may see them. */
-#define SERVICES_ASK_NOBODY
+#define SERVICES_UNCHECKED_ACCESS
 #include "services/changes.h"
 
 #include <stdlib.h>

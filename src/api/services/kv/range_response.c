@@ -15,7 +15,7 @@
 struct rest {
     struct http2_source source;
     struct access access;
-    struct apply_rest rest;
+    struct query_remainder rest;
 };
 
 void range_response_begin(struct rpc_call *call,
@@ -33,11 +33,11 @@ int range_response_read(struct rpc_call *call, struct mvcc_reader *reader,
                         struct range_response *response)
 {
     int err =
-        apply_range_begin(reader, req, node_header(services_of(call)->node),
+        query_range_begin(reader, req, node_header(services_of(call)->node),
                           response->out, &response->rest);
 
     if (err < 0)
-        apply_rest_close(&response->rest);
+        query_remainder_close(&response->rest);
     return err;
 }
 
@@ -51,8 +51,8 @@ size_t range_response_len(const struct range_response *response)
 static int read_slice(struct http2_source *source, size_t max, struct buf *out)
 {
     struct rest *rest = container_of(source, struct rest, source);
-    int err =
-        apply_range_rest(access_reader(&rest->access), &rest->rest, max, out);
+    int err = query_range_continue(access_reader(&rest->access), &rest->rest,
+                                   max, out);
 
     source->left = rest->rest.len;
     return err;
@@ -62,7 +62,7 @@ static void release(struct http2_source *source)
 {
     struct rest *rest = container_of(source, struct rest, source);
 
-    apply_rest_close(&rest->rest);
+    query_remainder_close(&rest->rest);
     free(rest);
 }
 
@@ -77,7 +77,7 @@ static void reply_whole(struct rpc_call *call, struct range_response *response)
 void range_response_reply(struct rpc_call *call, const struct access *access,
                           struct range_response *response)
 {
-    size_t held = apply_rest_bytes(&response->rest);
+    size_t held = query_remainder_bytes(&response->rest);
     struct rest *rest;
 
     /* A range in key order holds next to nothing, so it is never refused. */
@@ -85,7 +85,7 @@ void range_response_reply(struct rpc_call *call, const struct access *access,
         rpc_must_refuse_unread(call)) {
         if (response->owns_out)
             buf_close(response->out);
-        apply_rest_close(&response->rest);
+        query_remainder_close(&response->rest);
         rpc_fail(call, ERR_TOO_MANY_REQUESTS);
         return;
     }

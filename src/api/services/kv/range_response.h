@@ -10,7 +10,7 @@
 struct range_response {
     struct buf *out;
     bool owns_out;
-    struct apply_rest rest;
+    struct query_remainder rest;
 };
 
 /* On the call's shard. `out` is the shard's, or (owns_out) goes with the

@@ -92,7 +92,7 @@ static int next_piece(struct range_stream *s, bool *last)
 {
     struct rpc_call *call = s->call;
     struct buf *out = rpc_scratch(call->shard);
-    struct apply_chunk chunk = {.rev = s->rev};
+    struct query_chunk chunk = {.rev = s->rev};
     struct arena arena = {0};
     uint64_t begin_ns = clock_mono_ns();
     bool more;
@@ -100,7 +100,7 @@ static int next_piece(struct range_stream *s, bool *last)
 
     chunk.is_last = s->limit >= s->left;
     chunk.limit = chunk.is_last ? s->left : s->limit;
-    err = apply_range_chunk(access_reader(&s->access), &s->req, start_key(s),
+    err = query_range_chunk(access_reader(&s->access), &s->req, start_key(s),
                             &arena, &chunk, out);
     call_observe_range(call, err == 0, clock_mono_ns() - begin_ns);
     if (err < 0)

@@ -65,7 +65,7 @@ static int read_range(struct read *read, struct mvcc_reader *reader,
     call_observe_range(read->call, err == 0, *now_ns - begin_ns);
     if (err == 0 && access_ended(&read->access) < 0) {
         err = ERR_AUTH_OLD_REVISION;
-        apply_rest_close(&read->response.rest);
+        query_remainder_close(&read->response.rest);
     }
     return err;
 }
@@ -148,7 +148,7 @@ static bool is_large_sort(const struct rpc_call *call,
         .rev = req->revision,
     };
 
-    return apply_range_collects(req) &&
+    return query_range_collects(req) &&
            access_count(call, &range, SORT_ALONE_KEYS + 1) > SORT_ALONE_KEYS;
 }
 
@@ -185,7 +185,7 @@ static int read_txn(struct read *read, struct mvcc_reader *reader)
     call->phase_end_ns[PHASE_READ] = clock_mono_ns();
     if (access_ended(&read->access) == 0)
         return err;
-    apply_rest_close(&read->response.rest);
+    query_remainder_close(&read->response.rest);
     return ERR_AUTH_OLD_REVISION;
 }
 
@@ -225,7 +225,7 @@ static bool txn_sorts(const Etcdserverpb__TxnRequest *txn)
                 ? txn_sorts(op->request_txn)
                 : op->request_case ==
                           ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE &&
-                      apply_range_collects(op->request_range))
+                      query_range_collects(op->request_range))
             return true;
     }
     return false;

@@ -1,11 +1,11 @@
 /* Turns a transaction's response with holes into a chain of rests. */
-#include "txn_rests.h"
+#include "txn_remainders.h"
 
 #include "encode.h"
 #include <stdlib.h>
 
-void txn_rests_add(struct txn_rests *rests, const struct buf *out,
-                   const struct apply_rest *rest)
+void txn_remainders_add(struct txn_remainders *rests, const struct buf *out,
+                        const struct query_remainder *rest)
 {
     struct txn_hole *hole = mem_alloc(sizeof(*hole));
 
@@ -14,31 +14,31 @@ void txn_rests_add(struct txn_rests *rests, const struct buf *out,
 }
 
 /* A hole follows its range's header, so one at `at` belongs to an earlier message. */
-void txn_rests_shift(struct txn_rests *rests, size_t at, size_t len)
+void txn_remainders_shift(struct txn_remainders *rests, size_t at, size_t len)
 {
     for (struct txn_hole *h = rests->last; h != NULL && h->at > at;
          h = h->earlier)
         h->at += len;
 }
 
-void txn_rests_end_message(struct txn_rests *rests, struct buf *out,
-                           size_t mark)
+void txn_remainders_end_message(struct txn_remainders *rests, struct buf *out,
+                                size_t mark)
 {
     size_t elsewhere = 0;
 
     for (const struct txn_hole *h = rests->last; h != NULL && h->at > mark;
          h = h->earlier)
         elsewhere += h->rest.len;
-    txn_rests_shift(rests, mark, encode_end_partial(out, mark, elsewhere));
+    txn_remainders_shift(rests, mark, encode_end_partial(out, mark, elsewhere));
 }
 
 /* From the last hole to the first, each becomes the head of the chain. */
-void txn_rests_finish(struct txn_rests *rests, struct buf *out,
-                      struct apply_rest *rest)
+void txn_remainders_finish(struct txn_remainders *rests, struct buf *out,
+                           struct query_remainder *rest)
 {
     while (rests->last != NULL) {
         struct txn_hole *hole = rests->last;
-        struct apply_rest *head = &hole->rest;
+        struct query_remainder *head = &hole->rest;
 
         buf_append(&head->tail, out->data + hole->at, out->len - hole->at);
         head->len += out->len - hole->at + rest->len;
