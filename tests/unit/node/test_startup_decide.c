@@ -136,7 +136,10 @@ static bool votes_only_with_its_wal(const struct startup_facts *f,
         return IS(WAL_NONE) &&
                IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING);
     if (DOES(ACTION_REPAIR))
-        return IS(WAL_SOUND);
+        return IS(WAL_SOUND) && !IS(STORE_SOUND) &&
+               (IS(REPAIR_POSSIBLE) ||
+                (IS(REPAIR_FAILED) && IS(PHASE_STARTUP) && IS(AUTO_ON) &&
+                 IS(QUORUM_NO)));
     if (DOES(ACTION_FORCE, ACTION_RECOVER))
         return IS(WAL_UNUSED, WAL_SOUND, WAL_BEHIND) && IS(STORE_SOUND);
     return !DOES(KEEPS_ID) ||
@@ -194,6 +197,9 @@ static bool acts_once_on_instructions(const struct startup_facts *f,
         return IS(INSTRUCTION_RECOVER) && !IS(PEERS_UNASKED, QUORUM_YES);
     if (DOES(ACTION_FORCE))
         return IS(INSTRUCTION_FORCE) && !left_over;
+    if (DOES(ACTION_CANCEL_INSTRUCTION) && !IS(WAL_NONE) &&
+        !(IS(INSTRUCTION_FORCE) ? left_over : IS(QUORUM_YES)))
+        return false;
     /* A member never runs with an instruction that could act later. */
     return IS(INSTRUCTION_NONE) ? !DOES(ACTION_CANCEL_INSTRUCTION)
                                 : DOES(ACTION_ASK, ACTION_CANCEL_INSTRUCTION,
@@ -228,6 +234,25 @@ static bool has_no_dead_end(const struct startup_facts *f,
            (DOES(ACTION_REFUSE_CLIENTS) && IS(REPAIR_DELAYED));
 }
 
+/* A member waits only where the others' return would let it rejoin, and does wait there. */
+static bool waits_only_for_a_rejoin(const struct startup_facts *f,
+                                    enum startup_action a)
+{
+    bool may_return =
+        IS(PEERS_SILENT, PEERS_UNDECIDED, PEERS_OTHER_HISTORY, PEERS_OFFERING);
+
+    if (IS(WAL_NONE) && IS(REJOIN_NONE) && IS(INSTRUCTION_NONE) &&
+        IS(INITIAL_NEW) && IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING))
+        return DOES(ACTION_FOUND);
+    if (DOES(ACTION_WAIT))
+        return may_return && IS(AUTO_ON, REJOIN_PENDING) &&
+               (!IS(ID_REMOVED) || IS(PEERS_OFFERING));
+    return !DOES(ACTION_EXIT) || !may_return ||
+           IS(WAL_NONE, WAL_FOREIGN, PHASE_RUNNING, AUTO_OFF, SIZE_ONE,
+              QUORUM_YES) ||
+           !IS(INSTRUCTION_NONE);
+}
+
 /* startup.c and monitor.c each carry out only these. */
 static bool fits_the_phase(const struct startup_facts *f, enum startup_action a)
 {
@@ -260,6 +285,8 @@ static const struct rule {
      {{WAL_NONE, REJOIN_PENDING, PEERS_SILENT}, ACTION_FOUND, "rule 7"}},
     {has_no_dead_end,
      {{STORE_UNUSABLE, REPAIR_IMPOSSIBLE}, ACTION_EXIT, "rule 8"}},
+    {waits_only_for_a_rejoin,
+     {{WAL_DAMAGED, AUTO_OFF}, ACTION_WAIT, "the rule for waits"}},
     {fits_the_phase, {{PHASE_RUNNING, WAL_UNUSED}, ACTION_FOUND, "the phase"}},
 };
 
