@@ -19,7 +19,7 @@
  *
  * Algorithm
  *
- * A voter that hears no leader for a randomized election timeout requests
+ * A voter without leader contact for a randomized election timeout requests
  * votes for the next term. With `pre_vote` it first checks that it could win,
  * without raising its term. With the votes of a quorum it becomes leader and
  * appends an empty entry. The leader sends its entries to every member. A
@@ -76,7 +76,7 @@
 
 struct raft;
 
-/* ---- what the log is made of --------------------------------------------- */
+/* ---- entries, hard state and snapshots ----------------------------------- */
 
 /* "No member": no leader, no vote. Never a valid id. */
 #define RAFT_NONE UINT64_C(0)
@@ -92,10 +92,10 @@ enum raft_entry_type {
     RAFT_ENTRY_CONF_CHANGE_V2 = 2,
 };
 
-/* One log entry. `data` points into `owner` (anywhere in it: many entries may
- * share one received buffer). Without payload `owner` is NULL and `len` 0;
- * `data` then tells "absent" (NULL) from "empty". Each copy of the struct
- * that is kept holds one reference on `owner`. */
+/* One log entry. `data` points anywhere into `owner`, so many entries can share one
+ * received buffer. Without a payload, `owner` is NULL and `len` is 0; `data` is then
+ * NULL for an absent payload and non-NULL for an empty one. Each retained copy of the
+ * struct holds one reference on `owner`. */
 struct raft_entry {
     uint64_t term;
     uint64_t index;
@@ -118,16 +118,17 @@ static inline void raft_entry_unref(const struct raft_entry *entry)
         shared_unref(entry->owner);
 }
 
-/* An entry (term and index 0) with a fresh copy of the bytes; the caller owns
- * its one reference. */
+/* Returns an entry with term and index 0 and a copy of `data`. The caller owns its
+ * reference. */
 struct raft_entry raft_entry_new(enum raft_entry_type type, const void *data,
                                  size_t len);
 
-/* The size as an encoded raftpb.Entry: the unit of all byte limits but
- * max_uncommitted_size, which counts payloads alone. */
+/* Returns the size as an encoded raftpb.Entry, counting fields that are 0. All byte
+ * limits use this size, except max_uncommitted_size and max_inflight_bytes, which
+ * count only payloads. */
 uint64_t raft_entry_size(const struct raft_entry *entry);
 
-/* Persistent besides entries and snapshot. A zeroed one means "none yet". */
+/* The persistent state other than entries and snapshot. Zeroed means "none yet". */
 struct raft_hard_state {
     uint64_t term;
     uint64_t vote;
@@ -142,7 +143,7 @@ struct raft_ids {
 };
 
 bool raft_ids_has(const struct raft_ids *set, uint64_t id);
-/* Puts the id at its place; nothing happens if it is there. */
+/* Inserts the id in order, unless the set already contains it. */
 void raft_ids_add(struct raft_ids *set, uint64_t id);
 void raft_ids_remove(struct raft_ids *set, uint64_t id);
 struct raft_ids raft_ids_copy(const struct raft_ids *set);
@@ -156,7 +157,7 @@ struct raft_conf_state {
     struct raft_ids voters_outgoing;
     /* Voters that become learners when the joint state is left. */
     struct raft_ids learners_next;
-    /* The joint state is left by raft itself once it has been applied. */
+    /* The leader leaves the joint configuration automatically after applying it. */
     bool auto_leave;
 };
 
@@ -165,8 +166,8 @@ void raft_conf_state_close(struct raft_conf_state *cs);
 bool raft_conf_state_equal(const struct raft_conf_state *a,
                            const struct raft_conf_state *b);
 
-/* A point of the log that a state machine image stands for. Reference
- * counted, immutable once handed to anybody else. */
+/* The log position and configuration of a state machine image. Reference counted, and
+ * immutable once shared. */
 struct raft_snapshot {
     atomic_uint refs;
     uint64_t index;
@@ -176,13 +177,13 @@ struct raft_snapshot {
     struct shared *data;
 };
 
-/* One reference; copies conf_state (NULL: empty), takes over one reference on
- * `data` (may be NULL). */
+/* Returns a snapshot with one reference. Copies `cs` (NULL: empty) and takes over one
+ * reference on `data`, which may be NULL. */
 struct raft_snapshot *raft_snapshot_new(uint64_t index, uint64_t term,
                                         const struct raft_conf_state *cs,
                                         struct shared *data);
 struct raft_snapshot *raft_snapshot_ref(struct raft_snapshot *snapshot);
-/* NULL is fine. */
+/* Accepts NULL. */
 void raft_snapshot_unref(struct raft_snapshot *snapshot);
 
 /* ---- configuration changes ----------------------------------------------- */
@@ -229,7 +230,7 @@ struct raft_conf_change {
 int raft_conf_change_decode(struct raft_conf_change *cc,
                             enum raft_entry_type type, const uint8_t *data,
                             size_t len);
-/* An entry carrying the change, in etcd's encoding; the caller owns its one
+/* Returns an entry with the change in etcd's encoding. The caller owns its
  * reference. */
 struct raft_entry raft_conf_change_entry(const struct raft_conf_change *cc);
 
@@ -264,20 +265,20 @@ enum raft_message_type {
 };
 #define RAFT_MSG_TYPES 24
 
-/* raftpb.Message. What a type uses of it:
+/* raftpb.Message. The fields that each type uses:
  *
- *   PROP                entries, for the leader of the term (0: of any, as
- *                       etcd's members send it)
+ *   PROP                entries, for the leader of the term (term 0, which
+ *                       etcd sends: for any leader)
  *   APP                 log_term/index before the entries, entries, commit
- *   APP_RESP            index acknowledged, or: reject, index asked for,
- *                       reject_hint/log_term where the logs may meet
+ *   APP_RESP            index acknowledged, or: reject, index rejected,
+ *                       reject_hint/log_term of the last entry that may match
  *   VOTE, PRE_VOTE      log_term/index of the candidate's last entry,
- *                       context "CampaignTransfer" if it was told to campaign
+ *                       context "CampaignTransfer" during a leader transfer
  *   SNAP                snapshot
- *   HEARTBEAT(_RESP)    commit, context (while reads wait): comes back as it is
+ *   HEARTBEAT(_RESP)    commit, context (while reads wait), which is echoed
  *   READ_INDEX          entries[0].data: the request's context
  *   READ_INDEX_RESP     the same, and index
- *   TRANSFER_LEADER     from: whom to transfer to
+ *   TRANSFER_LEADER     from: the transfer target
  *   STORAGE_APPEND_RESP index/log_term of the last entry written, snapshot
  */
 struct raft_message {
@@ -299,13 +300,13 @@ struct raft_message {
     struct shared *context;
 };
 
-/* Lets go of what the message owns and zeroes it. */
+/* Releases everything that the message owns and zeroes it. */
 void raft_message_close(struct raft_message *message);
-/* A message that owns the same things once more. */
+/* Returns a copy with its own entry array and its own references. */
 struct raft_message raft_message_copy(const struct raft_message *message);
-/* "MsgApp"; never NULL. */
+/* Returns etcd's name for the type, such as "MsgApp". Never NULL. */
 const char *raft_message_type_name(enum raft_message_type type);
-/* Types that must never come from the network. */
+/* Returns true for types that must never arrive from the network. */
 bool raft_message_is_local(enum raft_message_type type);
 
 /* ---- settings ------------------------------------------------------------ */
@@ -325,7 +326,8 @@ typedef void (*raft_log_cb)(void *arg, enum raft_log_level level,
 enum raft_read_option {
     /* The leader confirms its leadership with a round of heartbeats. */
     RAFT_READ_SAFE,
-    /* The leader trusts its lease; needs check_quorum and sane clocks. */
+    /* The leader relies on its lease. Requires check_quorum and bounded clock
+     * drift. */
     RAFT_READ_LEASE,
 };
 
@@ -335,16 +337,16 @@ struct raft_config {
      * ticks without a leader. election_tick > heartbeat_tick > 0. */
     unsigned election_tick;
     unsigned heartbeat_tick;
-    /* Bytes of entries in one append message; 0: one entry each. */
+    /* Maximum bytes of entries in one append message; 0: one entry per message. */
     uint64_t max_size_per_msg;
-    /* Bytes of entries handed out and not yet reported as applied; 0: as
-     * max_size_per_msg. */
+    /* Maximum bytes of entries returned for applying and not yet reported as applied;
+     * 0: same as max_size_per_msg. */
     uint64_t max_committed_size;
-    /* Append messages, and bytes in them, under way to one peer; the bytes
-     * may be 0: no limit. */
+    /* Maximum append messages and payload bytes in flight to one peer. A byte limit
+     * of 0 means no limit. */
     size_t max_inflight_msgs;
     uint64_t max_inflight_bytes;
-    /* Payload bytes a leader takes before they commit; 0: no limit. */
+    /* Maximum uncommitted payload bytes that a leader accepts; 0: no limit. */
     uint64_t max_uncommitted_size;
     bool check_quorum;
     bool pre_vote;
@@ -352,34 +354,34 @@ struct raft_config {
     bool disable_proposal_forwarding;
     bool disable_conf_change_validation;
     bool step_down_on_removal;
-    /* Asynchronous storage: asks for votes before the own term and vote, and
-     * the entries the request speaks of, are durable. Unsafe: who crashes then
-     * may stand in that term once more, with fewer entries, and count what was
-     * granted to the longer log. For comparing with etcd, which does it. */
+    /* With async_storage, requests votes before the candidate's term, vote and log
+     * are durable. Unsafe: after a crash, it can campaign in the same term with a
+     * shorter log, and count votes that were granted to the longer one. For
+     * comparison with etcd, which does this. */
     bool early_vote_requests;
-    /* Passes proposals on without a term, so that whoever leads later may take
-     * them, too. For comparing with etcd, which does it. */
+    /* Forwards proposals without a term, so that the leader of a later term can also
+     * accept them. For comparison with etcd, which does this. */
     bool termless_proposals;
     /* Sends each proposal at once, and responds to appends that only advance the
      * commit index. For comparing with etcd, which does it. */
     bool eager_messages;
     enum raft_read_option read_option;
     uint64_t seed;
-    /* Lines below log_level aren't even formatted; log may be NULL. */
+    /* Lines below log_level are not formatted. `log` may be NULL. */
     raft_log_cb log;
     void *log_arg;
     enum raft_log_level log_level;
 };
 
-/* What is set: election_tick 10, heartbeat_tick 1, max_size_per_msg 512 KiB,
+/* Sets the defaults: election_tick 10, heartbeat_tick 1, max_size_per_msg 512 KiB,
  * max_inflight_msgs 512, max_uncommitted_size 1 GiB, check_quorum, pre_vote,
- * async_storage; id and seed are the caller's to set. */
+ * async_storage and RAFT_LOG_INFO. The caller must set `id` and `seed`. */
 void raft_config_init(struct raft_config *config);
 
-/* What storage holds when a member starts; all borrowed. Zeroed memory is a
+/* The stored state at startup. All pointers are borrowed. Zeroed memory describes a
  * member that has never run. */
 struct raft_init {
-    /* Its commit index may be behind: it is raised to `applied`. */
+    /* The commit index may lag; it is raised to `applied`. */
     struct raft_hard_state hard_state;
     /* The entry before entries[0]; entries up to here are compacted away.
      * 0/0 when the log starts at 1. */
@@ -392,109 +394,104 @@ struct raft_init {
     /* Contiguous from base_index + 1; the core takes its own references. */
     const struct raft_entry *entries;
     size_t entry_count;
-    /* The last entry the state machine has; base_index or 0: none after
-     * base_index. */
+    /* The last applied index. 0 is treated as base_index. */
     uint64_t applied;
 };
 
-/* A follower of the term in hard_state. ERR_INVALID for a wrong config,
- * ERR_CORRUPT for stored state that contradicts itself (entries with gaps or
- * falling terms, commit or applied outside of the log, a configuration that
- * can't be). `msg` may be NULL. */
+/* Creates a follower in the stored term. `msg` may be NULL. ERR_INVALID: `config` is
+ * invalid. ERR_CORRUPT: the stored state is inconsistent (entries with gaps or
+ * decreasing terms, commit or applied outside the log, an invalid configuration). */
 int raft_new(struct raft **out, const struct raft_config *config,
              const struct raft_init *init, struct errmsg *msg);
-/* Frees everything. Appends that haven't come back are freed with
- * raft_append_close. */
+/* Frees the member. The caller frees outstanding appends with raft_append_close. */
 void raft_free(struct raft *raft);
 
-/* Starts a new cluster: one CONF_CHANGE entry per member at indexes 1..n of
- * term 1, already committed. `changes` are v1 ADD_NODE changes whose context
- * the state machine understands; every first member is given the same list.
- * The entries come out of raft_update() like any other; the configuration is
- * active at once and applying them again is harmless. ERR_INVALID if the log
- * isn't empty. */
+/* Starts a new cluster by appending one committed CONF_CHANGE entry per member, at
+ * indexes 1..n of term 1. `changes` are v1 ADD_NODE changes with a context for the
+ * state machine; every founding member must pass the same list. raft_update() returns
+ * the entries as usual. The configuration is active at once, and applying them again
+ * is harmless. ERR_INVALID if the log is not empty or `count` is 0. */
 int raft_bootstrap(struct raft *raft, const struct raft_conf_change *changes,
                    size_t count);
 
 /* ---- events -------------------------------------------------------------- */
-/* Each may leave something for the next raft_update(). */
+/* Each of these may produce work for the next raft_update(). */
 
-/* One tick of the caller's clock has passed. */
+/* Advances the election and heartbeat timers by one tick. */
 void raft_tick(struct raft *raft);
 
-/* The refusal of a heartbeat that commits more than this member can have acknowledged. */
+/* Refusal reason: a heartbeat commits more than this member can have acknowledged. */
 #define RAFT_COMMIT_BEYOND_LOG "commit-beyond-log"
-/* The refusal of entries that differ from those that are committed here. */
+/* Refusal reason: entries conflict with locally committed entries. */
 #define RAFT_CONTRADICTS_COMMITTED "contradicts-committed"
 
-/* Why a message from the network can't be: NULL, or a word of a fixed set,
- * "commit-beyond-log". To be asked before raft_step(), which takes for granted
- * what the rules of Raft say of the others, and ends the member where it isn't
- * so. Messages of members that keep to the rules are never refused, however
- * late, old, doubled or out of order they are; nor those of a member that is
- * behind, has restarted, or is etcd. What is refused must be treated as never
- * said. Payloads are the caller's to look at. */
+/* Validates a message from the network. Returns NULL, or a reason from a fixed set,
+ * such as "commit-beyond-log"; the caller must then discard the message. Call it
+ * before raft_step(), which assumes that peers follow Raft and aborts the process if
+ * they do not. Messages from correct members always pass, even if they are delayed,
+ * stale, duplicated or reordered, or if the sender lags, has restarted or is etcd.
+ * The caller validates payloads. */
 const char *raft_refusal(const struct raft *raft,
                          const struct raft_message *message);
 
-/* A message from a peer (or one of an append's responses). Borrowed; the core
- * takes the references it needs. ERR_INVALID: a local type from the network
- * or a malformed message; ERR_MEMBER_NOT_FOUND: a response from a member that
- * isn't in the configuration; ERR_AGAIN: a forwarded proposal was dropped.
- * Errors need nothing but perhaps a log line. The caller has made sure that
- * `from` is who sent it, and asked raft_refusal(). */
+/* Processes a message from a peer, or one of an append's responses. The message is
+ * borrowed; the core takes the references that it needs. The caller must have
+ * verified `from` and checked raft_refusal(). Errors need no handling beyond optional
+ * logging. ERR_INVALID: a local type from the network, or a malformed message.
+ * ERR_MEMBER_NOT_FOUND: a response from a member outside the configuration.
+ * ERR_AGAIN: a forwarded proposal was dropped. */
 int raft_step(struct raft *raft, const struct raft_message *message);
 
-/* Proposes a batch: type, data, len and owner are read. A leader appends them
- * and writes the term and index they got into the array; a follower forwards
- * them (terms and indexes stay 0). On success the references in `entries`
- * belong to the core, the array stays the caller's. ERR_AGAIN: dropped, no
- * leader is known, leadership is being transferred, this member was removed,
- * or too much is uncommitted; the references stay the caller's, while
- * configuration changes may have been replaced as below.
- * A configuration change that can't be made now is replaced by an empty
- * normal entry. */
+/* Proposes a batch of entries, using their type, data, len and owner. A leader
+ * appends them and writes their terms and indexes into the array. A follower forwards
+ * them and sets both to 0. A configuration change that is not allowed now is replaced
+ * by an empty normal entry, even if the call then fails.
+ *
+ * The core takes over the entries' references only on success; the caller always
+ * keeps the array. ERR_AGAIN: dropped because no leader is known, leadership is being
+ * transferred, this member was removed, or too much is uncommitted. ERR_INVALID: a
+ * configuration change does not decode. */
 int raft_propose(struct raft *raft, struct raft_entry *entries, size_t count);
-/* The same with one configuration change. */
+/* Like raft_propose, for one configuration change. */
 int raft_propose_conf_change(struct raft *raft,
                              const struct raft_conf_change *cc);
-/* True of a leader that has, or may have, a configuration change in its log
- * that isn't applied yet: another one would be replaced. */
+/* Returns true if this member is the leader and its log may contain an unapplied
+ * configuration change. Another change would then be replaced by an empty entry. */
 bool raft_is_reconfiguring(const struct raft *raft);
 
-/* A committed configuration change is being applied: must be called for each
- * such entry, in order, before raft_applied() for it, unless the application
- * refuses it. The new configuration is copied to `out` (closed by the
- * caller), which may be NULL. ERR_INVALID: it doesn't fit the configuration;
- * nothing has changed. */
+/* Applies a committed configuration change. Call it for each such entry that the
+ * application accepts, in order, before raft_applied() for that entry. Copies the new
+ * configuration to `out` (may be NULL), which the caller closes. ERR_INVALID: the
+ * change is invalid for the current configuration, which stays unchanged. */
 int raft_apply_conf_change(struct raft *raft, const struct raft_conf_change *cc,
                            struct raft_conf_state *out);
 
-/* Asks for an index that is safe to read at; the answer comes as a
- * `struct raft_read` with the same context (at least 1 byte, unique among the
- * requests under way). No answer comes if there is no leader or leadership
- * is lost: the caller asks again after a while. A single voter answers in
- * the next update once it has committed an entry of its term. */
+/* Requests an index for a linearizable read (ReadIndex). The result is a
+ * `struct raft_read` with the same context, which must have at least 1 byte and be
+ * unique among pending requests. There is no result if no leader is known or
+ * leadership is lost, so the caller must retry after a timeout. A sole voter that has
+ * committed an entry of its term responds in the next update. */
 void raft_read_index(struct raft *raft, const void *context, size_t len);
 
 /* Starts an election now (refused, with a log line, if not a voter). */
 void raft_campaign(struct raft *raft);
-/* Asks whether an election could be won, also where the configuration has no
- * pre-votes: only a majority's yes starts one. */
+/* Starts a pre-vote, even if `pre_vote` is off. An election follows only if a quorum
+ * grants it. */
 void raft_pre_campaign(struct raft *raft);
-/* Leader: hand over to `to`. Follower: ask the leader to. */
+/* Transfers leadership to `to`. A follower forwards the request to the leader. */
 void raft_transfer_leader(struct raft *raft, uint64_t to);
-/* A follower forgets who leads, so that it votes for others. */
+/* Makes a follower forget its leader, so that it can vote for another member at once.
+ * Ignored with RAFT_READ_LEASE. */
 void raft_forget_leader(struct raft *raft);
-/* The leader stops leading at this term, e.g. because its disk stalls. No
- * effect on others. */
+/* Makes a leader a follower in the same term, e.g. because its disk stalls. Has no
+ * effect in other roles. */
 void raft_step_down(struct raft *raft);
-/* Sending to this peer failed. */
+/* Reports that sending to the peer failed. The leader returns to probing it. */
 void raft_report_unreachable(struct raft *raft, uint64_t id);
-/* Sending the snapshot to this peer has ended. */
+/* Reports the result of sending a snapshot to the peer. */
 void raft_report_snapshot(struct raft *raft, uint64_t id, bool ok);
 
-/* ---- what to do ---------------------------------------------------------- */
+/* ---- updates ------------------------------------------------------------- */
 
 enum raft_role {
     RAFT_FOLLOWER,
@@ -502,7 +499,7 @@ enum raft_role {
     RAFT_LEADER,
     RAFT_PRE_CANDIDATE,
 };
-/* "StateFollower"; never NULL. */
+/* Returns etcd's name for the role, such as "StateFollower". Never NULL. */
 const char *raft_role_name(enum raft_role role);
 
 struct raft_soft_state {
@@ -510,87 +507,86 @@ struct raft_soft_state {
     enum raft_role role;
 };
 
-/* Reads asked for with `context` may be served once `index` is applied. */
+/* Reads requested with `context` may be served once `index` is applied. */
 struct raft_read {
     uint64_t index;
-    struct shared *context; /* owned by the core, valid as the update is */
+    struct shared *context; /* the core's; valid as long as the update */
 };
 
-/* Work for the log writer, to be done in this order:
+/* Work for the WAL writer, to be done in this order:
  *  1. if `snapshot`: install it; it replaces log and state machine;
  *  2. write the entries: entries[0].index may be at or below the last one
  *     written, which is then overwritten and truncated;
- *  3. write the hard state. Of an append that brings nothing but a new commit
- *     index it may be left out: the next one has it as well;
+ *  3. write the hard state. This is optional if the append contains only a new
+ *     commit index, because the next append repeats it;
  *  4. if must_sync or `snapshot`: make it durable;
- * then give it back to raft_append_done(). Appends are done in order; several
- * may share one sync. One that needs no sync of its own (the commit index
- * moved, a message is to be answered) still comes back after all earlier ones:
- * its responses may speak of what they wrote. Self-contained: it may be read
- * on another thread. */
+ * then pass it to raft_append_done(). Appends must complete in order, and several
+ * may share one sync. An append that needs no sync (only a new commit index or
+ * responses) must still complete after all earlier ones, because its responses may
+ * acknowledge their writes. It is self-contained, so another thread may read it. */
 struct raft_append {
-    bool has_hard_state; /* it has changed since the append before */
+    bool has_hard_state; /* changed since the previous append */
     bool must_sync;
     struct raft_hard_state hard_state;
     struct raft_snapshot *snapshot;
     struct raft_entry *entries;
     size_t entry_count;
-    /* Messages that may go out, or be handled here (to == own id), once this
-     * and all earlier appends are durable. raft_append_done does it. */
+    /* Messages that raft_append_done() sends, or handles locally if addressed to this
+     * member, once this append and all earlier ones are durable. */
     struct raft_message *responses;
     size_t response_count;
-    /* The core's own. */
+    /* Private to the core. */
     size_t entry_cap;
     size_t response_cap;
     struct raft_append *next;
 };
 
-/* Everything that has come up since the last update. The arrays belong to
- * the core and are valid until the next event or raft_update(), but for
- * raft_apply_conf_change(), which may be called while `committed` is walked;
- * `append` belongs to the caller until raft_append_done(). */
+/* The work produced since the last update. The core owns the arrays. They are valid
+ * until the next event or raft_update(), except that raft_apply_conf_change() may be
+ * called while iterating over `committed`. The caller owns `append` until
+ * raft_append_done(). */
 struct raft_update {
-    /* Something changed since the last update. */
+    /* The leader or the role changed since the last update. */
     bool has_soft_state;
     struct raft_soft_state soft_state;
     const struct raft_read *reads;
     size_t read_count;
-    /* To peers. Async: send at once. Otherwise: after `append` is durable.
-     * Whoever wants to keep one copies the struct and zeroes the original. */
+    /* Messages to peers. In async mode, send them at once; otherwise after `append`
+     * is durable. To keep one, copy the struct and zero the original. */
     struct raft_message *messages;
     size_t message_count;
     /* NULL: nothing to persist. */
     struct raft_append *append;
-    /* Entries to apply, in order; async: durable here, otherwise durable
-     * after `append`. Followed by raft_applied() for the last one. */
+    /* Entries to apply in order; then call raft_applied() for the last one. In async
+     * mode they are already durable locally; otherwise they are once `append` is. */
     const struct raft_entry *committed;
     size_t committed_count;
 };
 
-/* Anything for raft_update()? Cheap. */
+/* Returns true if raft_update() has work to return. Cheap. */
 bool raft_has_update(const struct raft *raft);
-/* Entries to apply among it. */
+/* Returns true if the next update contains entries to apply. */
 bool raft_has_committed(const struct raft *raft);
 
-/* Takes out what is to be done. In synchronous mode raft_advance() must come
- * before the next call. */
+/* Moves the pending work into `update`. In synchronous mode, raft_advance() must be
+ * called before the next call. */
 void raft_update(struct raft *raft, struct raft_update *update);
 
-/* Async mode: the append is durable (see there); frees or recycles it. Its
- * responses to peers come out with the next update, the others are handled
- * here. */
+/* Async mode: reports that the append is complete (see `struct raft_append`), and
+ * frees or recycles it. Its local responses are handled at once; those to peers
+ * appear in the next update. */
 void raft_append_done(struct raft *raft, struct raft_append *append);
-/* Frees an append that can't come back (at shutdown). */
+/* Frees an append that will not be passed to raft_append_done(), e.g. at shutdown. */
 void raft_append_close(struct raft_append *append);
 
-/* Async mode: the committed entries of an update have been applied, up to and
- * including `index`, the last entry of that update. In order. */
+/* Async mode: reports that an update's committed entries have been applied. `index`
+ * is the last entry of that update. Updates must be reported in order. */
 void raft_applied(struct raft *raft, uint64_t index);
-/* Before that, for the last update: `index` is as far as there was time. What is
- * behind it comes again with a later update. */
+/* Reports that the last update was applied only up to `index`. A later update returns
+ * the remaining entries again. Call it before raft_applied(`index`). */
 void raft_give_back(struct raft *raft, uint64_t index);
 
-/* Synchronous mode: the last update has been carried out completely. */
+/* Synchronous mode: reports that all work of the last update is complete. */
 void raft_advance(struct raft *raft);
 
 /* ---- log and snapshots --------------------------------------------------- */
@@ -598,13 +594,15 @@ void raft_advance(struct raft *raft);
 /* The log from first_index to last_index is in memory. */
 uint64_t raft_first_index(const struct raft *raft);
 uint64_t raft_last_index(const struct raft *raft);
-/* The first index from which on the entries in memory have `bytes` at most; one
- * more than last_index if not even the last has. Cheap where that is
- * first_index. */
+/* Returns the first index of the longest log suffix whose size is at most `bytes`, or
+ * last_index + 1 if the last entry alone is larger. Takes time proportional to the
+ * number of entries before the result. */
 uint64_t raft_first_within(const struct raft *raft, uint64_t bytes);
-/* first_index - 1 <= index <= last_index, else ERR_NOTFOUND. */
+/* Gets an entry's term. ERR_NOTFOUND unless first_index - 1 <= index <=
+ * last_index. */
 int raft_term_at(const struct raft *raft, uint64_t index, uint64_t *term);
-/* Borrowed until the next event; NULL if the entry isn't there. */
+/* Returns the entry, borrowed until the next event, or NULL if it is not in
+ * memory. */
 const struct raft_entry *raft_entry_at(const struct raft *raft, uint64_t index);
 
 /* Drops the entries up to and including `index`. index <= applied, and a
@@ -612,10 +610,9 @@ const struct raft_entry *raft_entry_at(const struct raft *raft, uint64_t index);
  * ERR_INVALID: compacted already, or not applied and written yet. */
 int raft_compact(struct raft *raft, uint64_t index);
 
-/* The snapshot that members are sent whose entries are compacted away. Takes
- * over the reference; a new one replaces the old one. Whoever sends a SNAP
- * message should put a newer snapshot in: a member that joined after this one
- * was made refuses it. */
+/* Sets the snapshot to send to members that need compacted entries, replacing the
+ * previous one. Takes over the reference. The sender of a SNAP message should
+ * substitute a newer snapshot, because a member rejects one from before it joined. */
 void raft_set_snapshot(struct raft *raft, struct raft_snapshot *snapshot);
 
 /* ---- status -------------------------------------------------------------- */
@@ -634,12 +631,12 @@ struct raft_status {
 };
 
 void raft_status(const struct raft *raft, struct raft_status *status);
-/* Borrowed until the next raft_apply_conf_change() or message. Not joint:
- * voters_outgoing is empty. */
+/* Returns the active configuration, borrowed until the next raft_apply_conf_change()
+ * or message. voters_outgoing is empty unless it is joint. */
 const struct raft_conf_state *raft_conf_state(const struct raft *raft);
 
 enum raft_progress_state {
-    /* At most one append per heartbeat, to find where the logs meet. */
+    /* At most one append per heartbeat, to find the last matching entry. */
     RAFT_PROGRESS_PROBE,
     /* Appends stream without waiting. */
     RAFT_PROGRESS_REPLICATE,
@@ -647,7 +644,7 @@ enum raft_progress_state {
     RAFT_PROGRESS_SNAPSHOT,
 };
 
-/* What a leader knows of a member (itself included). */
+/* The leader's view of one member, which may be the leader itself. */
 struct raft_progress_status {
     uint64_t id;
     uint64_t match;
@@ -661,8 +658,8 @@ struct raft_progress_status {
     bool paused;
 };
 
-/* Members in order of their ids; returns how many there are and fills at most
- * `max`. Leader only: otherwise 0. */
+/* Fills `out` with at most `max` members, sorted by id, and returns the total number
+ * of members. Returns 0 unless this member is the leader. */
 size_t raft_progress(const struct raft *raft, struct raft_progress_status *out,
                      size_t max);
 

@@ -4,8 +4,8 @@
 
 #include "chorad/raft.h"
 
-/* As Go prints raftpb's structs with %v, zero-terminated; the caller closes
- * `out`. */
+/* Appends the change to `out` as Go's %v prints it, and returns the NUL-terminated
+ * text. The caller closes `out`. */
 const char *conf_change_text(const struct raft_conf_change *cc,
                              struct buf *out);
 

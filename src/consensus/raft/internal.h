@@ -10,7 +10,7 @@
 #include "tracker.h"
 #include "types.h"
 
-/* Appends kept for the next update. */
+/* Maximum completed appends that are kept for reuse. */
 #define SPARE_APPENDS 4
 
 struct raft {
@@ -21,29 +21,31 @@ struct raft {
     uint64_t leader;
     uint64_t lead_transferee;
     bool is_learner;
-    /* At or above the last configuration change in the log that may not have
-     * been applied; only one may be under way. */
+    /* At least the index of the last configuration change that may be unapplied. Only
+     * one change may be pending. */
     uint64_t pending_conf_index;
-    /* Payload bytes proposed here and not applied yet; a leader's. */
+    /* Leader only: payload bytes that were proposed and are not yet applied. */
     uint64_t uncommitted_size;
 
     struct rlog log;
     struct tracker trk;
     struct readonly reads;
 
-    /* Ticks: since an election or a word of the leader; since a heartbeat. */
+    /* Ticks since the last election or leader message, and since the last
+     * heartbeat. */
     unsigned election_elapsed;
     unsigned heartbeat_elapsed;
     unsigned election_timeout; /* randomized */
 
-    /* To peers, at once; and once all that is unstable now is durable. */
+    /* Messages to send at once, and messages to send when the current state is
+     * durable. */
     struct messages msgs;
     struct messages msgs_after_append;
     struct raft_read *read_states;
     size_t read_count;
     size_t read_cap;
 
-    /* What the last update showed, alive until the next one. */
+    /* The arrays returned by the last update, valid until the next one. */
     struct messages shown_msgs;
     struct raft_read *shown_reads;
     size_t shown_read_count;
@@ -52,7 +54,7 @@ struct raft {
     struct raft_hard_state prev_hard;
     struct raft_append *spare;
     size_t spare_count;
-    /* Synchronous mode: what raft_advance() finishes. */
+    /* Synchronous mode: the work that raft_advance() completes. */
     bool advance_due;
     struct raft_append *advance_append;
     uint64_t advance_applied;
@@ -68,15 +70,15 @@ struct raft {
 #define WARN(r, ...) RAFT_LOG(&(r)->logger, RAFT_LOG_WARN, __VA_ARGS__)
 
 enum campaign { CAMPAIGN_PRE, CAMPAIGN_ELECTION, CAMPAIGN_TRANSFER };
-/* The context of a vote request that a leader asked for: it is granted even
- * while that leader is heard of. */
+/* The context of a vote request during a leader transfer. Voters may grant it even
+ * while they have contact with the leader. */
 #define CAMPAIGN_TRANSFER_CONTEXT "CampaignTransfer"
 
-/* step.c: any message, local ones included; it isn't checked any more. */
+/* step.c: processes any message, including local ones, without validating it. */
 int core_step(struct raft *r, const struct raft_message *m);
 
 /* send.c */
-/* Fills in sender and term, queues, and takes over what the message owns. */
+/* Sets the sender and term and queues the message. Takes over its references. */
 void core_send(struct raft *r, struct raft_message m);
 
 /* role.c */
@@ -84,10 +86,12 @@ void core_become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void core_become_candidate(struct raft *r);
 void core_become_pre_candidate(struct raft *r);
 void core_become_leader(struct raft *r);
-/* May this member stand for election? */
+/* Returns true if this member may campaign: a voter with no snapshot pending. */
 bool core_promotable(const struct raft *r);
 
 /* election.c */
+/* Starts a campaign, unless this member is the leader, is not promotable, or has a
+ * committed configuration change to apply. */
 void core_hup(struct raft *r, enum campaign campaign);
 void core_handle_vote(struct raft *r, const struct raft_message *m);
 int core_step_candidate(struct raft *r, const struct raft_message *m);
@@ -96,8 +100,8 @@ int core_step_candidate(struct raft *r, const struct raft_message *m);
 int core_step_leader(struct raft *r, const struct raft_message *m);
 
 /* propose.c */
-/* Terms and indexes are written into the array; its references become the
- * log's on success. */
+/* Implements raft_propose on the leader. Writes terms and indexes into the array. On
+ * success, the log takes over the entries' references. */
 int core_propose(struct raft *r, struct raft_entry *entries, size_t count);
 bool core_append(struct raft *r, struct raft_entry *entries, size_t count);
 void core_reduce_uncommitted(struct raft *r, uint64_t size);
@@ -105,9 +109,11 @@ void core_reduce_uncommitted(struct raft *r, uint64_t size);
 /* replicate.c */
 void core_bcast_append(struct raft *r);
 void core_bcast_heartbeat(struct raft *r);
-/* True if something was sent. */
+/* Sends the member its next append, or a snapshot if the entries are compacted. Sends
+ * an empty append only with `if_empty`. Returns true if it sent a message. */
 bool core_send_append(struct raft *r, struct progress *pr, bool if_empty);
-/* Commits what a quorum has; true if that is news. */
+/* Commits the entries that a quorum has. Returns true if the commit index
+ * advanced. */
 bool core_try_commit(struct raft *r);
 
 /* follower.c */
@@ -118,18 +124,19 @@ void core_handle_snapshot(struct raft *r, const struct raft_message *m);
 
 /* read.c */
 void core_leader_read_index(struct raft *r, const struct raft_message *m);
-/* Heartbeats for the reads that have come since the last ones. */
+/* Broadcasts heartbeats if reads have arrived since the last round. */
 void core_ask_for_reads(struct raft *r);
-/* What the heartbeats say that go out now, for their answers to tell of which
- * they are; NULL if no read waits. */
+/* Returns a new context for outgoing heartbeats, or NULL if no read waits. It holds
+ * the round number, which the responses echo. */
 struct shared *core_read_context(struct raft *r);
 void core_read_acked(struct raft *r, struct progress *pr,
                      const struct shared *context);
-/* The first entry of the term is committed: answer who waited for it. */
+/* Processes the reads that waited for the first commit of the leader's term. */
 void core_release_reads(struct raft *r);
-/* Those that are proven now: a quorum may have become smaller, too. */
+/* Responds to every read that a quorum has confirmed. Also needed after a
+ * configuration change, which can shrink the quorum. */
 void core_respond_to_reads(struct raft *r);
-/* The request's context came back with an index. */
+/* Adds a read at `index` to the next update. `e` holds the request's context. */
 void core_push_read(struct raft *r, uint64_t index, const struct raft_entry *e);
 
 /* member.c */

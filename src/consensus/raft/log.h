@@ -10,14 +10,14 @@
  *
  * base <= applied <= applying <= committed <= last. Entries from `offset` on
  * aren't known to be on disk; those below `in_progress` have been handed to
- * the log writer. */
+ * the WAL writer. */
 #ifndef RAFT_LOG_H
 #define RAFT_LOG_H
 
 #include "chorad/raft.h"
 #include "logger.h"
 
-/* Entries handed out to be applied that haven't been reported yet. */
+/* A batch of entries returned for applying and not yet reported as applied. */
 struct apply_batch {
     uint64_t last;
     uint64_t size;
@@ -44,7 +44,7 @@ struct rlog {
     struct raft_snapshot *snapshot;
     bool snapshot_in_progress;
 
-    /* Limits what is handed out to be applied at the same time. */
+    /* Limits the bytes that are being applied at one time. */
     uint64_t max_applying_size;
     uint64_t applying_size;
     bool applying_paused;
@@ -67,7 +67,7 @@ struct entry_span {
     size_t count;
 };
 
-/* Entries are copied with a reference each; all of them count as written. */
+/* Initializes the log, with a new reference on each entry. All count as durable. */
 void rlog_init(struct rlog *log, const struct raft_init *init,
                uint64_t max_applying_size, const struct logger *logger);
 void rlog_close(struct rlog *log);
@@ -82,74 +82,76 @@ static inline uint64_t rlog_last(const struct rlog *log)
     return log->base + log->count;
 }
 
-/* base <= index <= last, else false. */
+/* Gets an entry's term. Returns false unless base <= index <= last. */
 bool rlog_term(const struct rlog *log, uint64_t index, uint64_t *term);
-/* 0 where it isn't known. */
+/* Returns an entry's term, or 0 if it is unknown. */
 uint64_t rlog_term_or_zero(const struct rlog *log, uint64_t index);
 struct entry_id rlog_last_id(const struct rlog *log);
 bool rlog_matches(const struct rlog *log, struct entry_id id);
-/* Is a log that ends with `last` at least as good as this one? */
+/* Returns true if a log that ends with `last` is at least as up to date as this
+ * one. */
 bool rlog_up_to_date(const struct rlog *log, struct entry_id last);
 
-/* NULL if it isn't there. */
+/* Returns the entry, or NULL if it is not in the log. */
 const struct raft_entry *rlog_at(const struct rlog *log, uint64_t index);
-/* Entries from `low` up to but not including `high`, cut before max_size
- * bytes are exceeded, at least one. base < low <= high <= last + 1. */
+/* Returns the entries in [low, high), limited to max_size bytes; the first entry may
+ * exceed the limit. Requires base < low <= high <= last + 1. */
 struct entry_span rlog_slice(const struct rlog *log, uint64_t low,
                              uint64_t high, uint64_t max_size);
 
-/* The first entry from which on at most max_size bytes follow; last + 1 if the
- * last one is larger by itself. Looks only at those before it. */
+/* Returns the first index of the longest suffix of at most max_size bytes, or last +
+ * 1 if the last entry alone is larger. Scans only the entries before the result. */
 uint64_t rlog_first_within(const struct rlog *log, uint64_t max_size);
 
-/* Appends at entries[0].index, which may cut off a tail that isn't
- * committed. The references of the entries become the log's. */
+/* Appends at entries[0].index, replacing any uncommitted entries from there on. The
+ * log takes over the entries' references. */
 void rlog_append(struct rlog *log, const struct raft_entry *entries,
                  size_t count);
-/* A leader's entries after `prev`: false if the log doesn't have `prev`.
- * Takes references on what is new, and moves the commit index. */
+/* Appends a leader's entries after `prev` and advances the commit index. Takes
+ * references on the new entries. Returns false if the log does not contain `prev`. */
 bool rlog_try_append(struct rlog *log, struct entry_id prev,
                      const struct raft_entry *entries, size_t count,
                      uint64_t committed);
-/* The largest entry at or below `index` whose term is at most `term`, so far
- * as terms are known (otherwise with term 0). */
+/* Returns the last entry at or below `index` whose term is at most `term`. If the
+ * search reaches an index whose term is unknown, returns that index with term 0. */
 struct entry_id rlog_find_conflict_by_term(const struct rlog *log,
                                            uint64_t index, uint64_t term);
 
 void rlog_commit_to(struct rlog *log, uint64_t index);
-/* Leader: commits `at` if it is news and of this log. */
+/* Leader: commits up to `at` and returns true, if it is in the log and
+ * uncommitted. */
 bool rlog_try_commit(struct rlog *log, struct entry_id at);
 
-/* Starts anew after a snapshot; takes a reference. */
+/* Replaces the log with the snapshot, and takes a reference on it. */
 void rlog_restore(struct rlog *log, struct raft_snapshot *snapshot);
-/* base < index <= applied, and written. */
+/* Drops the entries up to `index`, which must be durable. base < index <= applied. */
 void rlog_compact(struct rlog *log, uint64_t index);
 
-/* ---- towards the disk ---------------------------------------------------- */
+/* ---- writing to disk ----------------------------------------------------- */
 
-/* Entries to be written that haven't been handed out. */
+/* Returns the entries that have not yet been passed to the WAL writer. */
 struct entry_span rlog_next_unstable(const struct rlog *log);
 bool rlog_has_unstable(const struct rlog *log);
-/* The same for the snapshot; NULL for none. */
+/* Returns the snapshot that has not yet been passed to the WAL writer, or NULL. */
 struct raft_snapshot *rlog_next_snapshot(const struct rlog *log);
-/* All of that is being written now. */
+/* Marks all unstable entries and the snapshot as being written. */
 void rlog_accept_unstable(struct rlog *log);
+/* Marks the entries up to `id` as durable. Ignored if `id` was replaced meanwhile. */
 void rlog_stable_to(struct rlog *log, struct entry_id id);
 void rlog_stable_snapshot_to(struct rlog *log, uint64_t index);
 
-/* ---- towards the state machine ------------------------------------------- */
+/* ---- applying ------------------------------------------------------------ */
 
-/* Committed entries to hand out; without allow_unstable only such as are on
- * disk. */
+/* Returns the next committed entries to apply; only durable ones unless
+ * allow_unstable is set. */
 struct entry_span rlog_next_committed(const struct rlog *log,
                                       bool allow_unstable);
 bool rlog_has_committed(const struct rlog *log, bool allow_unstable);
 void rlog_accept_applying(struct rlog *log, struct entry_span span,
                           bool allow_unstable);
-/* Of what was handed out last only the entries up to `index` are applied: the
- * others will be handed out again. */
+/* Shortens the newest batch to end at `index`. Later entries are returned again. */
 void rlog_give_back(struct rlog *log, uint64_t index);
-/* Takes the oldest batch off if all of it is at or below `index`. */
+/* Removes the oldest batch and returns true, if it ends at or below `index`. */
 bool rlog_pop_batch(struct rlog *log, uint64_t index, struct apply_batch *out);
 void rlog_applied_to(struct rlog *log, uint64_t index, uint64_t size);
 

@@ -20,8 +20,8 @@ static inline bool logger_enabled(const struct logger *logger,
 void logger_line(const struct logger *logger, enum raft_log_level level,
                  const char *fmt, ...) __attribute__((format(printf, 3, 4)));
 
-/* Says why and aborts: for state that must not go on, such as a leader that
- * counts on entries this member has lost. */
+/* Logs the message and aborts. For states in which continuing is unsafe, e.g. when
+ * the leader relies on entries that this member has lost. */
 _Noreturn void logger_fatal(const struct logger *logger, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 

@@ -33,20 +33,23 @@ void inflights_reset(struct inflights *in);
 
 struct progress {
     uint64_t id;
-    /* The log is known to be the leader's up to here. */
+    /* The member's log is known to match the leader's up to this index. */
     uint64_t match;
-    /* The next entry to send; those after match are under way. match < next */
+    /* The next entry to send; always > match. Entries between the two are in
+     * flight. */
     uint64_t next;
-    /* The highest commit index that is under way. */
+    /* The highest commit index in flight to the member. */
     uint64_t sent_commit;
     enum raft_progress_state state;
     /* SNAPSHOT: the index of the snapshot that was sent. */
     uint64_t pending_snapshot;
-    /* The newest heartbeats for reads that it has answered. */
+    /* The newest round of read heartbeats that the member has acknowledged. */
     uint64_t read_round;
-    /* Heard of since the last quorum check; always true for the leader. */
+    /* The member has responded since the last quorum check. Always true for the
+     * leader. */
     bool recent_active;
-    /* No append until a heartbeat is answered: probing, or window full. */
+    /* Appends wait for the next response: a probe is in flight, or the window is
+     * full. */
     bool flow_paused;
     /* The heartbeat interval has passed since the last check for lost appends. */
     bool probe_due;
@@ -57,18 +60,20 @@ struct progress {
 void progress_become_probe(struct progress *pr);
 void progress_become_replicate(struct progress *pr);
 void progress_become_snapshot(struct progress *pr, uint64_t index);
-/* An append with `entries` entries of `bytes` payload bytes went out. */
+/* Records a sent append with `entries` entries and `bytes` payload bytes. */
 void progress_sent_entries(struct progress *pr, size_t entries, uint64_t bytes);
-/* Would sending this commit index tell the member something new? */
+/* Returns true if sending `commit` could advance the member's commit index. */
 bool progress_can_bump_commit(const struct progress *pr, uint64_t commit);
-/* The member has everything up to `index`: true if that is news. */
+/* Records an acknowledgement up to `index`. Returns true if `match` advanced. */
 bool progress_update(struct progress *pr, uint64_t index);
-/* The member refused an append after `rejected` and suggests `hint`: false if
- * the answer is stale. */
+/* Lowers `next` after the member rejected the append that follows index `rejected`.
+ * `hint` is its last index that may match. Returns false if the rejection is
+ * stale. */
 bool progress_decrease(struct progress *pr, uint64_t rejected, uint64_t hint);
 bool progress_paused(const struct progress *pr);
 
-/* "StateProbe match=0 next=1 ...", cut to the size; returns buf. */
+/* Formats "StateProbe match=0 next=1 ..." into `buf`, truncating it. Returns
+ * `buf`. */
 const char *progress_text(const struct progress *pr, char *buf, size_t size);
 
 #endif

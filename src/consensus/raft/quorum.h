@@ -5,11 +5,11 @@
 
 #include "chorad/raft.h"
 
-/* The index a voter has acknowledged, 0 if it hasn't been heard of. */
+/* Returns the index that a voter has acknowledged, or 0 if it is unknown. */
 typedef uint64_t (*quorum_acked_cb)(const void *arg, uint64_t id);
 
-/* The highest index a majority has acknowledged; UINT64_MAX for the empty
- * set, so that it adds nothing to a joint quorum. */
+/* Returns the highest index that a majority has acknowledged. Returns UINT64_MAX for
+ * the empty set, so that an empty half does not constrain a joint quorum. */
 uint64_t quorum_committed(const struct raft_ids *voters, quorum_acked_cb acked,
                           const void *arg);
 uint64_t quorum_joint_committed(const struct raft_ids *incoming,
@@ -21,8 +21,7 @@ struct vote {
     bool granted;
 };
 
-/* Votes in the order they came, at most one per member. Zeroed memory is
- * empty. */
+/* Votes in order of arrival, at most one per member. Zeroed memory is empty. */
 struct votes {
     struct vote *items;
     size_t count;
@@ -31,14 +30,15 @@ struct votes {
 
 /* Only a member's first vote counts. */
 void votes_record(struct votes *votes, uint64_t id, bool granted);
-/* 1 granted, 0 rejected, -1 none. */
+/* Returns 1 if the member granted its vote, 0 if it rejected, or -1 if it has not
+ * voted. */
 int votes_of(const struct votes *votes, uint64_t id);
 void votes_clear(struct votes *votes);
 void votes_close(struct votes *votes);
 
 enum vote_result { VOTE_PENDING, VOTE_LOST, VOTE_WON };
 
-/* The empty set is always won. */
+/* Returns the result of a majority vote; VOTE_WON for the empty set. */
 enum vote_result quorum_vote(const struct raft_ids *voters,
                              const struct votes *votes);
 enum vote_result quorum_joint_vote(const struct raft_ids *incoming,

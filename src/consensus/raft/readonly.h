@@ -7,8 +7,8 @@
 
 struct read_request {
     struct raft_message message; /* its one entry carries the context */
-    uint64_t index;              /* committed when the request came */
-    uint64_t round;              /* of the first heartbeats sent after that */
+    uint64_t index;              /* the commit index on arrival */
+    uint64_t round;              /* the first heartbeat round after that */
 };
 
 /* Oldest first. Zeroed memory is empty. */
@@ -16,7 +16,8 @@ struct readonly {
     struct read_request *items;
     size_t count;
     size_t cap;
-    /* Of the newest heartbeats that requests waited for; never used twice. */
+    /* The newest heartbeat round that was sent for reads. Numbers are never
+     * reused. */
     uint64_t round;
     /* Requests from before the first commit of the term. */
     struct raft_message *early;
@@ -24,12 +25,12 @@ struct readonly {
     size_t early_cap;
 };
 
-/* Takes over the message; one whose context is waiting already is closed. */
+/* Queues a request and takes over the message. Drops it if its context is queued. */
 void readonly_add(struct readonly *ro, uint64_t index,
                   struct raft_message message);
-/* Requests have come since the newest heartbeats went out. */
+/* Returns true if requests have arrived since the newest heartbeat round was sent. */
 bool readonly_is_due(const struct readonly *ro);
-/* Keeps a copy for later. */
+/* Queues a copy of the request until the first commit of the term. */
 void readonly_add_early(struct readonly *ro, const struct raft_message *m);
 void readonly_clear(struct readonly *ro);
 void readonly_close(struct readonly *ro);

@@ -21,25 +21,25 @@ void tracker_close(struct tracker *trk);
 
 /* NULL if the id isn't a member. */
 struct progress *tracker_find(const struct tracker *trk, uint64_t id);
-/* A voter of either half? */
+/* Returns true for an incoming or outgoing voter. */
 bool tracker_is_voter(const struct tracker *trk, uint64_t id);
 static inline bool tracker_is_joint(const struct tracker *trk)
 {
     return trk->conf.voters_outgoing.count > 0;
 }
-/* The index that the voters have committed by now. */
+/* Returns the highest index that a quorum has acknowledged. */
 uint64_t tracker_committed(const struct tracker *trk);
-/* Has a quorum been heard of lately? */
+/* Returns true if a quorum has been active since the last quorum check. */
 bool tracker_quorum_active(const struct tracker *trk);
 /* The result for a set of votes in this configuration. */
 enum vote_result tracker_vote_result(const struct tracker *trk,
                                      const struct votes *votes);
-/* The same for trk->votes, with numbers for the log. */
+/* Returns the result for trk->votes, and the vote counts for logging. */
 enum vote_result tracker_tally(const struct tracker *trk, unsigned *granted,
                                unsigned *rejected);
 
-/* "voters=(1 2 3)&&(1) learners=(4) autoleave", zero-terminated; the caller
- * closes `out`. */
+/* Appends e.g. "voters=(1 2 3)&&(1) learners=(4) autoleave" to `out`, and returns the
+ * NUL-terminated text. The caller closes `out`. */
 const char *conf_text(const struct raft_conf_state *conf, struct buf *out);
 
 #endif

@@ -11,19 +11,20 @@ struct messages {
     size_t cap;
 };
 
-/* Takes over what the message owns. */
+/* Appends the message and takes over its references. */
 void messages_push(struct messages *list, const struct raft_message *message);
 /* Closes the messages, keeps the memory of the list. */
 void messages_clear(struct messages *list);
 void messages_close(struct messages *list);
 
-/* Answers to something: they need a known sender. */
+/* Returns true for response types, whose sender must be in the configuration. */
 bool message_is_response(enum raft_message_type type);
-/* Of pre-votes, too. */
+/* Both of these include pre-votes. */
 bool message_is_vote_request(enum raft_message_type type);
 bool message_is_vote_response(enum raft_message_type type);
 
-/* A malloc'ed array with a reference for each; NULL for none. */
+/* Returns a malloc'ed copy with a new reference on each entry; NULL if `count` is
+ * 0. */
 struct raft_entry *entries_copy(const struct raft_entry *entries, size_t count);
 
 #endif
