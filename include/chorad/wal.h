@@ -10,7 +10,7 @@
  *                    valid once a hard state in the WAL commits that index.
  *   sync mark        A crc record that ends each write, and states how much of
  *                    the segment had been synced before it; see wal/mark.h.
- *   torn write       What a crash leaves of the writes since the last sync.
+ *   torn write       The partial result of unsynced writes after a crash.
  *   damage           Any other invalid content.
  *
  * Format
@@ -46,7 +46,7 @@
  * truncated, and damage fails with ERR_CORRUPT. In the last segment, an invalid
  * record counts as torn if the file ends inside it or it touches an unwritten
  * (all-zero) sector, unless its content shows that its length was corrupted.
- * The end of the valid records is damage, however it looks, if a sync mark
+ * The end of the valid records always counts as damage if a sync mark
  * later in the file states that more had been synced.
  *
  * Invariants
@@ -81,7 +81,7 @@ struct wal_options {
     /* A segment is closed once it is at least this long, the first one sooner;
      * 0 means WAL_SEGMENT_BYTES. */
     uint64_t segment_bytes;
-    /* Never sync (--unsafe-no-fsync): a crash may lose what was promised. */
+    /* Never sync (--unsafe-no-fsync). A crash may lose acknowledged writes. */
     bool unsafe_no_fsync;
     /* wal_open, wal_read: ignore snapshot records after this index; 0 means
      * no limit. */
@@ -101,73 +101,71 @@ struct wal_snapshot {
     struct raft_conf_state conf_state;
 };
 
-/* What a log holds from its newest valid snapshot record on; valid is one
- * whose index the last hard state has committed. */
+/* The contents of a WAL from its newest valid snapshot record on. A snapshot record
+ * is valid if the last hard state commits its index. */
 struct wal_contents {
     struct wal_metadata metadata;
     /* Zeroed if there is none. */
     struct raft_hard_state hard_state;
-    /* Where the log starts. */
+    /* The snapshot record at which replay started. */
     struct wal_snapshot snapshot;
     /* All snapshot records found, oldest first, valid or not. Segments older
      * than the one `snapshot` is in are not read. */
     struct wal_snapshot *snapshots;
     size_t snapshot_count;
-    /* Contiguous from snapshot.index + 1; overwritten ones are gone. Those
-     * after hard_state.commit may still be overwritten by a leader. The
-     * payloads share buffers. */
+    /* Contiguous from snapshot.index + 1, without overwritten entries. A leader may
+     * still overwrite those after hard_state.commit. The payloads share buffers. */
     struct raft_entry *entries;
     size_t entry_count;
-    /* The end of the log was torn and has been cut off. */
+    /* The WAL ended in a torn write, which was discarded. */
     bool repaired;
 };
 
-/* Lets go of what is inside; entries whose references were taken over are
- * zeroed by whoever took them. */
+/* Frees the contents. A caller that took over an entry's reference must have zeroed
+ * that entry. */
 void wal_contents_close(struct wal_contents *contents);
 
 /* The member's WAL directory: `wal_dir`, or the default in `data_dir` if that is NULL
  * or empty. The caller frees it. */
 char *wal_dir_path(const char *data_dir, const char *wal_dir);
 
-/* Is there a segment in the directory? No directory is no log; one that can't be
- * read is an error, as there may be one in it. */
+/* Sets *exists to whether the directory contains a segment. A missing directory gives
+ * false. An unreadable one is an error, because it may contain a WAL. */
 int wal_exists(const char *dir, bool *exists, struct errmsg *msg);
 
-/* The same from the oldest segment on instead of the newest snapshot, so that
- * every record is read and checked: `snapshot` is where the first segment
- * begins, its term 0 where that isn't known. *segments: how many there are. */
+/* Like wal_read, but starts at the oldest segment, so that every record is verified.
+ * `contents->snapshot` is the position before the first entry, with term 0 if that is
+ * unknown. Sets *segments to the number of segments. */
 int wal_read_whole(const char *dir, struct wal_contents *contents,
                    size_t *segments, struct errmsg *msg);
 
-/* Removes all segments from the directory, which stays with whatever else is in
- * it. Fine if there is none. */
+/* Removes all segments, if any. Keeps the directory and its other files. */
 int wal_remove(const char *dir, struct errmsg *msg);
 
-/* Makes the directory (0700, parents too) and a log in it, durable on
- * return. ERR_EXISTS if there is one already. `options` may be NULL. */
+/* Durably creates the directory (mode 0700, with its parents) and a WAL in it.
+ * `options` may be NULL. ERR_EXISTS if it already contains a WAL. */
 int wal_create(struct wal **out, const char *dir,
                const struct wal_options *options,
                const struct wal_metadata *metadata, struct errmsg *msg);
 
-/* Opens for appending, with the segments locked against other processes
- * (etcd's own included), and reads what is there into `contents`, which the
- * caller closes. A torn end (the last write of a crashed member) is cut off,
- * with a warning, after a copy of the segment has been made under its name
- * plus ".broken". What is returned is durable.
- * ERR_NOTFOUND: no log; ERR_BUSY: locked; ERR_CORRUPT: damaged; nothing was
- * changed, and the text names file and byte. On error nothing is to be
- * closed. */
+/* Opens the WAL for appending and replays it into `contents`, which the caller
+ * closes. The returned contents are durable. Locks the segments against other
+ * processes, including etcd. A torn write is truncated with a warning, after the
+ * segment is copied to <name>.broken if there is disk space.
+ *
+ * ERR_NOTFOUND: there is no WAL. ERR_BUSY: it is locked. ERR_CORRUPT: it is damaged
+ * and was left unchanged; `msg` names the file and offset. After an error, nothing
+ * needs to be closed. */
 int wal_open(struct wal **out, const char *dir,
              const struct wal_options *options, struct wal_contents *contents,
              struct errmsg *msg);
 
-/* The same without lock, repair or change: for tools and tests. A torn end
- * is left out, `repaired` tells. */
+/* Replays the WAL like wal_open, without locking or modifying it. For tools and
+ * tests. Skips a torn write, and then sets `repaired`. */
 int wal_read(const char *dir, const struct wal_options *options,
              struct wal_contents *contents, struct errmsg *msg);
 
-/* Writes out, syncs and closes; frees in any case. NULL is fine. */
+/* Flushes, syncs and closes the WAL. Frees it even on error. Accepts NULL. */
 int wal_close(struct wal *wal, struct errmsg *msg);
 
 struct wal_scrub {
@@ -178,9 +176,9 @@ struct wal_scrub {
     void *arg;
 };
 
-/* Reads from the disk what has been synced to the unreleased segments, and verifies it.
- * Blocks. ERR_CORRUPT: a segment is missing, or its valid records end before its synced
- * offset. ERR_IO: it could not be read. `msg` names the file. */
+/* Verifies the synced part of each unreleased segment by reading it from the disk.
+ * Blocks. ERR_CORRUPT: a segment is missing, or its valid records end before its
+ * synced offset. ERR_IO: it could not be read. `msg` names the file. */
 int wal_scrub(const struct wal_scrub *scrub, struct errmsg *msg);
 
 /* ---- reading committed entries ------------------------------------------ */
@@ -210,9 +208,9 @@ int wal_cursor_next(struct wal_cursor *cursor, struct wal_position commit,
 
 /* ---- appending ---------------------------------------------------------- */
 
-/* What one raft_append asks for; all borrowed for the call. */
+/* The data of one `struct raft_append`. All of it is borrowed for the call. */
 struct wal_batch {
-    /* NULL: none; its data isn't written. */
+    /* NULL: none. Only its index, term and configuration are written. */
     const struct raft_snapshot *snapshot;
     const struct raft_entry *entries;
     size_t entry_count;
@@ -220,34 +218,35 @@ struct wal_batch {
     const struct raft_hard_state *hard_state;
 };
 
-/* Encodes snapshot, hard state and entries, in this order, into the write
- * buffer. Of a hard state that commits some of the entries, that much stands
- * behind them. Goes on in a new segment if the batch has filled this one.
- * Written only after wal_flush, durable only after wal_sync. */
+/* Encodes the snapshot, hard state and entries, in this order, into the write buffer.
+ * A commit index that covers some of the entries is written only after them. Starts a
+ * new segment if the batch fills the current one. The data may stay buffered until
+ * wal_flush, and is durable only after wal_sync. */
 int wal_append(struct wal *wal, const struct wal_batch *batch,
                struct errmsg *msg);
 
-/* Hands what is buffered to the kernel. */
+/* Writes the buffer to the segment, without a sync. */
 int wal_flush(struct wal *wal, struct errmsg *msg);
 
-/* Flushes and makes durable what was appended. */
+/* Flushes the buffer and makes all appended records durable. */
 int wal_sync(struct wal *wal, struct errmsg *msg);
 
-/* `index` is that of a snapshot whose record, and a hard state that commits
- * it, are durable: segments whose entries are all before it may go. Their
- * locks are given up, and wal_purge may remove them. */
+/* Unlocks the segments whose entries all precede `index`, so that wal_purge may
+ * remove them. A snapshot record at `index`, and a hard state that commits it, must
+ * be durable. */
 void wal_release(struct wal *wal, uint64_t index);
 
-/* Removes released segments, oldest first, while there are more than
- * `max_segments` in the directory; 0 means never. Takes its time, so that the
- * log doesn't feel it: a worker's work. */
+/* Removes released segments, oldest first, while the directory has more than
+ * `max_segments`; 0 disables purging. Truncates them gradually so as not to delay WAL
+ * syncs, so call it on a worker thread. */
 int wal_purge(struct wal *wal, size_t max_segments, struct errmsg *msg);
 
 /* Makes wal_purge keep the segments with the entries from `index` on, or the newest of
  * them that together fit into `max_bytes`. Replaces the previous hold. */
 void wal_hold(struct wal *wal, uint64_t index, uint64_t max_bytes);
 
-/* The entries before this index have been purged; 0 if none has since the open. */
+/* Returns the index before which entries were purged; 0 if none were since
+ * opening. */
 uint64_t wal_purged_before(const struct wal *wal);
 
 /* ---- the writer thread -------------------------------------------------- */
@@ -255,15 +254,15 @@ uint64_t wal_purged_before(const struct wal *wal);
 struct wal_writer;
 struct wal_job;
 
-/* Called on the writer's thread once the job is written (and durable if
- * must_sync), in the order of submission; the job then is the caller's
- * again. `err` is 0, or the log has failed: `msg` says why, this and all
- * later jobs must be taken as not durable. */
+/* Called on the writer thread, in submission order, once the job is written (and
+ * durable, if must_sync). The caller then owns the job again. If `err` is not 0, the
+ * WAL has failed for the reason in `msg`, and this job and all later ones must be
+ * treated as not durable. */
 typedef void (*wal_done_cb)(struct wal_job *job, int err,
                             const struct errmsg *msg);
 
-/* The caller's memory, untouched from submit to done. What the batch points
- * at must stay as well. */
+/* Allocated by the caller. The job and the batch's data must stay valid and unchanged
+ * from wal_writer_submit until `done`. */
 struct wal_job {
     struct queue_node node;
     struct wal_batch batch;
@@ -272,20 +271,22 @@ struct wal_job {
     void *arg;
 };
 
-/* A thread that takes all jobs waiting, writes them with one write and at
- * most one sync, and reports them. The log is its own until the stop. */
+/* Starts the writer thread, which handles all queued jobs with one write and at most
+ * one sync. It has exclusive use of the WAL until wal_writer_stop, except for the
+ * calls in invariant 5. */
 int wal_writer_start(struct wal_writer **out, struct wal *wal,
                      struct errmsg *msg);
 
-/* From any thread; never blocks. */
+/* Queues a job. Callable from any thread; never blocks. */
 void wal_writer_submit(struct wal_writer *writer, struct wal_job *job);
 
-/* For how long the write or sync now under way has been running; 0 if none.
- * From any thread: a leader whose disk stalls steps down. */
+/* Returns how long the current write or sync has been running, or 0 if the writer is
+ * idle. Callable from any thread. A leader uses it to step down when its disk
+ * stalls. */
 uint64_t wal_writer_stalled_ns(const struct wal_writer *writer);
 
-/* Carries out what was submitted, ends the thread and frees the writer; the
- * log stays open. */
+/* Completes the submitted jobs, joins the thread and frees the writer. The WAL stays
+ * open. */
 void wal_writer_stop(struct wal_writer *writer);
 
 #endif

@@ -1,4 +1,4 @@
-/* Declares what the files that write the WAL share. */
+/* Declares the state and functions shared by the files that write the WAL. */
 #ifndef CHORAD_WAL_INTERNAL_H
 #define CHORAD_WAL_INTERNAL_H
 
@@ -6,50 +6,52 @@
 #include "replay.h"
 #include <pthread.h>
 
-/* A file made and given its blocks in the background, so that going on in a new
- * segment doesn't wait for that; and filled with zeros once it will be wanted
- * soon, so that no sync of the log waits for the file system: the first write
- * into a block that is only allocated changes the file's map, which has to be
- * durable with it. */
+/* The next segment's file. A background thread creates and allocates it, so that
+ * starting a new segment does not wait for that. Shortly before it is needed, the
+ * thread fills it with zeros. Otherwise the first write to each block would change
+ * the file's extent map, and the WAL's sync would have to wait for that metadata
+ * too. */
 struct wal_prealloc {
     pthread_t thread;
     bool running;
     int dir_fd;
     char *path; /* of the temporary file */
     uint64_t size;
-    /* What the thread is asked for, under the lock. */
+    /* Requests to the thread, guarded by the lock. */
     pthread_mutex_t lock;
     pthread_cond_t wake;
     bool fill;
     bool stop; /* leaves the rest unfilled */
-    /* Out. */
+    /* The thread's results. */
     int fd;
     int err;
     struct errmsg msg;
 };
 
-/* The name within the directory; etcd's own, it clears it away too. */
+/* The temporary file's name in the WAL directory. etcd uses it too, and removes
+ * it. */
 #define WAL_TMP_NAME "0.tmp"
 
-/* Filled at once where a log begins or has been repaired: the segments after
- * that are filled in the background. */
+/* Bytes that are zero-filled synchronously when a WAL is created or repaired. Later
+ * segments are filled in the background. */
 #define WAL_FIRST_BYTES UINT64_C(4096000)
 
-/* No thread yet. */
+/* Initializes `p` without starting the thread. */
 void wal_prealloc_init(struct wal_prealloc *p, const char *dir, int dir_fd,
                        uint64_t size);
-/* Makes the temporary file, locked and allocated. */
+/* Creates, locks and allocates the temporary file. */
 int wal_tmp_make(int *fd, int dir_fd, const char *path, uint64_t size,
                  struct errmsg *msg);
-/* Starts making the next one; if no thread can be had, wal_prealloc_take
- * does it. */
+/* Starts the thread that creates the next file. If no thread can be started,
+ * wal_prealloc_take creates the file. */
 void wal_prealloc_start(struct wal_prealloc *p);
-/* It will be wanted soon. */
+/* Makes the thread start filling the file with zeros. */
 void wal_prealloc_fill(struct wal_prealloc *p);
-/* As far filled as it is, once it is made; tries once more itself if that
- * failed, as space may have been freed since. The fd is the caller's. */
+/* Stops the filling, joins the thread and passes the file to the caller. If the
+ * thread failed, tries once more to create it, because space may have been freed
+ * since. */
 int wal_prealloc_take(struct wal_prealloc *p, int *fd, struct errmsg *msg);
-/* Removes what was made and not taken. */
+/* Stops the thread, and removes the file unless it was taken. */
 void wal_prealloc_close(struct wal_prealloc *p);
 
 struct wal_metrics {
@@ -59,7 +61,7 @@ struct wal_metrics {
 };
 const struct wal_metrics *wal_metrics(void);
 
-/* Behind a segment's name: its copy from before a torn end was cut off. */
+/* Suffix of the copy of a segment that is made before a torn write is truncated. */
 #define WAL_BROKEN ".broken"
 
 struct wal {
@@ -67,8 +69,8 @@ struct wal {
     int dir_fd;
     struct wal_options options;
 
-    /* Guards the list; fds are closed under it. The last segment is the one
-     * written to, and only the writing side changes it. */
+    /* Guards `segments` and the closing of their fds. The last segment is the one
+     * being written, and only the writing thread changes it. */
     pthread_mutex_t lock;
     struct wal_segment *segments;
     size_t count;
@@ -78,22 +80,23 @@ struct wal {
     _Atomic uint64_t hold_bytes;
     _Atomic uint64_t purged_before;
 
-    /* The last segment, kept apart from the lock. */
+    /* The last segment; usable without the lock. */
     int fd;
     char *path;
     uint64_t seq;
-    /* It is full from here on, and from here on the next one is filled. */
+    /* The offsets at which it is full, and at which zero-filling of the next one
+     * starts. */
     uint64_t limit;
     uint64_t fill_at;
-    /* Whole blocks are written, which needs nothing read. The buffer begins
-     * with what the file's last block holds already: `written` bytes of `len`;
-     * buf[0] goes to `offset`. */
+    /* The write buffer; buf[0] belongs at file offset `offset`. Only whole blocks are
+     * written, which avoids reads. The first `written` of its `len` bytes are
+     * therefore a copy of the file's last partial block. */
     uint64_t offset;
     uint8_t *buf;
     size_t written;
     size_t len;
     size_t cap;
-    bool direct; /* past the page cache */
+    bool direct; /* O_DIRECT is set */
     uint32_t crc;
     /* The bytes of the last segment that are durable; 0 until it has its name. The
      * scrub reads it under the lock. */
@@ -104,22 +107,22 @@ struct wal {
     /* Repeated at the head of each segment. */
     struct buf metadata;
     struct raft_hard_state hard_state;
-    struct raft_hard_state
-        recorded; /* in the newest record; zero after an open */
+    /* The hard state in the newest state record; zero after opening. */
+    struct raft_hard_state recorded;
     uint64_t last_index;
 
     struct wal_prealloc prealloc;
     const struct wal_metrics *metrics;
 
-    /* The first error; what failed once is never trusted again. */
+    /* The first error, which is final (invariant 4 in wal.h). */
     int failed;
     struct errmsg failed_msg;
 };
 
-/* What is written as a whole. */
+/* The size and alignment unit of writes. */
 #define WAL_BLOCK_BYTES ((size_t)4096)
 
-/* Room for `extra` more bytes in the write buffer. */
+/* Reserves `extra` bytes at the end of the write buffer and returns their address. */
 uint8_t *wal_buf_reserve(struct wal *wal, size_t extra);
 
 /* Appends a segment's head to the buffer: crc record, sync mark and metadata. */
@@ -128,16 +131,16 @@ void wal_put_mark(struct wal *wal);
 void wal_put_snapshot(struct wal *wal, uint64_t index, uint64_t term,
                       const struct raft_conf_state *cs);
 
-/* Takes over the fd of a new and empty last segment, which is made for `size`
- * bytes; everything before must have been flushed. */
+/* Adds a new last segment, allocated for `size` bytes, and takes over its fd. The
+ * buffer must have been flushed. */
 void wal_push_segment(struct wal *wal, struct wal_name name, int fd,
                       uint64_t size);
 
-/* The last segment goes on at `end`: reads back what its last block holds, and
- * leaves the page cache out where the file system lets it. */
+/* Sets the append position in the last segment to `end`. Reads the last partial block
+ * into the buffer, and enables O_DIRECT if the file system supports it. */
 int wal_set_end(struct wal *wal, uint64_t end, struct errmsg *msg);
 
-/* The first error, if there has been one. */
+/* Returns the WAL's first error, or 0 if it has not failed. */
 int wal_still_good(const struct wal *wal, struct errmsg *msg);
 
 /* Remembers the error as final and returns it. */
@@ -147,7 +150,7 @@ int wal_fail(struct wal *wal, int err, const struct errmsg *why,
 /* Adds a sync mark to the buffer and writes it, even if it holds nothing else. */
 int wal_write_marked(struct wal *wal, struct errmsg *msg);
 
-/* fdatasync of the last segment, measured. */
+/* Calls fdatasync on the last segment and records its latency. */
 int wal_datasync(struct wal *wal, struct errmsg *msg);
 
 #endif

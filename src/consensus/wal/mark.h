@@ -9,8 +9,8 @@
  *         17-19  synced / 8, little endian; at most 2^24 - 1
  *         20-23  salt XOR hash(offset of the mark, synced / 8), little endian
  *
- * Marks are searched for after a hole, where they cannot be told from user data by their
- * position in the sequence of records. The salt does that: it is random for each segment,
+ * Marks are searched for after a hole, where record boundaries cannot distinguish
+ * them from user data. The salt distinguishes them: it is random for each segment,
  * and the reader learns it from the marks before the hole. Bytes in a value, including a
  * copy of this segment, match it with a probability of 2^-32. */
 #ifndef CHORAD_WAL_MARK_H

@@ -14,7 +14,7 @@ enum wal_record_type {
 };
 
 #define WAL_FRAME_BYTES 8
-/* The longest frame, record head and padding around the data. */
+/* Maximum bytes that the frame, record head and padding add to the data. */
 #define WAL_RECORD_OVERHEAD (WAL_FRAME_BYTES + 2 + 6 + 11 + 7)
 
 struct wal_record {
@@ -25,19 +25,19 @@ struct wal_record {
 
 /* ---- writing ------------------------------------------------------------- */
 
-/* Each writes one whole record at `p`, with room for WAL_RECORD_OVERHEAD more
- * than the data's size, moves `crc` on over the data and returns the end. */
+/* Each writes one record at `p`, updates `crc` with its data, and returns the end.
+ * `p` must have space for the data plus WAL_RECORD_OVERHEAD. */
 uint8_t *wal_record_put(uint8_t *p, uint32_t *crc, enum wal_record_type type,
                         struct bytes data);
 uint8_t *wal_record_put_entry(uint8_t *p, uint32_t *crc,
                               const struct raft_entry *entry);
-/* The head of a segment: no data, the running crc as it stands. */
+/* Writes the crc record that starts a segment: the running crc and no data. */
 uint8_t *wal_record_put_crc(uint8_t *p, uint32_t crc);
 
 #define WAL_METADATA_MAX 22
 uint8_t *wal_metadata_put(uint8_t *p, const struct wal_metadata *metadata);
 
-/* walpb.Snapshot; `cs` NULL for the first record of a log. */
+/* Size and encoding of a walpb.Snapshot. `cs` is NULL for a WAL's first one. */
 size_t wal_snapshot_size(uint64_t index, uint64_t term,
                          const struct raft_conf_state *cs);
 uint8_t *wal_snapshot_put(uint8_t *p, uint64_t index, uint64_t term,
@@ -45,7 +45,7 @@ uint8_t *wal_snapshot_put(uint8_t *p, uint64_t index, uint64_t term,
 
 /* ---- reading ------------------------------------------------------------- */
 
-/* What a frame announces. */
+/* These extract the record length and the padding length from a frame. */
 static inline uint64_t wal_frame_record_bytes(uint64_t frame)
 {
     return frame & ((UINT64_C(1) << 56) - 1);
@@ -56,8 +56,8 @@ static inline uint64_t wal_frame_pad_bytes(uint64_t frame)
     return frame >> 63 ? (frame >> 56) & 7 : 0;
 }
 
-/* Do these bytes, which may end within the record's head, show that no record
- * of `length` bytes begins with them? */
+/* Returns true if `head` cannot be the start of a record of `length` bytes. `head`
+ * may end inside the record's head. */
 bool wal_record_contradicts(struct bytes head, uint64_t length);
 
 /* ERR_CORRUPT if it isn't a walpb.Record. */

@@ -13,33 +13,34 @@ struct wal_segment {
     uint64_t synced;
 };
 
-/* Zeroed but for the first four before wal_replay. */
+/* Before wal_replay, the caller sets the first four fields and zeroes the rest. */
 struct wal_replay {
     const char *dir;
     /* Open for writing, with locks. */
     bool write;
     uint64_t snapshot_limit;
-    /* From the first segment on: where a leader's snapshot takes the log's
-     * place, the contents go on behind that. */
+    /* Replay from the first segment. If a leader's snapshot replaced the log, the
+     * contents restart after that snapshot. */
     bool whole;
 
     struct wal_segment *segments;
     size_t count;
-    /* The segment the reading starts with; older ones stay closed. */
+    /* The segment at which replay starts. Older ones stay closed. */
     size_t start;
-    /* Found on the way there. */
+    /* The snapshot records found while searching for the start. */
     struct wal_snapshot *candidates;
     size_t candidate_count;
 
-    /* The end: where the next record goes, in the last segment. */
+    /* The state at the end of the last segment. The next record belongs at
+     * `offset`. */
     uint64_t offset;
     uint64_t size;
     uint32_t crc;
     uint32_t salt;
     bool torn;
-    /* Of the last entry written, or of a snapshot after it. */
+    /* The index of the last entry written, or of a later snapshot record. */
     uint64_t last_index;
-    /* As they stand in the log, to be repeated in every segment. */
+    /* The encoded metadata record, which every new segment repeats. */
     struct buf metadata;
 };
 
@@ -47,16 +48,16 @@ struct wal_replay {
 int wal_replay(struct wal_replay *replay, struct wal_contents *contents,
                struct errmsg *msg);
 
-/* Closes what is still open; a segment that somebody else took over has fd
+/* Frees the replay and closes its segments. To keep one open, first set its fd to
  * -1. */
 void wal_replay_close(struct wal_replay *replay);
 
 /* "<dir>/<name>", malloc'ed. */
 char *wal_segment_path(const char *dir, struct wal_name name);
 
-/* The reading alone, for segments that need not be files: the log is the
- * row of `sources`, and starts at contents->snapshot. Fills `contents` and
- * the replay's end. */
+/* Replays records from sources that need not be files. The caller passes each segment
+ * in order to wal_replay_run_segment. Replay starts at contents->snapshot, and fills
+ * `contents` and the end state in `replay`. */
 struct wal_replay_run {
     struct wal_replay *replay;
     struct wal_contents *contents;
