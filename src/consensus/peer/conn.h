@@ -9,52 +9,52 @@
 
 struct conn;
 
-/* The reason of an orderly end. */
+/* The reason passed to `ended` when the peer closes the connection cleanly. */
 #define CONN_EOF "connection closed by peer"
 
 struct conn_events {
-    /* Bytes, lent. The connection may be closed from inside. */
+    /* Delivers received bytes, which are borrowed. May close the connection. */
     void (*data)(void *arg, struct bytes in);
-    /* Nothing more comes and nothing more can be written: the other side has
-     * closed it, it has failed, or a limit has passed. Once; to be closed by
-     * its user. */
+    /* Called once, when the peer has closed the connection, or it has failed or timed
+     * out. No more I/O is possible, and the user must call conn_close. */
     void (*ended)(void *arg, const char *why);
-    /* What conn_write left over has gone. May be NULL. */
+    /* Called when a pending conn_write has completed. May be NULL. */
     void (*written)(void *arg);
 };
 
-/* Takes over a connected socket. NULL when it can't be used: closed. */
+/* Takes over a connected socket. If it is unusable, closes it and returns NULL. */
 struct conn *conn_new(struct net *net, int fd);
-/* The server's side of TLS from now on: to be called before conn_use, and only
- * where the net has certificates. Without a good handshake within 5 s the
- * connection ends, and the log says why. */
+/* Starts a server-side TLS handshake. Call it before conn_use, and only if the net
+ * has certificates. If the handshake does not succeed within 5 s, the connection ends
+ * and the reason is logged. */
 void conn_accept_tls(struct conn *conn);
-/* Who is told from now on, instead of whoever was before. Reading starts. */
+/* Sets or replaces the callbacks, and starts reading. */
 void conn_use(struct conn *conn, const struct conn_events *events, void *arg);
 
-/* Ends it when so many ms pass without a byte, or without one of what is
- * being written; 0: no limit. */
+/* Ends the connection if a read or a pending write makes no progress for the given
+ * time. 0 means no limit. */
 void conn_limit(struct conn *conn, uint64_t read_ms, uint64_t write_ms);
-/* The kernel gives up when what was sent isn't acknowledged for so long. */
+/* Sets TCP_USER_TIMEOUT: the connection fails if sent data is unacknowledged for
+ * `ms`. */
 void conn_user_timeout(struct conn *conn, unsigned ms);
 
-/* Reads no more until it is told to again; the read limit rests, too. */
+/* Pauses or resumes reading, and the read timeout with it. */
 void conn_pause(struct conn *conn, bool pause);
 
-/* Writes as much as the socket takes. What is left then follows by itself: as
- * long as conn_is_writing, until `written`, the bytes are lent, and nothing
- * else may be written. Changes the array. An error of libuv's: the connection
- * is useless. */
+/* Writes as much as the socket accepts, and the rest in the background. In that case
+ * conn_is_writing is true until `written`; the bytes stay borrowed, and no other
+ * write is allowed. Modifies `pieces`. Returns 0, or a libuv error after which the
+ * connection is unusable. */
 int conn_write(struct conn *conn, uv_buf_t *pieces, size_t count);
 
 bool conn_is_writing(const struct conn *conn);
 
-/* Ends our direction: the other side sees the end of what was written. */
+/* Shuts down the write side. The peer reads EOF after the written data. */
 void conn_finish(struct conn *conn);
 
-/* Nothing is called any more but `then` (may be NULL), from the loop, when no
- * callback of this connection can be on the stack: whoever owns it can be
- * freed there. */
+/* Closes the connection; no more events are delivered. `then` (may be NULL) is called
+ * from the loop once no callback of the connection is on the stack, so it may free
+ * the owner. */
 void conn_close(struct conn *conn, void (*then)(void *arg), void *arg);
 
 /* "127.0.0.1:2380", for log lines. Never NULL. */
@@ -65,21 +65,21 @@ const char *conn_remote(const struct conn *conn);
  * same value, usually also across NAT, unless a proxy opened a second connection. */
 uint64_t conn_origin(const struct conn *conn, bool dialed);
 
-/* ---- dial.c: connections to others --------------------------------------- */
+/* ---- dial.c: outbound connections ---------------------------------------- */
 
 struct dial;
 
-/* The reason where each address has refused the connection. */
+/* The reason passed to dial_cb if every address refused the connection. */
 #define CONN_REFUSED "connect: connection refused"
 
-/* With a connection that is the callee's, or with NULL and a reason. */
+/* Receives a connection, which the callee owns, or NULL and a reason. */
 typedef void (*dial_cb)(void *arg, struct conn *conn, const char *why);
 
-/* Connects to the URL's host, trying its addresses in turn, or to its unix
- * socket; the URL is copied. `done` comes later, once. */
+/* Connects to the URL's Unix socket, or to its host by trying each address in order.
+ * Copies the URL. `done` is called once, later. */
 struct dial *dial_start(struct net *net, const struct url *url,
                         uint64_t timeout_ms, dial_cb done, void *arg);
-/* `done` isn't called. */
+/* Cancels and frees the dial without calling `done`. */
 void dial_cancel(struct dial *dial);
 
 #endif

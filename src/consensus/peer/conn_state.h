@@ -5,17 +5,17 @@
 #include "chorad/base/address.h"
 #include "conn.h"
 
-/* Source: the limit of etcd's listener for members. */
+/* The TLS handshake timeout, as in etcd's peer listener. */
 #define CONN_HANDSHAKE_MS 5000
 
 struct conn {
     uv_tcp_t tcp;
     struct net *net;
-    const struct conn_events *events; /* NULL: nobody, or closed */
-    void (*then)(void *arg);          /* when it has been closed */
+    const struct conn_events *events; /* NULL: not in use yet, or closed */
+    void (*then)(void *arg);          /* called after closing */
     void *arg;
     uv_write_t write;
-    struct net_timer timer; /* the next of the limits */
+    struct net_timer timer; /* for the earlier of the two timeouts */
     uint64_t read_ms;
     uint64_t write_ms;
     uint64_t read_at_ms;
@@ -25,19 +25,19 @@ struct conn {
     bool writing;
     bool ended;
     char remote[ADDRESS_TEXT_MAX];
-    struct conn_tls *tls; /* NULL: what is sent is what is written */
+    struct conn_tls *tls; /* NULL: no TLS */
 };
 
-/* A handle without a socket. */
+/* Allocates a connection that has no socket yet. */
 struct conn *conn_alloc(struct net *net);
-/* The socket is connected: its options, its name. */
+/* Sets the options of a connected socket and records its remote address. */
 void conn_set_up(struct conn *conn);
-/* Tells its user that it has ended, once. */
+/* Stops reading and calls `ended`, at most once. */
 void conn_end(struct conn *conn, const char *why);
-/* The socket isn't read for a while, whether its user wants to or not. */
+/* Suspends or resumes reading for the TLS handshake, independently of conn_pause. */
 void conn_hold(struct conn *conn, bool hold);
-/* conn_write and conn_finish as far as the socket is concerned. `writing` says
- * whether something is left. */
+/* The socket-level parts of conn_write and conn_finish. An incomplete write sets
+ * `writing`. */
 int conn_write_socket(struct conn *conn, uv_buf_t *pieces, size_t count);
 void conn_end_direction(struct conn *conn);
 

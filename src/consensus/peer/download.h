@@ -5,8 +5,7 @@
  *    |                 | the disk fails      |
  *    `-----------------+---------------------'--> `done` with an error
  *
- * The file keeps its passing name: whether it is a database is for the node to
- * find out. */
+ * The file keeps its temporary name. The node checks that it is a valid database. */
 #ifndef CHORAD_PEER_DOWNLOAD_H
 #define CHORAD_PEER_DOWNLOAD_H
 
@@ -15,31 +14,31 @@
 struct download;
 
 struct download_events {
-    /* Too much waits for the disk, or no longer does. */
+    /* Pauses reading while too much data waits for the disk, and resumes it. */
     void (*hold)(void *arg, bool hold);
-    /* The file `path`, one of its own, is whole and durable and belongs to the
-     * callee; or err < 0 with a text. Once, from the loop. The download ends
-     * with it. */
+    /* Called once, from the loop; the download is then freed. If `err` is 0, the
+     * callee takes over the complete, synced file at `path`. Otherwise `why` is the
+     * reason. */
     void (*done)(void *arg, int err, const char *why,
                  const struct raft_message *message, const char *path);
 };
 
-/* `sender`: who the request says that it is from; RAFT_NONE: it doesn't. */
+/* Starts a download. `sender` is the id that the request claims, or RAFT_NONE. */
 struct download *download_start(struct peers *peers, uint64_t sender,
                                 const struct download_events *events,
                                 void *arg);
 
-/* The next bytes of the request's body. 0, or an HTTP status and its text:
- * they can't be a snapshot, and `done` will not come. */
+/* Consumes the next bytes of the request body. Returns 0, or an HTTP status with
+ * *text if the snapshot is rejected. `done` is then not called. */
 unsigned download_take(struct download *download, struct bytes in,
                        const char **text);
-/* The body is whole. As above. */
+/* Marks the end of the body. Returns the same as download_take. */
 unsigned download_finish(struct download *download, const char **text);
 
-/* The bytes will not be completed: what there is, is removed. */
+/* Aborts the download and removes its file, without calling `done`. */
 void download_cancel(struct download *download);
 
-/* At a start: removes what was left behind half. */
+/* Removes leftover tmp* files from `dir` at startup. */
 void downloads_clean(const char *dir);
 
 #endif

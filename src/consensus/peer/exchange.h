@@ -1,7 +1,7 @@
 /* Sends one request and reads its response, over connections that are reused.
  *
- * A pool has the connections to one member. An exchange takes an idle one or
- * makes a new one; too many of them wait for each other. */
+ * A pool holds the connections to one member. An exchange uses an idle connection or
+ * dials a new one. If the pool is full, the exchange waits in a queue. */
 #ifndef CHORAD_PEER_EXCHANGE_H
 #define CHORAD_PEER_EXCHANGE_H
 
@@ -14,7 +14,7 @@
 struct slot;
 
 struct exchange {
-    /* Set by the caller, lent until `done`. */
+    /* Set by the caller, and borrowed until `done`. */
     const char *method;
     const char *path;
     const char *content_type;
@@ -22,19 +22,20 @@ struct exchange {
     struct bytes body;
     size_t response_max;
     uint64_t timeout_ms;
-    /* err: 0, ERR_DEADLINE, ERR_IO, ERR_TOOBIG, ERR_MALFORMED (an answer that
-     * isn't HTTP), ERR_NOTFOUND (no URL to try), or what exchange_cancel or
-     * pool_close were given. Comes later, never from inside exchange_start. */
+    /* `err` is 0, ERR_DEADLINE, ERR_IO, ERR_TOOBIG, ERR_MALFORMED (invalid HTTP),
+     * ERR_NOTFOUND (no URL to try), ERR_STOPPED (closed pool), or the error passed to
+     * exchange_cancel or pool_close. Called from inside exchange_start only if
+     * writing a POST to a reused connection fails at once. */
     void (*done)(struct exchange *x, int err);
 
-    /* The answer, valid during `done`. */
+    /* The response, valid during `done`. */
     unsigned status;
-    uint64_t cluster_id; /* 0: it didn't say */
+    uint64_t cluster_id; /* 0: not in the response */
     struct bytes response;
-    char why[256];    /* with an error */
-    uint64_t sent_ns; /* monotonic, when the request left */
+    char why[256];    /* the reason for an error */
+    uint64_t sent_ns; /* monotonic time of sending */
 
-    /* The pool's own. */
+    /* Private to the pool. */
     struct pool *pool;
     struct slot *slot;
     struct exchange *next;
@@ -47,8 +48,8 @@ struct exchange {
 struct pool {
     struct net *net;
     const struct wire_identity *self;
-    struct peer_urls
-        *urls; /* whose turn it is changes with what can be reached */
+    /* The pool moves on to the next URL when a dial fails. */
+    struct peer_urls *urls;
     uint64_t dial_ms;
     uint64_t idle_ms;
     size_t slots_max;
@@ -62,13 +63,14 @@ struct pool {
 void pool_init(struct pool *pool, struct net *net,
                const struct wire_identity *self, struct peer_urls *urls,
                uint64_t dial_ms, uint64_t idle_ms);
-/* All exchanges end with `err`, from inside; new ones fail. */
+/* Fails all exchanges with `err` before returning. Later ones fail with
+ * ERR_STOPPED. */
 void pool_close(struct pool *pool, int err);
-/* The URLs have changed: idle connections aren't used again. */
+/* Closes the idle connections. Call it when the URLs have changed. */
 void pool_forget(struct pool *pool);
 
 void exchange_start(struct pool *pool, struct exchange *x);
-/* `done` is called with `err`, from inside. */
+/* Cancels the exchange. Calls `done` with `err` before returning. */
 void exchange_cancel(struct exchange *x, int err);
 
 #endif

@@ -1,16 +1,16 @@
 /* Encodes and decodes the frames of the two stream types. Pure.
  *
  *   message   u64 BE length, raftpb.Message
- *   msgappv2  0                                  the link is alive
+ *   msgappv2  0                                  keepalive
  *             1, u64 BE n, n x (u64 BE length, raftpb.Entry), u64 BE commit
- *                                                an append that goes on where
- *                                                the one before ended
+ *                                                an append that continues
+ *                                                the previous one
  *             2, u64 BE length, raftpb.Message   any append
  *
- * Frame 1 says neither term nor index: sender and reader remember them. It is
- * used when the entry before has the message's term and is the last that was
- * sent. The message stream shows that it is alive by a heartbeat of no member
- * to no member. Source: etcd's rafthttp, msgappv2_codec.go, msg_codec.go. */
+ * Frame 1 omits the term and index, which both ends remember. It is used when the
+ * preceding entry is the last one sent and has the message's term. The keepalive of
+ * the message stream is a heartbeat whose sender and recipient are 0.
+ * Source: etcd's rafthttp, msgappv2_codec.go, msg_codec.go. */
 #ifndef CHORAD_PEER_FRAME_H
 #define CHORAD_PEER_FRAME_H
 
@@ -18,12 +18,12 @@
 #include "out.h"
 
 enum frame_kind { FRAME_MSGAPP, FRAME_MESSAGE };
-/* As etcd's log lines have it: "stream MsgApp v2". */
+/* Returns the name that etcd logs, such as "stream MsgApp v2". */
 const char *frame_kind_name(enum frame_kind kind);
 
-/* As etcd has it for one message. */
+/* Maximum size of one message, as in etcd. */
 #define FRAME_MAX (UINT64_C(512) << 20)
-/* The part of a request with a snapshot that comes before the image. */
+/* Maximum size of the message that precedes the image in a snapshot request. */
 #define FRAME_SNAPSHOT_MAX (UINT64_C(64) << 20)
 
 /* ---- writing ------------------------------------------------------------- */
@@ -36,18 +36,19 @@ struct frame_writer {
 };
 
 void frame_writer_init(struct frame_writer *w, enum frame_kind kind);
-/* Payloads that aren't copied are referred to by `out`. */
+/* Appends the message's frame to `out`, which references large payloads in place. */
 void frame_write(struct frame_writer *w, struct out *out,
                  const struct raft_message *message);
+/* Appends a keepalive frame to `out`. */
 void frame_write_alive(const struct frame_writer *w, struct out *out);
 
 /* ---- reading ------------------------------------------------------------- */
 
-/* Where a frame that isn't whole yet is looked at next. */
+/* Progress in determining the length of an incomplete frame. */
 struct frame_scan {
     uint64_t at;
     uint64_t entries_left;
-    uint64_t need; /* bytes from the frame's begin, to get on or to be whole */
+    uint64_t need; /* frame bytes required before the scan can continue */
     bool whole;    /* `need` is the frame's length */
     bool started;
 };
@@ -61,32 +62,31 @@ struct frame_reader {
     uint64_t index;
     uint64_t message_bytes; /* of raftpb read since the start */
     struct frame_scan scan;
-    struct shared *held; /* the begin of a frame */
+    struct shared *held; /* an incomplete frame */
     size_t held_len;
     struct raft_entry *entries;
     size_t entry_cap;
 };
 
-/* `local` and `remote` are to and from of what doesn't say it. */
+/* `local` and `remote` become `to` and `from` for frames that omit them. */
 void frame_reader_init(struct frame_reader *r, enum frame_kind kind,
                        uint64_t local, uint64_t remote);
 void frame_reader_close(struct frame_reader *r);
 
-/* A message, borrowed; entries have owners and may be kept by references.
- * Anything but 0 ends frame_read with it. */
+/* Receives a borrowed message. Its entries have owners, so the callee can keep them
+ * by taking references. A nonzero result stops frame_read, which returns it. */
 typedef int (*frame_cb)(void *arg, const struct raft_message *message);
 
-/* Takes the next bytes of the stream, whatever their borders, and calls
- * `message` for each message that is whole with them. ERR_CORRUPT, ERR_TOOBIG:
- * the stream can't go on. Messages of a type that we don't know are skipped.
- * With `used` (may be NULL) set to what was taken: less than all when the
- * callback has ended it. */
+/* Consumes the next bytes of the stream, split at any point, and calls `message` for
+ * each completed message. Skips unknown message types. Sets *used (may be NULL) to
+ * the bytes consumed, which can be fewer than in.len if the callback stops it. After
+ * ERR_CORRUPT or ERR_TOOBIG the stream is unusable. */
 int frame_read(struct frame_reader *r, struct bytes in, size_t *used,
                frame_cb message, void *arg);
 
-/* Gives entries whose payloads lie in `owner` references on it; without one
- * (NULL) copies the range in which all payloads lie, at once, and gives
- * references on that. */
+/* Gives each entry with a payload a reference on `owner`, which must contain the
+ * payloads. If `owner` is NULL, first copies the range that spans them into one new
+ * buffer. */
 void frame_adopt(struct raft_entry *entries, size_t count,
                  struct shared *owner);
 

@@ -1,11 +1,11 @@
 /* Declares an inbound connection, which serves one request at a time.
  *
- *   HEAD --request line and headers--> BODY --whole--> WAITING --> ANSWERING
+ *   HEAD --request line and headers--> BODY --whole--> WAITING --> RESPONDING
  *    ^                                                                |  |
  *    `----------------------- the next request -----------------------'  |
  *                                                 nothing follows: LINGERING
  *
- * What comes behind a request is kept until that has been answered. */
+ * Bytes that follow a request are buffered until its response has been sent. */
 #ifndef CHORAD_PEER_INBOUND_H
 #define CHORAD_PEER_INBOUND_H
 
@@ -14,12 +14,13 @@
 
 #define INBOUND_FROM_REMOVED "cannot process message from removed member"
 
-/* A message that comes without a stream; etcd has no limit. */
+/* Maximum size of a message sent by POST; etcd has no limit. */
 #define INBOUND_MESSAGE_MAX ((size_t)FRAME_MAX)
-/* All that are on their way at a time; the same from those we don't know. */
+/* Maximum total size of the request bodies in memory. The lower limit applies to
+ * messages from senders that are not members. */
 #define INBOUND_BODIES_MAX ((size_t)1 << 30)
 #define INBOUND_STRANGERS_MAX ((size_t)128 << 20)
-/* Any other request's body: they carry an id or a revision. */
+/* Maximum body size of other requests, which carry only an id or a revision. */
 #define INBOUND_BODY_MAX ((size_t)64 << 10)
 
 enum inbound_state {
@@ -47,54 +48,55 @@ struct inbound {
     enum inbound_state state;
     enum inbound_purpose purpose;
     struct http1_reader reader;
-    uint64_t begun_ms; /* when the request's first byte came */
-    struct buf path;   /* decoded, without the query, ended by a zero */
+    uint64_t begun_ms; /* arrival of the request's first byte */
+    struct buf path;   /* decoded, without the query; NUL-terminated */
     struct buf body;
     size_t body_max;
-    size_t bodies_max; /* of all connections together */
-    size_t counted;    /* of peers->body_bytes */
-    uint64_t sender;   /* who it says that it is; RAFT_NONE: it doesn't */
+    size_t bodies_max;            /* limit for peers->body_bytes */
+    size_t counted;               /* this request's share of it */
+    uint64_t sender;              /* the claimed sender id, or RAFT_NONE */
     struct stream_writer *writer; /* INBOUND_STREAM */
     struct download *download;
     const struct peers_route *route; /* NULL: there is none */
-    struct peers_request *request;   /* being answered by its route */
+    struct peers_request *request;   /* awaits peers_respond */
 
-    unsigned refused; /* the status, decided before the body was read */
+    unsigned refused; /* HTTP status if rejected, otherwise 0 */
     const char *refused_text;
     const char *allow; /* the method of a 405 */
 
     struct buf response;
     bool keep_alive;
-    struct buf rest; /* came behind the request */
-    size_t lingered; /* bytes that nobody wanted */
+    struct buf rest; /* bytes that followed the request */
+    size_t lingered; /* bytes discarded while lingering */
     bool driving;
-    bool counted_as_member; /* counted as one of the sender's */
+    bool counted_as_member; /* included in the sender's `requests` */
     bool closed;
-    struct net_timer end; /* of one whose connection is a stream now */
+    struct net_timer end; /* frees it after inbound_hand_over */
 };
 
-/* ---- inbound_check.c: what a request is for, and whether it may be ------- */
+/* ---- inbound_check.c: routing and validation ----------------------------- */
 
-/* The head is there: sets the purpose and what goes with it, or `refused`. */
+/* Validates a complete request head. Sets `purpose` and its fields, or `refused`. */
 void inbound_judge(struct inbound *inbound);
 
 /* ---- inbound.c ----------------------------------------------------------- */
 
-/* Whether a line about what an unknown client does may be logged: not more than
- * some in ten seconds, or whoever asks for it fills the log. */
+/* Returns true if a rejected request may be logged. Allows 10 lines per 10 seconds,
+ * so that clients cannot flood the server log. */
 bool inbound_may_complain(struct inbound *inbound);
 void inbound_refuse(struct inbound *inbound, unsigned status, const char *text);
-/* The answer, from any state in which the request is whole or refused. */
+/* Sends the response. The request must be complete or refused. */
 void inbound_respond(struct inbound *inbound, unsigned status,
                      const char *content_type, struct bytes body);
 
-/* It ends; its connection is the caller's. */
+/* Ends the inbound, and passes its connection to the caller. */
 struct conn *inbound_hand_over(struct inbound *inbound);
 
-/* ---- inbound_serve.c: what is done when a request is whole --------------- */
+/* ---- inbound_serve.c: handling of complete requests ---------------------- */
 
 void inbound_serve(struct inbound *inbound);
-/* The connection ends before its request has been answered. */
+/* Detaches the pending request when its connection closes, so that peers_respond
+ * discards the response. */
 void inbound_forget_request(struct inbound *inbound);
 extern const struct download_events inbound_download_events;
 

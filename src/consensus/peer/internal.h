@@ -1,14 +1,14 @@
-/* Declares what the module's files share: the transport, its peers, and each
- * peer's channels.
+/* Declares the module's shared state: the transport, its peers, and each peer's
+ * channels.
  *
- *   inlet     a stream that we have dialed and receive on
- *   outlet    a stream that the member has dialed and we send on
- *   pipeline  a POST for each message, where there is no stream
- *   upload    a snapshot on its way to the member
- *   death     asks whether its process has ended
- *   pool      connections for the pipeline, probes and calls
- *   inbound   a connection that a peer has made to us
- *   download  a snapshot that comes in on one of those
+ *   stream_reader  a stream that this member dialed and receives on
+ *   stream_writer  a stream that the peer dialed and this member sends on
+ *   pipeline       one POST per message, used when there is no stream
+ *   upload         a snapshot being sent to the peer
+ *   death          a probe that checks whether the peer's process has exited
+ *   pool           connections for the pipeline, probes and calls
+ *   inbound        a connection that a peer has opened to this member
+ *   download       a snapshot being received on an inbound connection
  */
 #ifndef CHORAD_PEER_INTERNAL_H
 #define CHORAD_PEER_INTERNAL_H
@@ -23,17 +23,17 @@
 #include "urls.h"
 #include "wire.h"
 
-/* ---- numbers ------------------------------------------------------------- */
+/* ---- limits -------------------------------------------------------------- */
 
-/* Those of etcd's rafthttp where it has them. Tests make them smaller. */
+/* The values are those of etcd's rafthttp where it has them. Tests reduce them. */
 struct peers_limits {
-    uint64_t read_ms;  /* without a byte on a stream: it is dead */
-    uint64_t write_ms; /* without a byte taken: the same */
-    uint64_t alive_ms; /* how often an outlet shows that it is alive */
+    uint64_t read_ms;  /* a stream's read timeout */
+    uint64_t write_ms; /* a stream's write timeout */
+    uint64_t alive_ms; /* interval of stream keepalives */
     uint64_t redial_ms;
-    uint64_t
-        attempt_ms; /* first limit for opening a stream, from dial to response */
-    uint64_t refused_ms; /* the same where what came was refused */
+    /* Initial timeout for opening a stream, from dial to response. */
+    uint64_t attempt_ms;
+    uint64_t refused_ms; /* redial delay after an invalid message */
     uint64_t dial_ms;
     uint64_t probe_ms;
     uint64_t probe_first_ms;
@@ -43,24 +43,24 @@ struct peers_limits {
     uint64_t linger_ms;
     uint64_t upload_stall_ms;
     uint64_t upload_response_ms;
-    size_t queue_messages; /* that wait for one outlet */
+    size_t queue_messages; /* per stream writer */
     size_t queue_bytes;
     size_t pipeline_messages;
     size_t inbound_max;
-    size_t requests_of_one_max; /* requests of one member's at a time */
+    size_t requests_of_one_max; /* concurrent requests per member */
     size_t downloads_max;
     size_t remotes_max;
 };
 
-/* What a batch for one write(2) holds, about. */
+/* Approximate size of the batch for one write. */
 #define STREAM_WRITER_BATCH ((size_t)1 << 20)
-/* Bytes that one outlet writes before others have their turn. */
+/* Bytes that a stream writer writes before it yields to the loop. */
 #define STREAM_WRITER_TURN ((size_t)4 << 20)
 #define PIPELINE_WORKERS 4
 
-/* ---- messages that wait -------------------------------------------------- */
+/* ---- message queues ------------------------------------------------------ */
 
-/* A ring of messages that own what is in them. Zeroed memory is empty. */
+/* A ring buffer that owns its messages. Zeroed memory is empty. */
 struct mqueue {
     struct raft_message *ring;
     size_t cap; /* a power of two */
@@ -69,9 +69,9 @@ struct mqueue {
     size_t bytes; /* of payload */
 };
 
-/* Takes over what is in the message and zeroes it. */
+/* Appends the message, takes over its contents and zeroes it. */
 void mqueue_push(struct mqueue *q, struct raft_message *message);
-/* The oldest; the queue must not be empty. */
+/* Moves the oldest message to `message`. The queue must not be empty. */
 void mqueue_pop(struct mqueue *q, struct raft_message *message);
 void mqueue_clear(struct mqueue *q);
 void mqueue_close(struct mqueue *q);
@@ -90,14 +90,14 @@ struct stream_reader {
     struct net_timer attempt;
     uint64_t dialed_at_ms;
     uint64_t attempt_ms; /* the current limit */
-    unsigned
-        signs_of_life; /* the peer's count at the end of the last attempt */
-    bool
-        direct; /* the last stream reached the peer's process without a proxy */
-    size_t picked; /* the URL that it was dialed by */
+    /* The peer's signs_of_life at the end of the last attempt. */
+    unsigned signs_of_life;
+    /* The last stream reached the peer's process without a proxy. */
+    bool direct;
+    size_t picked; /* index of the dialed URL */
     bool streaming;
-    bool delivered;        /* something that received_all hasn't been told of */
-    uint64_t counted;      /* of frames.message_bytes */
+    bool delivered;        /* a received_all call is due */
+    uint64_t counted;      /* frames.message_bytes added to metrics */
     uint64_t logged_at_ms; /* of the last line about a failure */
     char logged[256];      /* and its text */
 };
@@ -111,7 +111,7 @@ struct stream_writer {
     struct mqueue heartbeats; /* and their responses; sent first */
     struct out out;           /* being written if `busy` */
     bool busy;
-    uint64_t counted; /* of writer.message_bytes */
+    uint64_t counted; /* writer.message_bytes added to metrics */
 };
 
 struct pipeline {
@@ -141,9 +141,9 @@ struct death {
     struct peer *peer;
     struct dial *dial;
     struct net_timer again;
-    size_t url; /* which is asked */
+    size_t url; /* index of the URL being probed */
     unsigned tries;
-    unsigned seen; /* streams that have been up since all were down */
+    unsigned seen; /* bit set: streams opened since all were down */
 };
 
 struct peer_metrics {
@@ -161,22 +161,23 @@ struct peer {
     struct peer *next;
     struct peer *gone_next;
     uint64_t id;
-    /* Not a member as far as we know, but somebody who has talked to us from
-     * this cluster: it gets answers by the pipeline. */
+    /* A sender from this cluster that is not a known member. Messages to it use the
+     * pipeline. */
     bool remote;
     bool gone;
     bool unreachable; /* to be reported */
     uint64_t active_since_ns;
     uint64_t inactive_since_ns; /* valid while active_since_ns is 0 */
-    size_t requests;            /* its requests that are under way */
+    size_t requests;            /* its inbound requests in progress */
     struct peer_urls urls;
-    unsigned
-        signs_of_life; /* streams it has opened and probes it has responded to */
-    unsigned
-        minor_version; /* of the etcd API that it last reported; 0: unknown */
-    struct pool pool;  /* for calls, which are mostly made for clients */
-    struct pool
-        raft_pool; /* for the pipeline and probes, so they never wait for calls */
+    /* Counts the streams that it has opened and the probes that it has responded
+     * to. */
+    unsigned signs_of_life;
+    /* The etcd minor version that it last reported; 0: unknown. */
+    unsigned minor_version;
+    struct pool pool; /* for calls, which are mostly made for clients */
+    /* For the pipeline and probes, so that they never wait for calls. */
+    struct pool raft_pool;
     struct stream_reader readers[2]; /* by enum frame_kind */
     struct stream_writer writers[2]; /* by enum frame_kind */
     struct pipeline pipeline;
@@ -186,9 +187,9 @@ struct peer {
     struct peer_metrics metrics;
 };
 
-/* ---- what was refused ---------------------------------------------------- */
+/* ---- refused messages ---------------------------------------------------- */
 
-/* More reasons than there are. */
+/* An upper bound on the number of distinct refusal reasons. */
 #define REFUSALS_MAX 64
 
 struct refusal {
@@ -196,7 +197,7 @@ struct refusal {
     struct metric *count;
     bool logged;
     uint64_t logged_at_ms; /* when it was last logged */
-    uint64_t unlogged;     /* how many since */
+    uint64_t unlogged;     /* refusals not logged since then */
 };
 
 /* ---- the transport ------------------------------------------------------- */
@@ -208,21 +209,21 @@ struct peers {
     struct wire_identity self;
     char *snap_dir;
     struct peer *list;       /* members and remotes */
-    struct peer *gone;       /* freed when none of them is on the stack */
-    struct inbound *inbound; /* a ring; the one used longest ago is first */
+    struct peer *gone;       /* closed peers, freed by the next flush */
+    struct inbound *inbound; /* a ring, least recently used first */
     size_t inbound_count;
-    uint64_t complained_ms; /* since when refused requests are logged */
-    unsigned complaints;    /* and how often */
+    uint64_t complained_ms; /* start of the log rate limit window */
+    unsigned complaints;    /* rejected requests in that window */
     struct refusal refusals[REFUSALS_MAX];
     size_t refusal_count;
-    size_t body_bytes; /* received by inbound connections, not yet given on */
+    size_t body_bytes; /* inbound request bodies in memory */
     size_t download_count;
     struct upload *uploads;
     struct call *calls;
-    struct net_timer alive; /* of the outlets */
+    struct net_timer alive; /* sends stream keepalives */
     uv_prepare_t before_poll;
     uv_idle_t soon;
-    void (*flush)(uv_idle_t *soon); /* writes what has queued up */
+    void (*flush)(uv_idle_t *soon); /* writes the queued messages */
     bool flush_due;
     bool closing;
     bool notified_removed;
@@ -231,49 +232,54 @@ struct peers {
     uv_buf_t pieces[OUT_BUFS_MAX];
 };
 
-/* Something waits to be written or reported before the loop polls again. */
+/* Schedules a flush of queued messages and reports before the loop polls again. */
 void peers_flush_soon(struct peers *peers);
 
-/* NULL if there is none of that id. */
+/* Returns the member or remote with this id, or NULL. */
 struct peer *peers_find(const struct peers *peers, uint64_t id);
 
-/* NULL if there is none, or only a remote. */
+/* Like peers_find, but ignores remotes. */
 struct peer *peers_find_member(const struct peers *peers, uint64_t id);
 
 /* Passes the identity in the head of a request or stream to the node's `admit`. */
 bool peers_admit(const struct peers *peers, uint64_t from,
                  const struct http1_reader *head);
-/* A message that came from member `sender`, or from somebody who says so: gives
- * it to the node unless it can't be right. NULL, or why it was refused, which
- * has been noted; the connection is the caller's to close. */
+/* Validates a message from the claimed `sender` and delivers it to the node. Returns
+ * NULL, or the refusal reason, which has been counted and logged. The caller must
+ * then close the connection. */
 const char *peers_receive(struct peers *peers, uint64_t sender,
                           const struct raft_message *message);
-/* Why it can't be from that sender; NULL: it can. */
+/* Checks the message's `from`, `to` and type against `sender` and this member.
+ * Returns NULL, or the refusal reason. */
 const char *peers_wrong_sender(const struct peers *peers, uint64_t sender,
                                const struct raft_message *message);
 
 /* ---- refuse.c ------------------------------------------------------------ */
 
-/* Counts a refusal, and logs it unless one of that reason was logged just now.
- * `why` is a literal of a fixed set, the message NULL for bytes that are
- * none. */
+/* Counts a refusal, and logs it at most once per 10 s and reason. `why` is a literal
+ * from a fixed set. `message` is NULL if the bytes could not be decoded. */
 void peers_refused(struct peers *peers, const char *why, uint64_t sender,
                    const struct raft_message *message, const char *detail);
 
-/* The sender of a request wasn't known: remembers how to answer it. */
+/* Adds an unknown sender as a remote with these URLs, so that Raft can respond to
+ * it. */
 void peers_note_remote(struct peers *peers, uint64_t id, const char *urls);
-/* A peer says that we have been removed. */
+/* Handles the report of peer `by` that this member was removed. Calls `removed`
+ * once. */
 void peers_notify_removed(struct peers *peers, uint64_t by);
 
 /* ---- member.c ------------------------------------------------------------ */
 
+/* Marks the peer as reachable. */
 void peer_active(struct peer *peer);
-/* What failed: "dial", "read"; on what: "stream MsgApp v2"; why. */
+/* Marks the peer as inactive and logs the failure. Examples: `action` "dial" or
+ * "read", `channel` "stream MsgApp v2". */
 void peer_inactive(struct peer *peer, const char *action, const char *channel,
                    const char *why);
-/* Sending to it has failed: reported with the next flush. */
+/* Schedules the `unreachable` callback for the next flush. */
 void peer_unreachable(struct peer *peer);
-/* Closes its channels; freed with the next flush. */
+/* Closes the peer's channels and fails its calls with `err`. The next flush frees
+ * it. */
 void peer_close(struct peer *peer, int err);
 void peer_free(struct peer *peer);
 
@@ -281,7 +287,8 @@ void peer_free(struct peer *peer);
 
 void stream_reader_open(struct stream_reader *reader, struct peer *peer,
                         enum frame_kind kind);
-/* Its memory may be on the stack still; freed by stream_reader_free. */
+/* Closes the stream. Its buffers may still be in use; stream_reader_free frees
+ * them. */
 void stream_reader_close(struct stream_reader *reader);
 void stream_reader_free(struct stream_reader *reader);
 
@@ -294,13 +301,14 @@ static inline bool stream_writer_is_up(const struct stream_writer *writer)
 {
     return writer->conn != NULL;
 }
-/* Sends on this connection from now on, in place of the one before. */
+/* Takes over `conn` as the stream, replacing any previous one. */
 void stream_writer_attach(struct stream_writer *writer, struct conn *conn);
-/* False, and the message closed, if too much waits already. */
+/* Queues the message and takes it over. If the queue is full, closes the message and
+ * returns false. */
 bool stream_writer_push(struct stream_writer *writer,
                         struct raft_message *message);
 void stream_writer_flush(struct stream_writer *writer);
-/* Nothing has been sent for a while. */
+/* Sends a keepalive frame if the stream is idle. */
 void stream_writer_show_alive(struct stream_writer *writer);
 
 /* ---- pipeline.c ---------------------------------------------------------- */
@@ -309,8 +317,8 @@ void pipeline_init(struct pipeline *pipeline, struct peer *peer);
 void pipeline_close(struct pipeline *pipeline);
 bool pipeline_push(struct pipeline *pipeline, struct raft_message *message);
 void pipeline_flush(struct pipeline *pipeline);
-/* A POST of Raft's has been answered: 0 or ERR_IO with a text; tells the node
- * if the answer is that we have been removed. */
+/* Checks the response to a POST of a message or snapshot. Returns 0 for status 204,
+ * otherwise ERR_IO. Notifies the node if it reports that this member was removed. */
 int pipeline_check_response(struct peers *peers, uint64_t id, unsigned status,
                             struct bytes response, struct errmsg *msg);
 
@@ -318,9 +326,9 @@ int pipeline_check_response(struct peers *peers, uint64_t id, unsigned status,
 
 void rtt_open(struct rtt *rtt, struct peer *peer);
 void rtt_close(struct rtt *rtt);
-/* The JSON of /raft/probing. */
+/* Appends the JSON response of /raft/probing. */
 void rtt_put_health(struct buf *out, uint64_t wall_ns);
-/* The time in it; false if it isn't one. Pure. */
+/* Extracts the peer's time from that JSON. Returns false if it is invalid. Pure. */
 bool rtt_parse_health(struct bytes json, uint64_t *wall_ns);
 
 /* ---- exit_probe.c ------------------------------------------------------------- */
@@ -328,13 +336,13 @@ bool rtt_parse_health(struct bytes json, uint64_t *wall_ns);
 void death_init(struct death *death, struct peer *peer);
 void death_close(struct death *death);
 void death_stream_up(struct peer *peer, bool reader, enum frame_kind kind);
-/* After the stream has been let go of. */
+/* Call after closing a stream. If it was the last one, may start the exit probe. */
 void death_stream_ended(struct peer *peer);
 
 /* ---- upload.c ------------------------------------------------------------ */
 
-/* Ends it from the loop, with snapshot_sent(false); ends all of them, untold.
- */
+/* upload_cancel fails the upload later, from the loop, with snapshot_sent(false).
+ * uploads_close aborts all uploads without that callback. */
 void upload_cancel(struct upload *upload);
 void uploads_close(struct peers *peers);
 
@@ -348,7 +356,8 @@ void calls_close(struct peers *peers);
 
 /* ---- metrics.c ----------------------------------------------------------- */
 
-/* Ids of members; RAFT_NONE for all others together. */
+/* Registers a peer's metrics. `id` is a member id, or RAFT_NONE for all
+ * non-members. */
 void metrics_of_peer(struct peer_metrics *m, uint64_t local, uint64_t id);
 
 struct snapshot_metrics {

@@ -12,7 +12,7 @@
 /* Embedded in the caller; zeroed except for `done` before its first use. */
 struct lookup {
     /* Called once, possibly from inside lookup_start. `refusal` is NULL for a match,
-     * otherwise the reason, which is lent. */
+     * otherwise the reason, which is borrowed. */
     void (*done)(struct lookup *lookup, const char *refusal);
 
     const struct tls_session *session;
@@ -26,7 +26,7 @@ struct lookup {
 /* `session` must stay valid until `done` or lookup_cancel. */
 void lookup_start(struct net *net, struct lookup *lookup,
                   const struct tls_session *session, const char *ip);
-/* Stops waiting and refuses the peer: `done` is called from inside. */
+/* Stops waiting and refuses the peer. Calls `done` before returning. */
 void lookup_time_out(struct lookup *lookup);
 /* `done` is not called. Has no effect on a lookup that is not running. */
 void lookup_cancel(struct lookup *lookup);

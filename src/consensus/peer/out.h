@@ -7,13 +7,13 @@
 #include <stdbool.h>
 #include <uv.h>
 
-/* From here on a payload is cheaper to refer to than to copy. */
+/* Payloads of at least this size are cheaper to reference than to copy. */
 #define OUT_REF_MIN 2048
-/* So many large payloads fill one writev(2). */
+/* Maximum referenced payloads, so that all pieces fit in one writev(2). */
 #define OUT_REFS_MAX 500
 #define OUT_BUFS_MAX (2 * OUT_REFS_MAX + 1)
 
-/* A payload that belongs behind the first `at` of the copied bytes. */
+/* A referenced payload, which follows the first `at` copied bytes. */
 struct out_ref {
     size_t at;
     struct shared *owner;
@@ -30,7 +30,7 @@ struct out {
     size_t len; /* all bytes, copied or not */
 };
 
-/* Room for `extra` more bytes; the caller writes them and calls out_added. */
+/* Reserves `extra` bytes. The caller writes them and then calls out_added. */
 static inline uint8_t *out_reserve(struct out *out, size_t extra)
 {
     return buf_reserve(&out->copied, extra);
@@ -45,21 +45,21 @@ static inline void out_added(struct out *out, const uint8_t *end)
 
 void out_append(struct out *out, const void *data, size_t len);
 
-/* Copies the payload or takes a reference on its owner; copies in any case
- * where there is no owner or too many are referred to already. */
+/* Appends a payload by taking a reference on `owner`. Copies it instead if it is
+ * small, `owner` is NULL, or OUT_REFS_MAX is reached. */
 void out_payload(struct out *out, struct shared *owner, const uint8_t *data,
                  size_t len);
 
-/* Time to write what is there. */
+/* Returns true if the batch is full and should be written. */
 static inline bool out_is_full(const struct out *out, size_t bytes_max)
 {
     return out->len >= bytes_max || out->ref_count >= OUT_REFS_MAX;
 }
 
-/* The pieces in order; returns how many, at most OUT_BUFS_MAX. */
+/* Fills `pieces` for writev(2) and returns their number, at most OUT_BUFS_MAX. */
 size_t out_pieces(const struct out *out, uv_buf_t *pieces);
 
-/* Empty again; keeps a moderate amount of memory. */
+/* Empties `out`. Keeps its buffer unless that exceeds 4 MiB. */
 void out_reset(struct out *out);
 void out_close(struct out *out);
 

@@ -30,7 +30,7 @@ struct resolved {
 
 /* Embedded in the caller; zeroed except for `done` before its first use. */
 struct resolver_wait {
-    /* Called once, from the loop. `result` is lent. */
+    /* Called once, from the loop. `result` is borrowed. */
     void (*done)(struct resolver_wait *wait, const struct resolved *result);
     struct list link;
     bool waiting;
@@ -40,7 +40,8 @@ void resolver_open(struct resolver *resolver, struct net *net);
 /* Abandons the queries in flight. No caller may be waiting. */
 void resolver_close(struct resolver *resolver);
 
-/* The result of earlier queries, lent until the next call; NULL if there is none. */
+/* Returns the cached result, borrowed until the next call, or NULL if there is
+ * none. */
 const struct resolved *resolver_cached(const struct resolver *resolver,
                                        enum dns_kind kind, const char *subject);
 /* Starts a query, or joins the one in flight. */

@@ -1,26 +1,26 @@
 /* Sends a snapshot to a member in its own POST. The body is the Raft message,
  * followed by the content of a file descriptor in chunks.
  *
- *   WAITING --first bytes--> DIALING --> SENDING --end--> ANSWER --204--> sent
+ *   WAITING --first bytes--> DIALING --> SENDING --end--> RESPONSE --204--> sent
  *      |                        |           |               |
  *      `------------------------+-----------+---------------'--> failed
  *
- * It is dialed when there is something to send: the other side gives up after
- * 5 s without a byte, and making an image takes its time to begin. */
+ * The connection is dialed only when the first bytes are ready, because the receiver
+ * times out after 5 s without data, and an image can take longer to start. */
 #ifndef CHORAD_PEER_UPLOAD_H
 #define CHORAD_PEER_UPLOAD_H
 
 #include "internal.h"
 
-/* What one read of the descriptor takes. */
+/* Maximum bytes of one read from the descriptor. */
 #define UPLOAD_CHUNK ((size_t)128 << 10)
 
-/* Where the bytes come from: a pipe is read by the loop, a file by a worker. */
+/* Reads the image: a pipe on the loop, or a file on a worker thread. */
 struct source {
     struct net *net;
     int fd;
     bool is_pipe;
-    bool busy; /* a callback of libuv's is to come */
+    bool busy; /* a libuv file read is pending */
     bool closed;
     uv_pipe_t pipe;
     uv_fs_t read;
@@ -30,11 +30,12 @@ struct source {
     void *arg;
 };
 
-/* Takes the descriptor over. */
+/* Initializes the source and takes over `fd`. */
 void source_open(struct source *source, struct net *net, int fd, uint8_t *room);
-/* One read; `got` comes later. */
+/* Starts one read. Calls `got` later, or at once if the read cannot be started. */
 void source_read(struct source *source);
-/* `freed` comes when `room` and the source aren't used any more. */
+/* Closes the source. Calls `freed` once `room` and the source are no longer in
+ * use. */
 void source_close(struct source *source);
 
 #endif

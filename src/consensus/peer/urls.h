@@ -9,21 +9,21 @@ struct peer_urls {
     size_t picked;
 };
 
-/* ERR_INVALID for what is no URL with host and port, or with the path of a
- * socket. On an error nothing is left allocated. */
+/* Parses a peer URL. ERR_INVALID unless it has a host and port or a socket path.
+ * Leaves nothing allocated on error. */
 int peer_url_parse(const char *text, struct url *out, struct errmsg *msg);
 
-/* Those of the list, ended by NULL, that can be parsed; a line is logged for
- * each other one. At most 16. */
+/* Stores the first 16 valid URLs of the NULL-terminated list, and logs invalid
+ * ones. */
 void peer_urls_init(struct peer_urls *urls, const char *const *list);
-/* Several in one text, parted by commas, as in X-PeerURLs. */
+/* Like peer_urls_init, for a comma-separated list as in X-PeerURLs. */
 void peer_urls_init_text(struct peer_urls *urls, const char *text);
 void peer_urls_close(struct peer_urls *urls);
 
-/* The one to try; NULL if there is none. */
+/* Returns the URL to try next, or NULL if there is none. */
 const struct url *peer_urls_pick(const struct peer_urls *urls);
-/* The one that was `picked` couldn't be reached: the next one's turn, unless
- * another connection has found that out before. */
+/* Selects the next URL after the one at index `picked` was unreachable, unless
+ * another connection has already done so. */
 void peer_urls_rotate(struct peer_urls *urls, size_t picked);
 
 #endif

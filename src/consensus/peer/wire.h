@@ -9,7 +9,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Who we are: part of everything that is sent. */
+/* The local member's identity, which is sent in request and response headers. */
 struct wire_identity {
     uint64_t member_id;
     uint64_t cluster_id;
@@ -21,7 +21,7 @@ struct wire_identity {
 
 /* ---- reading ------------------------------------------------------------- */
 
-/* The fields that members look at. */
+/* The header fields that members read. */
 #define WIRE_FROM "X-Server-From"
 #define WIRE_VERSION "X-Server-Version"
 #define WIRE_MIN_VERSION "X-Min-Cluster-Version"
@@ -34,17 +34,17 @@ struct wire_identity {
 /* In the response that opens a stream: conn_origin as the server sees it. */
 #define WIRE_ORIGIN "X-Chorad-Origin"
 
-/* An id as members write it: hexadecimal, at most 64 bits. */
+/* Parses an id of at most 16 hexadecimal digits. Returns false if it is invalid. */
 bool wire_parse_id(const char *text, uint64_t *id);
 
 /* The minor version in the head's X-Server-Version; 0 unless it is 3.x. */
 unsigned wire_minor_version(const struct http1_reader *r);
 
-/* Whether the sender of a request may talk to us: 0, ERR_UNSUPPORTED (its
- * version), ERR_INVALID (another cluster). */
+/* Checks a request's version and cluster id. Returns 0, ERR_UNSUPPORTED for an
+ * incompatible version, or ERR_INVALID for another cluster. */
 int wire_check_sender(const struct wire_identity *self,
                       const struct http1_reader *r);
-/* etcd's texts for these two. */
+/* etcd's response texts for these two errors. */
 #define WIRE_INCOMPATIBLE "incompatible version"
 #define WIRE_CLUSTER_MISMATCH "cluster ID mismatch"
 /* The text for a peer that `admit` refuses. */
@@ -75,17 +75,18 @@ struct wire_response {
     struct bytes body;
     bool keep_alive;
     bool head_only;    /* to a HEAD request */
-    bool with_version; /* to who asked for a stream */
+    bool with_version; /* adds X-Server-Version, for stream requests */
 };
 
-/* A whole answer. Plain text of an error says that it is nothing else. */
+/* Appends a complete response. Plain-text errors get X-Content-Type-Options:
+ * nosniff. */
 void wire_put_response(struct buf *out, const struct wire_identity *self,
                        const struct wire_response *response);
-/* The head of a stream; chunks follow. */
+/* Appends the response head that opens a stream. Chunks follow it. */
 void wire_put_stream_head(struct buf *out, const struct wire_identity *self,
                           uint64_t origin);
 
-/* The size line of a chunk: 8 digits, so that it can be written last. */
+/* A chunk's size line. It always has 8 digits, so that it can be filled in last. */
 #define WIRE_CHUNK_HEAD 10
 void wire_put_chunk_head(uint8_t *p, size_t len);
 #define WIRE_CHUNK_END "\r\n"

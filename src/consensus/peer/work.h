@@ -1,5 +1,5 @@
 /* Runs blocking work for the transport: TLS handshake steps, snapshot writes and
- * DNS queries. Each job gets its own thread, so it never waits behind a client's
+ * DNS queries. Each job gets its own thread, so it never waits for a client's
  * job or another peer's job, as it would in libuv's shared pool. Callers bound
  * the number of jobs that they run at a time. */
 #ifndef CHORAD_PEER_WORK_H
