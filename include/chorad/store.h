@@ -59,95 +59,97 @@ enum store_bucket {
     STORE_MEMBERS,
     STORE_MEMBERS_REMOVED,
     STORE_META,
-    STORE_BUCKETS, /* their number */
+    STORE_BUCKETS, /* the number of buckets */
 };
 
-/* "key", "meta", ...: etcd's name. */
+/* Returns etcd's name for the bucket: "key", "meta", ... */
 const char *store_bucket_name(enum store_bucket bucket);
 
 struct store;
 
 struct store_config {
-    const char *dir;    /* member/kv; made 0700 if it isn't there */
+    const char *dir;    /* member/kv; created with mode 0700 if missing */
     uint64_t map_bytes; /* preferred initial map size; it grows as needed */
     uint64_t flush_interval_ns; /* 0: 100 ms */
-    uint32_t flush_ops;         /* flush at once from so many; 0: 10000 */
-    bool no_sync;               /* --unsafe-no-fsync */
-    bool aside;                 /* beside the store that the metrics tell of */
-    uint64_t keep_free;         /* of the disk, beside a defragmentation */
-    /* In a file of so many bytes or more the pages with the key bucket's records,
-     * which are most of it, are looked at when they are read, and all of them in
-     * the background. A damaged one is `failed` then, with ERR_CORRUPT. Until that
-     * is over, compactions and others that work on the file wait. 0: all pages
-     * are looked at before it is opened. */
+    uint32_t flush_ops; /* queued operations that trigger a flush; 0: 10000 */
+    bool no_sync;       /* --unsafe-no-fsync */
+    bool aside;         /* a temporary second store: it exports no metrics */
+    uint64_t keep_free; /* disk bytes that a defragmentation leaves free */
+    /* If the file has at least this many bytes, store_open skips the key bucket's leaf
+     * pages, which are most of the file. A background check verifies them all, and each
+     * read verifies those that it uses. If the check finds damage, `failed` is called
+     * with ERR_CORRUPT. Jobs and defragmentations wait for the check. 0: store_open
+     * verifies all pages. */
     uint64_t check_later;
 
-    /* Called on the flush thread after a batch is on disk: all operations up
-     * to `seq` can be read through new readers. The memory handed out by
-     * store_put for them is freed when the callback returns. */
+    /* Called on the flush thread after a batch is on disk: new reads see all operations
+     * up to `seq`. The memory that store_put returned for them is freed when the
+     * callback returns. */
     void (*flushed)(void *arg, uint64_t seq);
-    /* Called on the flush thread when the disk failed; the store takes no
-     * more writes and the member has to stop. */
+    /* Called when the store has failed, usually on the flush thread. The store accepts
+     * no more writes, and the member must stop. */
     void (*failed)(void *arg, int err, const struct errmsg *msg);
     void *arg;
 };
 
-/* Opens or makes the store and starts the flush thread. ERR_BUSY when
- * another process holds it, ERR_CORRUPT, ERR_IO, ERR_NOSPC. */
+/* Opens or creates the store and starts the flush thread. ERR_BUSY if another process
+ * has it open; ERR_CORRUPT, ERR_IO, ERR_NOSPC. */
 int store_open(const struct store_config *config, struct store **out,
                struct errmsg *msg);
 
-/* Flushes what is queued up to the last mark and stops the thread: no callback
- * is called any more. Readers may still read. Nothing may be queued after. */
+/* Flushes the queue up to the last mark and stops the flush thread. Afterwards no
+ * callback is called and nothing may be queued, but readers may still read. */
 void store_stop(struct store *store);
 
-/* Stops if that hasn't been done, and closes; all readers are closed. */
+/* Stops the store if necessary, and frees it. All readers must be closed. */
 void store_close(struct store *store);
 
 /* ---- writing: the loop thread only ---------------------------------- */
 
-/* Queues a put; key and value are copied. Returns the copy of the value,
- * which stays readable until `flushed` has returned for this operation's
- * sequence number. Keys up to 511 bytes (LMDB's limit). */
+/* Queues a put, copying key and value. Returns the copy of the value, which stays valid
+ * until `flushed` has returned for this operation's sequence number. The key must have
+ * 1 to 511 bytes (LMDB's limit). */
 const uint8_t *store_put(struct store *store, enum store_bucket bucket,
                          struct bytes key, struct bytes value);
-/* The same for a value given in pieces that are joined. */
+/* As store_put, with the concatenation of `pieces` as the value. */
 const uint8_t *store_putv(struct store *store, enum store_bucket bucket,
                           struct bytes key, const struct bytes *pieces,
                           size_t n);
-/* Queues a delete; deleting what isn't there is fine. */
+/* Queues a delete. The key need not exist. */
 void store_delete(struct store *store, enum store_bucket bucket,
                   struct bytes key);
 
-/* The sequence number of the newest queued operation; the first is 1. */
+/* Returns the sequence number of the newest queued operation; the first is 1. */
 uint64_t store_seq(const struct store *store);
 
-/* Ends an atomic unit: the raft entry `index` of `term` is applied. Writes
- * consistent_index and term to the meta bucket with the batch. */
+/* Queues a mark: the Raft entry `index` of `term` is completely applied. The batch that
+ * ends at this mark writes both numbers to the meta bucket. */
 void store_mark(struct store *store, uint64_t index, uint64_t term);
 
-/* Consistent index and term on disk at open (0 when new). */
+/* Returns the consistent index and term that the file had when it was opened or
+ * replaced; 0 for a new store. */
 void store_consistent_index(const struct store *store, uint64_t *index,
                             uint64_t *term);
-/* Highest marked index known to be on disk. Any thread. */
+/* Returns the highest marked index known to be on disk. Any thread. */
 uint64_t store_flushed_index(const struct store *store);
 
-/* Bytes queued and not yet flushed. Any thread; the node slows proposals
- * down by it. */
+/* Returns the bytes queued and not yet flushed, by which the node throttles proposals.
+ * Any thread. */
 uint64_t store_pending_bytes(const struct store *store);
-/* Flushes are suspended or slow, because the file is being copied. Any thread. */
+/* Returns true while the file is being copied or replaced, which delays flushes. Any
+ * thread. */
 bool store_is_defragmenting(const struct store *store);
 
-/* Calls done(arg, err) on the flush thread once everything queued before is
- * on disk, without waiting for the interval; what isn't marked yet counts as
- * queued and is waited for. Any thread. */
+/* Requests a flush without waiting for the interval. Calls done(arg, err) on the flush
+ * thread once all operations queued so far are on disk, including those that still lack
+ * a mark. Any thread. */
 void store_flush(struct store *store, void (*done)(void *arg, int err),
                  void *arg);
 
-/* The same for a thread that can wait: blocks until it is on disk, or the store
- * has failed. Not on the loop. */
+/* As store_flush, but blocks until the operations are on disk or the store has failed.
+ * Not on the loop thread. */
 int store_flush_wait(struct store *store);
-/* As store_flush_wait; but ERR_CANCELED as soon as another thread has set
+/* As store_flush_wait, but returns ERR_CANCELED as soon as another thread has set
  * `canceled` and called store_flush_canceled. */
 int store_flush_wait_unless(struct store *store, const atomic_bool *canceled);
 void store_flush_canceled(struct store *store);
@@ -156,41 +158,40 @@ void store_flush_canceled(struct store *store);
 
 struct store_txn;
 
-/* One step of a long job, inside a write transaction that commits after it
- * returns. Returns the pause in nanoseconds before the next step, 0 for none,
- * or -1 when the job is done; `finished` is then called after that
- * transaction is on disk. Once a store_txn_* call has failed, the step's
- * transaction is dropped and the job ends with that error. */
+/* Runs one step of a job, in a write transaction that commits after it returns. Returns
+ * the pause in nanoseconds before the next step, 0 for none, or -1 if the job is done;
+ * `finished` is then called after the commit. If a store_txn_* call fails, the
+ * transaction is aborted and the job ends with that error. */
 typedef int64_t (*store_step_cb)(void *arg, struct store_txn *txn);
 
-/* Somebody waits for a job that has to wait itself, see check_later. Any
- * thread. */
+/* Lets the background page check (see `check_later`) run at full speed. Call it when a
+ * caller waits for work that the check delays, such as a job. Any thread. */
 void store_unthrottle_check(struct store *store);
 
-/* Queues a job; it starts after everything queued before is on disk. Jobs run
- * one after the other; flushing goes on between the steps. Any thread. On
- * store_close an unfinished job is dropped and `finished` is called with
- * ERR_STOPPED. */
+/* Queues a job, which starts once all operations queued before it are on disk. Jobs run
+ * one at a time, and flushing continues between their steps. At shutdown an unfinished
+ * job is dropped and `finished` is called with ERR_STOPPED. Any thread. */
 void store_job(struct store *store, store_step_cb step,
                void (*finished)(void *arg, int err), void *arg);
 
-/* A stop is near: jobs end now as store_close would end them, those that still
- * come, too, while all else goes on. A stop that waits for the calls under way
- * would else wait for a whole compaction. Any thread. */
+/* Ends all current and future jobs with ERR_STOPPED, while the store keeps working.
+ * Call it early in shutdown, which would otherwise wait for a whole compaction when it
+ * drains the calls in progress. Any thread. */
 void store_end_jobs(struct store *store);
-/* That has been called: hashes end with ERR_STOPPED, as defragmentations do. */
+/* Returns true after store_end_jobs. Hashes and defragmentations then also end with
+ * ERR_STOPPED. */
 bool store_ends_jobs(const struct store *store);
 
-/* What becomes of a record that is visited. */
+/* The action that store_txn_scan takes on a visited record. */
 enum store_verdict {
     STORE_KEEP,
     STORE_DROP,
-    STORE_STOP, /* it stays, and none behind it is visited */
+    STORE_STOP, /* keep the record and end the scan */
 };
 typedef enum store_verdict (*store_judge_cb)(void *arg, struct bytes key,
                                              struct bytes value);
 
-/* Goes through the bucket in key order from `from` (inclusive) on. */
+/* Calls `judge` for each record of the bucket in key order, from `from` (inclusive). */
 int store_txn_scan(struct store_txn *txn, enum store_bucket bucket,
                    struct bytes from, store_judge_cb judge, void *arg);
 int store_txn_put(struct store_txn *txn, enum store_bucket bucket,
@@ -203,8 +204,8 @@ struct store_reader;
 int store_reader_open(struct store *store, struct store_reader **out);
 void store_reader_close(struct store_reader *reader);
 
-/* A read transaction on the newest flushed state, until store_read_end. Keep
- * it short: pages freed meanwhile can't be used again. */
+/* Begins a read transaction on the newest flushed state. End it soon with
+ * store_read_end: LMDB cannot reuse pages that are freed while it is open. */
 int store_read_begin(struct store_reader *reader);
 void store_read_end(struct store_reader *reader);
 
@@ -213,146 +214,146 @@ struct store_long_read {
     uint64_t file_at_begin; /* store_size().file when it began */
     uint64_t growth_bytes;  /* how far the file may exceed store_size().total */
 };
-/* Its owner calls this often, also while waiting, and ends the transaction on
- * ERR_TIMEOUT: the file has grown too much, or the map must be resized. */
+/* Checks whether a long read may continue. Its owner must call this often, also while
+ * waiting, and end the transaction on ERR_TIMEOUT: the file has grown too much, or the
+ * map must be resized. */
 int store_check_long_read(const struct store *store,
                           const struct store_long_read *read,
                           struct errmsg *msg);
 
-/* Inside begin/end; the bytes are valid until the end. ERR_NOTFOUND;
- * ERR_CORRUPT when the record's CRC doesn't match (the corrupt callback of
- * store_on_corrupt has been called). */
+/* Looks up a key in the open read transaction. *value is valid until store_read_end.
+ * ERR_NOTFOUND; ERR_CORRUPT if the record's CRC does not match, after calling the
+ * callback of store_on_corrupt. */
 int store_get(struct store_reader *reader, enum store_bucket bucket,
               struct bytes key, struct bytes *value);
 
-/* The bytes are valid as those of store_get. 0 goes on, an error or
- * STORE_ENOUGH ends the scan and is what it returns. */
+/* A visitor returns 0 to continue. An error or STORE_ENOUGH ends the scan and becomes
+ * its result. Key and value are valid until store_read_end. */
 #define STORE_ENOUGH 1
 typedef int (*store_visit_cb)(void *arg, struct bytes key, struct bytes value);
 
-/* Visits records in key order from `from` (inclusive) on; ERR_CORRUPT as above.
- * visit may call store_get, but not scan the same bucket. */
+/* Visits records in key order from `from` (inclusive). ERR_CORRUPT as for store_get.
+ * `visit` may call store_get, but must not scan the same bucket. */
 int store_scan(struct store_reader *reader, enum store_bucket bucket,
                struct bytes from, store_visit_cb visit, void *arg);
 
-/* Visits all records of a bucket as of now, with a reader of its own: for a
- * start. 0, ERR_CORRUPT, or what visit returned. */
+/* Visits all flushed records of a bucket with a temporary reader, typically at startup.
+ * Returns 0, ERR_CORRUPT, or the result of `visit`. */
 int store_load(struct store *store, enum store_bucket bucket,
                store_visit_cb visit, void *arg);
 
-/* What to call, on the reading thread, when a record fails its CRC: raises
- * the CORRUPT alarm. */
+/* Sets the callback for a record that fails its CRC. It runs on the reading thread; the
+ * node uses it to raise the CORRUPT alarm. */
 void store_on_corrupt(struct store *store,
                       void (*corrupt)(void *arg, enum store_bucket bucket,
                                       struct bytes key),
                       void *arg);
 
-/* How many records the bucket has; inside begin/end. */
+/* Returns the number of records in the bucket. Needs an open read transaction. */
 uint64_t store_count(struct store_reader *reader, enum store_bucket bucket);
 
-/* ---- a store made at once ------------------------------------------------ */
+/* ---- bulk loading ---- */
 
-/* Records that come sorted, bucket by bucket, become a store much quicker than
- * through the queue; memory is bounded. It is to be opened as any other, once
- * all is there. */
+/* Creates a store from records that are sorted within each bucket, in bounded memory
+ * and much faster than through the queue. Open the result with store_open. */
 struct store_builder;
 
-/* Begins anew in the directory: what is there goes. `bytes` is what the
- * records will take, roughly. */
+/* Starts a new store in `dir`, deleting the directory's contents. `bytes` is the
+ * approximate size of all records. */
 int store_builder_open(const char *dir, uint64_t bytes,
                        struct store_builder **out, struct errmsg *msg);
 
-/* Adds a record behind those its bucket has. The bytes are lent for the time of
- * the call. ERR_INVALID: not behind them; ERR_UNSUPPORTED: a key that LMDB
- * can't take; ERR_NOMEM, ERR_NOSPC, ERR_IO. After an error only close. */
+/* Appends a copy of a record to its bucket. ERR_INVALID: the key is not greater than
+ * the previous one; ERR_UNSUPPORTED: LMDB cannot store a key of this length; ERR_NOMEM,
+ * ERR_NOSPC, ERR_IO. After an error, only store_builder_close is allowed. */
 int store_builder_put(struct store_builder *builder, enum store_bucket bucket,
                       struct bytes key, struct bytes value, struct errmsg *msg);
 
-/* On 0 the store is complete and durable. Only close may follow. */
+/* Completes the store and makes it durable. Only store_builder_close may follow. */
 int store_builder_finish(struct store_builder *builder, struct errmsg *msg);
 
-/* Frees it; the directory stays, finished or not. NULL is fine. */
+/* Frees the builder, which may be NULL. The directory stays, finished or not. */
 void store_builder_close(struct store_builder *builder);
 
-/* ---- what somebody keeps beside it ---- */
+/* ---- stamps ---- */
 
-/* Who keeps a file that only fits these contents, or later ones, leaves its
- * stamp here: another store, or an older state of this one, doesn't have it. */
+/* A stamp ties an external file, the index checkpoint, to these contents or later ones.
+ * Another store, or an older state of this one, lacks the stamp. */
 #define STORE_STAMPS 2
 
-/* Those that the store had when it was opened; zeros: none. */
+/* Returns the stamps that the store had when it was opened; 0 means none. */
 void store_stamps(const struct store *store, uint64_t stamps[STORE_STAMPS]);
-/* Changes when other contents take the place of these. Any thread. */
+/* Returns a counter that changes when the contents are replaced. Any thread. */
 uint64_t store_generation(const struct store *store);
-/* Puts these in the place of those that are there, when all that was queued
- * before is on disk. ERR_CANCELED: the store isn't that generation any more.
- * Blocks: one thread at a time, not the loop. Also after store_stop. */
+/* Replaces the stamps once all operations queued before are on disk. ERR_CANCELED:
+ * `generation` is no longer current. Blocks; one thread at a time, not the loop thread.
+ * Also works after store_stop. */
 int store_stamp(struct store *store, const uint64_t stamps[STORE_STAMPS],
                 uint64_t generation, struct errmsg *msg);
 
-/* ---- looking whether it is sound ---------------------------------------- */
+/* ---- verification ---- */
 
 struct store_verify {
-    bool records; /* their CRCs, too, not only the pages they lie on */
-    bool later;   /* not the pages with the key bucket's records */
-    /* A damaged record was found; what it returns other than 0 ends the
-     * search. NULL: the first one does. */
+    bool records; /* also verify the records' CRCs, not only the pages */
+    bool later;   /* skip the key bucket's leaf pages */
+    /* Called for each damaged record; a nonzero result ends the verification. NULL: the
+     * first damaged record ends it. */
     int (*damaged)(void *arg, const char *what);
     int (*progress)(void *arg, uint64_t done, uint64_t total); /* optional */
     void *arg;
 };
 
-/* Reads the file of a store that nobody has open, without LMDB, which trusts
- * what it finds: that every page is in its place and its contents in order, and
- * that none is used twice or free as well. store_open does it first. 0: all is
- * well, apart from what `damaged` was told; ERR_CORRUPT names page and reason;
+/* Verifies the file of a store that is not open, without LMDB, which validates nothing.
+ * Checks each page's number and key order, and that no page is used twice or is both
+ * used and free. store_open runs this first. Returns 0 if there is no damage other than
+ * that reported to `damaged`. ERR_CORRUPT: `msg` names the page and the reason;
  * ERR_NOTFOUND, ERR_IO. */
 int store_verify(const char *dir, const struct store_verify *config,
                  struct errmsg *msg);
 
-/* Keeps members and tools away from the store in the directory until the file
- * is closed. ERR_BUSY. */
+/* Locks the store in `dir` against other members and tools until the caller closes *fd.
+ * ERR_BUSY if it is already locked. */
 int store_lock(const char *dir, int *fd, struct errmsg *msg);
 
-/* ---- another store in this one's place ---- */
+/* ---- replacing the contents ---- */
 
-/* As when a member gets all of its state from another one. Nothing may be
- * queued but what is marked, and nothing from the first half to the second. */
+/* A snapshot is installed in two steps. All queued operations must be marked before the
+ * first step, and nothing may be queued between the steps. */
 
-/* First half: flushes, then `with`, which lies in a directory of its own and
- * has been stopped, gives its file to this store's directory. Jobs end with
- * ERR_CANCELED, the flush rests. From now on a restart finds the contents of
- * `with`. Blocks: a worker. After an error nothing is certain but that either
- * file is whole. */
+/* Step 1: flushes, pauses the flush thread, ends jobs with ERR_CANCELED, and renames
+ * the file of `with` over this store's file. A restart then finds the contents of
+ * `with`, which must be stopped and have its own directory. After an error either file
+ * may be in place, but it is complete. Blocks; call it on a worker. */
 int store_replace(struct store *store, struct store *with, struct errmsg *msg);
-/* Second half, the loop: readers see the contents of `with`, readers under way
- * end on the old ones; the flush goes on. `with` then has what this store had,
- * and is to be closed, by a worker. */
+/* Step 2, on the loop thread: switches new reads to the contents of `with` and resumes
+ * flushing. Open reads finish on the old file. `with` then owns the old file, and a
+ * worker must close it. */
 void store_replaced(struct store *store, struct store *with);
 
-/* ---- the whole ------------------------------------------------------ */
+/* ---- size, defragmentation and hash ---- */
 
 struct store_size {
-    uint64_t total;  /* high-water mark of bytes in live pages since the last
-                        defragmentation; what the quota is measured against.
-                        Queued operations are counted in by estimate. */
-    uint64_t in_use; /* bytes in live pages now, queued ones counted in */
-    uint64_t file;   /* length of the file */
+    /* High-water mark of `in_use` since the last defragmentation; the quota applies to
+     * this. */
+    uint64_t total;
+    /* Bytes in live pages, plus an estimate for queued operations. */
+    uint64_t in_use;
+    uint64_t file; /* length of the file */
 };
 
-/* Any thread, no I/O. */
+/* Returns the store's sizes without I/O. Any thread. */
 struct store_size store_size(const struct store *store);
 
-/* Copies compactly to a new file and swaps it in; writes are queued meanwhile
- * and go on. Flushes first, and waits up to a second for jobs, so that a
- * compaction just begun is in it. Blocks the calling thread: a worker, not one
- * that is inside store_read_begin. One at a time: ERR_BUSY; ERR_IO, ERR_NOSPC:
- * the old file is still in use. */
+/* Replaces the file with a compact copy; writes are queued meanwhile. First flushes,
+ * and waits up to a second for jobs, so that the copy benefits from a recent
+ * compaction. Blocks; call it on a worker that has no read transaction open. ERR_BUSY:
+ * another defragmentation is running. After ERR_IO or ERR_NOSPC the old file stays in
+ * use, unless the directory sync after the rename failed: that fails the store. */
 int store_defrag(struct store *store, struct errmsg *msg);
 
-/* CRC-32C over all buckets in name order: name, then each key and value; the
- * meta keys term, consistent_index and storageVersion left out (etcd's
- * Maintenance.Hash). Flushes first. Blocks: a worker. */
+/* Computes etcd's Maintenance.Hash: the CRC-32C of each bucket's name, keys and values,
+ * in name order, without the meta keys term, consistent_index and storageVersion.
+ * Flushes first. Blocks; call it on a worker. */
 int store_hash(struct store *store, uint32_t *hash);
 
 #endif

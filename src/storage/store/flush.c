@@ -9,8 +9,9 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* Of what has piled up during a defragmentation: so much goes with each batch, and
- * more than the other doesn't wait. */
+/* The backlog is the operations that were queued while the thread was parked. Each
+ * batch takes BACKLOG_STEP_BYTES of it. Anything beyond BACKLOG_MAX_BYTES is flushed at
+ * once. */
 #define BACKLOG_STEP_BYTES ((uint64_t)256 << 10)
 #define BACKLOG_MAX_BYTES ((uint64_t)32 << 20)
 
@@ -19,8 +20,8 @@ static bool is_pending(const struct store *store)
     return store->published.entries != store->flushed.entries;
 }
 
-/* Called with the lock held; once awake the thread looks at everything. A
- * parked one isn't woken: it waits for store_unpark alone, and looks then. */
+/* Wakes the flush thread, which then rechecks all its conditions. Needs the lock. A
+ * parked thread waits only for store_unpark, and rechecks them after that. */
 static void wake_flush(struct store *store)
 {
     if (store->state != FLUSH_IDLE && store->state != FLUSH_TIMED)
@@ -29,7 +30,7 @@ static void wake_flush(struct store *store)
     pthread_cond_signal(&store->wake);
 }
 
-/* ---- the loop's side ---------------------------------------------------- */
+/* ---- called on the loop thread ---- */
 
 void store_mark(struct store *store, uint64_t index, uint64_t term)
 {
@@ -37,21 +38,20 @@ void store_mark(struct store *store, uint64_t index, uint64_t term)
 
     store_ops_append_mark(ops, index, term);
     store_publish_counts(store);
-    /* The flush thread sees nothing behind the newest mark, and so never half
-     * of what an entry has changed. */
+    /* The flush thread sees the queue only up to the newest mark, so it never writes
+     * part of an entry's changes. */
     pthread_mutex_lock(&store->lock);
     store->published_place = ops->tail;
     store->published = ops->count;
-    /* A wake-up for each entry would cost more than writing it: while the
-     * thread sleeps out an interval only a full batch or a waiter is worth
-     * one. */
+    /* Waking the thread for each entry would cost more than writing the entry. During a
+     * timed sleep, wake it only for a full batch or a waiter. */
     if (store->state == FLUSH_IDLE || store->wanted > store->flushed.entries ||
         ops->count.seq - store->flushed.seq >= store->config.flush_ops)
         wake_flush(store);
     pthread_mutex_unlock(&store->lock);
 }
 
-/* ---- anybody's side ------------------------------------------------------ */
+/* ---- called on any thread ---- */
 
 uint64_t store_want_all(struct store *store)
 {
@@ -102,7 +102,7 @@ void store_end_jobs(struct store *store)
     pthread_mutex_lock(&store->lock);
     store->ends_jobs = true;
     wake_flush(store);
-    /* Also who waits to begin. */
+    /* Also wake a defragmentation that waits in store_claim_file. */
     pthread_cond_broadcast(&store->parked);
     pthread_mutex_unlock(&store->lock);
 }
@@ -112,7 +112,7 @@ bool store_ends_jobs(const struct store *store)
     return atomic_load_explicit(&store->ends_jobs, memory_order_relaxed);
 }
 
-/* A thread that waits for a flush, on its own stack. */
+/* The state of a thread that waits for a flush. It is on that thread's stack. */
 struct blocked {
     struct store *store;
     bool done;
@@ -131,9 +131,9 @@ static void end_blocked(void *arg, int err)
     pthread_mutex_unlock(&store->lock);
 }
 
-/* False: it has been taken off the list, and end_blocked is about to run.
- * Called with the lock held. The caller has to wait for it then: what it writes
- * to lies on the caller's stack. */
+/* Removes the waiter of `b` from the list. Needs the lock. Returns false if the flush
+ * thread has already removed it and is about to call end_blocked. The caller must then
+ * keep waiting, because end_blocked writes to the caller's stack. */
 static bool forget_blocked(struct store *store, const struct blocked *b)
 {
     struct flush_waiter **link = &store->waiters;
@@ -172,7 +172,8 @@ int store_flush_wait(struct store *store)
     return store_flush_wait_unless(store, NULL);
 }
 
-/* With the lock, so that none is between its look at the flag and its wait. */
+/* Takes the lock so that the wake-up cannot fall between a waiter's test of its flag
+ * and its wait. */
 void store_flush_canceled(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
@@ -213,8 +214,8 @@ void store_fail(struct store *store, int err, const struct errmsg *msg)
     if (strstr(msg->text, store->dir) == NULL)
         (void)err_wrap(&full, err, "%s/" STORE_FILE, store->dir);
     pthread_mutex_lock(&store->lock);
-    /* First of all, so that none begins to wait for a thread that does nothing
-     * any more. */
+    /* Set this first, so that no caller starts to wait for a flush thread that will
+     * write nothing more. */
     store->failed = err;
     pthread_cond_broadcast(&store->parked);
     pthread_mutex_unlock(&store->lock);
@@ -228,7 +229,7 @@ void store_fail(struct store *store, int err, const struct errmsg *msg)
 void store_flush_stop(struct store *store)
 {
     pthread_mutex_lock(&store->lock);
-    /* It needs the thread, to park it and to let it go on. */
+    /* A running defragmentation needs the flush thread, to park and unpark it. */
     while (store->defragging)
         pthread_cond_wait(&store->parked, &store->lock);
     store->stopping = true;
@@ -236,11 +237,13 @@ void store_flush_stop(struct store *store)
     pthread_mutex_unlock(&store->lock);
 }
 
-/* ---- the thread's side ---- */
+/* ---- the flush thread ---- */
 
-/* These are called with the lock held and give it up while they work. */
+/* The static functions below need the lock, and release it during I/O and callbacks. */
 
-/* True if there were some: more may have come meanwhile. */
+/* Completes the waiters whose operations are flushed, or all waiters if `err` is set.
+ * Returns true if there were any: the lock was then released, so the caller must
+ * recheck the state. */
 static bool serve_waiters(struct store *store, int err)
 {
     struct flush_waiter **link = &store->waiters;
@@ -259,8 +262,8 @@ static bool serve_waiters(struct store *store, int err)
     }
     if (ready == NULL)
         return false;
-    /* Without the lock: end_blocked takes it itself, and others may ask for the
-     * next flush. */
+    /* Call them without the lock: end_blocked takes it, and other callbacks may request
+     * another flush. */
     pthread_mutex_unlock(&store->lock);
     while (ready != NULL) {
         struct flush_waiter *waiter = ready;
@@ -273,7 +276,7 @@ static bool serve_waiters(struct store *store, int err)
     return true;
 }
 
-/* The head of the list, which is the one that runs. */
+/* Ends the running job, which is the head of the list. */
 static void end_job(struct store *store, int err)
 {
     struct store_job *job = store->jobs;
@@ -286,7 +289,7 @@ static void end_job(struct store *store, int err)
         job->finished(job->arg, err);
     free(job);
     pthread_mutex_lock(&store->lock);
-    /* A defragmentation may be waiting for the last one (await_jobs). */
+    /* A defragmentation may be waiting for the last job (await_jobs). */
     pthread_cond_broadcast(&store->parked);
 }
 
@@ -316,9 +319,9 @@ static void limit_backlog(struct store *store)
         store->backlog = queued;
 }
 
-/* In one batch the arrears would keep the disk from the log for as long as a hundred
- * writes take. Each has as much as is new, and a step more: they dwindle under any
- * load. */
+/* Chooses where the next batch ends. Flushing the whole backlog in one batch would
+ * delay WAL syncs by about 100 writes. Each batch therefore takes as many bytes as were
+ * newly queued, plus one step, so the backlog shrinks under any load. */
 static struct batch_end end_of_batch(struct store *store)
 {
     bool awaited = store->stopping || store->wanted > store->flushed.entries;
@@ -347,15 +350,15 @@ static void flush_batch(struct store *store)
     err = store_batch_run(store, &end, &place, &mark, &msg);
     if (err == 0) {
         atomic_store(&store->flushed_index, mark.index);
-        /* The callback first, the memory after it: until it returns, readers
-         * may hold records that lie in the queue. */
+        /* Free the operations only after the callback: until it returns, readers may
+         * hold pointers to records in the queue. */
         if (store->config.flushed != NULL)
             store->config.flushed(store->config.arg, mark.count.seq);
         store_ops_release(&store->ops, place);
         atomic_store(&store->flushed_bytes, mark.count.bytes);
     } else {
-        /* Nothing is released: what was applied can be read from memory until
-         * the member has stopped, and the log has all of it. */
+        /* Free nothing: readers can use the applied records in memory until the member
+         * has stopped, and the WAL still has all of them. */
         store_fail(store, err, &msg);
     }
     pthread_mutex_lock(&store->lock);
@@ -387,8 +390,8 @@ static void run_job_step(struct store *store, struct store_job *job)
             now + ((uint64_t)pause_ns > throttle_ns ? (uint64_t)pause_ns
                                                     : throttle_ns);
     }
-    /* A job that has failed by itself ends alone; the disk takes the member
-     * with it. */
+    /* A job's own error ends only that job. A disk error fails the store, which stops
+     * the member. */
     if (err < 0 && disk_failed)
         store_fail(store, err, &msg);
     pthread_mutex_lock(&store->lock);
@@ -400,7 +403,7 @@ static bool batch_due(struct store *store, uint64_t now)
 {
     if (!is_pending(store))
         return false;
-    /* The interval begins with the first write that waits. */
+    /* The interval starts with the first unflushed write. */
     if (store->due_ns == 0)
         store->due_ns = now + store->config.flush_interval_ns;
     return store->stopping || now >= store->due_ns ||
@@ -408,8 +411,9 @@ static bool batch_due(struct store *store, uint64_t now)
            store->published.seq - store->flushed.seq >= store->config.flush_ops;
 }
 
-/* A job begins behind all that was queued before it: a compaction, when it is
- * on disk that it was asked for. LMDB has to know all pages by then. */
+/* A job starts only after all operations queued before it are flushed, so a compaction
+ * deletes nothing until its scheduled revision is on disk. It also waits for the page
+ * check, because LMDB must not read unverified pages. */
 static bool job_may_run(const struct store *store)
 {
     const struct store_job *job = store->jobs;
@@ -418,8 +422,8 @@ static bool job_may_run(const struct store *store)
            job->entries <= store->flushed.entries;
 }
 
-/* A stop doesn't wait for one: what a compaction hasn't done yet is gone on with
- * at the next start. */
+/* Shutdown does not wait for jobs. The next startup resumes an unfinished
+ * compaction. */
 static bool job_due(const struct store *store, uint64_t now)
 {
     return job_may_run(store) && !store->stopping &&
@@ -443,14 +447,15 @@ static void sleep_until(struct store *store, uint64_t until)
     store->state = FLUSH_RUNS;
 }
 
-/* UINT64_MAX: until it is woken. Neither batches nor jobs follow a failure. */
+/* Returns when the next batch or job step is due, or UINT64_MAX to sleep until woken. A
+ * failed store runs neither. */
 static uint64_t next_time(const struct store *store)
 {
     uint64_t until = UINT64_MAX;
 
     if (store->failed != 0)
         return until;
-    /* batch_due has just been asked, and has set the interval's end. */
+    /* The preceding call of batch_due has set due_ns. */
     if (is_pending(store))
         until = store->due_ns;
     if (job_may_run(store) && store->jobs->not_before_ns < until)
@@ -458,7 +463,7 @@ static uint64_t next_time(const struct store *store)
     return until;
 }
 
-/* True if there was something to do. */
+/* Runs the batch, stamp write and job step that are due. Returns true if any was. */
 static bool do_what_is_due(struct store *store)
 {
     bool worked = false;
@@ -468,7 +473,7 @@ static bool do_what_is_due(struct store *store)
         worked = true;
     }
     worked = store_serve_stamping(store) || worked;
-    /* Batches and steps take turns, whatever the load. */
+    /* Batches and job steps alternate, so that neither starves the other. */
     if (store->failed == 0 && job_due(store, clock_mono_ns())) {
         run_job_step(store, store->jobs);
         worked = true;
@@ -476,7 +481,8 @@ static bool do_what_is_due(struct store *store)
     return worked;
 }
 
-/* Parked in here, between two batches, so that the file is whole. */
+/* Waits for store_unpark. This runs between transactions, so the file is consistent
+ * while it is copied. */
 static void park(struct store *store)
 {
     store->state = FLUSH_PARKED;
@@ -495,9 +501,9 @@ void *store_flush_main(void *arg)
     (void)pthread_setname_np(pthread_self(), "flush");
     pthread_mutex_lock(&store->lock);
     for (;;) {
-        /* First those who wait for what has just been written; a store that has
-         * failed does nothing else any more. Parking comes before batches: no
-         * stream of writes can put a defragmentation off. */
+        /* Serve the waiters of the last batch first. A failed store only completes
+         * requests with its error. Parking precedes batches, so that continuous writes
+         * cannot delay a defragmentation. */
         if (serve_waiters(store, store->failed))
             continue;
         if (store->failed != 0)
@@ -519,7 +525,7 @@ void *store_flush_main(void *arg)
     store_end_stamping(store, ERR_STOPPED);
     while (store->jobs != NULL)
         end_job(store, ERR_STOPPED);
-    /* An answer may bring the next waiter. */
+    /* A callback may add another waiter. */
     while (serve_waiters(store, ERR_STOPPED)) {
     }
     pthread_mutex_unlock(&store->lock);

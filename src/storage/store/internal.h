@@ -17,21 +17,21 @@
 
 /* ---- records ---------------------------------------------------------- */
 
-/* The CRC-32C of a record, over bucket name, key and value. */
+/* Returns the CRC-32C of a record, over bucket name, key and value. */
 uint32_t store_record_crc(enum store_bucket bucket, struct bytes key,
                           struct bytes value);
-/* Takes the CRC off what LMDB gave; false if it doesn't match. */
+/* Sets *value to the stored bytes without their CRC. Returns false on a mismatch. */
 bool store_record_check(enum store_bucket bucket, struct bytes key,
                         struct bytes disk, struct bytes *value);
 
 /* ---- the queue -------------------------------------------------------- */
 
-/* Operations lie one behind the other in blocks, 8-byte aligned:
+/* Operations are stored consecutively in blocks, 8-byte aligned:
  *
  *   head {kind, bucket, key_len, value_len}, key, value, 4 bytes for the CRC
  *
- * The CRC is filled in by the flush thread, so that LMDB takes value and CRC
- * in one piece from where they are. */
+ * The flush thread fills in the CRC, so that it can pass value and CRC to LMDB in one
+ * piece without a copy. */
 enum op_kind {
     OP_PUT = 1,
     OP_DELETE,
@@ -47,20 +47,20 @@ struct op {
     uint8_t data[];
 };
 
-/* Totals since open, up to some place in the queue. */
+/* Totals since open, up to some position in the queue. */
 struct ops_count {
     uint64_t seq;     /* puts and deletes */
-    uint64_t entries; /* those and marks */
+    uint64_t entries; /* puts, deletes and marks */
     uint64_t bytes;   /* memory */
-    uint64_t pages;   /* bytes they will take in the file, estimated */
+    uint64_t pages;   /* estimated bytes in the file */
 };
 
-/* Lies in the queue as an operation does: `kind` comes first in both. */
+/* A mark in the queue. As in struct op, `kind` is the first byte. */
 struct op_mark {
     uint8_t kind;
     uint64_t index;
     uint64_t term;
-    struct ops_count count; /* up to and with this mark */
+    struct ops_count count; /* up to and including this mark */
 };
 
 struct ops_block {
@@ -75,8 +75,8 @@ struct ops_place {
     size_t at;
 };
 
-/* The writer's end belongs to the loop thread, the reader's to the flush
- * thread; what lies between is handed over by the store's lock. */
+/* The queue. The loop thread owns `tail`, and the flush thread `head`. The operations
+ * between them are handed over under the store's lock. */
 struct ops {
     struct ops_place tail;
     struct ops_count count; /* of all that was queued */
@@ -90,48 +90,50 @@ struct ops {
 void store_ops_init(struct ops *ops);
 void store_ops_close(struct ops *ops);
 
-/* Appends; the caller fills in key and value. `pages` goes to the totals. */
+/* Appends an operation; the caller fills in key and value. Adds `pages` to the
+ * totals. */
 struct op *store_ops_append(struct ops *ops, enum op_kind kind,
                             enum store_bucket bucket, size_t key_len,
                             size_t value_len, uint64_t pages);
 void store_ops_append_mark(struct ops *ops, uint64_t index, uint64_t term);
 
-/* The operation at `place`, which moves behind it. */
+/* Returns the operation at `place`, and advances `place` past it. */
 struct op *store_ops_next(struct ops_place *place);
-/* Frees what lies before `place`, the reader's new end. */
+/* Advances the head to `place`, and frees the blocks before it. */
 void store_ops_release(struct ops *ops, struct ops_place place);
 
 /* ---- one generation of the file ---------------------------------------- */
 
-/* Held by the store and by each reader with a transaction on it; closed with
- * the last reference, so that a reader under way survives a defragmentation. */
+/* An open LMDB file. The store and each reader with a transaction on it hold a
+ * reference, so that an open read survives a defragmentation. */
 struct store_env {
     atomic_uint refs;
-    bool retired; /* the last one posts `unused` instead of closing */
+    bool retired; /* the last unref posts `unused` instead of closing */
     sem_t unused;
     MDB_env *mdb;
     MDB_dbi dbi[STORE_BUCKETS];
     MDB_dbi main;
     unsigned page_size;
-    /* check.c: the key bucket's leaves aren't for LMDB yet. */
+    /* check.c: the key bucket's leaves are unverified, so LMDB must not read them. */
     atomic_bool unchecked;
     /* map.c: the whole map, read-only. Set only for the page check. */
     struct bytes map;
-    bool own_map; /* it isn't LMDB's */
+    bool own_map; /* `map` is a separate mapping, not LMDB's */
 };
 
-/* map.c: for a file whose buckets are there. */
+/* map.c: sets env->map. The file's buckets must exist. */
 int store_map_open(struct store_env *env, const char *path, struct errmsg *msg);
 void store_map_close(struct store_env *env);
 
-/* map_size.c. The size for a map that holds `used` bytes and replaces one of `mapped`
- * bytes: `preferred` or more if the address space allows. 0: not even `used` fits. */
+/* map_size.c: returns the size for a map that holds `used` bytes and replaces one of
+ * `mapped` bytes: `preferred` or more if the address space allows. Returns 0 if not
+ * even `used` fits. */
 uint64_t store_map_size(uint64_t used, uint64_t preferred, uint64_t mapped);
 /* Enlarges the map, if needed and possible, for a transaction that adds about
  * `write_bytes`. No transaction may be open on `env`. */
 void store_env_reserve(struct store_env *env, uint64_t write_bytes);
-/* The same for a store that has readers; it may wait for them. Flush thread only,
- * without the lock. */
+/* As store_env_reserve, for a store that has readers; it may wait for them. Flush
+ * thread only, without the lock. */
 void store_reserve(struct store *store, uint64_t write_bytes);
 
 /* lmdb_format.c. ERR_UNSUPPORTED if the loaded library is too new. */
@@ -150,23 +152,23 @@ int store_env_open(const char *path, const struct env_config *config,
 void store_env_unref(struct store_env *env);
 void store_env_close(struct store_env *env);
 
-/* Bytes in live pages as `txn` sees them: all buckets, the directory of the
- * buckets and the two meta pages. LMDB's list of free pages is left out: it
- * changes within the commit itself, and weighs nothing. */
+/* Computes the bytes in live pages as `txn` sees them: all buckets, the bucket
+ * directory and the two meta pages. LMDB's free list is omitted, because it changes
+ * during the commit and is small. */
 int store_env_in_use(const struct store_env *env, MDB_txn *txn,
                      uint64_t *bytes);
 
-/* How many records each bucket has now. LMDB's result. */
+/* Counts the records of each bucket. Returns an LMDB error code. */
 int store_env_count(const struct store_env *env, size_t counts[STORE_BUCKETS]);
 
-/* The high-water mark of in_use, a record beside the buckets' own in LMDB's
- * unnamed database: not part of the contents, but kept over a restart. */
+/* Read and write the high-water mark of in_use. It is a record in LMDB's unnamed
+ * database, so it survives a restart without being part of any bucket. */
 int store_env_get_high_water(const struct store_env *env, MDB_txn *txn,
                              uint64_t *bytes);
 int store_env_put_high_water(const struct store_env *env, MDB_txn *txn,
                              uint64_t bytes);
 
-/* The stamps, kept in the same way. */
+/* Read and write the stamps, which are stored in the same way. */
 int store_env_get_stamps(const struct store_env *env, MDB_txn *txn,
                          uint64_t stamps[STORE_STAMPS]);
 int store_env_put_stamps(const struct store_env *env, MDB_txn *txn,
@@ -174,11 +176,11 @@ int store_env_put_stamps(const struct store_env *env, MDB_txn *txn,
 
 uint64_t store_env_file_size(const struct store_env *env);
 
-/* Tells a full disk from a broken one: LMDB says EIO of a write that only the
- * space cut short. */
+/* Returns whether the disk is full. LMDB reports a short write as EIO, even if lack of
+ * space caused it. */
 bool store_env_disk_full(const struct store_env *env);
 
-/* How much a record adds to the file, overflow pages included. */
+/* Estimates the bytes that a record adds to the file, including overflow pages. */
 uint64_t store_env_estimate(unsigned page_size, size_t key_len,
                             size_t value_len);
 
@@ -189,14 +191,14 @@ int store_err(struct errmsg *msg, int mdb_err, const char *what);
 
 struct flush_waiter {
     struct flush_waiter *next;
-    uint64_t entries; /* waits for so many to be on disk */
+    uint64_t entries; /* the count of flushed queue entries to wait for */
     void (*done)(void *arg, int err);
     void *arg;
 };
 
 struct store_job {
     struct store_job *next;
-    uint64_t entries; /* starts when so many are on disk */
+    uint64_t entries; /* starts when this many queue entries are flushed */
     uint64_t not_before_ns;
     store_step_cb step;
     void (*finished)(void *arg, int err);
@@ -206,15 +208,15 @@ struct store_job {
 struct store_txn {
     struct store *store;
     MDB_txn *mdb;
-    int err; /* the first one: the step does not commit */
+    int err; /* the first error; the step then does not commit */
     struct errmsg *msg;
 };
 
-/* store_stamp, on its caller's stack. */
+/* A pending store_stamp call, on its caller's stack. */
 struct stamping {
     const uint64_t *stamps;
     uint64_t generation;
-    uint64_t entries; /* waits for so many to be on disk */
+    uint64_t entries; /* the count of flushed queue entries to wait for */
     struct errmsg *msg;
     bool done;
     int err;
@@ -222,9 +224,9 @@ struct stamping {
 
 enum flush_state {
     FLUSH_RUNS,
-    FLUSH_IDLE,  /* sleeps until there is something */
-    FLUSH_TIMED, /* sleeps until the interval is over */
-    FLUSH_PARKED /* keeps its hands off the file, for a defragmentation */
+    FLUSH_IDLE,  /* sleeps until it is woken */
+    FLUSH_TIMED, /* sleeps until a batch or a job step is due */
+    FLUSH_PARKED /* paused while the file is copied or replaced */
 };
 
 struct store_metrics {
@@ -247,7 +249,8 @@ struct store {
     uint64_t stamps[STORE_STAMPS]; /* at open */
     _Atomic uint64_t generation;
 
-    /* The loop's side; the atomics are what others may read of it. */
+    /* Written by the loop thread, or the flush thread for flushed_*. Other threads may
+     * read only the atomics. */
     struct ops ops;
     unsigned page_size;
     _Atomic uint64_t queued_entries;
@@ -263,26 +266,29 @@ struct store {
     pthread_cond_t parked;    /* defragmentation and close wait here */
     pthread_cond_t unblocked; /* store_flush_wait waits here */
     enum flush_state state;
-    struct ops_place published_place; /* behind the newest mark */
+    struct ops_place published_place; /* just after the newest mark */
     struct ops_count published;
     struct ops_count flushed;
-    uint64_t wanted; /* entries somebody waits for */
+    uint64_t wanted; /* queue entries that a caller needs flushed */
     struct flush_waiter *waiters;
     struct store_job *jobs;
     struct store_job **jobs_tail;
     struct stamping *stamping;
-    bool checking; /* the file is to be read, and LMDB to append, only */
-    bool ended;    /* the thread does nothing any more */
+    /* The page check is running: LMDB may only append to the key bucket. */
+    bool checking;
+    bool ended; /* the flush thread has left its loop */
     bool stopping;
     atomic_bool ends_jobs;
     atomic_bool defragging; /* also read without the lock */
     bool park;
     int failed;
     pthread_t thread;
-    bool stopped;     /* the thread has ended */
-    uint64_t due_ns;  /* the flush thread's own: the interval's end, or 0 */
-    uint64_t backlog; /* its own, too: bytes of the queue that may wait */
-    uint64_t next_remap_ns;  /* its own: no attempt before, unless urgent */
+    bool stopped;    /* the flush thread has been joined */
+    uint64_t due_ns; /* flush thread only: the interval's end, or 0 */
+    /* Flush thread only: queued bytes that later batches may take. */
+    uint64_t backlog;
+    /* Flush thread only: no remap before this time, unless urgent. */
+    uint64_t next_remap_ns;
     atomic_bool remap_waits; /* long reads must end */
 
     /* Under `size_lock`. */
@@ -298,14 +304,14 @@ struct store {
     struct store_reader *readers;
 
     struct store_check *check;     /* from open to stop */
-    atomic_bool check_unthrottled; /* somebody waits for its end */
+    atomic_bool check_unthrottled; /* a caller waits for the check */
 
-    /* The defragmentation's, and the close's. */
+    /* Used only by defragmentation and store_close. */
     struct retiree *retirees;
     atomic_bool stop_retiring;
 };
 
-/* Lets other threads see the loop's totals. */
+/* Publishes the loop thread's totals to other threads. */
 static inline void store_publish_counts(struct store *store)
 {
     const struct ops_count *count = &store->ops.count;
@@ -320,63 +326,68 @@ static inline void store_publish_counts(struct store *store)
 
 struct batch_end {
     struct ops_place place;
-    uint64_t bytes; /* or at the first mark that counts so many */
+    /* Also stop at the first mark whose count.bytes reaches this. */
+    uint64_t bytes;
 };
 
-/* batch.c. One transaction with the operations from `place` on, up to a mark
- * not behind `end`, bounded in size. On success *place and *mark are where it
- * ended. */
+/* batch.c: commits the operations from `place` on in one transaction of bounded size,
+ * which ends at a mark no later than `end`. On success, sets *place and *mark to where
+ * it ended. */
 int store_batch_run(struct store *store, const struct batch_end *end,
                     struct ops_place *place, struct op_mark *mark,
                     struct errmsg *msg);
 
-/* Commits with the high-water mark brought up to date; the transaction is gone
- * afterwards whatever comes. */
+/* Updates the high-water mark and commits. Frees the transaction even on failure. */
 int store_commit(struct store *store, MDB_txn *txn, uint64_t flushed_pages,
                  struct errmsg *msg);
 
 /* flush.c */
 void *store_flush_main(void *arg);
-/* The member has to stop: tells the `failed` callback. */
+/* Puts the store into the failed state and calls the `failed` callback. The member must
+ * stop. */
 void store_fail(struct store *store, int err, const struct errmsg *msg);
-/* The thread ends once what is marked is on disk. */
+/* Asks the flush thread to exit once all marked operations are on disk. First waits for
+ * a running defragmentation. */
 void store_flush_stop(struct store *store);
-/* Everything queued now is to be flushed without waiting for the interval; what
- * isn't marked yet, as soon as it is. With the lock held. Returns how many
- * entries that are. */
+/* Requests a flush of everything queued so far without waiting for the interval;
+ * unmarked operations follow as soon as they are marked. Returns the count of queue
+ * entries to wait for. Needs the lock. */
 uint64_t store_want_all(struct store *store);
-/* Keeps the flush thread away from the file until store_unpark. */
+/* Pauses the flush thread between two batches until store_unpark. Blocks until it is
+ * paused, or returns the error of a failed store. */
 int store_park(struct store *store);
 void store_unpark(struct store *store);
-/* While the flush thread is parked: ends all jobs. */
+/* Ends all jobs with ERR_CANCELED. The flush thread must be parked. */
 void store_cancel_jobs(struct store *store);
 
 /* defrag.c */
-/* Others stay away from the file until store_release_file. ERR_BUSY unless it
- * `replaces` the file; ERR_STOPPED. */
+/* Excludes other defragmentations and replacements until store_release_file. If one is
+ * running, waits if `replaces` is set, and otherwise returns ERR_BUSY. ERR_STOPPED. */
 int store_claim_file(struct store *store, bool replaces, struct errmsg *msg);
 void store_release_file(struct store *store);
 
-/* stamp.c. On the flush thread, with the lock held, which it gives up meanwhile:
- * true if there was one to write. */
+/* stamp.c: writes the pending stamps if they are due, and returns true if it did. Flush
+ * thread only; needs the lock, and releases it while writing. */
 bool store_serve_stamping(struct store *store);
-/* Nothing is written any more; whoever waits is told. With the lock held. */
+/* Completes a pending store_stamp call with `err`. Needs the lock. */
 void store_end_stamping(struct store *store, int err);
 
-/* check.c. Before anything is written; its thread needs the flush thread. */
+/* check.c: starts the background page check. Call it before the first write, with the
+ * flush thread running. */
 int store_start_check(struct store *store, struct errmsg *msg);
 void store_stop_check(struct store *store);
-/* flush.c: what waited for it goes on. */
+/* flush.c: ends the `checking` state, so that jobs and defragmentations can start. */
 void store_end_check(struct store *store);
 
-/* direct.c: the key bucket as that transaction sees it; to be closed before its
- * end. The bytes are as they lie on disk. ERR_CORRUPT from each. */
+/* direct.c: reads the key bucket without LMDB, as `txn` sees it. Close it before the
+ * transaction ends. Values include their CRC. Open, scan and get may return
+ * ERR_CORRUPT. */
 struct store_direct;
 int store_direct_open(const struct store_env *env, MDB_txn *txn,
                       struct store_direct **out);
-/* Says in the log what damage it has met. */
+/* Logs any damage that was found, and frees `direct`. */
 void store_direct_close(struct store_direct *direct);
-/* The visitor returns what that of store_scan does, and so does the scan. */
+/* The results of the visitor and the scan are as for store_scan. */
 typedef int (*store_disk_cb)(void *arg, struct bytes key, struct bytes data);
 int store_early_scan(struct store_direct *direct, struct bytes from,
                      store_disk_cb visit, void *arg);
@@ -384,15 +395,15 @@ int store_early_get(struct store_direct *direct, struct bytes key,
                     struct bytes *data);
 
 /* job.c */
-/* One step of the job in a transaction of its own. `disk_failed` tells a
- * failure of the store from one of the job. */
+/* Runs one step of the job in its own transaction. Sets *disk_failed if an error is a
+ * failure of the store rather than of the job alone. */
 int store_job_step(struct store *store, struct store_job *job,
                    int64_t *pause_ns, bool *disk_failed, struct errmsg *msg);
 
 /* read.c */
-/* Makes `env` the one that new read transactions see, takes idle readers off
- * the old one and leaves the busy ones to end. The old one's reference is the
- * caller's: closing the last one takes its time. */
+/* Switches new read transactions to `env`. Idle readers release the old file now, and
+ * active ones when they end. Returns the store's reference to the old file; dropping
+ * the last reference can be slow. */
 struct store_env *store_swap_env(struct store *store, struct store_env *env);
 /* Blocks new reads and waits for the open ones to end. False: some outlasted the
  * timeout, and reads continue. After true, call store_resume_readers. */
@@ -402,7 +413,7 @@ unsigned store_readers_active(struct store *store);
 void store_report_corrupt(struct store *store, enum store_bucket bucket,
                           struct bytes key);
 
-/* builder.c: as store_builder_open, in a file that is empty or isn't there. */
+/* builder.c: as store_builder_open, for a file that is empty or absent. */
 int store_builder_open_file(const char *dir, const char *name,
                             struct env_config config,
                             struct store_builder **out, struct errmsg *msg);
@@ -410,15 +421,16 @@ int store_builder_stamp(struct store_builder *builder,
                         const uint64_t stamps[STORE_STAMPS],
                         struct errmsg *msg);
 
-/* copy.c. With the flush thread parked: writes all records to STORE_FILE_TMP, which
- * isn't there, and syncs it; it will be about `expected` bytes long at most. */
+/* copy.c: writes all records to STORE_FILE_TMP, which must not exist, and syncs it.
+ * `expected` is an approximate upper bound of its size. The flush thread must be
+ * parked. */
 int store_copy(struct store *store, uint64_t expected, struct errmsg *msg);
 
-/* retire.c. Takes over the store's reference to a generation that has been
- * replaced and whose name is gone, durably. */
+/* retire.c: takes over the store's reference to a replaced file, and frees the file in
+ * the background after its last reader. The rename over it must be durable. */
 void store_retire(struct store *store, struct store_env *env);
-/* Ends the threads that are done; all of them, at once, when the store closes
- * and nobody reads any more. */
+/* Joins the retire threads that have finished. With `all`, hurries and joins every one;
+ * no reader may be open then. */
 void store_retired_join(struct store *store, bool all);
 
 /* metrics.c */

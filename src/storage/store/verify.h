@@ -1,8 +1,8 @@
 /* Describes LMDB's file format (version 0.9, 64 bit, little endian) for verify*.c.
  *
  *   page, 16 bytes   number u64 | pad u16 | flags u16 | lower u16 | upper u16
- *                    (an overflow page has its count of pages, u32, for the
- *                    last two); then `lower`-16 / 2 offsets of nodes, u16
+ *                    (an overflow page has its page count, u32, in place of
+ *                    the last two); then `lower`-16 / 2 offsets of nodes, u16
  *   node, 8 bytes    lo u16 | hi u16 | flags u16 | key bytes u16; key, data
  *                    a leaf's: lo, hi are the data's length; flag 1: the data
  *                    is the number of an overflow page; flag 2: a database
@@ -14,7 +14,7 @@
  *                    database of free pages (its pad: the page size) |
  *                    main database | last page u64 | transaction u64
  *
- * Pages 0 and 1 are metas, that of the newer transaction counts. The list of
+ * Pages 0 and 1 are meta pages; the newer transaction's applies. The list of
  * free pages: by transaction, {count u64, page numbers u64 descending}. */
 #ifndef CHORAD_STORE_VERIFY_H
 #define CHORAD_STORE_VERIFY_H
@@ -55,23 +55,23 @@ struct verify {
     uint64_t size; /* of the file */
     uint32_t page_bytes;
     struct lmdb_meta meta;
-    uint8_t *seen; /* a bit per page; NULL: those of one leaf are looked at */
+    uint8_t *seen; /* a bit per page; NULL when checking single leaves */
     const struct store_verify *config;
     uint64_t done; /* pages */
     struct errmsg *msg;
     const char *path;
 };
 
-/* One tree, and what its pages come to. */
+/* The state of verifying one B+tree. `is` holds the counts found so far. */
 struct verify_tree {
     struct verify *v;
     const char *name;
-    enum store_bucket bucket; /* STORE_BUCKETS: none of ours */
+    enum store_bucket bucket; /* STORE_BUCKETS: one of LMDB's own trees */
     struct lmdb_db is;
-    bool numbers;   /* keys are u64 in this machine's order */
-    bool no_leaves; /* they are to be there, all but the last aren't read */
-    uint16_t depth; /* as its record says */
-    /* What a leaf's node is to be looked at for; 0 or an error. */
+    bool numbers;   /* keys are u64 in host byte order */
+    bool no_leaves; /* only count the leaves; read just the last one */
+    uint16_t depth; /* from the tree's database record */
+    /* Called for each node of a leaf. Returns 0 or an error. */
     int (*node)(struct verify_tree *tree, uint64_t page, struct bytes key,
                 struct bytes data, uint16_t flags);
 };
@@ -80,34 +80,37 @@ struct verify_tree {
 void verify_blame(struct verify *v, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* The same, as an error. A macro, for the analyzer to see that it is one. */
+/* As verify_blame, and yields ERR_CORRUPT. A macro, so that the static analyzer sees
+ * the error. */
 #define verify_damaged(v, ...) (verify_blame((v), __VA_ARGS__), ERR_CORRUPT)
 
-/* How far it is; what the callback returned. */
+/* Calls the progress callback, and returns its result. */
 int verify_report(struct verify *v);
 
-/* verify_page.c: the metas; the tree's pages, every one in its place and
- * nowhere else, in order, as many as its record says. */
+/* verify_page.c: validates the meta pages and sets v->meta. */
 int verify_metas(struct verify *v);
 struct lmdb_db verify_read_db(const uint8_t *in);
+/* Verifies a tree: each page has the right number and is used once, the keys are in
+ * order, and the counts match `db`. */
 int verify_tree(struct verify_tree *tree, const struct lmdb_db *db);
-/* Buckets and free pages, as the meta has them: none is used twice. */
+/* Verifies all buckets and the free list, and that no page is used twice. */
 int verify_trees(struct verify *v);
 
-/* Keys have to be >= min and < max; no data: unbounded. */
+/* Keys must be >= min and < max. NULL data means unbounded. */
 struct verify_bounds {
     struct bytes min;
     struct bytes max;
 };
-/* Down from the root, by branches that have been looked at, to the leaf that the
- * key belongs to. */
+/* Finds the leaf that the key belongs to, and its bounds. The branch pages must already
+ * be verified. */
 int verify_find_leaf(struct verify_tree *tree, uint64_t root, struct bytes key,
                      uint64_t *leaf, struct verify_bounds *bounds);
-/* One leaf, and what it has elsewhere. */
+/* Verifies one leaf and its overflow pages. */
 int verify_one_leaf(struct verify_tree *tree, uint64_t leaf,
                     const struct verify_bounds *bounds);
 
-/* Notes that the page is in use, or free. */
+/* Marks the page as used or free. ERR_CORRUPT if it is out of range or already
+ * marked. */
 int verify_mark(struct verify *v, uint64_t page, const char *what);
 
 #endif
