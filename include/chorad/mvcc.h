@@ -54,17 +54,18 @@ struct mvcc_rev {
 };
 
 struct mvcc_config {
-    uint32_t compact_batch;    /* records a step; 0: 1000 */
+    uint32_t compact_batch;    /* records per step; 0: 1000 */
     uint64_t compact_pause_ns; /* between steps; 0: 10 ms */
-    bool only_reads; /* a compaction that was cut off isn't gone on with */
-    bool aside;      /* only to be swapped in: no metrics, nothing is resumed */
+    bool only_reads;           /* do not resume an interrupted compaction */
+    bool aside; /* opened for mvcc_swap: no metrics, no resumed compaction */
 
-    /* Where checkpoints of the index are kept, by which a start needn't read all
-     * records: the store's directory; NULL: there are none. */
+    /* The directory for index checkpoints, which is the store's; NULL: no
+     * checkpoints. */
     const char *checkpoint_dir;
-    uint64_t checkpoint_ns; /* how often one may be written; 0: only as asked */
-    /* The process ends with mvcc_close, and the kernel takes the index's memory:
-     * to free ten million keys one by one takes as long as to write them. */
+    /* Minimum interval between checkpoints; 0: only on mvcc_checkpoint. */
+    uint64_t checkpoint_ns;
+    /* The process exits after mvcc_close, which therefore does not free the index:
+     * freeing ten million keys one by one takes as long as writing them. */
     bool ends_process;
 };
 
@@ -72,23 +73,21 @@ struct mvcc_config {
  * lessor can attach it. */
 typedef void (*mvcc_lease_cb)(void *arg, int64_t lease, struct bytes key);
 
-/* Builds the index, from its checkpoint and what came after it, or from all the
- * store has, and resumes a compaction that a crash cut
- * off. The store must outlive it. */
+/* Builds the index from the checkpoint and the newer records, or from all records, and
+ * resumes an interrupted compaction. The store must outlive the mvcc. */
 int mvcc_open(struct store *store, const struct mvcc_config *config,
               mvcc_lease_cb lease, void *arg, struct mvcc **out,
               struct errmsg *msg);
 
-/* Between store_stop and store_close, with all readers closed: no callback of
- * the store may come here any more. A compaction that was running ended with
- * ERR_STOPPED and goes on at the next open. */
+/* Frees the mvcc. Call it between store_stop and store_close, so that no store callback
+ * can reach it, and with all readers closed. A running compaction has ended with
+ * ERR_STOPPED, and the next mvcc_open resumes it. */
 void mvcc_close(struct mvcc *mvcc);
 
-/* Takes over what `with`, opened aside on the other store, has made of it, the
- * moment store_replaced puts that in this one's place (which this calls), and
- * resumes a compaction. Readers go on: those in the middle of a range finish
- * it, at the same revision. `with` then has what was here before, and is to be
- * closed, before its store, by a worker. The loop. */
+/* Takes over the index and revisions of `with`, which was opened with `aside` on
+ * `with_store`. Calls store_replaced under the same lock, then resumes any interrupted
+ * compaction. Ranges in progress continue at their revision. `with` then owns the old
+ * index; a worker must close it before its store. Loop thread only. */
 void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store);
 
 /* Queues an empty record at `rev`, which is above the store's revision, and a compaction
@@ -96,60 +95,64 @@ void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store);
  * that is open on the store must not be written to again. */
 void mvcc_bump_store(struct store *store, int64_t rev);
 
-/* Whether the directory has a checkpoint, fitting or not; and that it goes, for
- * good. */
+/* Returns whether `dir` has a checkpoint file, even one that does not match the
+ * store. */
 bool mvcc_has_checkpoint(const char *dir);
+/* Removes the checkpoint file durably. A failure is only logged. */
 void mvcc_drop_checkpoint(const char *dir);
 
-/* Writes a checkpoint of the index. ERR_BUSY while a compaction is under way.
- * Blocks: a worker, and only where checkpoint_ns is 0. */
+/* Writes a checkpoint of the index. ERR_BUSY while a compaction is running. Blocks;
+ * call it on a worker, and only if checkpoint_ns is 0. */
 int mvcc_checkpoint(struct mvcc *mvcc, struct errmsg *msg);
 
-/* To be called from the store's `flushed` callback. Returns when no reader
- * looks at the flushed records' memory any more. */
+/* Removes the flushed records from the tail, and waits until no reader uses their
+ * memory. Call it from the store's `flushed` callback. */
 void mvcc_flushed(struct mvcc *mvcc, uint64_t seq);
 
-/* Current revision (1 when nothing was ever written). Any thread. */
+/* Returns the current revision, 1 before the first write. Any thread. */
 int64_t mvcc_revision(const struct mvcc *mvcc);
-/* Compacted revision, -1 before the first compaction. Any thread. */
+/* Returns the compacted revision, -1 before the first compaction. Any thread. */
 int64_t mvcc_compacted(const struct mvcc *mvcc);
 
 /* ---- reading ---------------------------------------------------------- */
 
-/* A thread's own way in; not shared between threads. */
+/* A handle for reading. Each thread needs its own. */
 struct mvcc_reader;
 
 int mvcc_reader_open(struct mvcc *mvcc, struct mvcc_reader **out);
 void mvcc_reader_close(struct mvcc_reader *reader);
 
-/* How much more a reader may look at, where others wait for its thread. */
+/* The work that a reader may still do, to bound how long it occupies its thread. */
 struct mvcc_budget {
-    int64_t keys;  /* in the index; each is a fraction of a microsecond */
+    /* Index keys to scan; each takes a fraction of a microsecond. */
+    int64_t keys;
     int64_t bytes; /* of records read, and MVCC_RECORD_COST for each */
 };
-/* What finding a record takes, in bytes that could be copied meanwhile. */
+/* The cost of finding a record, as the bytes that could be copied in that time. */
 #define MVCC_RECORD_COST 128
 
-/* All ranges that are read together share it: the one that would need more
- * ends with ERR_TOOBIG. NULL: from now on there is no bound again. */
+/* Charges the reader's following ranges to `budget`. A range that exceeds it fails with
+ * ERR_TOOBIG. NULL removes the limit. */
 void mvcc_reader_bound(struct mvcc_reader *reader, struct mvcc_budget *budget);
 
 enum mvcc_want {
     MVCC_COUNT,   /* nothing is visited */
     MVCC_KEYS,    /* from the index alone: record, lease and value are empty */
     MVCC_RECORDS, /* with the stored record */
-    /* The same for the first `bytes` of them. Those behind are measured, by
-     * the index alone: record has a length and no data. */
+    /* As MVCC_RECORDS for the first `bytes` bytes of records. Later records are only
+     * measured, from the index: `record` has a length but no data. */
     MVCC_MEASURE,
 };
 
 struct mvcc_range {
     struct bytes key;
-    struct bytes end; /* empty: that one key; "\0": key and all above;
-                         else up to, not including. end <= key: nothing */
-    int64_t rev;      /* <= 0: the current one */
-    int64_t limit;    /* how many are visited; <= 0: all */
-    int64_t enough;   /* counting may end behind so many keys; <= 0: never */
+    /* Exclusive; empty: only `key`; "\0": all keys from `key` on; otherwise the range
+     * is empty if end <= key. */
+    struct bytes end;
+    int64_t rev;   /* <= 0: the current one */
+    int64_t limit; /* maximum number of keys to visit; <= 0: all */
+    /* Counting may stop after this many keys; <= 0: count all. */
+    int64_t enough;
     enum mvcc_want want;
     size_t bytes; /* with MVCC_MEASURE */
 };
@@ -162,34 +165,35 @@ struct mvcc_kv {
     struct bytes record; /* the encoded mvccpb.KeyValue */
 };
 
-/* Called in key order. The bytes are valid during the call only. 0 goes on, an
- * error or MVCC_ENOUGH ends the range and is what it returns. */
+/* A visitor is called in key order, with bytes that are valid only during the call. It
+ * returns 0 to continue. An error or MVCC_ENOUGH ends the range and becomes its
+ * result. */
 #define MVCC_ENOUGH 1
 typedef int (*mvcc_visit_cb)(void *arg, const struct mvcc_kv *kv);
 
 struct mvcc_range_result {
-    int64_t rev;   /* the current revision when the range began; set before
+    int64_t rev; /* the current revision when the range began; set before
                       the first visit */
-    int64_t count; /* keys in the range at the revision asked for, whatever
-                      the limit */
+    /* Keys in the range at the requested revision, regardless of `limit`. */
+    int64_t count;
 };
 
-/* ERR_FUTURE_REV, ERR_COMPACTED, ERR_CORRUPT, ERR_TOOBIG (see
- * mvcc_reader_bound), or what visit returned. A long
- * range lets go of the lock between chunks and goes on at its revision; should
- * a compaction pass that revision meanwhile: ERR_COMPACTED. */
+/* Visits and counts the keys of a range. Returns 0, ERR_FUTURE_REV, ERR_COMPACTED,
+ * ERR_CORRUPT, ERR_TOOBIG (see mvcc_reader_bound), or the result of `visit`. A long
+ * range releases the lock between chunks and continues at the same revision. It fails
+ * with ERR_COMPACTED if a compaction passes that revision meanwhile. */
 int mvcc_range(struct mvcc_reader *reader, const struct mvcc_range *range,
                mvcc_visit_cb visit, void *arg,
                struct mvcc_range_result *result);
 
-/* The key's newest change up to rev, which is at most the current one; for a
- * deletion version and create_rev are 0. The key is the caller's, there is no
- * record. ERR_NOTFOUND. What a compaction has taken, or is about to, may be
- * missing or not. */
+/* Finds the key's newest change at or before `rev`, which must not exceed the current
+ * revision. out->key borrows `key`, and out->record is empty. For a deletion, version
+ * and create_rev are 0. ERR_NOTFOUND. A change that a compaction removes may or may not
+ * still be found. */
 int mvcc_last_change(struct mvcc_reader *reader, struct bytes key, int64_t rev,
                      struct mvcc_kv *out);
 
-/* Splits an encoded mvccpb.KeyValue; pieces borrowed. ERR_MALFORMED. */
+/* The fields of an mvccpb.KeyValue. */
 struct mvcc_fields {
     struct bytes key;
     struct bytes value;
@@ -198,11 +202,12 @@ struct mvcc_fields {
     int64_t version;
     int64_t lease;
 };
+/* Decodes a record; key and value point into it. ERR_MALFORMED. */
 int mvcc_decode(struct bytes record, struct mvcc_fields *fields);
-/* The revision that is a record's key in the store. ERR_MALFORMED. */
+/* Decodes a key of the key bucket into its revision. ERR_MALFORMED. */
 int mvcc_decode_rev(struct bytes key, struct mvcc_rev *rev, bool *tombstone);
 
-/* A change, in revision order. */
+/* A put or a deletion of one key. */
 struct mvcc_change {
     struct mvcc_rev rev;
     bool tombstone;
@@ -211,35 +216,34 @@ struct mvcc_change {
 };
 typedef int (*mvcc_change_cb)(void *arg, const struct mvcc_change *change);
 
-/* A piece of the past: the changes with from <= main <= to. */
+/* Selects the changes with from <= main <= to. */
 struct mvcc_past {
     int64_t from;
     int64_t to;
-    int64_t max_revs; /* how many distinct main revisions at most */
-    /* No revision begins behind as many bytes of records; 0: no bound. The first
-     * one is visited whole in any case. */
+    int64_t max_revs; /* maximum number of main revisions */
+    /* No further revision is started after this many bytes of records; 0: no limit. The
+     * first revision is always visited completely. */
     size_t max_bytes;
     int64_t from_sub; /* the changes of `from` before this one are skipped */
 };
 
-/* Visits them; sets *next to the first main revision not visited (to + 1 when
- * all were; those after the current one don't count). ERR_COMPACTED when `from`
- * is below the compacted revision, also if that happens meanwhile: then what
- * was visited may have gaps. If `visit` returns MVCC_ENOUGH, so does this, and *next
- * is undefined. For watchers that start in the past. */
+/* Visits the selected changes in revision order, for watchers that start in the past.
+ * Sets *next to the first main revision not visited: min(to, current revision) + 1 if
+ * all were. ERR_COMPACTED if `from` is below the compacted revision, or falls below it
+ * during the call; the visited changes may then have gaps. If `visit` returns
+ * MVCC_ENOUGH, so does this function, and *next is undefined. */
 int mvcc_changes(struct mvcc_reader *reader, const struct mvcc_past *past,
                  mvcc_change_cb visit, void *arg, int64_t *next);
 
 /* ---- writing: the loop thread only ------------------------------------ */
 
-/* One transaction at a time: all its changes share main = revision + 1.
- * Readers see nothing of it before mvcc_txn_end. Ranges and deletes report their
- * work with fiber_spend, while they hold no lock. */
+/* Begins a write transaction; only one may be open. All its changes share main =
+ * revision + 1, and readers see none before mvcc_txn_end. Ranges and deletes report
+ * their work with fiber_spend, while they hold no lock. */
 void mvcc_txn_begin(struct mvcc *mvcc);
 
-/* A range as the transaction sees it: earlier writes of its own included;
- * range.rev > 0 reads the past. result->rev is revision + 1 once something
- * was written. */
+/* As mvcc_range, but sees the transaction's own writes; range.rev > 0 reads the past.
+ * result->rev is revision + 1 once the transaction has written. */
 int mvcc_txn_range(struct mvcc *mvcc, const struct mvcc_range *range,
                    mvcc_visit_cb visit, void *arg,
                    struct mvcc_range_result *result);
@@ -250,10 +254,10 @@ void mvcc_txn_bound(struct mvcc *mvcc, struct mvcc_budget *budget);
 void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
                   int64_t lease);
 
-/* Deletes the live keys of [key, end) (forms as in struct mvcc_range) in key
- * order; returns how many. */
+/* Deletes the live keys of [key, end) in key order, and returns their number. `end` is
+ * as in struct mvcc_range. */
 int64_t mvcc_txn_delete(struct mvcc *mvcc, struct bytes key, struct bytes end);
-/* The same, and calls `deleted` with each key. */
+/* As mvcc_txn_delete, and calls `deleted` with each key. */
 int64_t mvcc_txn_delete_each(struct mvcc *mvcc, struct bytes key,
                              struct bytes end,
                              void (*deleted)(void *arg, struct bytes key),
@@ -265,9 +269,9 @@ void mvcc_txn_delete_keys(struct mvcc *mvcc, const struct bytes *keys,
 /* A revision with more changes is large: they are not listed in memory. */
 #define MVCC_LISTED_MAX 4096
 
-/* The changes so far, in order; their bytes stay valid until the store
- * operation behind them is flushed, the array until the next begin. Returns NULL for
- * a large revision, whose changes mvcc_changes can read. */
+/* Returns the transaction's changes so far, in order, and their number in *n. Their
+ * bytes stay valid until they are flushed, and the array until the next mvcc_txn_begin.
+ * Returns NULL for a large revision, whose changes mvcc_changes can read. */
 const struct mvcc_change *mvcc_txn_changes(const struct mvcc *mvcc, size_t *n);
 
 /* The lowest and the highest of some keys. */
@@ -275,17 +279,18 @@ struct mvcc_span {
     struct bytes first;
     struct bytes last;
 };
-/* Of the changes so far, of which there is at least one. Valid as their bytes are. */
+/* Returns the lowest and highest key that the transaction has changed; there must be
+ * one. The bytes stay valid until they are flushed. */
 struct mvcc_span mvcc_txn_span(const struct mvcc *mvcc);
 
-/* Publishes; returns the current revision: one more than before if anything
- * was written. The store_mark is the caller's. */
+/* Publishes the transaction and returns the current revision, which has increased by
+ * one if anything was written. The caller must call store_mark. */
 int64_t mvcc_txn_end(struct mvcc *mvcc);
 
-/* Compacts up to rev: from now on older revisions can't be read. Records go in
- * the background; `done` (may be NULL) is called on the flush thread when they
- * are gone from the disk. ERR_COMPACTED when rev <= compacted, ERR_FUTURE_REV
- * when rev > revision; nothing is called then. */
+/* Compacts up to `rev`. Reads of older revisions fail at once, and their records are
+ * deleted in the background. `done`, which may be NULL, is called on the flush thread
+ * when they are gone from the disk. ERR_COMPACTED if rev <= compacted, ERR_FUTURE_REV
+ * if rev > revision; `done` is not called then. */
 int mvcc_compact(struct mvcc *mvcc, int64_t rev,
                  void (*done)(void *arg, int err), void *arg);
 
@@ -297,25 +302,24 @@ struct mvcc_hash {
     int64_t hash_rev;
 };
 
-/* etcd's HashKV (docs/reference/formats.md), the stored compaction hashes
- * included. rev 0: the current one, unless a compaction at 0 has stored a
- * hash; below 0: of no records. Flushes first, then reads: blocks, a
- * worker's job. */
+/* Computes etcd's HashKV at `rev` (docs/reference/formats.md), or returns the hash that
+ * a compaction at `rev` has stored. Otherwise rev 0 means the current revision, and a
+ * negative one hashes no records. Flushes first. Blocks; call it on a worker. */
 int mvcc_hash_kv(struct mvcc *mvcc, int64_t rev, struct mvcc_hash *out);
 
-/* The newest stored compaction hashes, at most max (10 are kept), oldest
- * first; returns how many. Any thread. */
+/* Copies the newest `max` stored compaction hashes (10 are kept), oldest first, and
+ * returns their number. Any thread. */
 size_t mvcc_hashes(struct mvcc *mvcc, struct mvcc_hash *out, size_t max);
 
-/* Maintenance.Hash: store_hash and the current revision, timed for the
- * metrics. Blocks, a worker's job. */
+/* Returns store_hash and the current revision for Maintenance.Hash, and records the
+ * duration in a metric. Blocks; call it on a worker. */
 int mvcc_hash(struct mvcc *mvcc, uint32_t *hash, int64_t *rev);
 
-/* ---- numbers ----------------------------------------------------------- */
+/* ---- statistics ---- */
 
 struct mvcc_stats {
-    uint64_t keys;        /* entries of the index, deleted ones that are not
-                             yet compacted included */
+    /* Keys in the index, including deleted ones that are not yet compacted. */
+    uint64_t keys;
     uint64_t index_bytes; /* memory of the index, estimated */
     uint64_t tail_records;
 };

@@ -9,14 +9,15 @@
 
 struct compact_request {
     int64_t rev;
-    int64_t prev; /* the compacted revision before */
-    /* That compaction had finished, so that this one's hash may be stored. */
+    int64_t prev; /* the previous compacted revision */
+    /* The previous compaction had finished, so this one's hash may be stored. */
     bool complete;
-    void (*done)(void *arg, int err); /* the flush thread; or NULL */
+    /* Runs on the flush thread; may be NULL. */
+    void (*done)(void *arg, int err);
     void *arg;
 };
 
-/* Queues the background part. */
+/* Queues the store job that prunes the index and deletes the records. */
 void compact_start(struct mvcc *mvcc, const struct compact_request *request);
 
 #endif

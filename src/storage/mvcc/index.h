@@ -1,39 +1,41 @@
 /* Defines the index: a B+tree of all keys in order, whose leaves hold the key bytes.
  *
- * A node remembers how many leading bytes all keys that belong into it share
- * (known from the separators around it; at the tree's edges, where there is none on
- * one side, an inner node has those that its own separators share). A leaf has those bytes once, and of
- * each key what is behind them, packed in one piece of memory (index_leaf.c).
- * The four bytes after the shared ones stand in an array of their own, so that a
- * search mostly compares no key but the one it finds. Inner nodes own shortened
- * copies of keys as separators; keys can go away under them.
+ * Each node stores the length of the prefix that all its keys share, derived from the
+ * separators on both sides of it. An inner node at the edge of the tree lacks one of
+ * those, and uses the common prefix of its own separators. A leaf stores the prefix
+ * once and then each key's suffix, in one allocation (index_leaf.c). The four bytes
+ * after the prefix, the head, are also kept in a separate array, so that a search
+ * usually compares only one full key. Separators are shortened copies of keys. Inner
+ * nodes own them, so they survive the removal of a key.
  *
- * A leaf knows which of its keys are live, not deleted by their newest revision,
- * and an inner node how many are below each child, so that those of a range are
- * counted on the way to its two ends.
+ * A key is live unless its newest revision is a tombstone. A leaf marks its live keys,
+ * and an inner node counts those below each child, so counting a range takes only a
+ * descent to each of its ends.
  *
- * Not locked: the owner's lock guards it. Keys that come and go move others. */
+ * The index has no lock; the owner's lock guards it. Inserting or removing a key moves
+ * other keys. */
 #ifndef CHORAD_MVCC_INDEX_H
 #define CHORAD_MVCC_INDEX_H
 
 #include "item.h"
 
 #define INDEX_FANOUT 64
-#define INDEX_AHEAD 8 /* how far a walk fetches items ahead */
+#define INDEX_AHEAD 8 /* prefetch distance of a cursor, in items */
 
 struct index_node {
-    uint32_t skip; /* shared leading bytes */
+    uint32_t skip; /* length of the shared prefix */
     uint16_t len;  /* keys, or children */
     bool is_leaf;
-    bool is_edge; /* an inner node to which any key may come */
+    /* An inner node at the tree's edge: a searched key may lack its prefix. */
+    bool is_edge;
 };
 
 struct index_leaf {
     struct index_node node;
     uint32_t heads[INDEX_FANOUT];
-    uint32_t starts[INDEX_FANOUT + 1]; /* in data, and where the last ends */
+    uint32_t starts[INDEX_FANOUT + 1]; /* offsets in `data`, plus the end */
     uint32_t cap;
-    uint8_t *data; /* the shared bytes, then of each key what is behind them */
+    uint8_t *data; /* the shared prefix, then each key's suffix */
     union item_ref refs[INDEX_FANOUT];
     uint64_t live; /* a bit for each key */
     struct index_leaf *prev;
@@ -49,43 +51,43 @@ struct index {
 void index_init(struct index *index);
 void index_close(struct index *index);
 
-/* The key's item, in its own memory or in `room`; NULL: it isn't there. */
+/* Returns the key's item, or NULL. A packed item is expanded into `room`. */
 struct item *index_find(const struct index *index, struct bytes key,
                         struct item *room);
-/* A revision, newer than all others of its key: a put with its lease (0: none),
- * or a tombstone. `created` and `version` count only where it is the first that
- * is known. False: it is a tombstone on a deleted key and was passed over. */
+/* Adds a revision that is newer than all others of its key: a put with its lease (0:
+ * none), or a tombstone. `created` and `version` are used only for a key that is new to
+ * the index. Returns false, and changes nothing, for a tombstone on a deleted key. */
 bool index_add(struct index *index, struct bytes key,
                const struct item_rev *rev, int64_t lease);
-/* The same for a put on a live key whose item has its own memory. */
+/* As index_add, for a put on a live key whose item is not packed. */
 void index_put(struct index *index, struct item *item,
                const struct item_rev *rev, int64_t lease);
-/* The key must be there. */
+/* Removes a key, which must be in the index. */
 void index_remove(struct index *index, struct bytes key);
 
-/* A tree of keys that come in order, made at once: zeroed memory to begin with,
- * then each key with its item, whose history it takes over, then the index in
- * place of an empty one. Before that index_build_drop frees all. */
+/* Bulk-loads an index. Start with zeroed memory, and pass the keys in ascending order
+ * to index_build_add, which takes ownership of each item's history. Then either
+ * index_build_end replaces an empty index with the result, or index_build_drop frees
+ * it. */
 struct index_build {
     struct index_node **nodes; /* the leaves */
-    struct index_sep **seps;   /* left of each */
+    struct index_sep **seps;   /* the separator to the left of each node */
     size_t n;
     size_t cap;
     struct index index; /* without a root */
 };
 void index_build_add(struct index_build *build, struct bytes key,
                      const struct item *item);
-/* Moves all of `more`, whose keys are greater, behind what there is. */
+/* Moves all of `more`, whose keys must be greater, to the end of `build`. */
 void index_build_join(struct index_build *build, struct index_build *more);
 void index_build_end(struct index_build *build, struct index *index);
 void index_build_drop(struct index_build *build);
 
-/* How many keys from `key` up to, not including, `end` are live; all above it
- * when end.data is NULL. */
+/* Returns the number of live keys in [key, end). NULL end.data means unbounded. */
 size_t index_count(const struct index *index, struct bytes key,
                    struct bytes end);
 
-/* Walks keys in order. Valid until a key comes or goes. */
+/* Iterates over keys in order. Valid until a key is inserted or removed. */
 struct index_cursor {
     struct index_leaf *leaf;
     unsigned at;
@@ -94,23 +96,23 @@ struct index_cursor {
     struct item room;
 };
 
-/* To the first key >= `key`, or > `key` when `after`. Up to, not including,
- * `end`; all when end.data is NULL. */
+/* Positions the cursor at the first key >= `key`, or > `key` if `after` is set. The
+ * cursor stops before `end`; NULL end.data means unbounded. */
 void index_seek(const struct index *index, struct bytes key, bool after,
                 struct bytes end, struct index_cursor *cursor);
 
-/* So many deleted keys in a row are passed one by one. */
+/* Callers use index_pass_dead after this many consecutive deleted keys. */
 #define INDEX_DEAD_MAX 64
-/* From the newest item that index_next gave to the next key that is live, or a
- * few before it, however many have been deleted in between. `key` is used for
- * that. */
+/* Skips the deleted keys after the item that index_next returned last, however many
+ * there are. The cursor stops at the next live key or shortly before it. `key` is a
+ * scratch buffer. */
 void index_pass_dead(const struct index *index, struct index_cursor *cursor,
                      struct buf *key);
 
-/* Moves on to the next leaf; false at the end. */
+/* Advances to the next leaf. Returns false at the end. */
 bool index_next_leaf(struct index_cursor *cursor);
 
-/* The next item, valid until the one after it, or NULL at the end. */
+/* Returns the next item, which is valid until the next call, or NULL at the end. */
 static inline const struct item *index_next(struct index_cursor *cursor)
 {
     const union item_ref *ref;
@@ -124,13 +126,13 @@ static inline const struct item *index_next(struct index_cursor *cursor)
     return item_inspect(ref, &cursor->room);
 }
 
-/* Of the newest item that index_next gave: appends its key. */
+/* Appends the key of the item that index_next returned last. */
 void index_key(const struct index_cursor *cursor, struct buf *out);
-/* item_compact for it. What is GONE has to be removed next. */
+/* Calls item_compact on that item. After ITEM_GONE the caller must remove the key. */
 enum item_left index_compact(struct index *index,
                              const struct index_cursor *cursor, int64_t rev);
 
-/* ---- for the index's own files ---------------------------------------- */
+/* ---- internal to index*.c ---- */
 
 struct index_sep {
     uint32_t len;
@@ -142,12 +144,12 @@ struct index_inner {
     uint32_t heads[INDEX_FANOUT - 1]; /* of the separators */
     struct index_sep *seps[INDEX_FANOUT - 1];
     struct index_node *children[INDEX_FANOUT];
-    uint32_t live[INDEX_FANOUT]; /* keys below each child */
+    uint32_t live[INDEX_FANOUT]; /* live keys below each child */
 };
 
 #define INDEX_DEPTH_MAX 16
 
-/* The way down to a leaf. */
+/* The path from the root to a leaf. */
 struct index_path {
     struct index_inner *inner[INDEX_DEPTH_MAX];
     unsigned at[INDEX_DEPTH_MAX];                    /* which child */
@@ -158,73 +160,75 @@ struct index_path {
 
 struct index_leaf *index_descend(const struct index *index, struct bytes key,
                                  struct index_path *path);
-/* Speeds up searches for ascending keys, which often share a leaf. Valid until a key
- * comes or goes. Set `leaf` to NULL before the first search. */
+/* Speeds up searches for ascending keys, which often share a leaf. Valid until a key is
+ * inserted or removed. Set `leaf` to NULL before the first search. */
 struct index_finger {
     struct index_leaf *leaf;
     struct index_path path;
     unsigned at;
 };
-/* Moves to the key, which is above those of earlier calls. False: it is not live. */
+/* Moves to the key, which must be above those of earlier calls. Returns whether it is
+ * live. */
 bool index_finger_seek(const struct index *index, struct index_finger *finger,
                        struct bytes key);
 /* Deletes the live key that the finger is at. */
 void index_finger_delete(struct index *index, const struct index_finger *finger,
                          int64_t main, uint32_t sub);
-/* Where the key is or would be. */
+/* Returns the position at which the key is, or would be inserted. */
 unsigned index_search(const struct index_leaf *leaf, struct bytes key,
                       bool *found);
-/* The four bytes after `skip`, as a number that sorts like them: two keys
- * with different heads are in the heads' order. */
+/* Returns the four bytes after `skip` as a big-endian number. Keys with different heads
+ * sort as their heads do. */
 uint32_t index_head(struct bytes key, size_t skip);
-/* The child that the key belongs to: as many as there are separators <= it. */
+/* Returns the child that the key belongs to: the number of separators <= key. */
 unsigned index_child_for(const struct index_inner *inner, struct bytes key);
-/* How many keys below the node are live. */
+/* Returns the number of live keys below the node. */
 uint32_t index_live(const struct index_node *node);
-/* So many more below each node of the path. */
+/* Adds `delta` to the live counts along the path. */
 void index_add_live(const struct index_path *path, int delta);
-/* Sets an inner node's skip for these separators around it, and its heads. */
+/* Recomputes an inner node's prefix and heads for the enclosing separators. */
 void index_refence(struct index_inner *inner, const struct index_sep *lo,
                    const struct index_sep *hi);
-/* How many leading bytes all keys between the two share; NULL: none is there. */
+/* Returns the length of the prefix shared by all keys between the two separators; 0 if
+ * either is NULL. */
 size_t index_shared(const struct index_sep *lo, const struct index_sep *hi);
 size_t index_sep_size(const struct index_sep *sep);
 
 /* ---- leaves: index_leaf.c ---- */
 
-/* Each of them keeps index->memory right. */
-/* With room for so many bytes of keys. */
+/* These functions keep index->memory up to date. */
+/* Allocates a leaf with capacity for `room` bytes of keys. */
 struct index_leaf *index_leaf_new(struct index *index, size_t room);
-/* Its items are somebody else's by now. */
+/* Frees a leaf, but not its items, which must have been moved. */
 void index_leaf_free(struct index *index, struct index_leaf *leaf);
 
-/* What the key has behind the bytes that the leaf's keys share. */
+/* Returns the suffix of the i-th key, after the leaf's shared prefix. */
 static inline struct bytes index_rest(const struct index_leaf *leaf, unsigned i)
 {
     return bytes_of(leaf->data + leaf->starts[i],
                     leaf->starts[i + 1] - leaf->starts[i]);
 }
 
-/* A full leaf has to be split next. */
+/* Returns whether the leaf is full; the caller must then split it. */
 bool index_leaf_full(const struct index_leaf *leaf);
-/* Whether there is enough room for both in one. */
+/* Returns whether the keys of both leaves fit into one. */
 bool index_leaves_fit(const struct index_leaf *a, const struct index_leaf *b);
 
-/* The key belongs between the leaf's separators. */
+/* Inserts a key at position `at`. It must be between the leaf's separators. */
 void index_leaf_insert(struct index *index, struct index_leaf *leaf,
                        unsigned at, struct bytes key, const struct item *item);
-/* The item has been dropped. */
+/* Removes the key at position `at`. Its item must already be dropped. */
 void index_leaf_remove(struct index *index, struct index_leaf *leaf,
                        unsigned at);
-/* Moves the keys of `from` from its i-th on behind those of `to`, which has the
- * same separators around it or is empty and gets the same shared bytes. */
+/* Moves the keys of `from`, starting with the i-th, to the end of `to`. `to` must have
+ * the same enclosing separators, or be empty; it then gets the prefix of `from`. */
 void index_leaf_move(struct index *index, struct index_leaf *to,
                      struct index_leaf *from, unsigned i);
-/* Packs it anew for these separators around it. */
+/* Repacks the leaf for new enclosing separators. */
 void index_leaf_refence(struct index *index, struct index_leaf *leaf,
                         const struct index_sep *lo, const struct index_sep *hi);
-/* The shortest key that is greater than the i-th and not greater than one that
- * has `next` behind the same shared bytes. */
+/* Allocates the shortest separator that is greater than the i-th key and not greater
+ * than the key with the same prefix and the suffix `next`. */
 struct index_sep *index_leaf_sep(struct index *index,
                                  const struct index_leaf *leaf, unsigned i,
                                  struct bytes next);

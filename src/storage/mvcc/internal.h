@@ -10,21 +10,22 @@
 
 #define HASHES_MAX 10
 
-/* A running hash_kv, or a checkpoint that is being written: what a compaction
- * newer than this one would take away from the index belongs to it. */
+/* Held by a running mvcc_hash_kv or checkpoint write. Compactions after `compacted`
+ * wait, because they would remove revisions that the holder needs. */
 struct pin {
     int64_t compacted;
     struct pin *next;
 };
 
-/* Written by the loop alone, read at scrape time by anybody. */
+/* Written only by the loop thread. Any thread may read them for the metrics. */
 struct counters {
     _Atomic uint64_t puts;
     _Atomic uint64_t deletes;
     _Atomic uint64_t txns;
     _Atomic uint64_t put_bytes;
-    _Atomic uint64_t records; /* behind the checkpoint that was started from */
-    _Atomic int64_t keys;     /* live ones */
+    /* Records since the checkpoint that was loaded at startup. */
+    _Atomic uint64_t records;
+    _Atomic int64_t keys; /* live keys */
 };
 
 struct txn {
@@ -39,12 +40,12 @@ struct txn {
     size_t cap;
 };
 
-/* Of the index, see checkpoint.h. */
+/* The state of index checkpoints; see checkpoint.h. */
 struct checkpoint {
-    char *dir; /* NULL: there is none */
+    char *dir; /* NULL: checkpoints are disabled */
     char *path;
-    /* Of the one in place, if that is of this generation of the store; the
-     * thread's that writes them. */
+    /* The next four fields describe the current file, if `generation` is still the
+     * store's. The thread that writes checkpoints owns them. */
     uint64_t stamp;
     uint64_t generation;
     int64_t revision; /* -1: there is none */
@@ -60,31 +61,31 @@ struct mvcc {
     struct store *store;
     struct mvcc_config config;
 
-    /* Guards index and tail. The loop changes them in a transaction, the
-     * flush thread trims the tail and compacts the index in short pieces.
-     * What a transaction has written is in them at once, under the main
-     * revision `revision + 1`, which no reader asks for yet. */
+    /* Guards index and tail. The loop changes them in a transaction; the flush thread
+     * trims the tail and compacts the index in short chunks. A transaction's writes
+     * enter both at once, under the main revision `revision + 1`, which no reader
+     * requests yet. */
     pthread_rwlock_t lock;
     struct index index;
     struct tail tail;
 
     _Atomic int64_t revision;
     _Atomic int64_t compacted;
-    /* The compaction the disk is done with; -1: none ever. */
+    /* The last compaction that is complete on disk; -1: none. */
     _Atomic int64_t finished;
-    int64_t scheduled; /* at open; -1: none ever */
-    /* How often all of it was swapped. */
+    int64_t scheduled; /* the last scheduled compaction, at open; -1: none */
+    /* The number of mvcc_swap calls. */
     _Atomic uint64_t swaps;
 
-    struct txn txn;          /* the loop's */
-    struct mvcc_reader *own; /* the loop's */
+    struct txn txn;          /* loop thread only */
+    struct mvcc_reader *own; /* the loop thread's reader */
     struct counters counters;
 
     /* Guards the list of readers, not the readers. */
     pthread_mutex_t readers_lock;
     struct mvcc_reader *readers;
     _Atomic uint64_t epoch;
-    uint64_t closed_ranges; /* of readers that are gone */
+    uint64_t closed_ranges; /* ranges served by closed readers */
 
     pthread_mutex_t hash_lock;
     struct mvcc_hash hashes[HASHES_MAX]; /* by hash_rev, ascending */
@@ -94,7 +95,7 @@ struct mvcc {
     struct checkpoint checkpoint;
 };
 
-/* A key that a range has found, kept over the end of the lock. */
+/* A key that a range has found, copied for use after the lock is released. */
 struct hit {
     int64_t main;
     int64_t created;
@@ -116,12 +117,12 @@ struct mvcc_reader {
     struct hit *hits;
     struct tail_entry *entries;
     struct buf keys;
-    struct buf resume; /* the last key of the chunk before */
+    struct buf resume; /* the last key of the previous chunk */
     struct mvcc_budget *budget;
 };
 
-/* Between the two, tail records found under the lock stay valid, also after
- * it is let go. Keep it short: the flush thread waits. */
+/* Between reader_enter and reader_exit, tail records that were found under the lock
+ * stay valid even after it is released. Keep this short: the flush thread waits. */
 static inline void reader_enter(struct mvcc_reader *reader)
 {
     atomic_store(&reader->epoch, atomic_load(&reader->mvcc->epoch));
@@ -132,8 +133,9 @@ static inline void reader_exit(struct mvcc_reader *reader)
     atomic_store_explicit(&reader->epoch, 0, memory_order_release);
 }
 
-/* Returns when no reader can hold what was taken out of the tail before. */
+/* Waits until no reader can still hold a record that was removed from the tail. */
 void readers_wait(struct mvcc *mvcc);
+/* Returns the number of ranges served by all readers, open and closed. */
 uint64_t readers_ranges(struct mvcc *mvcc);
 
 /* range.c */
@@ -141,11 +143,12 @@ struct visitor {
     mvcc_visit_cb visit;
     void *arg;
 };
-/* At revision `rev`, which is checked. */
+/* Visits and counts a range at revision `rev`. ERR_COMPACTED if that is compacted. */
 int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
              int64_t rev, struct visitor visitor, int64_t *count);
 
-/* A range's bounds for the index; false: it's a single key. */
+/* Converts a request's range end to the index's form. Returns false for a single
+ * key. */
 bool range_bounds(struct bytes end_asked, struct bytes *end);
 
 /* hash.c */
@@ -153,22 +156,24 @@ struct hasher {
     uint32_t crc;
     int64_t compacted;
     int64_t rev;
-    bool keeps; /* anything at all is kept up to `rev` */
+    bool keeps; /* a compaction at `rev` would keep at least one key */
 };
 void hasher_init(struct hasher *hasher, int64_t compacted, int64_t rev,
                  bool keeps);
-/* `kept`: the record is in the set that `keeps` is about; asked for only
- * where hasher_asks. */
+/* hasher_asks returns whether hasher_add needs `kept` for this record: whether a
+ * compaction at `rev` would keep it. */
 struct rev_key;
 bool hasher_asks(const struct hasher *hasher, const struct rev_key *at);
 void hasher_add(struct hasher *hasher, const struct rev_key *at, bool kept,
                 struct bytes key, struct bytes record);
+/* Stores a compaction's hash, dropping the oldest if there are HASHES_MAX. */
 void hash_remember(struct mvcc *mvcc, const struct mvcc_hash *hash);
-/* In between, no compaction begins that is asked for after the first of them.
- * One asked for before is pin->compacted at most, and may be at work. */
+/* Compactions that are requested after pin_compactions do not start before
+ * unpin_compactions. An earlier one, at most at pin->compacted, may still be
+ * running. */
 void pin_compactions(struct mvcc *mvcc, struct pin *pin);
 void unpin_compactions(struct mvcc *mvcc, struct pin *pin);
-/* Whether somebody needs what a compaction at `rev` would take. */
+/* Returns whether a pin blocks a compaction at `rev`. */
 bool compaction_pinned(struct mvcc *mvcc, int64_t rev);
 
 /* metrics.c */

@@ -1,14 +1,13 @@
 /* Defines an index item: the revisions of one key, grouped into generations.
  *
- * A generation begins with a put on a key that isn't there and ends with a
- * tombstone. The newest revision stands in the item itself, which is all that
- * most keys have; older ones, while they are not compacted, in a history, where
- * the lease is, too, if the key has one.
- * Only the oldest generation can have lost its beginning, to a compaction or
- * because the index was rebuilt after one.
+ * A generation begins with a put on an absent key and ends with a tombstone. The item
+ * itself holds the newest revision, which is the only one for most keys. A separate
+ * history holds the older revisions until they are compacted, and the key's lease. Only
+ * the oldest generation can lack its beginning, because of a compaction or because the
+ * index was rebuilt after one.
  *
- * Each put has the length of its record with it: gRPC wants that of an answer
- * before its first byte, and a long one is read only as the client takes it. */
+ * Each put stores the length of its record. gRPC needs a response's length before its
+ * first byte, and a long response is read only as fast as the client receives it. */
 #ifndef CHORAD_MVCC_ITEM_H
 #define CHORAD_MVCC_ITEM_H
 
@@ -16,7 +15,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* As for any message of protobuf. */
+/* The size limit of a protobuf message. */
 #define ITEM_BYTES_MAX 0x7fffffffu
 
 struct history;
@@ -38,14 +37,14 @@ struct item {
 
 struct item_rev {
     int64_t main;
-    int64_t created; /* 0 where a tombstone is all that is known */
+    int64_t created; /* 0 if only a tombstone is known */
     int64_t version;
     uint32_t sub;
     uint32_t bytes; /* of its record; 0 for a tombstone */
     bool tombstone;
 };
 
-/* A key with one revision. */
+/* Returns an item with one revision. */
 static inline struct item item_of(const struct item_rev *rev)
 {
     return (struct item){.main = rev->main,
@@ -56,13 +55,15 @@ static inline struct item item_of(const struct item_rev *rev)
                          .tombstone = rev->tombstone};
 }
 
+/* Frees the item's history. */
 void item_clear(struct item *item);
 
-/* What the index keeps of an item. A key that was put once, as most are, is a
- * number of 8 bytes: main, sub, bytes, and a 1, which no pointer has. Any other
- * item, or one whose numbers don't fit, has memory of its own, where it stays until
- * its key goes. The exception is a key that was put once and then deleted: it has a
- * struct item_deleted, so that deleting millions of keys takes little memory. */
+/* The form in which the index stores an item. Most keys were put only once, and are
+ * packed into 8 bytes: main, sub, bytes, and a low bit of 1, which no pointer has. A
+ * key that was put once and then deleted is packed into a struct item_deleted, so that
+ * deleting millions of keys takes little memory. Any other item, or one whose numbers
+ * do not fit, has its own allocation, whose address is stable until the key is
+ * removed. */
 union item_ref {
     uint64_t once;
     struct item *item;
@@ -77,7 +78,8 @@ struct item_deleted {
 
 #define ITEM_ONCE 1u
 #define ITEM_DELETED 2u
-/* Ten years of 3,000 writes a second, a transaction of --max-txn-ops, 64 KiB. */
+/* Enough for ten years of 3,000 writes per second, a transaction of --max-txn-ops
+ * operations, and a record of 64 KiB. */
 #define ITEM_MAIN_BITS 40
 #define ITEM_SUB_BITS 7
 #define ITEM_BYTES_BITS 16
@@ -87,7 +89,7 @@ static inline bool item_is_once(const union item_ref *ref)
     return (ref->once & ITEM_ONCE) != 0;
 }
 
-/* NULL if the item has another form. */
+/* Returns the struct item_deleted, or NULL if the item has another form. */
 static inline struct item_deleted *item_deleted_of(const union item_ref *ref)
 {
     if ((ref->once & (ITEM_ONCE | ITEM_DELETED)) != ITEM_DELETED)
@@ -95,7 +97,7 @@ static inline struct item_deleted *item_deleted_of(const union item_ref *ref)
     return (struct item_deleted *)(void *)(ref->deleted - ITEM_DELETED);
 }
 
-/* In its own memory, or made in `room`. */
+/* Returns the item. A packed item is expanded into `room`. */
 static inline struct item *item_inspect(const union item_ref *ref,
                                         struct item *room)
 {
@@ -124,50 +126,50 @@ static inline struct item *item_inspect(const union item_ref *ref,
     return room;
 }
 
-/* Takes over what `item_inspect` gave for it and somebody has changed; or, into a
- * `ref` that is empty, any item. */
+/* Stores an item in `ref`, taking ownership of its history. The item must be the
+ * (modified) result of item_inspect for `ref`, unless `ref` is empty. */
 void item_keep(union item_ref *ref, const struct item *item);
 void item_drop(union item_ref *ref);
-/* Bytes beside the 8, the allocator's overhead included. */
+/* Returns the item's heap memory, including the allocator's overhead. */
 size_t item_memory(const union item_ref *ref);
 
-/* Appends a revision, newer than all others: a put, which has no lease yet, or,
- * on a live key, a tombstone. */
+/* Append a revision that is newer than all others: a put, initially without a lease, or
+ * a tombstone on a live key. */
 void item_put(struct item *item, int64_t main, uint32_t sub, uint32_t bytes);
 void item_tombstone(struct item *item, int64_t main, uint32_t sub);
 
-/* The lease of the newest revision; 0: none. */
+/* Set and return the lease of the newest revision; 0: none. */
 void item_set_lease(struct item *item, int64_t lease);
 int64_t item_lease(const struct item *item);
 
-/* How many revisions there are with main <= rev, and each of them, the oldest
- * being 0. */
+/* Returns the number of revisions with main <= rev. */
 uint32_t item_count(const struct item *item, int64_t rev);
+/* Returns the i-th revision; the oldest is 0. */
 void item_get(const struct item *item, uint32_t i, struct item_rev *out);
 
-/* The newest revision with main <= rev, be it a tombstone; false if there is
- * none. */
+/* Finds the newest revision with main <= rev, which may be a tombstone. Returns false
+ * if there is none. */
 bool item_at(const struct item *item, int64_t rev, struct item_rev *out);
 
-/* Whether the key is there at `rev`; fills `out` if so. */
+/* Returns whether the key exists at `rev`, and fills `out` if so. */
 static inline bool item_live_at(const struct item *item, int64_t rev,
                                 struct item_rev *out)
 {
     return item_at(item, rev, out) && !out->tombstone;
 }
 
-/* Whether the key is there at `rev` because the transaction of that revision
- * has put it after having deleted it. */
+/* Returns whether the transaction of revision `rev` deleted the key and then put it
+ * again. */
 bool item_reborn_at(const struct item *item, int64_t rev);
 
 enum item_left {
-    ITEM_GONE,  /* nothing is left: to be taken out of the index */
+    ITEM_GONE,  /* nothing is left: remove the key from the index */
     ITEM_NEWER, /* only revisions above rev */
     ITEM_KEPT,  /* one revision up to rev, and all above */
 };
 
-/* Forgets what a compaction at `rev` doesn't keep: of the revisions up to rev
- * it keeps the newest, if that is live or a tombstone of exactly rev. */
+/* Drops the revisions that a compaction at `rev` removes. Of those up to `rev` it keeps
+ * only the newest, and only if that is a put or a tombstone at exactly `rev`. */
 enum item_left item_compact(struct item *item, int64_t rev);
 
 #endif

@@ -16,12 +16,14 @@ struct rev_key {
     bool tombstone;
 };
 
-/* Writes the key at `out`, REV_KEY_MAX bytes; returns it. */
+/* Encodes the key into `out`, which must have REV_KEY_MAX bytes, and returns it. */
 struct bytes rev_encode(struct rev_key key, uint8_t *out);
-/* ERR_MALFORMED: length, separator, mark or a negative number. */
+/* Decodes a key. ERR_MALFORMED: a wrong length, separator or tombstone mark, or a
+ * negative number. */
 int rev_decode(struct bytes key, struct rev_key *out);
 
-/* The KeyValue in pieces around the borrowed key and value. */
+/* A struct record is an encoded KeyValue in pieces, which borrow the key and the
+ * value. */
 #define RECORD_PIECES 5
 struct record {
     struct bytes pieces[RECORD_PIECES];
@@ -30,10 +32,11 @@ struct record {
     uint8_t scratch[64];
 };
 
-/* Not movable: the pieces point into it. */
+/* Encodes the fields. `record` must not be moved afterwards: its pieces point into
+ * it. */
 void record_encode(struct record *record, const struct mvcc_fields *fields);
 
-/* The key of an encoded KeyValue, which was checked before. */
+/* Returns the key of an encoded KeyValue, which must already be validated. */
 struct bytes record_key(struct bytes record);
 
 #endif

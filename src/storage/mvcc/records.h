@@ -8,8 +8,8 @@
 
 struct records;
 
-/* What the index needs of a record; the key lies in the store's pages and is
- * valid until records_close. */
+/* The fields of a record that the index needs. The key points into the store's pages
+ * and is valid until records_close. */
 struct record_head {
     struct rev_key at;
     struct bytes key;
@@ -19,17 +19,18 @@ struct record_head {
     uint32_t bytes;
 };
 
-/* Begins to read, at the main revision `from`, inside the reader's transaction,
- * which belongs to the thread until records_close. */
+/* Starts a thread that reads from the main revision `from`. That thread owns the
+ * reader's open transaction until records_close. */
 struct records *records_open(struct store_reader *reader, int64_t from,
                              struct errmsg *msg);
 
-/* The next ones in revision order, valid until the next call; 0 at the end.
- * ERR_CORRUPT and others, with the text, after all that was good. */
+/* Returns the next records in revision order, valid until the next call; *n is 0 at the
+ * end. An error such as ERR_CORRUPT is returned, with its message, only after all valid
+ * records before it. */
 int records_next(struct records *records, const struct record_head **heads,
                  size_t *n);
 
-/* Ends the thread, wherever it is. */
+/* Stops the thread, even if it has not finished, and frees `records`. */
 void records_close(struct records *records);
 
 #endif

@@ -4,9 +4,9 @@
 
 #include "internal.h"
 
-/* Fills the empty index, sets revision, compacted and finished, and calls
- * `lease` for every live key with one. *scheduled: of the newest compaction
- * asked for, -1 if there was none. ERR_CORRUPT with the revision in msg. */
+/* Fills the empty index, sets revision, compacted and finished, and calls `lease` for
+ * every live key that has one. Sets *scheduled to the revision of the last scheduled
+ * compaction, or -1. ERR_CORRUPT: `msg` names the revision. */
 int restore_index(struct mvcc *mvcc, mvcc_lease_cb lease, void *arg,
                   int64_t *scheduled, struct errmsg *msg);
 

@@ -1,6 +1,6 @@
-/* The tail: the newest records, whose bytes the store holds in memory until
- * they are on disk. A ring in revision order. Not locked: the owner's lock
- * guards it. */
+/* Defines the tail: a ring of the records that are not yet flushed, in revision order.
+ * The store's queue owns their bytes. The tail has no lock; the owner's lock guards
+ * it. */
 #ifndef CHORAD_MVCC_TAIL_H
 #define CHORAD_MVCC_TAIL_H
 
@@ -38,19 +38,20 @@ static inline const struct tail_entry *tail_at(const struct tail *tail,
     return &tail->ring[(tail->first + i) & (tail->cap - 1)];
 }
 
-/* Newer than all others. */
+/* Appends an entry, which must be newer than all others. */
 void tail_push(struct tail *tail, const struct tail_entry *entry);
-/* Takes out what is on disk; false if that was nothing. If the ring shrinks, the empty
- * tail `old` gets the previous one, to be closed without the lock. */
+/* Removes the entries up to store operation `seq`, and returns false if there were
+ * none. If the ring shrinks, the empty tail `old` gets the previous ring, so that the
+ * caller can close it without the lock. */
 bool tail_trim(struct tail *tail, uint64_t seq, struct tail *old);
 
-/* The place of the first entry >= {main, sub}. Every main revision between
- * two of the tail has an entry. */
+/* Returns the position of the first entry >= {main, sub}. Relies on the tail's main
+ * revisions being consecutive. */
 size_t tail_search(const struct tail *tail, int64_t main, uint32_t sub);
-/* NULL when it is older than the tail. */
+/* Returns the entry of a revision, or NULL if the tail does not have it. */
 const struct tail_entry *tail_find(const struct tail *tail, int64_t main,
                                    uint32_t sub);
-/* The first main revision that is in the tail; INT64_MAX when it's empty. */
+/* Returns the tail's first main revision; INT64_MAX if it is empty. */
 int64_t tail_first_main(const struct tail *tail);
 
 #endif
