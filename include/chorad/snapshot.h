@@ -1,11 +1,10 @@
-/* The store as a database image, and back: what backups, other members and
- * etcd's tools are given, and what they give.
+/* Converts between the store and a database image, the bbolt file that is exchanged
+ * with backups, other members and etcd's tools.
  *
- *   store (LMDB) -- snapshot_write --> image (bbolt) -- snapshot_build -->
- * store
+ *   store (LMDB) -- snapshot_write --> image (bbolt) -- snapshot_build --> store
  *
- * Buckets and records are the same on both sides, byte for byte. All of it
- * blocks: a thread of its own or a worker, never the loop. */
+ * Buckets and records are byte for byte the same on both sides. All functions block, so
+ * never call them on the loop thread. */
 #ifndef CHORAD_SNAPSHOT_H
 #define CHORAD_SNAPSHOT_H
 
@@ -18,77 +17,76 @@
 #define SNAPSHOT_VERSION_MAX 32
 
 struct snapshot_info {
-    /* Everything up to that entry of the log is in it; 0 where nothing is. */
+    /* The index of the last Raft entry that the image includes; 0: none. */
     uint64_t index;
     uint64_t term; /* of that entry; 0 before etcd 3.6 */
     char version[SNAPSHOT_VERSION_MAX + 1]; /* storageVersion, or "" */
     uint64_t bytes;                         /* of the image */
 };
 
-/* How far it is; `done` and `total` are shares of the work, in no unit. */
+/* The progress of a conversion. Only the ratio of `done` to `total` has a meaning. */
 struct snapshot_progress {
     uint64_t done;
     uint64_t total;
-    uint64_t records; /* taken over so far */
+    uint64_t records; /* copied so far */
 };
 
-/* Called every thousand records or megabyte and at the end, so it has to be
- * quick. An error that it returns ends the work and is its result, with the
- * message as it was. */
+/* Called after every thousand records or megabyte and at the end, so it must be fast.
+ * An error ends the conversion and becomes its result; `msg` is left unchanged. */
 typedef int (*snapshot_progress_cb)(void *arg,
                                     const struct snapshot_progress *progress);
 
-/* ---- out ---------------------------------------------------------------- */
+/* ---- store to image ---- */
 
-/* Where an image goes. An error of a callback ends the work and is its result,
- * with the message as it was. */
+/* The destination of an image. An error from a callback ends the conversion and becomes
+ * its result; `msg` is left unchanged. */
 struct snapshot_sink {
-    /* Once, before the first bytes: what will come. Optional. */
+    /* Called once, before the first bytes, with the image's description. Optional. */
     int (*begin)(void *arg, const struct snapshot_info *info);
-    /* The next bytes, lent for the time of the call. */
+    /* Receives the next bytes, which are valid only during the call. */
     int (*write)(void *arg, struct bytes bytes);
     snapshot_progress_cb progress; /* optional */
     void *arg;
 };
 
-/* Writes what the reader sees, between store_read_begin and store_read_end, as
- * an image: one sequential pass behind one that counts, memory a few pages
- * whatever the size. ERR_CORRUPT: a record in the store is damaged. */
+/* Writes the state of the reader's open transaction as an image. One pass counts the
+ * pages, and a second writes them sequentially; both need only a few pages of memory.
+ * ERR_CORRUPT: a record in the store is damaged. */
 int snapshot_write(struct store_reader *reader,
                    const struct snapshot_sink *sink, struct errmsg *msg);
 
-/* ---- back --------------------------------------------------------------- */
+/* ---- image to store ---- */
 
-/* An image: a regular file, open for reading, which the caller keeps others
- * from changing. What follows behind the image's pages is no part of it. */
+/* An image in a regular file that is open for reading. The caller must keep the file
+ * from changing. Bytes after the image's pages are ignored. */
 struct snapshot_file {
     int fd;
     const char *name; /* for messages */
 };
 
-/* Reads what the image says of itself, from a few of its pages. ERR_CORRUPT:
- * it is no image, or these pages are damaged. */
+/* Reads the image's index, term, version and size from a few of its pages. ERR_CORRUPT:
+ * the file is not an image, or these pages are damaged. */
 int snapshot_info_read(const struct snapshot_file *file,
                        struct snapshot_info *info, struct errmsg *msg);
 
-/* Is there nothing in it but buckets and what is kept of entry 0? So a server
- * leaves its database that could not begin. Reads to the first record.
- * Errors as above. */
+/* Sets *empty if the image has index 0 and no records outside the meta bucket, like the
+ * database of a server that failed its first startup. Reads only up to the first
+ * record. Errors as for snapshot_info_read. */
 int snapshot_is_empty(const struct snapshot_file *file, bool *empty,
                       struct errmsg *msg);
 
 struct snapshot_build {
     struct snapshot_file file;
-    const char *dir; /* the new store's; what is there by that name goes */
+    /* The new store's directory; existing contents are deleted. */
+    const char *dir;
     snapshot_progress_cb progress; /* optional */
     void *arg;
 };
 
-/* Builds a store from the image, every page of which is checked. On 0 the
- * directory holds a complete store that is on disk, for the caller to rename
- * into place (and to sync what it is renamed in); on an error it is gone.
- * ERR_CORRUPT, ERR_UNSUPPORTED: the message names the place; ERR_NOSPC,
- * ERR_IO. */
+/* Builds a store from the image, validating every page. On success the directory holds
+ * a complete, durable store; the caller renames it into place and syncs the parent
+ * directory. On an error the directory is removed. ERR_CORRUPT, ERR_UNSUPPORTED: `msg`
+ * names the location; ERR_NOSPC, ERR_IO. */
 int snapshot_build(const struct snapshot_build *build,
                    struct snapshot_info *info, struct errmsg *msg);
 

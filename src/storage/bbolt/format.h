@@ -8,7 +8,7 @@
 
 #define PAGE_HEAD 16u
 #define ELEMENT 16u
-#define META_BYTES 64u /* behind the page's head */
+#define META_BYTES 64u /* after the page header */
 #define BUCKET_BYTES 16u
 #define NO_FREE_LIST UINT64_MAX
 #define LEAF_IS_BUCKET 1u
@@ -31,9 +31,9 @@ struct page_head {
 void format_put_head(uint8_t *out, const struct page_head *head);
 struct page_head format_get_head(const uint8_t *in);
 
-/* META_BYTES, the checksum included. */
+/* Writes META_BYTES bytes, including the checksum. */
 void format_put_meta(uint8_t *out, const struct bbolt_info *info);
-/* False if magic, version or checksum are wrong. */
+/* Decodes a meta. Returns false if its magic, version or checksum is wrong. */
 bool format_get_meta(const uint8_t *in, struct bbolt_info *info);
 
 #endif

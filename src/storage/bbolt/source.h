@@ -12,24 +12,24 @@ struct image {
     struct errmsg *msg;
 };
 
-/* A page with those that belong to it. */
+/* A page and its overflow pages. */
 struct page {
     struct page_head head;
-    const uint8_t *data; /* the head included */
+    const uint8_t *data; /* includes the header */
     size_t len;
-    uint8_t *owned; /* NULL where `data` lies in the map */
+    uint8_t *owned; /* NULL if `data` points into the map */
 };
 
-/* Checks where the page stands, reads it, checks its head and marks it as
- * seen. page_close it, also after an error. */
+/* Checks the page id and header, reads the page, and marks it as seen. Call page_close
+ * even after an error. */
 int page_open(struct image *image, uint64_t id, struct page *page);
 void page_close(struct page *page);
 
-/* ERR_CORRUPT with "page <id>: <what>". */
+/* Sets the message to "page <id>: <what>", and returns ERR_CORRUPT. */
 int page_damaged(const struct image *image, uint64_t id, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Marks as seen what the list of free pages names, and the list itself. */
+/* Marks the free list's own pages and the pages that it lists as seen. */
 int free_list_read(struct image *image);
 
 #endif

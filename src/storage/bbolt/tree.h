@@ -1,28 +1,27 @@
 /* Builds the pages of one bucket at a time from sorted records.
  *
- *            level 1   [ k0 k3 k6 . . . ]      entries wait for their page
- *            level 0   [ k7=v k8=v . . ]       the leaf that fills
+ *            level 1   [ k0 k3 k6 . . . ]      entries of the open branch
+ *            level 0   [ k7=v k8=v . . ]       the open leaf
  *
- * A full leaf is written and becomes an entry of level 1, a full branch one of
- * the level above, and so on; so each page stands behind those below it, and
- * nothing has to be known ahead. A pass that only counts does the same without
- * writing. */
+ * A full leaf is written and becomes an entry of level 1; a full branch becomes an
+ * entry of the level above. Each page therefore follows its children in the file, and
+ * no lookahead is needed. The counting pass does the same without writing. */
 #ifndef CHORAD_BBOLT_TREE_H
 #define CHORAD_BBOLT_TREE_H
 
 #include "format.h"
 
 #define TREE_ROOM (BBOLT_PAGE_BYTES - PAGE_HEAD)
-/* At least three entries fit on a branch, so that this is never reached. */
+/* A branch holds at least three entries, so this depth is never reached. */
 #define TREE_LEVELS 40
 
 struct tree_entry {
     uint64_t page;
-    uint32_t at; /* of the key in `keys` */
+    uint32_t at; /* offset of the key in `keys` */
     uint32_t len;
 };
 
-/* A branch that fills: entries may be two more than fit on a page. */
+/* An open branch. It may hold two entries more than fit on a page. */
 struct tree_level {
     uint32_t n;
     uint32_t key_bytes;
@@ -45,20 +44,21 @@ struct tree {
     bbolt_write_cb write; /* NULL: this pass only counts */
     void *write_arg;
     uint64_t next_page;
-    uint32_t last_len; /* the bucket's newest key; 0: it has none */
+    /* Length of the bucket's last key; 0: the bucket is empty. */
+    uint32_t last_len;
     uint8_t last_key[BBOLT_KEY_MAX];
     struct tree_leaf leaf;
-    struct tree_level *levels[TREE_LEVELS]; /* made when needed */
+    struct tree_level *levels[TREE_LEVELS]; /* allocated on demand */
 };
 
 void tree_open(struct tree *tree);
 void tree_close(struct tree *tree);
-/* Page numbers begin anew; pages go to `write`. */
+/* Restarts the page numbering for the second pass, whose pages go to `write`. */
 void tree_restart(struct tree *tree, bbolt_write_cb write, void *arg);
 
 int tree_put(struct tree *tree, struct bytes key, struct bytes value,
              uint32_t flags);
-/* Ends the bucket and gives the page of its root. */
+/* Ends the bucket, and sets *root to its root page. */
 int tree_end(struct tree *tree, uint64_t *root);
 
 #endif

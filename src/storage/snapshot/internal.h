@@ -5,7 +5,7 @@
 #include "chorad/bbolt.h"
 #include "chorad/snapshot.h"
 
-/* Calls the callback now and then. */
+/* Limits how often the progress callback is called. */
 struct pace {
     snapshot_progress_cb progress; /* NULL: never */
     void *arg;
@@ -14,11 +14,12 @@ struct pace {
     uint64_t bytes; /* since the last call */
 };
 
-/* A record of so many bytes was done; the caller has set `at.done`. */
+/* Counts a record of `bytes` bytes, and calls the callback if it is due. The caller
+ * must have set `at.done`. */
 int pace_record(struct pace *pace, size_t bytes);
 int pace_end(struct pace *pace);
 
-/* A record of the bucket meta: keeps it if it belongs to the info. */
+/* Copies a record of the meta bucket into `info`, if it is one of its fields. */
 void info_take(struct snapshot_info *info, struct bytes key,
                struct bytes value);
 
@@ -29,8 +30,8 @@ struct source {
     uint64_t read;      /* bytes so far */
 };
 
-/* ERR_IO, ERR_INVALID: it isn't a regular file. The source stays where it
- * is. */
+/* Initializes `source`, which must not be moved afterwards. ERR_IO; ERR_INVALID: the
+ * file is not a regular file. */
 int snapshot_source_open(struct source *source,
                          const struct snapshot_file *file, struct errmsg *msg);
 
