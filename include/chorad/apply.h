@@ -1,8 +1,48 @@
-/* Applies committed Raft entries, and builds the responses to requests and
- * reads. Deterministic: the same entries give the same bytes on every member.
+/* Applies committed Raft entries to the replicated state, and builds their responses.
+ * Also serves read-only transactions, which share the transaction code.
  *
- * Answers are built as encoded response messages straight from stored records,
- * which are encoded already; nothing is decoded to be encoded again. */
+ * Terms
+ *
+ *   entry        A committed normal Raft entry. It holds one request (request.h), or
+ *                is empty. Configuration changes are applied through cluster.h.
+ *   wanted       A caller on this member waits for the entry's response.
+ *   rejection    An error that is the request's result, in apply_result.err, such as
+ *                a missing lease. The entry still counts as applied.
+ *   fatal error  An error that apply_entry itself returns. The member must stop.
+ *   mark         Ends an entry's operations in the store's queue; see store.h.
+ *   slice        The part of a long entry that one call of apply_entry applies.
+ *
+ * Algorithm
+ *
+ *   apply_entry decodes the request, checks it against the alarms and the user's
+ *   permissions, executes it, and marks the store. Empty entries and unknown request
+ *   types are only marked.
+ *
+ *   A request that writes keys runs in one mvcc transaction. A Txn first selects all
+ *   its branches, then checks their operations, and only then writes. `changed`
+ *   reports each new revision after mvcc has published it.
+ *
+ *   Range deletes, transactions, lease revocations and, with auth enabled, puts may
+ *   touch many keys. They run in a fiber that is suspended after each slice, so that
+ *   the loop can serve heartbeats in between.
+ *
+ *   Stored records are encoded KeyValue messages, and are copied into responses as
+ *   they are. Records that only the response needs are read only if it is wanted,
+ *   and for a delete or a Txn only within a budget (query/view.h).
+ *
+ * Invariants
+ *
+ *   1. Entries are applied one at a time, on the loop thread. The caller supplies
+ *      them in log order.
+ *   2. Members that apply the same entries have the same keys, revisions, leases,
+ *      alarms and permissions. The quota, `wanted` and the response budget affect
+ *      only the result: a write is executed even if it is over the quota or its
+ *      response is too long. The quota acts through the replicated NOSPACE alarm.
+ *   3. An entry creates at most one revision. Readers of mvcc see none of its
+ *      changes before its last slice.
+ *   4. Each applied entry gets one mark, after all its operations, even if it was
+ *      rejected. A crash therefore leaves all of an entry in the store or nothing.
+ *   5. An entry with a fatal error gets no mark, so a restart applies it again. */
 #ifndef CHORAD_APPLY_H
 #define CHORAD_APPLY_H
 
@@ -22,18 +62,19 @@
 
 /* ---- read-only transactions: any thread, with its own reader ---- */
 
-/* A transaction of ranges only, all at one revision; appends an encoded
- * TxnResponse. */
+/* Executes a transaction that has only ranges, all at one revision, and appends the
+ * encoded TxnResponse. The header's revision is ignored. */
 int apply_txn_read(struct mvcc *mvcc, struct mvcc_reader *reader,
                    const Etcdserverpb__TxnRequest *req,
                    struct apply_header header, struct arena *arena,
                    struct buf *out);
-/* The same with a rest, as query_range_begin. The header's revision is ignored. */
+/* The state that a read-only transaction reads, and its scratch memory. */
 struct apply_txn_reader {
     struct mvcc *mvcc;
     struct mvcc_reader *reader;
     struct arena *arena;
 };
+/* As apply_txn_read, but leaves long ranges in `rest`, as query_range_begin does. */
 int apply_txn_begin(const struct apply_txn_reader *from,
                     const Etcdserverpb__TxnRequest *req,
                     struct apply_header header, struct buf *out,
@@ -53,10 +94,10 @@ struct apply_config {
     uint64_t cluster_id;
     uint64_t member_id;
     uint64_t quota_bytes; /* 0: none */
-    /* What is left of leases is kept even in a cluster before 3.6. */
+    /* Store lease checkpoints even if the cluster version is below 3.6. */
     bool checkpoint_persist;
-    /* A revision was made; the changes are valid during the call. They are NULL if
-     * there are more than MVCC_LISTED_MAX. */
+    /* Called for each new revision. The changes are valid only during the call, and are
+     * NULL if there are more than MVCC_LISTED_MAX. */
     void (*changed)(void *arg, int64_t rev, const struct mvcc_change *changes,
                     size_t n);
     void *arg;
@@ -65,41 +106,43 @@ struct apply_config {
 struct apply *apply_new(const struct apply_config *config);
 void apply_free(struct apply *apply);
 
-/* The term that answers carry from now on. */
+/* Sets the Raft term for the headers of later responses. */
 void apply_set_term(struct apply *apply, uint64_t term);
 
-/* A committed normal entry, and what is wanted of it. */
+/* An entry to apply, with its options. */
 struct apply_job {
     const struct raft_entry *entry;
     uint64_t now_ns; /* clock_mono_ns */
-    bool wanted;     /* an answer is built */
-    /* If not NULL: called on another thread once the records of a physical
-     * compaction are gone. */
+    bool wanted;     /* build a response */
+    /* If not NULL, called on the flush thread once a physical compaction has deleted
+     * its records. */
     void (*compacted)(void *arg, int err);
     void *arg;
-    size_t slice; /* about how many keys one call may touch; 0: no limit */
+    size_t slice; /* approximate number of keys per call; 0: no limit */
 };
 
-/* What one entry came to. */
+/* The outcome of one entry. */
 struct apply_result {
     int err;
-    /* The encoded response; the caller's to close. Empty unless wanted. */
+    /* The encoded response, valid only if wanted. The caller must close it. */
     struct buf body;
-    /* Applied, but the store is over its quota: raise NOSPACE. */
+    /* The store is over its quota: the caller should raise NOSPACE. */
     bool over_quota;
-    /* A physical compaction: the answer waits for `compacted`. */
+    /* A physical compaction: hold the response until `compacted` is called. */
     bool deferred;
-    /* The cluster's version, or what the members say of themselves. */
+    /* The entry sets the cluster version or a member's attributes. */
     bool membership;
 };
 
-/* Applies the entry and marks the store. A damaged one is fatal to the member:
- * ERR_CORRUPT.
+/* Applies the entry and marks the store. Returns 0 even if the request was rejected;
+ * see result->err. Fatal errors: ERR_CORRUPT, ERR_MALFORMED or ERR_IO if the entry or
+ * the store cannot be read, ERR_NAME_TOO_LONG (auth.h), and ERR_NOT_CAPABLE if the
+ * cluster version is too new.
  *
  * ERR_AGAIN: the slice is used up. Call again with the same entry, whose data must stay
  * valid; only the job's slice may change. Until the last call, readers of mvcc see
- * nothing of the entry, the keys of leases are in flux, and the caller must neither
- * write to the store nor mark it. */
+ * nothing of the entry, the lessor's keys are partly updated, and the caller must
+ * neither write to the store nor mark it. */
 int apply_entry(struct apply *apply, const struct apply_job *job,
                 struct apply_result *result);
 /* At shutdown: completes a half-applied entry, if any, and discards its result. */

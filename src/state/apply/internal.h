@@ -27,37 +27,38 @@ struct apply {
     struct metric_histogram *took[REQUEST_TYPES][2]; /* failed, succeeded */
 };
 
-/* What applying one request needs besides the request. */
+/* The context in which one request is applied. */
 struct apply_context {
     struct apply *apply;
     const struct apply_job *job;
-    bool auth_on;        /* as the entry found it */
-    struct auth_who who; /* read only then */
+    bool auth_on;        /* auth was enabled before this entry */
+    struct auth_who who; /* valid only if `auth_on` */
     struct apply_result *result;
 };
 
 /* ---- apply.c ---- */
 
-/* As apply_entry, but to the end. */
+/* As apply_entry, but returns only when the whole entry is applied. */
 int apply_whole_entry(struct apply *apply, const struct apply_job *job,
                       struct apply_result *result);
 
 /* ---- observe.c ---- */
 
+/* Records a request's apply latency, and logs it if it was slow. */
 void apply_observe(struct apply *apply, const struct request_type *type,
                    uint64_t index, uint64_t took_ns, bool success);
 
 /* ---- kv.c ---- */
 
-/* The lease is there, and the key where ignore_value or ignore_lease need one.
- * `prev`, if not NULL, gets the previous record (empty if none is needed or
- * there, or its view is spent), in the arena. lessor NULL: nothing is ever
- * put. */
+/* Checks that the put's lease exists, and its key too if ignore_value or ignore_lease
+ * is set. A NULL `lessor` skips the lease check. If `prev` is not NULL, it gets a copy
+ * of the previous record in the arena. The copy is empty if the record is not needed,
+ * does not exist, or exceeds the view's budget. */
 int put_check(const struct lessor *lessor, const struct view *view,
               const Etcdserverpb__PutRequest *req, struct arena *arena,
               struct bytes *prev);
 
-/* Inside a transaction; append the content of their responses. */
+/* Execute one operation in the open transaction, and append its response's fields. */
 struct txn_run;
 int put_execute(struct txn_run *run, const Etcdserverpb__PutRequest *req,
                 struct buf *out);
@@ -65,13 +66,13 @@ int delete_execute(struct apply *apply, const struct view *responses,
                    const Etcdserverpb__DeleteRangeRequest *req,
                    const struct apply_header *header, struct buf *out);
 
-/* The revision that is current once the transaction in progress has ended. */
+/* Returns the revision that will be current when the open transaction ends. */
 int64_t apply_txn_revision(const struct apply *apply);
 
-/* Ends the transaction and tells the watchers; returns the revision. */
+/* Ends the transaction, reports its changes to `changed`, and returns the revision. */
 int64_t apply_commit(struct apply *apply);
 
-/* One operation each: fill context->result. */
+/* Each applies one request and fills ctx->result. */
 int apply_put_request(struct apply_context *ctx,
                       const Etcdserverpb__PutRequest *req);
 int apply_delete_request(struct apply_context *ctx,
@@ -83,9 +84,9 @@ int apply_compaction(struct apply_context *ctx,
 
 /* ---- auth.c ---- */
 
-/* Only root may, whatever else is the case. */
+/* Returns whether this kind of request always needs the root role. */
 bool apply_needs_root(uint32_t kind);
-/* Nothing is changed: done only for who waits. */
+/* Returns whether this kind changes nothing, so that it is skipped unless wanted. */
 bool apply_is_read_only(uint32_t kind);
 int apply_auth(struct apply_context *ctx, uint32_t kind,
                const struct request_auth *req);
@@ -100,20 +101,21 @@ int apply_lease_checkpoint(struct apply_context *ctx,
                            const Etcdserverpb__LeaseCheckpointRequest *req);
 int apply_alarm(struct apply_context *ctx,
                 const Etcdserverpb__AlarmRequest *req);
-/* ERR_NOT_CAPABLE: the cluster is newer than this server, which can't go on. */
+/* Sets the cluster version. ERR_NOT_CAPABLE: it is too new, and the member must
+ * stop. */
 int apply_cluster_version(struct apply *apply,
                           const Membershippb__ClusterVersionSetRequest *req);
 void apply_member_attributes(
     struct apply *apply, const Membershippb__ClusterMemberAttrSetRequest *req);
-/* A request of the old API, from a log that etcd before 3.6 wrote. */
+/* Applies a v2 API request from a log that etcd before 3.6 wrote. */
 int apply_v2_request(struct apply *apply, const struct raft_entry *entry);
 void apply_downgrade_info(struct apply *apply,
                           const Membershippb__DowngradeInfoSetRequest *req);
 
-/* The header with the current revision. */
+/* Returns a response header with the current revision. */
 struct apply_header apply_header_now(const struct apply *apply);
 
-/* Room for that many more bytes under the quota. */
+/* Returns whether `cost` more bytes fit within the quota. */
 bool apply_within_quota(const struct apply *apply, uint64_t cost);
 
 #endif

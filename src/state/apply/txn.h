@@ -1,46 +1,48 @@
-/* Defines a transaction as a tree of requests, each with the branch that its
- * compares select.
+/* Defines a transaction as a tree of requests, each with the branch that its compares
+ * select.
  *
  *   txn_decide -> txn_precheck -> txn_execute
  *
- * All branches are chosen before anything is written, and all that can fail is
- * found out before, so that a transaction is done as a whole or not at all. */
+ * All branches are selected and all operations are checked before the first write, so
+ * that a transaction is executed completely or not at all. */
 #ifndef CHORAD_APPLY_TXN_H
 #define CHORAD_APPLY_TXN_H
 
 #include "state/query/txn_remainders.h"
 #include "state/query/view.h"
 
-/* Zeroed but for the first members. The steps find the branches again by going
- * through the tree in the same order. */
+/* The state of one transaction. The caller sets the fields up to `rests` and zeroes the
+ * others. Each step traverses the tree in the same order, and so can index `taken`. */
 struct txn_run {
     const struct view *view;
-    const struct view *responses; /* the same, for what is only answered */
-    struct apply *apply;          /* what writes; NULL: there are only ranges */
-    int64_t rev;                  /* the current revision as it began */
+    /* The view for reads that only the response needs. */
+    const struct view *responses;
+    struct apply *apply; /* NULL for a read-only transaction */
+    int64_t rev;         /* the current revision at the start */
     int64_t compacted;
     struct arena *arena;
     bool streamed; /* long ranges are left to `rests` */
     struct txn_remainders rests;
 
-    bool *taken; /* by transaction: true for the branch of success */
+    bool *taken; /* per (nested) transaction: true if its compares succeeded */
     size_t len;
     size_t cap;
     size_t at;
 
-    /* While checking: all keys from here on will have been deleted. NULL: none
-     * by now. */
+    /* During txn_precheck: earlier operations delete all keys from this one on. NULL
+     * data: no such delete so far. */
     struct bytes gone_from;
 };
 
-/* What reading may come to: ERR_CORRUPT, ERR_COMPACTED. */
+/* Evaluates the compares and selects the branches. ERR_CORRUPT, ERR_COMPACTED. */
 int txn_decide(struct txn_run *run, const Etcdserverpb__TxnRequest *req);
 
-/* Revisions that can be read, leases and keys that are there. */
+/* Checks that the selected operations can succeed: their revisions are readable, and
+ * the leases and keys that they need exist. */
 int txn_precheck(struct txn_run *run, const Etcdserverpb__TxnRequest *req);
 
-/* Appends the content of a TxnResponse with that header, whose revision is
- * filled in. */
+/* Executes the selected operations and appends the fields of the TxnResponse. Fills in
+ * the header's revision. */
 int txn_execute(struct txn_run *run, const Etcdserverpb__TxnRequest *req,
                 struct apply_header header, struct buf *out);
 
