@@ -11,8 +11,7 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* What goes into a ResponseHeader; zero fields are left out, as proto3 has
- * it. */
+/* The fields of a ResponseHeader. Zero fields are omitted, as in proto3. */
 struct apply_header {
     uint64_t cluster_id;
     uint64_t member_id;
@@ -30,50 +29,54 @@ int query_range(struct mvcc_reader *reader,
                 const Etcdserverpb__RangeRequest *req,
                 struct apply_header header, struct buf *out);
 
-/* The part of a long response that is not encoded yet: kvs at one revision, and the
- * bytes that follow them. A transaction has one for each long range, in a chain. Zeroed
- * except for `max` at first; query_remainder_close frees it. */
+/* The remainder of a long response, which is not encoded yet: kvs at one revision, and
+ * the bytes that follow them. A transaction has a chain of these, one per long range.
+ * Initialize it to zero except for `max`; query_remainder_close frees it. */
 struct query_remainder {
-    size_t max; /* bytes that are made at first: the caller's choice */
-    size_t len; /* bytes that are left, those of the chain included */
+    size_t max; /* bytes to encode immediately; set by the caller */
+    size_t len; /* bytes left, including those of the chain */
     struct query_remainder *next;
     struct buf
         order; /* if not in key order: each key after its uint32_t length */
     size_t order_at;
-    struct buf from; /* where the next kv is looked for */
+    struct buf from; /* the key at which reading resumes */
     struct buf end;  /* of the range */
-    struct buf tail; /* the fields behind the kvs, encoded */
+    struct buf tail; /* the encoded fields that follow the kvs */
     int64_t rev;
-    int64_t keys; /* kvs left, the one under way included */
-    size_t skip;  /* bytes of that one that have been made */
+    int64_t keys; /* kvs left, including a partly encoded one */
+    size_t skip;  /* bytes of that kv that are already encoded */
     enum mvcc_want want;
 };
 
-/* As query_range; but the kvs that don't fit into
- * rest->max bytes are measured only, and left to the rest. When sorted by value,
- * everything is made, and rest->len stays 0. */
+/* As query_range, but only measures the kvs that do not fit into rest->max bytes, and
+ * leaves them in `rest`. Two kinds of range are always encoded completely, so rest->len
+ * stays 0: keys_only sorted by value, and any other sorted or filtered range with a
+ * limit of at most 64, unless it is sorted by value. */
 int query_range_begin(struct mvcc_reader *reader,
                       const Etcdserverpb__RangeRequest *req,
                       struct apply_header header, struct buf *out,
                       struct query_remainder *rest);
-/* Appends the next bytes, about `max` of them or fewer; rest->len falls by as
- * many. ERR_COMPACTED: its revision is gone; ERR_CORRUPT. */
+/* Appends up to about `max` bytes of the remainder, and subtracts them from rest->len.
+ * ERR_COMPACTED: its revision has been compacted; ERR_CORRUPT. */
 int query_range_continue(struct mvcc_reader *reader,
                          struct query_remainder *rest, size_t max,
                          struct buf *out);
-/* The range is sorted or filtered in a way that collects all its keys in memory. */
+/* Returns whether sorting or filtering the range collects all its keys in memory. */
 bool query_range_collects(const Etcdserverpb__RangeRequest *req);
-/* The memory that the rest holds. */
+/* Returns the bytes of memory that the remainder holds. */
 size_t query_remainder_bytes(const struct query_remainder *rest);
 void query_remainder_close(struct query_remainder *rest);
 
-/* The keys from `req` on, at most `limit`, as the kvs of a RangeResponse
- * without header: a piece of a stream. *rev: in the revision to read at (0: the
- * current one), out the one read at; *sent: how many keys; *count: how many the
- * range has at that revision, or, where others follow, any number above `sent`.
- * *last_key: behind which the next piece begins, in
- * the arena. With is_last none will be asked for. Where the request says what
- * to sort by, the piece is sorted. */
+/* The arguments and results of query_range_chunk.
+ *
+ *   rev          in: the revision to read, 0 for the current one; out: the one read
+ *   limit        in: the maximum number of keys
+ *   is_last      in: no further chunk will be requested
+ *   current_rev  out: the current revision
+ *   sent         out: the number of keys appended
+ *   count        out: the keys in the range from `from` on; unless `is_last` is set,
+ *                any number above `sent` if more keys follow
+ *   last_key     out: the next chunk begins after this key; in the arena */
 struct query_chunk {
     int64_t rev;
     int64_t current_rev;
@@ -83,6 +86,8 @@ struct query_chunk {
     int64_t count;
     struct bytes last_key;
 };
+/* Appends one chunk of a streamed range: the keys from `from` on, as the kvs of a
+ * RangeResponse without a header. A requested sort order applies within the chunk. */
 int query_range_chunk(struct mvcc_reader *reader,
                       const Etcdserverpb__RangeRequest *req, struct bytes from,
                       struct arena *arena, struct query_chunk *chunk,

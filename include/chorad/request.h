@@ -49,39 +49,40 @@ enum request_kind {
     REQUEST_CLUSTER_VERSION = 1300,
     REQUEST_MEMBER_ATTR = 1301,
     REQUEST_DOWNGRADE_INFO = 1302,
-    REQUEST_DOWNGRADE_TEST = 9900, /* of etcd's own tests: changes nothing */
+    /* Used by etcd's own tests; changes nothing. */
+    REQUEST_DOWNGRADE_TEST = 9900,
 };
 
-/* What a request is marked with: its id, and while auth is on who it comes
- * from, as of which revision of auth. */
+/* The header of a proposal: its id and, while auth is enabled, its user and the auth
+ * revision at which the user was identified. */
 struct request_stamp {
     uint64_t id;
     struct bytes user;
     uint64_t auth_rev;
 };
 
-/* An InternalRaftRequest around the request as it was received: header with
- * the stamp, then the bytes. The caller owns the one reference. */
+/* Returns an InternalRaftRequest with the stamp as its header, followed by the
+ * request's bytes as received. The caller owns the one reference. */
 struct shared *request_wrap(const struct request_stamp *stamp,
                             enum request_kind kind, struct bytes request);
-/* How long that would be. */
+/* Returns the size of request_wrap's result for a request of `len` bytes. */
 size_t request_wrapped_size(const struct request_stamp *stamp,
                             enum request_kind kind, size_t len);
 
-/* The id of the request inside a normal entry; 0 if there is none or it
- * doesn't decode. */
+/* Returns the id of the request in a normal entry; 0 if it has none or is malformed. */
 uint64_t request_id_of(const struct raft_entry *entry);
 
-/* Where a request may be one of the old API. */
+/* The field number that indicates a possible v2 API request. */
 #define REQUEST_V2 2
 
-/* The one request inside, and its encoded bytes, or REQUEST_V2; number 0:
- * there is none. ERR_MALFORMED. */
+/* Finds the request in an entry: its field number and encoded bytes. found->number is
+ * REQUEST_V2 for the v2 API, and 0 if there is no request. ERR_MALFORMED. */
 int request_find(const struct raft_entry *entry, struct pb_field *found);
-/* Who the request comes from, by its stamp. */
+/* Reads the user and the auth revision from the entry's header. */
 void request_find_who(const struct raft_entry *entry, struct auth_who *who);
 
-/* A field that isn't there is NULL; comparing takes an address always. */
+/* Converts a protobuf-c field. An absent one gets a non-NULL pointer, which comparisons
+ * need. */
 static inline struct bytes request_bytes(ProtobufCBinaryData data)
 {
     return bytes_of(data.data != NULL ? data.data : (const uint8_t *)"",
@@ -90,14 +91,14 @@ static inline struct bytes request_bytes(ProtobufCBinaryData data)
 
 /* ---- decoding without copying (pure) ------------------------------------- */
 
-/* The bytes of what is read lie in `data`. ERR_MALFORMED. What these take, and
- * nothing else, may stand in the log as such a request. */
+/* Decode a request; its byte fields point into `data`. ERR_MALFORMED. The Raft log may
+ * contain only requests that these decoders accept. */
 int request_read_put(struct bytes data, Etcdserverpb__PutRequest *out);
 int request_read_range(struct bytes data, Etcdserverpb__RangeRequest *out);
 
-/* A request of the Auth service: those of its fields that it has. */
+/* Any request of the Auth service. Fields that its type lacks are zero. */
 struct request_auth {
-    struct bytes name; /* of the user or role it is about */
+    struct bytes name; /* the user or role that the request refers to */
     struct bytes password;
     struct bytes hashed;
     struct bytes role;
@@ -106,18 +107,18 @@ struct request_auth {
     bool has_permission;
     struct auth_permission permission;
 };
-/* `kind`: enum request_kind, or what a client asks for a token with, which goes
- * into the log as another message. ERR_MALFORMED, or ERR_INVALID for a string
- * that isn't UTF-8. */
+/* The kind of a client's AuthenticateRequest, which is proposed as another message. */
 #define REQUEST_ASKED_TO_AUTHENTICATE 0
+/* Decodes an Auth request. `kind` is an enum request_kind or the value above.
+ * ERR_MALFORMED; ERR_INVALID: a string is not UTF-8. */
 int request_read_auth(uint32_t kind, struct bytes data,
                       struct request_auth *out);
 
-/* ---- what the log may hold (pure) ---------------------------------------- */
+/* ---- request types in the Raft log (pure) ---- */
 
 struct request_type {
     uint32_t kind;    /* enum request_kind */
-    const char *name; /* as etcd's metrics have it */
+    const char *name; /* the label in etcd's metrics */
     /* NULL: a request of the Auth service, see struct request_auth. */
     const ProtobufCMessageDescriptor *message;
 };
@@ -125,18 +126,17 @@ struct request_type {
 #define REQUEST_TYPES 29
 extern const struct request_type request_types[REQUEST_TYPES];
 
-/* The type with that number in an InternalRaftRequest; NULL: not known here. */
+/* Returns the type with that field number in InternalRaftRequest; NULL if unknown. */
 const struct request_type *request_type_of(uint32_t number);
-/* The request as a message of its type or a struct request_auth, in the arena,
- * borrowing from `data`. NULL for bytes that no client's request can be. */
+/* Decodes a request into the arena, as a message of its type or a struct request_auth.
+ * The result may point into `data`. Returns NULL if it is malformed. */
 void *request_unpack(const struct request_type *type, struct bytes data,
                      struct arena *arena);
 
-/* May another member have this normal entry put into the log? ERR_MALFORMED,
- * ERR_NAME_TOO_LONG, ERR_NOT_CAPABLE: apply_entry would end every member with
- * it, now and at each start. Empty entries pass, and so do requests of etcd's
- * old API and of kinds that aren't known here, which change nothing. What is
- * decoded lies in `scratch`, which is the caller's to reset. */
+/* Validates a normal entry that another member proposes. ERR_MALFORMED,
+ * ERR_NAME_TOO_LONG, ERR_NOT_CAPABLE: applying it would stop every member, and again at
+ * each restart. Empty entries pass, as do unknown request types and the v2 requests
+ * that change nothing. Decodes into `scratch`, which the caller resets. */
 int request_check_entry(const struct raft_entry *entry, struct arena *scratch);
 
 /* ---- checks before anything is proposed or read (pure) ------------------- */
@@ -144,36 +144,39 @@ int request_check_entry(const struct raft_entry *entry, struct arena *scratch);
 int request_check_range(const Etcdserverpb__RangeRequest *req);
 int request_check_put(const Etcdserverpb__PutRequest *req);
 int request_check_delete(const Etcdserverpb__DeleteRangeRequest *req);
-/* Operations, duplicates and every operation's own check. `arena` is for
- * scratch. */
+/* Checks the number of operations, keys that are written twice, and each operation.
+ * `arena` is scratch memory. */
 int request_check_txn(const Etcdserverpb__TxnRequest *req, uint32_t max_ops,
                       struct arena *arena);
 
-/* No plain write anywhere, nested transactions count as writes. */
+/* Returns whether both branches have only ranges; a nested transaction counts as a
+ * write. */
 bool request_txn_is_readonly(const Etcdserverpb__TxnRequest *req);
+/* Returns whether both branches have only serializable ranges. */
 bool request_txn_is_serializable(const Etcdserverpb__TxnRequest *req);
 
-/* Bytes a request is held to cost against the quota; 0: nothing (source:
- * etcd's quota: 256 a put besides key and value, 64 a lease). */
+/* Return the bytes that a request is charged against the quota, 0 if none: 256 per put
+ * plus key and value, and 64 per lease (source: etcd's quota). */
 uint64_t request_put_cost(const Etcdserverpb__PutRequest *req);
 uint64_t request_txn_cost(const Etcdserverpb__TxnRequest *req);
 #define REQUEST_LEASE_COST 64
 
-/* ---- what auth permits: any thread; with a lessor the loop alone ---- */
+/* ---- permission checks: any thread, but with a lessor only the loop ---- */
 
-/* 0 while auth is off; errors as those of auth_may_read. */
+/* These return 0 while auth is disabled. Errors as for auth_may_read. */
 
 int request_permit_put(struct auth *auth, const struct lessor *lessor,
                        const struct auth_who *who,
                        const Etcdserverpb__PutRequest *req);
 int request_permit_delete(struct auth *auth, const struct auth_who *who,
                           const Etcdserverpb__DeleteRangeRequest *req);
-/* All compares, and all operations of both branches. `lessor` may be NULL for
- * a read-only one. */
+/* Checks all compares, and all operations of both branches. `lessor` may be NULL for a
+ * read-only transaction. */
 int request_permit_txn(struct auth *auth, const struct lessor *lessor,
                        const struct auth_who *who,
                        const Etcdserverpb__TxnRequest *req);
-/* All keys of a lease; root passes, and so does a lease that isn't there. */
+/* Checks access to all keys of a lease. Root always passes, as does an unknown
+ * lease. */
 int request_permit_lease(struct auth *auth, const struct lessor *lessor,
                          const struct auth_who *who, int64_t id, bool write);
 

@@ -6,34 +6,36 @@
 
 /* ---- range.c ---- */
 
-/* RangeResponse's field of the keys. */
+/* The field number of RangeResponse.kvs. */
 #define RANGE_KVS 2
 
-/* Append a key as one of the kvs: with its record, or with what the index knows
- * of it and the lease. */
+/* Append one element of kvs. range_put_kv uses the record if there is one;
+ * range_put_bare uses the index's fields and `lease`, without a value. */
 void range_put_kv(struct buf *out, const struct mvcc_kv *kv);
 void range_put_bare(struct buf *out, const struct mvcc_kv *kv, int64_t lease);
-/* How much range_put_kv appends. */
+/* Returns the number of bytes that range_put_kv appends. */
 size_t range_kv_size(const struct mvcc_kv *kv);
 
-/* The fields behind the kvs. */
+/* Appends the fields that follow the kvs. */
 void range_put_tail(struct buf *out, bool more, int64_t count);
-/* Appends those fields to `out`, or to the rest if that has kvs, and completes it. */
+/* Appends those fields to `out`. If `rest` has kvs, appends them there instead and
+ * completes the remainder. */
 void range_end_response(const struct mvcc_range *range,
                         const struct mvcc_range_result *result, bool more,
                         struct buf *out, struct query_remainder *rest);
 
-/* What the request wants of mvcc. */
+/* Translates the request into an mvcc range. */
 struct mvcc_range range_of(const Etcdserverpb__RangeRequest *req);
 bool range_has_filters(const Etcdserverpb__RangeRequest *req);
-/* The kvs can be answered as they come. */
+/* Returns whether the kvs can be encoded as they are read, without sorting or
+ * filters. */
 bool range_in_key_order(const Etcdserverpb__RangeRequest *req);
 
 /* ---- range_slices.c ---- */
 
-/* As it was before query_range_begin. */
+/* Restores the remainder's initial state, keeping `max`. */
 void query_remainder_reset(struct query_remainder *rest);
-/* Adds a kv to a rest that is not in key order. */
+/* Adds a kv to a remainder that is not in key order. */
 void query_remainder_add(struct query_remainder *rest,
                          const struct mvcc_kv *kv);
 
@@ -47,8 +49,8 @@ struct sorted_kv {
     bool tied;       /* range_by_value.c: equal to the previous item so far */
 };
 
-/* Keys that are to be sorted as the request says. The array is the caller's to
- * free, what it points to lies in the arena. */
+/* Keys to sort as the request specifies. The caller frees `items`; their bytes are in
+ * the arena. */
 struct sorted_kvs {
     struct arena *arena;
     const Etcdserverpb__RangeRequest *req;
@@ -56,17 +58,17 @@ struct sorted_kvs {
     size_t len;
     size_t cap;
     struct query_remainder *rest; /* as for query_range_begin, or NULL */
-    size_t seen; /* that no filter left out, kept here or not */
+    size_t seen; /* keys that passed the filters, whether kept or not */
 };
 
-/* An mvcc_visit_cb on struct sorted_kvs: adds what no filter leaves out. */
+/* An mvcc_visit_cb for struct sorted_kvs: adds the kv if it passes the filters. */
 int sorted_kvs_add(void *arg, const struct mvcc_kv *kv);
 void sorted_kvs_sort(struct sorted_kv *items, size_t n,
                      const Etcdserverpb__RangeRequest *req);
-/* Sorts them and appends the first `n`. */
+/* Sorts the kvs and appends the first `n`. */
 void sorted_kvs_put(struct sorted_kvs *kvs, size_t n, struct buf *out);
 
-/* As range_respond. `range` is what range_of gave. */
+/* As range_respond, for a sorted or filtered range. `range` comes from range_of. */
 int range_respond_sorted(const struct view *view, struct mvcc_range range,
                          struct sorted_kvs *kvs, struct apply_header header,
                          struct buf *out);

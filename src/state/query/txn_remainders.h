@@ -1,5 +1,6 @@
-/* Collects the rests of a read-only transaction's long ranges. The response is encoded
- * with a hole for each rest, and the length of every message includes its holes. */
+/* Collects the remainders of a read-only transaction's long ranges. The response is
+ * encoded with a hole for each remainder, and the length of every message includes its
+ * holes. */
 #ifndef CHORAD_QUERY_TXN_REMAINDERS_H
 #define CHORAD_QUERY_TXN_REMAINDERS_H
 
@@ -7,7 +8,7 @@
 
 struct txn_hole {
     struct txn_hole *earlier;
-    size_t at; /* in the encoded bytes */
+    size_t at; /* offset in the encoded bytes */
     struct query_remainder rest;
 };
 
@@ -17,13 +18,13 @@ struct txn_remainders {
     struct txn_hole *last;
 };
 
-/* Adds a hole at the end of `out`, and takes the rest over. */
+/* Adds a hole at the end of `out`, and takes ownership of `rest`. */
 void txn_remainders_add(struct txn_remainders *rests, const struct buf *out,
                         const struct query_remainder *rest);
 /* encode_end for a message that may have holes. */
 void txn_remainders_end_message(struct txn_remainders *rests, struct buf *out,
                                 size_t mark);
-/* `len` bytes were inserted at `at`. */
+/* Moves the holes after `len` bytes were inserted at offset `at`. */
 void txn_remainders_shift(struct txn_remainders *rests, size_t at, size_t len);
 /* Cuts `out` at the first hole, and moves everything after it to the empty `rest`. */
 void txn_remainders_finish(struct txn_remainders *rests, struct buf *out,

@@ -13,16 +13,16 @@ struct view {
     void *source;
 };
 
-/* A reader as it is: each range sees the newest revision. */
+/* Returns a view in which each range sees the reader's newest revision. */
 struct view view_of_reader(struct mvcc_reader *reader);
 
-/* The transaction in progress. */
+/* Returns a view of the open write transaction. */
 struct view view_of_txn(struct mvcc *mvcc);
 
-/* What only the answer to a write needs of the transaction in progress: a range
- * beyond the budget ends with ERR_TOOBIG, and so do all behind it. Everything
- * else waits for the loop meanwhile, on each member and again after a restart;
- * so where nobody waits for the answer nothing is read. */
+/* A view of the open write transaction for reads that only the response needs. A range
+ * that exceeds the budget fails with ERR_TOOBIG, as do all later ones. These reads
+ * block the loop, and would do so on every member and again after a restart, so a
+ * response that is not wanted gets no budget. */
 struct view_response {
     struct mvcc *mvcc;
     struct mvcc_budget budget;
@@ -31,7 +31,7 @@ struct view_response view_response_new(struct mvcc *mvcc, bool wanted);
 bool view_response_spent(const struct view_response *response);
 struct view view_of_response(struct view_response *response);
 
-/* A reader held at one revision. */
+/* A reader that is fixed at one revision. */
 struct view_pinned {
     struct mvcc_reader *reader;
     int64_t rev;
@@ -44,18 +44,18 @@ int range_respond(const struct view *view,
                   struct apply_header header, struct buf *out,
                   struct query_remainder *rest);
 
-/* A read of the current revision was passed by a compaction: it may begin anew, at
- * a newer one, but not for ever. *until_ns: 0 at first. */
+/* Returns whether to retry a read of the current revision that a compaction has
+ * overtaken. Retries end after 5 s. *until_ns must be 0 on the first call. */
 bool range_may_begin_anew(uint64_t *until_ns);
 
-/* Below, at or above 0, as `a` is below, equal to or above `b`. */
+/* Returns -1, 0 or 1 if `a` is below, equal to or above `b`. */
 static inline int order_i64(int64_t a, int64_t b)
 {
     return a < b ? -1 : a > b;
 }
 
-/* The one record of a key at a revision, 0 for the current one, copied to the
- * arena; ERR_NOTFOUND. */
+/* Copies the key's record at `rev` (0: the current revision) to the arena.
+ * ERR_NOTFOUND. */
 int view_get(const struct view *view, struct bytes key, int64_t rev,
              struct arena *arena, struct bytes *record);
 
