@@ -1,8 +1,8 @@
 /* Defines the in-memory state of the auth module.
  *
- * Users and roles are immutable: a change puts a new one in the old one's
- * place. Only the loop changes anything, with the lock held for writing;
- * others read with the lock held for reading, the loop may read without. */
+ * Users and roles are immutable: a change replaces the object. Only the loop thread
+ * changes anything, with the write lock held. Other threads read under the read lock;
+ * the loop thread may read without it. */
 #ifndef CHORAD_AUTH_INTERNAL_H
 #define CHORAD_AUTH_INTERNAL_H
 
@@ -10,20 +10,20 @@
 #include "intervals.h"
 #include <pthread.h>
 
-/* What a user and a role begin with. */
+/* The first member of both struct user and struct role. */
 struct named {
     struct bytes name;
-    struct arena arena; /* all that it points to */
+    struct arena arena; /* owns all memory that the user or role points to */
 };
 
-/* By name. */
+/* Sorted by name. */
 struct named_list {
     struct named **items;
     size_t n;
     size_t cap;
 };
 
-/* What a user's roles permit together; borrows from the roles. */
+/* The union of the permissions of a user's roles. Borrows the keys from the roles. */
 struct perms {
     struct intervals read;
     struct intervals write;
@@ -37,14 +37,15 @@ struct user {
     size_t n_roles;
     bool has_options; /* as stored: users of old versions have none */
     bool no_password;
-    /* Made by whoever asks first, dropped when a role changes. */
+    /* Built by the first permission check, and dropped when one of the roles
+     * changes. */
     _Atomic(struct perms *) perms;
 };
 
 /* authpb.Role. */
 struct role {
     struct named named;
-    struct auth_permission *perms; /* a zero byte is behind each key */
+    struct auth_permission *perms; /* a zero byte follows each key */
     size_t n_perms;
 };
 
@@ -61,10 +62,10 @@ struct auth {
 
 /* ---- named.c ---- */
 
-/* Where the name is, or belongs. */
+/* Returns the index at which the name is, or would be inserted. */
 size_t named_place(const struct named_list *list, struct bytes name,
                    bool *there);
-/* NULL. */
+/* Returns the user or role with that name, or NULL. */
 void *named_find(const struct named_list *list, struct bytes name);
 void named_insert(struct named_list *list, size_t at, struct named *item);
 void named_remove(struct named_list *list, size_t at);
@@ -75,14 +76,14 @@ static inline bool is_same_name(struct bytes a, struct bytes b)
     return bytes_cmp(a, b) == 0;
 }
 
-/* ---- record.c: as they are stored; pure ---- */
+/* ---- record.c: the stored format; pure ---- */
 
-/* With a zero byte behind it, see struct role. */
+/* Copies `b` to the arena and appends a zero byte; see struct role. */
 struct bytes record_copy(struct arena *arena, struct bytes b);
 
 void record_put_user(struct buf *out, const struct user *user);
 void record_put_role(struct buf *out, const struct role *role);
-/* NULL for what is damaged; the name has to be the key. */
+/* Decode a record. Return NULL if it is damaged, or if its name differs from `key`. */
 struct user *record_get_user(struct bytes key, struct bytes value);
 struct role *record_get_role(struct bytes key, struct bytes value);
 
@@ -96,22 +97,23 @@ void role_free(void *role);
 bool user_has_role(const struct user *user, struct bytes role);
 bool user_is_root(const struct user *user);
 void perms_free(struct perms *perms);
-/* The permissions of all who have the role, or of all (empty): to be made
- * again. With the lock held for writing. */
+/* Drops the cached permissions of all users that have the role. Needs the write
+ * lock. */
 void perms_forget(struct auth *auth, struct bytes role);
 
 /* ---- users.c ---- */
 
-/* Takes the role from all users; with the lock held for writing. */
+/* Revokes the role from all users. Needs the write lock. */
 void users_drop_role(struct auth *auth, struct bytes role);
 
 /* ---- store.c ---- */
 
+/* Returns "root", the name of both the root user and the root role. */
 struct bytes auth_root(void);
 void auth_lock_read(struct auth *auth);
 void auth_lock_write(struct auth *auth);
 void auth_unlock(struct auth *auth);
-/* Counts the revision up and stores it; with the lock held for writing. */
+/* Increments and stores the auth revision. Needs the write lock. */
 void auth_bump(struct auth *auth);
 
 #endif

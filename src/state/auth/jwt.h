@@ -13,7 +13,8 @@ enum jwt_family { JWT_HMAC, JWT_RSA, JWT_PSS, JWT_EC, JWT_ED };
 struct jwt_method {
     const char *name;
     enum jwt_family family;
-    const EVP_MD *(*digest)(void); /* NULL: the signature has its own */
+    /* NULL: the algorithm has a built-in digest. */
+    const EVP_MD *(*digest)(void);
     int curve_bits;
 };
 
@@ -26,7 +27,7 @@ struct jwt {
     uint64_t ttl_ns;
     bool signs;
     struct buf secret; /* HMAC */
-    EVP_PKEY *key;     /* the others: private, or public */
+    EVP_PKEY *key;     /* other families: the private or public key */
     /* Tokens whose signature has been verified. */
     pthread_mutex_t lock;
     uint64_t seed;
@@ -35,13 +36,13 @@ struct jwt {
 
 /* ---- jwt_key.c ---- */
 
-/* Reads the key files the method needs. ERR_INVALID, ERR_IO, ERR_NOTFOUND. */
+/* Reads the key files that the method needs. ERR_INVALID, ERR_IO, ERR_NOTFOUND. */
 int jwt_load_keys(struct jwt *jwt, const struct jwt_options *options,
                   struct errmsg *msg);
 
 /* ---- jwt_signature.c ---- */
 
-/* Appends the signature, as it stands in a token before base64. */
+/* Appends the signature of `message` in a token's format, before base64 encoding. */
 int jwt_make_signature(const struct jwt *jwt, struct bytes message,
                        struct buf *out);
 bool jwt_check_signature(const struct jwt *jwt, struct bytes message,
@@ -53,19 +54,20 @@ struct jwt_claims {
     struct auth_who who;
     bool expires;
     bool begins;
-    int64_t expiry_s; /* from here on it is too late */
-    int64_t begin_s;  /* before that it is too early */
+    int64_t expiry_s; /* if `expires`: invalid from this time on */
+    int64_t begin_s;  /* if `begins`: invalid before this time */
 };
 
-/* The JSON of a token's first and second part, appended. */
+/* Append the JSON of a token's header and claims. */
 void jwt_put_header(struct buf *out, const char *method);
 void jwt_put_claims(struct buf *out, struct bytes name, uint64_t rev,
                     int64_t expiry_s);
 
-/* ERR_AUTH_TOKEN. */
+/* Parse the JSON of a token's header and claims. ERR_AUTH_TOKEN. */
 int jwt_read_header(struct bytes json, const char *method);
 int jwt_read_claims(struct bytes json, struct jwt_claims *claims);
 
+/* Returns whether `wall_ns` is within the token's validity period. */
 bool jwt_claims_hold(const struct jwt_claims *claims, uint64_t wall_ns);
 
 #endif

@@ -4,10 +4,9 @@
 
 #include "chorad/auth.h"
 
-/* Sorts by key. Those with equal keys come to lie as in etcd, which sorts with
- * Go's sort.Sort (since Go 1.19): not stable, but always the same. Their order
- * is stored, is what RoleGet answers, and decides which one is changed when it
- * is granted again. */
+/* Sorts by key, ordering equal keys as etcd does with Go's sort.Sort (since Go 1.19),
+ * which is unstable but deterministic. The order matters: it is stored, RoleGet returns
+ * it, and it decides which permission a repeated grant changes. */
 void perm_order(struct auth_permission *perms, size_t n);
 
 #endif

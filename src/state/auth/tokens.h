@@ -4,21 +4,21 @@
 
 #include "chorad/auth.h"
 
-/* ---- simple.c: texts that the members keep in memory ---- */
+/* ---- simple.c: tokens that every member keeps in memory ---- */
 
-/* Such a text is
+/* A simple token has the form
  *
- *   <16 letters of the asked member> "." <index in the log, minus 1>
+ *   <16 random letters> "." <Raft index minus 1>
  *
- * The index is that of the entry before the one that gave the token out: etcd
- * takes what it has applied by then. */
+ * The member that received the request chooses the letters. The index is that of the
+ * entry before the one that issued the token, because etcd uses its applied index. */
 
 struct simple_tokens;
 
 struct simple_tokens *simple_tokens_new(uint64_t ttl_ns);
 void simple_tokens_free(struct simple_tokens *tokens);
 
-/* The loop. */
+/* Issue, remove and count tokens. Loop thread only. */
 void simple_tokens_give(struct simple_tokens *tokens, struct bytes text,
                         struct bytes user, uint64_t now_ns);
 void simple_tokens_forget(struct simple_tokens *tokens, struct bytes user);
@@ -26,19 +26,18 @@ void simple_tokens_forget_all(struct simple_tokens *tokens);
 void simple_tokens_expire(struct simple_tokens *tokens, uint64_t now_ns);
 size_t simple_tokens_count(struct simple_tokens *tokens);
 
-/* Any thread: the user, who->rev left alone; the token has its whole time
- * again. */
+/* Finds the token's user and renews its TTL. Does not set who->rev. Any thread. */
 bool simple_tokens_find(struct simple_tokens *tokens, struct bytes text,
                         uint64_t now_ns, struct auth_who *who);
 
-/* The number behind the only point (pure). */
+/* Parses the index after the token's only dot. Pure. */
 bool simple_token_index(struct bytes text, uint64_t *index);
 
-/* ---- jwt.c: signed texts (RFC 7519) ---- */
+/* ---- jwt.c: signed tokens (RFC 7519) ---- */
 
 struct jwt;
 
-/* What --auth-token says about them; "" for what isn't given. */
+/* The JWT options of --auth-token; "" for an absent one. */
 struct jwt_options {
     const char *method;
     const char *public_key; /* paths */
@@ -50,7 +49,8 @@ int jwt_open(const struct jwt_options *options, struct jwt **out,
              struct errmsg *msg);
 void jwt_close(struct jwt *jwt);
 
-/* Both any thread. ERR_VERIFY_ONLY; ERR_AUTH_TOKEN. */
+/* Create and verify a token; they fail with ERR_VERIFY_ONLY and ERR_AUTH_TOKEN
+ * respectively. Any thread. */
 int jwt_sign(const struct jwt *jwt, struct bytes name, uint64_t rev,
              uint64_t wall_ns, struct buf *out);
 int jwt_identify(struct jwt *jwt, struct bytes token, uint64_t wall_ns,
