@@ -10,18 +10,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* The level of etcd's API and storage that chorad speaks. */
+/* The versions of etcd's API and storage schema that chorad implements. */
 #define CLUSTER_API_VERSION "3.7.1"
 #define CLUSTER_STORAGE_VERSION "3.7.0"
-/* The oldest cluster that it joins (source: etcd). */
+/* The oldest cluster version that chorad joins (source: etcd). */
 #define CLUSTER_MIN_VERSION "3.0.0"
 
 /* ---- members as values: pure ---- */
 
-/* A list of strings, each malloc'ed, ended by NULL. */
+/* All strings and lists are malloc'ed. The URL lists end with NULL. */
 struct cluster_member {
     uint64_t id;
-    char *name; /* "" until the member has published itself */
+    char *name; /* "" until the member has published its attributes */
     char **peer_urls;
     char **client_urls;
     bool is_learner;
@@ -33,46 +33,48 @@ struct cluster_list {
     size_t n;
 };
 
-/* SHA-1 over the sorted peer URLs and the token, first 8 bytes, big endian
- * (docs/reference/formats.md). */
+/* Returns a member id: the first 8 bytes, big endian, of the SHA-1 of the sorted peer
+ * URLs and the token (docs/reference/formats.md). */
 uint64_t cluster_member_id(const char *const *peer_urls, const char *token);
-/* The same for one that is added to a running cluster: the time stands in for
- * the token. */
+/* As cluster_member_id for a member that is added to a running cluster; the time
+ * replaces the token. */
 uint64_t cluster_added_member_id(const char *const *peer_urls, uint64_t unix_s);
-/* SHA-1 over the sorted member ids. `ids` is sorted in place. */
+/* Returns the cluster id, from the SHA-1 of the sorted member ids. Sorts `ids` in
+ * place. */
 uint64_t cluster_id(uint64_t *ids, size_t n);
 
-/* The context of a configuration change that adds or updates the member, as
- * etcd's JSON; malloc'ed. */
+/* Returns the member as etcd's JSON, the context of a configuration change that adds or
+ * updates it. The caller frees it. */
 char *cluster_member_json(const struct cluster_member *member);
-/* The context of one that promotes it. */
+/* Returns the context of a change that promotes the member. The caller frees it. */
 char *cluster_promote_json(uint64_t id);
 
-/* Takes over what the JSON object says: id, name, URLs, learner or not. Fields
- * it hasn't are left as they are, so that zeroed memory is as good as a member
- * known in part. ERR_INVALID: no such JSON; nothing has changed. */
+/* Sets the fields that the JSON object contains: id, name, URLs and learner flag. Other
+ * fields keep their values; `member` may be zeroed or partly filled. ERR_INVALID: the
+ * JSON is invalid, and `member` is unchanged. */
 int cluster_member_read(struct bytes json, struct cluster_member *member);
 struct cluster_member cluster_member_copy(const struct cluster_member *member);
 void cluster_member_close(struct cluster_member *member);
-/* The first of the members that has one of the peer URLs, or NULL. */
+/* Returns the first member that has one of the peer URLs, or NULL. */
 struct cluster_member *cluster_member_at(struct cluster_member *members,
                                          size_t n, char *const *urls);
 
-/* What GET /members answers, and back; ERR_INVALID. */
+/* Encode and decode the body of the response to GET /members. The caller frees the
+ * result. ERR_INVALID. */
 char *cluster_list_json(const struct cluster_member *members, size_t n);
 int cluster_list_read(struct bytes json, struct cluster_list *out);
 void cluster_list_close(struct cluster_list *list);
 
 /* ---- requests of the v2 API: pure ---- */
 
-/* Before its version 3.6 etcd put changes of the membership into the log as
- * requests of its old API, an etcdserverpb.Request bare instead of an
- * InternalRaftRequest. */
+/* Before 3.6, etcd logged member attributes and the cluster version as v2 API requests:
+ * a bare etcdserverpb.Request instead of an InternalRaftRequest. */
 enum cluster_v2_kind {
-    CLUSTER_V2_NONE,       /* it isn't one */
-    CLUSTER_V2_ATTRIBUTES, /* the member `id` is what `value`, JSON, says */
-    CLUSTER_V2_VERSION,    /* the cluster's version is `value` */
-    CLUSTER_V2_OTHER,      /* one that changes keys of that API */
+    CLUSTER_V2_NONE, /* not a v2 request */
+    /* Sets the attributes of member `id` to the JSON in `value`. */
+    CLUSTER_V2_ATTRIBUTES,
+    CLUSTER_V2_VERSION, /* sets the cluster version to `value` */
+    CLUSTER_V2_OTHER,   /* any other v2 request */
 };
 
 struct cluster_v2 {
@@ -81,7 +83,7 @@ struct cluster_v2 {
     struct bytes value; /* borrowed from the entry */
 };
 
-/* What the payload of an entry is. */
+/* Classifies and decodes an entry's payload. */
 struct cluster_v2 cluster_v2_read(struct bytes payload);
 
 /* ---- versions: pure ---- */
@@ -92,54 +94,56 @@ struct cluster_semver {
     int64_t patch;
 };
 
-/* "3.7.1", also with a suffix ("-rc.1", "+git"), which is left out. */
+/* Parses a version such as "3.7.1", ignoring a suffix ("-rc.1", "+git").
+ * ERR_INVALID. */
 int cluster_semver_read(const char *text, struct cluster_semver *out);
-/* Below 0, 0 or above 0. */
+/* Returns a negative number, 0 or a positive number, as strcmp does. */
 int cluster_semver_compare(struct cluster_semver a, struct cluster_semver b);
 
-/* A cluster of that version isn't newer than this server. */
+/* Returns whether the version's major and minor are not newer than this server's. */
 bool cluster_is_supported(const char *version);
 
 struct cluster_version_view {
-    const char *cluster; /* the version decided on, or NULL */
-    /* That of the member with the lowest; NULL: not all are known. */
+    const char *cluster; /* the current cluster version, or NULL */
+    /* The lowest server version of all members; NULL if any is unknown. */
     const struct cluster_semver *lowest;
-    const char *downgrade; /* the target of a downgrade under way, or NULL */
+    const char *downgrade; /* the target of a running downgrade, or NULL */
 };
 
-/* What the leader should set the cluster's version to; false: leave it. Only
- * major and minor count (source: etcd's version monitor). */
+/* Computes the cluster version that the leader should propose. Returns false if it
+ * should not change. Only major and minor count (source: etcd's version monitor). */
 bool cluster_decide_version(const struct cluster_version_view *view,
                             struct cluster_semver *out);
 
-/* The target of a Downgrade request, "3.6" or "3.6.0"; ERR_DOWNGRADE_FORMAT. */
+/* Parses the target of a Downgrade request, "3.6" or "3.6.0". ERR_DOWNGRADE_FORMAT. */
 int cluster_downgrade_read(const char *text, struct cluster_semver *out);
-/* One minor version below, and nothing else, can be gone back to. */
+/* Returns whether `target` is exactly one minor version below the cluster version. */
 bool cluster_downgrade_allowed(const char *cluster,
                                struct cluster_semver target);
 
-/* ---- a start without data: pure ---- */
+/* ---- bootstrapping without data: pure ---- */
 
-/* The cluster a member begins in. */
+/* The initial cluster of a member that has no data. */
 struct cluster_start {
     struct cluster_list list;
     uint64_t cluster_id;
     uint64_t self; /* the member's own id */
-    bool join;     /* the cluster runs already */
+    bool join;     /* the cluster is already running */
 };
 
-/* Adds a member of --initial-cluster: its id comes from URLs and token. Copies.
- * ERR_EXISTS: there is one with that id. */
+/* Adds a member of --initial-cluster, copying the arguments. Its id is derived from the
+ * URLs and the token. ERR_EXISTS: another member has that id. */
 int cluster_start_add(struct cluster_start *start, const char *name,
                       const char *const *peer_urls, const char *token,
                       struct errmsg *msg);
-/* All are added; ERR_NOTFOUND: none has that name. */
+/* Sets the cluster id and start->self, after all members are added. ERR_NOTFOUND: no
+ * member is named `self`. */
 int cluster_start_finish(struct cluster_start *start, const char *self);
-/* The cluster runs already, with these members: takes over their ids.
- * `same_urls` says whether two lists mean the same addresses, or why not.
- * ERR_INVALID with etcd's text where they don't match. */
+/* Returns whether two URL lists denote the same addresses. If not, sets `why`. */
 typedef bool (*cluster_same_urls_cb)(void *arg, char *const *a, char *const *b,
                                      struct errmsg *why);
+/* Adopts the member ids and cluster id of a running cluster, matching members by their
+ * peer URLs. ERR_INVALID, with etcd's message, if the members do not match. */
 int cluster_start_join(struct cluster_start *start,
                        const struct cluster_list *running, uint64_t cluster_id,
                        cluster_same_urls_cb same_urls, void *arg,
@@ -150,20 +154,20 @@ void cluster_start_close(struct cluster_start *start);
 
 struct cluster;
 
-/* Reads what the store holds; a new store gives an empty membership. */
+/* Loads the membership from the store. It is empty for a new store. */
 int cluster_open(struct store *store, struct cluster **out, struct errmsg *msg);
-/* The same from a transaction that the reader is inside of: only to look at. */
+/* Loads a read-only membership from the reader's open transaction. */
 int cluster_view(struct store_reader *reader, struct cluster **out,
                  struct errmsg *msg);
 void cluster_close(struct cluster *cluster);
-/* What it keeps goes to this store from now on. */
+/* Directs later writes to `store`. */
 void cluster_use_store(struct cluster *cluster, struct store *store);
 
-/* ---- through the log ---- */
+/* ---- changes from the Raft log ---- */
 
-/* Numbers as raftpb.ConfChangeType has them. */
+/* The values are those of raftpb.ConfChangeType. */
 enum cluster_change_type {
-    CLUSTER_ADD = 0, /* also: promote a learner, as the context says */
+    CLUSTER_ADD = 0, /* also promotes a learner, if the context has isPromote */
     CLUSTER_REMOVE = 1,
     CLUSTER_UPDATE = 2,
     CLUSTER_ADD_LEARNER = 3,
@@ -175,33 +179,33 @@ struct cluster_change {
     struct bytes context; /* JSON; for a removal, none or CLUSTER_VACATE */
 };
 
-/* May it be made? ERR_INVALID: the context is no such JSON;
- * ERR_MEMBER_NOT_FOUND (also: was removed before), ERR_MEMBER_EXISTS,
+/* Validates a change. ERR_INVALID: the context is not a valid member;
+ * ERR_MEMBER_NOT_FOUND, also for a removed member; ERR_MEMBER_EXISTS,
  * ERR_PEER_URL_EXISTS, ERR_NOT_LEARNER, ERR_TOO_MANY_LEARNERS. */
 int cluster_check(const struct cluster *cluster,
                   const struct cluster_change *change, size_t max_learners);
-/* Makes a change that was found to be possible. */
+/* Applies and stores a change that cluster_check has accepted. */
 void cluster_apply(struct cluster *cluster,
                    const struct cluster_change *change);
 
-/* A member has published its name and client URLs (lists ended by NULL).
- * Unknown ids are ignored. */
+/* Stores the name and the NULL-terminated client URLs that a member has published.
+ * Ignores an unknown id. */
 void cluster_set_attributes(struct cluster *cluster, uint64_t id,
                             const char *name, char *const *client_urls);
 
-/* "3.7.0" */
+/* Stores the cluster version, such as "3.7.0". */
 void cluster_set_version(struct cluster *cluster, const char *version);
 
-/* NULL: none is under way (any more). */
+/* Stores the target version of a downgrade; NULL ends the downgrade. */
 void cluster_set_downgrade(struct cluster *cluster, const char *target);
 
-/* Brings the storage version in line with the cluster's, as far as it can be;
- * true: it has changed. Not through the log: each member for itself. */
+/* Sets the storage version to the cluster version, if this server knows that schema.
+ * Returns true if it changed. Each member does this locally, without a Raft entry. */
 bool cluster_follow_version(struct cluster *cluster);
 
-/* Writes raft's configuration to the meta bucket, as etcd does; ids sorted. It
- * isn't read: what etcd restores or sends may have another cluster's there, or
- * none. */
+/* Writes Raft's configuration to the meta bucket, as etcd does; the ids must be sorted.
+ * chorad never reads it, because a database that etcd restores or sends may have
+ * another cluster's configuration, or none. */
 void cluster_save_conf_state(struct cluster *cluster, const uint64_t *voters,
                              size_t n_voters, const uint64_t *learners,
                              size_t n_learners);
@@ -219,6 +223,8 @@ enum cluster_seat {
     CLUSTER_SEAT_UNUSED, /* a member that has never been started */
     CLUSTER_SEAT_USED,
 };
+/* Returns whether a member or a vacancy has one of the peer URLs, and if it was
+ * used. */
 enum cluster_seat cluster_seat_at(const struct cluster *cluster,
                                   char *const *urls);
 
@@ -236,6 +242,8 @@ struct cluster_rejoin {
     enum cluster_rejoin_step step;
     const struct cluster_member *member; /* borrowed until the next change */
 };
+/* Returns the next membership change that the rejoin of `joiner` needs, or why there is
+ * none. */
 struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
                                           const struct cluster_member *joiner,
                                           size_t max_learners);
@@ -260,36 +268,36 @@ int cluster_start_rejoin(struct cluster_start *start,
                          const struct cluster_list *members,
                          uint64_t cluster_id, char *const *own_urls);
 
-/* ---- looking ---- */
+/* ---- queries ---- */
 
-/* Sorted by id; borrowed until the next change. */
+/* Returns the members, sorted by id. Borrowed until the next change. */
 const struct cluster_member *cluster_members(const struct cluster *cluster,
                                              size_t *n);
-/* NULL if there is none of that id. */
+/* Returns the member with that id, or NULL. */
 const struct cluster_member *cluster_find(const struct cluster *cluster,
                                           uint64_t id);
 bool cluster_is_removed(const struct cluster *cluster, uint64_t id);
-/* Raft's configuration, which follows from the members: they change one at a
- * time, without joint configurations, and with the same entry (source: etcd
- * 3.7's buildConfStateFromV3store). Malloc'ed, ids sorted. */
+/* Returns Raft's configuration as sorted id arrays, which the caller frees. It can be
+ * derived from the members because both change with the same entry, one member at a
+ * time, without joint configurations (source: etcd 3.7's buildConfStateFromV3store). */
 void cluster_conf_state(const struct cluster *cluster, uint64_t **voters,
                         size_t *n_voters, uint64_t **learners,
                         size_t *n_learners);
-/* NULL until decided. */
+/* Returns the cluster version, or NULL until it is decided. */
 const char *cluster_version(const struct cluster *cluster);
-/* NULL until known. */
+/* Returns the storage version, or NULL if none is stored. */
 const char *cluster_storage_version(const struct cluster *cluster);
-/* The target, or NULL. */
+/* Returns the target of the running downgrade, or NULL. */
 const char *cluster_downgrade(const struct cluster *cluster);
 
-/* Enough voters have started (published a name) for a change not to lose the
- * quorum (source: etcd's strict reconfiguration check). */
+/* Return whether the started voters, those that have published a name, would still be a
+ * quorum after the change (source: etcd's strict reconfiguration check). */
 bool cluster_may_add_voter(const struct cluster *cluster);
 bool cluster_may_remove_voter(const struct cluster *cluster, uint64_t id);
 bool cluster_may_promote(const struct cluster *cluster);
 
-/* The membership as the old store of etcd's v2 API, in its JSON: what a
- * snapshot message carries besides the database; malloc'ed. */
+/* Returns the membership as the JSON of etcd's v2 store, which a snapshot message
+ * carries in addition to the database. The caller frees it. */
 char *cluster_v2_store(const struct cluster *cluster);
 
 #endif

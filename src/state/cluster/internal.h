@@ -22,15 +22,15 @@ static inline struct bytes text_bytes(const char *s)
     return bytes_of(s, strlen(s));
 }
 
-/* NULL if there is none of that id. */
+/* Returns the member with that id, or NULL. */
 struct cluster_member *members_find(const struct cluster *cluster, uint64_t id);
-/* Takes over what the member owns. */
+/* Inserts the member, and takes ownership of its strings. */
 void members_insert(struct cluster *cluster, struct cluster_member member);
-/* No effect if there is none. */
+/* Removes the member, if it exists. */
 void members_remove(struct cluster *cluster, uint64_t id);
 void removed_add(struct cluster *cluster, uint64_t id);
 
-/* The key a member's record has: its id. */
+/* Formats the key of a member's record: its id in hex. */
 void member_print_key(char out[17], uint64_t id);
 /* Writes the member's record. */
 void member_persist(struct cluster *cluster,
@@ -41,12 +41,14 @@ void removed_persist(struct cluster *cluster, uint64_t id, const char *value);
 
 /* ---- vacancy.c ---- */
 
-/* No effect unless the value of the removed member's record is a vacancy. */
+/* Adds a vacancy if the removed member's record describes one. */
 void vacancy_load(struct cluster *cluster, uint64_t id, struct bytes value);
+/* Stores a vacancy for a member that is removed, unless its URLs already have one. */
 void vacancy_open(struct cluster *cluster, const struct cluster_member *member);
+/* Removes every vacancy that has one of the peer URLs. */
 void vacancy_close(struct cluster *cluster, char *const *urls);
-/* After a member is added or promoted: closes its vacancy unless it is a learner that
- * is still to become a voter. */
+/* Closes the vacancy of a member that was added or promoted, unless the member is a
+ * learner that still has to become a voter. */
 void vacancy_fill(struct cluster *cluster, const struct cluster_member *member);
 
 #endif

@@ -7,14 +7,14 @@
 char **strings_copy(char *const *list);
 void strings_free(char **list);
 
-/* {"name":...,"clientURLs":[...]}, without what is empty; and with peerURLs
- * and isLearner: the two halves of a member. */
+/* Append the two JSON objects that describe a member: name and clientURLs, without
+ * empty fields; and peerURLs and isLearner. */
 void json_append_attributes(struct buf *out,
                             const struct cluster_member *member);
 void json_append_raft_attributes(struct buf *out,
                                  const struct cluster_member *member);
 
-/* A whole member into fresh memory. ERR_INVALID: not such JSON, or no id. */
+/* Initializes `member` from JSON. ERR_INVALID: the JSON is invalid or has no id. */
 int member_from_json(struct bytes json, struct cluster_member *member);
 
 #endif

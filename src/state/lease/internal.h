@@ -29,14 +29,15 @@ struct lease {
     struct lease *hash_next;
     int64_t id;
     int64_t ttl_s;
-    int64_t remaining_s;         /* 0: not checkpointed */
-    bool checkpoint_under_way;   /* handed out, not applied yet */
+    int64_t remaining_s; /* 0: not checkpointed */
+    /* Returned by lessor_checkpoints, not yet applied. */
+    bool checkpoint_under_way;
     uint64_t expiry_ns;          /* LEASE_FOREVER while not primary */
-    struct heap_node due;        /* key: when to look at it again */
-    struct heap_node checkpoint; /* key: when to write down what is left */
+    struct heap_node due;        /* key: when lessor_expired next reports it */
+    struct heap_node checkpoint; /* key: when the next checkpoint is due */
     struct lease_item *items;
     size_t item_count;
-    struct lease_permit *permit; /* NULL: nobody's */
+    struct lease_permit *permit; /* cache of lessor_permit_keys, or NULL */
     struct lease_waiter *waiters;
 };
 
@@ -63,7 +64,7 @@ struct lessor {
     struct metric_histogram *ttls;
 };
 
-/* The chain of the items with that hash. The table must not be empty. */
+/* Returns the hash chain for `hash`. The table must not be empty. */
 static inline struct lease_item **item_bucket(const struct lessor *lessor,
                                               uint32_t hash)
 {
@@ -78,15 +79,15 @@ struct lease_item *item_find(const struct lessor *lessor, struct bytes key);
 void item_attach(struct lessor *lessor, struct lease *lease, struct bytes key);
 void item_detach(struct lessor *lessor, struct lease_item *item);
 
-/* The next lease in table order; NULL at the end. Start with *bucket = 0 and
+/* Returns the next lease in table order, or NULL at the end. Start with *bucket = 0 and
  * lease = NULL. */
 struct lease *lease_next(const struct lessor *lessor, size_t *bucket,
                          const struct lease *lease);
 
-/* keys.c: the item is about to leave the list. */
+/* keys.c: updates the lease's permission cache before `item` is detached. */
 void permit_leave_out(struct lease *lease, const struct lease_item *item);
 
-/* checkpoint.c: the lease has just got a new expiry, or a checkpoint. */
+/* checkpoint.c: schedules the next checkpoint, after a new expiry or a checkpoint. */
 void checkpoint_schedule(struct lessor *lessor, struct lease *lease,
                          uint64_t now_ns);
 
