@@ -63,50 +63,50 @@ struct engine_config {
     uint64_t election_ms;
     bool pre_vote;
     bool election_tick_advance; /* shorten the first wait for a leader */
-    bool priority_requests;     /* revokes go on where too much is unapplied */
+    /* Lease revocations tolerate a larger apply backlog. */
+    bool priority_requests;
 };
 
-/* What the engine needs of the rest of the member; all of them are set, and
- * called on the loop but for `fatal`. None may call engine_pump, nor step Raft,
- * but for those that say so. */
+/* The engine's callbacks into the rest of the member. All must be set, and all
+ * except `fatal` are called on the loop. None may call engine_pump or step
+ * Raft, unless its comment allows it. */
 struct engine_hooks {
-    /* Raft's messages for other members, which are taken over. */
+    /* Sends Raft messages to other members, and takes ownership of them. */
     void (*send)(void *arg, struct raft_message *messages, size_t n);
     /* Applies a committed entry. engine_waiting finds its pending request, and
      * engine_respond completes it. False: only a part is applied, and the engine calls
      * again with the same entry after the loop has served its other work. */
     bool (*apply)(void *arg, const struct raft_entry *entry, uint64_t now_ns);
-    /* All that one update of Raft's has committed is applied. */
+    /* Called after the committed entries of one Raft update have been applied. */
     void (*applied)(void *arg);
-    /* Raft asks for nothing more for now. */
+    /* Called at the end of each pump, unless the engine is halted. */
     void (*idle)(void *arg);
-    /* The log says that this member goes on with a snapshot; it is put in the
-     * place of what there is, and engine_installed follows. */
+    /* Called once a snapshot from the leader is recorded in the WAL. Must
+     * replace the state with it and then call engine_installed. */
     void (*install)(void *arg, const struct raft_snapshot *snapshot);
-    /* This member leads now, or does no more. */
+    /* Called when this member gains or loses leadership. */
     void (*leads)(void *arg, bool leads);
-    /* It leads and has applied an entry of its own term, so that it has all
-     * that was ever acknowledged. May come several times in a term. */
+    /* Called when this member, as leader, has applied an entry of its own term and
+     * therefore every acknowledged write. May be called several times in a term. */
     void (*caught_up)(void *arg);
-    /* A tick has passed: what else the member does by the clock. May
-     * propose. */
+    /* Runs the member's periodic tasks. Called on every tick; may propose. */
     void (*tick)(void *arg, uint64_t now_ns);
-    /* Since when (monotonic ns) that member has been reachable; 0: it isn't. */
+    /* Returns since when (monotonic ns) that member has been reachable, or 0. */
     uint64_t (*active_since)(void *arg, uint64_t id);
-    /* The id was a member once. */
+    /* Returns whether the id belongs to a removed member. */
     bool (*is_removed)(void *arg, uint64_t id);
-    /* What is applied reaches the disk fast enough to take more. */
+    /* Returns whether the store's unflushed backlog permits more proposals. */
     bool (*has_room)(void *arg);
-    /* Gives a request that the member makes itself the right to everything. */
+    /* Gives an internal request root's permissions. */
     void (*authorize)(void *arg, struct node_request *request);
     /* Before each attempt to propose the request: may replace its entry with one that
      * older members can apply. An error fails the request. */
     int (*adapt)(void *arg, struct node_request *request);
-    /* Any thread, once: the member can't go on. */
+    /* Called once, on any thread, after an unrecoverable error. */
     void (*fatal)(void *arg, const char *why);
 };
 
-/* ---- the state, by the file that keeps it ---- */
+/* ---- state, grouped by the file that maintains it ---- */
 
 /* wake.c */
 struct wake {
@@ -129,38 +129,41 @@ struct waiting {
 /* propose.c */
 struct proposals {
     struct queue queue;        /* node_request.node; from any thread */
-    struct node_request *held; /* until they may be proposed */
+    struct node_request *held; /* not yet accepted by Raft */
     struct node_request **held_tail;
     struct waiting waiting; /* proposed, not applied yet */
-    uint64_t lost_before;   /* of these, what was proposed in an earlier term is
-                               in no log that counts; 0: none of them */
-    atomic_bool batching;   /* the end of a sync wakes the loop for them */
+    /* Waiting requests from terms before this one can no longer commit; 0:
+     * there are none. */
+    uint64_t lost_before;
+    /* Only the end of a sync wakes the loop for new requests. */
+    atomic_bool batching;
 };
 
-/* deferred.c: other members' proposals that nobody could take. */
+/* deferred.c: proposals from other members that cannot be accepted yet. */
 struct deferred_list {
     struct deferred *first;
     uint64_t bytes;
 };
 
-/* read.c: those that wait for the round under way, those for the next one, and
- * those whose index is known, but not applied yet. */
+/* read.c: barriers in the current round (`round`), queued for the next round
+ * (`next`), or waiting for a known index to be applied (`index`). */
 struct reads {
     struct queue queue; /* node_barrier.node; from any thread */
     struct node_barrier *round;
     struct node_barrier *next;
     struct node_barrier *index;
-    size_t awaiting; /* of these, whoever gave the index himself */
+    size_t awaiting; /* barriers from engine_await_index */
     uint64_t round_id;
     uint64_t round_started_ns;
-    /* Any thread: a single voter that leads and has applied an entry of its
-     * term; what is applied is all that was ever acknowledged. */
+    /* Set while this member leads a cluster of one and has applied an entry of its
+     * term, so that every acknowledged write is applied. Any thread may read it. */
     atomic_bool free;
-    bool alone; /* as it was when all that was committed had been applied */
+    bool alone; /* the last result of is_alone in pump.c */
 };
 
-/* freshness.c: how often this member may have missed something, and up to which
- * of these it has caught up. */
+/* freshness.c: `gaps` counts the events after which this member may be stale.
+ * `asked` is its value when the latest barrier started, and `closed` the value
+ * that a successful barrier has covered. */
 struct freshness {
     uint64_t gaps;
     uint64_t asked;
@@ -173,11 +176,12 @@ struct freshness {
 
 /* leadership.c */
 struct leadership {
-    uint64_t since_ns; /* when this member got to lead last */
+    uint64_t since_ns; /* when this member last became leader */
     struct node_transfer *transfers;
-    bool gives_up;      /* at the next tick */
-    bool campaigned;    /* alone, at the start */
-    bool ticks_settled; /* the first wait for a leader isn't to be shortened */
+    bool gives_up;   /* step down at the next tick if still stalled */
+    bool campaigned; /* the only voter has campaigned at startup */
+    /* The first election timeout is not shortened any more. */
+    bool ticks_settled;
     uint64_t opened_ns;
 };
 
@@ -190,22 +194,23 @@ struct work_queue {
 /* fast_failover.c */
 struct fast_failover {
     uv_timer_t timer;
-    uint64_t term; /* that of the leader that has died */
+    uint64_t term; /* the term of the leader that exited */
     unsigned tries;
 };
 
-/* pump.c: appends on their way through the log's thread. */
+/* pump.c: appends that Raft has issued and that have not returned to it yet. */
 struct appends {
-    struct queue done;   /* append.back; from the log's thread */
-    struct append *last; /* with the log's thread; NULL: none */
-    struct append *idle; /* riders with no job to ride on */
-    /* Whose snapshot is being installed; or NULL. The metrics read it. */
+    struct queue done;   /* append.back; from the WAL writer */
+    struct append *last; /* the newest unfinished WAL job, or NULL */
+    struct append *idle; /* commit-only appends with no WAL job to wait for */
+    /* The append whose snapshot is being installed, or NULL. The metrics read it. */
     struct append *_Atomic installed;
-    struct append *behind_install; /* written, in order */
+    /* Written, and waiting in order for that install. */
+    struct append *behind_install;
     struct append **behind_install_tail;
 };
 
-/* For other threads. */
+/* A copy of Raft's state that other threads may read. */
 struct engine_status {
     _Atomic uint64_t leader;
     _Atomic uint64_t term;
@@ -230,31 +235,32 @@ struct engine {
     uv_timer_t tick;
     struct wake wake;
     struct queue tasks;     /* node_task.node; from any thread */
-    struct queue_node *due; /* taken out of it, to be run next */
-    unsigned works;         /* that have to come back before the end */
+    struct queue_node *due; /* dequeued tasks that run next */
+    unsigned works; /* unfinished background jobs; closing waits for them */
     struct work_queue work_queues[NODE_QUEUES];
-    atomic_bool stop_works; /* long ones should end */
+    atomic_bool stop_works; /* long jobs should stop early */
     void (*ended)(void *arg);
     int handles; /* open ones, while closing */
 
     struct raft *raft;
     struct wal *wal;
     struct wal_writer *writer;
-    struct arena scratch; /* of an entry that is looked at */
+    struct arena scratch; /* for decoding an entry during validation */
 
     bool stopping;
-    bool detached; /* from the other members: about to close */
+    bool detached; /* the transport is closed; the engine is about to close */
     bool pumping;
-    bool applying;  /* the entry after `applied` is half applied */
-    bool replacing; /* a snapshot of the leader's takes the state's place:
-                       nothing is applied from its append on */
+    bool applying; /* the entry after `applied` is half applied */
+    /* A snapshot from the leader is replacing the state; nothing is applied
+     * from its append until it is installed. */
+    bool replacing;
     /* The store is unusable and the process is about to restart. Raft still runs, so
      * that leadership can be handed over, but nothing is applied any more. */
     bool halted;
     atomic_bool failed;
     _Atomic uint64_t next_id;
 
-    /* What Raft has told, and what is applied of it. */
+    /* Raft's state as last reported, and the last applied entry. */
     uint64_t term;
     uint64_t leader; /* RAFT_NONE: not known */
     enum raft_role role;
@@ -276,91 +282,99 @@ struct engine {
     struct engine_metrics metrics;
 };
 
-/* ---- engine.c: the beginning and the end ---- */
+/* ---- engine.c: startup and shutdown ---- */
 
-/* What has to be there before anything is opened. */
+/* Initializes the queues and the eventfd. Call it before the WAL or Raft is
+ * opened. */
 int engine_init(struct engine *engine, uv_loop_t *loop,
                 const struct engine_hooks *hooks, void *arg,
                 struct errmsg *msg);
-/* Raft over what the log holds; `conf` is the configuration at `applied`. */
+/* Creates Raft from the WAL's contents. `engine->conf` must be the
+ * configuration at `applied`. */
 int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
                      uint64_t applied, uint64_t applied_term,
                      struct errmsg *msg);
-/* The loop begins to serve: the first tick comes after a heartbeat. */
+/* Starts the engine on the loop. The first tick is one heartbeat interval later. */
 void engine_start(struct engine *engine);
-/* What waits is answered ERR_STOPPED, new requests are refused so. */
+/* Stops the ticks. Pending and new requests and barriers fail with ERR_STOPPED. */
 void engine_stop(struct engine *engine);
-/* The transport is gone. `ended` is called when no work is under way any
- * more. */
+/* Call it after the transport has closed. Calls `ended` once all background
+ * jobs and tasks have finished. */
 void engine_detach(struct engine *engine, void (*ended)(void *arg));
-/* Lets go of the log and of Raft. */
+/* Stops the WAL writer, frees Raft and closes the WAL. */
 void engine_shut(struct engine *engine);
-/* `ended` is called when the handles are closed. */
+/* Closes the libuv handles, and then calls `ended`. */
 void engine_close_handles(struct engine *engine, void (*ended)(void *arg));
 void engine_free(struct engine *engine);
 
-/* The member can't go on. Any thread. */
+/* Reports an unrecoverable error. The first call logs it and calls the `fatal`
+ * hook. Any thread. */
 void engine_fail(struct engine *engine, const char *what, const char *why);
-/* Nothing new is begun any more. */
+/* Returns whether the engine is stopping or has failed. No new work may start
+ * then. */
 static inline bool engine_ends(const struct engine *engine)
 {
     return engine->stopping || engine->failed;
 }
 
-/* A fresh id: unique among members and over restarts. Any thread. */
+/* Returns a new id, made of the low 16 bits of the member id, the startup time
+ * and a counter. Any thread. */
 uint64_t engine_next_id(struct engine *engine);
-/* For how long a request may take. */
+/* Returns the request timeout: 5 s plus two election timeouts. */
 uint64_t engine_timeout_ns(const struct engine *engine);
 
-/* Any thread; `run` is called on the loop, in order, also while stopping. */
+/* Queues `run` for the loop. Tasks run in order, also during shutdown. Any thread. */
 void engine_run(struct engine *engine, struct node_task *task);
 /* Runs blocking work on libuv's pool, after earlier work of the same queue. */
 void engine_work(struct engine *engine, struct node_work *work);
 
 /* ---- pump.c ---- */
 
-/* Carries out what Raft asks for until it asks for nothing. */
+/* Carries out Raft's updates until none is left or the time for applying is
+ * used up. A nested call does nothing. */
 void engine_pump(struct engine *engine);
-/* Before engine_installed: what there is now is that of a snapshot, whose image
- * ends at `applied`. */
+/* Adopts the configuration of an installed snapshot, and the index and term at
+ * which its image ends. Call it before engine_installed. */
 void engine_jump(struct engine *engine, const struct raft_snapshot *snapshot,
                  uint64_t applied, uint64_t applied_term);
-/* The snapshot that `install` was called for is in its place, or can't be. */
+/* Reports the result of the `install` hook, and resumes the appends that waited. */
 void engine_installed(struct engine *engine, bool failed);
 
 /* ---- propose.c ---- */
 
-/* Any thread. */
+/* Encodes the request and queues it for the loop. Any thread. */
 void engine_propose(struct engine *engine, struct node_request *request);
-/* Dropped (ERR_NOT_LEADER) unless this member leads in that term when its turn
- * comes: what a leader decides must not reach the log through its successor. */
+/* Like engine_propose, but fails with ERR_NOT_LEADER unless this member is the
+ * leader of `term` when the request reaches Raft. A leader's decision must not
+ * enter the log through its successor. */
 void engine_propose_in_term(struct engine *engine, struct node_request *request,
                             uint64_t term);
-/* Proposes a request whose id, entry, kind of entry and term are set, behind
- * those that wait. */
+/* Proposes a request without the queue, but after any held requests. Its `id`,
+ * `entry`, `conf_change` and `only_term` must be set. */
 void engine_propose_now(struct engine *engine, struct node_request *request);
-/* Who waits for this normal entry; or for a change of the configuration with
- * that id. NULL: nobody here. */
+/* Return this member's pending request for a normal entry, or for the
+ * configuration change with that id. NULL if there is none. */
 struct node_request *engine_waiting(const struct engine *engine,
                                     const struct raft_entry *entry);
 struct node_request *engine_waiting_for(const struct engine *engine,
                                         uint64_t id);
-/* It is applied, with that answer, whose bytes are taken. */
+/* Completes an applied request and calls its `done`. Takes the contents of `body`. */
 void engine_respond(struct engine *engine, struct node_request *request,
                     int err, struct buf *body);
-/* As engine_respond, but it is the caller who calls `done`, later. */
+/* Like engine_respond, but the caller sets `err` and calls `done` later. */
 void engine_respond_later(struct engine *engine, struct node_request *request,
                           struct buf *body);
 
-/* ---- internal_request.c: what the member itself proposes ---- */
+/* ---- internal_request.c: the member's own proposals ---- */
 
-/* With all rights; nobody waits for the answer. With a term:
- * engine_propose_in_term; 0: any. */
+/* Proposes the message with root's permissions; a failure is only logged.
+ * `only_term` is as for engine_propose_in_term, or 0 for any term. */
 void engine_propose_internal(struct engine *engine, enum request_kind kind,
                              const ProtobufCMessage *message,
                              uint64_t only_term);
 
-/* One whose answer matters: embedded in what the callback is to find. */
+/* An internal request whose result the caller needs. Embed it in the callback's
+ * context. */
 struct internal_request {
     struct node_request request;
     struct buf payload;
@@ -370,50 +384,53 @@ void engine_propose_awaited(struct engine *engine,
                             enum request_kind kind,
                             const ProtobufCMessage *message,
                             void (*done)(struct node_request *request));
-/* In the callback: frees what the two functions have made. */
+/* Frees the payload and the response, and returns the enclosing struct. Call it
+ * in the `done` of engine_propose_awaited. */
 struct internal_request *internal_request_done(struct node_request *request);
 
 /* ---- read.c ---- */
 
-/* Whether all that was ever acknowledged can be read here and now, without a
- * barrier. Any thread. */
+/* Returns whether every acknowledged write is readable without a barrier. Any
+ * thread. */
 bool engine_reads_free(const struct engine *engine);
-/* Any thread. `done` is called once, with `err` set: from inside this while
- * reads are free, else on the loop. */
+/* Starts a read barrier. `done` is called once, with `err` set: before this
+ * returns if engine_reads_free, otherwise on the loop. Any thread. */
 void engine_barrier(struct engine *engine, struct node_barrier *barrier);
-/* Any thread. `done` comes when the log has been applied up to `index`, or
- * after a second with ERR_TIMEOUT. */
+/* Calls `done` on the loop once the log is applied up to `index`. Fails with
+ * ERR_TIMEOUT after 1 s, or at once if 1,000 such waits are pending. Any thread. */
 void engine_await_index(struct engine *engine, struct node_barrier *barrier,
                         uint64_t index);
 
 /* ---- freshness.c ---- */
 
-/* False: this member may have missed something. */
+/* Returns false if this member may be stale after a pause or a leader change. */
 bool engine_is_fresh(const struct engine *engine);
 
 /* ---- fast_failover.c ---- */
 
-/* The process of that member has ended: if it led, another one takes over before
- * the election timeout where a majority has seen the same. */
+/* Reports that a member's process has exited. If it was the leader and a majority
+ * has seen the exit, a new leader is elected before the election timeout. */
 void engine_died(struct engine *engine, uint64_t id);
 
-/* ---- validate.c: what other members say ---- */
+/* ---- validate.c: messages from other members ---- */
 
-/* Why no member sends the message, as raft_refusal has it; NULL: it may. */
+/* Returns why the message is invalid, in the form of raft_refusal, or NULL. */
 const char *engine_refusal(struct engine *engine,
                            const struct raft_message *message);
-/* Gives it to Raft unless there is a reason not to, which is returned. */
+/* Validates the message and passes it to Raft. Returns the reason if it is
+ * refused, and NULL if it is accepted, deferred or silently dropped. */
 const char *engine_receive(struct engine *engine,
                            const struct raft_message *message);
 
-/* ---- leadership.c: handing it on ---- */
+/* ---- leadership.c: leadership transfer ---- */
 
 void engine_move_leader(struct engine *engine, struct node_transfer *transfer);
-/* Before a stop: to whom it has been connected for longest, if it leads. Waits
- * an election timeout for it at most. */
+/* Before a shutdown, transfers leadership to the voter that has been connected
+ * longest. Waits at most one election timeout. ERR_NOT_LEADER; ERR_UNHEALTHY if
+ * no other voter is connected. */
 void engine_hand_over(struct engine *engine, struct node_transfer *transfer);
-/* To how many of the members, itself counted in, there has been a connection
- * without a break since then. */
+/* Returns how many members, including this one, have been continuously
+ * connected since `since_ns`. */
 size_t engine_connected_since(const struct engine *engine, uint64_t since_ns,
                               bool voters_only);
 

@@ -9,8 +9,9 @@
  * ReqTimeout). */
 #define REQUEST_TIMEOUT_NS (5 * NS_PER_S)
 
-/* A dead member is safe, one that goes on with a log it can't write or entries
- * it can't apply isn't. The first reason counts; later ones follow from it. */
+/* Stopping a member is safe. Continuing with an unwritable WAL or an entry that
+ * cannot be applied is not. Only the first error is reported, because later
+ * ones follow from it. */
 void engine_fail(struct engine *engine, const char *what, const char *why)
 {
     if (atomic_exchange(&engine->failed, true))

@@ -1,7 +1,7 @@
 /* Holds proposals from other members that cannot be accepted yet: during a
- * leadership transfer or a configuration change, while the store lags, or when the sender wrongly
- * believes that this member is the leader. Their sender waits for the result.
- * Holding them has no effect that a slow network could not have. */
+ * leadership transfer or a configuration change, while the store lags, or when the
+ * sender wrongly believes that this member is the leader. Their sender waits for
+ * the result. Holding them has no effect that a slow network could not have. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -13,13 +13,13 @@
 
 struct deferred {
     struct deferred *next;
-    uint64_t due_ns; /* its sender doesn't wait any more */
+    uint64_t due_ns; /* when the sender's request has timed out */
     uint64_t bytes;
     struct raft_message message;
 };
 
-/* A change of the configuration while another is under way becomes an empty
- * entry in Raft, without an error. */
+/* While a configuration change is pending, Raft replaces a second one with an
+ * empty entry and reports no error. */
 bool engine_must_defer(const struct engine *engine,
                        const struct raft_message *message)
 {
@@ -53,8 +53,8 @@ void engine_defer(struct engine *engine, const struct raft_message *message)
 
     for (size_t i = 0; i < message->entry_count; i++)
         bytes += raft_entry_size(&message->entries[i]);
-    /* Dropped beyond the bound: its sender tries again, as after a lost
-     * message. */
+    /* Above the limit, the proposal is dropped like a lost message. The sender's
+     * request times out, unless a new term causes it to be proposed again. */
     if (engine->deferred.bytes + bytes > DEFERRED_BYTES_MAX)
         return;
     deferred = mem_zalloc(sizeof(*deferred));
@@ -67,14 +67,15 @@ void engine_defer(struct engine *engine, const struct raft_message *message)
     *at = deferred;
 }
 
-/* With its term: where that has passed Raft drops it, and the sender, who sees
- * that, proposes it again. */
+/* Each message keeps its term. If that term has ended, Raft drops the message,
+ * and the sender proposes the request again once it applies an entry of a later
+ * term. */
 void engine_release_deferred(struct engine *engine)
 {
     while (engine->deferred.first != NULL && engine->leader != RAFT_NONE) {
         const struct raft_message *message = &engine->deferred.first->message;
 
-        /* The next ones would overtake it. */
+        /* Stop here, so that later proposals do not overtake this one. */
         if (engine_must_defer(engine, message) ||
             raft_step(engine->raft, message) == ERR_AGAIN)
             return;

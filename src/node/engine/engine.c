@@ -8,27 +8,27 @@
 #include "chorad/base/units.h"
 #include <string.h>
 
-/* Entries in one append (source: etcd's maxSizePerMsg). */
+/* The limit on the entries in one append message (source: etcd's maxSizePerMsg). */
 #define MESSAGE_BYTES ((uint64_t)1 << 20)
 /* Sent to one follower and not yet in its WAL. This bounds the leader's queue for
  * that peer and the follower's queue for its WAL. */
 #define INFLIGHT_BYTES ((uint64_t)32 << 20)
-/* Entries applied in a turn, or one that is larger. */
+/* The limit on the committed entries in one update. A single entry may exceed it. */
 #define APPLY_BYTES ((uint64_t)64 << 10)
-/* For tasks in a turn: a client can have hundreds queued. */
+/* The time limit for tasks in one pass: a client can have hundreds queued. */
 #define TASKS_NS NS_PER_MS
 
-/* ---- the beginning ---- */
+/* ---- startup ---- */
 
-/* What other threads have queued, in the order in which it waits for each
- * other: appends that are back free requests, and those come before reads that
- * were asked for after them. */
+/* Makes one pass over the queues that other threads fill, in dependency order:
+ * finished appends unblock requests, and requests precede the reads that were
+ * submitted after them. */
 static void engine_turn(void *arg)
 {
     struct engine *engine = arg;
     enum loop_timer_part before = loop_timer_part(TURN_LOG);
-    /* What was committed together is still being applied, piece by piece. With
-     * more requests it would be ever more. */
+    /* Take no new requests while a committed batch is still being applied in
+     * slices. Otherwise the apply backlog would keep growing. */
     bool behind = engine->raft != NULL && raft_has_committed(engine->raft);
     bool more;
 
@@ -72,7 +72,7 @@ static void log_raft_line(void *arg, enum raft_log_level level,
     enum log_level at = levels[level];
 
     (void)arg;
-    /* With several appends under way their acknowledgements overlap, which is
+    /* With several appends in flight, their acknowledgements overlap. That is
      * of no interest to an operator. */
     if (strstr(line, "missing from unstable log") != NULL)
         at = LOG_DEBUG;
@@ -113,11 +113,10 @@ int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
     };
     int err;
 
-    /* The commit index reaches the disk late, what was applied was
-     * committed. */
+    /* The WAL's commit index can lag, but every applied entry was committed. */
     if (init.hard_state.commit < applied)
         init.hard_state.commit = applied;
-    /* A member that needs it is sent a newer one in its place. */
+    /* A placeholder: a member that needs it is sent an image of the current store. */
     if (contents->snapshot.index > 0)
         snapshot =
             raft_snapshot_new(contents->snapshot.index, contents->snapshot.term,
@@ -132,10 +131,10 @@ int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
     return err;
 }
 
-/* ---- by the clock ---- */
+/* ---- ticks ---- */
 
-/* What waits is looked at before its timeouts are: a request that could go now
- * isn't answered that it came too late. */
+/* Retries waiting requests before it checks their timeouts, so that a request
+ * which can proceed now does not time out. */
 static void check_by_clock(struct engine *engine, uint64_t now_ns)
 {
     engine_settle_ticks(engine, now_ns);
@@ -160,7 +159,7 @@ static void engine_tick(uv_timer_t *timer)
         raft_tick(engine->raft);
     now_ns = clock_mono_ns();
     engine->freshness.last_tick_ns = now_ns;
-    /* Requests that wait for a slow sync have timeouts, too. */
+    /* Drain the queues, so that requests that wait for a slow sync time out too. */
     engine_turn(engine);
     check_by_clock(engine, now_ns);
     engine->hooks->tick(engine->arg, now_ns);
@@ -168,8 +167,9 @@ static void engine_tick(uv_timer_t *timer)
     loop_timer_part(TURN_OTHER);
 }
 
-/* Member id, milliseconds, a counter: unique for as long as no member hands
- * out 256 ids a millisecond over years (source: etcd's idutil). */
+/* An id is 16 bits of the member id, 40 bits of milliseconds and an 8-bit
+ * counter that carries into the time. Ids do not repeat after a restart unless
+ * the member averaged over 256 ids per millisecond (source: etcd's idutil). */
 static void start_ids(struct engine *engine)
 {
     uint64_t ms = clock_wall_ns() / NS_PER_MS;
@@ -183,9 +183,9 @@ void engine_start(struct engine *engine)
     uint64_t every_ms = engine->config.heartbeat_ms;
 
     start_ids(engine);
-    /* After the transport has started a prepare handle of its own: libuv runs
-     * the newest first, so that what a turn sends is written before the loop
-     * polls. */
+    /* The transport must have started its prepare handle already. libuv runs
+     * the newest handle first, so the messages of a pass are written before the
+     * loop polls. */
     wake_start(&engine->wake, engine->loop);
     CHECK(uv_timer_init(engine->loop, &engine->tick) == 0);
     engine->tick.data = engine;
@@ -197,7 +197,7 @@ void engine_start(struct engine *engine)
     wake_up(&engine->wake);
 }
 
-/* ---- the end ---- */
+/* ---- shutdown ---- */
 
 void engine_stop(struct engine *engine)
 {
@@ -206,7 +206,7 @@ void engine_stop(struct engine *engine)
     atomic_store(&engine->reads.free, false);
     uv_timer_stop(&engine->tick);
     uv_timer_stop(&engine->fast_failover.timer);
-    /* Those that are queued are refused, then those that wait. */
+    /* Refuse the queued requests and barriers, then fail those that already wait. */
     engine_take_requests(engine);
     engine_take_barriers(engine);
     engine_fail_requests(engine, ERR_STOPPED);
@@ -215,8 +215,8 @@ void engine_stop(struct engine *engine)
     engine_check_transfers(engine, clock_mono_ns());
 }
 
-/* Work on the pool and jobs of the log's thread come back as tasks: the handles
- * stay until the last has. */
+/* Background jobs and WAL writer jobs complete through the loop, so the handles
+ * must stay open until the last one has finished. */
 static void wait_for_works(uv_timer_t *timer)
 {
     struct engine *engine = timer->data;
@@ -240,7 +240,7 @@ void engine_shut(struct engine *engine)
 {
     struct errmsg msg = {""};
 
-    /* The writer first: what it still gives back is Raft's. */
+    /* Stop the writer first: the appends that it still returns belong to Raft. */
     if (engine->writer != NULL)
         wal_writer_stop(engine->writer);
     engine->writer = NULL;

@@ -9,16 +9,16 @@
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
 
-/* How often each asks: those who are asked may see it a moment later. */
+/* Pre-vote attempts per member. The other voters may see the exit slightly later. */
 #define TRIES_MAX 4
 
-/* A turn is to be long enough for a round of votes. */
+/* Returns the length of one member's time slot, which must fit a round of votes. */
 static uint64_t turn_ms(const struct engine *engine)
 {
     return engine->config.heartbeat_ms / 2 + 1;
 }
 
-/* Members that asked at the same moment would each vote for themselves. */
+/* Staggers the voters by id. Simultaneous candidates would split the vote. */
 static uint64_t first_turn_ms(const struct engine *engine, uint64_t died)
 {
     const struct raft_ids *voters = &engine->conf.voters;
@@ -30,7 +30,8 @@ static uint64_t first_turn_ms(const struct engine *engine, uint64_t died)
     return engine->config.heartbeat_ms / 20 + before * turn_ms(engine);
 }
 
-/* Another one stands already, or leads; or the disk couldn't keep up. */
+/* Returns true if an election has begun, a leader is known, this member's WAL
+ * is stalled, or the engine is stopping. */
 static bool is_fast_failover_over(const struct engine *engine)
 {
     struct raft_status status;

@@ -5,16 +5,16 @@
  * may be stale. The member therefore waits for a read barrier first, which
  * proves that the leader responds and that all committed entries are applied.
  *
- *   FRESH-- slept, or another leads --> STALE    <-- the barrier failed --.
- *     ^                                   |  (at a tick)                  |
- *     '---------- passed ------------- barrier ---------------------------'
- */
+ *   FRESH -- pause, or new leader ---> STALE <-- failed --.
+ *     ^                                  | (at a tick)    |
+ *     '---------- passed ------------ barrier ------------' */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
-/* Longer than a leader may be silent. */
+/* Returns whether the last tick was over three heartbeat intervals ago, which
+ * is longer than a leader may be silent. */
 static bool slept(const struct engine *engine)
 {
     return clock_mono_ns() - engine->freshness.last_tick_ns >
@@ -28,8 +28,7 @@ void engine_lose_freshness(struct engine *engine)
 
 bool engine_is_fresh(const struct engine *engine)
 {
-    /* One that has only just woken up isn't, either: the next tick makes that
-     * last. */
+    /* A pause counts immediately, although only the next tick records it as a gap. */
     return engine->freshness.gaps == engine->freshness.closed && !slept(engine);
 }
 
@@ -61,7 +60,7 @@ void engine_refresh(struct engine *engine)
         engine_ends(engine))
         return;
     engine->freshness.is_asking = true;
-    /* What comes up while the barrier is under way isn't closed by it. */
+    /* The barrier does not cover gaps that occur after it has started. */
     engine->freshness.asked = engine->freshness.gaps;
     engine->freshness.barrier.done = gaps_closed;
     engine_barrier(engine, &engine->freshness.barrier);

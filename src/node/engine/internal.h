@@ -8,13 +8,13 @@
 
 int wake_open(struct wake *wake, void (*turn)(void *arg), void *arg,
               struct errmsg *msg);
-/* The loop's side of it; behind what writes from a prepare handle of its own.
- */
+/* Registers with the loop. Call it after starting any prepare handle that
+ * writes a pass's output, because libuv runs the newest handle first. */
 void wake_start(struct wake *wake, uv_loop_t *loop);
-/* Has the loop do a turn soon: after something was queued for it. Any
- * thread. */
+/* Makes the loop call `turn` soon. Call it after queuing work. Any thread. */
 void wake_up(struct wake *wake);
-/* The same for what a turn has left over: sockets and timers come first. */
+/* Schedules another call of `turn` for leftover work, after the loop has polled
+ * its sockets and timers. */
 void wake_again(struct wake *wake);
 void wake_close(struct wake *wake);
 
@@ -28,82 +28,87 @@ void waiting_remove(struct waiting *waiting, struct node_request *request);
 
 /* ---- common.c ---- */
 
-/* What is queued, one at least, until so much time has gone. True: there is
- * more to run. */
+/* Runs queued tasks for up to `for_ns`, but at least one. Returns true if more
+ * may be queued. */
 bool engine_run_tasks(struct engine *engine, uint64_t for_ns);
 
 /* ---- pump.c ---- */
 
-/* Appends that the log's thread has given back. */
+/* Processes the appends that the WAL writer has finished. */
 void engine_take_appended(struct engine *engine);
 
 /* ---- propose.c ---- */
 
+/* Drains the request queue, and proposes, holds or refuses each request. */
 void engine_take_requests(struct engine *engine);
-/* To be called when an append has gone to the log's thread or come back, before
- * requests are taken. */
+/* Updates `batching`. Call it after an append is submitted or has returned, and
+ * before the request queue is drained. */
 void engine_set_batching(struct engine *engine);
+/* Proposes lost and held requests, if proposing is possible now. */
 void engine_release_held(struct engine *engine);
-/* An entry of that term is applied: what was proposed before it and isn't, never
- * will be, and is proposed again. */
+/* Records that an entry of `term` was applied. Requests from earlier terms that
+ * still wait can never commit, and will be proposed again. */
 void engine_lose_before(struct engine *engine, uint64_t term);
-/* The state is a snapshot's: whether it holds what was proposed, nobody
- * knows. */
+/* Prevents waiting requests from being proposed again, because an installed
+ * snapshot may already contain them. */
 void engine_forget_terms(struct engine *engine);
 void engine_expire_requests(struct engine *engine, uint64_t now_ns);
-/* Answers all that waits. */
+/* Fails all waiting and held requests with `err`. */
 void engine_fail_requests(struct engine *engine, int err);
 
 /* ---- deferred.c ---- */
 
-/* Raft would make nothing of the message's change to the configuration. */
+/* Returns whether a proposal must wait: the store's backlog is too large, or
+ * Raft would discard its configuration change. */
 bool engine_must_defer(const struct engine *engine,
                        const struct raft_message *message);
-/* Keeps the proposals of a message that Raft has just refused, or would. */
+/* Stores a copy of a proposal that Raft cannot accept now. */
 void engine_defer(struct engine *engine, const struct raft_message *message);
-/* Proposes them if there is a leader who takes them. */
+/* Passes deferred proposals to Raft, in order, while it accepts them. */
 void engine_release_deferred(struct engine *engine);
-/* Drops those that are due by then; UINT64_MAX: all. */
+/* Drops the deferred proposals that expire by `now_ns`; UINT64_MAX drops all. */
 void engine_expire_deferred(struct engine *engine, uint64_t now_ns);
 
 /* ---- read.c ---- */
 
 void engine_take_barriers(struct engine *engine);
+/* Gives the current round's barriers their index, if `reads` has its result. */
 void engine_reads_ready(struct engine *engine, const struct raft_read *reads,
                         size_t n);
-/* Lets those through whose index is applied. */
+/* Completes the barriers whose index is applied. */
 void engine_release_barriers(struct engine *engine);
 void engine_expire_barriers(struct engine *engine, uint64_t now_ns);
 void engine_fail_barriers(struct engine *engine, int err);
-/* Another member leads now: the round under way is asked for there. */
+/* Repeats the current round's ReadIndex request after a leader change. */
 void engine_ask_again(struct engine *engine);
 
 /* ---- freshness.c ---- */
 
-/* There is a reason to think that this member has missed something. */
+/* Marks this member as possibly stale. */
 void engine_lose_freshness(struct engine *engine);
-/* Before a tick is noted. */
+/* Detects a pause since the last tick. Call it before updating `last_tick_ns`. */
 void engine_check_sleep(struct engine *engine);
-/* Asks for a read barrier where there is such a reason, and a leader. */
+/* Starts a read barrier if this member may be stale and there is a leader. */
 void engine_refresh(struct engine *engine);
 
 /* ---- leadership.c ---- */
 
-/* What Raft tells of it. No event for Raft may come from here. */
+/* Records the role and leader that Raft reports. Must not step Raft. */
 void engine_note_leader(struct engine *engine,
                         const struct raft_soft_state *soft);
-/* Raft's update has been carried out: what waits for a leader goes to the new
- * one. */
+/* Sends waiting proposals and reads to the new leader. Call it after Raft's
+ * update has been carried out. */
 void engine_follow_leader(struct engine *engine);
 void engine_check_transfers(struct engine *engine, uint64_t now_ns);
-/* A leader whose log stalls makes room for another. */
+/* Gives up leadership if WAL writes have stalled for an election timeout. */
 void engine_check_stall(struct engine *engine);
-/* May the member's clock for elections go on? */
+/* Returns whether Raft's election timer may advance. */
 bool engine_may_tick(const struct engine *engine);
-/* At the start: what is left of the first wait for a leader is skipped once a
- * majority can be reached. */
+/* At startup, skips most of the first election timeout once a majority is
+ * reachable. */
 void engine_settle_ticks(struct engine *engine, uint64_t now_ns);
-/* A cluster of one has nobody to wait for. True: Raft has been told. */
+/* Starts an election at once if this member is the only voter. Returns whether
+ * it did. */
 bool engine_campaign_alone(struct engine *engine);
 
 /* ---- fast_failover.c ---- */

@@ -56,8 +56,8 @@ void engine_propose_internal(struct engine *engine, enum request_kind kind,
     struct internal_request *internal = mem_zalloc(sizeof(*internal));
 
     pack_internal(internal, kind, message, log_failure);
-    /* What the member does by itself, such as revoking a lease that has
-     * expired, nobody's permissions stand against. */
+    /* The member's own actions, such as revoking an expired lease, are not
+     * subject to any user's permissions. */
     engine->hooks->authorize(engine->arg, &internal->request);
     engine_propose_in_term(engine, &internal->request, only_term);
 }

@@ -6,8 +6,8 @@
 #include "chorad/base/units.h"
 #include <stdlib.h>
 
-/* A member that has just come up and reaches the others need not wait for the
- * whole of an election timeout (source: etcd's adjustTicks). */
+/* For this long after startup, a member that reaches a majority shortens its
+ * first election timeout (source: etcd's adjustTicks). */
 #define SETTLE_NS (5 * NS_PER_S)
 
 static uint64_t election_ns(const struct engine *engine)
@@ -15,7 +15,7 @@ static uint64_t election_ns(const struct engine *engine)
     return engine->config.election_ms * NS_PER_MS;
 }
 
-/* ---- changes ---- */
+/* ---- leader changes ---- */
 
 static void leader_changed(struct engine *engine, uint64_t leader, bool self)
 {
@@ -30,8 +30,7 @@ static void leader_changed(struct engine *engine, uint64_t leader, bool self)
     metric_inc(engine->metrics.leader_changes);
     log_info("leader elected", LOG_HEX("leader-id", leader),
              LOG_HEX("local-member-id", engine->config.member_id));
-    /* What was proposed before may have been lost with the leader before this
-     * one. */
+    /* Earlier proposals may have been lost with the previous leader. */
     if (self)
         engine->leadership.since_ns = clock_mono_ns();
     else
@@ -55,7 +54,7 @@ void engine_note_leader(struct engine *engine,
         leader_changed(engine, soft->leader, leads);
 }
 
-/* Freshness first: without it nothing that is held is proposed. */
+/* Refresh first: held requests are proposed only while the member is fresh. */
 void engine_follow_leader(struct engine *engine)
 {
     if (engine->leader != RAFT_NONE) {
@@ -67,7 +66,7 @@ void engine_follow_leader(struct engine *engine)
     engine_check_transfers(engine, clock_mono_ns());
 }
 
-/* ---- handing it on ---- */
+/* ---- leadership transfer ---- */
 
 static size_t count_since(const struct engine *engine,
                           const struct raft_ids *ids, uint64_t since_ns)
@@ -98,7 +97,7 @@ size_t engine_connected_since(const struct engine *engine, uint64_t since_ns,
                : voters + count_since(engine, &engine->conf.learners, since_ns);
 }
 
-/* RAFT_NONE: no other voter can be reached. */
+/* Returns the other voter that has been connected longest, or RAFT_NONE. */
 static uint64_t longest_connected(const struct engine *engine)
 {
     uint64_t longest = RAFT_NONE;
@@ -130,8 +129,8 @@ static void start_handing_over(struct engine *engine,
     log_info("leadership transfer starting",
              LOG_HEX("local-member-id", engine->config.member_id),
              LOG_HEX("transferee-member-id", transfer->to));
-    /* Ended by engine_check_transfers, when the new leader is heard of: Raft
-     * has no answer to this. */
+    /* Raft reports no result for a transfer. engine_check_transfers completes
+     * it when the new leader is known. */
     transfer->timeout_ns = clock_mono_ns() + timeout_ns;
     transfer->next = engine->leadership.transfers;
     engine->leadership.transfers = transfer;
@@ -164,7 +163,7 @@ void engine_hand_over(struct engine *engine, struct node_transfer *transfer)
         start_handing_over(engine, transfer, election_ns(engine));
 }
 
-/* False: it goes on. */
+/* Returns whether the transfer has finished, and if so sets *err. */
 static bool is_transfer_over(const struct engine *engine,
                              const struct node_transfer *transfer,
                              uint64_t now_ns, int *err)
@@ -195,7 +194,7 @@ void engine_check_transfers(struct engine *engine, uint64_t now_ns)
         transfer->next = ended;
         ended = transfer;
     }
-    /* Only now, as `done` may begin another one. */
+    /* Run the callbacks after the scan, because `done` may start another transfer. */
     while (ended != NULL) {
         struct node_transfer *transfer = ended;
         ended = transfer->next;
@@ -208,9 +207,10 @@ void engine_check_transfers(struct engine *engine, uint64_t now_ns)
     }
 }
 
-/* ---- a log that stalls ---- */
+/* ---- WAL stalls ---- */
 
-/* Time in which the whole member stood still says nothing about its disk. */
+/* Excludes time in which the whole process was paused, which is no evidence of
+ * a slow disk. */
 static uint64_t stalled_ns(const struct engine *engine)
 {
     uint64_t stalled = wal_writer_stalled_ns(engine->writer);
@@ -224,7 +224,7 @@ static bool stalls(const struct engine *engine)
     return stalled_ns(engine) > election_ns(engine);
 }
 
-/* The follower that is nearest to the end of the log; 0: none is there. */
+/* Returns the recently active voter with the highest match index, or RAFT_NONE. */
 static uint64_t best_follower(const struct engine *engine, bool *has_all)
 {
     struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
@@ -241,10 +241,10 @@ static uint64_t best_follower(const struct engine *engine, bool *has_all)
     return best != NULL ? best->id : RAFT_NONE;
 }
 
-/* A follower that has all of the log takes over at once. Under load there is
- * always something on its way: then the leader takes nothing more until the
- * next tick, and the follower gets there. Without one the others notice after
- * an election timeout. */
+/* A follower that has the whole log takes over at once. Under load some entries are
+ * always in flight. The transfer then blocks proposals so that the follower can
+ * catch up, and the leader steps down at the next tick. Without an active follower,
+ * the leader just steps down, and the others notice after an election timeout. */
 void engine_check_stall(struct engine *engine)
 {
     bool begun = engine->leadership.gives_up;
@@ -271,19 +271,19 @@ void engine_check_stall(struct engine *engine)
     raft_step_down(engine->raft);
 }
 
-/* A member that can't write its log can't lead, and should not disturb those
- * who can. */
+/* A member that cannot write its WAL cannot lead, so it must not disrupt the
+ * others with elections. */
 bool engine_may_tick(const struct engine *engine)
 {
     return engine->role == RAFT_LEADER || engine->conf.voters.count < 2 ||
            !stalls(engine);
 }
 
-/* ---- at the start ---- */
+/* ---- startup ---- */
 
 bool engine_campaign_alone(struct engine *engine)
 {
-    /* Its log may hold changes of the configuration that add others. */
+    /* Wait until all committed entries are applied: they may add other voters. */
     if (engine->leadership.campaigned || engine_ends(engine) ||
         engine->raft == NULL || engine->conf.voters.count != 1 ||
         engine->conf.voters.ids[0] != engine->config.member_id ||
@@ -318,7 +318,7 @@ void engine_settle_ticks(struct engine *engine, uint64_t now_ns)
              LOG_HEX("local-member-id", engine->config.member_id),
              LOG_U64("forward-ticks", ticks - 2),
              LOG_U64("active-remote-members", reachable - 1));
-    /* Two are left, so that a leader there is can still be heard of. */
+    /* Leave two ticks, in which a heartbeat from an existing leader can arrive. */
     for (unsigned i = 0; i + 2 < ticks; i++)
         raft_tick(engine->raft);
 }

@@ -1,10 +1,9 @@
 /* Proposes requests to Raft and tracks them until they are applied.
  *
- *   engine_propose -> queue -> (held) -> proposed, waiting -> applied: answered
+ *   engine_propose -> queue -> (held) -> proposed, waiting -> applied: done
  *                                ^           |    ^     |
  *                                '-----------'    '-----'
- *                    Raft doesn't take it now     lost with its leader
- */
+ *                              refused by Raft    lost with its leader */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -12,18 +11,17 @@
 #include "chorad/base/units.h"
 #include <stdlib.h>
 
-/* Committed but not applied: beyond that nothing new is taken. */
+/* New requests are refused above this many committed but unapplied entries. */
 #define APPLY_BEHIND_MAX 5000
-/* The same for requests that set memory and clients free. */
+/* The same limit for lease revocations, with `priority_requests`. */
 #define APPLY_BEHIND_PRIORITY_MAX 10000
 
-/* Proposed to Raft in one go. What goes to another member travels as one
+/* The limits of one batch of proposals. A follower forwards a batch as one
  * message. */
 #define BATCH_MAX 1024
 #define BATCH_BYTES ((size_t)1 << 20)
 
-/* The entry is made here, on the caller's thread: the loop is one for all of
- * them. */
+/* Encodes the entry on the caller's thread, to save work on the single loop. */
 static void queue_request(struct engine *engine, struct node_request *request)
 {
     struct request_stamp stamp = {engine_next_id(engine), request->user,
@@ -40,8 +38,7 @@ static void queue_request(struct engine *engine, struct node_request *request)
     request->synced_ns = 0;
     request->committed_ns = 0;
     request->applied_ns = 0;
-    /* Behind others in the queue it needs no waking: the first has done
-     * that. */
+    /* Only the first request in the queue needs to wake the loop. */
     if (queue_push(&engine->proposals.queue, &request->node) &&
         !atomic_load(&engine->proposals.batching))
         wake_up(&engine->wake);
@@ -60,9 +57,9 @@ void engine_propose_in_term(struct engine *engine, struct node_request *request,
     queue_request(engine, request);
 }
 
-/* While a member alone syncs its log nothing can be done about a request but
- * queue it, here or there. The end of the sync wakes the loop for all of them;
- * other members should rather get them at once. */
+/* While the only member syncs its WAL, a new request can only wait, so the end
+ * of the sync wakes the loop once for all of them. With other members, requests
+ * are taken immediately, so that their replication can start. */
 void engine_set_batching(struct engine *engine)
 {
     atomic_store(&engine->proposals.batching,
@@ -86,8 +83,9 @@ static void respond_to_request(struct node_request *request, int err)
     request->done(request);
 }
 
-/* It reached who had to take it, as far as this member can tell: a majority
- * where it leads, else the leader. */
+/* Returns whether this member has stayed connected since `since_ns` to the
+ * members that a proposal must reach: a majority if it is the leader, otherwise
+ * the leader. */
 static bool was_connected(const struct engine *engine, uint64_t since_ns)
 {
     size_t n = engine->conf.voters.count + engine->conf.learners.count;
@@ -99,8 +97,8 @@ static bool was_connected(const struct engine *engine, uint64_t since_ns)
     return active_ns != 0 && active_ns < since_ns;
 }
 
-/* Which of the three texts a request that took too long is answered with
- * (source: etcd's parseProposeCtxErr). */
+/* Selects one of etcd's three timeout errors for the request (source: etcd's
+ * parseProposeCtxErr). */
 static int timeout_error(const struct engine *engine,
                          const struct node_request *request)
 {
@@ -108,7 +106,7 @@ static int timeout_error(const struct engine *engine,
     uint64_t led_ns = engine->leadership.since_ns;
     uint64_t since_ns = request->proposed_ns;
 
-    /* It may have been lost with the leader before this one. */
+    /* The request may have been lost with the previous leader. */
     if (led_ns != 0 && since_ns < led_ns && since_ns + before_ns > led_ns)
         return ERR_TIMEOUT_LEADER_FAIL;
     if (engine->leader == RAFT_NONE)
@@ -126,7 +124,7 @@ static void hold_behind(struct engine *engine, struct node_request *first,
     engine->proposals.held_tail = last;
 }
 
-/* In front of what is held: it came first. */
+/* Inserts requests before the held ones, which were submitted later. */
 static void hold_before(struct engine *engine, struct node_request *first,
                         struct node_request **last)
 {
@@ -147,9 +145,9 @@ static int admit_proposal(struct engine *engine, struct node_request *request,
     return engine->hooks->adapt(engine->arg, request);
 }
 
-/* The next requests of the list that make a batch; those that must not be
- * proposed any more are answered. Of changes to the configuration there is one
- * at a time. */
+/* Moves the next batch of the list to *first, and returns the rest. Fails
+ * requests that must no longer be proposed. A configuration change ends the
+ * batch, so a batch has at most one. */
 static struct node_request *take_proposals(struct engine *engine,
                                            struct node_request *request,
                                            struct node_request **first,
@@ -189,7 +187,7 @@ static uint64_t raft_term(const struct engine *engine)
     return status.term;
 }
 
-/* The request keeps its entry, should it have to be proposed again. */
+/* The request keeps a reference to its entry, in case it is proposed again. */
 static struct raft_entry entry_of(const struct node_request *request)
 {
     return (struct raft_entry){.type = request->conf_change
@@ -215,8 +213,8 @@ static int propose_batch(struct engine *engine, struct node_request *first)
     struct raft_entry entries[BATCH_MAX];
     size_t n = 0;
 
-    /* Raft would make an empty entry of a second change under way, and the
-     * caller would wait for an answer that never comes. */
+    /* Raft would replace a second pending configuration change with an empty
+     * entry, and the caller would never get a response. */
     for (struct node_request *r = first; r != NULL; r = r->next)
         if (r->conf_change && raft_is_reconfiguring(engine->raft))
             return ERR_AGAIN;
@@ -236,16 +234,16 @@ static void wait_for(struct engine *engine, struct node_request *request)
         request->term = term;
         request->proposed_ns = now_ns;
         request->forwarded = engine->role != RAFT_LEADER;
-        /* Since the caller asked, however long it was held. */
+        /* The timeout includes the time for which the request was held. */
         request->timeout_ns = request->queued_ns + timeout_ns;
         waiting_add(&engine->proposals.waiting, request);
         request = next;
     }
 }
 
-/* What Raft doesn't take (leadership is just being handed on, the configuration
- * just changed, too much is uncommitted) is in no log: it is tried again a
- * little later. */
+/* Raft refuses proposals during a leadership transfer or a configuration
+ * change, or if too much is uncommitted. A refused batch is in no log, so it is
+ * safe to hold it and retry. */
 static void propose_list(struct engine *engine, struct node_request *request)
 {
     while (request != NULL) {
@@ -262,26 +260,27 @@ static void propose_list(struct engine *engine, struct node_request *request)
         *last = request;
         while (*last != NULL)
             last = &(*last)->next;
-        /* All that is left comes behind it: requests keep their order. */
+        /* Hold the rest of the list after the batch, to keep the order. */
         hold_before(engine, first, last);
         return;
     }
 }
 
-/* Requests wait for a leader, until this member is sure of being up to date,
- * and for the disk where very much is queued. */
+/* Requests are held until there is a leader, this member is fresh, and the
+ * store's unflushed backlog is within its limit. */
 static bool may_propose(const struct engine *engine)
 {
     return engine->leader != RAFT_NONE && engine_is_fresh(engine) &&
            engine->hooks->has_room(engine->arg);
 }
 
-/* Committed and not applied: beyond that nothing new is taken. */
+/* Returns the error with which to refuse a new request, or 0. `behind` is the
+ * number of committed but unapplied entries. */
 static int why_refused(const struct engine *engine,
                        const struct node_request *request, uint64_t behind)
 {
-    /* What frees memory has to get through where the member is behind, or it
-     * never catches up. */
+    /* Lease revocations free memory. A lagging member must accept them, or it
+     * may never catch up. */
     uint64_t max = engine->config.priority_requests &&
                            request->kind == REQUEST_LEASE_REVOKE
                        ? APPLY_BEHIND_PRIORITY_MAX
@@ -296,7 +295,7 @@ static uint64_t apply_behind(const struct engine *engine)
 {
     struct raft_status status;
 
-    /* What only waits for its turn is no sign of a member that can't keep up. */
+    /* Entries that only wait for the next apply slice do not indicate overload. */
     if (raft_has_committed(engine->raft))
         return 0;
     raft_status(engine->raft, &status);
@@ -318,7 +317,7 @@ void engine_take_requests(struct engine *engine)
 
     if (queued == NULL)
         return;
-    /* The same for all of the queue: it is as far behind for each. */
+    /* One measurement of the backlog serves the whole queue. */
     behind = engine->raft != NULL ? apply_behind(engine) : 0;
     while (queued != NULL) {
         struct node_request *request = request_of(queued);
@@ -334,8 +333,8 @@ void engine_take_requests(struct engine *engine)
     }
     if (first == NULL)
         return;
-    /* Never past those that are held: what one caller sends in order is applied
-     * in order. */
+    /* Never overtake held requests: requests are proposed in the order of
+     * submission. */
     if (engine->proposals.held != NULL || !may_propose(engine))
         hold_behind(engine, first, last);
     else
@@ -354,14 +353,17 @@ void engine_propose_now(struct engine *engine, struct node_request *request)
         propose_list(engine, request);
 }
 
-/* ---- what was lost with a leader ---- */
+/* ---- requests lost with a leader ---- */
 
-/* Proposed in a term, a request is in the log of that term's leader or in none.
- * Terms never fall along a log: once an entry of a later term is applied, and the
- * request isn't, it never will be, and may be proposed again. Unless the state
- * was a snapshot's meanwhile, which may hold it already (engine_forget_terms).
- * What a leader decided was for its term only, and a change of the configuration
- * was looked at as things were. */
+/* Returns whether the request can safely be proposed again.
+ *
+ * A request that was proposed in a term can enter the log only through that
+ * term's leader, and terms never decrease along a log. So once an entry of a later
+ * term is applied and the request is not, it can never commit. The exception is a
+ * snapshot installed in between, which may contain it (engine_forget_terms).
+ *
+ * Two kinds are never proposed again: a leader's decision is valid only in its
+ * term, and a configuration change was checked against an earlier state. */
 static bool is_lost(const struct engine *engine,
                     const struct node_request *request)
 {
@@ -384,7 +386,7 @@ static struct node_request *propose_lost(struct engine *engine,
         }
     if (n > 0 && give_to_raft(engine, entries, n) < 0)
         return first;
-    /* Where it waits is the place of its timeout, which stays. */
+    /* The requests keep their timeouts, and so their positions in the list. */
     for (struct node_request *r = first; r != end; r = r->next)
         if (is_lost(engine, r))
             r->term = raft_term(engine);
@@ -399,8 +401,9 @@ static void release_lost(struct engine *engine)
         return;
     while (request != NULL) {
         struct node_request *next = propose_lost(engine, request);
+        /* Raft refused the batch; retry later. */
         if (next == request)
-            return; /* Raft doesn't take it now */
+            return;
         request = next;
     }
     engine->proposals.lost_before = 0;
@@ -425,15 +428,15 @@ void engine_release_held(struct engine *engine)
     release_lost(engine);
     if (first == NULL || !may_propose(engine))
         return;
-    /* Emptied first: propose_list puts back what Raft doesn't take. */
+    /* Empty the list first: propose_list puts back the requests that Raft refuses. */
     engine->proposals.held = NULL;
     engine->proposals.held_tail = &engine->proposals.held;
     propose_list(engine, first);
 }
 
-/* ---- the end of waiting ---- */
+/* ---- timeouts and completion ---- */
 
-/* The list is in the order of coming but for what was put back. */
+/* The list is in arrival order, except for requests that were put back. */
 static void expire_held(struct engine *engine, uint64_t now_ns)
 {
     uint64_t timeout_ns = engine_timeout_ns(engine);
@@ -449,8 +452,8 @@ static void expire_held(struct engine *engine, uint64_t now_ns)
     }
 }
 
-/* Their entries may be in the log and be applied yet: the caller hears that the
- * time is over, not that nothing happened. */
+/* An expired request may be in the log and may still be applied. Its error
+ * therefore reports a timeout, not that it had no effect. */
 void engine_expire_requests(struct engine *engine, uint64_t now_ns)
 {
     while (engine->proposals.waiting.first != NULL &&
@@ -487,7 +490,7 @@ struct node_request *engine_waiting_for(const struct engine *engine,
 struct node_request *engine_waiting(const struct engine *engine,
                                     const struct raft_entry *entry)
 {
-    /* A member that serves nobody needn't look into the entries. */
+    /* Skip decoding the entry if no request is waiting. */
     return engine->proposals.waiting.count > 0
                ? engine_waiting_for(engine, request_id_of(entry))
                : NULL;

@@ -1,13 +1,12 @@
 /* Carries out Raft's updates: sends messages, submits entries to the WAL
  * writer, applies committed entries and releases reads. This is where a write
- * waits for the disk: the WAL writer has its entry from `submit` on, and Raft
- * counts it in `finish_append`.
+ * waits for the disk: submit_append passes its entry to the WAL writer, and Raft
+ * counts it as durable in finish_append.
  *
- *   Raft -- update --> submit --> log's thread --> take_back --> Raft
- *                                                     |
- *                                      a snapshot's: `install`, and all
- *                                      behind it waits
- */
+ *   Raft -- update --> submit_append --> WAL writer --> take_back --> Raft
+ *                                                           |
+ *                                     with a snapshot: the `install` hook runs,
+ *                                     and all later appends wait for it */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -16,25 +15,25 @@
 #include "chorad/base/units.h"
 #include <stdlib.h>
 
-/* One append on its way through the log's thread. One that only moves the
- * commit index isn't written: the next one that is says it as well. It rides on
- * the append before it, because its responses may speak of that one's
- * entries. */
+/* One append that has not returned to Raft yet. An append that only advances
+ * the commit index is not written, because the next written one includes that
+ * index. It is coalesced with the previous append and completes after it,
+ * because its responses may acknowledge that append's entries. */
 struct append {
     struct wal_job wal;
-    struct queue_node back; /* to the loop */
+    struct queue_node back; /* in appends.done */
     struct engine *engine;
-    struct raft_append *asked; /* Raft's, and given back to it */
+    struct raft_append *asked; /* owned by Raft, and returned to it */
     bool failed;
     uint64_t written_ns;
     struct append *coalesced;
     struct append *next_coalesced;
-    struct append *last_coalesced; /* kept by the first */
+    struct append *last_coalesced; /* set only in the list's first element */
 };
 
-/* ---- the log ---- */
+/* ---- WAL appends ---- */
 
-/* The log's thread. */
+/* Runs on the WAL writer thread. */
 static void append_written(struct wal_job *wal, int err,
                            const struct errmsg *msg)
 {
@@ -49,14 +48,15 @@ static void append_written(struct wal_job *wal, int err,
         wake_up(&engine->wake);
 }
 
-/* Nothing in it that a restart couldn't find out from the other members. */
+/* Returns whether the append only advances the commit index, which a restarted
+ * member can learn from the others. */
 static bool only_commit(const struct raft_append *append)
 {
     return append->entry_count == 0 && append->snapshot == NULL &&
            !append->must_sync;
 }
 
-/* Thousands may come while one sync is slow. */
+/* Appends in constant time, because thousands may arrive during one slow sync. */
 static void add_coalesced_append(struct append **first,
                                  struct append *coalesced)
 {
@@ -112,16 +112,16 @@ static void submit_append(struct engine *engine, struct raft_append *asked)
     batch->snapshot = asked->snapshot;
     batch->entries = asked->entries;
     batch->entry_count = asked->entry_count;
-    /* Also where it hasn't changed: a change of the configuration must not be
-     * in the log without word that the one before it was committed. A restart
-     * would take the old one for what counts, and could elect a second
-     * leader. */
+    /* Write the hard state even if it is unchanged. The WAL must not contain a
+     * configuration change without a commit index that covers the previous one.
+     * Otherwise a restarted member would use an outdated configuration, and
+     * could elect a second leader. */
     batch->hard_state = &asked->hard_state;
-    /* Responses speak of what was appended before as well: appends are done in
-     * order. */
+    /* Responses also acknowledge earlier appends. That is safe because appends
+     * complete in order. */
     append->wal.must_sync = asked->must_sync || asked->snapshot != NULL;
-    /* From here on nothing may be written to the store that the snapshot's
-     * would lose. */
+    /* From here on, nothing may be written to the store, because the snapshot's
+     * store would discard it. */
     if (asked->snapshot != NULL)
         engine->replacing = true;
     append->wal.done = append_written;
@@ -162,8 +162,8 @@ static void finish_append(struct engine *engine, struct append *append,
     if (!failed)
         stamp_requests(engine, append->asked, append->written_ns, true);
     give_append_back(engine, append, failed);
-    /* After the append they waited for: their responses may name its
-     * entries. */
+    /* Coalesced appends complete last: their responses may acknowledge this
+     * append's entries. */
     finish_coalesced_appends(engine, coalesced, failed);
 }
 
@@ -175,13 +175,13 @@ static void finish_idle_appends(struct engine *engine)
     finish_coalesced_appends(engine, coalesced, false);
 }
 
-/* Appends are given back in order: those behind a snapshot that is being
- * installed wait, as Raft would have what they hold applied to the old
+/* Returns appends to Raft in order. Those after a snapshot wait until it is
+ * installed, because Raft would otherwise have their entries applied to the old
  * state. */
 static void take_back(struct engine *engine, struct append *append)
 {
-    /* What comes back while the member closes counts for nothing: nothing that
-     * follows from it could be sent. */
+    /* Discard appends that finish during shutdown: their responses could not be
+     * sent. */
     bool lost = append->failed || engine->detached || engine->failed ||
                 engine->raft == NULL;
 
@@ -235,16 +235,17 @@ void engine_jump(struct engine *engine, const struct raft_snapshot *snapshot,
     engine->applied = applied;
     engine->applied_term = applied_term;
     engine_forget_terms(engine);
-    /* Its log begins here: should this member lead, others that are behind that
-     * need a snapshot from it. */
+    /* The log now starts at the snapshot. If this member becomes leader,
+     * followers that lag further need a snapshot from it. */
     raft_set_snapshot(engine->raft,
                       raft_snapshot_new(snapshot->index, snapshot->term,
                                         &engine->conf, NULL));
 }
 
-/* ---- what is committed ---- */
+/* ---- committed entries ---- */
 
-/* For entries in a turn: heartbeats, votes and other clients wait meanwhile. */
+/* The time limit for applying one update. Heartbeats, votes and other clients
+ * wait meanwhile. */
 #define APPLY_NS NS_PER_MS
 
 /* Returns the index of the last entry that there was time to apply completely. */
@@ -256,14 +257,13 @@ static uint64_t apply_committed(struct engine *engine,
 
     if (engine->apply_since_ns == 0)
         engine->apply_since_ns = now_ns;
-    /* One that can't be applied ends the member before the next one is looked
-     * at. */
+    /* An entry that cannot be applied stops the member before the next entry. */
     for (size_t i = 0; i < update->committed_count && !engine->failed; i++) {
         const struct raft_entry *entry = &update->committed[i];
         if (i > 0 && clock_mono_ns() - now_ns > APPLY_NS)
             break;
         upto = entry->index;
-        /* An image may hold more than its message says. */
+        /* A snapshot's image may include entries after the index in its message. */
         if (entry->index <= engine->applied)
             continue;
         engine->applying = !engine->hooks->apply(engine->arg, entry, now_ns);
@@ -284,9 +284,13 @@ static uint64_t apply_committed(struct engine *engine,
     return upto;
 }
 
-/* Nobody else may have acknowledged what isn't applied here: a leader that was
- * removed is one of none, a learner may have been promoted by what is committed,
- * and one that was removed may have applied more than this member when it went. */
+/* Returns whether this member leads a cluster of one, so that no other member can
+ * have acknowledged a write that is not applied here. Three cases must not count:
+ *
+ *   - This leader was removed, and the one remaining voter is another member.
+ *   - There is a learner, which a committed but unapplied entry may have promoted.
+ *   - Another member was just removed, and may have applied more than this one.
+ *     The result therefore becomes true only when all committed entries are applied. */
 static bool is_alone(struct engine *engine, const struct raft_status *status)
 {
     const struct raft_conf_state *conf = &engine->conf;
@@ -299,7 +303,7 @@ static bool is_alone(struct engine *engine, const struct raft_status *status)
     return engine->reads.alone;
 }
 
-/* What other threads look at. */
+/* Publishes the state that other threads read. */
 static void publish_status(struct engine *engine)
 {
     struct engine_status *out = &engine->status;
@@ -314,7 +318,8 @@ static void publish_status(struct engine *engine)
     atomic_store_explicit(&out->applied, engine->applied, memory_order_relaxed);
     atomic_store_explicit(&out->leader, status.leader, memory_order_relaxed);
     atomic_store_explicit(&out->is_leader, leads, memory_order_relaxed);
-    /* Released last: a reader that sees it sees what was applied before. */
+    /* Stored last, with release order: a reader that sees it also sees the
+     * entries applied before. */
     atomic_store_explicit(&engine->reads.free,
                           is_alone(engine, &status) && !engine->failed &&
                               !engine->stopping &&
@@ -322,18 +327,19 @@ static void publish_status(struct engine *engine)
                           memory_order_release);
 }
 
-/* ---- an update ---- */
+/* ---- Raft updates ---- */
 
-/* All that it holds but for what is committed. */
+/* Fetches an update and carries it out, except for its committed entries and
+ * reads. */
 static void carry_out_update(struct engine *engine, struct raft_update *update)
 {
     raft_update(engine->raft, update);
     publish_status(engine);
     if (update->has_soft_state)
         engine_note_leader(engine, &update->soft_state);
-    /* A leader's entries travel while they are written here (dissertation,
-     * 10.2.1). A follower's answers aren't among these messages: Raft hands
-     * them out once their append is done. */
+    /* A leader sends its entries while it writes them (Raft dissertation,
+     * 10.2.1). A follower's acknowledgements are not among these messages: Raft
+     * releases them only after their append is done. */
     if (update->message_count > 0)
         engine->hooks->send(engine->arg, update->messages,
                             update->message_count);
@@ -342,8 +348,8 @@ static void carry_out_update(struct engine *engine, struct raft_update *update)
         submit_append(engine, update->append);
 }
 
-/* Events go to watchers before reads are let through, and Raft hears of what is
- * applied before proposals that waited for it are tried again. */
+/* The order matters. Events go to watchers before reads are released, and Raft
+ * learns the applied index before the proposals that waited for it are retried. */
 static void follow_committed(struct engine *engine,
                              const struct raft_update *update, uint64_t upto)
 {
@@ -390,10 +396,10 @@ void engine_pump(struct engine *engine)
     uint64_t upto;
     bool more = false;
 
-    /* Callbacks on the way may ask for it again: the loop below goes on until
-     * there is nothing left, or only more to apply. Without the transport the
-     * member is about to close: what the log's thread still gives back comes to
-     * nothing. */
+    /* A callback may call this function again. The nested call can return,
+     * because the loop below continues until no update is left or applying
+     * yields. A detached engine is about to close, so it ignores appends that
+     * still finish. */
     if (engine->pumping || engine->failed || engine->raft == NULL ||
         engine->detached)
         return;
@@ -424,11 +430,11 @@ void engine_pump(struct engine *engine)
         engine->hooks->idle(engine->arg);
     loop_timer_part(before);
     engine->pumping = false;
-    /* Thousands may be committed together. Heartbeats, votes and other clients'
-     * requests come in between. */
+    /* Thousands of entries may commit together. Yield, so that heartbeats,
+     * votes and other clients' requests are served in between. */
     if (more)
         wake_again(&engine->wake);
-    /* A barrier may have let proposals through. */
+    /* A completed barrier may have released proposals. */
     else if (engine_campaign_alone(engine) || raft_has_update(engine->raft))
         engine_pump(engine);
 }

@@ -8,13 +8,13 @@
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 
-/* An unanswered round is asked for again after that (source: etcd). */
+/* A round without a response is retried after this long (source: etcd). */
 #define ROUND_RETRY_NS (500 * NS_PER_MS)
 #define SLOW_ROUND_NS NS_PER_S
-/* What waits for an index waits for a member that is only just behind. */
+/* The timeout of engine_await_index, which is meant for a slightly lagging member. */
 #define AWAIT_NS NS_PER_S
-/* So many at a time: anybody can invent a token that is yet to come, and all that
- * waits is looked at whenever something was applied. */
+/* The limit on concurrent engine_await_index waits. Any client can forge a token
+ * with a future index, and all waits are scanned whenever entries are applied. */
 #define AWAITING_MAX 1000
 
 static void queue_barrier(struct engine *engine, struct node_barrier *barrier)
@@ -31,7 +31,7 @@ bool engine_reads_free(const struct engine *engine)
 
 void engine_barrier(struct engine *engine, struct node_barrier *barrier)
 {
-    /* A single voter asks nobody whether it leads still. */
+    /* The only member of a cluster need not confirm its leadership. */
     if (engine_reads_free(engine)) {
         barrier->err = 0;
         barrier->done(barrier);
@@ -61,8 +61,8 @@ static void respond_list(struct engine *engine, struct node_barrier *barrier,
     }
 }
 
-/* The context tells Raft's answer to this round from one to a round before,
- * which may come late. */
+/* The context distinguishes this round's result from a late result of an
+ * earlier round. */
 static void ask_raft(struct engine *engine)
 {
     uint8_t context[8];
@@ -72,8 +72,8 @@ static void ask_raft(struct engine *engine)
     raft_read_index(engine->raft, context, sizeof(context));
 }
 
-/* One round serves all that wait: those who come while it is under way form
- * the next one. */
+/* One round serves all queued barriers. Those that arrive during it form the
+ * next round. */
 static void start_round(struct engine *engine)
 {
     if (engine->reads.round != NULL || engine->reads.next == NULL)
@@ -154,8 +154,8 @@ void engine_reads_ready(struct engine *engine, const struct raft_read *reads,
     start_round(engine);
 }
 
-/* Taken out of the list before any is answered: `done` may ask for the next
- * one. */
+/* Unlinks all ready barriers before it calls any `done`, which may start
+ * another barrier. */
 void engine_release_barriers(struct engine *engine)
 {
     struct node_barrier **at = &engine->reads.index;
@@ -202,7 +202,7 @@ void engine_expire_barriers(struct engine *engine, uint64_t now_ns)
         if (!b->awaits)
             metric_inc(engine->metrics.read_failed);
     respond_list(engine, expired, ERR_TIMEOUT);
-    /* Under the same id, so that a late answer to the first message counts. */
+    /* Retry with the same id, so that a late response to the first attempt counts. */
     if (engine->reads.round != NULL &&
         now_ns - engine->reads.round_started_ns > ROUND_RETRY_NS)
         ask_raft(engine);

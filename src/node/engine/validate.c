@@ -6,8 +6,8 @@
 
 #include "chorad/base/log.h"
 
-/* Whoever is added needs an id. A change or a removal may name nobody, as
- * clients do: it is answered when it is applied, and is none for Raft. */
+/* An added member needs an id. An update or a removal may have id 0, because
+ * clients can send that. It fails when it is applied, and Raft ignores it. */
 static bool is_id_fine(const struct raft_conf_single *change)
 {
     bool adds = change->type == RAFT_CONF_ADD_NODE ||
@@ -22,7 +22,7 @@ static const char *wrong_conf_change(const struct raft_entry *entry)
 {
     struct raft_conf_change cc;
 
-    /* etcd knows more kinds, but its server makes this one only. */
+    /* etcd's Raft has more entry types, but its server creates only this one. */
     if (entry->type != RAFT_ENTRY_CONF_CHANGE ||
         raft_conf_change_decode(&cc, entry->type, entry->data, entry->len) < 0)
         return "no-configuration-change";
@@ -47,8 +47,8 @@ static const char *refuse_request_entry(struct engine *engine,
     }
 }
 
-/* A leader's entries are in its log already, so that this member falls behind
- * where it has to refuse one; it goes on answering and saying so. */
+/* A leader's entries are already in its log, so this member falls behind if it
+ * refuses one. It keeps responding, and keeps reporting the refusal. */
 static const char *refuse_entries(struct engine *engine,
                                   const struct raft_message *message)
 {
@@ -83,7 +83,8 @@ const char *engine_receive(struct engine *engine,
     const char *why;
     int err;
 
-    /* Who was removed may not have heard of it, or hands over what it led. */
+    /* Ignore a removed member. It may not know of its removal, or may be
+     * transferring its leadership. */
     if (engine_ends(engine) || engine->raft == NULL ||
         engine->hooks->is_removed(engine->arg, message->from))
         return NULL;
@@ -94,8 +95,8 @@ const char *engine_receive(struct engine *engine,
     why = engine_refusal(engine, message);
     if (why != NULL)
         return why;
-    /* The sender of a proposal isn't told that it was dropped, and would wait
-     * its whole time for it. */
+    /* Defer a proposal instead of dropping it. Its sender would not be
+     * notified, and would wait for the full request timeout. */
     err = engine_must_defer(engine, message) ? ERR_AGAIN
                                              : raft_step(engine->raft, message);
     if (err == ERR_AGAIN && message->type == RAFT_MSG_PROP)

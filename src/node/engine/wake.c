@@ -1,15 +1,15 @@
-/* Wakes the loop from other threads.
+/* Wakes the loop from other threads. A pass is one call of the `turn` callback.
  *
  *            other thread: wake_up            loop: before it polls
  *   AWAKE  ------------------------> PENDING
- *   AWAKE  <------------------------------------------ a turn begins
+ *   AWAKE  <------------------------------------------ a pass begins
  *   AWAKE  -----------------------------------------> ASLEEP
  *   ASLEEP ---- writes the eventfd -> PENDING
  *
  * libuv's own wake-up writes each time, and a thread that is preempted between
- * its write and its last step keeps the loop spinning on the other core. Here a
- * loop that is at work isn't written to: it looks once more before it sleeps.
- */
+ * its write and its last step keeps the loop spinning on another core. wake_up
+ * writes only if the loop is asleep. A busy loop checks the state again before it
+ * sleeps. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -19,7 +19,8 @@
 
 enum { AWAKE, PENDING, ASLEEP };
 
-/* Turns in a row before other descriptors and timers are looked at. */
+/* The maximum number of consecutive passes before the loop polls its
+ * descriptors and timers. */
 #define TURNS_MAX 4
 
 static void write_event(const struct wake *wake)
@@ -47,8 +48,8 @@ void wake_again(struct wake *wake)
 
 static void take_turn(struct wake *wake)
 {
-    /* Before the turn, not after it: what is queued from here on makes it
-     * PENDING again, so that nothing is left behind. */
+    /* Reset the state before the pass, not after it. Work that is queued from
+     * here on sets PENDING again, so no wake-up is lost. */
     atomic_store(&wake->state, AWAKE);
     wake->turn(wake->arg);
 }
@@ -60,7 +61,7 @@ static void on_event(uv_poll_t *poll, int status, int events)
 
     (void)status;
     (void)events;
-    /* EAGAIN: it was written for a sleep that had ended by itself. */
+    /* EAGAIN: the write was for a sleep that had already ended. */
     if (read(wake->fd, &count, sizeof(count)) < 0)
         CHECK(errno == EAGAIN || errno == EINTR);
     take_turn(wake);
@@ -72,13 +73,13 @@ static void before_poll(uv_prepare_t *prepare)
 
     for (int i = 0; i < TURNS_MAX; i++) {
         unsigned state = AWAKE;
-        /* ASLEEP already: something else has ended the last poll. */
+        /* Already ASLEEP: another event ended the last poll. */
         if (atomic_compare_exchange_strong(&wake->state, &state, ASLEEP) ||
             state == ASLEEP)
             return;
         take_turn(wake);
     }
-    /* Whatever the state is: the poll returns at once, and a turn follows. */
+    /* Regardless of the state, the poll now returns at once and a pass follows. */
     write_event(wake);
 }
 
