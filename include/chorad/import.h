@@ -2,14 +2,14 @@
  * store and etcd's WAL.
  *
  *   member/snap/db                 etcd's database ---+
- *   member/snap/<index>.snap.db    one that a leader  +--> member/kv
- *                                  has sent        ---+
- *   member/snap/<term>-<index>.snap  members, for etcd up to 3.5
- *   member/wal                     gone on with as it is
+ *   member/snap/<index>.snap.db    a snapshot from    +--> member/kv
+ *                                  the leader      ---+
+ *   member/snap/<term>-<index>.snap  the membership, for etcd up to 3.5
+ *   member/wal                     continued without conversion
  *
- * The new store is built beside its place and renamed when all of it is on
- * disk, so that a start that was cut off begins again. etcd's own files are
- * read, never changed. */
+ * The new store is built in a temporary directory and renamed once it is
+ * durable, so an interrupted import starts again from scratch. The import reads
+ * etcd's files and never changes them. */
 #ifndef CHORAD_IMPORT_H
 #define CHORAD_IMPORT_H
 
@@ -19,20 +19,24 @@
 struct import_config {
     const char *data_dir;
     const char *wal_dir;
-    const char *kv_dir;  /* where the store is, or will be */
-    const char *version; /* of chorad, for the note */
+    const char *kv_dir;  /* the store's directory; it need not exist */
+    const char *version; /* of chorad, for README.chorad */
 };
 
-/* Does what there is to do, which mostly is nothing; at start, before the store
- * and the log are opened. Two cases: there is no store but a database of
- * etcd's, or the log begins behind the store's end and a database that a
- * leader sent is there for that. The first leaves a note beside the data that
- * says what has been done and how to go back. A database without records and
- * without a log is what a server leaves that could not begin: it is let lie.
+/* Imports a database if necessary. Call it at startup, before the store and the
+ * WAL are opened. It imports in two cases:
  *
- * ERR_BUSY: etcd runs on the directory; ERR_CORRUPT: damage, or files that
- * don't fit together; ERR_UNSUPPORTED: data that chorad has no place for;
- * ERR_NOSPC, ERR_IO. Nothing has changed then. */
+ *   - There is an etcd database but no store.
+ *   - The WAL begins after the store's last entry, and a snapshot from the
+ *     leader or a newer etcd database covers the gap.
+ *
+ * An import of etcd's own database writes README.chorad, which explains how to
+ * return to etcd. An empty database without a WAL, which a failed first startup
+ * of etcd leaves, is ignored.
+ *
+ * ERR_BUSY: etcd is running on the directory. ERR_CORRUPT: the files are damaged
+ * or inconsistent. ERR_UNSUPPORTED: chorad cannot represent the data. ERR_NOSPC,
+ * ERR_IO. An error before the renames changes nothing. */
 int import_run(const struct import_config *config, struct errmsg *msg);
 
 #endif

@@ -1,9 +1,52 @@
-/* Declares the node, which is one member. It owns the loop's state (Raft, the
- * WAL, the store and all applied state), carries out Raft's updates and
- * communicates with the other members.
+/* Runs one member of a cluster. The node owns Raft, the WAL, the store and all
+ * applied state, and communicates with the other members. src/node/internal.h
+ * lists its parts.
  *
- * "The loop" is the thread that runs the uv_loop_t given to node_open. Other
- * threads come in through the functions marked "any thread". */
+ * Terms
+ *
+ *   loop     The thread that runs the uv_loop_t given to node_open.
+ *   request  An operation that goes through the Raft log, such as a put.
+ *   barrier  A wait until this member has applied everything that was committed
+ *            when the wait began. A read after a barrier is linearizable.
+ *   tick     A timer event on the loop, once per heartbeat interval.
+ *   task     A function that any thread queues to run on the loop.
+ *   work     A blocking function that the loop runs on libuv's thread pool.
+ *
+ * Algorithm
+ *
+ * node_open opens the store and the WAL, and decides whether the member founds a
+ * cluster, joins one or resumes. The loop then applies the committed entries
+ * that the store lacks. The member proposes its name and client URLs, and calls
+ * the config's `ready` once that entry is applied.
+ *
+ * node_propose encodes a request on the caller's thread and queues it. The loop
+ * passes it to Raft, which forwards it to the leader if necessary. The entry
+ * commits once a majority has synced it to the WAL. The loop applies it in
+ * memory and calls `done`; the store is flushed in the background. Reads do not
+ * enter the log: the caller waits for a barrier, if it needs linearizability,
+ * and then reads node_mvcc. Ticks drive elections, timeouts, lease expiry and
+ * maintenance.
+ *
+ * After `snapshot_count` entries, the node flushes the store, writes a snapshot
+ * record and releases the WAL before it. A member that needs entries which the
+ * leader no longer has in memory receives an image of the leader's store, which
+ * replaces its whole state.
+ *
+ * Shutdown has two steps: node_stop fails pending requests, and node_close
+ * frees the node once no other thread uses it.
+ *
+ * Invariants
+ *
+ * 1. A request succeeds only after its entry is committed and applied on this
+ *    member. One that fails with a timeout or ERR_STOPPED may still be applied.
+ * 2. Only the loop applies entries, in index order, and none twice.
+ * 3. The WAL is released only up to an index that the store has on disk, so a
+ *    restart can replay every later entry.
+ * 4. The caller owns each request, barrier, task and work item, and keeps it
+ *    valid until its last callback, or until node_renew_cancel returns true.
+ * 5. After an unrecoverable error, the node calls the config's `fatal` once and
+ *    applies nothing more.
+ * 6. Only the loop calls these functions, unless they are marked "any thread". */
 #ifndef CHORAD_NODE_H
 #define CHORAD_NODE_H
 
@@ -24,110 +67,119 @@
 
 struct node;
 
-/* Opens or makes the data directory, replays the log, starts the member on
- * the loop. ERR_BUSY when another process holds the directory, ERR_CORRUPT,
- * ERR_NOSPC, ERR_IO, ERR_UNSUPPORTED; `msg` says what to do. */
+/* Opens or creates the data directory and starts the member on the loop. May
+ * block while it waits for other members. Errors: ERR_BUSY if another process
+ * holds the directory, ERR_CORRUPT, ERR_NOSPC, ERR_IO, ERR_UNSUPPORTED; `msg`
+ * includes the remedy. */
 int node_open(uv_loop_t *loop, const struct node_config *config,
               struct node **out, struct errmsg *msg);
 
-/* The loop: a connection to the peer port, non-blocking; taken over. */
+/* Takes ownership of a non-blocking connection to the peer port. */
 void node_add_peer_connection(struct node *node, int fd);
-/* The same of one with TLS. */
+/* The same for a connection that uses TLS. */
 void node_add_secure_peer_connection(struct node *node, int fd);
 
-/* The loop. First half of a stop: what waits is answered ERR_STOPPED, new
- * requests are refused so. Requests must still be able to arrive. */
+/* Begins the shutdown: pending and new requests fail with ERR_STOPPED. Other
+ * threads may still submit requests, so the loop must keep running. */
 void node_stop(struct node *node);
 
-/* Second half: nobody calls in any more. Flushes, closes handles, frees;
- * `closed` is called on the loop when the loop may end. */
+/* Completes the shutdown: flushes the store, closes the handles and frees the
+ * node. Requires node_stop, and that no other thread calls the node any more.
+ * `closed` is called on the loop when the loop may exit. */
 void node_close(struct node *node, void (*closed)(void *arg), void *arg);
 
 /* ---- writes ---- */
 
-/* Any thread. Checks of content are the caller's. The request is copied into
- * the log's entry before this returns. Errors come through `done`. */
+/* Proposes a request to Raft. The caller must have validated its content, which
+ * is copied into a log entry before this returns. Errors are reported through
+ * `done`. Any thread. */
 void node_propose(struct node *node, struct node_request *request);
 /* Writes that have not reached a store yet. Callers propose less as these grow. */
 struct node_backlog {
     uint64_t own_bytes;
     uint64_t peer_bytes; /* of the slowest other member that responds */
 };
-/* Any thread. */
+/* Returns the current backlog. Any thread. */
 struct node_backlog node_backlog(const struct node *node);
-/* How long a request may take before it fails. Any thread. */
+/* Returns the request timeout: 5 s plus two election timeouts. Any thread. */
 uint64_t node_timeout_ns(const struct node *node);
 
-/* A fresh id, as requests and leases get them: unique among members and over
- * restarts. Any thread. */
+/* Returns a new id for a request or a lease, made of the low 16 bits of the
+ * member id, the startup time and a counter, as in etcd. Any thread. */
 uint64_t node_next_id(struct node *node);
 
 /* ---- reads ---- */
 
-/* Whether all that was ever acknowledged can be read here and now, without a
- * barrier. Any thread. */
+/* Returns whether every acknowledged write is readable without a barrier, which
+ * is possible only in a cluster of one member. Any thread. */
 bool node_reads_free(const struct node *node);
 
-/* Any thread. `done` is called once, with `err` set: from inside this while
- * reads are free, else on the loop. */
+/* Starts a read barrier. `done` is called once, with `err` set: before this
+ * returns if node_reads_free, otherwise on the loop. Any thread. */
 void node_barrier(struct node *node, struct node_barrier *barrier);
 
-/* Any thread. `done` comes on the loop when the log has been applied up to
- * `index`, or after a second with ERR_TIMEOUT. */
+/* Calls `done` on the loop once the log is applied up to `index`. Fails with
+ * ERR_TIMEOUT after 1 s, or at once if 1,000 such waits are pending. Any thread. */
 void node_await_index(struct node *node, struct node_barrier *barrier,
                       uint64_t index);
 
-/* ---- the membership: the loop ---- */
+/* ---- membership (loop only) ---- */
 
+/* Adds, removes, updates or promotes a member. */
 void node_change_members(struct node *node, struct node_change *change);
+/* Transfers leadership from this member to `transfer->to`. */
 void node_move_leader(struct node *node, struct node_transfer *transfer);
-/* Before a stop: to whom it has been connected for longest, if it leads. Waits
- * an election timeout for it at most. */
+/* Before a shutdown, transfers leadership to the voter that has been connected
+ * longest. Waits at most one election timeout. ERR_NOT_LEADER; ERR_UNHEALTHY if
+ * no other voter is connected. */
 void node_hand_over(struct node *node, struct node_transfer *transfer);
 
-/* ---- the cluster's version: the loop ---- */
+/* ---- cluster version (loop only) ---- */
 
+/* Validates, enables or cancels a downgrade of the cluster. */
 void node_downgrade(struct node *node, struct node_downgrade *downgrade);
 
-/* Appends what GET /version answers: the versions of server, cluster and
- * storage as JSON. */
+/* Appends the body of GET /version: the server, cluster and storage versions as
+ * JSON. */
 void node_put_version(const struct node *node, struct buf *out);
 
-/* ---- how the members are: the loop ---- */
+/* ---- member status (loop only) ---- */
 
 void node_status_poll(struct node *node, struct node_status_poll *poll);
-/* Appends what this one would answer: role, term, revision, sizes as JSON. */
+/* Appends the body of GET /chorad/status: role, term, revision and sizes as JSON. */
 void node_put_status(const struct node *node, struct buf *out);
-/* When (monotonic ns) the connection to another member was lost, at the earliest
- * this member's startup. 0 if it is connected. */
+/* Returns when (monotonic ns) the connection to another member was lost, at the
+ * earliest this member's startup. Returns 0 if it is connected. */
 uint64_t node_disconnected_since(const struct node *node, uint64_t id);
 
-/* ---- what another member is to do: the loop ---- */
+/* ---- admin requests to another member (loop only) ---- */
 
 void node_send_admin_request(struct node *node,
                              struct node_admin_request *admin);
-/* `done` is called with ERR_CANCELED, from inside. */
+/* Cancels the request. Calls `done` with ERR_CANCELED before it returns. */
 void node_cancel_admin_request(struct node *node,
                                struct node_admin_request *admin);
 
-/* ---- leases: the loop ---- */
+/* ---- leases (loop only) ---- */
 
-/* Answered by the leader: here, or by a request to it. */
+/* Renews leases on the leader: locally, or by forwarding the renewal. */
 void node_renew(struct node *node, struct node_renewal *renewal);
-/* True: `done` isn't called any more. False: it will be, with ERR_CANCELED. */
+/* Cancels a renewal. If it returns true, `done` is never called. If it returns
+ * false, `done` is called later with ERR_CANCELED. */
 bool node_renew_cancel(struct node *node, struct node_renewal *renewal);
 
+/* Queries the leader for a lease's TTL and, optionally, its keys. */
 void node_lease_info(struct node *node, struct node_lease_query *query);
 
-/* ---- anything else on the loop ---- */
+/* ---- tasks and blocking work ---- */
 
-/* Any thread; `run` is called on the loop, in order, also while stopping. */
+/* Queues `run` for the loop. Tasks run in order, also during shutdown. Any thread. */
 void node_run(struct node *node, struct node_task *task);
 
-/* Blocking work on the pool. The loop only (or node_run first). */
+/* Runs blocking work on the thread pool. Loop only; see node_run. */
 void node_work(struct node *node, struct node_work *work);
 
-/* ---- looking: any thread ---- */
+/* ---- accessors (any thread) ---- */
 
 struct node_status {
     uint64_t cluster_id;
@@ -143,36 +195,40 @@ struct node_status {
 };
 struct node_status node_status(const struct node *node);
 
-/* For answers: ids and term; revision 0. */
+/* Returns a response header with the ids and the term. Its revision is 0. */
 struct apply_header node_header(const struct node *node);
 
-/* Why this member serves no clients, or NULL. The text is a literal. Any thread. */
+/* Returns why this member refuses clients, as a literal, or NULL. Any thread. */
 const char *node_refusal(const struct node *node);
-/* False while the store may be empty or far behind, because this member has not caught
- * up once since it joined. A read needs a barrier until then. Any thread. */
+/* Returns false until this member has caught up once since it joined. Until then
+ * its store may be empty or stale, and a read needs a barrier. Any thread. */
 bool node_has_caught_up(const struct node *node);
-/* A learner serves little. Any thread. */
+/* Returns whether this member is a learner or is rejoining, and therefore
+ * serves only a few kinds of request. Any thread. */
 bool node_is_learner(const struct node *node);
-/* Damage in the store leads to a repair rather than to an alarm. Any thread. */
+/* Returns whether damage in the store would start a repair rather than raise an
+ * alarm. Any thread. */
 bool node_repairs_damage(const struct node *node);
-/* Its store may be empty or incomplete; it counts as a learner. Any thread. */
+/* Returns whether this member is rejoining after it lost its data. Its store
+ * may then be empty or incomplete, and it counts as a learner. Any thread. */
 bool node_is_rejoining(const struct node *node);
-/* Knows of a leader. Any thread. */
+/* Returns whether this member knows of a leader. Any thread. */
 bool node_has_leader(const struct node *node);
 
+/* The node owns these five. The pointers stay valid until node_close. */
 struct mvcc *node_mvcc(struct node *node);
 struct store *node_store(struct node *node);
 struct alarms *node_alarms(struct node *node);
 struct feed *node_feed(struct node *node);
 struct auth *node_auth(struct node *node);
 
-/* The loop only. */
+/* Loop only. Installing a snapshot replaces both, so do not keep the pointers. */
 struct lessor *node_lessor(struct node *node);
 struct cluster *node_cluster(struct node *node);
-/* This member advertises none of its registered peer URLs. */
+/* Returns whether this member advertises none of its registered peer URLs. */
 bool node_peer_url_differs(const struct node *node);
 
-/* The store has room for a request of that cost. Any thread. */
+/* Returns whether `cost` more bytes fit within the store's quota. Any thread. */
 bool node_within_quota(const struct node *node, uint64_t cost);
 
 #endif

@@ -22,56 +22,56 @@ enum node_change_kind {
 };
 
 struct node_change {
-    /* Set by the caller; lent until `done`. */
+    /* Set by the caller; borrowed until `done`. */
     enum node_change_kind kind;
     uint64_t id;
     const struct cluster_member *member;
     const char *authorization; /* for the leader, or NULL */
     void (*done)(struct node_change *change);
 
-    /* Set when `done` is called; the members are the callee's to close. */
+    /* Set when `done` is called. The callback must close `members`. */
     int err;
-    struct errmsg text; /* where another member's words are known: else "" */
+    struct errmsg text; /* another member's error message, or "" */
     struct cluster_list members;
 
-    /* The node's own. */
+    /* Private to the node. */
     struct node_request request;
     struct members *owner;
     struct forward *forward;
 };
 
-/* What the other members say of themselves, within a second. */
+/* A request for the status of all other members, with a timeout of 1 s. */
 struct node_status_poll {
-    /* One has answered after that time, with a JSON object: members of chorad
-     * what GET /chorad/status answers, and all of them what GET /version does,
-     * in any order. "" for what it doesn't know. `json` is lent. */
+    /* Called for each response, in any order, with its latency and its JSON object.
+     * Every member is sent GET /chorad/status and GET /version. `json` is borrowed,
+     * and is empty unless the status is 200: etcd lacks the first path. */
     void (*on_status)(struct node_status_poll *poll, uint64_t id,
                       uint64_t after_ns, struct bytes json);
     void (*done)(struct node_status_poll *poll);
 };
 
-/* Something that another member is to do, for a client who asked this one:
+/* A client's admin request, which this member forwards to another member:
  *
- *     /chorad/defragment   its store's file
- *     /chorad/lead/<id>    the leader: to hand over to that member
+ *     /chorad/defragment   defragments that member's store
+ *     /chorad/lead/<id>    makes the leader transfer leadership to <id>
  *
- * The client's rights are checked there, by its token, or by a new one where simple
- * tokens are given out: those that other members know may have ended. */
+ * The receiver checks the client's permissions by its token. With simple tokens,
+ * a new token is issued first, because the old one may have expired there. */
 struct node_admin_request {
-    /* Set by the caller; lent until `done`. */
+    /* Set by the caller; borrowed until `done`. */
     uint64_t to;
     const char *path;
     const char *authorization; /* or NULL */
-    const char *user;          /* whose token that is, or NULL */
+    const char *user;          /* the token's user, or NULL */
     uint64_t timeout_ms;
     void (*done)(struct node_admin_request *admin);
 
-    /* Set when `done` is called: what it has answered; ERR_UNSUPPORTED: it is
-     * one of etcd's, or older; ERR_MEMBER_NOT_FOUND, ERR_DEADLINE, ERR_IO. */
+    /* Set when `done` is called: the receiver's result, ERR_UNSUPPORTED if it runs
+     * etcd or an older chorad, ERR_MEMBER_NOT_FOUND, ERR_DEADLINE or ERR_IO. */
     int err;
     struct errmsg text;
 
-    struct admin_request *inner; /* the node's own */
+    struct admin_request *inner; /* private to the node */
 };
 
 enum node_downgrade_action {
@@ -82,57 +82,59 @@ enum node_downgrade_action {
 
 struct node_downgrade {
     enum node_downgrade_action action;
-    const char *version; /* of the first two; lent until `done` */
+    const char *version; /* unused by CANCEL; borrowed until `done` */
     void (*done)(struct node_downgrade *downgrade);
     int err;
 
-    /* The node's own. */
+    /* Private to the node. */
     struct members *members;
     struct node_barrier barrier;
     struct cluster_semver target;
 };
 
-/* A lease that is kept alive. */
+/* One lease of a renewal. */
 struct node_kept {
     int64_t id;
-    int64_t ttl_s; /* set by the node: 0 where there is no such lease */
+    int64_t ttl_s; /* set by the node; 0 if the lease does not exist */
 };
 
-/* So many in one renewal at most. */
+/* The maximum number of leases in one renewal. */
 #define NODE_KEPT_MAX 1024
 
-/* Leases renewed one after the other. */
+/* A request to renew leases, in array order. */
 struct node_renewal {
-    /* Set by the caller; lent until `done`. */
+    /* Set by the caller; borrowed until `done`. */
     struct node_kept *kept;
     size_t n;
-    bool here_only; /* another leader isn't asked: ERR_NOT_PRIMARY */
-    bool at_once;   /* one that would have to wait gets NODE_KEPT_LATER */
+    bool here_only; /* fail with ERR_NOT_PRIMARY instead of forwarding */
+    bool at_once;   /* skip leases that need a wait; see NODE_KEPT_LATER */
     void (*done)(struct node_renewal *renewal);
 
     /* Set when `done` is called. */
-    size_t renewed; /* so many, the first ones */
-    int err; /* why the next one isn't: ERR_TIMEOUT, ERR_NO_LEADER, ... */
+    size_t renewed; /* the number of leading leases that were processed */
+    int err; /* the error for the next lease: ERR_TIMEOUT, ERR_NO_LEADER, ... */
 
-    /* The node's own. */
+    /* Private to the node. */
     struct leases *leases;
     struct forward *forward;
     struct node_barrier barrier;
     bool with_lessor;
-    bool held; /* something of it is under way that can't be taken back */
+    bool held; /* its barrier or proposal is pending and cannot be canceled */
     bool canceled;
-    struct list link; /* of those on their way to the leader, if `queued` */
+    struct list link; /* in a list of renewals for the leader, if `queued` */
     bool queued;
-    size_t place; /* in the message: of the first that isn't renewed */
+    size_t place; /* offset of its first pending lease in the message */
     uint64_t timeout_ns;
 };
 
+/* The `ttl_s` of a lease that was skipped because of `at_once`. */
 #define NODE_KEPT_LATER INT64_C(-1)
 
+/* A LeaseTimeToLive request. The caller sets the first four fields. */
 struct node_lease_query {
     int64_t id;
     bool keys;
-    struct arena *arena; /* where the keys go */
+    struct arena *arena; /* allocates the returned keys */
     void (*done)(struct node_lease_query *query);
     int err; /* ERR_LEASE_NOT_FOUND, ... */
     int64_t ttl_s;
@@ -140,7 +142,7 @@ struct node_lease_query {
     struct bytes *key_list;
     size_t key_count;
 
-    /* The node's own. */
+    /* Private to the node. */
     struct leases *leases;
     struct forward *forward;
     struct node_barrier barrier;

@@ -30,17 +30,16 @@ struct node_backup_config {
 
 struct node_config {
     const char *name;
-    const char *data_dir;         /* made 0700 */
+    const char *data_dir;         /* created with mode 0700 */
     const char *wal_dir;          /* NULL: <data_dir>/member/wal */
-    const char *const *peer_urls; /* own, advertised; ended by NULL */
-    bool
-        peer_urls_unset; /* they are the default, which a restart need not correct */
-    const char *const *client_urls; /* advertised; ended by NULL */
-    /* Where browsers find this member's console, for them to be told by other
-     * members; ended by NULL, or NULL. */
+    const char *const *peer_urls; /* advertised; NULL-terminated */
+    /* peer_urls is the default, so it is not compared with the registered URLs. */
+    bool peer_urls_unset;
+    const char *const *client_urls; /* advertised; NULL-terminated */
+    /* The URLs of this member's console, which other members pass on to
+     * browsers. NULL-terminated, or NULL. */
     const char *const *console_urls;
-    /* For members whose URLs are https; NULL: there are none. Outlives the
-     * node. */
+    /* For peers with https URLs; NULL if there are none. Must outlive the node. */
     struct tls *peer_tls;
     /* node_open calls these four, and they may block. */
     /* Fills in the initial cluster of the settings. The node closes it. */
@@ -54,7 +53,7 @@ struct node_config {
 
     uint64_t heartbeat_ms;
     uint64_t election_ms;
-    uint64_t peer_read_timeout_ms; /* 0: the transport's own */
+    uint64_t peer_read_timeout_ms; /* 0: the transport's default */
     uint64_t peer_write_timeout_ms;
     bool pre_vote;
     bool election_tick_advance; /* shorten the first wait for a leader */
@@ -75,23 +74,22 @@ struct node_config {
     int64_t quota_bytes;
     uint64_t flush_interval_ns;
     uint32_t flush_ops;
-    /* Where so much of the store's file is free at the start it is
-     * defragmented; 0: never. */
+    /* Defragments the store at startup if this much of its file is free; 0: never. */
     uint64_t defrag_threshold_mib;
     bool auto_defrag;
     uint64_t auto_defrag_threshold_mib;
     uint64_t checkpoint_ns; /* between checkpoints of the index; 0: none */
-    bool ends_process;      /* node_close is among the last things it does */
+    bool ends_process;      /* the process exits soon after node_close */
     uint32_t compact_batch;
     uint64_t compact_pause_ns;
     enum node_compact_mode compact_mode;
     int64_t compact_retention; /* ns, or revisions; 0: no auto-compaction */
 
-    /* How often the leader compares all members' hashes of what they store,
-     * and those stored with compactions; 0: never. */
+    /* The intervals at which the leader compares the members' hashes: of the
+     * whole store, and those recorded by compactions. 0: never. */
     uint64_t corrupt_check_ns;
     uint64_t compact_check_ns;
-    bool initial_check; /* the same before a start on data that is there */
+    bool initial_check; /* compare hashes when starting on existing data */
 
     uint64_t repair_limit;      /* repairs of the store in 24 hours; 0: none */
     bool repair_failed;         /* just before node_open (chorad/repair.h) */
@@ -100,26 +98,28 @@ struct node_config {
     struct node_backup_config backup;
 
     uint64_t warn_apply_ns;
-    bool lease_checkpoint;         /* write down what is left of leases */
-    bool lease_checkpoint_persist; /* for good, whatever the cluster's level */
-    bool priority_requests; /* revokes go on where too much is unapplied */
+    bool lease_checkpoint; /* record the remaining TTLs of leases in the log */
+    /* Store those TTLs even below cluster version 3.6. */
+    bool lease_checkpoint_persist;
+    /* Lease revocations tolerate a larger apply backlog. */
+    bool priority_requests;
 
-    /* Taken over by node_open, also when it fails. */
+    /* node_open takes ownership, even if it fails. */
     struct auth_tokens *auth_tokens;
     unsigned bcrypt_cost;
 
-    /* The loop, once: the member has a leader, has published itself and
-     * serves from now on. */
+    /* Called once, on the loop: the member has a leader, has published its name
+     * and URLs, and can serve clients. */
     void (*ready)(void *arg);
-    /* Any thread: the member can't go on (its disk failed, its state is
-     * damaged). The process has to end, with an error. */
+    /* Called on any thread after an unrecoverable error, such as a disk failure
+     * or damaged state. The process must exit with an error. */
     void (*fatal)(void *arg, const char *why);
-    /* The loop, once: the member was removed from the cluster for good and has
-     * nothing more to do. */
+    /* Called once, on the loop: the member was permanently removed from the
+     * cluster and can shut down. */
     void (*removed)(void *arg);
-    /* The loop, or node_open: the process must start again, for a repair or a rejoin. If
-     * `orderly`, the member can hand over and finish its requests first; otherwise it
-     * must not serve again. */
+    /* Called on the loop or by node_open: the process must restart, for a
+     * repair or a rejoin. If `orderly`, the member can transfer leadership and
+     * finish its requests first; otherwise it must not serve again. */
     void (*restart)(void *arg, bool orderly);
     void *arg;
 };

@@ -13,8 +13,8 @@
 #include <stdint.h>
 #include <uv.h>
 
-/* A request on its way through the log. `done` is called exactly once, on the
- * loop. */
+/* A request that goes through the Raft log. `done` is called exactly once, on
+ * the loop. */
 struct node_request {
     /* Set by the caller. */
     enum request_kind kind;
@@ -28,7 +28,7 @@ struct node_request {
 
     /* Set when `done` is called. */
     int err;
-    struct buf body; /* the encoded response; `done`'s to take or close */
+    struct buf body; /* the encoded response; `done` must take or close it */
 
     /* Monotonic, for traces and the slow-request log; 0 if it did not happen. */
     uint64_t queued_ns;
@@ -41,47 +41,48 @@ struct node_request {
     uint64_t applied_ns;
     bool forwarded; /* proposed at a follower */
 
-    /* The node's own. */
+    /* Private to the node. */
     struct queue_node node;
     uint64_t id;
     uint64_t timeout_ns;
-    bool conf_change;   /* the entry is a change of the configuration */
-    uint64_t only_term; /* 0, or: dropped unless this member leads in that
-                           term */
-    uint64_t term;      /* in which it was proposed */
+    bool conf_change; /* the entry is a configuration change */
+    /* Unless 0, the request fails if this member is not the leader of that term. */
+    uint64_t only_term;
+    uint64_t term; /* in which it was proposed */
     struct map_node in_map;
     struct node_request *next;
     struct node_request **prev;
     struct shared *entry;
 };
 
-/* A read barrier: when it is done with err 0, everything acknowledged before
- * it was asked for can be read. */
+/* A read barrier. Once `done` is called with `err` 0, every write that was
+ * acknowledged before the barrier started is readable. */
 struct node_barrier {
     void (*done)(struct node_barrier *barrier);
     int err;
 
-    /* The node's own. */
+    /* Private to the node. */
     struct queue_node node;
     struct node_barrier *next;
     uint64_t timeout_ns;
     uint64_t index;
-    bool awaits; /* an index, no round */
+    bool awaits; /* waits for a given index and needs no ReadIndex round */
 };
 
-/* Leadership handed to `to`: ERR_NOT_LEADER, ERR_BAD_TRANSFEREE,
- * ERR_TIMEOUT_TRANSFER. `done` is called exactly once, maybe from inside. */
+/* A request to transfer leadership to `to`. `done` is called exactly once,
+ * possibly before the function returns. Errors: ERR_NOT_LEADER,
+ * ERR_BAD_TRANSFEREE, ERR_TIMEOUT_TRANSFER, ERR_STOPPED. */
 struct node_transfer {
     uint64_t to;
     void (*done)(struct node_transfer *transfer);
     int err;
 
-    /* The node's own. */
+    /* Private to the node. */
     struct node_transfer *next;
     uint64_t timeout_ns;
 };
 
-/* Anything that has to happen on the loop. */
+/* A function to run on the loop. */
 struct node_task {
     void (*run)(struct node_task *task);
     struct queue_node node;
@@ -101,14 +102,14 @@ enum node_queue {
  * one more for certificate reloads and shutdown. */
 #define NODE_POOL_THREADS "8"
 
-/* Blocking work on a worker thread of the loop's pool; `run` there, then `done`
+/* Blocking work. `run` is called on a thread of libuv's pool, and then `done`
  * on the loop. */
 struct node_work {
     void (*run)(struct node_work *work);
     void (*done)(struct node_work *work);
     enum node_queue queue;
 
-    /* The node's own. */
+    /* Private to the node. */
     struct list link;
     uv_work_t uv;
 };

@@ -52,7 +52,7 @@ void repair_progress_reset(bool repairing);
  * Any thread. */
 bool repair_progress_percent(unsigned *percent);
 
-/* Takes over a non-blocking connection to the peer port. */
+/* Takes ownership of a non-blocking connection to the peer port. */
 void repair_add_connection(struct repair *repair, int fd, bool secure);
 
 #endif

@@ -15,8 +15,8 @@
  *   segment from the WAL, and one that uploads a base or prunes. planner.h decides when.
  *   Entries that have left the WAL are recorded as a gap, and a new base follows.
  *
- *   Checks surround each pause in the writes, precede each base, and otherwise follow every
- *   64th segment. A member that stops or loses its leadership ships what it has
+ *   Checks surround each pause in the writes, precede each base, and otherwise follow
+ *   every 64th segment. A member that stops or loses its leadership ships what it has
  *   applied once more.
  *
  * Invariants
@@ -25,9 +25,10 @@
  *      It only lists the bases now and then, to find new verification markers.
  *   3. A leader that finds a clone's segments confirms its leadership with a quorum. It
  *      then uploads a conflict marker, which stops restores from choosing a history by
- *      themselves, and only then starts a new history. It deletes its segments that overlap
- *      the clone's once the new history has a base: until then they are the only backup of
- *      those entries, and they keep a replay from following the clone's log. */
+ *      themselves, and only then starts a new history. It deletes its segments that
+ *      overlap the clone's once the new history has a base: until then they are the
+ *      only backup of those entries, and they keep a replay from following the clone's
+ *      log. */
 #ifndef CHORAD_NODE_BACKUP_H
 #define CHORAD_NODE_BACKUP_H
 

@@ -14,8 +14,8 @@ struct domain {
     const struct node_config *config;
     const struct domain_hooks *hooks;
     void *arg;
-    struct auth_tokens *tokens; /* until auth has them */
-    char *dir;                  /* the store's */
+    struct auth_tokens *tokens; /* owned until auth_open takes them */
+    char *dir;                  /* the store's directory */
     uint64_t cluster_id;
     uint64_t member_id;
     uint64_t quota_bytes; /* 0: none */
@@ -27,34 +27,35 @@ struct domain {
     struct cluster *cluster;
     struct auth *auth;
     struct apply *apply; /* applies entries to all of these */
-    struct feed *feed;   /* what was changed, for watchers */
+    struct feed *feed;   /* delivers changes to watchers */
 };
 
 /* Called from the store's threads, with the arg of domain_init. */
 struct domain_hooks {
-    /* Writing has failed: the member can't go on. */
+    /* A write to the store has failed, and the member cannot continue. */
     void (*failed)(void *arg, int err, const char *why);
     /* A record is damaged. */
     void (*corrupt)(void *arg);
 };
 
-/* `config` and `hooks` outlive the domain; the config's auth_tokens are its
- * own. */
+/* `config` and `hooks` must outlive the domain, which takes ownership of the
+ * config's auth_tokens. */
 void domain_init(struct domain *domain, const struct node_config *config,
                  const struct domain_hooks *hooks, void *arg);
-/* Opens what is in `dir` (malloc'ed, taken over); what was opened before an
- * error is closed by domain_close. */
+/* Opens the store in `dir` and loads the in-memory state. Takes ownership of
+ * `dir`, which is malloc'ed. Call domain_close even after an error. */
 int domain_open(struct domain *domain, char *dir, struct errmsg *msg);
-/* From now on entries can be applied: the ids are set. */
+/* Prepares the domain to apply entries. The cluster and member ids must be set. */
 void domain_start(struct domain *domain);
 void domain_close(struct domain *domain);
 
-/* The store in the directory, opened beside `domain`, in whose place it is to
- * come; nothing is written to it yet. A worker's job. */
+/* Opens the store in `dir` as `aside`, a second domain that is to replace `domain`.
+ * The new store accepts no writes yet. Blocks, so call it on a worker. */
 int domain_open_aside(struct domain *aside, const struct domain *domain,
                       const char *dir, struct errmsg *msg);
-/* The loop: readers and watchers go on with what is in `aside`, which has what
- * was in `domain` afterwards. Its store has replaced the file of ours. */
+/* Exchanges the contents of the two domains, so that readers and watchers
+ * continue with the new state. Call it on the loop, after store_replace has
+ * moved the new store's file into place. */
 void domain_swap(struct domain *domain, struct domain *aside);
 
 /* Applied writes wait in memory until they are flushed. Each byte is held three
@@ -66,7 +67,7 @@ void domain_swap(struct domain *domain, struct domain *aside);
 /* The bytes that count towards those limits. Any thread. */
 uint64_t domain_unflushed_bytes(const struct domain *domain);
 
-/* The store has room for a request of that cost. Any thread. */
+/* Returns whether `cost` more bytes fit within the quota. Any thread. */
 bool domain_has_room(const struct domain *domain, uint64_t cost);
 
 #endif

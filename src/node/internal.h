@@ -1,20 +1,20 @@
-/* Defines the whole member. Each of its parts has its own folder; from the
- * lowest layer to the highest:
+/* Defines struct node, the whole member. Each of its parts has its own folder;
+ * from the lowest layer to the highest:
  *
- *   engine     drives Raft: requests, read barriers, the log, leadership
- *   domain     what entries are applied to: store, index, leases, auth
- *   remote     requests to the leader and to the other members
- *   members    who belongs to the cluster, how they are reached, their version
- *   rejoin     replaces a member that lost its data
- *   leases     renewed, looked at, let expire
- *   snapshot   the log let go, snapshots sent and installed
- *   upkeep     name published, alarms raised, compaction, corruption checks
- *   repair     damage in the store found, and repaired from another member
- *   backup     bases and log segments uploaded
- *   startup    decides whether and how the member takes part
- *   peer_api   what other members say and ask
+ *   engine       drives Raft: requests, read barriers, the WAL, leadership
+ *   domain       holds the applied state: store, index, leases, auth
+ *   remote       sends requests to the leader and to the other members
+ *   members      manages the membership, the transport and the cluster version
+ *   rejoin       replaces a member that lost its data
+ *   leases       renews, queries and expires leases
+ *   snapshot     releases the WAL, and sends and installs snapshots
+ *   maintenance  publishes the member, raises alarms, compacts, compares hashes
+ *   repair       finds damage in the store, and repairs it from another member
+ *   backup       uploads bases and log segments
+ *   startup      decides whether and how the member takes part
+ *   peer_api     handles messages and requests from other members
  *
- * The files beside them open all of it and tie it together. */
+ * node.c, api.c and hooks.c open these parts and connect them. */
 #ifndef CHORAD_NODE_INTERNAL_H
 #define CHORAD_NODE_INTERNAL_H
 
@@ -51,7 +51,7 @@ struct node {
     void *closed_arg;
 };
 
-/* ---- hooks.c: what the folders below call ---- */
+/* ---- hooks.c: callbacks for the engine and the domain ---- */
 
 extern const struct engine_hooks node_engine_hooks;
 extern const struct domain_hooks node_domain_hooks;

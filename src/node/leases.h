@@ -10,12 +10,13 @@ struct leases {
     struct domain *domain;
     struct members *members;
 
-    /* Renewals for the leader: in the message that is under way, and those for
-     * the next one. */
+    /* Renewals for the leader: those in the message in flight, and those queued
+     * for the next message. */
     struct list asked;
     struct list waiting;
     bool asking;
-    uint64_t one_by_one; /* the term whose leader takes one lease a message */
+    /* The term whose leader accepts only one lease per message. */
+    uint64_t one_by_one;
 
     uint64_t last_expiry_ns;
     uint64_t last_commit; /* the commit index at that time */
@@ -23,28 +24,29 @@ struct leases {
     struct metric *expired;
 };
 
-/* Of the bytes of a message with many leases, and of its answer: 8 for each, its
- * id and what it is answered. */
+/* The size limit of a batched renewal and of its response. Each lease takes 8
+ * bytes: its id in the request, and its TTL in the response. */
 #define LEASES_MESSAGE_MAX ((size_t)64 << 10)
 
 /* ---- renew.c ---- */
 
 void leases_renew(struct leases *leases, struct node_renewal *renewal);
-/* True: `done` isn't called any more. False: it will be, with ERR_CANCELED. */
+/* Cancels a renewal. If it returns true, `done` is never called. If it returns
+ * false, `done` is called later with ERR_CANCELED. */
 bool leases_renew_cancel(struct leases *leases, struct node_renewal *renewal);
 
 /* ---- query.c ---- */
 
 void leases_query(struct leases *leases, struct node_lease_query *query);
-/* From this member's own lessor: ERR_LEADER_CHANGED if others lead,
- * ERR_TIMEOUT_APPLIED. */
+/* Queries the local lessor after a read barrier, without forwarding.
+ * ERR_LEADER_CHANGED if this member is not the leader; ERR_TIMEOUT_APPLIED. */
 void leases_query_here(struct leases *leases, struct node_lease_query *query);
 
 /* ---- expiry.c ---- */
 
 void leases_open(struct leases *leases);
-/* Where this member leads: revokes those whose time is over, and writes down
- * what is left of others. */
+/* Proposes to revoke expired leases and to checkpoint the remaining TTLs of
+ * others. Call it only on the leader. */
 void leases_check_expiry(struct leases *leases, uint64_t now_ns);
 
 #endif

@@ -15,14 +15,14 @@ struct maintenance {
     struct domain *domain;
     struct members *members;
 
-    atomic_bool published;     /* the member serves */
-    bool publish_due;          /* once more */
-    atomic_uint alarm_raising; /* mask of types under way */
+    atomic_bool published;     /* the member is ready for clients */
+    bool publish_due;          /* retry the publication at the next tick */
+    atomic_uint alarm_raising; /* bit mask of pending alarm proposals */
     struct compactor *compactor;
     struct auto_defrag *auto_defrag; /* allocated at its first check */
     uint64_t last_tokens_ns;
 
-    struct corrupt_check *corrupt_check; /* under way, or NULL */
+    struct corrupt_check *corrupt_check; /* in progress, or NULL */
     struct corrupt_check *compact_check;
     struct corrupt_check *own_check;
     bool outvoted; /* the result of own_check */
@@ -37,7 +37,7 @@ struct maintenance {
 
 void maintenance_open(struct maintenance *maintenance, uint64_t now_ns);
 void maintenance_close(struct maintenance *maintenance);
-/* Whatever of it is due. */
+/* Runs the maintenance tasks that are due. Called on every tick. */
 void maintenance_check(struct maintenance *maintenance, uint64_t now_ns);
 
 /* ---- auto_defrag.c ---- */
@@ -47,14 +47,14 @@ void maintenance_auto_defrag(struct maintenance *maintenance, uint64_t now_ns);
 
 /* ---- publish.c ---- */
 
-/* Proposes this member's name and URLs until that is through; the config's
- * `ready` follows. */
+/* Proposes this member's name and client URLs, and retries until they are
+ * applied. Then calls the config's `ready`. */
 void maintenance_publish(struct maintenance *maintenance);
 
 /* ---- raise_alarm.c ---- */
 
-/* An alarm of this member, through the log, unless it is raised already. Any
- * thread. */
+/* Proposes an alarm for this member, unless one of that type is active or
+ * already proposed. Any thread. */
 void maintenance_raise_alarm(struct maintenance *maintenance,
                              enum alarm_type type);
 
@@ -69,14 +69,15 @@ void maintenance_disarm_removed(struct maintenance *maintenance);
 /* ---- corrupt.c ---- */
 
 /* Called on every tick. While this member is `suspected`, it compares its hashes with
- * those of the others from time to time. True, once: a majority agrees on another hash. */
+ * those of the others from time to time. Returns true, once, if a majority agrees on
+ * another hash. */
 bool maintenance_check_own_hash(struct maintenance *maintenance, bool suspected,
                                 uint64_t now_ns);
 
 /* ---- corrupt_initial.c ---- */
 
-/* Before a start: blocks; ERR_CORRUPT: another member's hash differs from this
- * one's. */
+/* Compares this member's hash with those of the others at startup. Blocks.
+ * ERR_CORRUPT if another member's hash differs. */
 int maintenance_check_initially(struct maintenance *maintenance,
                                 struct errmsg *msg);
 

@@ -17,11 +17,12 @@ struct members_metrics {
     struct metric *late_heartbeats;
     struct metric *identity_conflicts;
     struct metric *promoted;
-    struct raft_ids shown_ids; /* that there are series for */
+    struct raft_ids shown_ids; /* the ids that have metric series */
     char *shown_version;
 };
 
-/* What a refused message says about this member, until it is refuted or believed. */
+/* Evidence from a refused message that this member's log is incomplete or has
+ * diverged. It is kept until it is refuted or accepted. */
 struct claim {
     uint64_t term; /* of the message; 0: there is no claim */
     unsigned ticks;
@@ -39,23 +40,24 @@ struct members {
     struct remote remote;
 
     uint64_t started_ms;   /* since 1970 */
-    uint64_t last_beat_ns; /* heartbeats sent; 0: none as this leader */
+    uint64_t last_beat_ns; /* the last heartbeat sent; 0: none as this leader */
 
     struct identity identity;
-    struct identity saved_identity; /* what the file is known to hold */
+    struct identity saved_identity; /* the known contents of the file */
     bool identity_changed;          /* since the last save began */
     bool saving_identity;           /* on a worker */
-    const char *wal_dir;            /* where the file is */
-    uint64_t conflict_log_ns;       /* when each may be logged again */
+    const char *wal_dir;            /* the file's directory */
+    uint64_t conflict_log_ns;       /* when each warning may be logged again */
     uint64_t waiting_log_ns;
     /* For node/rejoin.h. */
     bool awaits_admission; /* trusts no peer's identity before the leader's */
-    bool
-        refused_as_replaced; /* a peer knows another directory for it, or another origin */
+    /* A peer knows another directory id for this member, or has another origin. */
+    bool refused_as_replaced;
     bool started_empty;
-    bool
-        founded_beside; /* that was so as soon as this member had started empty */
-    bool damaged;       /* its store or its WAL; see node/startup.h */
+    /* This member started empty and founded a second cluster, although its
+     * peers already had one. */
+    bool founded_beside;
+    bool damaged; /* the store or the WAL; see node/startup.h */
 
     /* standing.c */
     const char *_Atomic refusal; /* why clients are refused, or NULL */
@@ -83,7 +85,7 @@ struct members {
     bool removed_notified;
     uint64_t removed_ns;
 
-    struct version_poll *version_poll; /* under way, or NULL */
+    struct version_poll *version_poll; /* in progress, or NULL */
     uint64_t version_due_ns;           /* 0: at once */
     bool etcd34_logged; /* a request was refused because of etcd 3.4 */
 
@@ -92,21 +94,24 @@ struct members {
 
 /* ---- membership.c ---- */
 
+/* Implements node_change_members: checks the change, then proposes it. */
 void members_change(struct members *members, struct node_change *change);
-/* The same without checks; `change` needs its id, owner and callback. Takes the context
- * (malloc'ed, or NULL). */
+/* Proposes a change without checks. `change` needs its id, owner and callback.
+ * Takes ownership of `context`, which is malloc'ed or NULL. */
 void members_propose_change(struct members *members, struct node_change *change,
                             enum cluster_change_type type, char *context);
-/* An entry that changes the configuration. */
+/* Applies a configuration change entry and completes its pending request. */
 void members_apply(struct members *members, const struct raft_entry *entry);
-/* The membership is another one: for the threads that look at it. */
+/* Updates the flags that other threads read, and the metrics, after a
+ * membership change. Calls members_removed_self if this member was removed. */
 void members_changed(struct members *members);
 
 /* ---- standing.c: whether this member may vote and serve ---- */
 
 /* Takes this member out of Raft and refuses clients, because it was removed. */
 void members_removed_self(struct members *members);
-/* Calls the config's `removed` once the response to the removal has had time to leave. */
+/* Calls the config's `removed` after a delay in which the response to the
+ * removal can be sent. */
 void members_check_removed(struct members *members, uint64_t now_ns);
 /* Whether a Raft message of that type may be sent or received now. */
 bool members_may_exchange(const struct members *members,
@@ -117,30 +122,32 @@ void members_note_message(struct members *members,
                           const char *refusal);
 /* On the leader: whether that member has sent nothing for two election timeouts. */
 bool members_is_silent(const struct members *members, uint64_t id);
-/* Sets the reason, a literal, or clears it with NULL. No effect on a member that was
- * removed or has lost entries, which refuses clients for good. */
+/* Sets the reason for refusing clients, a literal, or clears it with NULL. No
+ * effect on a member that was removed or has lost entries, which refuses
+ * clients permanently. */
 void members_refuse_clients(struct members *members, const char *reason);
 /* Called on every tick. `published`: this startup's attributes have been applied. */
 void members_check_standing(struct members *members, bool published);
 
-/* ---- peers.c: the transport to them ---- */
+/* ---- peers.c: the peer transport ---- */
 
-/* `config` but for what the member's own says; `start`: where a member without
- * data begins, else empty. */
+/* Completes `config` from the member's settings and opens the transport. `start` is
+ * the initial cluster of a member without data, and otherwise empty. */
 void members_connect(struct members *members, struct peers_config *config,
                      const struct cluster_start *start);
-/* Raft's messages, which are taken over; none is a snapshot. */
+/* Sends Raft messages and takes ownership of them. None may be a snapshot. */
 void members_send(struct members *members, struct raft_message *messages,
                   size_t n);
+/* Adds the member to the transport, unless it is this one or is leaving. */
 void members_know_peer(struct members *members,
                        const struct cluster_member *member);
-/* The transport knows those of the membership, and no others. */
+/* Makes the transport's list of peers match the membership. */
 void members_know_peers(struct members *members);
 
 /* ---- identity_file.c ---- */
 
-/* Before a new WAL is created: a file that outlived the old one must not stand for
- * the new one. */
+/* Removes the identity file. Call it before a new WAL is created, which must
+ * not inherit the identity of a lost one. */
 int members_drop_identity(const char *wal_dir, struct errmsg *msg);
 /* Sets `wal_lost` in the file of a member whose identity has not been loaded. */
 int members_mark_wal_lost(const char *wal_dir, uint64_t member_id,
@@ -159,7 +166,8 @@ int members_begin_history(struct members *members, uint64_t term,
 
 /* ---- identity_check.c ---- */
 
-/* The transport's `admit`. */
+/* Implements the transport's `admit` callback: returns whether to accept
+ * messages from a peer with that identity. */
 bool members_admit_peer(struct members *members, uint64_t from,
                         const char *text);
 /* The same, also while this member awaits its admission. True means that all of the
@@ -185,13 +193,15 @@ bool members_is_leaving(const struct members *members, uint64_t id);
 
 /* ---- status.c ---- */
 
-/* What answers GET /chorad/status. */
+/* Appends the body of GET /chorad/status. */
 void members_put_status(const struct members *members, struct buf *out);
 
 /* ---- version.c, downgrade.c: the cluster's version ---- */
 
+/* Every 4 s, updates the storage version. The leader also polls the members'
+ * versions and proposes the cluster version. */
 void members_check_versions(struct members *members, uint64_t now_ns);
-/* What answers GET /version. */
+/* Appends the body of GET /version. */
 void members_put_version(const struct members *members, struct buf *out);
 void members_downgrade(struct members *members,
                        struct node_downgrade *downgrade);

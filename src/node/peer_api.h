@@ -26,12 +26,12 @@ struct peer_api {
     struct peer_backlog backlog;
 };
 
-/* Sets what the transport is to call, for members_connect. */
+/* Sets the transport's callbacks in `config`, for members_connect. */
 void peer_api_serve(struct peer_api *api, struct peers_config *config);
 
 /* ---- backlog.c ---- */
 
-/* The most bytes that another member has yet to write. Any thread. */
+/* Returns the largest unflushed backlog of any other member. Any thread. */
 uint64_t peer_api_backlog_bytes(const struct peer_api *api);
 /* Adds the backlog to an outgoing message, if its type carries one. */
 void peer_api_write_backlog(const struct peer_api *api,

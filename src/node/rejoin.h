@@ -35,7 +35,7 @@ struct rejoin {
     bool accepted; /* the leader has nothing more to do */
     char *path;    /* of the call */
     char *self_json;
-    size_t cursor;  /* the peer to ask */
+    size_t cursor;  /* the next peer to query */
     size_t misses;  /* peers in a row that do not lead */
     bool saw_older; /* these three are about those peers */
     bool saw_own_cluster;
@@ -45,7 +45,7 @@ struct rejoin {
 
     /* As the leader. */
     bool serving;       /* a request */
-    uint64_t joiner_id; /* whose turn it is */
+    uint64_t joiner_id; /* the joiner that has priority until turn_ends_ns */
     uint64_t turn_ends_ns;
     uint64_t catch_up_index; /* that the joiner needs for its promotion */
     uint64_t catch_up_ends_ns;
@@ -72,8 +72,9 @@ struct rejoin_move {
     bool empty_store; /* it must not replace an earlier copy of the store */
     bool resumes;     /* lost/ already holds a part of this data */
 };
-/* Moves the data to lost/, in place of an earlier copy, and records the rejoin as pending.
- * The store and the WAL must be closed, and the other members must have a quorum. */
+/* Moves the data to lost/, in place of an earlier copy, and records the rejoin as
+ * pending. The store and the WAL must be closed, and the other members must have a
+ * quorum. */
 int rejoin_move_aside(const struct node_config *config,
                       const struct cluster_start *start,
                       struct rejoin_move move, struct errmsg *msg);
@@ -100,8 +101,8 @@ void rejoin_check(struct rejoin *rejoin);
 
 /* The member has no data, and no entries but those that name the founders. */
 bool rejoin_log_is_new(const struct members *members);
-/* The body of a request for an offer; the caller frees it. `identity` is NULL for a member
- * without data. */
+/* Returns the body of a request for an offer; the caller frees it. `identity` is NULL
+ * for a member without data. */
 char *rejoin_offer_request(const struct node_config *config,
                            const struct identity *identity);
 void rejoin_serve(struct rejoin *rejoin, struct peers_request *request,

@@ -1,5 +1,5 @@
-/* Sends requests other than Raft's messages to the other members: to the leader, to all of
- * them, or to one. Only the main loop may call these functions. */
+/* Sends requests other than Raft's messages to the other members: to the leader, to
+ * all of them, or to one. Only the main loop may call these functions. */
 #ifndef CHORAD_NODE_REMOTE_H
 #define CHORAD_NODE_REMOTE_H
 
@@ -16,24 +16,27 @@ struct remote {
     struct forward *forwards;
 };
 
-/* ---- forward.c: requests to the one that leads ---- */
+/* ---- forward.c: requests to the leader ---- */
 
-/* Tried again until it is answered or its time is over. */
+/* A request to the leader. It is retried until a callback completes it or it
+ * times out. */
 struct forward {
-    /* Set by the owner, lent until one of the callbacks that end it. */
+    /* Set by the owner; borrowed until a callback completes the request. */
     const char *method;
     char path[64];
     const char *content_type;
     const char *authorization; /* or NULL */
-    struct buf body;           /* goes with the forward */
+    struct buf body;           /* freed by forward_free */
     size_t response_max;
     void *arg;
-    /* This member leads itself: true ends it, false waits on. */
+    /* Called if this member is the leader. Returns true to complete the
+     * request, or false to keep waiting. */
     bool (*local)(struct forward *forward);
-    /* The leader has answered: true ends it, false tries again. */
+    /* Called with the leader's response. Returns true to complete the request,
+     * or false to retry. */
     bool (*responded)(struct forward *forward, unsigned status,
                       struct bytes body);
-    /* Ends it: ERR_TIMEOUT, ERR_NO_LEADER, ERR_STOPPED. */
+    /* Completes the request with ERR_TIMEOUT, ERR_NO_LEADER or ERR_STOPPED. */
     void (*failed)(struct forward *forward, int err);
 
     struct remote *remote;
@@ -48,28 +51,30 @@ struct forward {
 struct forward *forward_new(struct remote *remote, const char *method,
                             const char *path);
 void forward_start(struct forward *forward);
-/* None of its callbacks is called any more. */
+/* Cancels a started request. None of its callbacks is called afterwards. */
 void forward_cancel(struct forward *forward);
-/* What has ended, or never begun. */
+/* Frees a request that is completed, canceled or not started. */
 void forward_free(struct forward *forward);
+/* Retries and expires forwarded requests. Called on every tick. */
 void remote_check_forwards(struct remote *remote, uint64_t now_ns);
 void remote_fail_forwards(struct remote *remote, int err);
 
-/* ---- broadcast.c: the same question to all others ---- */
+/* ---- broadcast.c: one request to all other members ---- */
 
 struct ask_all {
-    /* Set by the caller, lent until `ended`. */
+    /* Set by the caller; borrowed until `ended`. */
     const struct raft_ids *ids; /* NULL: the membership */
     const char *method;
     const char *path;
     const char *content_type; /* or NULL */
     struct bytes body;
     size_t response_max;
-    uint64_t timeout_ms; /* 0: that of requests */
-    /* Once for each of them. */
+    uint64_t timeout_ms; /* 0: engine_timeout_ns */
+    /* Called once for each member, with its response or error. */
     void (*responded)(struct ask_all *ask, uint64_t id, int err,
                       unsigned status, struct bytes body);
-    /* All have answered, or can't; maybe from inside. May free it. */
+    /* Called after the last `responded`, possibly before remote_ask_all
+     * returns. May free `ask`. */
     void (*ended)(struct ask_all *ask);
 
     struct asked_member *asked;
@@ -78,11 +83,11 @@ struct ask_all {
 
 void remote_ask_all(struct remote *remote, struct ask_all *ask);
 
-/* ---- status_poll.c: how they are ---- */
+/* ---- status_poll.c: the status of the other members ---- */
 
 void remote_status_poll(struct remote *remote, struct node_status_poll *poll);
 
-/* ---- admin_request.c: what another member is to do ---- */
+/* ---- admin_request.c: admin requests to another member ---- */
 
 void remote_send_admin_request(struct remote *remote,
                                struct node_admin_request *admin);

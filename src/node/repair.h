@@ -27,15 +27,15 @@ struct damage {
 
     /* Any thread. */
     atomic_bool possible;     /* damage would start a search */
-    atomic_bool damaged;      /* a record, or the hash */
+    atomic_bool damaged;      /* a record is damaged, or the hash differs */
     atomic_bool unalarmed;    /* damage for which no alarm has been raised */
     atomic_bool store_failed; /* nothing more can be applied */
     struct metric *found;
 
     enum repair_search search;
-    uint64_t search_until_ns; /* 0: no search is under way */
+    uint64_t search_until_ns; /* 0: no search is in progress */
     uint64_t retry_ns;        /* no repair is attempted before this */
-    uint64_t peers_key;       /* changes when member/repair/peers may have to */
+    uint64_t peers_key; /* detects that member/repair/peers needs an update */
     bool has_peers;
     bool peers_warned;
     bool disarms; /* an alarm from before the repair may be active */
@@ -54,15 +54,17 @@ void damage_init(struct damage *damage);
 /* Called once the node has opened. */
 void damage_open(struct damage *damage);
 
-/* Any thread: a record is damaged, or the store has `failed` because of damage. False:
- * the member is stopping and will not act on it. */
+/* Reports a damaged record or, with `failed`, a store that damage has made
+ * unusable. Returns false if the member is stopping and will not act on it. Any
+ * thread. */
 bool damage_report(struct damage *damage, bool failed);
 
 /* Whether damage has been reported since startup. Any thread. */
 bool damage_is_found(const struct damage *damage);
 
-/* ERR_AGAIN: a repair has just failed. Other errors: the settings, the limit or the lack
- * of other members rule a repair out. */
+/* Returns 0 if a repair is possible. ERR_AGAIN: a repair has just failed. Other
+ * errors: the settings, the limit or the lack of other members rule a repair
+ * out. */
 int damage_may_repair(const struct damage *damage, struct errmsg *why);
 void repair_log_failure(const char *why);
 
@@ -74,7 +76,8 @@ void damage_check(struct damage *damage, uint64_t now_ns);
 
 /* ---- files.c ---- */
 
-/* The members that can be sources. The list is empty if the file is missing or damaged. */
+/* Returns the members that can be sources. The list is empty if the file is missing or
+ * damaged. */
 struct cluster_list repair_read_peers(const struct node_config *config);
 
 /* Before the store is opened: puts the damaged store back if a crash came between a
@@ -118,7 +121,7 @@ struct scrub {
     /* The latest pass found that a needed WAL segment has lost synced records. */
     atomic_bool wal_damaged;
 
-    /* The thread's while it runs. */
+    /* Owned by the scrub thread while it runs. */
     uint64_t snapshot_index;
     uint64_t since_ns; /* see pacing_pause */
     bool completed;

@@ -13,24 +13,28 @@ struct snapshotter {
     struct domain *domain;
     struct members *members;
 
-    char *dir;      /* where images from the leader lie */
-    uint64_t index; /* of the newest record in the log */
-    bool under_way; /* the next one is */
+    char *dir;      /* the directory for images from the leader */
+    uint64_t index; /* of the newest snapshot record in the WAL */
+    bool under_way; /* the next record is being prepared */
     struct snapshot_send *sends;
-    uint64_t hold_until_ns;  /* entries behind one that was sent */
-    struct install *install; /* from its coming to its cleaning up */
+    /* Keep the entries after a sent snapshot until then. */
+    uint64_t hold_until_ns;
+    struct install *install; /* from its arrival to the end of its cleanup */
 };
 
 /* ---- log_release.c ---- */
 
-/* After a pump: a record where one is due, and memory given back. */
+/* Frees old entries in memory, and starts a snapshot record if one is due.
+ * Called after each pump. */
 void snapshotter_check(struct snapshotter *snapshotter);
-/* The log before the index is in the store, and a record of that in the log. */
+/* Releases the WAL before `index`, and removes old segments and images on a
+ * worker. The store and a snapshot record at that index must be durable. */
 void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index);
 
 /* ---- send.c ---- */
 
-/* A SNAP message of Raft's: sends the newest there is. Takes it over. */
+/* Handles a SNAP message from Raft: sends an image of the current store in
+ * place of the snapshot that it names. Takes ownership of the message. */
 void snapshotter_send(struct snapshotter *snapshotter,
                       struct raft_message *message);
 /* Sends the store to a member that is repairing its own; this member need not lead. The
@@ -42,26 +46,27 @@ static inline bool snapshotter_is_for_repair(const struct raft_message *message)
     return message->term == 0;
 }
 bool snapshotter_is_sending(const struct snapshotter *snapshotter, uint64_t to);
-/* The peers are done with what was sent to that member. */
+/* Called when the transport has finished sending a snapshot to that member. */
 void snapshotter_sent(struct snapshotter *snapshotter, uint64_t id, bool ok);
-/* The peers are gone: they have nothing of it any more. */
+/* Called after the transport has closed. Drops its references to all sends. */
 void snapshotter_forget_sends(struct snapshotter *snapshotter);
 
 /* ---- install.c ---- */
 
-/* Where the store is built that takes the place of the one in `kv_dir`;
- * malloc'ed. */
+/* Returns the directory in which the replacement for the store in `kv_dir` is
+ * built. The caller frees it. */
 char *snapshotter_install_dir(const char *kv_dir);
-/* A SNAP message has come with its image, which is taken over: looks whether it
- * is one, and gives it to Raft then. The request is answered. */
+/* Handles a received SNAP message: validates the image at `path`, then passes the
+ * message to Raft. Takes ownership of the file, and responds to `request`. */
 void snapshotter_take(struct snapshotter *snapshotter,
                       struct peers_request *request,
                       const struct raft_message *message, const char *path);
-/* Its record is in the log. */
+/* Replaces the state with the received snapshot, whose record must be in the
+ * WAL. Calls engine_installed when it has finished. */
 void snapshotter_install(struct snapshotter *snapshotter,
                          const struct raft_snapshot *snapshot);
-/* The member is closed: what was prepared comes to nothing, or is done again at
- * the next start. */
+/* Frees an unfinished installation when the member closes. The next startup
+ * repeats it if the WAL has its record. */
 void snapshotter_shut(struct snapshotter *snapshotter);
 
 #endif

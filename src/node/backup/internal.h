@@ -1,4 +1,4 @@
-/* Declares what the uploader's files share. */
+/* Declares the types and functions that the uploader's files share. */
 #ifndef CHORAD_NODE_BACKUP_INTERNAL_H
 #define CHORAD_NODE_BACKUP_INTERNAL_H
 
@@ -13,7 +13,7 @@
 /* A check is due after this many segments at the latest. */
 #define UNCHECKED_MAX 64
 
-/* What the jobs need; constant while they run. */
+/* The settings of the jobs; constant while they run. */
 struct upload_settings {
     const struct node_backup_config *config;
     char *recipients; /* comma-separated; NULL: no encryption */
@@ -89,18 +89,18 @@ struct base_job {
     uint64_t history;
     int64_t revision; /* applied before the job began */
     struct store_long_read read;
-    struct withdrawal
-        withdrawal; /* to delete, after the base if there is one */
+    /* To delete, after the base if there is one. */
+    struct withdrawal withdrawal;
 
     /* Output. */
     struct backup_hash hash;
     struct backup_object base; /* zeroed unless one was completed */
     uint64_t verified_ms;
 
-    /* The loop's. */
+    /* Used only by the loop. */
     uint64_t deadline_ns; /* of the read transaction */
-    struct errmsg
-        cancel_reason; /* empty unless the cancellation is a failure */
+    /* Empty unless the cancellation is a failure. */
+    struct errmsg cancel_reason;
 };
 
 struct upload_metrics {
@@ -131,7 +131,7 @@ struct uploader {
 
     struct node_barrier confirmation; /* of the leadership, after a conflict */
     bool confirming;
-    struct errmsg conflict; /* what showed the confirmed conflict */
+    struct errmsg conflict; /* the evidence for the confirmed conflict */
     uv_timer_t stop_timer;
     bool flushing; /* that timer is open */
 
@@ -139,8 +139,8 @@ struct uploader {
     bool polling;
     uint64_t polled_ns;
     uint64_t polled_leader;
-    bool
-        leader_takes_none; /* it runs etcd or an older chorad, or has no backup URL */
+    /* The leader runs etcd or an older chorad, or has no backup URL. */
+    bool leader_takes_none;
     bool leader_fails;
 
     struct marks marks;
@@ -162,11 +162,11 @@ void uploader_count_gap(struct uploader *uploader, const char *reason);
 
 /* ---- status.c ---- */
 
-/* Registers the metrics, also if backups are off. Returns that of the bytes. */
+/* Registers the metrics, even if backups are off. Returns the byte counter. */
 struct metric *uploader_register_metrics(struct upload_metrics *metrics,
                                          bool enabled);
 void uploader_update_metrics(struct uploader *uploader);
-/* The members' `put_backup_status`. */
+/* Implements the `put_backup_status` callback of struct members. */
 void uploader_put_status(const void *arg, struct buf *out);
 
 /* ---- follow.c ---- */
@@ -201,7 +201,7 @@ int uploader_list_bases(struct objstore *store, uint64_t history,
 int uploader_find_other_history(struct objstore *store, uint64_t history,
                                 uint64_t *other, struct errmsg *msg);
 
-/* ---- base.c, maintain.c: the store job's thread ---- */
+/* ---- base.c, maintain.c: the base job's thread ---- */
 
 int base_job_upload_base(struct base_job *job, struct errmsg *msg);
 int base_job_run(struct base_job *job, struct errmsg *msg);

@@ -18,7 +18,7 @@ struct planner_view {
     uint64_t db_bytes;
 };
 
-/* What is known to be in the backup. A follower has it from the leader. */
+/* The known contents of the backup. A follower learns them from the leader. */
 struct planner_progress {
     uint64_t shipped; /* 0: unknown */
     uint64_t base_index;
@@ -45,8 +45,8 @@ struct planner_log_result {
     bool joined;      /* only then does `progress` have more than `shipped` */
     bool has_backlog; /* it stopped before the last entry that it was given */
     struct planner_progress progress;
-    uint64_t
-        base_needed; /* the log is useless without a base at or after this; or 0 */
+    /* The log is useless without a base at or after this; or 0. */
+    uint64_t base_needed;
     uint64_t log_bytes; /* by which the log after the newest base is longer */
 };
 
@@ -56,11 +56,12 @@ struct planner {
     uint64_t base_interval_ns;
     struct planner_progress progress;
 
-    /* The leadership that the rest refers to. */
+    /* The term and history that the remaining fields refer to. */
     uint64_t term;
     uint64_t history;
-    uint64_t owed; /* the entries up to here are shipped even if it has ended */
-    bool led;      /* at the latest call of planner_next_log_step */
+    /* Entries up to here are shipped even after a loss of leadership. */
+    uint64_t owed;
+    bool led; /* at the latest call of planner_next_log_step */
     bool joined;
 
     bool log_running;

@@ -1,4 +1,4 @@
-/* Declares what the files of src/node/leases share. */
+/* Declares the functions that the files of src/node/leases share. */
 #ifndef CHORAD_NODE_LEASES_INTERNAL_H
 #define CHORAD_NODE_LEASES_INTERNAL_H
 
@@ -6,16 +6,16 @@
 
 /* ---- renew.c ---- */
 
-/* By this member's lessor, those that aren't renewed yet: it leads, as far as it
- * knows. */
+/* Renews the remaining leases with the local lessor, after a read barrier has
+ * confirmed that this member is still the leader. */
 void leases_renew_here(struct node_renewal *renewal);
 void leases_end_renewal(struct node_renewal *renewal, int err);
 
 /* ---- forward_renewals.c ---- */
 
-/* By the member that leads, those that aren't renewed yet. */
+/* Forwards the remaining leases of the renewal to the leader. */
 void leases_pass_on(struct node_renewal *renewal);
-/* Takes it back, wherever it is on its way there. */
+/* Cancels the forwarding, whether queued or in flight. Does not call `done`. */
 void leases_call_back(struct node_renewal *renewal);
 
 #endif

@@ -15,6 +15,7 @@ struct defrag_policy {
 /* Whether the size is at most 90% of the quota. A quota of 0 is none. */
 bool defrag_has_room(uint64_t size_bytes, uint64_t quota_bytes);
 
+/* Returns whether the store should be defragmented now. */
 bool defrag_policy_wants(struct defrag_policy *policy, struct store_size size,
                          uint64_t now_ns);
 

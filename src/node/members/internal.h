@@ -1,4 +1,4 @@
-/* Declares what the files of src/node/members share. */
+/* Declares the functions that the files of src/node/members share. */
 #ifndef CHORAD_NODE_MEMBERS_INTERNAL_H
 #define CHORAD_NODE_MEMBERS_INTERNAL_H
 
@@ -14,7 +14,7 @@ void members_forget_peer(struct members *members, uint64_t id);
 
 /* ---- metrics.c ---- */
 
-/* The series that name members and versions. */
+/* Updates the metric series that are labeled with member ids and versions. */
 void members_metrics_update(struct members *members);
 
 #endif

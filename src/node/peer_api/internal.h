@@ -9,17 +9,17 @@ void peer_api_read_backlog(struct peer_api *api,
                            const struct raft_message *message);
 
 /* routes.c */
-extern const struct peers_route peer_api_routes[]; /* ended by a NULL path */
+extern const struct peers_route peer_api_routes[]; /* ends with a NULL path */
 
-/* A text and a newline, as Go's http.Error does. */
+/* Responds with the text and a newline, as Go's http.Error does. */
 void route_error(struct peers_request *request, unsigned status,
                  const char *text);
-/* False: it is another one, and has been answered. */
+/* Returns whether the request uses `method`. If not, responds with 405. */
 bool route_method(struct peers_request *request,
                   const struct peers_query *query, const char *method);
 
-/* 0, or why whoever has that token may not look after the cluster: it is a
- * client's request that another member passes on. */
+/* Checks that the token of a forwarded client request permits cluster
+ * administration. Returns 0 or the auth error. */
 int route_may_manage(const struct peer_api *api, const char *authorization);
 
 /* route_admin.c */

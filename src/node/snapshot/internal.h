@@ -1,10 +1,11 @@
-/* Declares what the files of src/node/snapshot share. */
+/* Declares the functions that the files of src/node/snapshot share. */
 #ifndef CHORAD_NODE_SNAPSHOT_INTERNAL_H
 #define CHORAD_NODE_SNAPSHOT_INTERNAL_H
 
 #include "node/snapshot.h"
 
-/* send.c: entries behind a snapshot under way have to stay in memory. */
+/* send.c: returns whether entries must stay in memory for the receiver of a
+ * current or recent snapshot. */
 bool snapshotter_hold(const struct snapshotter *snapshotter);
 
 #endif

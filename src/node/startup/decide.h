@@ -43,7 +43,7 @@ enum startup_fact {
     REJOIN_PENDING, /* requested, and not yet announced to any peer */
 
     INSTRUCTION_NONE = STARTUP_GROUP(6),
-    INSTRUCTION_FORCE, /* --force-new-cluster, not yet spent */
+    INSTRUCTION_FORCE, /* --force-new-cluster has not taken effect yet */
     INSTRUCTION_RECOVER,
 
     AUTO_OFF = STARTUP_GROUP(7), /* --auto-rejoin */

@@ -9,7 +9,7 @@
 #define STARTUP_ASK_TIMEOUT_MS 2000
 #define STARTUP_WAIT_LOG_NS (10 * NS_PER_S)
 
-/* ---- report.c: what the peers know about this member ---- */
+/* ---- report.c: the peers' records of this member ---- */
 
 struct peer_report {
     enum startup_fact peers; /* PEERS_* */
@@ -54,8 +54,8 @@ struct boot {
     struct cluster_start saved; /* the content of rejoin.pending */
     bool moving; /* an interrupted rejoin was moving data aside */
 
-    struct cluster_start
-        *start; /* from the settings; zeroed until it is needed */
+    /* From the settings; zeroed until it is needed. */
+    struct cluster_start *start;
     struct peer_report report;
     uint64_t fingerprint; /* of the directories that were inspected */
     uint64_t wait_log_ns;
@@ -71,8 +71,8 @@ void boot_note_wal_behind(struct boot *boot);
 
 /* ---- ask.c ---- */
 
-/* Asks every member that the settings or the data directory name, and sets the report
- * and its facts. Blocks. */
+/* Queries every member that the settings or the data directory name, and sets
+ * the report and its facts. Blocks. */
 void boot_ask_peers(struct boot *boot);
 
 /* ---- open_raft.c ---- */
@@ -91,7 +91,7 @@ void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
 /* ---- recover.c ---- */
 
 bool startup_recovery_is_pending(const struct startup *startup);
-/* Renames the plan, so that it never acts. */
+/* Renames the pending plan, so that it is never carried out. */
 int boot_cancel_recovery(struct boot *boot, struct errmsg *msg);
 /* Carries out the pending plan, before Raft is opened. */
 int startup_recover(struct startup *startup, struct wal_contents *log,
