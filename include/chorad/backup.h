@@ -21,8 +21,8 @@
  *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.gap             entries that were given up
  *   HISTORY/conflict                                        two clusters wrote to it
  *
- * A base is a zstd stream, optionally inside an age file. A conflict marker is text for the
- * operator. Every other object is an envelope.
+ * A base is a zstd stream, optionally inside an age file. A conflict marker is text
+ * for the operator. Every other object is an envelope.
  * Its integers are big-endian u64:
  *
  *     0  "CHORADBK"      48  last           96  HashKV revision (0: none)
@@ -121,13 +121,13 @@ struct backup_hash {
 
 /* Markers need only `object`. Fields that a kind does not use are zero. */
 struct backup_envelope {
-    struct backup_object
-        object;              /* `encrypted`: the body, or the manifest's base */
+    /* `encrypted`: the body, or the manifest's base. */
+    struct backup_object object;
     uint64_t previous_term;  /* segment: of entry first - 1; 0 if unknown */
     uint64_t term;           /* of entry `last` */
     struct backup_hash hash; /* manifest; optional in a segment */
-    uint64_t
-        plain_size; /* of the entries, or of the snapshot with its trailer */
+    /* Of the entries, or of the snapshot with its trailer. */
+    uint64_t plain_size;
     uint64_t stored_size; /* manifest: of the base object */
     /* Manifest: of the base object. Segment: of the entries before compression, so that
      * a leader without the private key can compare them with its log. */
@@ -242,6 +242,7 @@ int backup_check_format(const struct backup_history *history,
 int backup_check_restorable(const struct backup_history *history,
                             struct errmsg *msg);
 
+/* Returns the range that contains the chain. */
 const struct backup_range *backup_range_of(const struct backup_history *history,
                                            const struct backup_chain *chain);
 
@@ -261,7 +262,7 @@ int backup_plan(const struct backup_history *history,
                 struct backup_target target, const struct backup_chain **out,
                 struct errmsg *msg);
 
-/* Words that go before the name of `after_gap`. */
+/* Returns the text that precedes the name of `after_gap` in a message. */
 const char *backup_gap_text(enum backup_gap_cause cause);
 /* ERR_CORRUPT, with a message that names the object after the range's gap. */
 int backup_describe_gap(const struct backup_range *range, struct errmsg *msg);

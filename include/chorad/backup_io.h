@@ -11,7 +11,8 @@
 int backup_list(struct objstore *store, const char *prefix,
                 struct backup_catalog *catalog, struct errmsg *msg);
 
-/* Reads and checks an envelope. `out` borrows from `data`, whose contents are replaced. */
+/* Reads and checks an envelope. `out` borrows from `data`, whose contents are
+ * replaced. */
 int backup_get(struct objstore *store, const struct backup_object *object,
                struct buf *data, struct backup_envelope *out,
                struct errmsg *msg);

@@ -52,8 +52,8 @@ struct doctor_member {
     struct doctor_text name;     /* "": it has never started */
     struct doctor_text endpoint; /* for the commands in remedies */
     struct doctor_text version;  /* "": unknown */
-    struct doctor_text
-        error; /* why it is not reachable, or why facts are missing */
+    /* Why it is not reachable, or why facts are missing. */
+    struct doctor_text error;
     bool learner;
     bool reachable;
     /* Set by doctor_add_url: URLs that other hosts can reach, or "". */

@@ -31,8 +31,8 @@
  *   origin=1 history=9f3c term=2 revision=3e8 unapplied=0 8e9e05c52164694d=77d0 ...
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
- * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields lost=1 and
- * removed=1 are present only while they are set.
+ * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
+ * lost=1 and removed=1 are present only while they are set.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume. A restore writes one without entries there. */
@@ -58,10 +58,10 @@ struct identity {
     uint64_t origin;
     uint64_t history;      /* 0: there has been no leader yet */
     uint64_t history_term; /* in which it was chosen; the highest term wins */
-    /* These two only tell the operator which side has data. */
+    /* These two only show the operator which side has data. */
     uint64_t revision;
     uint64_t unapplied; /* entries in the Raft log that may be committed */
-    bool forced;        /* --force-new-cluster is spent and is still set */
+    bool forced;   /* --force-new-cluster has taken effect and is still set */
     bool wal_lost; /* the WAL lacks something that this member acknowledged */
     bool removed;  /* a peer has reported this member's removal */
     size_t n;
@@ -78,6 +78,7 @@ void identity_remove(struct identity *identity, uint64_t member);
 
 /* The first founder that has not reported yet, or 0. */
 uint64_t identity_awaited(const struct identity *identity);
+/* Removes the entries of founders that have not reported yet. */
 void identity_stop_waiting(struct identity *identity);
 
 enum identity_verdict {
@@ -94,7 +95,7 @@ enum identity_verdict identity_compare(const struct identity *own,
 /* Whether the two do not conflict, and have a directory id in common. */
 bool identity_is_related(const struct identity *a, const struct identity *b);
 
-/* Takes over the origin and history id of a peer that does not conflict. Returns
+/* Copies the origin and history id of a peer that does not conflict. Returns
  * whether `own` changed. */
 bool identity_adopt_history(struct identity *own, const struct identity *peer);
 

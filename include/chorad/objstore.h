@@ -20,8 +20,8 @@
 /* Zeroed memory selects the defaults. An empty string counts as NULL. The strings are
  * copied. Only s3:// uses these options. */
 struct objstore_options {
-    const char
-        *endpoint; /* AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or AWS itself */
+    /* AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or AWS itself. */
+    const char *endpoint;
     const char *region;  /* AWS_REGION, AWS_DEFAULT_REGION, or us-east-1 */
     const char *ca_file; /* AWS_CA_BUNDLE, or the system's CAs */
     /* In the format of ~/.aws/credentials, and read again for each request. Without

@@ -66,7 +66,8 @@ struct recovery_plan {
     size_t count;
     size_t chosen;
     /* The revision at which the recovered member starts; earlier ones are compacted.
-     * 0 keeps the revision, and is left out of the file. Set by `chorad recover apply`. */
+     * 0 keeps the revision, and is left out of the file. Set by
+     * `chorad recover apply`. */
     uint64_t new_revision;
     struct recovery_report reports[RECOVERY_MEMBERS_MAX];
 };
@@ -100,7 +101,8 @@ struct recovery_outcome {
     size_t inspected; /* voters among them whose logs count */
 };
 
-/* After recovery_choose. */
+/* Estimates whether the plan can lose acknowledged writes. Call it after
+ * recovery_choose. */
 struct recovery_outcome recovery_assess(const struct recovery_plan *plan);
 /* Whether the plan has a log of that member which proves what it acknowledged. */
 bool recovery_has_log(const struct recovery_plan *plan, uint64_t id);

@@ -61,7 +61,8 @@ int replay_to_base(struct replay *replay, const struct backup_chain *next,
 
 struct replay_status replay_status(const struct replay *replay);
 
-/* For mvcc_reader_open. Close the readers before the replay. */
+/* Returns the replayed state, for mvcc_reader_open. Close the readers before
+ * the replay. */
 struct mvcc *replay_mvcc(const struct replay *replay);
 
 /* Closes the store and leaves its files. Accepts NULL. */

@@ -4,7 +4,7 @@
 
 #include "chorad/doctor.h"
 
-/* Where the systemd service and the manual keep a member's settings. */
+/* The settings file that the systemd service and the manual use. */
 #define SETTINGS_FILE "/etc/default/chorad"
 #define THEN_RESTART " >> " SETTINGS_FILE " && systemctl restart chorad"
 

@@ -27,8 +27,8 @@ struct s3_request {
     struct buf query; /* built with s3_query_add */
     const char *headers[2];
     struct bytes body;
-    const char
-        *xml_root; /* the root element of a successful response, or NULL */
+    /* The root element of a successful response, or NULL. */
+    const char *xml_root;
     uint32_t extra_wait_ms; /* added to the timeouts, for a slow operation */
     bool accept_partial;    /* a range that was cut short counts as success */
     bool best_effort;       /* make one short attempt */

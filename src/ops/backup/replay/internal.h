@@ -47,7 +47,8 @@ int replay_load_base(const struct replay *replay,
 /* Wraps a base or a segment's body in the filters that restore its contents. */
 int replay_add_filters(const struct replay *replay, bool encrypted,
                        struct byte_source **source, struct errmsg *msg);
-/* For an error of these filters on an object whose checksum is correct. */
+/* Translates an error of these filters on an object whose checksum is correct:
+ * if it is encrypted, ERR_CORRUPT becomes ERR_INVALID, because the key is wrong. */
 int replay_blame_key(int err, bool encrypted, struct errmsg *msg);
 
 /* ---- machine.c ---- */
