@@ -6,7 +6,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Goes on over the data without the inversions of crc32c(). */
+/* Continues `crc` over the data, without the initial and final inversion of
+ * crc32c(). */
 uint32_t crc32c_tables(uint32_t crc, const uint8_t *p, size_t len);
 
 #endif

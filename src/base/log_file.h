@@ -9,15 +9,16 @@
 
 struct log_file {
     int fd;
-    char *path;   /* NULL: a stream of the process; not ours to close */
-    size_t piece; /* so much at a time, each if it is taken; 0: it is a file */
+    char *path; /* NULL: an inherited stream, which is never closed */
+    /* most bytes per write, each after a poll; 0: a regular file */
+    size_t piece;
     void *rotation; /* the rotator's state; NULL: never rotated */
     int (*before_write)(void *state, const char *path, int *fd, size_t len);
     uint64_t lost;         /* lines that could not be written */
-    bool torn;             /* the last one was written in part */
-    uint64_t next_word_ns; /* not to speak of troubles before */
-    uint64_t timeout_ns;   /* when it is whole again */
-    uint64_t waited_ns;    /* for a reader, of it */
+    bool torn;             /* the last line was only partly written */
+    uint64_t next_word_ns; /* earliest time of the next warning */
+    uint64_t timeout_ns;   /* when `waited_ns` is next reset */
+    uint64_t waited_ns;    /* time spent waiting for a slow reader */
     bool is_stderr;        /* the output "stderr" or "default" */
     bool
         is_journal; /* `fd` is stderr, for lines that the journal does not accept */
@@ -25,10 +26,10 @@ struct log_file {
     uint64_t journal_warning_due_ns;
 };
 
-/* What a line has to say of the file itself, once it is written. */
+/* Problems with an output, which the caller logs after writing the line. */
 struct log_trouble {
-    uint64_t lost;     /* lines before this one; 0: none */
-    int unrotated;     /* why it goes on in a full file; 0: it doesn't */
+    uint64_t lost;     /* lines dropped before this one */
+    int unrotated;     /* error of a failed rotation, or 0 */
     int journal_errno; /* why a line did not reach the journal; 0: it did */
     char where[256];   /* the path, or the stream */
 };
@@ -40,11 +41,11 @@ int log_file_open(struct log_file *file, const char *output,
                   const struct log_rotator *rotator);
 void log_file_close(struct log_file *file);
 
-/* Writes a line, of `len` bytes, in one write(2), into a new file if the
- * present one is full. What can't be written, or what nobody reads, is dropped;
- * what can't be rotated grows, and is tried again later. Never waits for more
- * than the file system takes for a name, or a moment for a reader. `trouble` is
- * filled once a minute at most. */
+/* Writes a line of `len` bytes with one write(2), rotating the file first if it
+ * is full. A line that cannot be written, or that the reader does not accept in
+ * time, is dropped. If rotation fails, the file grows and rotation is retried
+ * later. Waits only for a rotation's file operations, or about 20 ms per second
+ * for a reader. `trouble` is filled at most once a minute. */
 void log_file_write(struct log_file *file, const char *data, size_t len,
                     struct log_trouble *trouble);
 

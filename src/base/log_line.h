@@ -4,7 +4,8 @@
 
 #include "chorad/base/log.h"
 
-/* Begins in `room`; a longer line moves to the heap. */
+/* A line buffer. `data` points to `room` until the line outgrows it, and then
+ * to the heap. */
 struct log_text {
     char *data;
     size_t len;

@@ -11,17 +11,17 @@ struct metric_histogram {
     const double *bounds;
     /* For the console: etcd's buckets begin at 1 ms, above most latencies. */
     _Atomic uint32_t distribution[DISTRIBUTION_BUCKETS];
-    /* One per bound and one for what is above the last, not cumulative. */
+    /* One per bound, and one for values above the last; not cumulative. */
     atomic_uint_fast64_t counts[];
 };
 
-/* A series and its labels. On cache lines of its own: series are counted by
- * different threads at once. */
+/* A series and its labels. It has its own cache lines, because different
+ * threads update different series concurrently. */
 struct series {
     _Alignas(64) struct metric metric;
     struct metric_histogram *histogram;
     struct metric_source source;
-    bool forgotten; /* its reader is gone: not printed */
+    bool forgotten; /* its callback was unregistered: not printed */
     struct series *next;
     size_t n_labels;
     struct metric_label *labels;
@@ -37,7 +37,7 @@ struct family {
     struct family *next;
 };
 
-/* `a="x",b="y"`, to be freed. */
+/* Returns `a="x",b="y"`. The caller frees the result. */
 char *metrics_label_text(const struct metric_label *labels, size_t n);
 
 void metrics_print_family(struct buf *out, const struct family *family);

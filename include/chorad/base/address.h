@@ -5,12 +5,11 @@
 #include <stddef.h>
 #include <sys/socket.h>
 
-/* The longest text, with its zero byte. */
+/* Buffer size for the longest text, including its NUL. */
 #define ADDRESS_TEXT_MAX 64
 
-/* "10.0.0.1:2379", "[fe80::1]:2379"; "@" for what has no port. An IPv4 address
- * that comes by a socket of both families is told as what it is, as Go has
- * it. Returns `out`. */
+/* Writes "10.0.0.1:2379", "[fe80::1]:2379", or "@" for a non-IP socket. An
+ * IPv4-mapped IPv6 address is written as IPv4, as in Go. Returns `out`. */
 const char *address_text(const struct sockaddr_storage *address, char *out,
                          size_t size);
 

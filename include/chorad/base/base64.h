@@ -10,15 +10,15 @@ enum base64_form {
     BASE64_PADDED,     /* section 4: + and /, with = at the end */
     BASE64_URL,        /* section 5: - and _, without padding */
     BASE64_UNPADDED,   /* section 4 without padding */
-    BASE64_URL_PADDED, /* section 5 with it */
+    BASE64_URL_PADDED, /* section 5 with padding */
 };
 
-/* Appends the text. */
+/* Appends the Base64 encoding of `in`. */
 void base64_encode(struct buf *out, enum base64_form form, struct bytes in);
 
-/* Appends the bytes; line breaks are passed over, and bits behind the last
- * byte may be anything, as in Go's encoding/base64. ERR_MALFORMED: `out` holds
- * what it held before. */
+/* Appends the decoded bytes. Ignores line breaks and the unused bits after the
+ * last byte, as Go's encoding/base64 does. On ERR_MALFORMED, `out` is
+ * unchanged. */
 int base64_decode(struct buf *out, enum base64_form form, struct bytes in);
 
 #endif

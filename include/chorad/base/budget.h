@@ -67,7 +67,7 @@ enum budget_wait { BUDGET_READS, BUDGET_AWAITS_OWN, BUDGET_AWAITS_OVERDRAFT };
 struct budget_account {
     struct budget_part *part;
     size_t bytes[BUDGET_KINDS];
-    /* Set by the protocol: budget_may_read should be asked again. */
+    /* Set by the protocol. Called when it should retry budget_may_read. */
     void (*resume)(void *arg);
     void *resume_arg;
     /* Open streams of lease renewals. They delay throttling. */
@@ -88,16 +88,17 @@ struct budget_account {
 
 #define BUDGET_DEFAULT_MIN ((size_t)32 << 20)
 #define BUDGET_DEFAULT_MAX ((size_t)256 << 20)
-/* The limit for a process that can use that much memory. */
+/* Returns the default limit for a process that can use `memory_bytes`. */
 size_t budget_default(uint64_t memory_bytes);
 
 void budget_init(struct budget *budget, size_t limit, unsigned parts_n);
 void budget_close(struct budget *budget);
-/* Of all parts; any thread. */
+/* Return totals over all parts. Any thread may call them. */
 size_t budget_used(const struct budget *budget, enum budget_kind kind);
 size_t budget_throttled(const struct budget *budget);
 
-/* With one reference. All charges must be zero when the last one is dropped. */
+/* Returns an account with one reference. All charges must be zero when the last
+ * one is dropped. */
 struct budget_account *budget_account_new(struct budget_part *part);
 struct budget_account *budget_account_ref(struct budget_account *account);
 void budget_account_unref(struct budget_account *account);
@@ -105,8 +106,8 @@ void budget_account_unref(struct budget_account *account);
 /* Changes one charge from *charged to `bytes`, and stores that in *charged. */
 void budget_charge(struct budget_account *account, enum budget_kind kind,
                    size_t *charged, size_t bytes);
-/* The budget is full, mostly of that kind, and the account has more than its
- * share of it. */
+/* True if the budget is full, mostly with `kind`, and the account holds more
+ * than its share of that kind. */
 bool budget_is_exceeded(const struct budget_account *account,
                         enum budget_kind kind);
 
@@ -124,11 +125,13 @@ void budget_charge_shared(struct budget_account *account, size_t *charged,
 
 /* ---- budget_throttle.c: backpressure ---- */
 
-/* Accounts can be throttled, so input should be parsed in small steps. */
+/* True if accounts can be throttled, so input should be parsed in small
+ * steps. */
 bool budget_is_tight(const struct budget_part *part);
-/* Ask only with input at hand. After false, `resume` is called once. */
+/* Returns whether the account may process more input. Call it only when input
+ * is pending. After false, `resume` is called once. */
 bool budget_may_read(struct budget_account *account);
-/* The connection has closed: `resume` is not called any more. */
+/* Cancels any pending `resume`. Call it when the connection closes. */
 void budget_stop_reading(struct budget_account *account);
 
 /* While this is true, call budget_tick every BUDGET_TICK_MS, and
@@ -148,7 +151,7 @@ bool budget_is_stalled(struct budget_account *account, size_t moved);
 
 /* ---- budget_reserve.c: large messages ---- */
 
-/* Zeroed memory is no reservation. */
+/* Zeroed memory means no reservation. */
 struct budget_reservation {
     struct budget_account *account;
     void (*granted)(struct budget_reservation *reservation);

@@ -3,8 +3,8 @@
 #ifndef CHORAD_BASE_CHECK_H
 #define CHORAD_BASE_CHECK_H
 
-/* Logs the condition with its place and aborts the member: a dead member is
- * safe, a lying one isn't. */
+/* Logs the condition with its file and line, and aborts. Stopping is safer than
+ * serving incorrect data. */
 _Noreturn void check_failed(const char *cond, const char *file, int line);
 
 #define CHECK(cond)                                                            \

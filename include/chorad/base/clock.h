@@ -8,16 +8,17 @@
 
 /* Monotonic nanoseconds. */
 uint64_t clock_mono_ns(void);
-/* The same, but it goes on while the machine sleeps. */
+/* Like clock_mono_ns, but includes time during which the machine is
+ * suspended. */
 uint64_t clock_boot_ns(void);
 /* Wall clock, nanoseconds since 1970. */
 uint64_t clock_wall_ns(void);
 
-/* Fills with bytes from the kernel; aborts if it can't. */
+/* Fills `out` with random bytes from the kernel; aborts on failure. */
 void random_bytes(void *out, size_t len);
 uint64_t random_u64(void);
 
-/* A small seeded generator (splitmix64) for what must be replayable. */
+/* A small seeded generator (splitmix64), for reproducible sequences. */
 struct prng {
     uint64_t state;
 };

@@ -141,27 +141,27 @@ enum chorad_err {
 #undef XX
 };
 
-/* A text for people. `struct errmsg` is the caller's memory; every function
- * below takes NULL where no text is wanted. */
+/* A human-readable error message, owned by the caller. Every function below
+ * accepts NULL if no message is wanted. */
 struct errmsg {
     char text[512];
 };
 
-/* The message of the table; never NULL. */
+/* Returns the table's message for `err`; never NULL. */
 const char *err_text(int err);
 
-/* The table's name, "ERR_IO"; never NULL. */
+/* Returns the name of `err`, such as "ERR_IO"; never NULL. */
 const char *err_name(int err);
 
-/* The gRPC status code a client is answered with; 2 (Unknown) for a number
- * that is not in the table. 0 for 0. */
+/* Returns the gRPC status code that a client receives for `err`: 0 for 0, and 2
+ * (Unknown) for a number that is not in the table. */
 int err_grpc_status(int err);
 
 /* Sets the text and returns `err`. */
 int err_set(struct errmsg *msg, int err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 
-/* Puts "<context>: " before the text that is there and returns `err`. */
+/* Prefixes the existing text with "<context>: " and returns `err`. */
 int err_wrap(struct errmsg *msg, int err, const char *fmt, ...)
     __attribute__((format(printf, 3, 4)));
 

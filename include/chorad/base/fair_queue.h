@@ -19,7 +19,7 @@ struct fair_flow {
     uint64_t tag;
 };
 
-/* Embedded in what waits. */
+/* Embedded in the queued object. */
 struct fair_item {
     struct heap_node node;
 };

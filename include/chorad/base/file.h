@@ -9,51 +9,52 @@
 #include <stddef.h>
 #include <sys/types.h>
 
-/* Appends the file to `out`. ERR_TOOBIG beyond `max` bytes, ERR_NOTFOUND,
- * ERR_IO, ...; `out` then holds what it held before. */
+/* Appends the file's content to `out`. Fails with ERR_TOOBIG beyond `max`
+ * bytes, ERR_NOTFOUND, ERR_IO, ...; `out` is then unchanged. */
 int file_read(const char *path, size_t max, struct buf *out,
               struct errmsg *msg);
 
-/* Exactly `len` bytes; ERR_IO also where the file ends before. */
+/* Reads exactly `len` bytes at offset `at`. An early end of file is ERR_IO. */
 int file_read_at(int fd, uint64_t at, void *out, size_t len,
                  struct errmsg *msg);
 
-/* Replaces or makes the file: written beside it as "<path>.tmp", synced,
- * renamed, and the directory synced. When this returns 0 the new content is
- * there after a power failure; after an error the old one is, or already the
- * new one, never a part. */
+/* Creates or replaces the file: writes "<path>.tmp", syncs it, renames it, and
+ * syncs the directory. On success the new content survives a power failure.
+ * After an error the file has the old or the new content, never a part. */
 int file_write_atomic(const char *path, const void *data, size_t len,
                       mode_t mode, struct errmsg *msg);
 
-/* Writes all of it at the descriptor's position, whatever short writes and
- * signals come between. */
+/* Writes all of `data` at the file position, continuing after short writes and
+ * signals. */
 int file_write_all(int fd, const void *data, size_t len, struct errmsg *msg);
 
-/* Has the disk take what was written there, so that it doesn't pile up for a sync,
- * which is still needed. An error that is told here isn't told again by that.
- * A `len` of 0 is all from `at` on. */
+/* Writes back the dirty pages of the range (sync_file_range), so that they do
+ * not accumulate. A sync is still needed for durability, and does not repeat an
+ * error that was reported here. A `len` of 0 means to the end of the file. */
 int file_push(int fd, uint64_t at, size_t len, struct errmsg *msg);
 
-/* Makes the directory and those above it that are missing, with mode 0700,
- * and syncs the parent of each that was made. Fine if it is there;
- * ERR_EXISTS if something else is. */
+/* Creates the directory and its missing ancestors with mode 0700, and syncs the
+ * parent of each new one. Succeeds if the directory exists; ERR_EXISTS if a
+ * non-directory has the name. */
 int file_make_dirs(const char *path, struct errmsg *msg);
 
-/* Makes what was created, renamed or removed in the directory last. */
+/* Syncs the directory, which makes creations, renames and removals in it
+ * durable. */
 int file_sync_dir(const char *path, struct errmsg *msg);
 
-/* Removes a file, or a directory and all in it, without following symbolic
- * links. Fine if there is nothing. A file system that is mounted below `path`
+/* Removes a file, or a directory recursively, without following symbolic links.
+ * Succeeds if `path` does not exist. A file system that is mounted below `path`
  * is an error, and keeps its contents. */
 int file_remove_tree(const char *path, struct errmsg *msg);
 
-/* Takes all blocks of a file away whose name is gone for good, a few at a time
- * and with pauses: the removal of a large file in one go holds up all else that
- * is written to the file system. Leaves the rest to the close when `stop`,
- * unless NULL, becomes true. Blocks. */
+/* Frees the blocks of a durably unlinked file in small steps with pauses,
+ * because freeing a large file at once stalls other writes to the file system.
+ * Blocks. Returns early once *stop is true (`stop` may be NULL); closing `fd`
+ * then frees the rest. */
 void file_truncate_gradually(int fd, const atomic_bool *stop);
 
-/* Removes a file in that way. Fine if there is none. */
+/* Removes a file and frees it with file_truncate_gradually. Succeeds if it does
+ * not exist. */
 int file_remove_slowly(const char *path, const atomic_bool *stop,
                        struct errmsg *msg);
 
@@ -63,16 +64,15 @@ uint64_t file_free_bytes(int fd);
 
 #define FILE_MODE_TEXT 16
 
-/* A mode as Go prints it: "drwxr-xr-x", "-rw-------", "dgrwxr-x---". */
+/* Formats a mode as Go does: "drwxr-xr-x", "-rw-------", "dgrwxr-x---". */
 void file_mode_text(char out[FILE_MODE_TEXT], mode_t mode);
 
-/* Warn in the log, in etcd's words, about a directory of data that isn't 0700
- * and a file with a key that others than its owner may use. What isn't there
- * is passed over. */
+/* Log etcd's warning about a data directory whose mode is not 0700, or a key
+ * file with group or other permissions. A missing path is ignored. */
 void file_check_dir_mode(const char *path);
 void file_check_key_mode(const char *path);
 
-/* Something by that name can be seen. */
+/* True if lstat succeeds on `path`. */
 bool file_exists(const char *path);
 
 #endif

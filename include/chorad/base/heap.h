@@ -7,13 +7,13 @@
 
 #define HEAP_NONE SIZE_MAX
 
-/* Embedded in the element; `index` is HEAP_NONE while outside. */
+/* Embedded in the element. `index` is HEAP_NONE while it is not in a heap. */
 struct heap_node {
     uint64_t key;
     size_t index;
 };
 
-/* The key is here, too: who looks for a node's place reads no other node's
+/* One array slot. It duplicates the key, so that sifting reads no other node's
  * memory. */
 struct heap_place {
     uint64_t key;
@@ -29,11 +29,11 @@ struct heap {
 
 void heap_close(struct heap *heap);
 void heap_node_init(struct heap_node *node);
-/* Inserts, or moves a node that is already inside to its new key. */
+/* Inserts the node, or changes its key if it is already in the heap. */
 void heap_set(struct heap *heap, struct heap_node *node, uint64_t key);
-/* No effect on a node that is outside. */
+/* Does nothing if the node is not in the heap. */
 void heap_remove(struct heap *heap, struct heap_node *node);
-/* The smallest, or NULL. */
+/* Returns the node with the smallest key, or NULL. */
 struct heap_node *heap_min(const struct heap *heap);
 
 #endif

@@ -4,15 +4,15 @@
  *     struct list waiting;                   list_init(&waiting);
  *     struct call { struct list link; ... }; list_add(&waiting, &call->link);
  *
- * The head is one more link of the ring, so that there are no ends to treat
- * apart. Heads don't move once they are initialised. */
+ * A list is a ring that includes its head, so the ends are not special cases.
+ * An initialised head must not move in memory. */
 #ifndef CHORAD_BASE_LIST_H
 #define CHORAD_BASE_LIST_H
 
 #include <stdbool.h>
 #include <stddef.h>
 
-/* A head, or the link inside an item (container_of leads back to it). */
+/* A list head, or the link embedded in an item (see container_of). */
 struct list {
     struct list *next;
     struct list *prev;
@@ -29,7 +29,7 @@ static inline bool list_is_empty(const struct list *list)
     return list->next == list;
 }
 
-/* In front of `at`: behind the last item where that is the head. */
+/* Inserts `link` before `at`. If `at` is the head, this appends to the list. */
 static inline void list_add(struct list *at, struct list *link)
 {
     link->next = at;
@@ -43,14 +43,14 @@ static inline void list_add_first(struct list *list, struct list *link)
     list_add(list->next, link);
 }
 
-/* The link is in no list then, and may be added to one again. */
+/* Removes the link from its list. It may then be added to a list again. */
 static inline void list_remove(struct list *link)
 {
     link->prev->next = link->next;
     link->next->prev = link->prev;
 }
 
-/* Both NULL for an empty list. */
+/* list_first and list_last return NULL for an empty list. */
 static inline struct list *list_first(const struct list *list)
 {
     return list->next != list ? list->next : NULL;
@@ -61,7 +61,7 @@ static inline struct list *list_last(const struct list *list)
     return list->prev != list ? list->prev : NULL;
 }
 
-/* `at` may leave the list in the loop, others may not. */
+/* The loop body may remove `at` from the list, but no other item. */
 #define LIST_FOR_EACH(at, head)                                                \
     for (struct list *at = (head)->next, *at##_next = at->next; at != (head);  \
          at = at##_next, at##_next = at->next)

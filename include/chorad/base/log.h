@@ -57,18 +57,18 @@ struct log_field {
 #define LOG_STRS(k, s, n)                                                      \
     ((struct log_field){(k), LOG_FIELD_STRS, {.strs = (s)}, (n)})
 
-/* The level below which lines are dropped. */
+/* Sets the level below which lines are dropped. */
 void log_set_level(enum log_level level);
 enum log_level log_level(void);
-/* "debug", "info", "warn", "error", "panic", "fatal"; -1 if unknown. */
+/* Parses "debug", "info", "warn", "error", "panic" or "fatal"; otherwise -1. */
 int log_level_parse(const char *name);
 void log_set_json(bool json);
 
-/* Sends lines to these outputs: "stderr", "stdout", "default" (stderr) or
- * file paths, opened for append. 0 or an error with the path's index in
- * *bad. Before the first call: stderr. From then on nobody waits for who reads
- * a pipe, a socket or a terminal: lines that these don't take are lost, and
- * counted. */
+/* Sends lines to these outputs: "stderr", "stdout", "default" (stderr) or file
+ * paths, opened for append. Returns 0, or an error with the output's index in
+ * *bad. Before the first call, lines go to stderr. After it, logging waits at
+ * most about 20 ms per second for a slow pipe, socket or terminal; lines that
+ * cannot be written are dropped and counted. */
 int log_set_outputs(const char *const *outputs, size_t n, size_t *bad);
 
 /* Hooks that let a higher layer rotate log files (see chorad/logrotate.h). */
@@ -87,7 +87,7 @@ struct log_rotator {
 int log_set_rotated(const char *const *outputs, size_t n,
                     const struct log_rotator *rotator, size_t *bad);
 
-/* Writes the line whatever the level; one write(2) per output. */
+/* Writes the line regardless of the level; one write(2) per output. */
 void log_write(enum log_level level, const char *file, int line,
                const char *msg, const struct log_field *fields, size_t n);
 

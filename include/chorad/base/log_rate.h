@@ -8,18 +8,18 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-/* Lines a second. */
+/* Lines per second. */
 #define LOG_RATE_MAX 10
 
-/* Of one kind of line, for all threads; zeroed. */
+/* The state for one kind of line, shared by all threads. Starts zeroed. */
 struct log_rate {
     _Atomic uint64_t second;
     _Atomic uint64_t reported;
     _Atomic uint64_t suppressed;
 };
 
-/* Whether this one may be written now; then *others is how many weren't since
- * the last one that was. */
+/* Returns whether a line may be logged now. If so, *others is the number of
+ * lines suppressed since the last one that was logged. */
 bool log_rate_allows(struct log_rate *rate, uint64_t now_ns, uint64_t *others);
 
 /* For a line that reports a lasting condition from one thread: true at most once in

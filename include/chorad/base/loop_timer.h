@@ -4,17 +4,17 @@
  *    poll | part | part | ... | part | poll
  *         ^ the first loop_timer_part      ^ loop_timer_end
  *
- * A turn of 50 ms is one too many: the log says so, once a second at most, and
- * names the part that took most of it.
+ * An iteration of 50 ms or more is logged with its slowest part, at most once
+ * per second.
  *
- * All of it is of the calling thread; on one that loop_timer_open wasn't called on
- * the rest does nothing. */
+ * The state is per thread. On a thread that has not called loop_timer_open, the
+ * other functions do nothing. */
 #ifndef CHORAD_BASE_LOOP_TIMER_H
 #define CHORAD_BASE_LOOP_TIMER_H
 
 #include <stdint.h>
 
-/* name, text in the log and on the metrics page */
+/* X(name, label in the server log and in metrics) */
 #define TURN_PARTS(X)                                                          \
     X(OTHER, "other")                                                          \
     X(PEERS_READ, "peers-read")                                                \
@@ -38,16 +38,17 @@ enum loop_timer_part {
         TURN_PARTS_N
 };
 
-/* The calling thread's turns are measured from now on, on the metrics page:
+/* Starts measuring the calling thread's iterations, and registers
  * chorad_loop_turn_seconds, chorad_loop_longest_turn_seconds and
  * chorad_loop_long_turns_total. */
 void loop_timer_open(void);
-/* This part has its turn; returns the one that had it, to be given back to. */
+/* Charges the time from now on to `part`. Returns the previous part, which the
+ * caller restores when it is done. */
 enum loop_timer_part loop_timer_part(enum loop_timer_part part);
-/* The loop has polled, and did something since that time at the latest: for
- * what no part was named. In ns, as clock_mono_ns. */
+/* Records that the poll returned at `polled_ns` (clock_mono_ns). The time from
+ * then until the first loop_timer_part is charged to TURN_OTHER. */
 void loop_timer_polled(uint64_t polled_ns);
-/* The loop is about to poll. */
+/* Ends the iteration. Call it just before the loop polls. */
 void loop_timer_end(void);
 
 #endif

@@ -8,7 +8,7 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* Inside an item (container_of leads back to it). */
+/* Embedded in an item (see container_of). */
 struct map_node {
     struct map_node *next; /* in its bucket */
     uint64_t hash;
@@ -21,23 +21,24 @@ struct map {
     size_t n;
 };
 
-/* `hash` has to differ in its low bits: a counter as it is, everything else by
- * map_hash. */
+/* Inserts the node. The low bits of `hash` select the bucket: a counter can be
+ * used as it is, and other keys need map_hash. */
 void map_add(struct map *map, struct map_node *node, uint64_t hash);
-/* The node is in the map. */
+/* The node must be in the map. */
 void map_remove(struct map *map, struct map_node *node);
 
-/* The first node with that hash, and the next one with the same; NULL behind
- * the last. */
+/* Return the first node with `hash`, and the next node with the same hash; NULL
+ * after the last. */
 struct map_node *map_find(const struct map *map, uint64_t hash);
 struct map_node *map_next(const struct map_node *node);
 
-/* All of them, in no order: the first for NULL, NULL behind the last. The map
- * isn't changed meanwhile, but for map_close. */
+/* Iterates in no particular order: returns the first node if `node` is NULL,
+ * else the next one, and NULL after the last. During the iteration the map must
+ * not change, except by map_close. */
 struct map_node *map_each(const struct map *map, const struct map_node *node);
 
-/* FNV-1a, with its high bits mixed into the low ones. With a random seed,
- * clients that choose the bytes don't choose the bucket. */
+/* Returns FNV-1a, with its high bits mixed into the low ones. With a random
+ * seed, clients that choose the bytes cannot choose the bucket. */
 uint64_t map_hash(uint64_t seed, struct bytes bytes);
 
 /* Frees the table, not the items. */

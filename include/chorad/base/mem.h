@@ -10,7 +10,8 @@
 #include <stdint.h>
 #include <string.h>
 
-/* Borrowed bytes; who owns them stands where the struct is passed. */
+/* Borrowed bytes. Each function that takes or returns them documents the
+ * owner. */
 struct bytes {
     const uint8_t *data;
     size_t len;
@@ -26,36 +27,37 @@ static inline struct bytes bytes_of_string(const char *text)
     return bytes_of(text, strlen(text));
 }
 
-/* memcmp order, the shorter one first where one is the other's prefix. */
+/* Compares in memcmp order; a prefix sorts before the longer string. */
 int bytes_cmp(struct bytes a, struct bytes b);
 
-/* For a process whose threads mustn't pause; before it has a second one. */
+/* Disables glibc's fastbins, whose consolidation can stall a thread. Call it
+ * before starting a second thread. */
 void mem_tune(void);
 
-/* As free(), for what may be hundreds of megabytes: the caller doesn't wait for the
- * kernel to take them back. */
+/* Like free(), but a block of 8 MiB or more is normally freed on a background
+ * thread, so that the caller does not wait for the kernel. */
 void mem_free_large(void *ptr);
 
 /* Asks for free heap pages to be returned to the kernel in a few seconds. The
  * allocator itself only returns those at the end of a heap. */
 void mem_trim_soon(void);
 
-/* Small allocations of our own: never NULL, free with free(). */
+/* Allocate sizes that the server chooses. They abort instead of returning NULL.
+ * Release the memory with free(). */
 void *mem_alloc(size_t size);
 void *mem_zalloc(size_t size);
 void *mem_realloc(void *ptr, size_t size);
 char *mem_strdup(const char *s);
-/* printf into fresh memory. */
+/* Returns the formatted string, which the caller frees. */
 char *mem_printf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
-/* Sizes that come from outside: NULL when memory is out. */
+/* Allocates a size that a client or peer chooses. NULL if out of memory. */
 void *mem_try_alloc(size_t size);
-/* Zeroed, and no more of it is taken than is written to. */
+/* The same, zeroed. Fresh pages use no RAM until they are written. */
 void *mem_try_zalloc(size_t size);
 
-/* 1 under AddressSanitizer: an allocator that gives out parts of larger blocks,
- * or blocks used before, gives out a block of its own for each instead, so that
- * a step over its end or a late use is seen. */
+/* 1 under AddressSanitizer. Pooling and bump allocators then use one malloc for
+ * each allocation, so that overflows and use after free are detected. */
 #if defined(__SANITIZE_ADDRESS__)
 #define MEM_ALWAYS_ALONE 1
 #elif defined(__has_feature)
@@ -71,20 +73,20 @@ void *mem_try_zalloc(size_t size);
 
 struct arena_block;
 
-/* A bump allocator whose memory is given back at once. Zeroed memory is a
+/* A bump allocator whose allocations are all freed together. Zeroed memory is a
  * valid empty arena. */
 struct arena {
-    struct arena_block *head; /* newest block, more behind it */
+    struct arena_block *head; /* newest block; links to the older ones */
     uint8_t *at;
     uint8_t *end;
 };
 
-/* 16-byte aligned, uninitialised; aborts when memory is out. Sizes that come
- * from outside are bounded by the message they were decoded from. */
+/* Returns uninitialised, 16-byte aligned memory; aborts if out of memory.
+ * Untrusted sizes are bounded by the message that they were decoded from. */
 void *arena_alloc(struct arena *arena, size_t size);
 void *arena_zalloc(struct arena *arena, size_t size);
 void *arena_dup(struct arena *arena, const void *data, size_t len);
-/* Forgets all allocations but keeps one block for the next use. */
+/* Frees all allocations, but keeps one block for reuse. */
 void arena_reset(struct arena *arena);
 void arena_close(struct arena *arena);
 
@@ -97,8 +99,8 @@ struct buf {
     size_t cap;
 };
 
-/* Room for `extra` more bytes; aborts when memory is out. Returns where they
- * go; the caller adds to `len`. */
+/* Ensures capacity for `extra` more bytes and returns their address; the caller
+ * then increases `len`. Aborts if out of memory. */
 uint8_t *buf_reserve(struct buf *buf, size_t extra);
 void buf_append(struct buf *buf, const void *data, size_t len);
 void buf_printf(struct buf *buf, const char *fmt, ...)
@@ -114,10 +116,11 @@ struct shared {
     uint8_t data[];
 };
 
-/* One reference, `len` uninitialised bytes; aborts when memory is out. */
+/* Returns `len` uninitialised bytes with one reference; aborts if out of
+ * memory. */
 struct shared *shared_new(size_t len);
 struct shared *shared_ref(struct shared *s);
-/* NULL is fine. */
+/* Accepts NULL. */
 void shared_unref(struct shared *s);
 
 #endif

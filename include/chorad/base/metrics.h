@@ -32,18 +32,18 @@ struct metric_label {
     const char *value;
 };
 
-/* The series of that name and those labels, made if it isn't there yet.
- * `name` and `help` are literals; label values are copied. The labels are
- * given sorted by name. The pointer stays valid. */
+/* Return the series with this name and these labels, creating it if necessary.
+ * `name` and `help` must be literals, and `labels` sorted by name. Label values
+ * are copied. The pointer stays valid. */
 struct metric *metric_counter(const char *name, const char *help,
                               const struct metric_label *labels, size_t n);
 struct metric *metric_gauge(const char *name, const char *help,
                             const struct metric_label *labels, size_t n);
 
-/* A gauge or counter whose value is asked for at scrape time, on the thread
- * that prints the page and under the registry's lock: the callback must be
- * quick and must not call the registry. Registering the same labels again
- * puts the new callback in the old one's place. */
+/* metric_read registers a gauge or counter whose value a callback supplies at
+ * scrape time. The callback runs on the scraping thread under the registry's
+ * lock, so it must be quick and must not call the registry. Registering the
+ * same labels again replaces the callback. */
 typedef double (*metric_read_cb)(void *arg);
 struct metric_source {
     metric_read_cb read;
@@ -52,16 +52,16 @@ struct metric_source {
 void metric_read(enum metric_type type, const char *name, const char *help,
                  const struct metric_label *labels, size_t n,
                  struct metric_source source);
-/* Takes all read callbacks with that `arg` out again. None of them runs any
- * more once this returns. */
+/* Unregisters all read callbacks with this `arg`. None of them runs after this
+ * returns. */
 void metric_forget(void *arg);
 
-/* Upper bounds ascending, without +Inf; copied. */
+/* `bounds` are the ascending upper bounds, without +Inf. They are copied. */
 struct metric_histogram *metric_histogram(const char *name, const char *help,
                                           const double *bounds, size_t n_bounds,
                                           const struct metric_label *labels,
                                           size_t n);
-/* The same with `count` bounds: start, start*factor, ... */
+/* Exponential buckets with `count` bounds: start, start*factor, ... */
 struct metric_steps {
     double start;
     double factor;
@@ -96,7 +96,7 @@ struct metric_total {
 };
 struct metric_total metrics_total(const char *name, const char *part);
 
-/* Appends the whole page. */
+/* Appends all metrics in the text format. */
 void metrics_print(struct buf *out);
 /* Appends only the families with these names; NULL ends the list. */
 void metrics_print_named(struct buf *out, const char *const *names);

@@ -10,7 +10,7 @@
 
 enum pb_wire { PB_VARINT = 0, PB_FIXED64 = 1, PB_LEN = 2, PB_FIXED32 = 5 };
 
-/* Bytes a varint takes, 1 to 10. */
+/* Returns the encoded size of a varint: 1 to 10 bytes. */
 static inline size_t pb_varint_size(uint64_t v)
 {
     return 1 + (size_t)(63 - __builtin_clzll(v | 1)) / 7;
@@ -32,7 +32,7 @@ static inline uint64_t pb_key(uint32_t field, enum pb_wire wire)
     return (uint64_t)field << 3 | (uint64_t)wire;
 }
 
-/* A varint field; nothing for 0, as proto3 has it. */
+/* Writes a varint field, or nothing if it is 0, as in proto3. */
 static inline uint8_t *pb_put_u64(uint8_t *p, uint32_t field, uint64_t v)
 {
     if (v == 0)
@@ -48,7 +48,7 @@ static inline size_t pb_u64_size(uint32_t field, uint64_t v)
     return pb_varint_size(pb_key(field, PB_VARINT)) + pb_varint_size(v);
 }
 
-/* A varint field that is written even when it is 0, as proto2 has it. */
+/* Writes a varint field even if it is 0, as in proto2. */
 static inline uint8_t *pb_put_number(uint8_t *p, uint32_t field, uint64_t v)
 {
     p = pb_put_varint(p, pb_key(field, PB_VARINT));
@@ -60,7 +60,8 @@ static inline size_t pb_number_size(uint32_t field, uint64_t v)
     return pb_varint_size(pb_key(field, PB_VARINT)) + pb_varint_size(v);
 }
 
-/* Key and length of a bytes or message field; the content follows. */
+/* Writes the key and length of a bytes or message field, but not its
+ * content. */
 static inline uint8_t *pb_put_len(uint8_t *p, uint32_t field, size_t len)
 {
     p = pb_put_varint(p, pb_key(field, PB_LEN));
@@ -72,7 +73,7 @@ static inline size_t pb_len_size(uint32_t field, size_t len)
     return pb_varint_size(pb_key(field, PB_LEN)) + pb_varint_size(len);
 }
 
-/* A bytes field with its content; nothing when empty, as proto3 has it. */
+/* Writes a bytes field with its content, or nothing if empty, as in proto3. */
 static inline uint8_t *pb_put_bytes(uint8_t *p, uint32_t field, struct bytes b)
 {
     if (b.len == 0)
@@ -97,7 +98,7 @@ struct pb_reader {
 
 static inline struct pb_reader pb_over(struct bytes in)
 {
-    /* No bytes may have no address, which nothing may be added to in C. */
+    /* Empty input may have a NULL pointer, and NULL + 0 is undefined in C. */
     const uint8_t *at = in.len > 0 ? in.data : (const uint8_t *)"";
     return (struct pb_reader){at, at + in.len};
 }
@@ -109,13 +110,14 @@ struct pb_field {
     struct bytes bytes; /* LEN: borrowed from the message */
 };
 
-/* What stood at the cursor: below 0 for what is no field, so that a loop can
- * keep it as its error. Groups are malformed. */
+/* The result of pb_next, which reads the next field. PB_MALFORMED is negative,
+ * so that a loop can return it as its error. Groups are malformed. */
 enum pb_found { PB_MALFORMED = ERR_MALFORMED, PB_END = 0, PB_FIELD = 1 };
 
 enum pb_found pb_next(struct pb_reader *r, struct pb_field *field);
 
-/* A number by itself, as in packed fields. ERR_MALFORMED: `r` stays. */
+/* Reads a varint without a key, as in packed fields. On ERR_MALFORMED, `r` does
+ * not advance. */
 int pb_varint(struct pb_reader *r, uint64_t *out);
 
 #endif

@@ -8,7 +8,7 @@
 
 enum progress_meter_style {
     PROGRESS_METER_SILENT,
-    PROGRESS_METER_BAR,   /* one line on stderr that is drawn again and again */
+    PROGRESS_METER_BAR,   /* one line on stderr, redrawn in place */
     PROGRESS_METER_LOG,   /* log lines */
     PROGRESS_METER_LINES, /* plain lines on stderr */
 };
@@ -18,26 +18,26 @@ struct progress_meter {
     const char *what; /* "taking over etcd's data" */
     uint64_t began_ns;
     uint64_t logged_at_ns;
-    size_t drawn; /* columns of the bar that stands */
+    size_t drawn; /* width of the displayed bar, in columns */
 };
 
-/* The bar if stderr is a terminal, else the other way. */
+/* Returns PROGRESS_METER_BAR if stderr is a terminal, else `otherwise`. */
 enum progress_meter_style progress_meter_style(
     enum progress_meter_style otherwise);
 
-/* Begins now; `what` is borrowed. */
+/* Starts the meter. `what` is borrowed. */
 void progress_meter_begin(struct progress_meter *meter,
                           enum progress_meter_style style, const char *what);
 
-/* `done` of `total` is through, with so many records. Cheap: looks at the
- * clock, and tells every few seconds (a bar ten times a second). */
+/* Reports that `done` of `total` and `records` records are complete. Cheap to
+ * call often: it prints every 5 s, or redraws a bar every 100 ms. */
 void progress_meter_at(struct progress_meter *meter, uint64_t done,
                        uint64_t total, uint64_t records);
 
-/* The bar goes; it ended well or not. */
+/* Erases the bar, if any. Call it after success and after failure. */
 void progress_meter_end(struct progress_meter *meter);
 
-/* Pure: "42 %, 1500000 records, 750000/s, 3 s left" into `out`. */
+/* Writes "42 %, 1500000 records, 750000/s, 3 s left" to `out`. Pure. */
 void progress_meter_text(char *out, size_t size, uint64_t done, uint64_t total,
                          uint64_t records, uint64_t took_ns);
 

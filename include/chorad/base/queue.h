@@ -7,7 +7,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* Embedded in what is queued; owned by the queue from push to take. */
+/* Embedded in the queued object; owned by the queue from push to take. */
 struct queue_node {
     struct queue_node *next;
 };
@@ -21,10 +21,12 @@ struct queue {
 void queue_init(struct queue *q);
 void queue_close(struct queue *q);
 
-/* Appends; true if the queue was empty, that is: wake the consumer. */
+/* Appends the node. Returns true if the queue was empty, in which case the
+ * caller must wake the consumer. */
 bool queue_push(struct queue *q, struct queue_node *node);
 
-/* Takes everything, oldest first, linked by `next`; NULL when empty. */
+/* Removes and returns all nodes, oldest first, linked by `next`; NULL if
+ * empty. */
 struct queue_node *queue_take_all(struct queue *q);
 
 #define container_of(ptr, type, member)                                        \

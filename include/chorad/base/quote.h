@@ -4,7 +4,7 @@
 
 #include "chorad/base/mem.h"
 
-/* As Go's strconv.Quote, into fresh memory that the caller frees. */
+/* Quotes `text` as Go's strconv.Quote does. The caller frees the result. */
 char *quote_text(const char *text);
 
 /* Whether the bytes are UTF-8 that a terminal shows as it is: no control

@@ -4,8 +4,8 @@
 
 #include <stdint.h>
 
-/* "1.5 MB", "934 kB": decimal units, one digit behind the point below 10, as
- * etcd logs them. Fresh memory. */
+/* Returns "1.5 MB" or "934 kB": decimal units, with one decimal place below 10,
+ * as etcd logs them. The caller frees the result. */
 char *size_text(uint64_t bytes);
 
 #endif

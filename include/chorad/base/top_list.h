@@ -36,8 +36,7 @@ struct top_name {
     uint64_t hash;
     uint8_t data[TOP_NAME_MAX];
     uint8_t len;
-    uint8_t
-        kind; /* the caller's; equal bytes of different kinds are two names */
+    uint8_t kind; /* caller-defined; part of the name's identity */
 };
 
 struct top_entry {

@@ -26,22 +26,22 @@ struct url_list {
     size_t n;
 };
 
-/* Reads one URL, white space around it left out. ERR_INVALID with the text of
- * Go's net/url or of etcd. What was in `url` is not freed. */
+/* Parses one URL, ignoring surrounding white space. ERR_INVALID with the
+ * message of Go's net/url or of etcd. Overwrites `url` without freeing it. */
 int url_parse(struct url *url, const char *text, struct errmsg *msg);
 void url_close(struct url *url);
-/* "[::1]:2380" in fresh memory, as in a Host field; "localhost" for unix and
- * unixs, where no host is asked for. */
+/* Returns the value for a Host header, such as "[::1]:2380", or "localhost" for
+ * unix and unixs. The caller frees the result. */
 char *url_authority(const struct url *url);
 
 /* Reads a comma-separated list and replaces `urls` with it, sorted, each URL
  * once. On an error `urls` is unchanged. */
 int urls_parse(struct url_list *urls, const char *text, struct errmsg *msg);
-/* Appends a copy, keeping order and doubles. */
+/* Appends a copy, without sorting or removing duplicates. */
 void urls_add(struct url_list *urls, const struct url *url);
 void urls_sort(struct url_list *urls);
 bool urls_equal(const struct url_list *a, const struct url_list *b);
-/* "a,b" in fresh memory, each with `prefix` before it. */
+/* Returns "a,b" with `prefix` before each URL. The caller frees the result. */
 char *urls_join(const struct url_list *urls, const char *prefix);
 void urls_close(struct url_list *urls);
 

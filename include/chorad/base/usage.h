@@ -2,14 +2,14 @@
 #ifndef CHORAD_BASE_USAGE_H
 #define CHORAD_BASE_USAGE_H
 
-/* Processor time of all threads since the start. */
+/* Returns the CPU time that all threads have used since startup. */
 double usage_cpu_seconds(void);
 
-/* Bytes; zeros where /proc can't be read. */
+/* Sizes in bytes; zeros if /proc cannot be read. */
 struct usage_memory {
     double address_space;
-    double resident;  /* of it in RAM */
-    double anonymous; /* of that, not backed by a file */
+    double resident;  /* the part in RAM */
+    double anonymous; /* resident and not backed by a file */
 };
 struct usage_memory usage_memory(void);
 

@@ -9,11 +9,11 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* How many of the `left` bytes (at least 1) at `p` are its first character: 1
- * to 4, or 0 where none begins there. */
+/* Returns the length of the character at `p`: 1 to 4, or 0 if it is invalid.
+ * `left` is the number of available bytes, at least 1. */
 size_t utf8_length(const uint8_t *p, size_t left);
 
-/* Whether all of it is UTF-8; no bytes are. */
+/* True if all of `s` is valid UTF-8, or `s` is empty. */
 bool utf8_is_valid(struct bytes s);
 
 #endif
