@@ -7,8 +7,8 @@
 #include "chorad/base/mem.h"
 #include <protobuf-c/protobuf-c.h>
 
-/* protobuf-c's allocator on an arena: what is unpacked with it needs no
- * freeing and lives as long as the arena does. */
+/* Returns a protobuf-c allocator that uses the arena. Messages unpacked with it
+ * need no freeing, and live as long as the arena. */
 ProtobufCAllocator codec_allocator(struct arena *arena);
 
 /* Unpacks into the arena; NULL for malformed bytes. Types that can contain
@@ -19,17 +19,17 @@ ProtobufCMessage *codec_unpack(const ProtobufCMessageDescriptor *type,
 /* Appends the packed message. */
 void codec_pack(struct buf *out, const ProtobufCMessage *message);
 
-/* The deepest nesting that is unpacked, whatever --max-txn-ops says: each
- * level costs stack in protobuf-c, which knows no limit of its own. */
+/* The nesting limit, regardless of --max-txn-ops. protobuf-c recurses for each
+ * level and has no limit of its own. */
 #define CODEC_TXN_DEPTH_MAX 512
 
-/* How deep TxnRequests are nested in an encoded TxnRequest (1: not at all), or
- * ERR_MALFORMED, or ERR_TOO_MANY_OPS from CODEC_TXN_DEPTH_MAX on. */
+/* Returns the nesting depth of an encoded TxnRequest (1 if it has no nested
+ * one), ERR_MALFORMED, or ERR_TOO_MANY_OPS at CODEC_TXN_DEPTH_MAX or more. */
 int codec_txn_depth(struct bytes txn);
 
-/* How many compares and operations an encoded TxnRequest has that passed
- * codec_txn_depth, in all branches and levels: two bytes can be one, and it
- * takes a hundred when it is unpacked. */
+/* Counts the compares and operations in all branches and levels of an encoded
+ * TxnRequest, which must have passed codec_txn_depth. One operation can take
+ * two bytes on the wire, but a hundred when unpacked. */
 size_t codec_txn_ops(struct bytes txn);
 
 #endif

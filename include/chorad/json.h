@@ -1,8 +1,8 @@
 /* Reads untrusted JSON with json-c. Unreadable input gives NULL or zero and
  * never aborts. Texts are limited to INT_MAX bytes and in depth.
  *
- * Objects come with a reference that the caller gives back by json_object_put;
- * what a function finds inside one is borrowed from it. Pure. */
+ * The caller releases a parsed value with json_object_put. Members that are
+ * looked up in it are borrowed from it. Pure. */
 #ifndef CHORAD_JSON_H
 #define CHORAD_JSON_H
 
@@ -11,22 +11,23 @@
 #include <json-c/json.h>
 #include <stdint.h>
 
-/* The value that `text` begins with, NULL where it isn't of that type. Takes
- * what json-c takes by default, and what follows the value isn't looked at:
- * answers of other members, and what etcd has stored. */
+/* Parses the first value in `text`; NULL if it is not of `type`. Uses json-c's
+ * lenient defaults and ignores trailing text. Intended for responses of other
+ * members and for data that etcd has stored. */
 struct json_object *json_read(struct bytes text, enum json_type type);
-/* The same with up to `depth` values inside each other, instead of 32. */
+/* Like json_read, but with a nesting limit of `depth` instead of 32. */
 struct json_object *json_read_deep(struct bytes text, enum json_type type,
                                    int depth);
-/* The object that is the whole of `text` but for space around it, read as
- * strictly as json-c can; NULL for all else. */
+/* Parses `text` in json-c's strict mode. Returns NULL unless it is exactly one
+ * object, with optional white space around it. */
 struct json_object *json_read_strict(struct bytes text);
 
-/* The member `name` of an object, NULL where there is none of that type or
- * `object` is no object. */
+/* Returns the member `name`; NULL if it is missing or not of `type`, or if
+ * `object` is not an object. */
 struct json_object *json_member(const struct json_object *object,
                                 const char *name, enum json_type type);
-/* Its number, 0 where there is none: Go leaves zeros out. */
+/* Returns the member `name` as an integer; 0 if it is missing, because Go omits
+ * zero values. */
 int64_t json_int64(const struct json_object *object, const char *name);
 
 #endif

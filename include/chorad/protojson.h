@@ -3,11 +3,11 @@
  * 64-bit numbers as strings, unknown fields and enum names dropped, zero values
  * omitted. It uses protobuf-c's descriptors and no intermediate struct. Pure.
  *
- * Error texts are those that etcd's gateway answers with. They can quote the whole
- * of what was wrong, and are therefore appended to a buffer, without a NUL.
+ * Error messages are those of etcd's gateway. They can quote invalid input of
+ * any length, and are therefore appended to a buffer, without a NUL.
  *
- * Maps, groups, extensions, numbers with a fraction and google.protobuf's own
- * messages aren't known: the API has none. */
+ * Maps, groups, extensions, floating-point fields and google.protobuf's
+ * well-known types are not supported, because the API has none. */
 #ifndef CHORAD_PROTOJSON_H
 #define CHORAD_PROTOJSON_H
 
@@ -16,82 +16,84 @@
 
 #include <protobuf-c/protobuf-c.h>
 
-/* ---- where a value ends --------------------------------------------- */
+/* ---- finding the end of a value ------------------------------------- */
 
 /* The deepest nesting of objects and arrays, as in Go. */
 #define PROTOJSON_DEPTH_MAX 10000
 
-/* Looks for the end of the next value in a stream, as the Decoder of Go's
- * encoding/json does. Zeroed memory is at the beginning; it needs no closing. */
+/* The state of a search for the end of the next value in a stream, as in Go's
+ * json.Decoder. Zeroed memory is the initial state; it needs no closing. */
 struct protojson_scan {
     uint8_t state;
-    uint8_t letter; /* of a word, the next one */
-    bool begun;     /* something other than space has come */
-    bool key;       /* the text is a member's name */
+    uint8_t letter; /* next letter of true, false or null */
+    bool begun;     /* a byte other than white space has been read */
+    bool key;       /* the current string is a member name */
     uint16_t depth; /* open objects and arrays */
-    uint8_t arrays[PROTOJSON_DEPTH_MAX / 8]; /* a bit for each: is an array */
+    uint8_t arrays[PROTOJSON_DEPTH_MAX / 8]; /* bit per level: is an array */
 };
 
 enum protojson_found {
-    PROTOJSON_MORE,  /* all of it was taken, and the value goes on */
-    PROTOJSON_VALUE, /* it ended; `scan` is ready for the next */
-    PROTOJSON_BAD,   /* it can't be JSON, nor what follows */
+    PROTOJSON_MORE,  /* all input was consumed; the value is incomplete */
+    PROTOJSON_VALUE, /* the value ended; `scan` is ready for the next */
+    PROTOJSON_BAD,   /* invalid JSON; the stream cannot continue */
 };
 
-/* Takes bytes up to the end of a value; `used` says how many. All that were used
- * for a value, space before it included, are what protojson_to_wire takes. */
+/* Consumes bytes up to the end of a value, and sets *used to their number. All
+ * bytes consumed for one value, including leading white space, form the input
+ * of protojson_to_wire. */
 enum protojson_found protojson_scan(struct protojson_scan *scan,
                                     struct bytes in, size_t *used,
                                     struct errmsg *msg);
 
-/* The stream has ended. PROTOJSON_VALUE: with a value that only this could end (a
- * number); PROTOJSON_MORE: with nothing but space; PROTOJSON_BAD: in the
- * middle of one. */
+/* Handles the end of the stream. Returns PROTOJSON_VALUE if that completes a
+ * value (a number), PROTOJSON_MORE if only white space was pending, and
+ * PROTOJSON_BAD if a value is truncated. */
 enum protojson_found protojson_scan_end(const struct protojson_scan *scan,
                                         struct errmsg *msg);
 
 /* ---- from JSON ------------------------------------------------------ */
 
-/* Members and elements of a message, those within others included. Empty ones take
- * two bytes and as much time as others; only a transaction has many of any use, and
- * one with more is refused as etcd refuses too many operations. */
+/* The limit on members and array elements in a message, at all depths. Empty
+ * ones take two bytes but as much time as others. Only a transaction needs
+ * many, so a message with more gets etcd's "too many operations" error. */
 #define PROTOJSON_VALUES_MAX ((size_t)128 * 1024)
 
-/* The value that `json` begins with, space before it or not, as wire bytes, appended
- * to `wire`; what follows it isn't looked at. ERR_INVALID: `error` has the text and
- * `wire` what it held before. */
+/* Converts the first value in `json` and appends the wire bytes to `wire`.
+ * Ignores leading white space and trailing text. On ERR_INVALID, `error` has
+ * the message and `wire` is unchanged. */
 int protojson_to_wire(const ProtobufCMessageDescriptor *type, struct bytes json,
                       struct buf *wire, struct buf *error);
 
-/* The same for the body of a request that is one message: where there is nothing but
- * space, that is the empty message. */
+/* Like protojson_to_wire, for a request body with one message. An empty or
+ * blank body is the empty message. */
 int protojson_body_to_wire(const ProtobufCMessageDescriptor *type,
                            struct bytes body, struct buf *wire,
                            struct buf *error);
 
 /* ---- to JSON -------------------------------------------------------- */
 
-/* Wire bytes as JSON, appended to `json`. Fields have to come in the order of their
- * numbers, as protobuf-c and our own encoders write them (Go's puts a oneof's behind
- * all others). ERR_MALFORMED for what is no such message or has a text that isn't
- * UTF-8; `json` holds what it held before. */
+/* Converts wire bytes and appends the JSON to `json`. Fields must be ordered by
+ * number, as protobuf-c and chorad's encoders write them (Go's encoder writes
+ * oneof fields last). ERR_MALFORMED if the message is invalid or a string is
+ * not UTF-8; `json` is then unchanged. */
 int protojson_from_wire(const ProtobufCMessageDescriptor *type,
                         struct bytes wire, struct buf *json);
 
-/* A text in quotes; ERR_MALFORMED as above. */
+/* Appends `text` as a JSON string. ERR_MALFORMED if it is not UTF-8. */
 int protojson_text(struct bytes text, struct buf *json);
 
-/* How far a message is written. */
+/* The progress of writing one message as JSON. */
 struct protojson_members {
     const ProtobufCMessageDescriptor *type;
     unsigned depth; /* how many messages enclose it */
-    unsigned next;  /* the first of the type's fields that may come */
+    unsigned next;  /* index of the first field that may still follow */
     bool begun;
     bool open;   /* in the array of a repeated field */
-    bool chosen; /* the oneof has a value; no message has two of them */
+    bool chosen; /* the oneof is set; no message has two oneofs */
 };
 
-/* A long message whose wire bytes come in parts, cut anywhere. */
+/* Converts a long message whose wire bytes arrive in parts, split at any
+ * byte. */
 struct protojson_writer {
     struct protojson_members members; /* of the innermost open message */
     uint64_t end; /* its end in the wire bytes; UINT64_MAX for the outermost */
@@ -100,16 +102,17 @@ struct protojson_writer {
     struct buf unread; /* wire bytes from `offset` on */
 };
 
-/* `writer` may be uninitialised memory. Appends what can be written already. */
+/* Initialises `writer` and appends the start of the JSON. */
 void protojson_begin(struct protojson_writer *writer,
                      const ProtobufCMessageDescriptor *type, struct buf *json);
 /* Appends the fields that `part` completes, at any depth. After ERR_MALFORMED the
  * writer can only be closed. */
 int protojson_write(struct protojson_writer *writer, struct bytes part,
                     struct buf *json);
-/* The message has ended. ERR_MALFORMED where it ended within a field. */
+/* Appends the end of the JSON. ERR_MALFORMED if the input ended within a
+ * field. */
 int protojson_end(struct protojson_writer *writer, struct buf *json);
-/* Gives its memory back, at any time; twice is fine. */
+/* Frees the writer's memory. May be called at any time, and more than once. */
 void protojson_close(struct protojson_writer *writer);
 
 #endif

@@ -6,16 +6,16 @@
 
 /* ---- texts and numbers ---------------------------------------------- */
 
-/* At most so many bytes. */
+/* The longest decimal form of a 64-bit integer, in bytes. */
 #define DECIMAL_MAX 20
 
-/* Put decimal digits at `at` and return their end. */
+/* Write decimal digits at `at` and return their end. */
 uint8_t *put_unsigned(uint8_t *at, uint64_t value);
 uint8_t *put_signed(uint8_t *at, int64_t value);
 
 /* ---- to JSON -------------------------------------------------------- */
 
-/* Appends the members that `wire`, whole fields of a message, makes. */
+/* Appends the JSON members for `wire`, which must hold complete fields. */
 int write_members(struct protojson_members *members, struct bytes wire,
                   struct buf *json);
 /* Starts the nested message in field `number`, whose fields go to `inner`. ERR_AGAIN,
@@ -27,8 +27,9 @@ void close_members(struct protojson_members *members, struct buf *json);
 
 /* ---- from JSON ------------------------------------------------------ */
 
-/* A value that becomes wire bytes. What fails returns ERR_INVALID and leaves
- * `error` empty where the JSON itself is wrong: protojson_scan has the text. */
+/* The state of a conversion from JSON to wire bytes. Functions fail with
+ * ERR_INVALID. For a syntax error they leave `error` empty, because
+ * protojson_scan supplies that message. */
 struct reader {
     const uint8_t *begin; /* lines and columns are counted from here */
     const uint8_t *at;
@@ -37,9 +38,9 @@ struct reader {
     struct buf *error;
     struct buf levels;   /* struct level: open objects and arrays */
     struct buf lengths;  /* struct length: of messages within messages */
-    size_t lengths_size; /* bytes that those take when they are put in */
-    struct buf text;     /* the last text, where it had escapes */
-    size_t values;       /* so many have begun */
+    size_t lengths_size; /* total encoded size of those lengths */
+    struct buf text;     /* the last string, unescaped, if it had escapes */
+    size_t values;       /* members and elements begun so far */
 };
 
 /* ---- tokens --------------------------------------------------------- */
@@ -55,19 +56,19 @@ enum token_kind {
 
 struct token {
     enum token_kind kind;
-    struct bytes raw;  /* as it stands there */
-    struct bytes text; /* without quotes and escapes; until the next token */
+    struct bytes raw;  /* as in the input */
+    struct bytes text; /* unquoted and unescaped; valid until the next token */
 };
 
 void reader_skip_space(struct reader *r);
-/* Reads what begins at `at`, where no space may be. */
+/* Reads the token at `r->at`. White space must have been skipped. */
 int reader_token(struct reader *r, struct token *token);
-/* The same where a text has to be. */
+/* Like reader_token, but the token must be a string. */
 int reader_text(struct reader *r, struct token *token);
 
 /* ---- numbers -------------------------------------------------------- */
 
-/* A number of JSON in parts, without the zeros that say nothing. */
+/* The parts of a JSON number, without insignificant zeros. */
 struct number {
     bool negative;
     bool has_exponent;
@@ -76,34 +77,36 @@ struct number {
     struct bytes exponent; /* with its sign */
 };
 
-/* Reads one up to `end` and returns where it ended, NULL where there is none. */
+/* Parses a number between `at` and `end`. Returns its end, or NULL if there is
+ * none. */
 const uint8_t *number_read(struct number *number, const uint8_t *at,
                            const uint8_t *end);
-/* Its magnitude; false where it isn't whole or doesn't fit. 1e2 and 10.0 are. */
+/* Stores the absolute value. False if it is not an integer or exceeds 64 bits;
+ * 1e2 and 10.0 are integers. */
 bool number_magnitude(const struct number *number, uint64_t *out);
 
 /* ---- fields --------------------------------------------------------- */
 
-/* By the declared name or by the same in lowerCamel, NULL where there is none. */
+/* Returns the field with this declared or lowerCamel name, or NULL. */
 const ProtobufCFieldDescriptor *field_by_name(
     const ProtobufCMessageDescriptor *type, struct bytes name);
 /* Appends the name in lowerCamel. */
 void field_append_camel(struct buf *out, const ProtobufCFieldDescriptor *field);
-/* A zero that is set differs from one that isn't. */
+/* True if the field distinguishes an explicit zero from being unset. */
 bool field_has_presence(const ProtobufCFieldDescriptor *field);
-/* Many of it go into one field of the wire. */
+/* True if the field is repeated and uses the packed encoding. */
 bool field_is_packed(const ProtobufCFieldDescriptor *field);
 void wire_put_key(struct buf *wire, const ProtobufCFieldDescriptor *field,
                   unsigned wire_type);
 void wire_put_varint(struct buf *wire, uint64_t value);
-/* Reads a token and appends it as a value of such a field, which is no message;
- * with the field's key unless it is packed. */
+/* Reads a token and appends it as a value of `field`, which must not be a
+ * message. Includes the field's key unless the field is packed. */
 int scalar_to_wire(struct reader *r, const ProtobufCFieldDescriptor *field);
 
 /* ---- errors --------------------------------------------------------- */
 
-/* Begins a text about the token at `at`; the caller appends the rest to
- * `r->error`. Returns ERR_INVALID. */
+/* Starts an error message with the line and column of `at`; the caller appends
+ * the rest to `r->error`. Returns ERR_INVALID. */
 int refuse_at(struct reader *r, const uint8_t *at, const char *what);
 int refuse_token(struct reader *r, const struct token *token);
 
