@@ -1,9 +1,9 @@
-/* Calls that go out: requests of etcd's v3 API to the servers of another
- * cluster, by gRPC's C core; over plain connections and TLS, with a name and a
- * password, to whichever of several servers answers.
+/* Makes outgoing gRPC calls, such as etcd v3 requests to another cluster, with
+ * gRPC's C core. Supports plaintext, TLS, password authentication, and failover
+ * between endpoints.
  *
- * All of it blocks, for the times that are given. A client and its streams
- * belong to one thread at a time. */
+ * Calls block for up to their timeout. One thread at a time may use a client
+ * and its streams. */
 #ifndef CHORAD_CLIENT_H
 #define CHORAD_CLIENT_H
 
@@ -17,31 +17,31 @@
 struct client;
 struct client_stream;
 
-/* Lent until client_close. Texts may be NULL or "". */
+/* Borrowed until client_close. Strings may be NULL or "". */
 struct client_config {
-    /* http://host:port is plain, https://host:port has TLS, and so have unix:
-     * and unixs:. host:port has it if anything below is about TLS. */
+    /* http://host:port and unix: are plaintext; https://host:port and unixs:
+     * use TLS. A bare host:port uses TLS if any TLS option below is set. */
     const char *const *endpoints;
     size_t n_endpoints;
-    const char *cert_file; /* what is shown to the servers, in PEM */
+    const char *cert_file; /* the client certificate, in PEM */
     const char *key_file;
-    const char *ca_file; /* NULL or "": the system's authorities */
-    bool skip_verify;    /* any server's certificate will do */
-    bool tls;            /* for host:port, even without the above */
-    const char *user;    /* with both of them, calls are that user's */
+    const char *ca_file; /* NULL or "": the system's CAs */
+    bool skip_verify;    /* accept any server certificate */
+    bool tls;            /* use TLS for a bare host:port in any case */
+    const char *user;    /* authenticates if `password` is set too */
     const char *password;
     int64_t connect_timeout_ns; /* of one attempt; 0: 20 s */
-    int64_t keepalive_time_ns;  /* 10 s at least, which etcd's servers bear */
+    int64_t keepalive_time_ns;  /* raised to 10 s, which etcd tolerates */
     int64_t keepalive_timeout_ns;
     bool no_retry;             /* a call fails with its first error */
     size_t max_response_bytes; /* 0: 4 MiB */
 };
 
-/* Connects to nobody yet. The files are checked here, and read for each
- * connection. ERR_* with etcd's text. */
+/* Creates a client without connecting. The files are validated here, and read
+ * again for each connection. Errors have etcd's messages. */
 int client_open(const struct client_config *config, struct client **out,
                 struct errmsg *msg);
-/* Its streams have been closed. NULL is fine. */
+/* Frees the client, whose streams must be closed. Accepts NULL. */
 void client_close(struct client *client);
 
 struct client_call {
@@ -49,28 +49,30 @@ struct client_call {
     const ProtobufCMessage *request;
     const ProtobufCMessageDescriptor *response_type;
     int64_t timeout_ns;
-    struct arena *arena; /* of the answer */
+    struct arena *arena; /* holds the response */
     /* Optional, for client_call. Another thread sets it to end the call with
      * ERR_CANCELED within a second. */
     const atomic_bool *canceled;
 };
 
-/* Asks one server after the other until one can answer, for the time given; so
- * a request has to bear being carried out twice. *answer is set on success.
+/* Makes a unary call, trying the endpoints in order until one responds or the
+ * timeout expires. The request may therefore execute more than once. Sets
+ * *response on success.
  *
- * An error that the server has answered is the one of the table with that text,
- * else ERR_TOOBIG for a message over either side's limit, else ERR_IO.
+ * A server's error maps to the entry in base/err.h with the same message, else
+ * to ERR_TOOBIG for a message over either side's limit, else to ERR_IO.
+ * ERR_BUSY, only with `no_retry`: the server is unavailable.
  * ERR_DEADLINE: no server responded in time; the message has the cause.
- * ERR_AUTH_FAILED: of whichever call, the name or the password is wrong. */
+ * ERR_AUTH_FAILED, from any call: the user name or password is wrong. */
 int client_call(struct client *client, const struct client_call *call,
                 ProtobufCMessage **response, struct errmsg *msg);
 
-/* Begins a stream by one request, at the server that answered last. The time is
- * for a log-in, if there is one to make. */
+/* Opens a stream with one request, at the endpoint that responded last. The
+ * timeout applies only to authentication, if that is needed. */
 int client_stream_open(struct client *client, const struct client_call *call,
                        struct client_stream **out, struct errmsg *msg);
-/* The next answer. ERR_AGAIN: none came in time, and the stream goes on; any
- * other error is its end. */
+/* Waits for the next response. ERR_AGAIN: none arrived in time, and the stream
+ * remains open. Any other error ends the stream. */
 int client_stream_next(struct client_stream *stream,
                        const struct client_call *call,
                        ProtobufCMessage **response, struct errmsg *msg);

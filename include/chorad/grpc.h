@@ -1,26 +1,26 @@
-/* The gRPC server: calls on the HTTP/2 streams of the shards' connections, and
- * one call as a service sees it. gRPC's own types stop behind this header. Calls
- * that come from inside have theirs, grpc_local.h, and are the same here.
+/* Serves gRPC calls on the shards' HTTP/2 streams, and defines the call that a
+ * service sees. Services need no other gRPC types. In-process calls
+ * (grpc_local.h) look the same to a service.
  *
- * Threads. Everything about a call happens on the thread of its shard: the
- * handlers are called there, and every function below that takes a call is
- * called there. Work done elsewhere comes back by rpc_post.
+ * Threads. A call belongs to its shard's thread. Its handlers run there, and
+ * every function that takes a call must be called there. Other threads hand
+ * work to the shard with rpc_post.
  *
- * Life of a unary call. The handler is called once with the whole request
- * and answers exactly once (rpc_reply*, rpc_fail*), at once or later. Until
- * then the call, its request bytes and its arena stay, whatever the client
- * does; an answer that nobody waits for any more is dropped without a sign.
- * After the answer the call is gone.
+ * Life of a unary call. The handler is called once with the whole request, and
+ * responds exactly once (rpc_reply*, rpc_fail*), immediately or later. Until
+ * then the call, its request and its arena stay valid, whatever the client
+ * does. A response for a client that has left is silently dropped. After the
+ * response, the call is invalid.
  *
  * Life of a stream.
  *
  *     open -> on_message* -> on_half_close ->.
  *       \____________ on_drained* ____________\-> on_done
  *
- * on_done comes exactly once and last: after rpc_finish has been sent, which
- * the deadline does as well, or when the client has cancelled or vanished.
- * After it the call is gone, unless rpc_hold keeps its memory. Nothing can be
- * sent after on_done or rpc_finish: rpc_send then does nothing. */
+ * on_done is called exactly once and last: after the status from rpc_finish or
+ * an expired deadline has been sent, or when the client cancels or disconnects.
+ * The call is then invalid, unless rpc_hold keeps its memory. After on_done or
+ * rpc_finish, rpc_send does nothing. */
 #ifndef CHORAD_RPC_H
 #define CHORAD_RPC_H
 
@@ -41,7 +41,7 @@ struct rpc_call;
 struct rpc_server;
 struct rpc_shard;
 
-/* How a call ends (source: gRPC's statuscodes.md). */
+/* gRPC status codes (source: gRPC's statuscodes.md). */
 enum grpc_code {
     GRPC_OK = 0,
     GRPC_CANCELLED = 1,
@@ -62,10 +62,10 @@ enum grpc_code {
     GRPC_UNAUTHENTICATED = 16,
 };
 
-/* What HTTP has for a code. Source: google/rpc/code.proto, which names it. */
+/* Returns the HTTP status for a gRPC code (source: google/rpc/code.proto). */
 unsigned rpc_http_status(int grpc_code);
-/* Of a grpc-timeout; 0: there is no such unit. Source: PROTOCOL-HTTP2,
- * "TimeoutUnit". */
+/* Returns the length of a grpc-timeout unit, or 0 if it is unknown (source:
+ * PROTOCOL-HTTP2, "TimeoutUnit"). */
 uint64_t rpc_timeout_unit_ns(char unit);
 /* The monotonic time `n` units from now; UINT64_MAX, which means no deadline,
  * if that is more than 292 years away. `unit_ns` must not be 0. */
@@ -73,125 +73,124 @@ uint64_t rpc_deadline_after(uint64_t n, uint64_t unit_ns);
 
 enum rpc_kind { RPC_UNARY, RPC_SERVER_STREAM, RPC_BIDI };
 
-/* One method of a service. A method without `open` answers Unimplemented,
- * as if it didn't exist, and still has its metrics. */
+/* One method of a service. A method without `open` responds with Unimplemented,
+ * as an unknown one does, but still has metrics. */
 struct rpc_method {
     const char *name; /* "Put" */
     enum rpc_kind kind;
-    /* A unary call or a server stream has come in with `call->request`; a
-     * bidi stream has been opened, with an empty request. */
+    /* Starts a call. Unary calls and server streams have `call->request`; for a
+     * bidi stream it is empty. */
     void (*open)(struct rpc_call *call);
-    /* Unary, optional: the client has gone, or the deadline has passed, while
-     * the handler holds the call; the handler still answers. It costs each
-     * call a little, so only for methods that wait long. Other unary calls ask
+    /* Unary, optional: the client left or the deadline passed while the handler
+     * holds the call. The handler must still respond. This adds a small cost to
+     * each call, so use it only for methods that wait long; others poll
      * rpc_cancelled. */
     void (*on_cancel)(struct rpc_call *call);
-    /* Unary, optional: the server begins to stop while the handler holds the
-     * call, or has begun already when it opens. Who may wait for long answers
-     * now. */
+    /* Unary, optional: shutdown began while the handler holds the call, or
+     * before `open`. A handler that could wait long should respond now. */
     void (*on_drain)(struct rpc_call *call);
-    /* Bidi: one message; the bytes are lent for the time of the call. The
-     * next one is read when this has returned, or after rpc_resume. */
+    /* Bidi: delivers one message, valid only during the callback. The next one
+     * is read after this returns or, if paused, after rpc_resume. */
     void (*on_message)(struct rpc_call *call, struct bytes message);
-    /* Bidi, optional: the client sends no more. */
+    /* Bidi, optional: the client has sent its last message. */
     void (*on_half_close)(struct rpc_call *call);
     /* Streams, optional: the send queue was at or over RPC_DRAIN_BYTES or
      * RPC_DRAIN_MESSAGES and has fallen below both. */
     void (*on_drained)(struct rpc_call *call);
-    /* Streams, required: see above. */
+    /* Streams, required: the last callback; see "Life of a stream". */
     void (*on_done)(struct rpc_call *call);
-    /* Whether a learner serves this call, whose request is there; NULL: it
-     * doesn't. */
+    /* Returns whether a learner may serve this call; it may inspect the
+     * request. NULL: a learner refuses the method. */
     bool (*on_learner)(const struct rpc_call *call);
-    /* How many calls of this method a shard keeps in waiting; 0 for few. */
+    /* Not used by the server. */
     unsigned depth;
     /* Not throttled or queued under overload; see rpc_is_exempt. */
     bool exempt;
 };
 
-/* A service: its methods in the order of its description. */
+/* A service, with its methods in the order of its protobuf definition. */
 struct rpc_service {
     const char *name; /* "etcdserverpb.KV" */
     const struct rpc_method *methods;
     size_t n;
-    /* Its grpc_server_* metrics exist from the start, at 0. */
+    /* Register its grpc_server_* metrics at startup, not at the first call. */
     bool preset_metrics;
     bool exempt; /* all of its methods */
 };
 
 #define RPC_PHASES 7
 
-/* What a service may look at. Only `state` and `phase_end_ns` are its own. */
+/* A service's view of a call. It may modify only `state` and `phase_end_ns`. */
 struct rpc_call {
     const struct rpc_service *service;
     const struct rpc_method *method;
     struct rpc_shard *shard;
     /* The request message, contiguous; lives as long as the call. */
     struct bytes request;
-    /* Memory that goes with the call. */
+    /* Freed with the call. */
     struct arena arena;
     /* Monotonic (clock_mono_ns); UINT64_MAX for none. */
     uint64_t deadline_ns;
-    /* When the shard took the call in, monotonic. */
+    /* When the shard accepted the call; monotonic. */
     uint64_t start_ns;
     /* Metadata, borrowed from the call; empty when absent. */
     struct bytes token;         /* "token", else "authorization" */
     struct bytes authorization; /* "authorization" as sent */
-    /* What the client's certificate calls it, once that has been verified; data
-     * is NULL without one. */
+    /* The common name of the verified client certificate; `data` is NULL
+     * without one. */
     struct bytes common_name;
     struct bytes api_version; /* "client-api-version" */
-    bool has_leader;          /* "hasleader: true" was asked for */
+    bool has_leader;          /* the client sent "hasleader: true" */
     /* W3C Trace Context; kept only if the server has `on_status`. */
     struct bytes traceparent;
     struct bytes tracestate;
     /* Of the call's connection (base/budget.h); lives as long as the call. */
     struct budget_account *account;
-    /* The service's own. */
+    /* For the service's use. */
     void *state;
     uint64_t phase_end_ns[RPC_PHASES]; /* zeroed */
 };
 
 /* ---- the shard ------------------------------------------------------- */
 
-/* `ctx` of the configuration, the same for all shards. */
+/* Returns the configuration's `ctx`, which is the same for all shards. */
 void *rpc_ctx(const struct rpc_shard *shard);
-/* What `open_local` of the configuration made for this shard. */
+/* Returns the result of the configuration's `open_local` for this shard. */
 void *rpc_local(const struct rpc_shard *shard);
 /* 0 .. number of shards - 1. */
 unsigned rpc_shard_index(const struct rpc_shard *shard);
-/* Its thread, for the timers of connection.h. */
+/* Returns the underlying shard, for the timers of connection.h. */
 struct shard *rpc_shard_thread(const struct rpc_shard *shard);
 
-/* Embedded in what is posted; the poster's memory until `run` is called. */
+/* Embedded in the posted object, which must stay valid until `run` is
+ * called. */
 struct rpc_task {
     struct queue_node node;
     void (*run)(struct rpc_task *task);
 };
 
-/* Runs the task on the shard's thread, in the order of posting; from any
- * thread. Many posts cost one wake-up. The shard's thread runs everything
- * that was posted before the server's stop returned. */
+/* Runs the task on the shard's thread, in posting order. Any thread may call
+ * this. A batch of posts costs one wake-up. Every task posted before the
+ * server's shutdown returns is run. */
 void rpc_post(struct rpc_shard *shard, struct rpc_task *task);
-/* Only from a task of this shard: `task` is the next to run, in this turn if there
- * is time left. */
+/* Puts `task` at the front of the queue, so that it runs in this loop iteration
+ * if time remains. Call it only from a task on this shard. */
 void rpc_post_next(struct rpc_shard *shard, struct rpc_task *task);
 
-/* A buffer of the shard to encode into, emptied by each call of this: good
- * until the handler returns. */
+/* Empties and returns the shard's buffer for encoding. Its content is valid
+ * until the handler returns or calls this again. */
 struct buf *rpc_scratch(struct rpc_shard *shard);
 
 /* ---- any call -------------------------------------------------------- */
 
-/* The client no longer waits: it cancelled, or its deadline has passed. */
+/* True if the client has cancelled the call or its deadline has passed. */
 bool rpc_cancelled(const struct rpc_call *call);
 
-/* Bytes of answers that the call's client has yet to take, on its connection,
- * of this call and others. */
+/* Returns the unsent response bytes of all calls on this call's connection. */
 size_t rpc_backlog(const struct rpc_call *call);
 
-/* Lease renewals, health checks and operators' calls do not wait behind other
- * requests. */
+/* True for calls that are not queued after other requests under overload: lease
+ * renewals, health checks and operators' calls. */
 bool rpc_is_exempt(const struct rpc_call *call);
 
 /* Before a response that is held in memory. True if the memory budget is exceeded
@@ -200,80 +199,83 @@ bool rpc_is_exempt(const struct rpc_call *call);
 #define RPC_UNREAD_BYTES ((size_t)16 << 20)
 bool rpc_must_refuse_unread(struct rpc_call *call);
 
-/* Lets a call in that had to wait; the shard's thread. */
+/* Starts a call that `admit` deferred. Call it on the shard's thread. */
 void rpc_admit(struct rpc_call *call);
-/* Whether its client still waits for such a call, and the server is not stopping. */
+/* True if the client still waits for a deferred call, and the server is not
+ * shutting down. */
 bool rpc_may_wait(struct rpc_call *pub);
-/* Fails such a call instead. */
+/* Fails a deferred call with `err`. */
 void rpc_reject(struct rpc_call *pub, int err);
 
-/* Where the call comes from, "127.0.0.1:40312"; lives with the call. */
+/* Returns the client's address, "127.0.0.1:40312". The call owns it. */
 const char *rpc_peer(struct rpc_call *call);
-/* The local address of the call's gRPC connection; "" if it has none any more, or
- * came from inside. */
+/* Writes the local address of the call's gRPC connection; "" if that has closed
+ * or the call is in-process. */
 void rpc_server_address(const struct rpc_call *call, char *out, size_t size);
 
 /* ---- unary ----------------------------------------------------------- */
 
-/* Answers with the buffer's bytes and takes them over: `buf` is empty
- * afterwards. More than 2 GiB are ResourceExhausted. */
+/* Responds with the buffer's bytes and takes ownership of them, leaving `buf`
+ * empty. More than 2 GiB fails the call with ResourceExhausted. */
 void rpc_reply(struct rpc_call *call, struct buf *buf);
-/* Answers with a copy: the cheapest way for short answers. */
+/* Responds with a copy of `message`, which is cheapest for short responses. */
 void rpc_reply_copy(struct rpc_call *call, struct bytes message);
-/* Answers with the buffer's bytes, as rpc_reply, and with those that the source
- * makes behind them (http2.h), all of them one message. Takes the source over;
- * should it fail on the way, the client sees the stream reset. */
+/* Like rpc_reply, but the message continues with the bytes that `source`
+ * produces (http2.h). Takes ownership of the source. If it fails, the stream is
+ * reset. */
 void rpc_reply_source(struct rpc_call *call, struct buf *buf,
                       struct http2_source *source);
-/* Answers with a status other than OK: code and text of `err` in the table
- * of base/err.h. On a stream the same as rpc_finish. */
+/* Responds with the status code and message that base/err.h lists for `err`. On
+ * a stream, this is rpc_finish. */
 void rpc_fail(struct rpc_call *call, int err);
-/* The same with a gRPC status code and a text, which is copied. */
+/* Like rpc_fail, with an explicit gRPC status code and text. Copies the
+ * text. */
 void rpc_fail_text(struct rpc_call *call, int grpc_code, const char *text);
 
 /* ---- streams --------------------------------------------------------- */
 
-/* Longer messages aren't sent, whatever the client would take (source:
+/* The longest message that is sent, regardless of the client's limit (source:
  * grpc-go's maxSendMessageSize, which etcd sets to the largest int32). */
 #define RPC_MESSAGE_MAX ((size_t)INT32_MAX)
 
 #define RPC_DRAIN_BYTES ((size_t)64 * 1024)
 #define RPC_DRAIN_MESSAGES ((size_t)16)
 
-/* A part of a message: bytes that are copied, or (shared != NULL) a slice of
- * shared bytes, which are sent from where they are. */
+/* A part of a message. The bytes are copied, unless they are a slice of
+ * `shared`, which can be sent without a copy. */
 struct rpc_piece {
     struct bytes bytes;
-    struct shared *shared; /* NULL, or what `bytes` lies in */
+    struct shared *shared; /* NULL, or the buffer that contains `bytes` */
 };
 
-/* Sends one message made of the pieces, behind what is queued already. Takes
- * references of its own to shared bytes. Never calls back. One longer than
+/* Queues the concatenated pieces as one message. Takes its own references to
+ * shared buffers, and never invokes a callback. A message longer than
  * RPC_MESSAGE_MAX ends the stream with ResourceExhausted instead. */
 void rpc_send(struct rpc_call *call, const struct rpc_piece *pieces, size_t n);
-/* One message of the buffer's bytes and those that the source makes, as with
- * rpc_reply_source. Takes both over. */
+/* Queues one message made of `buf` and `source`, as in rpc_reply_source. Takes
+ * ownership of both. */
 void rpc_send_source(struct rpc_call *call, struct buf *buf,
                      struct http2_source *source);
-/* One message that is copied. */
+/* Queues a copy of `message`. */
 void rpc_send_copy(struct rpc_call *call, struct bytes message);
 
-/* Messages, and their bytes on the wire, that the socket hasn't been given yet,
- * the one being sent included. */
+/* Return the wire bytes and the number of messages not yet passed to the
+ * socket, including the message being sent. */
 size_t rpc_queued_bytes(const struct rpc_call *call);
 size_t rpc_queued_messages(const struct rpc_call *call);
 
-/* Ends the stream behind what is queued: 0 for OK, else as rpc_fail. on_done
- * follows later, never from inside this. A second finish does nothing. */
+/* Ends the stream after the queued messages: with OK if `err` is 0, else as
+ * rpc_fail does. on_done follows later, never inside this function. A second
+ * finish does nothing. */
 void rpc_finish(struct rpc_call *call, int err);
 void rpc_finish_text(struct rpc_call *call, int grpc_code, const char *text);
 
-/* No on_message until rpc_resume. */
+/* Suspends on_message until rpc_resume. */
 void rpc_pause(struct rpc_call *call);
 void rpc_resume(struct rpc_call *call);
 
-/* Keeps the call's memory (not its life) and its shard for someone who still
- * points to it; each hold is ended by one release, on the shard's thread. */
+/* Keeps the call's memory and its shard valid, even after the call ends. Match
+ * each hold with one rpc_release, on the shard's thread. */
 void rpc_hold(struct rpc_call *call);
 void rpc_release(struct rpc_call *call);
 
@@ -281,26 +283,26 @@ void rpc_release(struct rpc_call *call);
 
 struct rpc_config {
     const struct rpc_service *const *services; /* ended by NULL */
-    struct shards *shards;   /* where it runs; not started yet */
+    struct shards *shards;   /* must not have been started yet */
     uint32_t max_recv_bytes; /* a longer message is ResourceExhausted */
     /* HTTP/2 streams per connection; UINT32_MAX for no limit. */
     uint32_t max_concurrent_streams;
-    /* Pings of a client more often than that end its connection. */
+    /* A client that pings at shorter intervals is disconnected. */
     uint64_t keepalive_min_ms;
-    /* The server's own pings after that much silence, and how long it waits
-     * for an answer; 0 for none. */
+    /* The idle time before the server sends a ping (0: never), and how long it
+     * waits for the acknowledgement. */
     uint64_t keepalive_interval_ms;
     uint64_t keepalive_timeout_ms;
-    /* Also grpc_server_handling_seconds. */
+    /* Also export grpc_server_handling_seconds. */
     bool extensive_metrics;
-    /* For a call that asks for "hasleader: true"; NULL: there is one. Called
-     * on any shard's thread. */
+    /* Checked for calls with "hasleader: true", on any shard's thread. NULL:
+     * assume a leader. */
     bool (*has_leader)(void *ctx);
     /* Called before a call's handler, on the shard's thread. False: the call waits for
      * rpc_admit or rpc_reject. NULL: no call waits. */
     bool (*admit)(void *ctx, struct rpc_call *call);
-    /* The member is a learner: methods that don't say otherwise are refused.
-     * NULL: it isn't. Called on any shard's thread. */
+    /* If it returns true, calls are refused unless their `on_learner` allows
+     * them. NULL: never a learner. Called on any shard's thread. */
     bool (*is_learner)(void *ctx);
     /* The member is about to repair its store: ERR_CORRUPT is reported as
      * UNAVAILABLE, so that clients try another member. NULL: never. Any thread. */
@@ -314,42 +316,42 @@ struct rpc_config {
     const char *unavailable;
     /* Optional. The same for a reason that can change. Any thread. */
     const char *(*refusal)(void *ctx);
-    /* What the services find by rpc_local: made and given back on the
+    /* Create and free the per-shard state that rpc_local returns, on the
      * shard's thread. Both may be NULL. */
     void *(*open_local)(void *ctx, unsigned shard);
     void (*close_local)(void *ctx, void *local);
     void *ctx;
-    /* Requests that are no calls, neither by their type nor by their path;
-     * NULL: they are refused as grpc does. */
+    /* Handles requests with neither a gRPC content type nor a method's path.
+     * NULL: they are refused as grpc-go does. */
     const struct http2_handler *other;
     void *other_arg;
 };
 
-/* `config` is copied; what it points to lives until rpc_close. Never fails:
- * what can't be had at start (memory) ends the process. */
+/* Creates the server. `config` is copied, but the objects that it points to
+ * must live until rpc_close. Aborts if out of memory. */
 struct rpc_server *rpc_open(const struct rpc_config *config);
 
-/* What http2_protocol needs to serve a connection; lives with the server. */
+/* Returns the argument for http2_protocol. The server owns it. */
 struct http2_config *rpc_http2(struct rpc_server *server);
 
-/* The member has seen no leader for too long: streams that asked for
- * "hasleader: true" end with "etcdserver: no leader". From any thread. */
+/* Ends the streams that sent "hasleader: true" with "etcdserver: no leader".
+ * Call it, from any thread, when the member has had no leader for too long. */
 void rpc_leader_lost(struct rpc_server *server);
 
-/* The first half of a stop: connections are told to go away, no new call is
- * taken, streams end with "etcdserver: server stopped", calls in flight go
- * on. Returns at once; from any thread. */
+/* Begins shutdown: sends GOAWAY, accepts no new calls, and ends streams with
+ * "etcdserver: server stopped". Unary calls in flight continue. Returns at
+ * once; any thread may call it. */
 void rpc_drain(struct rpc_server *server);
 
-/* Waits for calls in flight, at most `timeout_ms`, then ends all of the shards'
- * connections. Calls rpc_drain where that hasn't been done. Handlers that
- * still hold a call answer it before this returns: who completes them has to
- * be running, or to have completed them by then. Not on the shards. */
+/* Calls rpc_drain if necessary, waits up to `timeout_ms` for calls in flight,
+ * and then aborts all of the shards' connections. It returns only after
+ * handlers have responded to the calls that they hold, so the threads that
+ * complete those calls must keep running. Do not call it on a shard. */
 void rpc_stop(struct rpc_server *server, uint64_t timeout_ms);
 /* Frees everything, after rpc_stop and shards_close. */
 void rpc_close(struct rpc_server *server);
 
-/* Calls and connections as of now, for status pages and tests. */
+/* Returns the number of open calls, for status pages and tests. */
 uint64_t rpc_calls_open(const struct rpc_server *server);
 
 #endif

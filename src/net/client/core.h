@@ -68,8 +68,9 @@ struct core_log_record {
 
 typedef void core_log_fn(struct core_log_record *record);
 
-/* Once is enough. ERR_IO if the library is not installed. Before gRPC 1.67,
- * `on_log` receives the library's log; later versions write it to stderr. */
+/* Loads the library; one call is enough. ERR_IO if it is not installed. Before
+ * gRPC 1.67, `on_log` receives the library's log; later versions write it to
+ * stderr. */
 int core_load(core_log_fn *on_log, struct errmsg *msg);
 
 #endif

@@ -8,36 +8,39 @@
 /* ---- servers ---- */
 
 struct endpoint {
-    char *target;      /* as gRPC has it: "dns:///host:port" */
-    char *server_name; /* in its certificate; NULL: the host */
+    char *target;      /* in gRPC's syntax: "dns:///host:port" */
+    char *server_name; /* expected in its certificate; NULL: the host */
     bool tls;
 };
 
-/* `tls` is what a text without a scheme means. ERR_INVALID with a text. */
+/* Parses an endpoint. `tls` applies if it has no scheme. Fails with
+ * ERR_INVALID. */
 int endpoint_parse(const char *text, bool tls, struct endpoint *out,
                    struct errmsg *msg);
 void endpoint_close(struct endpoint *endpoint);
 
-/* Whether the files can be used; ERR_* with etcd's text. */
+/* Validates the certificate, key and CA files. Errors have etcd's messages. */
 int credentials_check(const struct client_config *config, struct errmsg *msg);
-/* What a connection is made with, files as they are now; to be released. */
+/* Creates channel credentials from the current files. The caller releases
+ * them. */
 grpc_channel_credentials *credentials_new(const struct client_config *config,
                                           bool tls);
 
-/* A connection that is made with the first call, by one attempt. */
+/* Creates a channel, which makes one connection attempt at its first call. */
 grpc_channel *channel_open(const struct client_config *config,
                            const struct endpoint *endpoint);
-/* gRPC's own log lines, of all clients. */
+/* Receives gRPC's log lines for all clients, and records TLS handshake
+ * errors. */
 void channel_on_log(struct core_log_record *args);
-/* Why a handshake has failed since the last question, in fresh memory; NULL:
- * none has. */
+/* Returns and clears the latest TLS handshake error, or NULL. The caller frees
+ * it. */
 char *channel_error(void);
 
 /* ---- one call to one server ---- */
 
 enum attempt_step {
-    ATTEMPT_SENT,     /* the request; the answer's header has come */
-    ATTEMPT_RECEIVED, /* a message, or nothing more */
+    ATTEMPT_SENT,     /* request sent, response headers received */
+    ATTEMPT_RECEIVED, /* a message or the end of the stream received */
     ATTEMPT_ENDED,
     ATTEMPT_STEPS,
 };
@@ -45,7 +48,7 @@ enum attempt_step {
 struct attempt {
     grpc_completion_queue *queue;
     grpc_call *call;
-    bool pending[ATTEMPT_STEPS]; /* begun; their addresses are the tags */
+    bool pending[ATTEMPT_STEPS]; /* started; the addresses are gRPC's tags */
     grpc_metadata_array initial;
     grpc_metadata_array trailing;
     grpc_status_code status;
@@ -55,22 +58,25 @@ struct attempt {
 
 #define NO_DEADLINE UINT64_MAX
 
-/* Sends the request, with the token unless that is NULL or "". Deadlines are
- * clock_mono_ns's. `last`: no other message follows. */
+/* attempt_open creates the call; deadlines use clock_mono_ns. attempt_send
+ * sends the request, with `token` unless that is NULL or "". If `last` is true,
+ * it also half-closes the call. */
 void attempt_open(struct attempt *attempt, grpc_channel *channel,
                   const char *method, uint64_t deadline_ns);
 void attempt_send(struct attempt *attempt, const ProtobufCMessage *request,
                   const char *token, bool last);
-/* Gives up what is under way. */
+/* Cancels any pending operations and frees the call. */
 void attempt_close(struct attempt *attempt);
 
-/* Waits for the next message. ERR_AGAIN: none in time; to be called again.
- * ERR_MALFORMED. ERR_NOTFOUND: there are no more, see attempt_end. */
+/* Waits for the next message. ERR_AGAIN: none arrived in time; call again.
+ * ERR_MALFORMED: it cannot be decoded. ERR_NOTFOUND: the stream has ended; see
+ * attempt_end. */
 int attempt_receive(struct attempt *attempt, const struct client_call *call,
                     uint64_t deadline_ns, ProtobufCMessage **response);
-/* Waits for the end until the deadline at most. */
+/* Waits for the call's status until the deadline. True if it has arrived. */
 bool attempt_has_ended(struct attempt *attempt, uint64_t deadline_ns);
-/* Waits for the end. 0, or the error that it is, with its text. */
+/* Waits for the call's status. Returns 0, or the matching error with its
+ * message. */
 int attempt_end(struct attempt *attempt, struct errmsg *msg);
 
 #endif

@@ -18,7 +18,7 @@
 
 struct call;
 
-/* In front of each message: a flag and four bytes of length. */
+/* Each message starts with a compression flag and a four-byte length. */
 #define PREFIX_BYTES ((size_t)5)
 
 static inline void put_prefix(uint8_t *to, size_t len)
@@ -31,7 +31,7 @@ static inline void put_prefix(uint8_t *to, size_t len)
     to[4] = (uint8_t)len;
 }
 
-/* A number with one writer, its shard's thread, and readers anywhere. */
+/* A counter that only its shard's thread writes. Any thread may read it. */
 typedef _Atomic uint64_t counter;
 
 static inline void count(counter *c, uint64_t n)
@@ -56,48 +56,46 @@ struct slot {
     counter sent;     /* messages */
     counter handled[RPC_CODES];
     struct metric_histogram *seconds; /* NULL unless extensive */
-    bool shown;                       /* its metrics are on the page */
+    bool shown;                       /* its metrics are registered */
 };
 
-/* Messages on their way in, one after the other. */
+/* The state of splitting a request body into messages. */
 struct incoming {
     uint8_t prefix[PREFIX_BYTES];
     uint8_t prefix_n;
     bool compressed;
-    bool expected;      /* room has been asked for */
-    size_t len;         /* of the message under way */
-    struct buf body;    /* what has come of it, where that isn't all */
-    struct buf backlog; /* bytes that came while nobody read */
+    bool expected;      /* memory has been requested with `expect` */
+    size_t len;         /* of the current message */
+    struct buf body;    /* its bytes so far, if it arrives in pieces */
+    struct buf backlog; /* bytes received while the handler is not reading */
 };
 
-/* What the client has yet to take: of the call, and of all that shares its
- * connection. */
+/* Unsent responses: of the call, and of its whole connection. */
 struct backlog {
     size_t bytes;
     size_t messages;
     size_t connection_bytes;
 };
 
-/* What a call goes over: a stream of HTTP/2, a caller inside the server or, once
- * its client has gone, nobody. */
+/* Carries a call: an HTTP/2 stream, an in-process caller, or a stub that
+ * discards output after the client has left. */
 struct transport {
-    /* A message of `len` bytes is coming and will be kept until it is whole; 0:
-     * it is there, or isn't wanted any more. */
+    /* Reserves memory for buffering a message of `len` bytes; 0 releases it. */
     void (*expect)(struct call *call, size_t len);
-    /* While it holds, nobody reads and little more may come. */
+    /* Applies backpressure to the client while `hold` is true. */
     void (*hold)(struct call *call, bool hold);
-    /* Sends a message of `len` bytes in all, as rpc_send has them. */
+    /* Sends the pieces, `len` bytes in total, as one message; see rpc_send. */
     void (*send)(struct call *call, const struct rpc_piece *pieces, size_t n,
                  size_t len);
-    /* Sends one message, the buffer and what the source (or NULL) makes behind
-     * it, and takes both over. */
+    /* Sends one message: the buffer, then the bytes of `source`, which may be
+     * NULL. Takes ownership of both. */
     void (*send_taken)(struct call *call, struct buf taken,
                        struct http2_source *source);
-    /* Sends the status; `text` may be NULL. A unary call is forgotten then, a
-     * stream's end told by rpc_call_closed. */
+    /* Sends the status; `text` may be NULL. The transport then detaches from a
+     * unary call, or later reports a stream's end with rpc_call_closed. */
     void (*end)(struct call *call, int code, const char *text);
     struct backlog (*backlog)(const struct call *call);
-    /* As rpc_peer; lent. */
+    /* As rpc_peer, but the transport owns the string. */
     const char *(*peer)(const struct call *call);
 };
 
@@ -121,10 +119,10 @@ struct shard_load {
 };
 
 struct call {
-    struct rpc_call pub; /* first: the seam casts */
+    struct rpc_call pub; /* the part that services see; see call_of */
     struct slot *slot;
     const struct transport *transport;
-    union { /* the carrier's */
+    union { /* the transport's handle */
         struct http2_stream *stream;
         struct rpc_local *local;
     };
@@ -135,15 +133,15 @@ struct call {
     struct shard_timer due;     /* its deadline */
     unsigned holds;             /* rpc_hold, and one for the call's life */
     bool started;               /* the handler has been called */
-    bool has_request;           /* unary, server stream: the message is there */
+    bool has_request;      /* unary, server stream: the message has arrived */
     atomic_bool cancelled; /* worker threads read it through rpc_cancelled */
-    bool ended;            /* its life is over, somebody holds it */
-    bool completed;        /* unary */
-    bool responded;        /* HTTP/2: the fields of the answer have been sent */
-    bool malformed;        /* HTTP/2: the request's fields are */
+    bool ended;            /* ended, but kept by rpc_hold */
+    bool completed;        /* unary: the response has been given */
+    bool responded;        /* HTTP/2: response headers have been sent */
+    bool malformed;        /* HTTP/2: the request headers are invalid */
     bool finishing;        /* stream: rpc_finish has been called */
     bool half_closed;
-    bool end_seen; /* the client's last byte has come */
+    bool end_seen; /* the client's last byte has arrived */
     bool paused;
     bool delivering; /* inside on_message */
     size_t charged;  /* to the memory budget */
@@ -172,17 +170,17 @@ struct rpc_shard {
     struct slot *slots;
     struct slot **by_path; /* hash table, open addressing */
     struct queue posted;
-    bool announced;         /* `run_posted` has come, and `posted` is there */
+    bool announced;         /* `run_posted` has run; `posted` may be taken */
     struct queue_node *due; /* taken out of `posted`, to be run next */
     struct shard_task run_posted;
-    struct shard_task run_rest; /* what a turn had no time for */
+    struct shard_task run_rest; /* continues in the next loop iteration */
     bool rest_posted;
     struct buf scratch; /* rpc_scratch */
     struct buf joined;  /* the parts of a message that are copied */
     struct list open;   /* calls */
-    size_t streams;    /* of HTTP/2 and callers inside, whatever they are for */
-    size_t held;       /* calls that are over but held */
-    struct call *idle; /* the pool */
+    size_t streams;     /* open HTTP/2 streams and in-process calls */
+    size_t held;        /* calls that are over but held */
+    struct call *idle;  /* the pool */
     size_t idle_n;
     counter open_n;
     counter bytes_in;
@@ -222,14 +220,14 @@ static inline struct call *call_of(const struct rpc_call *pub)
 /* ---- shard.c --------------------------------------------------------- */
 
 void shard_drain(struct rpc_shard *shard);
-/* Ends every connection. */
+/* Aborts every connection of the shard. */
 void shard_cancel(struct rpc_shard *shard);
-/* Ends the streams that asked for a leader. */
+/* Ends the streams that sent "hasleader: true". */
 void shard_leader_lost(struct rpc_shard *shard);
-/* After anything that may have been the last thing to wait for. */
+/* Notifies rpc_stop if a draining shard has no calls or streams left. */
 void shard_check_quiet(struct rpc_shard *shard);
 void shard_posts_init(struct rpc_shard *shard);
-/* All that is posted, however long that takes. */
+/* Runs all posted tasks, without a time limit. */
 void shard_run_all(struct rpc_shard *shard);
 
 /* ---- path.c ---------------------------------------------------------- */
@@ -238,7 +236,7 @@ void shard_run_all(struct rpc_shard *shard);
 void paths_open(struct rpc_shard *shard);
 /* The method of ":path", or NULL. */
 struct slot *path_find(struct rpc_shard *shard, struct bytes path);
-/* What to answer to a path that leads nowhere. */
+/* Writes the error message for an unknown path. */
 void path_describe(const struct rpc_server *server, struct bytes path,
                    char *text, size_t size);
 
@@ -248,11 +246,11 @@ extern const struct http2_handler grpc_handler;
 
 /* ---- message.c ------------------------------------------------------- */
 
-/* Bytes of the request have come, or (len 0) may go on after a pause. */
+/* Processes request bytes. Empty `data` resumes reading after a pause. */
 void message_input(struct call *call, struct bytes data);
-/* A message has come as a whole, without its prefix. */
+/* Processes one complete message, given without its prefix. */
 void message_whole(struct call *call, struct bytes message);
-/* The client's end has come, maybe inside a message. */
+/* Handles the end of the request, which may be inside a message. */
 void message_end(struct call *call);
 void message_close(struct call *call);
 
@@ -261,23 +259,24 @@ void message_close(struct call *call);
 struct call *rpc_call_new(struct rpc_shard *shard, struct slot *slot,
                           const struct transport *transport,
                           struct budget_account *account);
-/* Its calls can stay open for any length of time. */
+/* True if the method's calls can stay open for any length of time. */
 bool rpc_call_lasts(const struct rpc_method *method);
-/* To a method that nobody serves. */
+/* Fails a call to a method without `open` with Unimplemented. */
 void rpc_call_unserved(struct call *call);
-/* The request, or for bidi the stream, is there: checks it and calls the
- * handler. */
+/* Checks the call and starts its handler. Called when the request has arrived,
+ * or when a bidi stream opens. */
 void rpc_call_begin(struct call *call);
-/* The server stops: tells the handler if it wants to know. */
+/* Calls the method's on_drain, if any, at shutdown. */
 void rpc_call_drain(struct call *call);
 /* Counts and reports the status; `text` may be NULL. */
 void rpc_call_handled(struct call *call, int status, const char *text);
-/* Ends the call's life; its memory goes when nobody holds it. */
+/* Ends the call. Its memory is released with the last hold. */
 void rpc_call_end(struct call *call);
 void rpc_call_close_pool(struct rpc_shard *shard);
-/* Nobody waits for the answer of a unary call any more. */
+/* Marks a unary call as cancelled, and calls its on_cancel, if any. */
 void rpc_call_cancel(struct call *call);
-/* The carrier is gone. `clean`: all has been sent, the status included. */
+/* Handles the closing of the transport. `clean`: everything was sent, including
+ * the status. */
 void rpc_call_closed(struct call *call, bool clean);
 
 /* ---- memory.c -------------------------------------------------------- */
@@ -305,33 +304,33 @@ int inflate_message(struct bytes packed, struct arena *arena, size_t max,
 
 /* ---- metadata.c ------------------------------------------------------ */
 
-/* Reads what the stream's fields say of the call: 0, or -1 and why that can't
- * be. */
+/* Reads the call's metadata from the headers. Returns 0, or -1 with the reason
+ * in `text`. */
 int metadata_read(struct call *call, const struct http2_field *fields,
                   char *text, size_t size);
 /* Copies a trace header to *kept, if tracing is on and the header is not too long. */
 void metadata_keep_trace(struct call *call, struct bytes *kept,
                          struct bytes value);
-/* Counts the call and applies the rules that all calls share: 0 or the error
- * to answer with. */
+/* Counts the call and applies the rules that all calls share. Returns 0 or the
+ * error to respond with. */
 int metadata_check(struct call *call);
-/* "application/grpc", maybe with a subtype. */
+/* True for "application/grpc", with or without a subtype. */
 bool metadata_is_grpc(struct bytes content_type);
 /* The value of the first field of that name; data is NULL without one. */
 struct bytes metadata_find(const struct http2_field *fields, const char *name);
 
 /* ---- transport_http2.c ------------------------------------------------- */
 
-/* A status and nothing else. `http_status` is a literal, `type` the request's
- * content type. */
+/* Sends a trailers-only response. `http_status` is a literal, and `type` is the
+ * request's content type. */
 void respond_only(struct http2_stream *stream, const char *http_status,
                   struct bytes type, int code, const char *text);
 
 /* ---- stream.c -------------------------------------------------------- */
 
-/* Neither ended nor about to. */
+/* True if the stream is neither cancelled nor finishing. */
 bool stream_is_open(const struct call *call);
-/* What waited to be sent has fallen below the marks of on_drained. */
+/* Calls the method's on_drained, if any, unless the stream is ending. */
 void stream_notify_drained(struct call *call);
 /* As rpc_call_closed. */
 void stream_closed(struct call *call, bool clean);

@@ -9,11 +9,12 @@
 struct local_message {
     struct list link;
     struct buf body;
-    struct http2_source *source; /* of what follows the body, or NULL */
+    struct http2_source *source; /* produces the bytes after `body`, or NULL */
 };
 
 struct rpc_local {
-    struct call *call; /* NULL: a unary one that is answered, or none */
+    /* NULL once a unary call has responded, or any call has closed */
+    struct call *call;
     struct rpc_shard *shard;
     const struct rpc_local_handler *handler;
     void *user;
@@ -25,34 +26,34 @@ struct rpc_local {
     size_t messages_n;
     struct budget_account *account;
     size_t charged; /* for the messages' bodies */
-    size_t sent;    /* messages of the caller's */
+    size_t sent;    /* messages that the caller has sent */
     int code;
     char *text;  /* NULL for none */
-    bool ended;  /* with that code */
-    bool posted; /* the task is, or it runs */
-    bool above;  /* has been over the marks of on_drained */
+    bool ended;  /* `code` and `text` are set */
+    bool posted; /* `task` is queued or running */
+    bool above;  /* the queue reached an on_drained threshold */
     bool held;   /* the service isn't reading */
-    bool ready;  /* it does again, and on_ready is to say so */
+    bool ready;  /* on_ready is due */
     bool paused;
-    bool over; /* nothing is called any more */
+    bool over; /* no more callbacks follow */
 };
 
 extern const struct transport transport_local;
 
-/* There is something to tell, and the caller listens. */
+/* True if a callback is due and the caller has not paused or cancelled. */
 bool local_has_events(const struct rpc_local *local);
-/* Has the task run in the shard's next turn. */
+/* Schedules `task` for the shard's next loop iteration. */
 void local_post(struct rpc_local *local);
 void local_post_events(struct rpc_local *local);
 
-/* The bodies of the messages have grown by `delta`, modulo SIZE_MAX + 1. */
+/* Adds `delta`, modulo SIZE_MAX + 1, to the budget charge for the bodies. */
 void local_charge(struct rpc_local *local, size_t delta);
-/* Takes it out of the queue; the body is the caller's to close. */
+/* Dequeues and frees the message. Returns its body, which the caller closes. */
 struct buf local_take(struct rpc_local *local, struct local_message *message);
 void local_drop_source(struct rpc_local *local, struct local_message *message);
-/* All that waits. */
+/* Discards all queued messages. */
 void local_drop(struct rpc_local *local);
-/* The same, with a status in its place. */
+/* Discards all queued messages, and sets the status for `err`. */
 void local_fail(struct rpc_local *local, int err);
 
 #endif
