@@ -1,23 +1,24 @@
-/* HTTP requests and their answers, the same for HTTP/1.1 and HTTP/2: a head, a
- * body if the handler wants one, and an answer, whole or as a stream, also while
- * the body still comes.
+/* Defines one handler interface for HTTP/1.1 and HTTP/2. An *exchange* is a
+ * request and its response. The handler receives the head and, if it wants, the
+ * body. It sends a complete or streamed response, even while the body is still
+ * arriving.
  *
  *     on_head -> on_body* -> on_request -> http_respond ------------> on_closed
  *         \          \            `-> http_begin, http_send*, http_end -^
- *          `----------`---- may answer as well
+ *          `----------`---- may respond as well
  *
- * Everything happens on the thread of the connection's shard. on_closed comes
- * exactly once and last, with or without an answer, and never from inside a
- * function of this header; then the exchange is no more.
+ * Everything runs on the thread of the connection's shard. on_closed is called
+ * exactly once and last, with or without a response, and never from inside a
+ * function of this header. The exchange is then invalid.
  *
- * Bodies. One that isn't taken (http_take_body) isn't waited for: on_request
- * follows on_head at once. What of it comes behind the answer is read away, 256
- * KiB at most, or the connection ends, as in Go's net/http.
+ * Bodies. Unless the handler calls http_take_body, on_request follows on_head
+ * at once. Body bytes that arrive after the response are discarded; beyond 256
+ * KiB the connection is closed, as in Go's net/http.
  *
- * Hanging up. A client of HTTP/1.1 that sends no more ends an exchange whose body
- * was taken, or whose answer has begun, and isn't complete; on_cut comes first.
- * One that has shut only its sending side can't be told from it: Go cancels such
- * requests, too. Who takes no body answers both. */
+ * End of input. When an HTTP/1.1 client stops sending, an incomplete exchange
+ * ends if its body was taken or its response has begun; on_cut is called first.
+ * A half-close cannot be distinguished from a disconnect, and Go also cancels
+ * such requests. A handler that takes no body responds in both cases. */
 #ifndef CHORAD_HTTP_H
 #define CHORAD_HTTP_H
 
@@ -27,40 +28,40 @@
 struct http_exchange;
 struct http_service;
 
-/* All but on_request and on_closed may be NULL. None is called once the answer
- * is complete, but for on_closed. */
+/* All but on_request and on_closed may be NULL. Once the response is complete,
+ * only on_closed is called. */
 struct http_handler {
-    /* The head has come: the place for http_take_body. */
+    /* The request head has arrived. Call http_take_body here. */
     void (*on_head)(struct http_exchange *x);
-    /* The next bytes of a body that was taken; lent. */
+    /* The next bytes of a taken body, valid only during the call. */
     void (*on_body)(struct http_exchange *x, struct bytes part);
-    /* All of the request that the handler wants has come: with a body that was
-     * taken this is its end, also of a stream that is answered meanwhile. */
+    /* The head and any taken body have arrived completely. Also called if a
+     * streamed response has already begun. */
     void (*on_request)(struct http_exchange *x);
-    /* http_queued has fallen below HTTP_LOW_BYTES after it was that or more. */
+    /* http_queued has fallen below HTTP_LOW_BYTES after reaching it. */
     void (*on_drained)(struct http_exchange *x);
-    /* HTTP/1.1: nothing more comes from the client, and `why` says it in Go's
-     * words: "context canceled" (it has hung up), "unexpected EOF" (in its
-     * body), "malformed chunked encoding" and the like. Whoever completes the
-     * answer here has it sent; else the exchange ends at once. */
+    /* HTTP/1.1: the client's input has ended. `why` is Go's message, such as
+     * "context canceled" (disconnected), "unexpected EOF" (within the body) or
+     * "malformed chunked encoding". A response that is completed here is sent;
+     * otherwise the exchange ends at once. */
     void (*on_cut)(struct http_exchange *x, const char *why);
     void (*on_closed)(struct http_exchange *x);
 };
 
-/* The handler of a connection's requests; outlives it. */
+/* The handler of a connection's requests. It must outlive the connection. */
 struct http_service {
     const struct http_handler *handler;
     void *arg;
 };
 
-/* HTTP/1.1, for shards_take; and what to do with streams of HTTP/2. The
- * argument of both is a struct http_service. */
+/* The HTTP/1.1 protocol for shards_take, and the handler for HTTP/2 streams.
+ * Both take a struct http_service as their argument. */
 extern const struct connection_protocol http1_protocol;
 extern const struct http2_handler http2_exchanges;
 
-/* From inside on_head or on_request, before an answer and before a body was
- * taken: the exchange is another service's from here on, which sees it from its
- * head. The first one hears no more of it, and returns. */
+/* Transfers the exchange to `service`, which starts at on_head. Call it from
+ * on_head or on_request, before responding or taking the body, and then return.
+ * The previous handler receives no further callbacks. */
 void http_hand_over(struct http_exchange *x,
                     const struct http_service *service);
 
@@ -68,9 +69,9 @@ void http_hand_over(struct http_exchange *x,
 
 void *http_arg(const struct http_exchange *x);
 struct shard *http_shard(const struct http_exchange *x);
-/* For its peer and what the client's certificate says. */
+/* Returns the connection, for its remote address and client certificate. */
 struct connection *http_connection(const struct http_exchange *x);
-/* It came by TLS. */
+/* True if the request arrived over TLS. */
 bool http_is_secure(const struct http_exchange *x);
 /* The handler's own pointer; NULL at first. */
 void http_set_user(struct http_exchange *x, void *user);
@@ -81,11 +82,11 @@ const char *http_method(const struct http_exchange *x);
 const char *http_target(const struct http_exchange *x);
 /* Decoded, without the query. */
 const char *http_path(const struct http_exchange *x);
-/* A header field's value, of the first where there are several; "" where there
- * is none. Lives as long as the exchange. The authority is called "host". */
+/* Returns the value of the first header with this name, or "". It lives as long
+ * as the exchange. Use "host" for HTTP/2's :authority. */
 const char *http_value(struct http_exchange *x, const char *name);
-/* Calls `visit` with each pair of the query, decoded, in order, and lent; the
- * value of a name alone is "". */
+/* Calls `visit` for each query parameter in order, with decoded strings that
+ * are valid only during the call. A name without "=" has the value "". */
 void http_query(const struct http_exchange *x,
                 void (*visit)(void *arg, const char *name, const char *value),
                 void *arg);
@@ -94,74 +95,74 @@ void http_query(const struct http_exchange *x,
 
 #define HTTP_ENDLESS SIZE_MAX
 
-/* From inside on_head: the body is wanted, of `max` bytes at most; a longer one
- * is answered with 413, or cuts off an answer that has begun. A client that
- * sends it too slowly is cut off, but not with HTTP_ENDLESS: such a body is a
- * stream, whose client may take its time. One that asked by "Expect:
- * 100-continue" is told to go on. */
+/* Requests a body of at most `max` bytes; call it from on_head. A longer body
+ * gets a 413 response, or aborts a response that has begun. A client that sends
+ * too slowly is cut off, unless `max` is HTTP_ENDLESS, which marks the body as
+ * a stream. "Expect: 100-continue" gets a 100 response. */
 void http_take_body(struct http_exchange *x, size_t max);
-/* No on_body and, behind a taken body, no on_request until resumed: what the
- * client sends meanwhile fills its own socket or window. Neither calls back
- * from inside. */
+/* Suspend and resume on_body and, for a taken body, on_request. Meanwhile TCP
+ * or HTTP/2 flow control holds back the client. Neither function invokes a
+ * callback directly. */
 void http_pause_body(struct http_exchange *x);
 void http_resume_body(struct http_exchange *x);
 
-/* ---- the answer ------------------------------------------------------ */
+/* ---- the response ---------------------------------------------------- */
 
 struct http_field {
     const char *name;  /* a literal, in lower case */
-    const char *value; /* lent for the time of the call */
+    const char *value; /* borrowed only during the call */
 };
 
-/* Fields of an answer, with those added. */
+/* The limits on a response's headers in total, and on those from
+ * http_add_field. */
 #define HTTP_FIELDS_MAX 20
 #define HTTP_ADDED_MAX 10
 
-/* Before the answer: it will have this field, too, whoever gives it. Behind
- * http_begin: the field follows the body (RFC 9110, 6.5). The value is copied. */
+/* Adds a header to the future response, whichever handler sends it. After
+ * http_begin, adds a trailer instead (RFC 9110, 6.5). The value is copied. */
 void http_add_field(struct http_exchange *x, const char *name,
                     const char *value);
 
 struct http_response {
     unsigned status;
-    const struct http_field *fields; /* without length and date */
+    const struct http_field *fields; /* without content-length and date */
     size_t fields_n;
-    struct bytes body;     /* copied; */
-    struct shared *shared; /* or (not NULL) a slice of this, which is held */
+    struct bytes body;     /* copied, unless `shared` is set */
+    struct shared *shared; /* contains `body`; referenced until it is sent */
 };
 
-/* The whole answer, once; also before the request's body has come. */
+/* Sends a complete response. Call it once; the request body need not have
+ * arrived. */
 void http_respond(struct http_exchange *x,
                   const struct http_response *response);
 
 #define HTTP_LOW_BYTES HTTP2_LOW_BYTES
 
-/* Instead of http_respond: a body of unknown length follows, in parts, until
- * http_end. `response` has none. */
+/* Starts a streamed response of unknown length, instead of http_respond.
+ * `response` must have no body: use http_send, then http_end. */
 void http_begin(struct http_exchange *x, const struct http_response *response);
-/* Copied, and sent in this turn where the client takes it. Who has much to send
- * stops while http_queued is HTTP_LOW_BYTES or more, and goes on when
- * on_drained is called. A client of HTTP/1.1 that takes nothing of what waits is
- * cut off after a minute. */
+/* Queues a copy of `part`, which is sent in this loop iteration if the client
+ * accepts it. A handler with much data should stop while http_queued is at
+ * least HTTP_LOW_BYTES, and continue in on_drained. An HTTP/1.1 client that
+ * reads nothing for a minute is disconnected. */
 void http_send(struct http_exchange *x, struct bytes part);
-/* Bytes that the client hasn't taken yet; SIZE_MAX once it has been aborted, as it
- * takes no more. */
+/* Returns the number of unsent response bytes; SIZE_MAX after http_abort. */
 size_t http_queued(const struct http_exchange *x);
-/* The same of all that share its connection. */
+/* Returns the unsent bytes of all exchanges on the same connection. */
 size_t http_backlog(const struct http_exchange *x);
 void http_end(struct http_exchange *x);
 
-/* Ends the exchange at any time, so that the client sees that its answer isn't
- * whole: by a reset stream, or the connection's end. */
+/* Ends the exchange at any time by resetting the stream or closing the
+ * connection, so that the client sees an incomplete response. */
 void http_abort(struct http_exchange *x);
 
-/* The client asks to go on with another protocol on this connection, by its
- * fields "connection" and "upgrade"; HTTP/1.1 alone lets it. */
+/* True if the Connection and Upgrade headers request a protocol switch. Only
+ * HTTP/1.1 allows this. */
 bool http_wants_upgrade(const struct http_exchange *x);
-/* Answers a request that wants it, instead of http_respond, with a status of 101
- * and no body; from on_head, on_request or later. Behind that, and after
- * on_closed, the connection speaks `protocol`, which is opened with `arg` in any
- * case: should the client have gone it is closed at once. */
+/* Sends `response`, with status 101 and no body, instead of http_respond.
+ * Requires http_wants_upgrade; call it from on_head, on_request or later. After
+ * on_closed, the connection switches to `protocol`. That is always opened with
+ * `arg`, and closed at once if the client has disconnected. */
 void http_upgrade(struct http_exchange *x, const struct http_response *response,
                   const struct connection_protocol *protocol, void *arg);
 

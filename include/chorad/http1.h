@@ -1,6 +1,6 @@
-/* HTTP/1.1 messages (RFC 9112), read by http_parser and by rules of our own
- * where it is too lenient: two readers of one message must not come to
- * different ends of it. Pure: bytes in, events out. */
+/* Parses HTTP/1.1 messages (RFC 9112) with http_parser. Adds checks where that
+ * is too lenient, so that two parsers cannot disagree about where a message
+ * ends. Pure: bytes in, events out. */
 #ifndef CHORAD_HTTP1_H
 #define CHORAD_HTTP1_H
 
@@ -12,26 +12,26 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* What a head's target, names and values hold together at most, and how many
- * fields it has; other heads are malformed. */
+/* The limits on the total size of a head's target, names and values, and on its
+ * number of fields. A head that exceeds them is malformed. */
 #define HTTP1_HEAD_MAX ((size_t)32 << 10)
 #define HTTP1_FIELDS_MAX 128
 
-/* Each may end the reading by anything but 0. */
+/* A callback stops the parser by returning a nonzero value. */
 struct http1_events {
     int (*head)(void *arg);
     int (*body)(void *arg, struct bytes part);
     int (*whole)(void *arg);
 };
 
-/* Why a request isn't taken at all: it is answered so, in plain text, and
- * nothing more is read from its connection. */
+/* The plain-text response to a rejected request. Nothing more is read from that
+ * connection. */
 struct http1_fault {
     const char *status; /* "501 Not Implemented" */
     const char *text;
 };
 
-/* Offsets into the reader's text, where both are strings. */
+/* Offsets of two NUL-terminated strings in the reader's `text`. */
 struct http1_field {
     uint32_t name;
     uint32_t value;
@@ -41,12 +41,12 @@ struct http1_reader {
     http_parser parser;
     const struct http1_events *events;
     void *arg;
-    struct buf text; /* the target, names and values, each ended by a zero */
+    struct buf text; /* the target, names and values, each NUL-terminated */
     struct http1_field *fields;
     size_t fields_n;
     size_t fields_cap;
     enum { HTTP1_NOTHING, HTTP1_TARGET, HTTP1_NAME, HTTP1_VALUE } part;
-    /* What the parser has just read to its end, where it has paused. */
+    /* The element after which the parser has paused. */
     enum {
         HTTP1_GOES_ON,
         HTTP1_HEAD,
@@ -55,13 +55,13 @@ struct http1_reader {
         HTTP1_CHUNKS
     } at_end;
     bool in_chunk_size;
-    uint8_t last;  /* byte that was read before these */
-    bool too_long; /* more than is kept */
-    bool begun;    /* bytes of a message have come */
+    uint8_t last;  /* final byte of the previous input */
+    bool too_long; /* the head exceeds a limit */
+    bool begun;    /* a message has started */
     bool head_done;
     bool whole;
     bool keep_alive;                 /* another message may follow this one */
-    int stopped;                     /* what an event has answered */
+    int stopped;                     /* a callback's nonzero result */
     const struct http1_fault *fault; /* of a request that is malformed */
 };
 
@@ -69,45 +69,46 @@ void http1_reader_init(struct http1_reader *r, enum http_parser_type type,
                        const struct http1_events *events, void *arg);
 void http1_reader_close(struct http1_reader *r);
 
-/* Reads until the bytes are used up, a message is whole or an event ends it, or
- * pauses.
- * ERR_MALFORMED, with a request's `fault`, or what the event said: no more may
- * be read. */
+/* Parses until the input is consumed, a message is complete, or a callback
+ * stops or pauses the parser. Sets *used to the bytes consumed. Returns 0, a
+ * callback's result, or ERR_MALFORMED, which for a request also sets `fault`.
+ * After an error, do not read again. */
 int http1_read(struct http1_reader *r, struct bytes in, size_t *used);
-/* From inside an event: http1_read returns behind it, and goes on there next
- * time. */
+/* Call it from a callback: http1_read returns after that callback, and the next
+ * call resumes there. */
 static inline void http1_pause(struct http1_reader *r)
 {
     http_parser_pause(&r->parser, 1);
 }
-/* The connection has ended: a message without a length is whole now. */
+/* Reports the end of the connection, which completes a response that has no
+ * length. */
 void http1_read_end(struct http1_reader *r);
-/* On to the next message, after a whole one. */
+/* Prepares for the next message, after a complete one. */
 void http1_next(struct http1_reader *r);
 
-/* The first field of that name, in any case; "" if there is none. As all texts
- * below it is valid until http1_next. */
+/* Returns the value of the first header with this name, ignoring case, or "".
+ * Like all strings below, it is valid until http1_next. */
 const char *http1_value(const struct http1_reader *r, const char *name);
-/* How many fields have that name. */
+/* Returns the number of headers with this name. */
 size_t http1_count(const struct http1_reader *r, const char *name);
 static inline const char *http1_method(const struct http1_reader *r)
 {
     return http_method_str((enum http_method)r->parser.method);
 }
-/* A request's path with its query, also of one that was written for a proxy:
+/* Returns a request's path and query, also for the absolute form
  * "http://host/path". */
 const char *http1_target(const struct http1_reader *r);
-/* Something follows the head. */
+/* True if the message is chunked or has a nonzero Content-Length. */
 bool http1_has_body(const struct http1_reader *r);
 
-/* ---- requests that aren't taken -------------------------------------- */
+/* ---- rejected requests ----------------------------------------------- */
 
-/* Of a head that is there; NULL: it is taken. */
+/* Validates a complete request head. Returns NULL if it is acceptable. */
 const struct http1_fault *http1_head_fault(const struct http1_reader *r);
-/* Of a request that can't be read, at whatever place. */
+/* Returns the fault for a parser error anywhere in a request. */
 const struct http1_fault *http1_error_fault(const struct http1_reader *r,
                                             enum http_errno error);
-/* A whole answer that says so. */
+/* Appends the complete HTTP response for `fault`. */
 void http1_put_fault(struct buf *out, const struct http1_fault *fault);
 
 #endif

@@ -1,20 +1,21 @@
-/* HTTP/2 (RFC 9113) on a connection, by libnghttp2: streams in, answers out,
- * flow control by need, and an end for clients that abuse it. What a request
- * means is the handler's.
+/* Serves HTTP/2 (RFC 9113) on a connection with libnghttp2. Manages streams and
+ * flow control, and disconnects abusive clients. The handler interprets the
+ * requests.
  *
- * Everything happens on the thread of the connection's shard.
+ * Everything runs on the thread of the connection's shard.
  *
  *     on_request -> on_data* -> on_end ->.
  *         \_________ on_drained* ________\-> on_closed
  *
- * on_closed comes exactly once and last, when both sides have ended the stream,
- * one has reset it, or the connection is gone; then the stream is no more.
+ * on_closed is called exactly once and last: when both sides have ended the
+ * stream, one has reset it, or the connection has closed. The stream is then
+ * invalid.
  *
- * Flow control. What comes in is passed on at once, and the client may send as
- * much again, up to HTTP2_STREAM_WINDOW on its way. A handler that has to keep
- * a longer message until it is whole reserves memory with http2_expect, and the
- * stream's window stays shut until it is granted. Beyond that, a connection is
- * not read while the memory budget throttles it (base/budget.h). */
+ * Flow control. Received data goes to the handler at once and the window is
+ * replenished, so up to HTTP2_STREAM_WINDOW bytes can be in flight. A handler
+ * that must buffer a longer message reserves memory with http2_expect, and the
+ * stream's window stays closed until that is granted. In addition, a connection
+ * is not read while the memory budget throttles it (base/budget.h). */
 #ifndef CHORAD_HTTP2_H
 #define CHORAD_HTTP2_H
 
@@ -26,16 +27,16 @@ struct http2_stream;
 
 #define HTTP2_STREAM_WINDOW ((uint32_t)32 * 1024)
 
-/* A field of a request; lives as long as the stream. Names are lower case,
- * pseudo fields keep their colon. */
+/* A request header; it lives as long as the stream. Names are lower case, and
+ * pseudo-headers keep their colon. */
 struct http2_field {
     struct bytes name;
     struct bytes value;
     const struct http2_field *next; /* in the order of the request */
 };
 
-/* A field of an answer. The name is a literal; the value one, too, or it is
- * lent for the time of the call. */
+/* A response header. The name must be a literal. The value is copied, unless
+ * `is_literal` is set. */
 struct http2_header {
     struct bytes name;
     struct bytes value;
@@ -43,19 +44,20 @@ struct http2_header {
 };
 
 struct http2_handler {
-    /* The fields are there. */
+    /* All request headers have arrived. */
     void (*on_request)(struct http2_stream *stream);
-    /* Bytes of the request's body; lent. */
+    /* Bytes of the request body, valid only during the call. */
     void (*on_data)(struct http2_stream *stream, struct bytes data);
     /* The request is complete. */
     void (*on_end)(struct http2_stream *stream);
-    /* Fewer than HTTP2_LOW_BYTES and HTTP2_LOW_PIECES wait to be sent, after
-     * there were as many or more. Optional. */
+    /* Optional. The send queue had reached HTTP2_LOW_BYTES or HTTP2_LOW_PIECES,
+     * and has fallen below both. */
     void (*on_drained)(struct http2_stream *stream);
     /* Optional. The memory budget is exceeded, and this incomplete request has
      * to go: respond with an error. Without this, the stream is reset. */
     void (*on_refused)(struct http2_stream *stream);
-    /* `clean`: both sides had come to their end. */
+    /* `clean` is true if the whole response was sent and the stream closed
+     * without an error. */
     void (*on_closed)(struct http2_stream *stream, bool clean);
 };
 
@@ -66,13 +68,13 @@ struct http2_config {
     const struct http2_handler *handler;
     /* Streams per connection; UINT32_MAX for no limit. */
     uint32_t max_concurrent_streams;
-    /* Pings more often than that are too many (grpc's keepalive policy). */
+    /* The minimum interval between client pings (gRPC's keepalive policy). */
     uint64_t keepalive_min_ms;
-    /* Our own pings after that much silence, and how long they wait for an
-     * answer; 0 for none. */
+    /* The idle time before the server sends a ping (0: never), and how long it
+     * waits for the acknowledgement. */
     uint64_t keepalive_interval_ms;
     uint64_t keepalive_timeout_ms;
-    void *arg; /* what http2_arg gives */
+    void *arg; /* returned by http2_arg */
 };
 
 /* The protocol to give to shards_take, with a struct http2_config, which
@@ -91,53 +93,54 @@ struct shard *http2_shard(const struct http2_stream *stream);
 void http2_set_user(struct http2_stream *stream, void *user);
 void *http2_user(const struct http2_stream *stream);
 
-/* From inside on_request: the stream is that handler's from here on, and its
- * on_request is called. */
+/* Transfers the stream to `handler` and calls its on_request. Call it from
+ * on_request. */
 void http2_hand_over(struct http2_stream *stream,
                      const struct http2_handler *handler, void *arg);
 
-/* The fields, first to last. */
+/* Returns the first request header; `next` links to the others. */
 const struct http2_field *http2_fields(const struct http2_stream *stream);
 
-/* The handler no longer uses the fields or pointers into them. */
+/* Frees the request headers early, which invalidates all pointers into them. */
 void http2_drop_fields(struct http2_stream *stream);
-/* Their size, as RFC 9113 counts it. */
+/* Returns the size of the request headers, as RFC 9113 counts it. */
 size_t http2_fields_bytes(const struct http2_stream *stream);
 
-/* Of the body, as the request announces it; UINT64_MAX where it doesn't. */
+/* Returns the request's content-length, or UINT64_MAX if it has none. */
 uint64_t http2_length(const struct http2_stream *stream);
-/* The client waits with its body ("Expect: 100-continue"): it may send it.
- * Before the answer. */
+/* Sends status 100 to a client that sent "Expect: 100-continue". Call it before
+ * responding. */
 void http2_go_on(struct http2_stream *stream);
 
 /* ---- flow control of the request ------------------------------------- */
 
-/* A message of `len` bytes is coming and will be kept until it is whole, or (0)
- * nothing is kept any more. Until there is room for it the client sends no
- * more than a window of it. A second call is for the next message. */
+/* Reserves memory for buffering a message of `len` bytes, replacing the
+ * previous reservation; 0 only releases it. Until the memory is granted, the
+ * client can send at most one window. */
 void http2_expect(struct http2_stream *stream, size_t len);
-/* While it holds, the client sends no more than a window. */
+/* While `hold` is true, the window is not replenished, so the client can send
+ * at most one more window. */
 void http2_hold(struct http2_stream *stream, bool hold);
-/* The request is all that the handler will ever need of the client: it may
- * take its time now. Until then a stream whose client does nothing ends, after
- * a minute, or, where it is `long_lived`, when the memory budget is
- * exceeded. */
+/* Marks the stream as *settled*: the handler needs no more input, so the client
+ * may stay idle. An unsettled stream is reset after a minute without input,
+ * unless it is `long_lived`. Any unsettled stream can be refused when the
+ * memory budget is exceeded. */
 void http2_settle(struct http2_stream *stream);
 void http2_set_long_lived(struct http2_stream *stream);
 /* Exempts the stream's connection from gRPC's keepalive policy, which other
  * HTTP/2 clients do not know. The rate limit on pings still applies. */
 void http2_allow_pings(struct http2_stream *stream);
 
-/* ---- the answer ------------------------------------------------------ */
+/* ---- the response ---------------------------------------------------- */
 
-/* The status and fields; the body follows. */
+/* Sends the status and headers of a response with a body. */
 void http2_respond(struct http2_stream *stream,
                    const struct http2_header *headers, size_t n);
-/* Status and fields and nothing else. */
+/* Sends the status and headers, and ends the response. */
 void http2_respond_only(struct http2_stream *stream,
                         const struct http2_header *headers, size_t n);
-/* A piece of the body: copied; or sent from where it lies, with
- * `release(owner)` when that is over. */
+/* Queue a piece of the body. http2_put copies it. http2_put_ref does not, and
+ * calls `release(owner)` once the bytes are sent or discarded. */
 void http2_put(struct http2_stream *stream, const void *data, size_t len);
 void http2_put_ref(struct http2_stream *stream, struct bytes bytes,
                    void (*release)(void *owner), void *owner);
@@ -145,33 +148,36 @@ void http2_put_ref(struct http2_stream *stream, struct bytes bytes,
  * streams of the shard. Takes a reference of its own. */
 void http2_put_shared(struct http2_stream *stream, struct bytes bytes,
                       struct shared *shared);
-/* The message put last, of one byte at least, ends here: what
- * http2_queued_messages counts. */
+/* Marks the end of a message of at least one byte, for
+ * http2_queued_messages. */
 void http2_message_end(struct http2_stream *stream);
-/* A part of a body, which is made while the client takes it: a slice once
- * everything before it is on its way, and the client's windows are open. */
+/* Produces a part of a body on demand. A slice is read once all earlier data
+ * has been sent and the client's windows are open. */
 struct http2_source {
-    /* Appends the next slice, one byte at least and about `max` at most; on the
-     * shard's thread. An error resets the stream: it can't be made any more. */
+    /* Appends the next slice: at least one byte, and at most about `max`. Runs
+     * on the shard's thread. An error resets the stream. */
     int (*read)(struct http2_source *source, size_t max, struct buf *out);
-    /* It has been read to its end, or never will be. */
+    /* Called once the source is exhausted or abandoned. */
     void (*release)(struct http2_source *source);
-    size_t left; /* bytes; `read` lets it fall */
+    size_t left; /* bytes still to produce; `read` decreases it */
     size_t held; /* bytes of memory, counted in http2_backlog; constant */
 };
 
-/* Takes the source over. What is put afterwards waits until it has been read. */
+/* Queues the source and takes ownership of it. Data queued later is sent after
+ * all of the source's bytes. */
 void http2_put_source(struct http2_stream *stream, struct http2_source *source);
-/* The body is complete; `n` trailers, or none. */
+/* Ends the body, with `n` trailers (0 to 4). */
 void http2_finish(struct http2_stream *stream,
                   const struct http2_header *trailers, size_t n);
-/* RST_STREAM with an error code of HTTP/2; on_closed follows, never from inside
- * this. */
+/* Sends RST_STREAM with an HTTP/2 error code. on_closed follows, never inside
+ * this function. */
 void http2_reset(struct http2_stream *stream, uint32_t code);
 
-/* What waits on the stream's connection, of all its streams. */
+/* Returns the memory held for unsent bodies by all streams of the
+ * connection. */
 size_t http2_backlog(const struct http2_stream *stream);
-/* What has been put and not yet given to the socket. */
+/* Return the stream's queued bytes and messages not yet passed to the
+ * socket. */
 size_t http2_queued_bytes(const struct http2_stream *stream);
 size_t http2_queued_messages(const struct http2_stream *stream);
 

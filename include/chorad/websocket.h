@@ -1,23 +1,22 @@
-/* WebSocket (RFC 6455) on a connection that began with HTTP/1.1, by libwslay:
- * receives whole messages, sends messages whole or in parts, and disconnects
+/* Serves WebSocket (RFC 6455) with libwslay on an upgraded HTTP/1.1 connection.
+ * Receives whole messages, sends messages whole or in parts, and disconnects
  * clients that do not keep up.
  *
  *     websocket_accept -> on_open -> on_message* ->.
  *                             \____ on_drained* ____\-> on_closed
  *
- * Everything happens on the thread of the connection's shard. on_closed comes
- * exactly once and last; then the websocket is no more.
+ * Everything runs on the thread of the connection's shard. on_closed is called
+ * exactly once and last. The websocket is then invalid.
  *
- * Memory. What a client has under way in both directions is bounded: a message
- * by `message_max`, what waits to be sent by `queue_max` and one message or
- * part more.
- * A handler that answers messages pauses while the queue is full; what the
- * client goes on to send then fills its own socket.
+ * Memory. An incoming message is limited to `message_max`, and the send queue
+ * to `queue_max` plus one message or part. A handler that responds to messages
+ * should pause while the queue is full; TCP flow control then holds back the
+ * client.
  *
- * Time. A client that has been silent for `timeout_ms` is sent a ping. The
- * connection ends when no byte has come for as long again, and when a message
- * takes that long to come in, or nothing is taken out for that long, or a close
- * isn't answered by then. */
+ * Timeouts. A client that has been silent for `timeout_ms` is sent a ping. The
+ * connection is closed if `timeout_ms` passes with no byte after that ping,
+ * with an incoming message incomplete, with no progress in sending, or with no
+ * reply to a Close frame. */
 #ifndef CHORAD_WEBSOCKET_H
 #define CHORAD_WEBSOCKET_H
 
@@ -28,13 +27,13 @@ struct websocket;
 
 enum websocket_kind { WEBSOCKET_TEXT, WEBSOCKET_BINARY };
 
-/* Codes that say why a websocket is closed (RFC 6455, 7.4.1). Those from 3000
- * to 4999 mean what both sides agree on. */
+/* Close status codes (RFC 6455, 7.4.1). 3000 to 4999 are
+ * application-defined. */
 enum websocket_code {
     WEBSOCKET_NORMAL = 1000,
     WEBSOCKET_GOING_AWAY = 1001,
-    WEBSOCKET_NO_CODE = 1005, /* never sent: the client has given none */
-    WEBSOCKET_CUT_OFF = 1006, /* never sent: the client hasn't said goodbye */
+    WEBSOCKET_NO_CODE = 1005, /* never sent: the client gave no code */
+    WEBSOCKET_CUT_OFF = 1006, /* never sent: no Close frame was received */
     WEBSOCKET_POLICY = 1008,
     WEBSOCKET_INTERNAL = 1011,
 };
@@ -42,47 +41,45 @@ enum websocket_code {
 struct websocket_handler {
     /* Messages may be sent from here on. */
     void (*on_open)(struct websocket *ws);
-    /* The bytes are lent for the time of the call. Those of a text are UTF-8.
-     */
+    /* The bytes are valid only during the call. A text message is UTF-8. */
     void (*on_message)(struct websocket *ws, enum websocket_kind kind,
                        struct bytes message);
     /* The queue has been full, and is empty now. Optional. */
     void (*on_drained)(struct websocket *ws);
-    /* `code` is the client's. */
+    /* `code` is the close status that the client sent. */
     void (*on_closed)(struct websocket *ws, unsigned code);
 };
 
-/* Outlives the connections that it is used for. */
+/* Must outlive the connections that use it. */
 struct websocket_config {
     const struct websocket_handler *handler;
-    size_t message_max; /* a client whose message is longer is closed (1009) */
-    size_t queue_max;   /* bytes, a little for each message included */
+    size_t message_max; /* a longer message closes the connection (1009) */
+    size_t queue_max;   /* bytes, including an overhead per message */
     uint64_t timeout_ms;
 };
 
-/* Whether the request asks for a websocket, well or badly: one path may serve
- * those that do and those that don't. */
+/* True if the Upgrade header names "websocket", even if the handshake is
+ * invalid. This lets one path serve both WebSocket and plain requests. */
 bool websocket_is_asked(struct http_exchange *x);
 
-/* Answers the request, instead of http_respond. With 101 the connection speaks
- * WebSocket as soon as that is on its way: the exchange ends, then on_open is
- * called, never from inside this. `protocol` is one of those that the client
- * offers by Sec-WebSocket-Protocol, or NULL. ERR_INVALID: the handshake is none
- * of RFC 6455; the client has been told by 400 or 426, and the handler hears
- * nothing. Who may come in, from which origin, is the caller's to know before.
- */
+/* Responds to the handshake, instead of http_respond. On success it sends 101
+ * and switches to WebSocket: the exchange ends, and then on_open is called,
+ * never inside this function. `protocol` is one that the client offered in
+ * Sec-WebSocket-Protocol, or NULL. ERR_INVALID: the handshake violates RFC
+ * 6455; the client gets 400 or 426, and the handler is never called. The caller
+ * must check authorization and the origin first. */
 int websocket_accept(struct http_exchange *x,
                      const struct websocket_config *config,
                      const char *protocol, void *user);
 
-/* What was given to websocket_accept. */
+/* Returns the `user` argument of websocket_accept. */
 void *websocket_user(const struct websocket *ws);
-/* For its shard and its peer. */
+/* Returns the connection, for its shard and remote address. */
 struct connection *websocket_connection(const struct websocket *ws);
 
-/* Sends a copy of the message, behind those that wait. ERR_AGAIN: the queue is
- * full, nothing has been taken; on_drained will be called. ERR_CANCELED: it is
- * being closed. ERR_NOMEM. Calls nobody back. A text has to be UTF-8. */
+/* Queues a copy of the message; a text must be UTF-8. Never invokes a callback.
+ * ERR_AGAIN: the queue is full and nothing was queued; on_drained will be
+ * called. ERR_CANCELED: the websocket is closing. May also return ERR_NOMEM. */
 int websocket_send(struct websocket *ws, enum websocket_kind kind,
                    struct bytes message);
 /* Sends a copy of the first or next part of a message of any length, as
@@ -91,17 +88,17 @@ int websocket_send(struct websocket *ws, enum websocket_kind kind,
  * character. Errors are those of websocket_send. */
 int websocket_send_part(struct websocket *ws, enum websocket_kind kind,
                         struct bytes part);
-/* websocket_send would say ERR_AGAIN. */
+/* True if websocket_send would return ERR_AGAIN. */
 bool websocket_is_full(const struct websocket *ws);
 
-/* No on_message until websocket_resume, not even of what has come in already. A
- * client's close isn't heard meanwhile, only its leaving. */
+/* Suspends on_message until websocket_resume, even for data already received.
+ * Meanwhile a disconnect is detected, but a Close frame is not. */
 void websocket_pause(struct websocket *ws);
 void websocket_resume(struct websocket *ws);
 
-/* Closes behind the messages that wait. No message comes in any more; on_closed
- * follows when the client has answered, never from inside this. `reason`,
- * UTF-8, is copied, 123 bytes of it at most; NULL for none. A second close does
+/* Sends a Close frame after the queued messages, and delivers no more messages.
+ * on_closed follows when the client has replied, never inside this function. At
+ * most 123 bytes of `reason` (UTF-8, or NULL) are copied. A second close does
  * nothing. A message that lacks its last part stays unfinished, so the client
  * discards it. */
 void websocket_close(struct websocket *ws, unsigned code, const char *reason);

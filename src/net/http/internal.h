@@ -6,33 +6,33 @@
 #include "chorad/http.h"
 #include "chorad/http1.h"
 
-/* Embedded by each version in what it keeps of a request. */
+/* Embedded in each HTTP version's per-request state. */
 struct http_exchange {
     const struct http_service *service;
     const struct http_version *version;
     struct shard *shard;
     struct connection *connection;
     struct arena arena;
-    const char *method; /* NULL: the handler doesn't know of it */
+    const char *method; /* NULL: the handler has not seen this exchange */
     const char *path;
     const char *target; /* as sent */
     const char *query;  /* encoded; "" without one */
     void *user;
     struct http_field added[HTTP_ADDED_MAX];
     unsigned added_n;
-    unsigned head_n; /* so many of them were in the head */
-    uint64_t length; /* of the body, as announced; UINT64_MAX: not */
+    unsigned head_n; /* how many of `added` were sent as headers */
+    uint64_t length; /* announced body length; UINT64_MAX: unknown */
     size_t body_max;
     size_t body_len;
-    bool secure;    /* it came by TLS */
+    bool secure;    /* received over TLS */
     bool taken;     /* the handler wants the body */
-    bool paused;    /* but not now */
-    bool whole;     /* all of the body has come */
+    bool paused;    /* by http_pause_body */
+    bool whole;     /* the whole body has arrived */
     bool requested; /* on_request has been called */
-    bool begun;     /* a stream is the answer */
-    bool bodiless;  /* the answer has none, whatever is sent */
-    bool done;      /* the answer is complete, or never will be */
-    bool above;     /* has been over the mark of on_drained */
+    bool begun;     /* a streamed response has begun */
+    bool bodiless;  /* the response must have no body */
+    bool done;      /* the response is complete or aborted */
+    bool above;     /* the queue reached HTTP_LOW_BYTES */
     bool aborted;
 };
 
@@ -49,7 +49,7 @@ struct http_version {
     void (*abort)(struct http_exchange *x);
     /* x->paused has changed. */
     void (*pause)(struct http_exchange *x);
-    /* Both NULL: there is no other protocol to go on with. */
+    /* Both NULL if the version does not support upgrades. */
     bool (*wants_upgrade)(const struct http_exchange *x);
     void (*upgrade)(struct http_exchange *x,
                     const struct connection_protocol *protocol, void *arg);
@@ -59,49 +59,53 @@ struct http_version {
  * target is malformed, the handler wasn't called. */
 bool exchange_begin(struct http_exchange *x, const char *method,
                     const char *target, uint64_t length);
-/* The next bytes of the body, and its end; not while it is paused. */
+/* Deliver the next bytes of the body, and its end. Do not call them while the
+ * body is paused. */
 void exchange_body(struct http_exchange *x, struct bytes part);
 void exchange_whole(struct http_exchange *x);
-/* Some of what was sent has been taken. */
+/* Calls on_drained if the send queue has fallen below HTTP_LOW_BYTES. */
 void exchange_taken(struct http_exchange *x);
-/* Nothing more comes from the client. False: the answer isn't complete. */
+/* Calls on_cut at the end of the client's input. Returns whether the response
+ * is complete. */
 bool exchange_cut(struct http_exchange *x, const char *why);
-/* Tells the handler, if it knows of the exchange. */
+/* Calls on_closed if the handler has seen the exchange, and resets it for
+ * reuse. */
 void exchange_close(struct http_exchange *x);
 
-/* Now, as a field has it; of the calling thread, until the next call. */
+/* Returns the current time for a Date header. The string is thread-local, and
+ * valid until the next call. */
 const char *http_date(void);
 
 /* ---- version1.c: HTTP/1.1 on a connection ---------------------------- */
 
-/* Of a body that nobody wants; Go's server has the same. */
+/* The most bytes of an unwanted body that are discarded, as in Go's server. */
 #define UNWANTED_MAX ((size_t)256 * 1024)
 
 struct talk {
     struct http_exchange x;
-    const struct http_service *service; /* of each request at first */
+    const struct http_service *service; /* initial service of each request */
     struct connection *connection;
     struct http1_reader reader;
-    struct buf rest; /* bytes that have come too early */
-    size_t rest_at;  /* those before it are used */
+    struct buf rest; /* input that cannot be parsed yet */
+    size_t rest_at;  /* consumed bytes of `rest` */
     enum { READING, SERVING, SENDING, UPGRADING, OVER } state;
     const struct connection_protocol *next; /* after an upgrade; or NULL */
     void *next_arg;
     struct budget_reservation reservation; /* for a large body */
     size_t charged;                        /* for the first bytes of a body */
     size_t unwanted;    /* bytes of the body that were thrown away */
-    uint64_t in_by_ns;  /* when something has to have come, UINT64_MAX: never */
-    uint64_t out_by_ns; /* when it has to have been taken */
-    uint64_t written;   /* by the connection, when that was set */
-    uint64_t late_ns;   /* what the timer is set to */
+    uint64_t in_by_ns;  /* input deadline; UINT64_MAX: none */
+    uint64_t out_by_ns; /* output deadline */
+    uint64_t written;   /* connection_written when `out_by_ns` was set */
+    uint64_t late_ns;   /* deadline of the timer `late` */
     struct shard_timer late;
     bool stopped;   /* we have paused the connection */
-    bool expects;   /* the client waits for "100 Continue", or has */
-    bool continued; /* it was told */
-    bool closes;    /* the connection ends behind the answer */
+    bool expects;   /* the client sent "Expect: 100-continue" */
+    bool continued; /* "100 Continue" has been sent */
+    bool closes;    /* close the connection after the response */
     bool broken;    /* the rest of the body can't be read */
     bool ended;     /* the client sends no more */
-    bool draining;  /* the server stops */
+    bool draining;  /* the server is shutting down */
 };
 
 static inline struct talk *talk_of(struct http_exchange *x)
@@ -115,51 +119,55 @@ static inline bool talk_has_more(const struct talk *t)
     return !t->reader.whole && http1_has_body(&t->reader);
 }
 
-/* Nothing more is read, and the connection ends behind what was put. */
+/* Stops reading, and closes the connection after the queued output. */
 void talk_finish(struct talk *t);
 
 /* ---- version1_read.c: requests --------------------------------------- */
 
 extern const struct http1_events talk_events;
-/* Up to where it can be read now: the number of bytes. */
+/* Parses as much of `in` as possible now. Returns the number of bytes
+ * consumed. */
 size_t talk_read(struct talk *t, struct bytes in);
-/* Bytes that come now can be read. */
+/* True if more input can be parsed now. */
 bool talk_reads_on(const struct talk *t);
-/* The handler does not keep the body any longer. */
+/* Releases the memory budget charged for the request body. */
 void talk_release_body(struct talk *t);
-/* The handler has paused the body, or wants it again. */
+/* Applies a change of x->paused. */
 void talk_pause(struct http_exchange *x);
 
-/* ---- version1_response.c: answers -------------------------------------- */
+/* ---- version1_response.c: responses ---------------------------------- */
 
 extern const struct http_version version1;
 
-/* ---- version1_head.c: their heads ------------------------------------ */
+/* ---- version1_head.c: response heads --------------------------------- */
 
 struct head1 {
     const struct http_exchange *x;
     const struct http_response *response;
     unsigned minor; /* of the request's version */
-    bool closes;    /* the connection ends behind the answer */
+    bool closes;    /* close the connection after the response */
     bool streams;   /* the length isn't known */
     bool upgrades;  /* another protocol follows */
 };
 
 void head1_put(struct connection *connection, const struct head1 *head);
-/* The end of a body in chunks, and the fields behind it. */
+/* Queues the last chunk and the trailers. */
 void head1_put_end(struct connection *connection,
                    const struct http_exchange *x);
 
 /* ---- version1_timeouts.c: clients that are too slow ----------------------- */
 
 void talk_time_open(struct talk *t);
-/* The connection ends unless it is called again by then; UINT64_MAX: never. */
+/* Sets the input deadline to `ns` from now; UINT64_MAX clears it. The
+ * connection is aborted when it expires. */
 void talk_wait(struct talk *t, uint64_t ns);
-/* The same for what of the body is still to come, if we wait for that. */
+/* Sets the input deadline if the server is waiting for the body, else clears
+ * it. */
 void talk_wait_for_body(struct talk *t);
-/* So many bytes of it have: they buy time. */
+/* Extends the input deadline in proportion to the body bytes received. */
 void talk_body_came(struct talk *t, size_t bytes);
-/* Before something is put. */
+/* Starts the output deadline and requests output. Call it before queuing
+ * bytes. */
 void talk_begin_output(struct talk *t);
 
 #endif

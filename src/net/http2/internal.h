@@ -9,9 +9,9 @@
 
 #include <nghttp2/nghttp2.h>
 
-/* ---- rate_limit.c: what abuse costs --------------------------------------- */
+/* ---- rate_limit.c: frame rate limits --------------------------------- */
 
-/* What a client may do only so often. */
+/* The kinds of frames that are rate limited. */
 enum guard_kind {
     GUARD_RESET,
     GUARD_PING,
@@ -20,12 +20,13 @@ enum guard_kind {
     GUARD_PRIORITY,
     GUARD_WINDOW_UPDATE,
     GUARD_UNKNOWN,
-    GUARD_HEADERS, /* a header block that is no request */
-    GUARD_INVALID, /* a frame that breaks a rule, and its stream only */
+    GUARD_HEADERS, /* a header block that does not start a request */
+    GUARD_INVALID, /* a frame that causes a stream error */
     GUARD_KINDS
 };
 
-/* Leaky buckets: each event fills one up, time and our own traffic drain it. */
+/* Leaky buckets. Events fill them; time and the server's responses drain
+ * them. */
 struct guard {
     uint32_t level[GUARD_KINDS];
     uint32_t credit[GUARD_KINDS];
@@ -33,8 +34,8 @@ struct guard {
 };
 
 void guard_open(struct guard *guard, uint64_t now_ns);
-/* Once more of that kind, or what is as much work as `weight` of them: false
- * when it is too much. */
+/* Counts `weight` events of this kind. Returns false if the limit is
+ * exceeded. */
 bool guard_event(struct guard *guard, enum guard_kind kind, uint32_t weight,
                  uint64_t now_ns);
 /* A response frame with `len` body bytes was sent. Clients react with window
@@ -48,9 +49,9 @@ void guard_completed(struct guard *guard);
 /* Counts the connection's end, and logs it at a bounded rate. */
 void guard_ended(struct connection *connection, enum guard_kind kind);
 
-/* ---- field.c: what a request's fields may be ------------------------- */
+/* ---- field.c: validation of request headers -------------------------- */
 
-/* Bits of what has come of a request so far. */
+/* Flags for the headers that a request has had so far. */
 enum field_seen {
     FIELD_METHOD = 1,
     FIELD_SCHEME = 2,
@@ -59,12 +60,13 @@ enum field_seen {
     FIELD_REGULAR = 16,
 };
 
-/* False: a request with that field behind those seen is malformed. */
+/* Validates the next header and updates *seen. False: the request is
+ * malformed. */
 bool field_check(unsigned *seen, struct bytes name, struct bytes value);
-/* What content-length says; UINT64_MAX for another field. False: it says
- * nothing that could be a length. */
+/* Parses a content-length header; for any other header, *length is UINT64_MAX.
+ * Returns false if the value is invalid. */
 bool field_length(struct bytes name, struct bytes value, uint64_t *length);
-/* A request has to have a method, a scheme and a path. */
+/* True if the request has the required method, scheme and path. */
 bool field_is_whole(unsigned seen);
 
 static inline struct bytes bytes_of_rcbuf(nghttp2_rcbuf *rcbuf)
@@ -74,32 +76,32 @@ static inline struct bytes bytes_of_rcbuf(nghttp2_rcbuf *rcbuf)
     return bytes_of(vec.base, vec.len);
 }
 
-/* ---- frame_order.c: frames that the library passes over -------------------- */
+/* ---- frame_order.c: invalid frames that nghttp2 ignores -------------- */
 
 #define ORDER_RESETS 16
 
 struct order {
     int32_t newest;      /* the last stream that the client opened */
-    int32_t newest_read; /* of those that the library knows of */
-    int32_t gap_from;    /* those it skipped last; 0: none */
+    int32_t newest_read; /* the last one that nghttp2 has seen */
+    int32_t gap_from;    /* the last range of skipped IDs; 0: none */
     int32_t gap_to;
     int32_t forgotten; /* we may have reset any stream up to this one */
-    int32_t resets[ORDER_RESETS]; /* those we have reset last */
+    int32_t resets[ORDER_RESETS]; /* the streams that we reset last */
     unsigned next;
-    size_t skip; /* bytes up to the next frame's head */
+    size_t skip; /* bytes until the next frame header */
     uint8_t head[13];
     uint8_t head_n;
-    bool unread_reset; /* looked at a reset that the library hasn't had */
+    bool unread_reset; /* scanned a reset that nghttp2 has not yet seen */
 };
 
 void order_open(struct order *order);
-/* We have reset the stream. */
+/* Records that the server has reset the stream. */
 void order_reset(struct order *order, int32_t id);
-/* No more streams are taken: until it hears of that the client goes on with
- * those that it opens (RFC 9113, 6.8). */
+/* Tolerates frames for ignored streams from now on. A client keeps opening and
+ * using streams until it receives the GOAWAY (RFC 9113, 6.8). */
 void order_drain(struct order *order);
-/* Looks at the frames' heads: how many of the bytes the library may be given
- * now; order_read when it has had them. `error` ends the connection, or is
+/* Scans the frame headers, and returns how many bytes may be passed to nghttp2
+ * now; call order_read after passing them. *error is a connection error, or
  * NGHTTP2_NO_ERROR. */
 size_t frame_order_check(struct order *order, nghttp2_session *ng,
                          const uint8_t *data, size_t len, uint32_t *error);
@@ -110,22 +112,21 @@ void order_read(struct order *order);
 /* A piece of a body. */
 struct piece {
     struct piece *next;
-    struct shard *shard; /* whose memory it is */
+    struct shard *shard; /* allocated this piece */
     const uint8_t *data;
     size_t len;
-    void (*release)(void *owner); /* NULL: `copy` */
+    void (*release)(void *owner); /* NULL: the data is in `copy` */
     void *owner;
-    struct http2_source
-        *source;   /* not NULL: it makes the bytes, and `len` is 0 */
-    unsigned refs; /* one for the queue, one for each part on its way */
+    struct http2_source *source; /* if set, produces the bytes; `len` is 0 */
+    unsigned refs; /* one for the queue, one for each part being sent */
     bool ends_message;
     bool is_shared; /* `owner` is a struct budget_buffer */
     uint8_t copy[];
 };
 
 #define TRAILERS_MAX 4
-/* Fields that are kept where the library has them, which for most is its table
- * of what came before; more than that many are copied. */
+/* This many headers are referenced in nghttp2's buffers, mostly in its HPACK
+ * table. Further ones are copied. */
 #define FIELDS_KEPT 12
 
 struct kept_field {
@@ -145,8 +146,8 @@ struct http2_stream {
     struct http2_field **fields_tail;
     uint32_t header_bytes;
     unsigned seen;     /* enum field_seen */
-    uint64_t length;   /* of the body, as announced; UINT64_MAX: not */
-    uint64_t received; /* of it */
+    uint64_t length;   /* content-length; UINT64_MAX: none */
+    uint64_t received; /* body bytes so far */
     bool announced;    /* on_request has been called */
     bool remote_ended; /* on_end has been called, or can't be any more */
     bool responded;
@@ -154,22 +155,22 @@ struct http2_stream {
     bool local_ended;
     bool deferred; /* nghttp2 waits for more of the body */
     bool reset;
-    bool above; /* has been over the marks of on_drained */
+    bool above; /* the queue reached an on_drained threshold */
 
     struct piece *head;
     struct piece **tail;
     struct piece *last;
     size_t bytes;
-    size_t unread; /* bytes that sources have yet to make */
+    size_t unread; /* bytes that sources have yet to produce */
     size_t messages;
     nghttp2_nv trailers[TRAILERS_MAX];
     size_t trailers_n;
 
     /* The request's flow control. */
-    size_t unconsumed; /* bytes that the client may not send again yet */
-    size_t expected;   /* bytes of room asked for */
+    size_t unconsumed; /* received bytes not yet returned to the window */
+    size_t expected;   /* bytes requested with http2_expect */
     bool held;
-    bool waiting; /* for room */
+    bool waiting; /* for the `expected` bytes */
     struct list in_waiting;
     struct budget_reservation reservation;
 
@@ -179,7 +180,7 @@ struct http2_stream {
     bool long_lived;
     size_t charged; /* to the budget, while it is unsettled */
     uint64_t opened_ns;
-    uint64_t since_ns; /* unsettled, or heard of last */
+    uint64_t since_ns; /* when it became unsettled, or last had input */
 
     unsigned kept_n;
     struct kept_field kept[FIELDS_KEPT]; /* last: not zeroed at the start */
@@ -191,45 +192,45 @@ struct http2_session {
     const struct http2_config *config;
     struct guard guard;
     struct order order;
-    struct shard_timer timer;  /* looks after what takes too long */
+    struct shard_timer timer;  /* checks the timeouts */
     struct list all;           /* streams */
-    struct http2_stream *last; /* asked for by its id; a guess, or NULL */
-    struct list unsettled; /* whose client has yet to do something, oldest first
-                            */
+    struct http2_stream *last; /* cache of the last lookup by ID, or NULL */
+    struct list unsettled;     /* streams awaiting input, longest idle first */
     struct budget_account *account;
     struct buf unparsed; /* input that waits while the account is throttled */
     size_t unparsed_at;
     struct shard_timer resume_timer;
     size_t streams_n;
     size_t room_taken;
-    size_t backlog;        /* bytes of all streams' bodies that wait, and */
+    size_t backlog;        /* unsent body bytes of all streams */
     size_t shared_backlog; /* in addition, those in shared buffers */
-    struct list waiting;   /* for room, first come */
+    struct list waiting;   /* streams waiting in http2_expect; FIFO */
     uint64_t opened_ns;
-    uint64_t block_ns;    /* when the header block under way began; 0: none */
+    uint64_t block_ns;    /* start of the current header block; 0: none */
     uint64_t ping_ns;     /* the client's last ping */
-    uint64_t own_ping_ns; /* ours that isn't answered; 0: none */
+    uint64_t own_ping_ns; /* our unacknowledged ping; 0: none */
     unsigned strikes;     /* pings that came too soon */
-    bool sent_since_ping; /* fields or a body */
+    bool sent_since_ping; /* headers or data */
     bool pings_allowed;   /* gRPC's keepalive policy does not apply */
-    bool greeted;         /* the client's settings have come */
+    bool greeted;         /* the client's SETTINGS have arrived */
     bool draining;
     bool ending;
 };
 
-/* ---- stream.c: their life -------------------------------------------- */
+/* ---- stream.c: stream lifecycle -------------------------------------- */
 
 struct http2_stream *stream_new(struct http2_session *session, int32_t id);
-/* Tells the handler and frees it. */
+/* Calls on_closed if the handler has seen the stream, and frees the stream. */
 void stream_close(struct http2_stream *stream, bool clean);
-/* A field of the request came in. False: that was too much. */
+/* Adds a request header. Returns false if the headers exceed their size
+ * limit. */
 bool stream_add_field(struct http2_stream *stream, nghttp2_rcbuf *name,
                       nghttp2_rcbuf *value);
 /* All fields have arrived: calls the handler. */
 void stream_announce(struct http2_stream *stream);
 void stream_data(struct http2_stream *stream, struct bytes data);
 void stream_end(struct http2_stream *stream);
-/* The unsettled one that has been idle for longest, or NULL. */
+/* Returns the unsettled stream that has been idle longest, or NULL. */
 static inline struct http2_stream *stream_oldest(
     const struct http2_session *session)
 {
@@ -239,14 +240,15 @@ static inline struct http2_stream *stream_oldest(
                ? container_of(first, struct http2_stream, in_unsettled)
                : NULL;
 }
-/* Takes it out of the list of the unsettled. */
+/* Removes the stream from the unsettled list; see http2_settle. */
 void stream_settled(struct http2_stream *stream);
-/* It isn't the one that has been idle for longest any more. */
+/* Restarts the stream's idle time. */
 void stream_touch(struct http2_stream *stream);
-/* It was answered, and its client has yet to end its request. */
+/* Makes the stream unsettled again, because its response is complete but its
+ * request is not. */
 void stream_unsettled(struct http2_stream *stream);
 
-/* ---- body.c: what is sent -------------------------------------------- */
+/* ---- body.c: responses ----------------------------------------------- */
 
 extern const nghttp2_data_provider body_provider;
 /* nghttp2_send_data_callback */
@@ -256,14 +258,15 @@ void body_close(struct http2_stream *stream);
 
 /* ---- session.c ------------------------------------------------------- */
 
-/* The stream of that id, which mostly is the one asked for last; or NULL. */
+/* Returns the stream with this ID, or NULL. Caches the last lookup. */
 struct http2_stream *session_stream(struct http2_session *session, int32_t id);
 
-/* False: the connection is ending, and further input is of no use. */
+/* Passes input to nghttp2. False: the connection is closing, so further input
+ * can be discarded. */
 bool session_parse(struct http2_session *session, const uint8_t *data,
                    size_t len);
 
-/* GOAWAY with that code and text; the connection ends behind it. */
+/* Sends GOAWAY with this code and text, and then closes the connection. */
 void session_end(struct http2_session *session, uint32_t code,
                  const char *text);
 
@@ -279,22 +282,23 @@ static inline bool input_is_throttled(const struct http2_session *session)
     return session->unparsed.len > 0;
 }
 
-/* ---- settings.c: what is said before the first request --------------- */
+/* ---- settings.c: nghttp2 options and initial SETTINGS ---------------- */
 
-/* For all sessions. Never NULL. */
+/* Creates the nghttp2 options that all sessions share. Never NULL. */
 nghttp2_option *greeting_option(void);
-/* Our settings, and the connection's window. */
+/* Sends the server's SETTINGS and sets the connection's window. */
 void greeting_send(struct http2_session *session);
 
 /* ---- memory.c -------------------------------------------------------- */
 
-/* Where the library has its memory from for this session. */
+/* Returns the session's nghttp2 allocator, which uses the shard's block
+ * cache. */
 nghttp2_mem memory_of(struct http2_session *session);
 
-/* ---- timeouts.c: what takes too long ------------------------------------ */
+/* ---- timeouts.c: timeouts and keepalive ------------------------------ */
 
 void session_watch(struct http2_session *session);
-/* A ping came. */
+/* Applies gRPC's keepalive policy to a ping from the client. */
 void session_pinged(struct http2_session *session);
 
 #endif

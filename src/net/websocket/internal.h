@@ -7,10 +7,11 @@
 
 #include <wslay/wslay.h>
 
-/* A message that waits to be sent has so much beside its bytes. */
+/* The overhead that is counted for each queued message, in bytes. */
 #define MESSAGE_COST ((size_t)128)
 
-/* The longest head has 14 bytes, a whole control frame 6 and 125. */
+/* The longest frame *start*: a data frame's header (14 bytes), or a whole
+ * control frame (6 + 125 bytes). */
 #define START_MAX 131
 
 /* The outgoing message that is sent in fragments. There is at most one. */
@@ -28,40 +29,40 @@ struct websocket {
     wslay_event_context_ptr library;
     enum {
         WS_OPEN,
-        WS_CLOSING, /* we close: the client's answer is awaited */
-        WS_OVER,    /* the handler has been told, or will never be */
+        WS_CLOSING, /* waiting for the client's Close frame */
+        WS_OVER,    /* on_closed has been called */
     } state;
     struct shard_timer check;
 
     /* ---- in ---- */
-    struct buf held;                       /* read and not looked at yet, */
-    size_t held_used;                      /* but for so many bytes */
-    struct bytes feed;                     /* what the library may take now */
-    uint8_t start[START_MAX];              /* of a frame, */
-    size_t start_n;                        /* so much of it */
-    uint64_t payload_left;                 /* behind the start */
-    unsigned frames;                       /* begun in this turn */
+    struct buf held;                       /* received but not yet parsed */
+    size_t held_used;                      /* consumed bytes of `held` */
+    struct bytes feed;                     /* input available to the library */
+    uint8_t start[START_MAX];              /* start of the current frame */
+    size_t start_n;                        /* bytes in `start` */
+    uint64_t payload_left;                 /* unread bytes after the start */
+    unsigned frames;                       /* begun in this loop iteration */
     struct budget_reservation reservation; /* for a large message */
     size_t unsent_charged;
     struct buf message; /* its fragments so far */
     bool in_message;
-    bool in_control;    /* the frame is none of the message */
+    bool in_control;    /* the current frame is a control frame */
     bool paused;        /* by the handler */
-    uint64_t begun_ns;  /* when what is being read began; 0: nothing is */
-    uint64_t heard_ns;  /* when bytes last came, or could come again */
-    uint64_t pinged_ns; /* a ping of ours that nothing has come after, or 0 */
+    uint64_t begun_ns;  /* start of the current message or frame; 0: none */
+    uint64_t heard_ns;  /* when bytes last arrived, or reading resumed */
+    uint64_t pinged_ns; /* our ping with no input since, or 0 */
 
     /* ---- out ---- */
     struct fragments fragments;
     bool full;
-    unsigned close_code; /* to be sent behind the queue; 0: none, or sent */
+    unsigned close_code; /* to send after the queue; 0: none, or sent */
     char *close_reason;
-    uint64_t output_ns;  /* when the socket last had room */
-    uint64_t closing_ns; /* when the state was WS_OPEN last */
+    uint64_t output_ns;  /* when the socket was last writable */
+    uint64_t closing_ns; /* when the state left WS_OPEN */
 };
 
-/* The connection's protocol once the handshake is over; its argument is a
- * struct websocket that has its config and its user. */
+/* The connection's protocol after the handshake. Its argument is a struct
+ * websocket with `config` and `user` set. */
 extern const struct connection_protocol websocket_protocol;
 
 /* ---- fragments.c ----------------------------------------------------- */
@@ -73,16 +74,16 @@ int fragments_add(struct fragments *fragments, wslay_event_context_ptr library,
 
 /* ---- receive.c ------------------------------------------------------- */
 
-/* The library's callbacks for what comes in; their argument is the websocket.
- */
+/* Sets the library's receive callbacks, whose argument is the websocket. */
 void receive_set_callbacks(struct wslay_event_callbacks *callbacks);
-/* Reads messages, as many as may be read now, and holds the rest. */
+/* Parses as many frames as are allowed now, and buffers the rest in `held`. */
 void receive_input(struct websocket *ws, struct bytes in);
-/* A new turn: goes on with what is held. */
+/* Starts a new loop iteration's frame quota, and parses the buffered input. */
 void receive_held(struct websocket *ws);
-/* A frame may be read, in the next turn if not in this one. */
+/* True if frames may be parsed, ignoring this loop iteration's quota. */
 bool receive_is_open(const struct websocket *ws);
-/* No more may be read from the socket in this turn; in the next, if it is open. */
+/* True if the socket must not be read in this loop iteration. Reading continues
+ * in the next one if receive_is_open is true. */
 bool receive_is_held(const struct websocket *ws);
 
 #endif
