@@ -1,6 +1,7 @@
-/* Sockets: listens on the member's URLs, accepts, and hands the connections on.
+/* Listens on the member's URLs, accepts connections, and passes them to a
+ * target without reading from them.
  *
- * Everything happens on the thread of the libuv loop. Nothing is read. */
+ * Everything runs on the thread of the libuv loop. */
 #ifndef CHORAD_LISTENER_H
 #define CHORAD_LISTENER_H
 
@@ -16,36 +17,35 @@ struct listeners;
 struct listener_config {
     uv_loop_t *loop;
     bool reuse_port;    /* --socket-reuse-port */
-    bool reuse_address; /* --socket-reuse-address */
+    bool reuse_address; /* --socket-reuse-address; SO_REUSEADDR is always set */
 };
 
-/* Where a listener's connections go: takes a connected, non-blocking socket
- * over. */
+/* Receives accepted connections. `take` takes ownership of a connected,
+ * non-blocking socket. */
 struct listener_target {
     void (*take)(void *arg, int fd);
     void *arg;
 };
 
-/* Raises the soft limit of open files to the hard one, at most 2^20, and
- * returns the limit that holds now. */
+/* Raises the soft limit on open files to the hard limit, at most 2^20, and
+ * returns the resulting limit. */
 uint64_t listener_raise_fd_limit(void);
 
 struct listeners *listeners_open(const struct listener_config *config);
 
-/* Listens on "http://host:port", "unix://path" (a socket file left behind is
- * replaced); https and unixs are the same here, TLS is the target's business.
- * "0.0.0.0" and no host take IPv4 and IPv6, where the machine has it; so does
- * "::", which needs it. Port 0 takes a free one. ERR_INVALID for what isn't such
- * a URL, ERR_IO, ERR_BUSY (the address is in use) with a text. */
+/* Listens on "http://host:port" or "unix://path", replacing a stale socket
+ * file. https and unixs are treated the same, because the target handles TLS.
+ * "0.0.0.0" and an empty host accept IPv4 and, if available, IPv6. "::" also
+ * accepts both, but requires IPv6. Port 0 selects a free port. Errors:
+ * ERR_INVALID (bad URL), ERR_BUSY (address in use), ERR_IO. */
 int listeners_add(struct listeners *listeners, const char *url,
                   const struct listener_target *target, struct errmsg *msg);
 
 /* The port of the n-th listener; 0 for a unix socket. */
 uint16_t listeners_port(const struct listeners *listeners, size_t n);
 
-/* Stops listening; handed-over connections are none of its business any more.
- * `closed` is called from the loop when all is gone and they have been
- * freed. */
+/* Stops listening; accepted connections are not affected. The loop calls
+ * `closed` once all handles are closed, and frees `listeners`. */
 void listeners_close(struct listeners *listeners, void (*closed)(void *arg),
                      void *arg);
 

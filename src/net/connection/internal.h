@@ -14,16 +14,17 @@
 #include <sys/uio.h>
 #include <uv.h>
 
-/* Small output is copied into such pieces. */
+/* Small writes are copied into chunks of this size. */
 #define CHUNK_BYTES ((size_t)16 * 1024)
-/* A connection's turn. All others of its shard wait meanwhile: to read so much of
- * a long answer from the store and write it takes 0.1 ms. */
+/* The limits per connection and loop iteration, which bound the delay for the
+ * shard's other connections. Reading this much of a long response from the
+ * store and writing it takes 0.1 ms. */
 #define INPUT_BYTES ((size_t)16 * 1024)
 #define OUTPUT_BYTES ((size_t)64 * 1024)
-/* Pieces that leave by one writev. */
+/* The most pieces per writev. */
 #define VECTORS 64
-/* All that one read can bring of plaintext: with the record that its first
- * bytes complete. */
+/* The most plaintext that one read can yield, including the buffered record
+ * that its first bytes complete. */
 #define PLAIN_BYTES (INPUT_BYTES + TLS_RECORD_MAX)
 
 struct chunk {
@@ -31,16 +32,16 @@ struct chunk {
     uint8_t data[CHUNK_BYTES];
 };
 
-/* A stretch of output: of a chunk, or of the protocol's memory. */
+/* A contiguous range of output, in a chunk or in the protocol's memory. */
 struct stretch {
     const uint8_t *data;
     size_t len;
-    struct chunk *chunk; /* given back with its last stretch, or NULL */
+    struct chunk *chunk; /* released after this stretch, or NULL */
     void (*release)(void *owner);
     void *owner;
 };
 
-/* What waits for the socket, in order: a ring that grows. */
+/* The queue of unsent output: a growable ring. */
 struct output {
     struct stretch *ring;
     size_t cap; /* a power of two */
@@ -49,17 +50,17 @@ struct output {
     size_t bytes;
     struct chunk *open; /* the chunk that is being filled */
     size_t filled;
-    uint64_t written; /* to the socket, ever */
+    uint64_t written; /* total bytes written to the socket */
 };
 
-/* What a connection with TLS has besides, once its handshake is done. */
+/* The TLS state of a connection after its handshake. */
 struct secure {
     struct connection *connection;
     const struct connection_tls *settings;
     struct tls_session *session;
-    struct output out; /* ciphertext; the connection's own has plaintext */
+    struct output out; /* ciphertext; connection.out holds the plaintext */
     struct shard_timer recheck;
-    bool finished; /* the end of the stream has been put */
+    bool finished; /* close_notify has been queued */
 };
 
 /* Free blocks of one size. */
@@ -77,10 +78,10 @@ struct connection {
     const struct connection_protocol *protocol;
     void *state;
     int fd;
-    int events; /* what `poll` is set to */
+    int events; /* the events that `poll` watches */
     struct output out;
-    struct secure *secure; /* NULL: what is put leaves as it is */
-    struct list link;      /* in the shard's list of all */
+    struct secure *secure; /* NULL: no TLS */
+    struct list link;      /* in shard.all */
     struct connection *next_dirty;
     struct connection *next_dying;
     struct shard_timer linger;
@@ -90,14 +91,14 @@ struct connection {
     uint64_t read_bytes;
     uint64_t checked_bytes; /* read and written, at the last stall check */
     char *peer;
-    bool dirty;        /* in the list of those that want output */
+    bool dirty;        /* in shard.dirty: it wants output */
     bool paused;       /* by the protocol */
-    bool blocked;      /* the socket takes no more for now */
+    bool blocked;      /* the socket's send buffer is full */
     bool finishing;    /* closes when the output is empty */
     bool lingering;    /* the socket is shut for sending */
-    bool aborted;      /* in the list of the dying */
-    bool peer_ended;   /* all has been read */
-    bool end_notified; /* the protocol knows that the peer leaves */
+    bool aborted;      /* in shard.dying */
+    bool peer_ended;   /* the end of input has been read */
+    bool end_notified; /* the protocol's `end` has been called */
 };
 
 struct shard {
@@ -112,21 +113,22 @@ struct shard {
     uv_check_t check;
     uv_idle_t again; /* keeps the loop from sleeping */
     uv_timer_t clock;
-    uint64_t clock_at_ns; /* what `clock` is set to; UINT64_MAX: nothing */
+    uint64_t clock_at_ns; /* deadline of `clock`; UINT64_MAX: stopped */
     uint64_t now_ns;
-    uint64_t turn_ns;               /* when this turn began */
-    struct metric_histogram *turns; /* how long they take; of all shards */
-    bool slept;                     /* `now_ns` is of the turn before */
+    uint64_t turn_ns;               /* when this iteration began */
+    struct metric_histogram *turns; /* iteration durations, of all shards */
+    bool slept;                     /* `now_ns` is from the last iteration */
     struct queue posted;
     atomic_bool pending; /* `posted` isn't empty */
     atomic_bool asleep;  /* the thread may be waiting for an event */
     struct heap timers;
-    struct list all; /* connections, those first that were heard of last */
+    struct list all; /* connections, most recent input first */
     struct connection *dirty;
     struct connection **dirty_tail;
     struct connection *dying;
-    bool shared_out; /* those in both lists have had their share of this turn */
-    struct chunk *chunks; /* a few to use again */
+    /* `dirty` and `dying` have had their share of this iteration */
+    bool shared_out;
+    struct chunk *chunks; /* a small cache for reuse */
     size_t chunks_n;
     struct free_list blocks[BLOCK_SIZES];
     uint8_t *input; /* INPUT_BYTES to read into */
@@ -154,7 +156,7 @@ struct shards {
     struct shard *list;
     unsigned n;
     atomic_uint next;
-    atomic_size_t connections_n; /* taken and not buried */
+    atomic_size_t connections_n; /* accepted and not yet destroyed */
     struct handshake_pool *pool;
     struct budget budget;
     struct budget_gauge gauges[BUDGET_KINDS];
@@ -165,28 +167,28 @@ struct shards {
 /* ---- event_loop.c: the loop of a shard ------------------------------------- */
 
 void shard_loop_open(struct shard *shard);
-/* Takes the time, if this is the first that happens in a turn. */
+/* Updates `now_ns` if this is the first event of the loop iteration. */
 void shard_turn(struct shard *shard);
-/* Until shard_loop_stop, and then until all handles are closed. */
+/* Runs until shard_loop_stop has been called and all handles are closed. */
 void shard_loop_run(struct shard *shard);
 void shard_loop_stop(struct shard *shard);
 void shard_loop_close(struct shard *shard);
 
 /* ---- connection.c ---------------------------------------------------- */
 
-/* Makes a connection of the socket and starts to read. */
+/* Creates a connection for the socket and starts reading. */
 void connection_open(struct shard *shard, int fd,
                      const struct connection_protocol *protocol, void *arg);
-/* Lets the protocol put out, and writes. True: it would go on, but its turn is
- * over. */
+/* Calls the protocol's `output` and writes to the socket. Returns true if more
+ * output remains for the next loop iteration. */
 bool connection_flush(struct connection *connection);
-/* Ends the idle connection of the shard that hasn't been heard of for longest.
- * False: it has found none. */
+/* Closes the shard's idle connection with the oldest input. Returns false if it
+ * finds none among the 256 oldest connections. */
 bool connection_evict(struct shard *shard);
-/* The peer sends no more. */
+/* Handles the end of the peer's input. */
 void connection_peer_ended(struct connection *connection);
-/* Ends those that were aborted: one at least, and more until it is later than
- * until_ns. */
+/* Destroys aborted connections: at least one, and more until `until_ns` has
+ * passed. Those still in the dirty list wait for a later call. */
 void connection_destroy(struct shard *shard, uint64_t until_ns);
 
 /* ---- overload.c ------------------------------------------------------ */
@@ -200,66 +202,69 @@ void overload_schedule(struct shard *shard);
 
 void output_put(struct output *out, struct shard *shard, const void *data,
                 size_t len);
-/* The first pieces, VECTORS and `room` bytes at most. */
+/* Fills `vectors` with the first pieces, at most VECTORS pieces and `room`
+ * bytes. Returns their number, and stores their size in *bytes. */
 size_t output_peek(struct output *out, struct iovec *vectors, size_t room,
                    size_t *bytes);
-/* So many bytes at the beginning are done with. */
+/* Removes `bytes` bytes from the front of the queue. */
 void output_drop(struct output *out, struct shard *shard, size_t bytes);
-/* Writes as much as the socket takes: 0, or an errno; EAGAIN when something is
- * left. */
+/* Writes as much as the socket accepts. Returns 0 or an errno value: EAGAIN if
+ * output remains. */
 int output_write(struct output *out, struct shard *shard, int fd);
 void output_close(struct output *out, struct shard *shard);
-/* Frees the chunks kept to use again. */
+/* Frees the shard's cached chunks. */
 void output_close_pool(struct shard *shard);
 
 /* ---- tls_io.c: a connection with TLS -------------------------------------- */
 
-/* From here on the connection speaks through the session, which is taken over.
- * What was put before leaves as it is. */
+/* Routes all further I/O through `session`, and takes ownership of it. Output
+ * that is already queued is sent unchanged. */
 void secure_open(struct connection *connection,
                  const struct connection_tls *settings,
                  struct tls_session *session);
 void secure_close(struct connection *connection);
 /* Decrypts what has been read, and gives it to the protocol. */
 void secure_input(struct connection *connection, struct bytes in);
-/* Encrypts a turn's worth of output and writes it: as output_write. */
+/* Encrypts one loop iteration's share of the output and writes it. Returns as
+ * output_write does. */
 int secure_write(struct connection *connection);
 
-/* ---- handshake_pool.c: threads for their public-key work ---------------------- */
+/* ---- handshake_pool.c: threads for TLS handshakes -------------------- */
 
 struct handshake_job {
     struct handshake_job *next;
     void (*run)(struct handshake_job *job); /* on one of the threads */
     struct shard *shard;
-    struct shard_task done; /* posted there behind it */
-    bool dropped;           /* it was never run, as the shards close */
+    struct shard_task done; /* posted to `shard` afterwards */
+    bool dropped;           /* not run, because of shutdown */
 };
 
 struct handshake_pool *handshake_pool_new(void);
-/* Any shard. False: too many wait already. */
+/* Queues the job, from any shard. False if the pool is full or stopped. */
 bool handshake_pool_start(struct handshake_pool *pool,
                           struct handshake_job *job);
-/* Ends the threads. All jobs have been posted back then, later ones aren't
- * taken. */
+/* Joins the threads. All jobs have then been posted back to their shards, and
+ * new ones are refused. */
 void handshake_pool_stop(struct handshake_pool *pool);
 void handshake_pool_free(struct handshake_pool *pool);
 
 /* ---- tls_rejection.c ------------------------------------------------------------ */
 
-/* Logs that a client wasn't let in, as etcd does, so many lines a second at
- * most. `session` may be NULL. */
+/* Logs a rejected client as etcd does, at most 10 lines per second. `session`
+ * may be NULL. */
 void refusal_log(struct connection *connection,
                  const struct tls_session *session, const char *reason);
-/* The same of one whose certificate is no longer good. */
+/* Logs a client whose certificate is no longer valid. */
 void refusal_log_recheck(struct connection *connection,
                          const struct tls_session *session, const char *reason);
-/* "read tcp 127.0.0.1:2379->127.0.0.1:40312: i/o timeout" */
+/* Logs a handshake timeout:
+ * "read tcp 127.0.0.1:2379->127.0.0.1:40312: i/o timeout" */
 void refusal_log_timeout(struct connection *connection,
                          const struct tls_session *session);
 
 /* ---- memory.c -------------------------------------------------------- */
 
-/* Frees the blocks kept to use again. */
+/* Frees the shard's cached blocks. */
 void memory_close(struct shard *shard);
 
 #endif

@@ -18,8 +18,8 @@ struct listener_address {
         struct sockaddr_un un;
     } u;
     socklen_t len;
-    /* The address is "::" and stands for all there are: where there is no
-     * IPv6, those of IPv4 are all. */
+    /* The address is "::" and means all interfaces. Without IPv6, the listener
+     * falls back to 0.0.0.0. */
     bool either;
     char text[128]; /* "127.0.0.1:2379", or the path */
 };
@@ -36,9 +36,9 @@ struct listeners {
     struct listener_config config;
     struct listener **listeners;
     size_t listeners_n;
-    uv_timer_t pause; /* listening goes on */
+    uv_timer_t pause; /* resumes accepting after a pause */
     bool paused;
-    uint64_t logged_at_ms; /* of the last line about having to pause */
+    uint64_t logged_at_ms; /* time of the last warning about a pause */
     unsigned handles;      /* libuv handles that are still open */
     void (*closed)(void *arg);
     void *closed_arg;
