@@ -1,6 +1,6 @@
-/* TLS by OpenSSL: certificates and the checks of them, and sessions that turn
- * ciphertext into plaintext and back. For every connection of the server: those
- * of clients, those between members in both directions, those that tools make.
+/* Implements TLS with OpenSSL: loads and verifies certificates, and runs
+ * sessions that convert between ciphertext and plaintext. It serves client
+ * connections, peer connections in both directions, and the tools.
  *
  *    files --tls_open, tls_reload--> struct tls
  *                                        | tls_accept, tls_connect
@@ -8,26 +8,25 @@
  *    socket --> tls_handshake, tls_read  session --> plaintext
  *    socket <-- tls_output's `put`       session <-- tls_write
  *
- * A connection of the server's side:
+ * The server side of a connection:
  *
  *    session = tls_accept(tls, now_s);
  *    tls_output(session, put, connection);
- *    err = tls_handshake(session, &in);       until it isn't ERR_AGAIN
+ *    err = tls_handshake(session, &in);       repeat while ERR_AGAIN
  *    do err = tls_read(session, &in, to, room, &len); while (len > 0);
  *    tls_write(session, pieces, n);
  *    tls_finish(session);
  *    tls_session_close(session);
  *
- * There are no sockets, threads or timers in here: bytes and the time are
- * arguments, and what has to be looked up is handed in. The limit on the
- * duration of a handshake is the connection's.
+ * The module has no sockets, threads or timers. The caller supplies bytes, the
+ * time and DNS results, and enforces the handshake timeout.
  *
- * Threads. A struct tls can be used by any thread, unless a function says
- * otherwise. A session is used by one thread at a time and may move to another:
- * the handshake, whose public-key work takes up to milliseconds, belongs on a
- * worker, the rest on the thread of the connection.
+ * Threads. Any thread may use a struct tls, unless a function states otherwise.
+ * A session is used by one thread at a time and may move to another. Run the
+ * handshake, whose public-key work takes up to milliseconds, on a worker, and
+ * the rest on the connection's thread.
  *
- * Texts of errors are etcd's, which has most of them from Go's crypto/tls. */
+ * Error messages are etcd's, most of which come from Go's crypto/tls. */
 #ifndef CHORAD_TLS_H
 #define CHORAD_TLS_H
 
@@ -49,38 +48,39 @@ struct tls_list {
 
 /* ---- settings ---------------------------------------------------------- */
 
-/* What flags say about one kind of connection, in both directions. Files and
- * versions may be NULL or "". Lent for the time of a call. */
+/* The TLS flags for one kind of connection, incoming and outgoing. Files and
+ * versions may be NULL or "". Functions borrow the settings only during the
+ * call. */
 struct tls_settings {
-    const char *cert_file; /* in PEM, intermediates behind it */
+    const char *cert_file; /* PEM: the leaf, then any intermediates */
     const char *key_file;
-    const char *client_cert_file; /* for dialing; else cert_file is shown */
+    const char *client_cert_file; /* for dialing; defaults to cert_file */
     const char *client_key_file;
-    /* The authorities that certificates of the other side are checked against.
-     * If given, clients without a certificate are refused. */
+    /* The CAs that verify the remote side's certificate. If set, clients
+     * without a certificate are refused. */
     const char *trusted_ca_file;
-    /* PEM with any number of lists, or DER. */
+    /* PEM with any number of CRLs, or DER. */
     const char *crl_file;
-    /* Clients without a certificate are refused; without trusted_ca_file it is
-     * checked against the system's authorities. */
+    /* Refuse clients without a certificate. Without trusted_ca_file, the
+     * system's CAs verify it. */
     bool client_cert_auth;
     /* tls_check_address accepts every address. */
     bool skip_client_san_verify;
-    /* When dialing, the server's certificate isn't checked: members with
-     * self-signed certificates (--peer-auto-tls) can't know each other's. */
+    /* When dialing, do not verify the server's certificate. Members with
+     * self-signed certificates (--peer-auto-tls) cannot verify each other. */
     bool skip_server_verify;
     /* For dialing only, as tools do: the certificate may be missing. */
     bool client_only;
     /* The server's side selects HTTP/2 (ALPN "h2") when a client offers it. */
     bool http2;
-    /* HTTP is served besides gRPC: HTTP/2 then requires one certain cipher
-     * suite. */
+    /* HTTP is served as well as gRPC, so `cipher_suites` must include an ECDHE
+     * AES_128_GCM_SHA256 suite, which HTTP/2 requires. */
     bool serves_http;
-    /* The certificate of the other side has to have one of these as its common
-     * name, or as a host name. Giving both is an error. */
+    /* The remote certificate must have one of these as its common name, or as a
+     * host name. Setting both lists is an error. */
     struct tls_list allowed_cns;
     struct tls_list allowed_hostnames;
-    /* By Go's names; empty: the usual ones. Those of TLS 1.3 are always on. */
+    /* Go's names; empty selects the defaults. TLS 1.3 suites are always on. */
     struct tls_list cipher_suites;
     const char *min_version; /* "TLS1.2", "TLS1.3" */
     const char *max_version;
@@ -89,42 +89,42 @@ struct tls_settings {
     uint64_t recheck_ms;
 };
 
-/* Versions and cipher suites: what can be checked without a file. tls_open does
- * it, too. */
+/* Validates the versions and cipher suites without reading a file. tls_open
+ * also does this. */
 int tls_check_settings(const struct tls_settings *settings, struct errmsg *msg);
 
 enum tls_listener { TLS_CLIENTS, TLS_PEERS, TLS_METRICS };
 
-/* Whether a listener with TLS on `url` has its certificate; for peers `url` is
- * host and port. */
+/* ERR_INVALID if the TLS listener on `url` has neither a certificate nor a key
+ * configured. For peers, `url` is host:port. */
 int tls_check_listener(const struct tls_settings *settings,
                        enum tls_listener kind, const char *url,
                        struct errmsg *msg);
 
-/* "cert = C, key = K, client-cert=, ...", as etcd logs it. Fresh memory. */
+/* Returns "cert = C, key = K, client-cert=, ...", as etcd logs it. The caller
+ * frees the result. */
 char *tls_settings_text(const struct tls_settings *settings);
 
 /* ---- certificates in use ----------------------------------------------- */
 
-/* Reads and checks everything that the settings name, which are copied. The
- * time is in seconds since 1970 here and below. Blocks for the disk. An expired
- * certificate is no error: see tls_expires_s. */
+/* Copies the settings, and reads and validates their files. Here and below,
+ * times are seconds since 1970. Blocks on disk I/O. An expired certificate is
+ * not an error: see tls_expires_s. */
 int tls_open(const struct tls_settings *settings, int64_t now_s,
              struct tls **out, struct errmsg *msg);
-/* Sessions may outlive it. */
+/* Frees `tls`. Its sessions remain valid. */
 void tls_close(struct tls *tls);
 
-/* Reads the files again. If their content has changed, also because a symbolic
- * link points elsewhere now, new sessions use the new one, and *changed is
- * true. Sessions that are open go on.
+/* Reads the files again. If their content has changed, including through a new
+ * symbolic link target, new sessions use it and *changed is true. Open sessions
+ * are not affected.
  *
- * If the new content can't be used, the old one stays in use. That is returned
- * as an error once, by the second call that finds the same: the first may have
- * come between the writing of two files that belong together.
+ * If the new content is unusable, the old content stays in use. The error is
+ * returned once, by the second call that sees the same content, because the
+ * first may have run between the writes of two related files.
  *
- * Changed authorities or revocation lists end the resumption of older sessions.
- * To be called every few seconds, by one thread at a time; blocks for the
- * disk. */
+ * Sessions from before a change of CAs or CRLs cannot be resumed. Call this
+ * every few seconds, from one thread at a time. Blocks on disk I/O. */
 int tls_reload(struct tls *tls, int64_t now_s, bool *changed,
                struct errmsg *msg);
 
@@ -138,50 +138,49 @@ enum tls_file {
     TLS_FILES_N
 };
 
-/* When the first certificate in the file expires, or the next update of the
- * first revocation list is due. 0: there is no such file, or nothing in it
- * expires. */
+/* Returns the earliest certificate expiry, or CRL next update, in the file. 0
+ * if the file is not configured or nothing in it expires. */
 int64_t tls_expires_s(struct tls *tls, enum tls_file file);
 
 /* ---- sessions ---------------------------------------------------------- */
 
-/* Is this the first byte of TLS, and not of plain HTTP? */
+/* True if `byte` begins a TLS handshake record, rather than plain HTTP. */
 bool tls_is_first_byte(uint8_t byte);
 
-/* The server's side of one connection. Never NULL. */
+/* Creates a server session. Never NULL. */
 struct tls_session *tls_accept(struct tls *tls, int64_t now_s);
-/* The client's side. `host`, a name or an address without brackets, has to be
- * in the server's certificate. */
+/* Creates a client session. The server's certificate must match `host`, a name
+ * or an address without brackets. */
 struct tls_session *tls_connect(struct tls *tls, const char *host,
                                 int64_t now_s);
 void tls_session_close(struct tls_session *session);
 
-/* Where ciphertext goes from now on: `put` is called from inside the functions
- * below, with bytes lent for the time of the call, and takes all of them. To be
- * set before the handshake, and again when another thread goes on. tls_read
- * puts out bytes, too (alerts, new keys): a connection whose output is stuck
- * should stop reading. */
+/* Sets the receiver of ciphertext. The functions below call `put`, which must
+ * consume all bytes before it returns. Set it before the handshake, and again
+ * when the session moves to another thread. tls_read also produces output
+ * (alerts, key updates), so a connection whose output is blocked should stop
+ * reading. */
 void tls_output(struct tls_session *session,
                 void (*put)(void *arg, struct bytes ciphertext), void *arg);
 
-/* How many bytes at the begin of the ciphertext are whole records. A step of the
- * handshake is worth a hop to a worker and back with one at least, and is given
- * those alone: it would take a part of the next as well, and nobody could tell
- * where the record after that begins. */
+/* Returns the length of the complete records at the start of `in`. Hand a
+ * handshake step to a worker only with at least one complete record, and pass
+ * only complete records: tls_handshake would also consume a partial one, and
+ * the caller would lose track of the record boundaries. */
 size_t tls_whole_records(struct bytes in);
 /* The length of the longest record. */
 #define TLS_RECORD_MAX ((size_t)5 + (1 << 14) + 2048)
 
-/* Continues the handshake with what has come in, and advances `in` past what it
- * has read. 0: the handshake is complete, and the rest of `in` is for tls_read.
- * ERR_AGAIN: all of `in` has been read, more is needed. ERR_INVALID: it has
- * failed, see tls_reason; the output holds an alert that should still be sent.
- * The client's side begins with an empty `in`. */
+/* Continues the handshake, and advances `in` past the consumed bytes. 0: the
+ * handshake is complete, and the rest of `in` is for tls_read. ERR_AGAIN: all
+ * of `in` was consumed, and more is needed. ERR_INVALID: it failed, see
+ * tls_reason; the output holds an alert that should still be sent. A client
+ * starts with an empty `in`. */
 int tls_handshake(struct tls_session *session, struct bytes *in);
 
-/* Decrypts into `to`, and advances `in`. To be called again until *len is 0:
- * then all of `in` has been read, or the other side has ended (tls_is_ended).
- * ERR_INVALID: see tls_reason; *len is 0 then. */
+/* Decrypts up to `room` bytes into `to`, and advances `in`. Repeat until *len
+ * is 0: then all of `in` is consumed, or the remote side has closed
+ * (tls_is_ended). On ERR_INVALID, *len is 0; see tls_reason. */
 int tls_read(struct tls_session *session, struct bytes *in, uint8_t *to,
              size_t room, size_t *len);
 
@@ -190,15 +189,14 @@ int tls_read(struct tls_session *session, struct bytes *in, uint8_t *to,
 int tls_write(struct tls_session *session, const struct iovec *pieces,
               size_t n);
 
-/* Puts out the orderly end of the stream (close_notify), after the last
- * tls_write. */
+/* Sends close_notify. Call it after the last tls_write. */
 void tls_finish(struct tls_session *session);
-/* The other side has ended its stream. A connection that closes without that
- * was cut off. */
+/* True if the remote side has sent close_notify. A connection that closes
+ * without it was truncated. */
 bool tls_is_ended(const struct tls_session *session);
 
-/* Why the session has failed: "remote error: tls: bad certificate". Lives with
- * the session; NULL: it hasn't. */
+/* Returns why the session failed, such as "remote error: tls: bad certificate",
+ * or NULL if it has not. The session owns the string. */
 const char *tls_reason(const struct tls_session *session);
 
 /* ALPN has selected HTTP/2. */
@@ -206,7 +204,7 @@ bool tls_speaks_http2(const struct tls_session *session);
 /* HTTP/2 prohibits the selected cipher suite (RFC 9113, 9.2.2): etcd ends such
  * a connection with INADEQUATE_SECURITY, unless it serves gRPC alone. */
 bool tls_is_weak_for_http2(const struct tls_session *session);
-/* The name that the client has asked for (SNI), or NULL. */
+/* Returns the server name that the client requested (SNI), or NULL. */
 const char *tls_server_name(const struct tls_session *session);
 
 /* ---- the other side's certificate -------------------------------------- */
@@ -217,32 +215,31 @@ struct tls_identity {
     struct tls_list ip_addresses;
 };
 
-/* The names in the other side's certificate, if that is signed by a trusted
- * authority, else NULL. Lives with the session. After a handshake that has
- * failed because of the name or a revocation it is there as well, for the
- * log. */
+/* Returns the names in the remote certificate if a trusted CA signed it, else
+ * NULL. The session owns them. For logging, they are also available after a
+ * handshake that failed because of a disallowed name or a revocation. */
 const struct tls_identity *tls_identity(const struct tls_session *session);
 
-/* In how many milliseconds tls_recheck should be called for the session, by the
- * settings; 0: never, or the other side has shown no certificate. */
+/* Returns the configured interval for tls_recheck; 0 if rechecks are off or the
+ * session has no verified remote certificate. */
 uint64_t tls_recheck_ms(const struct tls_session *session);
-/* Checks the certificate of an open session again, against the files that `tls`
- * uses now: authorities, expiry, revocation. ERR_INVALID with the reason. As
- * expensive as in the handshake. */
+/* Verifies an open session's remote certificate again with the current files of
+ * `tls`: CAs, expiry and revocation. ERR_INVALID with the reason. Costs as much
+ * as the verification in a handshake. */
 int tls_recheck(const struct tls_session *session, struct tls *tls,
                 int64_t now_s, struct errmsg *msg);
 
-/* What the resolver has found for a client's address and names. */
+/* DNS results for a client's address and certificate names. */
 struct tls_lookups {
-    struct tls_list names;     /* of the address; a dot at the end is fine */
-    struct tls_list addresses; /* of all the identity's dns_names but "*.x" */
-    const char *error;         /* of the last look-up that failed, or NULL */
+    struct tls_list names;     /* reverse lookup; may end with a dot */
+    struct tls_list addresses; /* of all dns_names except wildcards */
+    const char *error;         /* of the last failed lookup, or NULL */
 };
 
-/* Whether the client's certificate fits the address `ip` that it connects from,
- * as members ask of each other. 0: it does, or has no names; ERR_INVALID with
- * the reason; ERR_AGAIN, only without `lookups`: the names have to be looked
- * up. */
+/* Checks that the client's certificate matches its source address `ip`, as
+ * peers require. Returns 0 if it matches or has no names, else ERR_INVALID with
+ * the reason. If `lookups` is NULL, ERR_AGAIN means that the caller must
+ * resolve the names and call again. */
 int tls_check_address(const struct tls_session *session, const char *ip,
                       const struct tls_lookups *lookups, struct errmsg *msg);
 
@@ -258,7 +255,7 @@ void tls_pair_close(struct tls_pair *pair);
 enum tls_use {
     TLS_USE_SERVER = 1 << 0,
     TLS_USE_CLIENT = 1 << 1,
-    TLS_USE_CA = 1 << 2, /* signs others */
+    TLS_USE_CA = 1 << 2, /* signs other certificates */
 };
 
 struct tls_request {
@@ -275,10 +272,10 @@ struct tls_request {
 int tls_issue(const struct tls_request *request, const struct tls_pair *ca,
               struct tls_pair *out, struct errmsg *msg);
 
-/* Makes the self-signed certificate of --auto-tls, with etcd's properties, as
- * <dir>/cert.pem and <dir>/key.pem, unless both are there and good for another
- * month. To be called at the start and once a day, with tls_reload after it.
- * Makes `dir`, too; logs what it makes. */
+/* Creates the self-signed certificate of --auto-tls, with etcd's properties, as
+ * <dir>/cert.pem and <dir>/key.pem, unless both exist and are valid for 30 more
+ * days. Also creates `dir`, and logs the new files. Call it at startup and once
+ * a day, followed by tls_reload. */
 int tls_make_auto(const char *dir, const struct tls_list *hosts, uint64_t years,
                   int64_t now_s, struct errmsg *msg);
 

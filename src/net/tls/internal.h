@@ -1,23 +1,23 @@
 /* Declares the internal interfaces of the TLS module.
  *
  * settings.c  versions, cipher suites, all checks that need no file
- * files.c     the content of the files, and its digests
+ * files.c     reads the files and computes their digests
  * pem_block.c splits PEM files into blocks
  * pem.c       parses certificates and revocation lists
  * key_pair.c  parses a certificate chain and its key
  * groups.c    chooses the key exchange groups
- * context.c   OpenSSL's contexts made of those
- * tls.c       the context in use, and its replacement
+ * context.c   builds OpenSSL's contexts
+ * tls.c       holds and replaces the current context
  * session.c   handshake, reading, writing
  * hello.c     versions and protocols that a client offers
  * verify.c    verifies certificates
  * chain.c     finds a path to a trusted CA
  * crl.c       revocation lists
- * identity.c  the names in a certificate
- * names.c     whether they match
- * reason.c    OpenSSL's errors in etcd's words
- * issue.c     makes certificates
- * auto.c      those of --auto-tls */
+ * identity.c  extracts the names in a certificate
+ * names.c     matches those names
+ * reason.c    translates OpenSSL's errors to etcd's messages
+ * issue.c     creates certificates
+ * auto.c      creates the certificates of --auto-tls */
 #ifndef CHORAD_TLS_INTERNAL_H
 #define CHORAD_TLS_INTERNAL_H
 
@@ -34,30 +34,30 @@
 /* Copies into the arena; NULL becomes "". */
 void settings_copy(struct tls_settings *to, const struct tls_settings *from,
                    struct arena *arena);
-/* Files that have to be given together, or can't be. */
+/* Rejects invalid combinations, such as a certificate without a key. */
 int settings_check_files(const struct tls_settings *settings,
                          struct errmsg *msg);
-/* OpenSSL's number; 0 for "". The settings have been checked. */
+/* Returns OpenSSL's constant for a validated version name; 0 for "". */
 int settings_version(const char *text);
-/* For SSL_CTX_set_cipher_list, in fresh memory; "" if only suites of TLS 1.3
- * were chosen. */
+/* Returns the list for SSL_CTX_set_cipher_list, which the caller frees; "" if
+ * only TLS 1.3 suites were chosen. */
 char *settings_ciphers(const struct tls_settings *settings);
-/* Clients have to present a certificate. */
+/* True if clients must present a certificate. */
 bool settings_demand_cert(const struct tls_settings *settings);
 
 /* ---- files.c ------------------------------------------------------------- */
 
 struct files {
     struct buf data[TLS_FILES_N];
-    uint8_t digest[DIGEST_BYTES];       /* of all, readable or not */
-    uint8_t trust_digest[DIGEST_BYTES]; /* of authorities and lists */
+    uint8_t digest[DIGEST_BYTES];       /* of all files, readable or not */
+    uint8_t trust_digest[DIGEST_BYTES]; /* of the CA and CRL files */
 };
 
-/* Reads all files that are named. After an error the digests are set as well,
- * and files_close has to be called. */
+/* Reads all configured files. Even after an error, the digests are set and
+ * files_close must be called. */
 int files_read(struct files *files, const struct tls_settings *settings,
                struct errmsg *msg);
-/* Wipes the keys. */
+/* Wipes and frees the contents. */
 void files_close(struct files *files);
 
 /* ---- pem_block.c --------------------------------------------------------- */
@@ -119,7 +119,8 @@ struct pair {
     EVP_PKEY *key;
 };
 
-/* To be closed after an error as well. */
+/* Parses a certificate chain and its key. Call pair_close even after an
+ * error. */
 int pair_parse(struct pair *pair, struct pem_file cert, struct pem_file key,
                struct errmsg *msg);
 void pair_close(struct pair *pair);
@@ -134,28 +135,28 @@ struct context {
     atomic_uint refs;
     struct arena arena; /* of the settings */
     struct tls_settings settings;
-    SSL_CTX *server; /* NULL: only calls */
+    SSL_CTX *server; /* NULL: outgoing connections only */
     SSL_CTX *client;
     X509_STORE *store;
     STACK_OF(X509) * authorities;
     STACK_OF(X509_CRL) * crls;
     int64_t expires_s[TLS_FILES_N];
     uint8_t trust_digest[DIGEST_BYTES];
-    int64_t tickets_since_s; /* when the key of the tickets was made */
+    int64_t tickets_since_s; /* when the session ticket key was created */
 };
 
-/* `before` is the one to be replaced, or NULL. */
+/* Builds a context. `before` is the one that it replaces, or NULL. */
 int context_new(const struct tls_settings *settings, const struct files *files,
                 int64_t now_s, const struct context *before,
                 struct context **out, struct errmsg *msg);
-/* The key of its tickets isn't too old yet. */
+/* True if the session ticket key is less than 24 hours old. */
 bool context_keeps_tickets(const struct context *context, int64_t now_s);
 struct context *context_ref(struct context *context);
 void context_unref(struct context *context);
 
 /* ---- tls.c --------------------------------------------------------------- */
 
-/* The one in use; with a reference for the caller. */
+/* Returns the current context, with a reference that the caller releases. */
 struct context *tls_context(struct tls *tls);
 
 /* ---- session.c ----------------------------------------------------------- */
@@ -163,20 +164,20 @@ struct context *tls_context(struct tls *tls);
 struct tls_session {
     SSL *ssl;
     struct context *context;
-    struct bytes *in; /* set while a function runs that reads */
+    struct bytes *in; /* the input, during tls_handshake and tls_read */
     void (*put)(void *arg, struct bytes ciphertext);
     void *put_arg;
-    char *host; /* that was dialed; NULL: this is the server's side */
+    char *host; /* the dialed host; NULL on the server side */
     int64_t now_s;
     struct tls_identity *identity;
     char *reason;
     unsigned non_advancing_n; /* handshake messages since the last data */
-    bool begun;               /* the first byte has come */
-    bool done;                /* the handshake */
+    bool begun;               /* the first byte has arrived */
+    bool done;                /* the handshake is complete */
     bool ended;
 };
 
-/* Of OpenSSL's handle. */
+/* Returns the session that owns `ssl`. */
 struct tls_session *session_of(const SSL *ssl);
 /* For SSL_CTX_set_msg_callback: counts handshake messages. */
 void session_count_message(int is_output, int version, int type,
@@ -222,7 +223,7 @@ void chain_find(const struct chain_query *query, struct chain_result *result);
 
 /* ---- crl.c --------------------------------------------------------------- */
 
-/* Whether the lists are signed by the authorities that they name. */
+/* Verifies the signature of each CRL whose issuer is among `authorities`. */
 int crls_check(STACK_OF(X509_CRL) * crls, STACK_OF(X509) * authorities,
                const char *file, struct errmsg *msg);
 /* ERR_INVALID: a certificate of the chain, which begins with the leaf, is
@@ -232,32 +233,35 @@ int crls_check_chain(const struct context *context, STACK_OF(X509) * chain,
 
 /* ---- identity.c ---------------------------------------------------------- */
 
-/* NULL: a name contains a zero byte, and would be taken for a shorter one. */
+/* Extracts the certificate's names. Returns NULL if one contains a NUL byte,
+ * which would make it look like a shorter name. */
 struct tls_identity *identity_new(X509 *cert);
 void identity_free(struct tls_identity *identity);
 /* Appends a copy. */
 void list_add(struct tls_list *list, const char *text, size_t len);
 void list_close(struct tls_list *list);
-/* `["a" "b"]` in fresh memory. */
+/* Returns `["a" "b"]`. The caller frees the result. */
 char *list_quote(const struct tls_list *list);
 
 /* ---- names.c ------------------------------------------------------------- */
 
-/* The address as Go prints it; false: it isn't one. */
+/* Normalizes an IP address to Go's format. False if `text` is not an
+ * address. */
 bool address_normal(const char *text, char *out, size_t size);
-/* By Go's rules (source: crypto/x509, VerifyHostname). ERR_INVALID with its
- * text. */
+/* Matches `host` by Go's rules (source: crypto/x509, VerifyHostname).
+ * ERR_INVALID with Go's message. */
 int names_check_host(const struct tls_identity *identity, const char *host,
                      struct errmsg *msg);
-/* The allowed names, or common names, of the settings. */
+/* True if the identity matches allowed_cns or allowed_hostnames, or both are
+ * empty. */
 bool names_are_allowed(const struct tls_identity *identity,
                        const struct tls_settings *settings);
 
 /* ---- reason.c ------------------------------------------------------------ */
 
-/* Sets the reason by OpenSSL's last error. */
+/* Sets the session's reason from OpenSSL's last error. */
 void reason_take(struct tls_session *session);
-/* The same as an error message; returns ERR_INVALID. */
+/* Sets `msg` from `what` and OpenSSL's last error; returns ERR_INVALID. */
 int reason_set(struct errmsg *msg, const char *what);
 
 /* ---- issue.c ------------------------------------------------------------- */
