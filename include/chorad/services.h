@@ -12,39 +12,40 @@
 
 struct services;
 
-/* For struct rpc_config: all of them, ended by NULL. */
+/* All services, NULL-terminated, for struct rpc_config. */
 extern const struct rpc_service *const services_all[];
 
-/* `config` is copied. What is returned is the `ctx` of struct rpc_config. */
+/* Creates the services' state, the `ctx` of struct rpc_config. Copies `config`. */
 struct services *services_open(const struct services_config *config);
-/* The loop, after rpc_stop and before node_close. */
+/* Frees the state. Main loop only, after rpc_stop and before node_close. */
 void services_close(struct services *services);
 
-/* The loop, after rpc_drain and before rpc_stop: nobody has to wait for work
- * that takes long on purpose. */
+/* Aborts password hashing, which is slow by design, so that it does not delay
+ * shutdown. Main loop only, after rpc_drain and before rpc_stop. */
 void services_stop(struct services *services);
 
-/* For struct rpc_config: a shard's own part, made and given back on its
- * thread. */
+/* For struct rpc_config: create and free a shard's state, on that shard's thread. */
 void *services_open_local(void *ctx, unsigned shard);
 void services_close_local(void *ctx, void *local);
 
-/* For struct rpc_config: the member knows a leader. Any thread. */
+/* For struct rpc_config: returns whether the member knows a leader. Any thread. */
 bool services_has_leader(void *ctx);
-/* The member is a learner. Any thread. */
+/* Returns whether the member is a learner. Any thread. */
 bool services_is_learner(void *ctx);
+/* Returns why the member serves no clients, or NULL. Any thread. */
 const char *services_refusal(void *ctx);
+/* Returns whether store damage leads to a repair instead of an alarm. Any thread. */
 bool services_is_repairing(void *ctx);
 
-/* For struct rpc_config: a token that another member has just given out may
- * have to be waited for. */
+/* For struct rpc_config: returns false if the call must wait for this member to
+ * catch up, for example with a token that another member has just issued. */
 bool services_admit(void *ctx, struct rpc_call *call);
 
-/* To be called about ten times a progress interval: sends the progress
- * notifications that are due. The loop; not after rpc_stop has begun. */
+/* Sends the watch progress notifications that are due. Call it on the main loop
+ * about ten times per progress interval, and not after rpc_stop has begun. */
 void services_tick(struct services *services);
 
-/* What grpc.health.v1.Health answers; serving from the start. Any thread. */
+/* Sets the status that grpc.health.v1.Health reports, initially SERVING. Any thread. */
 void services_set_serving(struct services *services, bool serving);
 
 #endif

@@ -2,11 +2,11 @@
  * access, and an access is granted only to a caller that may read the requested
  * range.
  *
- *   access_range, access_txn, access_all --err--> the caller may not
+ *   access_range, access_txn, access_all --err--> denied
  *        \--0--> struct access --> access_reader and the others below
  *
- * closed.h keeps the other ways shut. A handler that takes no access has read
- * nothing but what everybody may know: revisions, members, the health. */
+ * closed.h blocks the other paths. A handler without an access can read only public
+ * state: revisions, members and health. */
 #ifndef CHORAD_SERVICES_ACCESS_H
 #define CHORAD_SERVICES_ACCESS_H
 
@@ -14,26 +14,26 @@
 
 struct access_source;
 
-/* Zeroed: to nothing. Only the functions below make anything else of it. It is
- * good while the shard is there, on any thread; what it was given for may be
- * over before: access_ended. */
+/* A granted permission to read. Zeroed memory grants nothing, and only the functions
+ * below fill it in. It is usable on any thread while its shard exists, but the
+ * permission may be revoked earlier; see access_ended. */
 struct access {
     const struct access_source *source;
-    uint64_t rev; /* of auth, when it was given; 0: auth was off */
+    uint64_t rev; /* auth revision when granted; 0: auth was disabled */
 };
 
-/* ---- asking -------------------------------------------------------------- */
+/* ---- permission checks ---- */
 
-/* 0, ERR_AUTH_TOKEN, ERR_USER_EMPTY, ERR_AUTH_OLD_REVISION,
- * ERR_PERMISSION_DENIED; the access is zeroed by an error. Any thread. */
+/* These return 0, ERR_AUTH_TOKEN, ERR_USER_EMPTY, ERR_AUTH_OLD_REVISION or
+ * ERR_PERMISSION_DENIED. An error zeroes the access. Any thread. */
 
 int access_ask_range(const struct rpc_call *call, struct bytes key,
                      struct bytes end, struct access *access);
 int access_ask_txn(const struct rpc_call *call,
                    const Etcdserverpb__TxnRequest *req, struct access *access);
 
-/* To read [key, end), which is as in requests. While auth is off this costs a
- * look at its flag. */
+/* Requests access to [key, end), with `end` as in a RangeRequest. While auth is
+ * disabled, this costs one atomic load. */
 static inline int access_range(const struct rpc_call *call, struct bytes key,
                                struct bytes end, struct access *access)
 {
@@ -41,7 +41,7 @@ static inline int access_range(const struct rpc_call *call, struct bytes key,
     return call_auth_on(call) ? access_ask_range(call, key, end, access) : 0;
 }
 
-/* To run a transaction of ranges. */
+/* Requests access for a read-only transaction. */
 static inline int access_txn(const struct rpc_call *call,
                              const Etcdserverpb__TxnRequest *req,
                              struct access *access)
@@ -50,19 +50,21 @@ static inline int access_txn(const struct rpc_call *call,
     return call_auth_on(call) ? access_ask_txn(call, req, access) : 0;
 }
 
-/* To everything, which takes root. False: the call has been answered. */
+/* Requests access to everything, which requires root. False: the call has been
+ * failed. */
 bool access_all(struct rpc_call *call, struct access *access);
 
-/* To see (`write`: to keep alive) the keys of a lease, for whoever was
- * identified when the request came: the loop, which has the leases. */
+/* Checks that `who`, identified when the request arrived, may read the keys of a
+ * lease, or with `write` keep it alive. Runs on the main loop, which owns the
+ * leases. */
 int access_lease(const struct rpc_call *call, const struct auth_who *who,
                  int64_t id, bool write);
-/* To see these keys; the same. Any thread. */
+/* Checks that `who` may read all of these keys. Any thread. */
 int access_keys(const struct rpc_call *call, const struct auth_who *who,
                 const struct bytes *keys, size_t n);
 
-/* Whether what was permitted still is, to be asked once it has been read: 0 or
- * ERR_AUTH_OLD_REVISION. */
+/* Returns ERR_AUTH_OLD_REVISION if the auth revision has changed since the access
+ * was granted, or else 0. Call access_ended after the read. */
 int access_ask_again(const struct access *access);
 static inline int access_ended(const struct access *access)
 {
@@ -71,22 +73,22 @@ static inline int access_ended(const struct access *access)
 
 /* ---- reading ---- */
 
-/* The shard's own: on its thread only. Serves others after this one, so that
- * who keeps it must ask for each of them. */
+/* Returns the shard's reader, for the shard's thread only. All calls share it, so
+ * code that keeps the pointer must check permissions for each call that it serves. */
 struct mvcc_reader *access_reader(const struct access *access);
-/* One for another thread, or for longer than the shard's; the caller closes it
- * by mvcc_reader_close. */
+/* Opens a separate reader, for another thread or a long read. The caller closes it
+ * with mvcc_reader_close. */
 int access_open_reader(const struct access *access, struct mvcc_reader **out);
 
-/* With an access to everything; workers, as mvcc.h and store.h say. */
+/* These require access_all, and run on worker threads; see mvcc.h and store.h. */
 int access_hash(const struct access *access, uint32_t *hash, int64_t *rev);
 int access_hash_kv(const struct access *access, int64_t rev,
                    struct mvcc_hash *out);
 int access_open_store(const struct access *access, struct store_reader **out);
 
-/* How many keys a range has, or `most` where there are as many or more, without
- * asking: good for choosing who reads it, and not to be told to anybody. The
- * shard's thread. */
+/* Returns the number of keys in the range, capped at `most`, without a permission
+ * check. Use it only to choose the thread for a read, and never disclose it to a
+ * client. Shard thread only. */
 int64_t access_count(const struct rpc_call *call,
                      const struct mvcc_range *range, int64_t most);
 

@@ -8,15 +8,15 @@ extern const struct rpc_service service_cluster;
 extern const struct rpc_service service_maintenance;
 extern const struct rpc_service service_health;
 
-/* What these three keep for all shards. */
+/* The state of these three services, shared by all shards. */
 struct admin;
 
 struct admin *admin_open(void);
-/* Waits for the backups' threads, which the ends of their streams have told to
- * stop. */
+/* Waits for the snapshot threads, which stop once their streams have closed, and
+ * frees the state. */
 void admin_close(struct admin *admin);
 
-/* What the Health service answers; serving from the start. Any thread. */
+/* Sets the status that the Health service reports, initially SERVING. Any thread. */
 void health_set_serving(struct admin *admin, bool serving);
 
 #endif

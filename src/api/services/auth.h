@@ -10,10 +10,10 @@ extern const struct rpc_service service_auth;
 struct password_pool;
 
 struct password_pool *password_pool_new(void);
-/* Jobs that run, wait or come later are done with ERR_STOPPED. Any thread,
- * while the shards still run. */
+/* Completes all running, queued and future jobs with ERR_STOPPED. Any thread, while
+ * the shards still run. */
 void password_pool_stop(struct password_pool *pool);
-/* It goes with its last thread, which may still be at work. */
+/* Drops the caller's reference. The pool is freed once its last thread has exited. */
 void password_pool_unref(struct password_pool *pool);
 
 #endif

@@ -2,8 +2,8 @@
  * decoding, proposals, loop jobs, read barriers and timing. It depends on no
  * service.
  *
- * Everything here is called on the thread of the call's shard, unless it says
- * otherwise. What the store holds is behind services/access.h. */
+ * Everything here is called on the thread of the call's shard, unless noted
+ * otherwise. services/access.h guards the store's content. */
 #ifndef CHORAD_SERVICES_CALL_H
 #define CHORAD_SERVICES_CALL_H
 
@@ -73,32 +73,32 @@ struct services {
     struct mvcc *mvcc;
     struct auth *auth;
     const atomic_bool *auth_on;
-    /* Made with the first value; failed, succeeded. */
+    /* Created on first use. The last index is 0 for failure and 1 for success. */
     struct metric_histogram *_Atomic took[SERVICE_TYPES][2];
     struct metric_histogram *_Atomic range_took[2];
     struct metric *slow_apply;
-    /* Each is the matter of one folder, which knows what is in it. */
+    /* Each of these belongs to the service that uses it. */
     struct admin *admin;
     struct password_pool *passwords;
     struct job_slot listings; /* of a lease's many keys */
     struct job_slot sorts;    /* of large ranges */
-    /* Lists, only ever added to. */
+    /* Lists that only grow until services_close. */
     _Atomic(struct changes *) changes;
     _Atomic(struct watch_shard *) watch_shards;
 };
 
-/* A shard's own. */
+/* The services' state on one shard. */
 struct service_local {
     struct services *services;
     unsigned index;
-    struct access_source *source;      /* to the store: access.h */
-    struct call_barrier *last_barrier; /* of those that have yet to leave */
+    struct access_source *source; /* see access.h */
+    /* The last one not yet sent to the loop. */
+    struct call_barrier *last_barrier;
     struct proposal_queue *proposals;
-    /* Made when they are first wanted, NULL before; given back by
-     * services_close. */
+    /* NULL until first use; freed by services_close. */
     struct changes *changes;
     struct watch_shard *watch;
-    /* The same, but given back with the shard. */
+    /* NULL until first use; freed by services_close_local. */
     struct wait_queues *queues;
 };
 
@@ -112,31 +112,31 @@ static inline struct service_local *local_of(const struct rpc_call *call)
     return rpc_local(call->shard);
 }
 
-/* ---- call.c: request and answer ------------------------------------------ */
+/* ---- call.c: requests and responses ---- */
 
-/* Answers bytes that don't decode, as grpc-go does. */
+/* Fails the call with grpc-go's error for a request that cannot be decoded. */
 void call_fail_malformed(struct rpc_call *call);
 /* The same for a string field that isn't UTF-8. */
 void call_fail_utf8(struct rpc_call *call);
 
-/* Unpacks the request into the call's arena; NULL: it has been answered. */
+/* Unpacks the request into the call's arena. NULL: the call has been failed. */
 void *call_unpack(struct rpc_call *call,
                   const ProtobufCMessageDescriptor *type);
 
-/* Cluster and member id, term and the current revision. Any thread. */
+/* Returns the cluster id, member id, term and current revision. Any thread. */
 struct apply_header call_header(const struct rpc_call *call);
-/* The same for an answer made with protobuf-c. */
+/* The same, for a response built with protobuf-c. */
 Etcdserverpb__ResponseHeader call_pb_header(const struct rpc_call *call);
 
-/* Answers with what is in the shard's scratch buffer: copied if it is short,
- * handed over if it isn't. Returns how many bytes. */
+/* Responds with the shard's scratch buffer, which is copied if it is short and
+ * handed over otherwise. Returns the response size in bytes. */
 size_t call_reply_scratch(struct rpc_call *call, struct buf *scratch);
 
-/* The client has as much to take as a stream should have waiting (grpc.h):
- * on_drained tells when that is over. */
+/* Returns whether the stream's send queue has reached its limit (grpc.h). on_drained
+ * is called when it has drained. */
 bool call_is_full(const struct rpc_call *call);
 
-/* ---- identity.c: who a call comes from, and what they may ---------------- */
+/* ---- identity.c: the caller's identity and privileges ---- */
 
 static inline bool call_auth_on(const struct rpc_call *call)
 {
@@ -149,49 +149,48 @@ static inline bool call_auth_on(const struct rpc_call *call)
  * is disabled. ERR_AUTH_TOKEN for an invalid token. For a unary call, any thread. */
 int call_identify(const struct rpc_call *call, struct auth_who *who);
 
-/* Anybody known, root. False: it has been answered. */
+/* Require an authenticated user, or root, if auth is enabled. False: the call has
+ * been failed. */
 bool call_require_user(struct rpc_call *call);
 bool call_require_root(struct rpc_call *call);
 
-/* Before the handler. False: the call waits until this member has caught up for the
+/* Runs before the handler. False: the call waits until this member has caught up for the
  * first time, or has applied the entry that issued the call's token. */
 bool call_admit(struct rpc_call *call);
 
-/* ---- barrier.c: reads that see all that was acknowledged ----------------- */
+/* ---- barrier.c: linearizable reads ---- */
 
-/* In memory that lives as long as the wait; the first two are the caller's to
- * set. */
+/* Must stay allocated until `then` is called. The caller sets the first two fields. */
 struct call_barrier {
     struct rpc_call *call;
-    /* On the shard. err: there is no leader, the server stops. */
+    /* Runs on the shard. `err` is negative without a leader, or during shutdown. */
     void (*then)(struct call_barrier *barrier, int err);
     uint64_t ended_ns;         /* for `then`; 0 if there was no wait */
-    struct call_barrier *next; /* of the same turn */
+    struct call_barrier *next; /* in the same batch */
     struct node_barrier node;
     struct rpc_task task;
 };
 
-/* Calls `then` when a read of this member shows everything that had been
- * acknowledged anywhere before: at once, before this returns, where nothing
- * has to be waited for. */
+/* Calls `then` once a local read reflects every write that any member acknowledged
+ * before this call. If no wait is needed, `then` runs before this returns. */
 void call_barrier(struct call_barrier *barrier);
 
 /* ---- loop_job.c: to the loop and back ------------------------------------ */
 
-/* A unary call's work that belongs to the loop, or to a worker thread. In the
- * call's arena, which is the steps' own while they run. */
+/* The part of a unary call that runs on the main loop or a worker thread. It is in
+ * the call's arena, which each step has to itself while it runs. */
 struct loop_job {
     struct rpc_call *call;
-    /* On the loop, one of them or none: `run` is done when it returns, `begin`
-     * calls loop_job_resume, at once or later. An error skips the worker. */
+    /* Run on the main loop; set at most one. `run` is synchronous. `begin` must call
+     * loop_job_resume, immediately or later. An error skips the worker. */
     int (*run)(struct loop_job *job);
     void (*begin)(struct loop_job *job);
-    /* On a worker thread, after that; optional. */
+    /* Optional. Runs next, on a worker thread. */
     int (*worker)(struct loop_job *job);
-    /* On the shard, when all that has gone well; NULL: with `body`. */
+    /* Sends the response on the shard, if all steps succeeded. NULL: sends `body`. */
     void (*reply)(struct loop_job *job);
-    struct buf body; /* the answer */
-    size_t behind;   /* bytes of it that `reply` has elsewhere */
+    struct buf body; /* the response */
+    size_t behind;   /* response bytes that are not in `body` */
     void *state;
 
     int err;
@@ -204,25 +203,26 @@ struct loop_job {
     struct rpc_task back;
 };
 
-/* Zeroed, for the caller to fill in. */
+/* Allocates a job in the call's arena, for the caller to fill in. */
 struct loop_job *loop_job_new(struct rpc_call *call);
-/* With `linearizable` a read barrier comes first. */
+/* Starts the job, after a read barrier if `linearizable` is set. */
 void loop_job_start(struct loop_job *job, bool linearizable);
-/* For a `begin` of a job without a slot: waits for this one, then calls `begin` again. */
+/* Waits for `slot`, then calls `begin` again. For the `begin` of a job without a
+ * slot. */
 void loop_job_enter(struct loop_job *job, struct job_slot *slot);
-/* What `begin` has begun has come to `err`. The loop. */
+/* Completes the job's `begin` step with the result `err`. Main loop only. */
 void loop_job_resume(struct loop_job *job, int err);
 
-/* ---- propose.c: through the log ------------------------------------------ */
+/* ---- propose.c: Raft proposals ---- */
 
-/* One request of a call on its way through the log; in the call's arena. The
- * first four are the caller's to set. */
+/* One Raft proposal of a call, in the call's arena. The caller sets the first four
+ * fields. */
 struct call_proposal {
     struct rpc_call *call;
     enum service_type type;
-    uint64_t start_ns; /* what the request's duration is counted from */
-    /* On the shard; `request` has the error or the answer, whose body is
-     * `done`'s to take or close. */
+    uint64_t start_ns; /* the start of the request's measured duration */
+    /* Runs on the shard. `request` has the error or the response. `done` must take
+     * or close the response body. */
     void (*done)(struct call_proposal *proposal);
     struct node_request request;
     uint64_t took_ns; /* set when `done` is called */
@@ -230,47 +230,48 @@ struct call_proposal {
     struct fair_item item;
 };
 
-/* A shard's queue of proposals. It is empty when it is closed. */
+/* A shard's queue of proposals. It must be empty when it is closed. */
 struct proposal_queue *proposal_queue_open(struct services *services);
 void proposal_queue_close(struct proposal_queue *queue);
 
-/* Checks the size and proposes; the payload lives as long as the call. `done`
- * may come before this returns. It is proposed even if the client has gone. */
+/* Checks the size and proposes the payload, even if the client has disconnected. The
+ * payload must live as long as the call. `done` may run before this returns. */
 void call_proposal_start(struct call_proposal *proposal, enum request_kind kind,
                          struct bytes payload);
 
-/* Proposes the payload and answers the call with what comes of it. It is
+/* Proposes the payload and responds to the call with the result. The proposal is
  * dropped if the call is canceled or times out while it is queued. */
 void call_propose(struct rpc_call *call, enum service_type type,
                   enum request_kind kind, struct bytes payload);
 
+/* Returns whether a write of that cost fits in the backend quota. */
 bool call_has_room(const struct rpc_call *call, uint64_t cost);
-/* Where there is none: raises the alarm, if it isn't up yet, so that a client
- * that is told of no room finds the alarm. `call` and `done` are the caller's
- * to set. */
+/* Raises the NOSPACE alarm unless it is active, then calls `done`. A client that
+ * receives ERR_NO_SPACE afterwards can thus see the alarm. The caller sets `call`
+ * and `done`. */
 void call_raise_full(struct call_proposal *proposal);
-/* There is room for that cost. False: the call is answered, once the alarm is
- * up. */
+/* Checks the quota. If it returns false, it raises the alarm and then fails the
+ * call. */
 bool call_within_quota(struct rpc_call *call, uint64_t cost);
 
-/* An id for a lease that has never been one: positive. */
+/* Returns a positive lease id that has not been generated before. */
 int64_t call_lease_id(const struct rpc_call *call);
 
-/* ---- metrics.c: how long it took ----------------------------------------- */
+/* ---- metrics.c: request latency ---- */
 
 void call_metrics_open(struct services *services);
 
-/* Both on any thread. */
+/* Both record a duration in a histogram. Any thread. */
 void call_observe(const struct rpc_call *call, enum service_type type,
                   bool success, uint64_t took_ns);
 void call_observe_range(const struct rpc_call *call, bool success,
                         uint64_t took_ns);
 
-/* Logs a unary call that took longer than it should; to be called before the
- * answer. `request` is NULL for what didn't go through the log. */
+/* Logs a unary call that exceeded warn_unary_ns. Call it before responding.
+ * `request` is NULL if the call made no proposal. */
 void call_log_slow(struct rpc_call *call, uint64_t took_ns,
                    const struct node_request *request, size_t reply_bytes);
-/* Logs and counts a read that took longer than it should. */
+/* Logs and counts a read that exceeded warn_apply_ns. */
 void call_log_slow_read(struct rpc_call *call, const char *prefix,
                         uint64_t took_ns, size_t reply_bytes, int err);
 

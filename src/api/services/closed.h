@@ -4,7 +4,7 @@
 #ifndef CHORAD_SERVICES_CLOSED_H
 #define CHORAD_SERVICES_CLOSED_H
 
-/* All that declare them, before the names are taken away. */
+/* The headers that declare these names must come before the names are poisoned. */
 #include "chorad/apply.h"
 #include "chorad/auth.h"
 #include "chorad/feed.h"

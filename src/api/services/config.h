@@ -13,7 +13,7 @@ struct services_config {
     struct tracer *tracer; /* the same; NULL if tracing is off */
     uint64_t max_request_bytes;
     uint32_t max_txn_ops;
-    /* Unary calls that take longer are logged; so are reads. */
+    /* Unary calls and reads, respectively, are logged if they take longer. */
     uint64_t warn_unary_ns;
     uint64_t warn_apply_ns;
     /* As given, for Status: 0 is the default of 2 GiB, negative is none. */
@@ -22,7 +22,7 @@ struct services_config {
     uint64_t watch_progress_ns;
     /* Cost of hashing a password. */
     unsigned bcrypt_cost;
-    /* The health service says NOT_SERVING while a defragmentation runs. */
+    /* The Health service reports NOT_SERVING during a defragmentation. */
     bool stop_on_defrag;
 };
 

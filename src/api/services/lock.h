@@ -7,8 +7,7 @@
 extern const struct rpc_service service_lock;
 extern const struct rpc_service service_election;
 
-/* Those of a shard that ends, on its thread; NULL is fine. No call waits in any
- * of them. */
+/* Frees a shard's wait queues, on its thread. No call may be waiting. Accepts NULL. */
 struct wait_queues;
 void wait_queues_close(struct wait_queues *queues);
 

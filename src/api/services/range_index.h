@@ -8,25 +8,26 @@
 struct range_index;
 struct range_group;
 
-/* Embedded in what wants to be found. */
+/* Embedded in each indexed object. */
 struct range_link {
     struct range_group *group;
     struct range_link *next;
     struct range_link **prev;
 };
 
-/* `seed` is to be chosen at random: clients choose the keys. */
+/* `seed` must be random, because clients choose the keys. */
 struct range_index *range_index_new(uint64_t seed);
 void range_index_free(struct range_index *index);
 
-/* end: empty for the one key, "\0" for key and all above (forms of
- * struct mvcc_range). Both are copied, once for all links of the same range. */
+/* Adds the link for [key, end). As in struct mvcc_range, an empty `end` means only
+ * `key`, and "\0" means no upper bound. Both are copied, once for all links with the
+ * same range. */
 void range_index_add(struct range_index *index, struct bytes key,
                      struct bytes end, struct range_link *link);
 void range_index_remove(struct range_index *index, struct range_link *link);
 
-/* Calls for each link whose range holds the key. `visit` may remove the link
- * that it is called with, no other. */
+/* Calls `visit` for each link whose range contains the key. `visit` may remove the
+ * link that it receives, but no other. */
 void range_index_match(const struct range_index *index, struct bytes key,
                        void (*visit)(void *arg, struct range_link *link),
                        void *arg);

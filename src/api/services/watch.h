@@ -10,11 +10,11 @@ extern const struct rpc_service service_watch;
 
 /* Registers the metrics, so that zeros are shown before the first watcher. */
 void watches_open(void);
-/* Once the shards' threads are gone. */
+/* Frees the Watch state of all shards, once their threads have exited. */
 void watches_close(struct services *services);
 
-/* Sends the progress notifications that are due. The loop, about ten times a
- * progress interval. */
+/* Sends the progress notifications that are due. Call it on the main loop about ten
+ * times per progress interval. */
 void watches_tick(struct services *services);
 
 #endif

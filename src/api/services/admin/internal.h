@@ -15,7 +15,7 @@ struct admin {
     atomic_bool serving;
     pthread_mutex_t backups_lock;
     pthread_cond_t backup_ended;
-    unsigned backups; /* being made, under the lock */
+    unsigned backups; /* running snapshot threads; under backups_lock */
     struct metric_histogram *backup_took;
 };
 

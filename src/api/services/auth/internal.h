@@ -5,7 +5,7 @@
 #include "services/auth.h"
 #include "services/call.h"
 
-/* Decodes the call's request. False: it has been answered. */
+/* Decodes the call's request. False: the call has been failed. */
 bool auth_request_read(struct rpc_call *call, uint32_t kind,
                        struct request_auth *req);
 

@@ -7,7 +7,7 @@
 #include "services/call.h"
 
 struct password_job;
-/* On the shard; after it the job is gone. */
+/* Runs on the shard. The job is invalid after it returns. */
 typedef void (*password_job_cb)(struct password_job *job, int err);
 
 struct password_job {
@@ -17,16 +17,17 @@ struct password_job {
     void *arg;
     struct buf password;
     unsigned cost;
-    int err;         /* what the work came to */
-    struct buf hash; /* made, or compared with */
+    int err;         /* the result of hashing */
+    struct buf hash; /* the new hash, or the one to compare with */
     bool matches;
 };
 
-/* Hashes a user's. `then` is never called from inside this. `call->state` is the
- * job's meanwhile. */
+/* Hashes a user's password. `then` never runs before this returns. The job occupies
+ * `call->state` until then. */
 void password_hash(struct rpc_call *call, struct bytes user,
                    struct bytes password, password_job_cb then, void *arg);
-/* Compares it with the hash, which is taken over. */
+/* Like password_hash, but compares the password with `hash`, and takes ownership of
+ * that. */
 void password_compare(struct rpc_call *call, struct bytes user,
                       struct bytes password, struct buf *hash,
                       password_job_cb then, void *arg);

@@ -1,5 +1,5 @@
 /* Hashes and compares passwords, which is slow by design. The pool has one
- * thread fewer than there are cores, so that it blocks no other work. Jobs
+ * thread fewer than there are cores (1 to 8), so that it blocks no other work. Jobs
  * queue while all threads are busy, and callers take turns regardless of how
  * many jobs each has.
  *
@@ -13,36 +13,37 @@
 
 #include "services/auth.h"
 
-/* Embedded in memory of its own, which `drop` frees: a thread may still be at
- * it when nobody waits for it any more. */
+/* Embedded in a separate allocation, which `drop` frees, because a thread may still
+ * be running the job after its call has finished. */
 struct pool_job {
     struct rpc_shard *shard;
-    void (*run)(struct pool_job *job); /* its thread */
-    /* The shard; err is 0 once `run` has been done with, else ERR_STOPPED,
-     * ERR_CANCELED or ERR_TOO_MANY_REQUESTS: then only what `run` leaves alone
-     * may be looked at. */
+    void (*run)(struct pool_job *job); /* on a pool thread */
+    /* Runs on the shard. `err` is 0 if `run` has finished. With ERR_STOPPED,
+     * ERR_CANCELED or ERR_TOO_MANY_REQUESTS, it must not access data that `run`
+     * modifies. */
     void (*done)(struct pool_job *job, int err);
     void (*drop)(struct pool_job *job);
-    uint64_t caller; /* jobs of the same one wait for each other */
+    uint64_t caller; /* identifies the caller, for fair scheduling */
 
-    /* The pool's own. */
+    /* Private to the pool. */
     struct password_pool *pool;
-    struct pool_job *next; /* of those that wait, or that run */
+    struct pool_job *next; /* in the waiting or the running list */
     struct pool_job **prev;
     struct rpc_task back;
     uint64_t round;
     unsigned refs;
     int err;
     bool waiting;
-    bool notified; /* `done` is on its way */
+    bool notified; /* `done` has been posted */
 };
 
-/* How many jobs run at once on a machine with so many cores. */
+/* Returns the maximum number of concurrent jobs for that many cores. */
 unsigned password_pool_threads(long cores);
 
-/* The shard. `done` is never called from inside these. */
+/* Queues the job. Shard thread only. Neither this nor password_pool_cancel calls
+ * `done` before it returns. */
 void password_pool_start(struct password_pool *pool, struct pool_job *job);
-/* A job that still waits doesn't begin any more; one that runs goes on. */
+/* Cancels the job if it is still queued. A running job continues. */
 void password_pool_cancel(struct pool_job *job);
 
 #endif

@@ -4,12 +4,13 @@
 
 #include "services/call.h"
 
-/* Proposes `p->request` now or in its turn, or refuses it in its turn. */
+/* Proposes `p->request` now, or queues it. A queued proposal may be refused when it
+ * reaches the head of the queue. */
 void proposal_queue_add(struct call_proposal *p);
-/* A proposal has come back from the node. Starts the next ones. */
+/* Records that the node has completed a proposal, and starts queued ones. */
 void proposal_queue_done(struct call_proposal *done);
 
-/* Ends a proposal that the node has not seen. In propose.c. */
+/* Completes a proposal with `err` before the node has seen it. In propose.c. */
 void call_proposal_refuse(struct call_proposal *p, int err);
 
 #endif

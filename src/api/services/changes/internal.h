@@ -14,7 +14,7 @@ struct range_group {
     struct range_group *hash_next; /* single keys */
     struct range_group *left;      /* ranges */
     struct range_group *right;
-    const struct range_group *farthest; /* with the largest end below here */
+    const struct range_group *farthest; /* has the subtree's largest end */
     uint64_t priority;
     uint32_t hash;
     uint32_t key_len;
@@ -42,7 +42,7 @@ static inline struct bytes group_end(const struct range_group *g)
     return bytes_of(g->bytes + g->key_len, g->end_len);
 }
 
-/* "To the end" has no bytes that could be compared. */
+/* Returns whether the range ends after `key`. An unbounded range always does. */
 static inline bool group_ends_after(const struct range_group *g,
                                     struct bytes key)
 {
@@ -56,7 +56,7 @@ struct range_group *treap_insert(struct range_group *root,
                                  struct range_group *group);
 struct range_group *treap_remove(struct range_group *root,
                                  const struct range_group *group);
-/* Calls for each range that holds the key. */
+/* Calls `visit` for each range that contains the key. */
 void treap_stab(const struct range_group *root, struct bytes key,
                 void (*visit)(void *arg, const struct range_group *group),
                 void *arg);

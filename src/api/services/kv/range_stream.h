@@ -8,8 +8,8 @@ void range_stream_open(struct rpc_call *call);
 void range_stream_drained(struct rpc_call *call);
 void range_stream_done(struct rpc_call *call);
 
-/* How many keys the next piece may have, from those the last one had and the
- * bytes it came to (pure). */
+/* Returns the key limit for the next chunk, given the previous chunk's limit and its
+ * size in bytes. Pure. */
 int64_t range_stream_limit(int64_t limit, size_t bytes, uint64_t target_bytes);
 
 #endif

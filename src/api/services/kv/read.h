@@ -5,9 +5,10 @@
 
 #include "services/call.h"
 
-/* Of a call whose request is an encoded RangeRequest. */
+/* Serves a call whose request is an encoded RangeRequest. */
 void read_start_range(struct rpc_call *call);
-/* A transaction of ranges, checked, which lives as long as the call. */
+/* Serves a read-only transaction. `req` must be validated, and live as long as the
+ * call. */
 void read_start_txn(struct rpc_call *call, Etcdserverpb__TxnRequest *req);
 
 #endif

@@ -9,11 +9,11 @@
  *                                                           v
  *                                                        CHECKING --> won
  *
- *   the client goes from WAITING or CHECKING --> RELEASING --> failed
- *   the key goes from WAITING or CHECKING, a request fails --> failed
+ *   client cancels in WAITING or CHECKING --> RELEASING --> failed
+ *   key is deleted in WAITING or CHECKING, or a request fails --> failed
  *
- * A call that the client has given up leaves no key that it has made. A server
- * that stops leaves the keys: with its lease a client finds its place again. */
+ * A canceled call deletes the key that it created. Shutdown keeps the keys, so a
+ * client that retries with the same lease keeps its position in the queue. */
 #ifndef CHORAD_SERVICES_LOCK_CLAIM_H
 #define CHORAD_SERVICES_LOCK_CLAIM_H
 
@@ -24,14 +24,15 @@
 struct claim;
 
 struct claim_kind {
-    /* The call fails so when its key goes while it waits. */
+    /* The call's error if its key is deleted while it waits. */
     int lost;
-    /* A key that is there already gets the value. */
+    /* Overwrite the value if the key already exists. */
     bool change;
-    /* Looks at the others before it puts its key: who may not leaves none. */
+    /* Check read permission on the prefix first, so that a denied caller creates no
+     * key. */
     bool checks_first;
-    /* Answers the call. `header` is that of the answer by which it has won,
-     * claim->header that of the answer to its first transaction. */
+    /* Responds to the call. `header` is from the moment at which the claim won;
+     * claim->header is from the response to its first transaction. */
     void (*won)(struct claim *claim, Etcdserverpb__ResponseHeader *header);
 };
 
@@ -50,9 +51,9 @@ struct claim {
     struct rpc_call *call;
     const struct claim_kind *kind;
     enum claim_state state;
-    bool stopping; /* the server */
-    bool created;  /* the key, by this call */
-    int err;       /* RELEASING: what the call fails with then */
+    bool stopping; /* the server is shutting down */
+    bool created;  /* this call created the key */
+    int err;       /* in RELEASING: the call's final error */
     struct bytes name;
     struct bytes value;
     struct bytes prefix; /* of all claims to the name */
@@ -66,7 +67,7 @@ struct claim {
     struct call_barrier barrier;
 };
 
-/* The bytes live as long as the call. */
+/* Starts a claim. `name` and `value` must live as long as the call. */
 void claim_open(struct rpc_call *call, const struct claim_kind *kind,
                 struct bytes name, int64_t lease, struct bytes value);
 /* A method's on_cancel and on_drain. */

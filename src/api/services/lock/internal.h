@@ -1,21 +1,20 @@
-/* Defines the wait queues of a shard. Candidates wait until all keys of a
- * prefix that were created before their own are deleted. Observers follow the
- * value of the first key.
+/* Defines the wait queues of a shard. Candidates wait until all keys of a prefix
+ * that were created before their own are deleted. Observers follow the value of the
+ * first key.
  *
- * A queue is what the shard knows of the keys of one prefix. It is made by a
- * scan of the store when the first waiter comes, kept true by the changes,
- * shared by all waiters, and gone with the last one. So a waiter costs memory
- * only, and a change costs what it means to a waiter: a candidate behind others
- * doesn't hear of it.
+ * A queue is the shard's copy of the keys of one prefix. It is built by a scan of
+ * the store when the first waiter joins, updated from the changes, shared by all
+ * waiters, and freed with the last one. A waiter therefore costs only memory, and a
+ * change notifies only the waiters that it affects.
  *
- *   wait_queue_join --> pending --known up to the waiter's revision--> in queue
- *                          ^                                           |  |  |
- *                          '-------------- changes were left out ------'  |  |
- *   a candidate's key is the first: `first` <-----------------------------'  |
- *   a candidate's key is gone: `lost` <--------------------------------------'
+ *   wait_queue_join --> pending --current up to the waiter's rev--> in queue
+ *                          ^                                         |  |  |
+ *                          '------------ changes were skipped -------'  |  |
+ *   a candidate's key is the first: `first` <---------------------------'  |
+ *   a candidate's key is deleted: `lost` <---------------------------------'
  *
- * A queue is known up to the revision that it was scanned at, or what the shard
- * has seen since (services/changes.h). */
+ * A queue is current up to the revision of its scan or the shard's `seen`
+ * (services/changes.h), whichever is later. */
 #ifndef CHORAD_SERVICES_LOCK_INTERNAL_H
 #define CHORAD_SERVICES_LOCK_INTERNAL_H
 
@@ -28,49 +27,49 @@
 
 struct wait_queue;
 
-/* What the first key of a queue holds. */
+/* The state of a queue's first key. */
 struct queue_update {
-    struct bytes key; /* lent */
+    struct bytes key; /* borrowed */
     int64_t create_rev;
     int64_t mod_rev;
-    uint64_t key_hash;      /* tells keys of one transaction apart */
+    uint64_t key_hash;      /* distinguishes keys of one transaction */
     struct shared *message; /* an encoded v3electionpb.LeaderResponse */
 };
 
-/* Embedded in what a call waits with; its call lives at least until it has
- * left. Set by the caller: the callbacks, `rev` and, for a candidate, `key`. */
+/* Embedded in a call's state. The call must live until the waiter has left the
+ * queue. The caller sets `call`, the callbacks, `rev` and, for a candidate, `key`. */
 struct waiter {
     struct rpc_call *call;
-    /* A candidate's key, created at `rev`; borrowed. Empty: an observer, who
-     * wants to know the state of `rev` or later. */
+    /* A candidate's key, created at `rev`; borrowed. Empty for an observer, which
+     * receives the state at `rev` or later. */
     struct bytes key;
     int64_t rev;
-    /* Candidates: the key is the first, or is gone. The waiter has left by
-     * then. */
+    /* For candidates: the key has become the first, or was deleted. The waiter has
+     * already left the queue. */
     void (*first)(struct waiter *waiter);
     void (*lost)(struct waiter *waiter);
-    /* Observers: what the first key holds, once the queue is known and
-     * whenever it may have changed; NULL: there is no key. The same may come
-     * twice. The waiter may leave inside. */
+    /* For observers: receives the first key, or NULL if there is none, once the
+     * queue is current and whenever that key may have changed. An update may repeat.
+     * The waiter may leave inside the callback. */
     void (*update)(struct waiter *waiter, const struct queue_update *update);
-    /* The store can't be read. The waiter has left by then. */
+    /* Reading the store failed. The waiter has already left the queue. */
     void (*failed)(struct waiter *waiter, int err);
 
     struct access access;     /* as of when it joined */
     struct wait_queue *queue; /* NULL: has left */
     bool pending;
-    bool waited; /* other keys stood before the candidate's when it came in */
+    bool waited; /* the candidate's key was not the first when it joined */
     struct waiter_link link; /* of one of the queue's lists */
 };
 
-/* For a waiter whose caller may read [prefix, end), which is copied: else an
- * error as access_range's, and the waiter isn't in. That is asked here only:
- * what matters later on has to be asked again then. The callbacks may come
- * before this returns. */
+/* Adds the waiter to the queue of [prefix, end), which is copied. Fails like
+ * access_range, without adding it, if its caller may not read that range.
+ * Permissions are checked only here, so the callbacks must recheck them where
+ * needed. The callbacks may run before this returns. */
 int wait_queue_join(struct waiter *waiter, struct bytes prefix,
                     struct bytes end);
 void wait_queue_leave(struct waiter *waiter);
-/* Gives an observer the news once more. */
+/* Sends the current update to an observer again, unless it is pending. */
 void wait_queue_ask(struct waiter *waiter);
 
 /* ---- inside: the queues of a shard --------------------------------------- */
@@ -78,7 +77,7 @@ void wait_queue_ask(struct waiter *waiter);
 struct wait_queues {
     struct changes *changes;
     struct changes_follower follower; /* while there are queues */
-    struct access access; /* of the first waiter: all have been asked */
+    struct access access; /* the first waiter's; each waiter is checked */
     struct range_index *index;
     struct wait_queue *all;
     struct wait_queue *unsettled;
@@ -88,20 +87,21 @@ struct wait_queue {
     struct wait_queues *queues;
     struct wait_queue *next; /* of all */
     struct wait_queue **prev;
-    struct wait_queue
-        *unsettled_next; /* something came that may be waited for */
-    struct wait_queue **unsettled_prev; /* NULL: nothing */
+    struct wait_queue *unsettled_next;  /* in the `unsettled` list */
+    struct wait_queue **unsettled_prev; /* NULL: not in that list */
     struct range_link link;
-    /* Where waiters are: with the place of their key, or here. */
+    /* A waiter is linked to its key's entry in `keys`, or to one of the three lists. */
     struct key_order keys;
     struct waiter_link *pending;
     struct waiter_link *observers;
-    struct waiter_link *gone; /* candidates whose key is */
+    struct waiter_link *gone; /* candidates whose key was deleted */
     size_t waiters;
     int64_t scanned_rev;
-    bool first_changed; /* and the observers haven't been told */
-    bool busy;          /* waiters are being told: it stays, also without any */
-    struct queue_scan *scan; /* reads the keys; until then nothing is known */
+    bool first_changed; /* observers are not yet notified */
+    /* Callbacks are running, so the queue must not be freed. */
+    bool busy;
+    /* The scan in progress; until it ends, the keys are unknown. */
+    struct queue_scan *scan;
 };
 
 static inline struct waiter *waiter_of(struct waiter_link *link)
@@ -111,32 +111,34 @@ static inline struct waiter *waiter_of(struct waiter_link *link)
 
 /* ---- wait_queue.c ---- */
 
-/* Every candidate is pending again, no key is known. */
+/* Clears the keys and makes every candidate pending again. */
 void wait_queue_forget(struct wait_queue *queue);
+/* Fails all pending waiters and observers with `err`. */
 void wait_queue_fail(struct wait_queue *queue, int err);
-/* The place and its candidates lose their key. */
+/* Removes a deleted key, and moves its candidates to `gone`. */
 void wait_queue_remove(struct wait_queue *queue, struct key_place *place);
-/* Something may have come that is waited for. */
+/* Marks the queue as needing wait_queue_settle. */
 void wait_queue_unsettle(struct wait_queue *queue);
-/* Tells the waiters what they wait for. The queue may be gone after it. */
+/* Runs the waiter callbacks that are due. May free the queue. */
 void wait_queue_settle(struct wait_queue *queue);
 
-/* ---- queue_keys.c: what is known of the keys ---- */
+/* ---- queue_keys.c: tracking the keys ---- */
 
-/* Reads them; at once where they are few, else by a worker. */
+/* Reads the keys from the store: synchronously if they are few, else on a worker. */
 void wait_queue_read(struct wait_queue *queue);
-/* To be settled after it: the queue may be without waiters. */
+/* Applies an event to the keys. Settle the queue afterwards: its last waiter may
+ * have left. */
 void wait_queue_take_event(struct wait_queue *queue,
                            const struct feed_batch *batch,
                            const struct feed_event *event);
-/* While a worker reads: what it may not see. */
+/* Retains a batch that arrives during a worker's scan, which may not include it. */
 void wait_queue_keep_batch(struct wait_queue *queue, struct feed_batch *batch);
 
-/* ---- queue_update.c: what the first key holds ---- */
+/* ---- queue_update.c: updates for observers ---- */
 
-/* Tells this observer, or all of them for NULL. */
+/* Sends the first key to the observer `only`, or to all observers if it is NULL. */
 void wait_queue_notify(struct wait_queue *queue, struct waiter *only);
-/* Tells all of an event that has put the first key. */
+/* Notifies all observers of an event that put the first key. */
 void wait_queue_notify_event(struct wait_queue *queue,
                              const struct feed_batch *batch,
                              const struct feed_event *event);

@@ -7,7 +7,7 @@
 
 #include <stdint.h>
 
-/* Embedded in a waiter; a list that is the owner's to keep. */
+/* Embedded in a waiter. The user of the key_order maintains these lists. */
 struct waiter_link {
     struct waiter_link *next;
     struct waiter_link **prev;
@@ -24,8 +24,7 @@ struct key_place {
     uint8_t key[];
 };
 
-/* `seed` is to be chosen at random, since clients choose the keys; all else
- * zeroed. */
+/* Zero it and set `seed`, which must be random because clients choose the keys. */
 struct key_order {
     struct key_place *first;
     struct key_place *last;
@@ -33,14 +32,14 @@ struct key_order {
     uint64_t seed;
 };
 
-/* The key must not be there yet. Cheap for what was created last. */
+/* Adds a key, which must not be present. Fast if `rev` is the newest. */
 struct key_place *key_order_add(struct key_order *order, struct bytes key,
                                 int64_t rev);
 struct key_place *key_order_find(const struct key_order *order,
                                  struct bytes key);
-/* Frees the place. */
+/* Removes the key and frees `place`. */
 void key_order_remove(struct key_order *order, struct key_place *place);
-/* Removes all; the order can be used again. */
+/* Removes all keys. The order remains usable. */
 void key_order_clear(struct key_order *order);
 
 #endif

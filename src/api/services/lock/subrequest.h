@@ -1,19 +1,19 @@
 /* Declares sub-requests, which the Lock and Election services make on behalf of
  * their callers during a call.
  *
- * They go through the same checks as if the caller had sent them, and through
- * the log by call_proposal_start, which knows the call: its caller's identity
- * goes with it there. What a call learns without a request is the keys of a
- * prefix, from wait_queue_join, which asks whether the caller may. */
+ * They pass the same checks as if the caller had sent them, and call_proposal_start
+ * proposes them with the caller's identity. The only data that a call obtains
+ * without a request is the keys of a prefix, from wait_queue_join, which checks the
+ * caller's permission. */
 #ifndef CHORAD_SERVICES_LOCK_SUBREQUEST_H
 #define CHORAD_SERVICES_LOCK_SUBREQUEST_H
 
 #include "services/call.h"
 
-/* One at a time; in the call's arena. */
+/* Runs one request at a time. Allocated in the call's arena. */
 struct subrequest {
     struct call_proposal proposal;
-    /* On the shard, once for each request; `response` is lent. */
+    /* Runs on the shard, once per request. `response` is borrowed. */
     void (*then)(struct subrequest *request, int err, struct bytes response);
 };
 
@@ -24,27 +24,27 @@ void subrequest_txn(struct subrequest *request, struct rpc_call *call,
 void subrequest_delete(struct subrequest *request, struct rpc_call *call,
                        struct bytes key,
                        void (*then)(struct subrequest *, int, struct bytes));
-/* A lease for a call that has brought none. *lease is set at once. */
+/* Grants a lease for a call that specified none. Sets *lease immediately. */
 void subrequest_grant(struct subrequest *request, struct rpc_call *call,
                       int64_t *lease,
                       void (*then)(struct subrequest *, int, struct bytes));
 
-/* The answer's header, in the call's arena; NULL: it can't be read. Good for
- * every kind of answer, since the header is always the first field. */
+/* Decodes the response's header into the call's arena; NULL if it is malformed.
+ * Works for every response type, because the header is always the first field. */
 Etcdserverpb__ResponseHeader *subrequest_header(struct rpc_call *call,
                                                 struct bytes response);
 
-/* ---- the end of the call itself ------------------------------------------ */
+/* ---- finishing the call ---- */
 
-/* Packs the message into the shard's scratch buffer and answers with it. */
+/* Packs the message into the shard's scratch buffer and responds with it. */
 void lock_reply(struct rpc_call *call, const ProtobufCMessage *message);
 
-/* Fails the call, or ends its stream, as etcd does: whatever a sub-request has
- * met reaches the client as Unknown, with the text that it has, but for the end
- * of the call itself, and of the server. */
+/* Fails the call or its stream as etcd does: the client receives UNKNOWN with the
+ * error's text, except for ERR_CANCELED, ERR_DEADLINE and ERR_STOPPED, which keep
+ * their codes. */
 void lock_fail(struct rpc_call *call, int err);
 
-/* Of a call that was given up: its deadline, or the client. */
+/* For a canceled call, returns ERR_DEADLINE if it has expired, or else ERR_CANCELED. */
 int lock_end_reason(const struct rpc_call *call);
 
 #endif

@@ -24,37 +24,37 @@ static inline ProtobufCBinaryData lock_binary(struct bytes b)
 
 /* ---- keys and transactions, made in the arena ---------------------------- */
 
-/* [*prefix, *end) are the claims to the name. */
+/* Sets [*prefix, *end) to the key range of the claims to the name. */
 void lock_range(struct arena *arena, struct bytes name, struct bytes *prefix,
                 struct bytes *end);
 struct bytes lock_key(struct arena *arena, struct bytes prefix, int64_t lease);
 
-/* The bytes that the transactions name are borrowed.
+/* The transactions borrow `key` and `value`.
  *
- * Puts the key unless it is there; else reads it. */
+ * Puts the key if it does not exist, or else reads it. */
 Etcdserverpb__TxnRequest *lock_txn_claim(struct arena *arena, struct bytes key,
                                          struct bytes value, int64_t lease);
-/* Puts, or deletes, the key as long as it is the one created at `rev`. */
+/* These put or delete the key if its create revision is still `rev`. */
 Etcdserverpb__TxnRequest *lock_txn_change(struct arena *arena, struct bytes key,
                                           int64_t rev, struct bytes value,
                                           int64_t lease);
 Etcdserverpb__TxnRequest *lock_txn_release(struct arena *arena,
                                            struct bytes key, int64_t rev);
 
-/* ---- answers ------------------------------------------------------------- */
+/* ---- responses ---- */
 
-/* What lock_txn_claim came to. */
+/* The result of lock_txn_claim. */
 struct lock_claimed {
     Etcdserverpb__ResponseHeader *header;
     bool created;       /* by this transaction */
     int64_t rev;        /* when the key was created */
     struct bytes value; /* its value, unless it was created */
 };
-/* From the answer to it; ERR_MALFORMED. */
+/* Decodes the response to lock_txn_claim, or fails with ERR_MALFORMED. */
 int lock_read_claimed(struct arena *arena, struct bytes response,
                       struct lock_claimed *claimed);
 
-/* Whether the comparison of a transaction held, from the answer to it. */
+/* Returns the `succeeded` field of an encoded TxnResponse. */
 bool lock_txn_held(struct bytes response);
 
 #endif

@@ -3,9 +3,9 @@
  * A shard has seen all changes up to `seen` (changes.h). A watcher is
  *
  *   live      events after `seen` reach it by the batches;
- *   behind    it has to read the store from next_rev on: it starts in the
+ *   behind    lagging, and must read the store from next_rev: it starts in the
  *             past, or its stream was too slow;
- *   dead      its past has been compacted away; the id stays taken until the
+ *   dead      its next revision was compacted; the id stays reserved until the
  *             client cancels.
  *
  *      create --> behind <--- stream over its budget --- live
@@ -24,29 +24,29 @@
 #include "chorad/base/metrics.h"
 #include "chorad/grpc.h"
 
-/* A stream with that much unsent gets nothing new: its watchers fall behind
+/* A stream with this much unsent data gets no new events. Its watchers fall behind
  * and read the store later. */
 #define WATCH_BUDGET_BYTES ((size_t)1 << 20)
 #define WATCH_BUDGET_MESSAGES ((size_t)4096)
-/* The same where all streams of a connection have that much together. */
+/* The same limit for all streams of a connection together. */
 #define WATCH_BACKLOG_BYTES ((size_t)4 << 20)
 /* Distinct revisions in one response of a watcher that catches up (source:
  * etcd's watchBatchMaxRevs). */
 #define WATCH_CATCH_UP_REVS 1000
-/* Bytes of changes that are read for it, all but the last revision: the shard's
- * other calls wait. */
+/* Limits the bytes of changes in one catch-up scan, which blocks the shard's other
+ * calls. The scan's last revision may exceed it. */
 #define WATCH_CATCH_UP_BYTES ((size_t)256 * 1024)
-/* Who has read the store and watches from there on, or comes back after a short
- * while, is no further behind, and isn't kept waiting by who reads all of the
- * past. */
+/* Every other scan serves only watchers that lag by at most this many revisions. A
+ * client that reads and then watches, or reconnects quickly, thus does not wait for
+ * watchers that replay the whole history. */
 #define WATCH_NEAR_REVS 10000
 /* Watchers that catch up in one scan of the store. */
 #define WATCH_CATCH_UP_MAX 512
-/* Watchers that are sent something in one turn of the shard. The others fall
- * behind, and catch up in turns of their own. */
+/* Limits the watchers that are sent events in one shard task. The others fall
+ * behind, and catch up in later tasks. */
 #define WATCH_ROUND_MAX 8192
-/* A change that so many others watch is matched with those who catch up one by
- * one. */
+/* If a change matches more watchers outside a scan than this, changes are compared
+ * with each watcher of the scan instead of using the index. */
 #define WATCH_CROWD ((size_t)8 * WATCH_CATCH_UP_MAX)
 
 /* Buckets of an ended stream's watchers that are freed at a time. */
@@ -65,7 +65,7 @@ struct watcher {
     int64_t id;
     int64_t start_rev; /* as asked for; 0: from now on */
     int64_t next_rev;  /* nothing older is sent */
-    uint32_t first;    /* its deliveries of the round, WATCH_NOBODY */
+    uint32_t first;    /* its first delivery in the round, or WATCH_NOBODY */
     uint32_t last;
     uint8_t state; /* enum watcher_state */
     bool in_round; /* catches up in this scan */
@@ -86,7 +86,7 @@ struct watch_stream {
     /* Other watchers that may hold back a progress response: dead ones, and those that
      * were created with a future start revision. */
     struct watcher *unsynced;
-    struct watch_stream *behind_next; /* of those that have such watchers */
+    struct watch_stream *behind_next; /* in the shard's `behind` list */
     struct watch_stream **behind_prev;
     struct watcher **ids; /* hash table by id */
     size_t n_buckets;
@@ -99,9 +99,9 @@ struct watch_stream {
     unsigned progress_count;
     bool paused; /* no requests are read */
     bool in_gap; /* watchers are behind because the feed skipped revisions */
-    /* Once its call is done. */
+    /* For freeing the watchers after the call has finished. */
     struct rpc_task end;
-    size_t emptied; /* buckets */
+    size_t emptied; /* buckets freed so far */
 };
 
 /* One event for one watcher. */
@@ -110,7 +110,7 @@ struct watch_delivery {
     uint32_t next; /* of the same watcher */
 };
 
-/* What one batch, or one scan of the store, brings to whom. */
+/* The deliveries that result from one batch or one scan of the store. */
 struct watch_round {
     const struct feed_batch *batch;
     struct shared **with_prev; /* per event, made on demand */
@@ -145,8 +145,9 @@ struct watch_shard {
     struct watch_large *large; /* see large.h; NULL: none is being delivered */
     struct rpc_task catch_up;
     bool catching_up;
-    bool near_turn; /* the last scan was for those who are near, if any were */
-    bool crowded;   /* see WATCH_CROWD; until nobody is behind */
+    /* The last scan preferred watchers within WATCH_NEAR_REVS. */
+    bool near_turn;
+    bool crowded; /* see WATCH_CROWD; until no watcher lags */
     struct rpc_task tick;
     atomic_bool ticking;
     atomic_uint progress_watchers;
@@ -158,12 +159,13 @@ struct watch_shard {
 
 /* ---- a shard's part (shard.c) ---- */
 
-/* The shard's, made with its first stream, on its thread. */
+/* Returns the Watch state of the call's shard, and creates it on first use. Shard
+ * thread only. */
 struct watch_shard *watch_shard_of(const struct rpc_call *call);
 
 /* ---- responses (send.c) ---- */
 
-/* The stream gets nothing new for now. */
+/* Returns whether the stream has too much unsent data to accept new events. */
 bool watch_over_budget(const struct watch_stream *stream);
 
 struct watch_response {
@@ -175,9 +177,10 @@ struct watch_response {
     bool fragment;
     const char *cancel_reason;
 };
+/* Sends a response without events. */
 void watch_response(struct watch_stream *stream,
                     const struct watch_response *response);
-/* The same with the events that the source makes; takes the source over. */
+/* Sends a response whose events come from `source`, and takes ownership of that. */
 void watch_response_with(const struct watcher *watcher,
                          const struct watch_response *response,
                          struct http2_source *source);
@@ -186,25 +189,25 @@ void watch_response_with(const struct watcher *watcher,
 void watch_put_with_prev(struct watch_shard *shard,
                          const struct feed_batch *batch,
                          const struct feed_event *event, struct buf *out);
-/* How many bytes that appends; reads only the index. */
+/* Returns how many bytes watch_put_with_prev appends. Reads only the index. */
 size_t watch_size_with_prev(struct watch_shard *shard,
                             const struct feed_batch *batch,
                             const struct feed_event *event);
 
-/* The watcher's deliveries of the round, in order. `revision`: of the header,
- * or 0 for that of the events. */
+/* Sends the watcher's deliveries of the round, in order. `revision` is for the
+ * header; 0: the revision of each response's last event. */
 void watch_send_deliveries(struct watcher *watcher, struct watch_round *round,
                            int64_t revision);
 
 /* ---- rounds (deliver.c) ---- */
 
-/* Notes the event for the watcher if its filters let it through. */
+/* Adds a delivery of round->event to the watcher, if its filters accept the event. */
 void watch_deliver(struct watch_round *round, struct watcher *watcher,
                    bool tombstone, int64_t rev);
-/* Frees what a round made on demand, forgets its deliveries. */
+/* Frees the round's cached events and clears its deliveries. */
 void watch_round_end(struct watch_round *round);
 
-/* As a follower of the changes. */
+/* The callbacks of the shard's changes_follower. */
 void watch_batch(struct changes_follower *follower, struct feed_batch *batch,
                  int64_t from);
 void watch_gap(struct changes_follower *follower, int64_t from,
@@ -216,16 +219,18 @@ void watch_gap(struct changes_follower *follower, int64_t from,
 void watch_link(struct watcher **list, struct watcher *watcher);
 void watch_unlink(struct watcher *watcher);
 
-/* Answers the stream's progress request, if that can be done now. */
+/* Responds to the stream's progress request, if that is possible now. */
 void watch_respond_progress(struct watch_stream *stream);
 /* Sends the progress notifications that are due. Any thread. */
 void watch_tick(struct watch_shard *shard);
 
-/* ---- the past (catch_up.c) ---- */
+/* ---- lagging watchers (catch_up.c) ---- */
 
+/* Marks the watcher as lagging, to be served from the store from `next_rev`. */
 void watch_fall_behind(struct watcher *watcher, int64_t next_rev);
+/* Removes the watcher from the lagging list. Does not change its state. */
 void watch_leave_behind(struct watcher *watcher);
-/* Goes on catching up soon. */
+/* Posts watch_catch_up to the shard, if a watcher lags and it is not already posted. */
 void watch_schedule(struct watch_shard *shard);
 void watch_catch_up(struct rpc_task *task);
 

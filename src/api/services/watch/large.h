@@ -19,7 +19,7 @@
 void watch_large_begin(struct watch_shard *shard, int64_t rev);
 /* Does a bounded part of the work. Errors as for mvcc_changes. */
 int watch_large_step(struct watch_shard *shard);
-/* The watcher, which takes part, is about to be freed. */
+/* Removes a watcher that is about to be freed from the delivery in progress. */
 void watch_large_forget(struct watcher *watcher);
 /* Abandons the delivery, if there is one. */
 void watch_large_drop(struct watch_shard *shard);
