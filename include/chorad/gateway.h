@@ -10,15 +10,15 @@
 
 struct gateway;
 
-/* What it calls: the methods of this server, which outlives it. `max_bytes` is
- * the longest message that the server takes. */
+/* Creates a gateway to the methods of `server`, which must outlive it. `max_bytes`
+ * is the size of the largest message that the server accepts. */
 struct gateway *gateway_open(struct rpc_server *server, size_t max_bytes);
-/* After shards_close. NULL is fine. */
+/* Frees the gateway, after shards_close. Accepts NULL. */
 void gateway_close(struct gateway *gateway);
 
-/* To hand exchanges over to, by http_hand_over, whose path it owns. */
+/* Returns the service for http_hand_over, for requests that match gateway_owns. */
 const struct http_service *gateway_service(struct gateway *gateway);
-/* /v3/..., /v3beta/..., /openapi.json */
+/* Returns whether the path is /v3/..., /v3beta/... or /openapi.json. */
 bool gateway_owns(const char *path);
 
 #endif

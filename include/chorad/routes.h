@@ -17,8 +17,8 @@ struct routes_config {
     /* Instead of `node`: why there is none. Only /livez and /metrics succeed. The text
      * must not need JSON escapes. */
     const char *unavailable;
-    struct shards *shards; /* whose connections ask; not started yet */
-    /* --cors and --host-whitelist: none or "*" is any. Borrowed. */
+    struct shards *shards; /* deliver the requests; not started yet */
+    /* --cors and --host-whitelist; an empty list or "*" allows all. Borrowed. */
     const char *const *cors;
     size_t n_cors;
     const char *const *hosts;
@@ -32,23 +32,23 @@ enum routes_surface {
     ROUTES_SURFACES
 };
 
-/* The JSON gateway, for the surface of clients; before shards_start. Without it
- * its paths aren't there. Outlives the connections. */
+/* Serves the JSON gateway on ROUTES_CLIENT; otherwise its paths return 404. Call it
+ * before shards_start. The gateway must outlive the connections. */
 void routes_set_gateway(struct routes *routes, struct gateway *gateway);
 
-/* The loop. Registers the process's own metrics as well. Never fails but for
- * lack of memory, which ends the process. */
+/* Creates the routes and registers the process metrics. Main loop only. Cannot fail,
+ * except that running out of memory terminates the process. */
 struct routes *routes_open(const struct routes_config *config);
 
-/* For the connections of that surface; lives with the routes. */
+/* Returns the HTTP service for that surface. The routes own it. */
 struct http_service *routes_service(struct routes *routes,
                                     enum routes_surface surface);
 
-/* Waits until nothing is asked on the loop any more: later requests are
- * refused. Neither the loop nor a shard: both have to be running. */
+/* Waits for the pending loop jobs, and refuses later ones. The main loop and the
+ * shards must keep running, so call it on another thread. */
 void routes_stop(struct routes *routes);
 
-/* The loop, after routes_stop and shards_close. */
+/* Frees the routes. Main loop only, after routes_stop and shards_close. */
 void routes_close(struct routes *routes);
 
 #endif

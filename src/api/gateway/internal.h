@@ -16,9 +16,9 @@ struct gateway {
     struct rpc_server *server;
     size_t body_max;
     struct websocket_config sockets;
-    struct http_service front;  /* finds out what is asked */
-    struct http_service unary;  /* and hands over to these */
-    struct http_service stream; /* lines by HTTP */
+    struct http_service front;  /* dispatches each request */
+    struct http_service unary;  /* serves unary methods */
+    struct http_service stream; /* serves streams as JSON lines */
 };
 
 static inline struct gateway *gateway_of(const struct http_exchange *x)
@@ -26,30 +26,30 @@ static inline struct gateway *gateway_of(const struct http_exchange *x)
     return http_arg(x);
 }
 
-/* ---- head.c: what the request's fields say --------------------------- */
+/* ---- head.c: the request's path and headers ---- */
 
-/* What the path calls, with etcd's older prefix, too. */
+/* Returns the method for the request's path, or NULL. Also accepts /v3beta/. */
 const struct gateway_path *head_path(const struct http_exchange *x);
 
-/* The call's metadata, borrowed from the exchange. False: the gateway refuses
- * the request; `error` has the text, and `code` that of gRPC. */
+/* Fills in the call's metadata, which borrows from the exchange. Returns false for
+ * an invalid header, with the message in `error` and the gRPC code in `code`. */
 bool head_metadata(struct http_exchange *x, struct rpc_metadata *metadata,
                    int *code, struct buf *error);
 
-/* ---- response.c: whole answers ----------------------------------------- */
+/* ---- response.c: HTTP responses ---- */
 
-/* JSON that a method has answered with. */
+/* Sends a method's JSON response with status 200. */
 void gateway_respond_json(struct http_exchange *x, struct bytes json);
-/* The head of a longer one, or of lines. */
+/* The headers that response_begin sends for a long or streamed response. */
 enum response_fields {
-    RESPONSE_BARE,        /* a stream without a line */
-    RESPONSE_TYPE,        /* JSON */
-    RESPONSE_FROM_METHOD, /* and gRPC's own type */
+    RESPONSE_BARE,        /* none, for an empty stream */
+    RESPONSE_TYPE,        /* content-type */
+    RESPONSE_FROM_METHOD, /* also grpc-metadata-content-type */
 };
 void response_begin(struct http_exchange *x, unsigned status,
                     enum response_fields fields);
-/* How far a request had come when it failed, which etcd's answers show to clients
- * that take fields behind the body. */
+/* The stage at which a request failed. As in etcd, it determines the response's
+ * framing and trailers for clients that accept trailers. */
 enum failed_at {
     FAILED_HEAD,
     FAILED_BODY,
@@ -63,7 +63,7 @@ void gateway_respond_error(struct http_exchange *x, enum failed_at at,
 extern const struct http_handler unary_handler;
 extern const struct http_handler lines_handler;
 
-/* Answers a request for a websocket. */
+/* Handles a WebSocket upgrade request. */
 void socket_accept(struct http_exchange *x);
 struct websocket_config socket_config(size_t message_max);
 

@@ -13,22 +13,24 @@
 struct json_stream;
 
 struct json_output {
-    /* {"result":...}, or, with a code of gRPC, {"error":...}. */
+    /* Sends {"result":...}, or {"error":...} with a nonzero gRPC code. */
     void (*item)(struct json_stream *stream, int code, struct bytes json);
     /* Sends the first or next bytes of a long item, which `item` completes. */
     void (*part)(struct json_stream *stream, struct bytes json);
     /* Cuts the output off within such an item. */
     void (*abort)(struct json_stream *stream);
-    /* Instead of any item, and of `end`: the call has come to nothing. */
+    /* Reports that the call failed before any output. Neither `item` nor `end`
+     * follows. */
     void (*refuse)(struct json_stream *stream, int code, struct bytes text);
     void (*end)(struct json_stream *stream);
-    /* No json_stream_input until it is let go on; it may come all the same. */
+    /* Pauses or resumes calls to json_stream_input. Input may still arrive while
+     * paused. */
     void (*hold)(struct json_stream *stream, bool hold);
-    /* Bytes that the client has yet to take, of this and other requests. */
+    /* Returns the bytes not yet sent to the client, for this and other requests. */
     size_t (*backlog)(const struct json_stream *stream);
 };
 
-/* Embedded by those. What isn't said to be theirs is the stream's own. */
+/* Embedded by each transport. All fields after the first group are private. */
 struct json_stream {
     /* Set before json_stream_open; metadata lives until json_stream_close. */
     const struct json_output *output;
@@ -37,28 +39,28 @@ struct json_stream {
     struct shard *shard;
     struct rpc_metadata metadata;
 
-    struct rpc_local *call; /* NULL: not yet, or it has ended */
+    struct rpc_local *call; /* NULL: not started, or finished */
     struct protojson_scan scan;
-    struct buf in;  /* what the method hasn't been given yet */
+    struct buf in;  /* input not yet passed to the method */
     size_t charged; /* to the memory budget, for `in` */
-    size_t begin;   /* of its first value; what is before it is over */
-    size_t scanned; /* so far it has been looked at */
+    size_t begin;   /* offset of the first unconsumed value in `in` */
+    size_t scanned; /* offset up to which `in` was scanned */
     struct protojson_writer writer; /* of an item that is sent in parts */
     bool in_item;                   /* some of its parts have been sent */
     bool ended;                     /* the client sends no more */
     bool shut;                      /* nothing more is read */
     bool full;                      /* the service isn't reading */
-    bool over;                      /* so is the output */
+    bool over;                      /* the output is complete */
 };
 
-/* Zeroed but for what is set. */
+/* Starts the stream. Its private fields must be zero. */
 void json_stream_open(struct json_stream *stream);
 void json_stream_input(struct json_stream *stream, struct bytes part);
 void json_stream_input_end(struct json_stream *stream);
-/* What takes the items is full, or takes them again. */
+/* Pause and resume the output, for backpressure from the transport. */
 void json_stream_pause(struct json_stream *stream);
 void json_stream_resume(struct json_stream *stream);
-/* Ends the call where it hasn't ended; calls nobody back. */
+/* Cancels the call if it is still running, and frees the buffers. Runs no callbacks. */
 void json_stream_close(struct json_stream *stream);
 
 #endif

@@ -13,13 +13,13 @@ struct gateway_path {
     enum path_kind kind;
 };
 
-/* In the order of their texts. */
+/* Sorted by `text`. */
 extern const struct gateway_path gateway_paths[];
 extern const size_t gateway_paths_n;
 
-/* NULL: there is none. */
+/* Returns the entry for that path, or NULL. */
 const struct gateway_path *gateway_path_find(const char *text);
-/* What the method takes and gives. */
+/* Returns the method's descriptor, which has its request and response types. */
 const ProtobufCMethodDescriptor *gateway_path_method(
     const struct gateway_path *path);
 

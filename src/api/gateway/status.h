@@ -4,11 +4,11 @@
 
 #include "chorad/base/mem.h"
 
-/* Appends {"code":N,"message":"..."}. ERR_MALFORMED: the text isn't UTF-8, and
- * what stands there says so, as Go's has it; its code is GRPC_INTERNAL. */
+/* Appends {"code":N,"message":"..."}. If the text is not UTF-8, appends Go's
+ * fallback error with code GRPC_INTERNAL instead, and returns ERR_MALFORMED. */
 int status_print(struct buf *json, int grpc_code, struct bytes text);
 
-/* The same as an item of a stream, without its newline: {"error":...}. */
+/* Appends the error as a stream item, {"error":...}, without a newline. */
 void status_print_item(struct buf *json, int grpc_code, struct bytes text);
 
 #endif

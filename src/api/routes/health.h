@@ -8,11 +8,11 @@
 
 void health_metrics_open(void);
 
-/* Alarms, then the leader, then a read. */
+/* Serves /health: checks the alarms, then the leader, then performs a read. */
 void health_run(struct http_exchange *x);
 
-/* All probes of that type but the excluded ones, or the one that the path
- * names. */
+/* Serves /livez or /readyz: runs the probe that the path names, or else all probes
+ * of that type that the query does not exclude. */
 void health_run_probes(struct http_exchange *x, enum probe_type type);
 
 #endif

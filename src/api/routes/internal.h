@@ -6,10 +6,10 @@
 
 #include <pthread.h>
 
-/* The page that a shard's connections were shown last. */
+/* A shard's cached /metrics page. */
 struct page {
     struct shared *text; /* NULL: none yet */
-    uint64_t turn_ns;    /* of the shard's turn it was made in */
+    uint64_t turn_ns;    /* time of the loop iteration that built it */
 };
 
 struct surface {
@@ -22,12 +22,12 @@ struct routes {
     struct routes_config config;
     struct surface surfaces[ROUTES_SURFACES];
     struct gateway *gateway;    /* NULL: there is none */
-    struct mvcc_reader *reader; /* the loop's */
+    struct mvcc_reader *reader; /* main loop only */
     unsigned shards_n;
     struct page *pages;   /* by shard */
-    pthread_mutex_t lock; /* of what follows */
+    pthread_mutex_t lock; /* guards the fields below */
     pthread_cond_t returned;
-    unsigned away; /* errands */
+    unsigned away; /* pending route jobs */
     bool stopping;
 };
 
@@ -36,7 +36,7 @@ static inline struct surface *surface_of(const struct http_exchange *x)
     return http_arg(x);
 }
 
-/* ---- reply.c: from what was found out to an answer ------------------- */
+/* ---- reply.c: HTTP responses ---- */
 
 struct reply {
     unsigned status;
@@ -44,54 +44,56 @@ struct reply {
     const char *allow; /* for 405 */
     bool nosniff;
     bool is_private;       /* no other origin may read it */
-    struct buf body;       /* with one of the two bodies */
-    struct shared *shared; /* held */
+    struct buf body;       /* the body, unless `shared` is set */
+    struct shared *shared; /* owns a reference */
 };
 
-/* Answers, and empties the reply. */
+/* Sends the reply and clears it. */
 void reply_send(struct http_exchange *x, struct reply *reply);
 void reply_close(struct reply *reply);
 
 /* Responds with 307 and returns true if the path is not canonical. */
 bool redirect_if_needed(struct http_exchange *x, bool has_gateway);
 
-/* A text and a newline, as Go's http.Error has it. */
+/* Sets the status, and a body of `text` and a newline, like Go's http.Error. */
 void reply_error(struct reply *reply, unsigned status, const char *text);
-/* As Go's mux does for an unknown path. */
+/* Sets the 404 response of Go's ServeMux. */
 void reply_not_found(struct reply *reply);
 
-/* ---- loop_job.c: what is asked on the loop ----------------------------- */
+/* ---- loop_job.c: work on the main loop ---- */
 
-/*  shard: route_job_start -> loop: run ... route_job_done -> shard: answered
+/*  shard: route_job_start -> loop: run ... route_job_done -> shard: response
  *
- * The request may end meanwhile; the errand comes back all the same. */
+ * The job returns to its shard even if the request has closed meanwhile. */
 struct route_job {
-    /* Set by who starts it. On the loop; calls route_job_done now or later. */
+    /* Set by the caller. Runs on the main loop, and calls route_job_done now or
+     * later. */
     void (*run)(struct route_job *job);
     struct reply reply;
     struct node_barrier barrier; /* for `run` to use */
 
-    /* The errand's own. */
+    /* Private to loop_job.c. */
     struct routes *routes;
-    struct http_exchange *x; /* NULL: nobody waits any more */
+    struct http_exchange *x; /* NULL: the request has closed */
     struct shard *shard;
     struct node_task there;
     struct shard_task back;
 };
 
-/* Takes the errand over, which is from mem_alloc. */
+/* Starts the job and takes ownership of it. It must come from mem_alloc. */
 void route_job_start(struct route_job *job, struct http_exchange *x);
 void route_job_done(struct route_job *job);
-/* The request ends. */
+/* Detaches a closing request from its pending job, if it has one. */
 void route_job_forget(struct http_exchange *x);
 
 /* ---- access.c -------------------------------------------------------- */
 
-/* False: the host isn't one of --host-whitelist, the request was answered. */
+/* Responds with 421 and returns false if --host-whitelist rejects the host. */
 bool access_check(struct http_exchange *x);
-/* The same for the gateway, whose callers have a token or are nobody. */
+/* Responds with 400 and returns false if auth is enabled and the client certificate
+ * has a common name. The gateway authenticates only by token. */
 bool access_check_gateway(struct http_exchange *x);
-/* Before the answer: it says whose pages may read it in a browser. */
+/* Adds the CORS headers if --cors allows the origin. Call it before responding. */
 void access_admit_origin(struct http_exchange *x);
 
 /* ---- the routes ------------------------------------------------------ */

@@ -4,12 +4,12 @@
 
 #include "internal.h"
 
-/* Registers what belongs to the process and what is only there because those
- * who read the page look for it. */
+/* Registers the process metrics, and those that exist only because dashboards expect
+ * them. */
 void metrics_page_open(void);
 
-/* Requests of one turn of the shard get the same page, so that a crowd of them
- * costs no more than one. */
+/* Serves /metrics. Requests in the same event-loop iteration of a shard share one
+ * page, so a burst costs no more than one request. */
 void metrics_page_run(struct http_exchange *x);
 
 #endif

@@ -27,20 +27,20 @@ const char *probe_name(enum probe probe);
 /* The bit of the probe with that name, 0 if there is none. */
 unsigned probe_bit(const char *name);
 
-/* "/livez/<check>", "/readyz/<check>"; false for all else, also for a probe
- * that isn't one of that type. */
+/* Parses "/livez/<check>" or "/readyz/<check>". Returns false for any other path,
+ * and for a check that does not belong to that type. */
 bool probe_parse_path(const char *path, enum probe_type *type,
                       enum probe *probe);
 
-/* What became of a set of probes. */
+/* The results of a set of probes. */
 struct probe_results {
     unsigned ran;                    /* bits */
-    const char *errors[PROBE_COUNT]; /* NULL: fine */
+    const char *errors[PROBE_COUNT]; /* NULL: passed */
 };
 
 bool probe_failed(const struct probe_results *results);
 
-/* "[+]name ok\n" or "[-]name failed: why\n" for each that ran. */
+/* Appends "[+]name ok\n" or "[-]name failed: why\n" for each probe that ran. */
 void probe_print(struct buf *out, const struct probe_results *results);
 
 #endif

@@ -6,7 +6,7 @@
 
 #include <stdint.h>
 
-/* Appends a file of /proc and a NUL; just the NUL where it can't be read. */
+/* Appends a /proc file and a NUL, or only the NUL if the file cannot be read. */
 void process_read(const char *path, struct buf *out);
 
 /* The soft limit of open files. */
@@ -14,7 +14,7 @@ uint64_t process_fd_limit(void);
 
 /* Registers process_* and os_fd_*. */
 void process_metrics_open(void);
-/* Brings them up to date; a few system calls. */
+/* Updates those metrics, with a few system calls. */
 void process_metrics_update(void);
 
 #endif
