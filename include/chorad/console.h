@@ -1,8 +1,7 @@
-/* The console: a page that shows the keys and looks after the cluster, and what
- * that page asks this member for (docs/reference/console-api.md).
- * It has a port of its own,
- * and works for whoever may use it: with their rights, on threads that nobody
- * else waits for. */
+/* Serves the console: a web page for browsing keys and administering the cluster,
+ * and its API (docs/reference/console-api.md). The console has its own port.
+ * Requests run with the permissions of their user, on dedicated threads that no
+ * other work depends on. */
 #ifndef CHORAD_CONSOLE_H
 #define CHORAD_CONSOLE_H
 
@@ -18,37 +17,39 @@ struct rpc_server;
 
 #define CONSOLE_URL_LISTS 5
 
-/* All of it outlives the console. */
+/* Everything that this points to must outlive the console. */
 struct console_config {
     struct node *node;
-    /* Instead of `node`: why there is none. Only the page's files are served. */
+    /* If `node` is NULL, the reason. Only the page's static files are served then. */
     const char *unavailable;
-    struct rpc_server *rpc;             /* for what etcd's own calls answer */
-    const struct http_service *gateway; /* what serves /v3/; NULL: nothing */
-    const char *name;                   /* the member's */
-    const char *etcd_version;           /* whose API it has */
-    /* URLs whose hosts are this member's, ended by NULL, and further names
-     * under which browsers reach it. */
+    struct rpc_server *rpc;             /* for in-process etcd API calls */
+    const struct http_service *gateway; /* serves /v3/; may be NULL */
+    const char *name;                   /* of this member */
+    const char *etcd_version;           /* of the API that is served */
+    /* The host names that browsers may use for this member: those of `urls`, which
+     * is NULL-terminated, and `hosts`. */
     const struct url_list *urls[CONSOLE_URL_LISTS + 1];
     const char *const *hosts;
     size_t n_hosts;
-    bool read_only; /* no change is made for it, whoever asks */
+    bool read_only; /* rejects all changes, for every user */
     uint64_t max_txn_ops;
     uint64_t max_request_bytes;
 };
 
-/* The loop. Never fails but for lack of memory, which ends the process. */
+/* Creates the console and starts its threads. Main loop only. Cannot fail, except
+ * that running out of memory terminates the process. */
 struct console *console_open(const struct console_config *config);
 
-/* For the connections of its port; lives with the console. */
+/* Returns the HTTP service for the console port. The console owns it. */
 struct http_service *console_service(struct console *console);
 
-/* Ends what is under way, and waits for the threads: what is asked later is
- * refused. Neither the loop nor a shard: both have to be running. NULL is
- * fine. */
+/* Aborts the requests in progress and joins the threads. Later requests are refused.
+ * The main loop and the shards must keep running, so call it on another thread.
+ * Accepts NULL. */
 void console_stop(struct console *console);
 
-/* The loop, after console_stop and shards_close. NULL is fine. */
+/* Frees the console. Main loop only, after console_stop and shards_close. Accepts
+ * NULL. */
 void console_close(struct console *console);
 
 #endif

@@ -7,8 +7,7 @@
 
 #include <stdint.h>
 
-/* Those that are remembered; a new one takes the place of who is the first that
- * may try again. */
+/* The number of tracked pairs. A new pair evicts the one whose delay ends first. */
 #define ATTEMPTS_MAX 512
 
 struct attempts;
@@ -16,14 +15,14 @@ struct attempts;
 struct attempts *attempts_new(void);
 void attempts_free(struct attempts *attempts);
 
-/* 0: they may try now, and attempts_end follows. Who has failed before has one
- * try at a time: the next waits as if this one had failed. Else the seconds they
- * have to wait. */
+/* Returns the seconds to wait, or 0 if the login may proceed; attempts_end must then
+ * follow. After a failure, a pair gets one attempt at a time: the next is delayed as
+ * if this one had failed. */
 unsigned attempts_begin(struct attempts *attempts, const char *address,
                         struct bytes user, uint64_t now_ns);
 
 enum attempt_end {
-    ATTEMPT_LEFT, /* without an answer */
+    ATTEMPT_LEFT, /* abandoned, or failed for another reason */
     ATTEMPT_FAILED,
     ATTEMPT_DONE
 };

@@ -13,8 +13,9 @@ struct caller {
     struct spans readable;
 };
 
-/* As of now: a token may end at any moment, and a right be taken away. The
- * errors of auth_identify and auth_ranges; then nothing is readable. */
+/* Refreshes `who` and `readable`; tokens can expire and permissions can be revoked
+ * at any time. Fails like auth_identify and auth_ranges, and nothing is readable
+ * then. */
 int caller_identify(struct caller *caller);
 void caller_close(struct caller *caller);
 

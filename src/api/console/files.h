@@ -9,9 +9,9 @@ struct console_file {
     const char *path; /* "/main-BEHS7C4E.js": the content's hash is in it */
     const char *type;
     const char *etag;
-    const uint8_t *data; /* by gzip, */
-    const uint8_t *end;  /* up to here */
-    size_t len;          /* unpacked */
+    const uint8_t *data; /* gzip-compressed */
+    const uint8_t *end;  /* of `data` */
+    size_t len;          /* uncompressed */
 };
 
 extern const struct console_file console_files[];

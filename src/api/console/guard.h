@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* What a request says of itself; "" for what isn't there. */
+/* The request line and headers; "" for a missing header. */
 struct guard_request {
     const char *method;
     const char *path;
@@ -28,7 +28,7 @@ struct guard_names {
 };
 
 struct guard_refusal {
-    unsigned status; /* 0: let in */
+    unsigned status; /* 0: accepted */
     int grpc_code;
     const char *why;
 };
@@ -36,11 +36,11 @@ struct guard_refusal {
 struct guard_refusal guard_check(const struct guard_request *request,
                                  const struct guard_names *names);
 
-/* The host is an address, localhost or one of the names: no foreign page can
- * have its own name resolve to this machine and then read what it gets. */
+/* Returns whether the host is an IP address, localhost or one of the names.
+ * Rejecting other hosts prevents DNS rebinding. */
 bool guard_knows_host(const char *host, const struct guard_names *names);
 
-/* A path below /v3/ that changes nothing, for a console that may only read. */
+/* Returns whether the path is a read-only /v3/ method, for --console-read-only. */
 bool guard_only_reads(const char *path);
 
 #endif

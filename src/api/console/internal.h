@@ -15,38 +15,38 @@
 #include <stdatomic.h>
 
 #define CONSOLE_THREADS 2
-/* Keys may be as long as requests: an answer ends behind so many bytes of them,
- * however few they are. */
+/* A response is cut off after this many bytes of keys, however few keys that is: one
+ * key can be as large as a request. */
 #define RESPONSE_KEY_BYTES ((size_t)1024 * 1024)
 
 struct job;
 
-/* What an exchange's user begins with. Called on its shard. */
+/* The first member of an exchange's user data. The callbacks run on its shard. */
 struct responder {
     void (*closed)(struct responder *responder);
     void (*drained)(struct responder *responder); /* may be NULL */
-    /* All of the request is there; not for one that is answered already. */
+    /* The request is complete. Not called if a response has already been sent. */
     void (*asked)(struct responder *responder);
 };
 
-/* One to get a file by. */
+/* A ticket authorizes one file download. */
 #define TICKETS_MAX 64
 #define TICKETS_OF_ONE_MAX 16
 #define TICKET_CHARS 32
 struct ticket {
     char text[TICKET_CHARS + 1];
     struct buf owner;   /* job->owner */
-    struct buf token;   /* whose it is */
-    struct buf request; /* what it is for, as it was asked */
-    bool of_keys;       /* not a snapshot */
-    uint64_t end_ns;    /* 0: there is none */
+    struct buf token;   /* the user's auth token */
+    struct buf request; /* the JSON request for the download */
+    bool of_keys;       /* exports keys, not a snapshot */
+    uint64_t end_ns;    /* expiry; 0: the slot is free */
 };
 
 struct console_thread {
     struct console *console;
     pthread_t id;
     struct mvcc_reader *reader;
-    struct job *job; /* whose turn it is; NULL: nobody's */
+    struct job *job; /* the running job, or NULL */
 };
 
 struct console {
@@ -60,13 +60,14 @@ struct console {
     struct live *live;
     struct attempts *attempts;
 
-    struct list admin_requests; /* the loop's, with other members */
+    /* Pending requests to other members; main loop only. */
+    struct list admin_requests;
     size_t n_admin_requests;
 
-    pthread_mutex_t lock; /* of what follows */
+    pthread_mutex_t lock; /* guards the fields below */
     pthread_cond_t changed;
-    struct list waiting; /* jobs that want a turn */
-    size_t n_jobs;       /* all that aren't answered */
+    struct list waiting; /* runnable jobs */
+    size_t n_jobs;       /* started, and not yet back on their shard */
     bool stopping;
     struct ticket tickets[TICKETS_MAX];
     struct console_thread threads[CONSOLE_THREADS];
@@ -75,14 +76,14 @@ struct console {
     bool ticker_done;
 };
 
-/* ---- job.c: a request that is answered by the console's threads --------- */
+/* ---- job.c: requests that run on the console's threads ---- */
 
-/*  shard: asked -> a thread: run, run, ... -> shard: answered
- *           ^                                      |
- *           `--- the client has taken a piece -----'
+/*  shard: request -> thread: run, run, ... -> shard: response
+ *            ^                                       |
+ *            `--- the client has read a chunk -------'
  *
- * In turns of a few milliseconds, one after the other for all jobs, so that a
- * quick one doesn't wait for a long one. */
+ * Jobs run round-robin in time slices of a few milliseconds, so that a short job
+ * does not wait for a long one. */
 struct job {
     struct responder responder;
     struct console *console;
@@ -91,79 +92,85 @@ struct job {
 
     /* The request. */
     struct json_object *request;
-    struct json_object *asked; /* by json_in.c: that, or an object inside it */
-    const char *peer;          /* its address, without the port */
-    struct bytes owner;        /* the user, or that where there is none */
-    struct caller caller;      /* as of the present turn */
+    /* The object that json_in.c reads: `request`, or one inside it. */
+    struct json_object *asked;
+    const char *peer;     /* client address, without the port */
+    struct bytes owner;   /* the user name, or else `peer` */
+    struct caller caller; /* refreshed for each time slice */
 
     /* For `run`. */
     struct mvcc_reader *reader; /* the thread's */
     uint64_t turn_end_ns;
     int64_t rev; /* to read at */
-    void *state; /* NULL in the first turn; in the arena */
-    /* Set by `run`: another turn is wanted, at once, or when this function, which
-     * is called on the loop, has called job_resume. */
+    void *state; /* in the arena; NULL in the first time slice */
+    /* `run` sets `goes_on` to request another time slice. Or it sets `on_loop`,
+     * which runs on the main loop; the job then continues after job_resume. */
     bool goes_on;
     void (*on_loop)(struct job *job);
-    /* `text` is a piece of the answer: `reply` sends it, and `run` is called anew
-     * when the client takes more. Meanwhile the job is the exchange's alone. */
+    /* `text` is one chunk of the response. `reply` sends it, and `run` is called
+     * again when the client can accept more. Until then, only the exchange refers to
+     * the job. */
     bool in_pieces;
     struct json_object *response;
-    struct errmsg msg; /* "": the table has the error's text */
+    struct errmsg msg; /* "": use err_text(err) */
 
     int err;
 
-    /* The job's own. */
+    /* Private to job.c. */
     struct buf body;
-    struct buf text; /* the answer's */
+    struct buf text; /* the response body */
     bool started;
-    bool begun;       /* a piece has been sent */
+    bool begun;       /* a chunk has been sent */
     atomic_bool gone; /* the client has hung up */
     struct list link;
     struct node_task there;
-    struct http_exchange *x; /* the shard's; NULL: nobody waits any more */
+    struct http_exchange *x; /* shard only; NULL: the exchange has closed */
     struct shard *shard;
     struct shard_task back;
 };
 
 struct endpoint {
-    const char *name; /* behind /console/v1/, or a whole path */
-    /* A turn: fills `response`, an empty object at first, or sets `goes_on`. */
+    const char *name; /* after /console/v1/, or a whole path */
+    /* Runs one time slice. Fills `response`, initially an empty object, or sets
+     * `goes_on`. */
     int (*run)(struct job *job);
-    /* Frees what `state` holds beside the arena; may be NULL. */
+    /* Frees what `state` owns outside the arena; may be NULL. */
     void (*end)(struct job *job);
-    bool for_anybody; /* also for those who aren't logged in */
-    bool changes;     /* something: not where the console only reads */
-    /* Instead of the answer's text, on the shard; may be NULL. May take `state`
-     * over. */
+    bool for_anybody; /* needs no login */
+    bool changes;     /* modifies state; refused by a read-only console */
+    /* Optional. Sends the response on the shard, in place of the default JSON
+     * response. May take ownership of `state`. */
     void (*reply)(struct job *job);
 };
 
-/* The exchange's, until it is closed. */
+/* Creates a job and attaches it to the exchange, which owns it until it closes. */
 struct job *job_new(struct http_exchange *x, struct console *console,
                     const struct endpoint *endpoint);
-/* What `on_loop` had to find out is there, or job->err says why not. */
+/* Continues the job after its `on_loop` step. If that failed, set job->err first. */
 void job_resume(struct job *job);
 void job_add_body(struct job *job, struct bytes part);
-/* Before the request has come: whose it is, instead of what its head says. */
+/* Overrides the token of the authorization header. Call it before the request is
+ * complete. */
 void job_set_token(struct job *job, struct bytes token);
 void jobs_open(struct console *console);
 void jobs_stop(struct console *console);
 
-/* What the threads do with a job. False: it is over, with its text or `err`. */
+/* Runs one time slice of the job. False: it has finished, and `text` or `err` is
+ * set. */
 bool job_turn(struct job *job, struct mvcc_reader *reader);
 void job_free(struct job *job);
 
-/* The turn is over: `run` is to return soon. */
+/* Returns whether `run` must return soon, because its time slice has expired or its
+ * client has disconnected. */
 bool job_is_due(const struct job *job);
 
-/* ---- json_in.c: what a request says ----------------------------------------- */
+/* ---- json_in.c: request fields ---- */
 
-/* Each returns what a member of the request says, or what stands for one that
- * isn't there. The first that can't be is in job->err and job->msg, to be looked
- * at when all have been asked for. Bytes live as long as the job. */
+/* Each returns a field of the request, or a default if it is absent. The first
+ * invalid field sets job->err and job->msg, so check them once after reading all
+ * fields. Returned bytes live as long as the job. */
 
-/* "name", or "name64" in base64; empty where there is neither. */
+/* Returns "name", or "name64" decoded from base64; empty if both are absent. */
 struct bytes ask_bytes(struct job *job, const char *name);
 struct bytes ask_text(struct job *job, const char *name, const char *unset);
 struct ask_limits {
@@ -173,36 +180,36 @@ struct ask_limits {
 };
 int64_t ask_number(struct job *job, const char *name, struct ask_limits limits);
 bool ask_bool(const struct job *job, const char *name);
-/* A revision that can be read; the current one for 0 or none. */
+/* Returns the revision, or the current one if it is 0 or absent. Fails the job if
+ * the revision is compacted or in the future. */
 int64_t ask_rev(struct job *job, const char *name);
 /* Fails the job with "<name> must be <what>", unless it has already failed. */
 void ask_refuse(struct job *job, const char *name, const char *what);
 
 /* ---- view.c: the store, as the caller may see it -------------------------- */
 
-/* The keys of the span that the caller may read, at job->rev, in order; as
- * mvcc_range: MVCC_ENOUGH from `visit` ends it. */
+/* Visits, in order, the keys of the span at job->rev that the caller may read. As in
+ * mvcc_range, `visit` returns MVCC_ENOUGH to stop. */
 int view_range(struct job *job, struct span span, enum mvcc_want want,
                mvcc_visit_cb visit, void *arg);
-/* How many they are; counting ends behind about `enough`. */
+/* Counts those keys, and stops at about `enough`. */
 int view_count(struct job *job, struct span span, int64_t enough,
                int64_t *count);
-/* The last key of the span, all of whose keys begin with the prefix; `key` is
- * empty where there is none. Of keys that differ only behind 512 bytes it may be
- * another than the last. */
+/* Sets `key` to the last readable key of the span, or empties it if there is none.
+ * All keys of the span must begin with `prefix`. Among keys that share 512 bytes
+ * after the prefix, the result may not be the last. */
 int view_last(struct job *job, struct span span, struct bytes prefix,
               struct buf *key);
-/* What is stored of a key that may be read: its row but for k, and the first
- * `piece` bytes of its value where that isn't 0. Says nothing of one that isn't
- * there. */
+/* Adds the key's fields except "k" to `row`, and the first `piece` bytes of its
+ * value unless `piece` is 0. Adds nothing if the key is absent or not readable. */
 int view_row(struct job *job, struct bytes key, struct json_object *row,
              size_t piece);
-/* The last compaction's revision; 0 before the first. */
+/* Returns the revision of the last compaction, or 0 if there was none. */
 int64_t view_compacted(const struct job *job);
-/* The key may be read. */
+/* Returns whether the caller may read the key. */
 bool view_has(const struct job *job, struct bytes key);
-/* The folder that a key below the prefix is in, with the separator at its end;
- * NULL data for a key right below the prefix. */
+/* Returns the key up to and including the first separator after the prefix. The
+ * result's data is NULL if there is no such separator. */
 struct bytes view_folder(struct bytes prefix, struct bytes sep,
                          struct bytes key);
 
@@ -223,7 +230,8 @@ int cluster_run(struct job *job);
 void cluster_end(struct job *job);
 int member_defrag_run(struct job *job);
 int member_lead_run(struct job *job);
-/* Nobody waits for other members any more. Any thread, once no new ones begin. */
+/* Cancels the pending requests to other members. Any thread, once no new requests
+ * can start. */
 void admin_requests_stop(struct console *console);
 int space_run(struct job *job);
 void space_end(struct job *job);
@@ -257,15 +265,16 @@ void ticker_stop(struct console *console);
 
 void page_respond(struct http_exchange *x);
 
-/* ---- respond.c: fields that all answers have ------------------------------ */
+/* ---- respond.c: responses and their common headers ---- */
 
+/* Adds the security headers, such as the content security policy. */
 void respond_secure(struct http_exchange *x);
-/* {"code", "message"} */
+/* Responds with {"code", "message"}. */
 void respond_error(struct http_exchange *x, unsigned status, int grpc_code,
                    const char *text);
 void respond_failure(struct http_exchange *x, int err,
                      const struct errmsg *msg);
-/* 503 with the reason, and with `repair_percent` during a repair. */
+/* Responds with 503, the reason and, during a repair, `repair_percent`. */
 void respond_unavailable(struct http_exchange *x, const char *reason);
 void respond_json(struct http_exchange *x, struct bytes json);
 

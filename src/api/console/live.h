@@ -7,11 +7,11 @@ struct console;
 struct live;
 
 struct live *live_open(struct console *console);
-/* The pulse's thread: tells what has changed since the last time. */
+/* Sends each stream the changes since the last tick. Ticker thread only. */
 void live_tick(struct live *live);
-/* The pulse's thread, last: all streams end. */
+/* Ends all streams. This is the ticker thread's last call. */
 void live_stop(struct live *live);
-/* When the shards are closed. */
+/* Frees the state, after shards_close. */
 void live_close(struct live *live);
 
 #endif

@@ -17,7 +17,7 @@
     X(figure##_P95, name "_p95_ms", P95, metric, part)                         \
     X(figure##_P99, name "_p99_ms", P99, metric, part)
 
-/* The kind says how a figure follows from two readings of its metric:
+/* The kind defines how a figure is computed from two readings of its metric:
  *
  *   LEVEL  the current value          CALLS  observations per second
  *   RATE   the growth per second      MEAN   the mean observation, in ms
@@ -70,11 +70,11 @@ enum figure {
 
 const char *figure_name(enum figure figure);
 
-/* What all of them come to now: FIGURES_N totals. Any thread; below a
- * millisecond. */
+/* Reads the current totals of all FIGURES_N figures. Takes less than a millisecond.
+ * Any thread. */
 void figures_read(struct metric_total *totals);
 
-/* What a figure was between two readings; NAN: nothing is known of it. Pure. */
+/* Returns a figure's value between two readings, or NAN if it is unknown. Pure. */
 double figure_value(enum figure figure, const struct metric_total *before,
                     const struct metric_total *now, double seconds);
 

@@ -13,26 +13,27 @@ struct pattern;
 
 enum pattern_kind {
     PATTERN_TEXT,
-    PATTERN_GLOB, /* *, ?, [a-z]; of all that is looked at */
+    PATTERN_GLOB, /* *, ?, [a-z]; must match the whole input */
     PATTERN_REGEX /* PCRE2's */
 };
 
-/* ERR_INVALID with PCRE2's text. */
+/* Compiles the pattern. ERR_INVALID with PCRE2's message. */
 int pattern_open(struct bytes text, enum pattern_kind kind, bool any_case,
                  struct pattern **out, struct errmsg *msg);
-/* NULL is fine. */
+/* Accepts NULL. */
 void pattern_close(struct pattern *pattern);
 
 enum pattern_found {
     PATTERN_ABSENT,
     PATTERN_THERE,
-    PATTERN_TOO_HARD /* given up */
+    PATTERN_TOO_HARD /* a match limit was exceeded */
 };
 struct pattern_place {
     size_t at;
     size_t len;
 };
-/* Bytes that aren't UTF-8 match nothing but themselves in a text. */
+/* Searches `in`, and sets *place on a match. In a text pattern, bytes that are not
+ * UTF-8 match only themselves. */
 enum pattern_found pattern_find(struct pattern *pattern, struct bytes in,
                                 struct pattern_place *place);
 

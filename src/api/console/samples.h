@@ -14,13 +14,13 @@
 
 struct samples;
 
-/* At `now_ms`, since 1970, the figures had come to `totals`. */
+/* Creates empty rings, with `totals` as the baseline at the Unix time `now_ms`. */
 struct samples *samples_new(int64_t now_ms, const struct metric_total *totals);
 void samples_free(struct samples *samples);
 
-/* About once a second: what they have come to, `elapsed_ms` after samples_new by
- * a clock that isn't set and goes on while the machine sleeps. Where that was
- * the case there are gaps. */
+/* Records the current totals; call it about once a second. `elapsed_ms` is the time
+ * since samples_new, by a monotonic clock that includes system suspend. A suspend
+ * leaves a gap in the points. */
 void samples_add(struct samples *samples, uint64_t elapsed_ms,
                  const struct metric_total *totals);
 
@@ -30,10 +30,10 @@ struct samples_span {
     int64_t end_ms;
     size_t n;
 };
-/* All there are behind `after_ms`. */
+/* Returns the span of all points after `after_ms`. */
 struct samples_span samples_since(struct samples *samples, unsigned step_s,
                                   int64_t after_ms);
-/* One figure's, oldest first; NAN where it isn't known. */
+/* Copies one figure's points to `out`, oldest first. Unknown points are NAN. */
 void samples_copy(struct samples *samples, const struct samples_span *span,
                   enum figure figure, float *out);
 

@@ -8,7 +8,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-/* [begin, end); an empty end is behind all keys. Borrowed. */
+/* [begin, end); an empty `end` means no upper bound. Borrowed. */
 struct span {
     struct bytes begin;
     struct bytes end;
@@ -24,19 +24,20 @@ struct spans {
 
 /* Copies the bytes. */
 void spans_add(struct spans *spans, struct bytes begin, struct bytes end);
-/* After the last of them: in order, and none touches another. */
+/* Sorts the ranges and merges those that overlap or touch. Call it after the last
+ * spans_add. */
 void spans_settle(struct spans *spans);
 void spans_close(struct spans *spans);
 
-/* The first piece of `of` that lies in the set; false: there is none. */
+/* Sets *piece to the first part of `of` that is in the set. False: there is none. */
 bool spans_cut(const struct spans *spans, struct span of, struct span *piece);
 
 bool spans_have(const struct spans *spans, struct bytes key);
 
-/* All keys that begin with the prefix; the end, which may be as long as the
- * prefix, lives in the arena. */
+/* Returns the range of all keys with the prefix. Its end, at most as long as the
+ * prefix, is allocated in the arena. */
 struct span span_of_prefix(struct arena *arena, struct bytes prefix);
-/* Just that key. */
+/* Returns the range that contains only `key`. */
 struct span span_of_key(struct arena *arena, struct bytes key);
 
 static inline bool span_is_empty(struct span s)
@@ -49,7 +50,7 @@ static inline bool span_has(struct span span, struct bytes key)
     return bytes_cmp(span.begin, key) <= 0 &&
            (span.end.len == 0 || bytes_cmp(key, span.end) < 0);
 }
-/* All of `inside` lies in it. */
+/* Returns whether `span` contains all of `inside`. */
 bool span_covers(struct span span, struct span inside);
 
 static inline bool begins_with_bytes(struct bytes b, struct bytes prefix)

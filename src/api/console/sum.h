@@ -9,8 +9,8 @@
 #include <stddef.h>
 #include <stdint.h>
 
-/* The newest keys are named, so many and of so many bytes in all at most. One
- * that is longer by itself than a page shows in a list never is. */
+/* A summary lists at most SUM_KEYS of the newest keys, with SUM_BYTES in total. It
+ * omits keys longer than SUM_KEY_MAX, the most that the page shows in a list. */
 #define SUM_KEYS 100
 #define SUM_BYTES 16384
 #define SUM_KEY_MAX 4096
@@ -23,9 +23,9 @@ struct sum_key {
     bool deleted;
 };
 
-/* Zeroed memory is an empty one. */
+/* Zeroed memory is an empty summary. */
 struct sum {
-    int64_t from; /* 0: nothing */
+    int64_t from; /* first revision; 0: empty */
     int64_t to;
     int64_t puts;
     int64_t deletes;
@@ -35,7 +35,7 @@ struct sum {
 };
 
 void sum_add(struct sum *sum, struct bytes key, int64_t rev, bool deleted);
-/* "from", "to", "puts", "deletes", "keys"; the sum is empty then. */
+/* Adds "from", "to", "puts", "deletes" and "keys" to `line`, and clears the summary. */
 void sum_json_out(struct sum *sum, struct json_object *line);
 void sum_clear(struct sum *sum);
 

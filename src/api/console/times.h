@@ -16,19 +16,19 @@ struct times {
     int64_t revs[TIMES_SECONDS]; /* at the end of second i, at i % SECONDS */
 };
 
-/* At `now_ms` the revision was `rev`. */
+/* Creates the table, starting with revision `rev` at the Unix time `now_ms`. */
 struct times *times_new(int64_t now_ms, int64_t rev);
 void times_free(struct times *times);
 
-/* Once a second, `elapsed_s` whole ones since times_new by a clock that isn't
- * set; those that were missed are filled in. */
+/* Records the current revision; call it once a second. `elapsed_s` is the whole
+ * seconds since times_new, by a monotonic clock. Missed seconds are filled in. */
 void times_add(struct times *times, uint64_t elapsed_s, int64_t rev);
 
-/* The second in which the revision came, as its end, or when a revision was the
- * newest. False: it isn't known. */
+/* times_of_rev finds the end of the second in which `rev` was created. times_rev_at
+ * finds the revision that was current at `ms`. Both return false if it is unknown. */
 bool times_of_rev(struct times *times, int64_t rev, int64_t *ms);
 bool times_rev_at(struct times *times, int64_t ms, int64_t *rev);
-/* The oldest second that is known. */
+/* Returns the oldest recorded time and its revision. */
 void times_oldest(struct times *times, int64_t *ms, int64_t *rev);
 
 #endif
