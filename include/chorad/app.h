@@ -1,5 +1,5 @@
-/* The program around the modules: settings into the log, start and stop of
- * the parts in order, word to the init system. */
+/* Runs the server process: sets up the server log, starts and stops the modules in
+ * order, and notifies the init system. */
 #ifndef CHORAD_APP_H
 #define CHORAD_APP_H
 
@@ -7,26 +7,25 @@
 
 #include "chorad/config.h"
 
-/* Runs the member until SIGTERM or SIGINT and returns the exit code: 0, as it
- * has stopped in order, because it was asked to. docs/reference/cli.md says which
- * signals do what, and why it doesn't end itself by the signal. The settings
- * have been loaded, settled and checked, the log is set up. */
+/* Runs the member until SIGTERM, SIGINT or its removal from the cluster. Returns the
+ * exit status: 0, or 1 if it was removed before it became ready. The settings must
+ * be loaded, checked and settled, and the server log set up. docs/reference/cli.md
+ * lists the signals, and explains why the process does not re-raise them. */
 int app_run(const struct config *config);
 
-/* Sets level, format and outputs of the log; ERR_* with a text when an output
- * cannot be opened. */
+/* Sets the level, format and outputs of the server log. Fails with a message if an
+ * output cannot be opened. */
 int app_log_setup(const struct config *config, struct errmsg *msg);
 
-/* Logs what was noted while the settings were read. */
+/* Logs the notes that were queued while the settings were read. */
 void app_log_notes(const struct config *config);
 
-/* The address this machine talks to the world with, by its default route, as
- * text in `out`; ERR_NOTFOUND where there is none. Sends nothing. */
+/* Writes the source address of the host's default route to `out`, as text. Sends no
+ * packets. ERR_NOTFOUND if there is no default route. */
 int app_default_host(char *out, size_t size);
 
-/* Tells the init system a state ("READY=1", "STOPPING=1") over
- * NOTIFY_SOCKET. 0 also when no init system listens.
- * Source: sd_notify(3). */
+/* Sends a state ("READY=1", "STOPPING=1") to the init system over NOTIFY_SOCKET.
+ * Returns 0 if that variable is not set. Source: sd_notify(3). */
 int app_notify(const char *state);
 
 #endif

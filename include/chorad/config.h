@@ -16,7 +16,7 @@
 #include "chorad/base/url.h"
 #include "chorad/logrotate.h"
 
-/* What a client is told when it asks for the server's version. */
+/* The etcd version that the server reports to clients. */
 #define CONFIG_ETCD_VERSION "3.7.1"
 
 struct config_strs {
@@ -127,9 +127,9 @@ union config_legacy {
 
 #define CONFIG_FLAGS_MAX 224
 
-/* Every string is owned and never NULL. `config_settle` replaces the zeros
- * that mean "default", so readers see final values. The order is that of the
- * help, there is one of it: padding doesn't matter. */
+/* Every string is owned and never NULL. `config_settle` replaces the zeros that mean
+ * "default", so readers see final values. The fields are in the order of --help;
+ * padding does not matter for a single instance. */
 struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     /* member */
     char *name;
@@ -246,11 +246,11 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     bool background_pacing;
     bool unsafe_no_fsync;
 
-    /* asked of the program itself */
+    /* options of the program itself */
     char *config_file;
     bool version;
 
-    /* Worked out by config_check and config_settle. */
+    /* Derived by config_check and config_settle. */
     struct log_rotation log_rotation; /* if enable_log_rotation */
     enum config_compaction_mode compaction_mode;
     int64_t compaction_retention;  /* ns if periodic, revisions if revision */
@@ -269,12 +269,12 @@ enum config_action {
     CONFIG_RUN,
     CONFIG_PRINT_HELP,    /* config_print_help, exit 0 */
     CONFIG_PRINT_VERSION, /* config_print_version, exit 0 */
-    CONFIG_BAD_USAGE,     /* the message, the usage on stderr, exit 2 */
-    CONFIG_BAD_SETTING,   /* the message into the log, exit 1 */
-    CONFIG_NOT_SUPPORTED, /* the message on stderr, exit 1 */
+    CONFIG_BAD_USAGE,     /* print message and usage on stderr, exit 2 */
+    CONFIG_BAD_SETTING,   /* log the message, exit 1 */
+    CONFIG_NOT_SUPPORTED, /* print the message on stderr, exit 1 */
 };
 
-/* Sets every default. What `config` held before is not freed. */
+/* Sets every default. Does not free the previous content of `config`. */
 void config_default(struct config *config);
 /* Frees what the settings own; safe on zeroed memory. */
 void config_close(struct config *config);
@@ -287,27 +287,28 @@ void config_close(struct config *config);
 enum config_action config_load(int argc, char *const argv[], char *const env[],
                                struct config *config, struct errmsg *msg);
 
-/* Reads YAML text into `config`, on top of what it holds. ERR_INVALID with a
- * text when the YAML is broken or a value is of the wrong kind. */
+/* Reads YAML text into `config`, overriding its current values. ERR_INVALID with a
+ * message if the YAML is malformed or a value has the wrong type. */
 int config_read_yaml(struct config *config, const char *yaml, size_t len,
                      struct errmsg *msg);
 
-/* The checks that concern the settings alone; ERR_INVALID with etcd's text. */
+/* Runs the checks that depend only on the settings. ERR_INVALID with etcd's message. */
 int config_check(struct config *config, struct errmsg *msg);
 
-/* Puts in what follows from other settings: the initial cluster from the
- * name, `default_host` (NULL: unknown) as the advertised host when listening
- * on 0.0.0.0, the data directory, the members of --initial-cluster (none
- * where it can't be read: config_check_bootstrap says why), values for the
- * zeros that mean "default". After config_check. */
+/* Derives the dependent settings: the initial cluster from the name, `default_host`
+ * (NULL: unknown) as the advertised host when listening on 0.0.0.0, the data
+ * directory, `members`, and values for the zeros that mean "default". If
+ * --initial-cluster is malformed, `members` stays empty and config_check_bootstrap
+ * reports the error. Call it after config_check. */
 void config_settle(struct config *config, const char *default_host);
 
-/* The text of --initial-cluster, "name=url,name=url2,other=url3": into fresh
- * memory, sorted by name; nothing on an error, ERR_INVALID with etcd's text. */
+/* Parses --initial-cluster, "name=url,name=url2,other=url3", into a new array sorted
+ * by name, to be freed with config_initial_free. On ERR_INVALID, which has etcd's
+ * message, nothing is allocated. */
 int config_initial_parse(const char *text, struct config_member **members,
                          size_t *n, struct errmsg *msg);
 void config_initial_free(struct config_member *members, size_t n);
-/* NULL when absent. */
+/* Returns the member with that name, or NULL. */
 const struct config_member *config_initial_find(
     const struct config_member *members, size_t n, const char *name);
 
@@ -315,31 +316,31 @@ const struct config_member *config_initial_find(
 struct config_resolver {
     int (*resolve)(void *arg, const char *host, char *out, size_t size);
     void *arg;
-    int attempts; /* a second apart */
+    int attempts; /* one second apart */
 };
 
-/* The system's, asked as often as etcd does. */
+/* The system resolver, with as many attempts as etcd makes. */
 extern const struct config_resolver config_system_resolver;
 
-/* The checks that concern a member without data, before its first start: its
- * name is in the initial cluster, under the URLs it advertises, and no URL is
- * there twice. `resolver` compares hosts written differently; NULL: the
- * system's, as often as etcd asks. ERR_INVALID with etcd's text. */
+/* Checks the settings of a member without data, before its first startup: its name
+ * is in the initial cluster with the URLs that it advertises, and no URL occurs
+ * twice. `resolver` is used to compare hosts that are spelled differently; NULL:
+ * config_system_resolver. ERR_INVALID with etcd's message. */
 int config_check_bootstrap(const struct config *config,
                            const struct config_resolver *resolver,
                            struct errmsg *msg);
 
-/* Whether two lists of URLs (ended by NULL) mean the same addresses; otherwise
- * a text why not. */
+/* Returns whether two NULL-terminated URL lists resolve to the same addresses. If
+ * not, `why` has the reason. */
 bool config_same_urls(const char *const *a, const char *const *b,
                       const struct config_resolver *resolver,
                       struct errmsg *why);
 
-/* Notes a warning for each setting that has no effect in chorad. After
+/* Queues a warning for each setting that has no effect in chorad. Call it after
  * config_settle. */
 void config_note_no_effect(struct config *config);
 
-/* Whether --`flag` was given, by whichever source. */
+/* Returns whether --`flag` was given as a flag, as a variable or in the file. */
 bool config_is_set(const struct config *config, const char *flag);
 
 bool config_gate(const struct config *config, enum config_gate gate);
@@ -348,16 +349,16 @@ bool config_gate(const struct config *config, enum config_gate gate);
 void config_gates_metrics(const struct config_gates *gates);
 
 void config_print_version(FILE *out);
-/* The first lines of the help, also shown after a wrong flag. */
+/* Prints the first lines of the help, which are also shown after an invalid flag. */
 void config_print_usage(FILE *out);
 void config_print_help(FILE *out);
-/* All flags' names, each with a blank and two hyphens in front. */
+/* Prints the names of all flags, each as " --name". */
 void config_print_flag_names(FILE *out);
 
 /* Logs the settings that were given, by whichever source. */
 void config_log_settings(struct config *config);
 
-/* Notes a line for the log; `key` may be NULL. Copies its arguments. */
+/* Queues a line for the server log; `key` may be NULL. Copies its arguments. */
 void config_note(struct config *config, enum log_level level, const char *msg,
                  const char *key, const char *value);
 

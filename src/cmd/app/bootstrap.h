@@ -10,8 +10,8 @@
 int app_initial_cluster(const struct config *config,
                         struct cluster_start *start, struct errmsg *msg);
 
-/* Takes the ids from the running cluster and checks that this member fits in. `tls` is
- * for https URLs and may be NULL. Blocks. Errors have etcd's texts. */
+/* Fetches the ids from the running cluster and checks this member's settings against
+ * it. `tls` is for https URLs and may be NULL. Blocks. Errors have etcd's messages. */
 int app_join_cluster(const struct config *config, struct tls *tls,
                      struct cluster_start *start, struct errmsg *msg);
 

@@ -11,7 +11,7 @@
 
 struct certificates;
 
-/* What the two are called, in the log as in flags. */
+/* The log messages and flag names for either client or peer certificates. */
 struct certificates_kind {
     const char *folder; /* of --auto-tls, below fixtures */
     const char *starting;
@@ -25,34 +25,34 @@ struct certificates_kind {
     const char *crl_flag;
 };
 
-/* Makes the files of --auto-tls, for the hosts of `listen_urls`, but reads none
- * yet. Everything is lent until certificates_close, which *out needs in any
- * case. */
+/* Creates *out, and generates the --auto-tls files for the hosts of `listen_urls`.
+ * Loads no certificates yet. The arguments are borrowed until certificates_close,
+ * which the caller must call even after an error. */
 int certificates_prepare(const struct certificates_kind *kind,
                          const struct config *config,
                          const struct config_tls *tls,
                          const struct url_list *listen_urls,
                          struct certificates **out, struct errmsg *msg);
-/* What will be read: to be completed before certificates_open. */
+/* Returns the TLS settings, for the caller to complete before certificates_open. */
 struct tls_settings *certificates_settings(struct certificates *certificates);
-/* They are those of --auto-tls. */
+/* Returns whether --auto-tls generated the certificates. */
 bool certificates_are_auto(const struct certificates *certificates);
-/* Reads and checks all files. Blocks for the disk. */
+/* Reads and validates all files. Blocks on disk I/O. */
 int certificates_open(struct certificates *certificates, struct errmsg *msg);
 
-/* For all below NULL is fine: there are none. */
+/* The functions below accept NULL, which means no certificates. */
 
-/* Lives with the certificates; NULL: they aren't open. */
+/* Returns the TLS context, which the certificates own, or NULL if they are not open. */
 struct tls *certificates_tls(struct certificates *certificates);
 
-/* Looks at the files every few seconds from now on, on a worker of the loop. */
+/* Starts to check the files for changes every few seconds, on a libuv worker. */
 void certificates_watch(struct certificates *certificates, uv_loop_t *loop);
-/* Looks at them now. */
+/* Starts a check now. Requires certificates_watch. */
 void certificates_poll(struct certificates *certificates);
-/* Stops looking. */
+/* Stops the periodic checks. */
 void certificates_unwatch(struct certificates *certificates);
 
-/* When the loop has ended. */
+/* Frees the certificates, after the loop has exited. */
 void certificates_close(struct certificates *certificates);
 
 #endif

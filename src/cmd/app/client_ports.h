@@ -11,24 +11,25 @@
 
 struct client_ports;
 
-/* All of it outlives the ports. */
+/* Everything that this points to must outlive the ports. */
 struct client_ports_config {
     const struct config *config;
     struct shards *shards;
     struct rpc_server *rpc;
     struct routes *routes;
-    struct console *console; /* NULL: no URL has it */
+    struct console *console; /* NULL: no console URL */
     struct tls *tls;         /* NULL: no URL has TLS */
 };
 
-/* Whether the URLs go together; ERR_INVALID with etcd's text. */
+/* Checks that the URLs are compatible with each other. ERR_INVALID with etcd's
+ * message. */
 int client_ports_check(const struct config *config, struct errmsg *msg);
 
 struct client_ports *client_ports_new(const struct client_ports_config *config);
 /* Listens on all URLs for clients, for metrics and for the console. */
 int client_ports_listen(struct client_ports *ports, struct listeners *listeners,
                         struct errmsg *msg);
-/* When the shards are closed. */
+/* Frees the ports, after shards_close. */
 void client_ports_free(struct client_ports *ports);
 
 #endif

@@ -1,4 +1,4 @@
-/* Assembles everything behind the client, metrics and console ports. */
+/* Assembles the servers for the client, metrics and console ports. */
 #ifndef CHORAD_APP_CLIENT_SERVER_H
 #define CHORAD_APP_CLIENT_SERVER_H
 
@@ -12,13 +12,13 @@ struct client_server {
     struct tls *tls; /* NULL: no URL has TLS */
     struct node *node;
     struct services *services;
-    const char *unavailable; /* instead of those two: why there is no node */
+    const char *unavailable; /* if those two are NULL, the reason */
 
     struct shards *shards;
     struct rpc_server *rpc;
     struct routes *routes;
     struct gateway *gateway; /* NULL: disabled */
-    struct console *console; /* NULL: no URL has it */
+    struct console *console; /* NULL: no console URL */
     struct client_ports *ports;
 };
 

@@ -4,9 +4,9 @@
 
 #include "certificates.h"
 
-/* Reads and checks all files, and makes those of --auto-tls. NULL in *out when
- * no URL for clients has TLS. ERR_* with etcd's text; *stage is what etcd says
- * has failed. Blocks for the disk. */
+/* Generates the --auto-tls files, and reads and validates all files. *out is NULL if
+ * no client URL uses TLS. On failure, `msg` has etcd's error and *stage has etcd's
+ * log message for the failed step. Blocks on disk I/O. */
 int client_tls_open(const struct config *config, struct certificates **out,
                     const char **stage, struct errmsg *msg);
 

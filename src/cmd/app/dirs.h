@@ -4,8 +4,8 @@
 
 #include "chorad/config.h"
 
-/* Warns about directories that are open to others, and names what in the data
- * directory isn't the server's. Exits if a restore into it has not finished. */
+/* Warns about directories that other users can access, and about unexpected files in
+ * the data directory. Exits if a restore into it has not finished. */
 void app_check_dirs(const struct config *config);
 
 #endif

@@ -5,18 +5,19 @@
 #include "chorad/config.h"
 #include "srv.h"
 
-/* What is asked of the domain name system. */
+/* The DNS lookups that discovery uses. */
 struct discover_dns {
-    /* The targets of a name's SRV records. ERR_NOTFOUND with a text. */
+    /* Looks up the targets of a name's SRV records. ERR_NOTFOUND with a message. */
     int (*targets)(const char *name, struct srv_targets *targets,
                    struct errmsg *msg);
-    const struct config_resolver *resolver; /* is asked once */
+    const struct config_resolver *resolver; /* used without retries */
 };
 
-/* What the domain of the settings says, as the text of --initial-cluster in
- * fresh memory. The member that has the address of an advertised peer URL gets
- * this one's name, others are numbered. `dns` NULL: the system's. Blocks.
- * Source: etcd's client/pkg/srv. ERR_NOTFOUND, ERR_INVALID with etcd's text. */
+/* Sets *cluster to a value for --initial-cluster, built from the domain's SRV
+ * records; the caller frees it. The target that matches an advertised peer URL gets
+ * this member's name, and the others are numbered. A NULL `dns` selects the system
+ * resolver. Blocks. ERR_NOTFOUND or ERR_INVALID with etcd's message. Source: etcd's
+ * client/pkg/srv. */
 int discover_cluster(const struct config *config,
                      const struct discover_dns *dns, char **cluster,
                      struct errmsg *msg);

@@ -5,8 +5,9 @@
 
 #include "chorad/config.h"
 
-/* As the text of --initial-cluster in fresh memory. Blocks until all members
- * are there; the init system is told that it does. */
+/* Sets *cluster to a value for --initial-cluster; the caller frees it. Blocks until
+ * all members have registered, and meanwhile extends the init system's startup
+ * timeout. */
 int discover_by_service(const struct config *config, char **cluster,
                         struct errmsg *msg);
 

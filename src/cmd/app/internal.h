@@ -16,7 +16,7 @@ struct app {
     struct app_turns turns;
     uv_timer_t watch_tick;
     uv_timer_t leader_tick;
-    unsigned leaderless; /* ticks in a row */
+    unsigned leaderless; /* consecutive ticks without a leader */
     uv_work_t stopping_shards;
     struct auth_tokens *auth_tokens;
     unsigned bcrypt_cost;
@@ -24,7 +24,7 @@ struct app {
     struct node *node;
     struct services *services;
     struct client_server clients;
-    struct standby standby; /* has their ports until the node is open */
+    struct standby standby; /* serves the client ports until the node is open */
     struct certificates *client_tls; /* NULL: no URL has TLS */
     struct certificates *peer_tls;
     struct listeners *listeners;
@@ -33,12 +33,12 @@ struct app {
     const char **console_urls;
     struct node_transfer handing_over;
     bool first_start;
-    bool discovering; /* its first start, not done yet */
+    bool discovering; /* a startup error is logged as "discovery failed" */
     bool was_ready;
     int exit_status;
     bool stopping;
-    bool restarts;        /* in place, once it has stopped */
-    uint64_t stopping_ms; /* since when, by the loop */
+    bool restarts;        /* restart in place after shutdown */
+    uint64_t stopping_ms; /* loop time at which shutdown began */
 };
 
 /* ---- timers.c ---- */

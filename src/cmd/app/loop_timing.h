@@ -10,10 +10,10 @@ struct app_turns {
     uv_check_t after_poll;
 };
 
-/* Before anything else is started on the loop: of the handles that are run
- * before it polls the one that was started first comes last. */
+/* Starts the reporting. Call it before any other handle is started: libuv runs
+ * prepare handles in reverse order of starting, and this one must run last. */
 void app_turns_start(struct app_turns *turns, uv_loop_t *loop);
-/* The handles go with the loop's next turn. */
+/* Closes the handles, which takes one more event-loop iteration. */
 void app_turns_close(struct app_turns *turns);
 
 #endif

@@ -5,9 +5,9 @@
 
 #include "certificates.h"
 
-/* Reads and checks all files, and makes those of --peer-auto-tls. NULL in *out
- * when neither a URL nor a flag asks for TLS between members. ERR_* with etcd's
- * text; *stage is what etcd says has failed. Blocks for the disk. */
+/* Generates the --peer-auto-tls files, and reads and validates all files. *out is
+ * NULL if no URL or flag requires peer TLS. On failure, `msg` has etcd's error and
+ * *stage has etcd's log message for the failed step. Blocks on disk I/O. */
 int peer_tls_open(const struct config *config, struct certificates **out,
                   const char **stage, struct errmsg *msg);
 

@@ -8,9 +8,9 @@
 #include <uv.h>
 
 enum signal_rule {
-    SIGNAL_STOP,    /* the member stops in order */
+    SIGNAL_STOP,    /* graceful shutdown */
     SIGNAL_LOGGED,  /* ignored, with a line in the log */
-    SIGNAL_IGNORED, /* ignored in silence */
+    SIGNAL_IGNORED, /* ignored silently */
     SIGNAL_DEFAULT, /* the kernel's default stays */
 };
 
@@ -19,40 +19,40 @@ struct signal_row {
     int first;
     int last;
     enum signal_rule rule;
-    const char *why; /* for a reader, and for the log's line */
+    const char *why; /* the reason, also used in the log line */
 };
 
-/* Every signal that there is, each in one row. */
+/* Lists every signal in exactly one row. */
 extern const struct signal_row signals_table[];
 extern const size_t signals_rows;
 
 /* The row of a signal, or NULL if there is no such signal. */
 const struct signal_row *signals_row(int signum);
 
-/* From the start of the process to signals_listen, and again behind
- * signals_close: what is ignored is, and what stops a member ends the process
- * at once with exit code 0. There is nothing to put in order then, and process
- * 1 of a container wouldn't end by the default. */
+/* Installs the actions for the time before signals_listen and after signals_close.
+ * Ignored signals are ignored, and stop signals exit immediately with status 0.
+ * Nothing needs a graceful shutdown then, and the default action would not terminate
+ * PID 1 of a container. */
 void signals_begin(void);
 
-/* As many as have the rules STOP and TOLD. */
+/* The number of signals with the rule SIGNAL_STOP or SIGNAL_LOGGED. */
 enum { SIGNALS_HEARD = 5 };
 
 struct signals {
     uv_signal_t handles[SIGNALS_HEARD];
     void (*stop)(void *arg, int signum);
-    /* What SIGHUP does; may be set behind signals_listen. NULL: it is ignored,
-     * with a line in the log. */
+    /* Handles SIGHUP; may be set after signals_listen. NULL: SIGHUP is logged and
+     * ignored. */
     void (*reload)(void *arg);
     void *arg;
 };
 
-/* `stop` is called on the loop for each signal that stops a member, however
- * often it comes. The handles don't keep the loop running. */
+/* Calls `stop` on the loop for every SIGNAL_STOP signal, including repeated ones.
+ * The handles do not keep the loop alive. */
 void signals_listen(struct signals *signals, uv_loop_t *loop,
                     void (*stop)(void *arg, int signum), void *arg);
 
-/* The loop has to run once more behind it. */
+/* Closes the handles. The loop must run once more afterwards. */
 void signals_close(struct signals *signals);
 
 #endif

@@ -21,12 +21,12 @@ struct srv_targets {
 void srv_add(struct srv_targets *targets, const char *host, uint16_t port);
 void srv_close(struct srv_targets *targets);
 
-/* Adds what the SRV records of a name server's answer point to. Pure.
- * ERR_MALFORMED: that is no whole answer. */
+/* Adds the targets of the SRV records in a DNS response. Pure. ERR_MALFORMED if the
+ * response is invalid or incomplete. */
 int srv_read(const unsigned char *response, size_t len,
              struct srv_targets *targets);
 
-/* Asks the system's name servers; blocks. ERR_NOTFOUND with a text. */
+/* Queries the system's name servers; blocks. ERR_NOTFOUND with a message. */
 int srv_lookup(const char *name, struct srv_targets *targets,
                struct errmsg *msg);
 

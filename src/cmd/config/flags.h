@@ -26,7 +26,7 @@
     XX(FALLBACK, char *)            /* exit, proxy */                          \
     XX(V2DEPR, char *)              /* several stages */                       \
     XX(GATES, struct config_gates)                                             \
-    XX(IGNORED, bool) /* accepted, means nothing; no field */
+    XX(IGNORED, bool) /* accepted and ignored; no field */
 
 enum flag_type {
 #define XX(type, ctype) FLAG_##type,
@@ -57,7 +57,7 @@ struct flag {
 extern const struct flag flag_table[];
 extern const size_t flag_count;
 
-/* NULL when there is none of that name, which need not end in NUL. */
+/* Returns the flag with that name, or NULL. `name` need not be NUL-terminated. */
 const struct flag *flag_find(const char *name, size_t len);
 
 static inline size_t flag_index(const struct flag *flag)
@@ -91,7 +91,7 @@ bool flag_is_secret(const struct flag *flag);
 void flag_swap(const struct flag *legacy, const struct flag *other,
                struct config *config);
 
-/* A flag that stands alone, without a value. */
+/* Returns whether the flag may be given without a value. */
 bool flag_is_bool(const struct flag *flag);
 
 /* Sets the field from text; ERR_INVALID with the text of Go's or etcd's

@@ -6,9 +6,9 @@
 
 void gates_default(struct config_gates *gates);
 
-/* Applies the list to what is set; AllAlpha and AllBeta cover the gates of
- * their stage that nothing else names. ERR_INVALID with etcd's text, the
- * gates then unchanged. */
+/* Applies the list on top of the current gates. AllAlpha and AllBeta set the gates
+ * of their stage that are not named explicitly. On ERR_INVALID, which has etcd's
+ * message, the gates are unchanged. */
 int gates_set(struct config_gates *gates, const char *text, struct errmsg *msg);
 
 /* "AllAlpha=true|false (ALPHA - default=false)", NULL past the last. */
