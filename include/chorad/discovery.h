@@ -1,11 +1,12 @@
-/* The members of a new cluster find each other by keys of another one that runs
- * already, the discovery service (source: etcd's v3 discovery):
+/* Lets the members of a new cluster find each other through keys in a running
+ * cluster, the discovery service (source: etcd's v3 discovery):
  *
- *    /_etcd/registry/<token>/_config/size     how many there will be; put there
- *                                             by whoever founds the cluster
- *    /_etcd/registry/<token>/members/<id>     "name=url,name=url2", by each
+ *    /_etcd/registry/<token>/_config/size     the number of members; written by
+ *                                             the operator
+ *    /_etcd/registry/<token>/members/<id>     "name=url,name=url2"; written by
+ *                                             each member
  *
- * The first ones by creation, as many as the size says, are the cluster. */
+ * The first `size` members, by create revision, form the cluster. */
 #ifndef CHORAD_DISCOVERY_H
 #define CHORAD_DISCOVERY_H
 
@@ -15,15 +16,15 @@
 struct discovery {
     const struct config *config; /* --discovery-*, name, peer URLs */
     uint64_t self;               /* this member's id in the new cluster */
-    /* Is told at the beginning of each minute that goes by in waiting. */
+    /* Called when the wait begins, and after each minute without a new member. */
     void (*waiting)(const char *status);
 };
 
-/* Registers this member and waits for the others, however long that takes. Then
- * *cluster is the text of an --initial-cluster, in fresh memory. Blocks.
+/* Registers this member and blocks, without a timeout, until the others have
+ * registered. Sets *cluster to a value for --initial-cluster; the caller frees it.
  *
- * ERR_* with etcd's text if it is of no use to try again; a service that can't
- * be reached is waited for. */
+ * Retries while the service is unreachable. Fails with etcd's message only if a
+ * retry cannot succeed. */
 int discovery_join(const struct discovery *discovery, char **cluster,
                    struct errmsg *msg);
 

@@ -1,20 +1,20 @@
-/* The offline tools: what is done with a data directory that no member holds,
- * or with a snapshot's file. */
+/* Runs chorad's subcommands, such as the offline tools for the data directory of a
+ * stopped member or for a snapshot file. */
 #ifndef CHORAD_TOOL_H
 #define CHORAD_TOOL_H
 
 #include <stdbool.h>
 #include <stdio.h>
 
-/* Is this a command, and not the start of a member? */
+/* Returns whether the arguments name a subcommand rather than start a member. */
 bool tool_knows(int argc, char *argv[]);
 
-/* Runs the command, for which argv is put in another order; returns the exit
- * code: 0; 1 where it failed; 3 where chorad check found damage; 128 for wrong
- * usage, as etcdutl has it. */
+/* Runs the subcommand, and may reorder argv. Returns the exit status: 0 on success,
+ * 1 on failure, 3 if chorad check found damage, and 128 for a usage error, as in
+ * etcdutl. `enum exit_code` in cmd/cli.h has the full list. */
 int tool_main(int argc, char *argv[]);
 
-/* One line a command, for the program's help. */
+/* Prints one line per command, for the program's help. */
 void tool_print_commands(FILE *out);
 
 #endif

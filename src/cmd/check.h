@@ -4,12 +4,12 @@
 
 #include "cmd/offline.h"
 
-/* More problems than that are counted, not told. */
+/* Problems beyond this number are counted but not printed. */
 #define CHECK_REPORTED_MAX 100
 
 struct check {
     const struct options *options;
-    bool quiet; /* as JSON at the end */
+    bool quiet; /* collect problems without printing them */
     struct place place;
     char **problems; /* the first CHECK_REPORTED_MAX */
     uint64_t n;
@@ -32,16 +32,16 @@ struct check {
 int check_directory(struct check *check, struct errmsg *msg);
 void check_close(struct check *check);
 
-/* Something is wrong. */
+/* Records a problem, and prints it unless `quiet` is set. */
 void check_found(struct check *check, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));
 
-/* check_keys.c: the records of the bucket key against each other, and an index
- * made of them against the records. */
+/* check/keys.c: checks the records of the "key" bucket against each other, and
+ * against an index built from them. */
 void check_keys(struct check *check);
-/* check_buckets.c: what else the store holds. */
+/* check/buckets.c: checks the store's other buckets. */
 void check_buckets(struct check *check);
-/* check_log.c: the log, and whether the store fits to it. */
+/* check/log.c: checks the WAL, and that the store is consistent with it. */
 void check_wal(struct check *check);
 
 /* Returns an `enum exit_code`. */

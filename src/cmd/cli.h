@@ -18,7 +18,7 @@ enum exit_code {
 
 /* ---- commands and flags ---- */
 
-/* A NULL text was not given. */
+/* A string is NULL if its flag was not given. */
 struct backup_options {
     const char *url;
     const char *s3_endpoint;
@@ -46,7 +46,7 @@ struct options {
     const char *initial_cluster_token;
     const char *initial_advertise_peer_urls;
     const char *write_out;
-    const char *map_size; /* for etcdutl's sake */
+    const char *map_size; /* accepted for etcdutl compatibility */
     const char *out;
     const char *members;
     const char *host;
@@ -73,7 +73,7 @@ struct options {
     bool overwrite;
     bool yes;
     bool help;
-    char **args; /* what isn't a flag */
+    char **args; /* positional arguments */
     int n_args;
 };
 
@@ -107,8 +107,8 @@ struct flag_info {
     const char *name;
     char letter; /* 0: none */
     enum { FLAG_IS_TEXT, FLAG_IS_BOOL, FLAG_IS_NUMBER, FLAG_IS_POSITIVE } type;
-    size_t at;         /* in struct options */
-    const char *value; /* what stands for it in the help; NULL for bools */
+    size_t at;         /* offset in struct options */
+    const char *value; /* its placeholder in the help; NULL for bools */
     const char *fallback;
     const char *help;
 };
@@ -122,11 +122,12 @@ struct command {
     int max_args;
     unsigned flags;
     const char *brief;
-    const char *help; /* what `brief` leaves unsaid */
+    const char *help; /* details after `brief`; may be NULL */
     int (*run)(const struct options *options);
 };
 
-/* Reads argv[first] and the following. False after saying what is wrong. */
+/* Parses the arguments from argv[first] on. Prints an error and returns false if
+ * they are invalid. */
 bool flags_read(const struct command *command, int argc, char *argv[],
                 int first, struct options *options);
 
@@ -147,22 +148,24 @@ struct print_field {
     const char *json_text; /* NULL: `text`, in quotes */
 };
 
-/* Is it a format? Says so if it isn't. To be asked before long work. */
+/* Returns whether the output format is supported, and prints an error if not. Call
+ * it before any long work. */
 bool print_knows(const char *format);
 /* The same for F_REPORT_OUT. */
 bool print_knows_report(const char *format);
-/* Prints them in that format; EXIT_OK. */
+/* Prints the fields in that format, and returns EXIT_OK. */
 int print_fields(const char *format, const struct print_field *fields,
                  size_t n);
-/* "Error: <text>" on stderr; EXIT_FAILED. */
+/* Prints "Error: <text>" on stderr, and returns EXIT_FAILED. */
 int tool_fail(const struct errmsg *msg);
-/* The same for wrong usage; EXIT_BAD_USAGE. */
+/* The same for a usage error; returns EXIT_BAD_USAGE. */
 int tool_misuse(const char *text);
 
-/* The bar on a terminal, else lines if --progress was given. */
+/* Starts a progress meter: a bar on a terminal, or else lines if --progress was
+ * given. */
 void tool_progress_meter(struct progress_meter *meter,
                          const struct options *options, const char *what);
-/* A snapshot_progress_cb with that as its argument. */
+/* A snapshot_progress_cb whose argument is such a meter. */
 int tool_report(void *meter, const struct snapshot_progress *at);
 
 #endif

@@ -12,44 +12,44 @@ struct place {
     char *data_dir;
     char *kv_dir;
     char *wal_dir;
-    struct store *store; /* open, and so nobody else's */
+    struct store *store; /* open and exclusively locked */
 };
 
-/* Names the directories, opens nothing. ERR_NOTFOUND: no member of chorad's is
- * there. Close it in any case. */
+/* Fills in the paths, and opens nothing. ERR_NOTFOUND if the directory has no chorad
+ * member data. Call place_close even after an error. */
 int place_name(struct place *place, const struct options *options,
                struct errmsg *msg);
-/* Keeps members away until the file is closed. ERR_BUSY: one runs. */
+/* Locks the store against members until *fd is closed. ERR_BUSY if it is in use. */
 int place_lock(const struct place *place, int *fd, struct errmsg *msg);
-/* Names and opens. */
+/* Calls place_name and opens the store. */
 int place_open(struct place *place, const struct options *options,
                struct errmsg *msg);
 void place_close(struct place *place);
 
-/* A directory that something new goes to: it has to be empty or not to be
- * there, apart from what a try that was cut off left. It is made, with an
- * empty <dir>/member.tmp in it. */
+/* Creates `dir` with an empty <dir>/member.tmp in it. `dir` must be absent or empty,
+ * except for lost+found and the member.tmp of an interrupted attempt, which is
+ * removed. */
 int place_prepare(const char *dir, struct errmsg *msg);
-/* <dir>/member.tmp becomes <dir>/member, for good. */
+/* Durably renames <dir>/member.tmp to <dir>/member. */
 int place_finish(const char *dir, struct errmsg *msg);
 
 /* Creates a private directory in $TMPDIR or /tmp. The caller removes it and frees *dir,
  * which is NULL after an error. */
 int tool_make_temp_dir(const char *purpose, char **dir, struct errmsg *msg);
 
-/* ---- a new log ---- */
+/* ---- a new WAL ---- */
 
 struct new_log {
     const char *dir;
     struct wal_metadata metadata;
-    const struct raft_snapshot *before; /* what the entries go on from */
+    const struct raft_snapshot *before; /* snapshot record before the entries */
     const struct raft_entry *entries;
     size_t entry_count;
     struct raft_hard_state hard_state;
-    struct raft_snapshot *after; /* of what the entries come to */
+    struct raft_snapshot *after; /* snapshot record after the entries */
 };
 
-/* Makes it, durable on return. ERR_EXISTS if there is one. */
+/* Creates the WAL, which is durable on return. ERR_EXISTS if one already exists. */
 int new_log_write(const struct new_log *log, struct errmsg *msg);
 
 /* ---- a snapshot's file ---- */
@@ -57,22 +57,22 @@ int new_log_write(const struct new_log *log, struct errmsg *msg);
 struct bbolt_file {
     struct snapshot_file file;
     uint64_t size;
-    bool has_sum; /* a SHA-256 behind the image */
+    bool has_sum; /* a SHA-256 follows the image */
 };
 
 int bbolt_file_open(struct bbolt_file *image, const char *path,
                     struct errmsg *msg);
 void bbolt_file_close(struct bbolt_file *image);
-/* Exactly `len` bytes, or an error. */
+/* Reads exactly `len` bytes, or fails. */
 int bbolt_file_read(const struct bbolt_file *image, uint64_t offset,
                     uint8_t *out, size_t len, struct errmsg *msg);
-/* ERR_CORRUPT: the sum behind the image isn't that of the image. */
+/* Verifies the SHA-256 after the image. ERR_CORRUPT if it does not match. */
 int bbolt_file_check_sum(const struct bbolt_file *image, struct errmsg *msg);
 
 /* ---- keys ---- */
 
-/* What is known of a key from its records so far. Keys are told apart by 128
- * bits of a seeded hash. */
+/* A key's state after the records read so far. Keys are identified by a seeded
+ * 128-bit hash. */
 struct key_state {
     uint64_t hash[2];
     int64_t main;
@@ -93,8 +93,8 @@ struct keys {
 
 void keys_open(struct keys *keys);
 void keys_close(struct keys *keys);
-/* The key's state, a fresh one (main 0) if it wasn't there. Valid until the
- * next call. */
+/* Returns the key's state, and adds one with `main` 0 if the key is new. The pointer
+ * is valid until the next call. */
 struct key_state *keys_at(struct keys *keys, struct bytes key);
 
 #endif

@@ -5,37 +5,37 @@
 #include "chorad/client.h"
 #include "chorad/discovery.h"
 
-/* ---- who has registered: pure ---- */
+/* ---- the registered members; pure ---- */
 
 struct registration {
     char *key;
     char *info; /* "name=url,name=url2" */
 };
 
-/* In the order of registration, `size` of them at most: who comes later doesn't
- * belong to the cluster. */
+/* The first `size` members, in order of registration. Later ones are not part of the
+ * cluster. */
 struct registry {
     size_t size;
     size_t n;
     struct registration *items;
 };
 
-/* The text of the size's key; ERR_INVALID with etcd's text. */
+/* Parses the value of the size key. ERR_INVALID with etcd's message. */
 int registry_read_size(struct bytes value, size_t *size, struct errmsg *msg);
-/* NULL: it has been added, was there already, or there is no place left; else
- * why it doesn't count. */
+/* Adds a member, unless it is already present or the registry is full. Returns NULL,
+ * or the reason if the registration is invalid. */
 const char *registry_add(struct registry *registry, struct bytes key,
                          struct bytes value);
 void registry_close(struct registry *registry);
 
-/* Whether the member `self` belongs to the cluster, or still can: ERR_EXISTS
- * with a text if it is full, or another one has the member's name, or its URLs.
- * *registered: its key is there. */
+/* Checks that `self` is in the cluster or can still join it, and sets *registered if
+ * its key is present. ERR_EXISTS with a message if the cluster is full, or another
+ * member has the same name or URLs. */
 int registry_check(const struct registry *registry,
                    const struct registration *self, bool *registered,
                    struct errmsg *msg);
-/* All that have registered, as the text of an --initial-cluster in fresh
- * memory; ERR_INVALID. */
+/* Sets *cluster to the registered members as a value for --initial-cluster. The
+ * caller frees it, even after ERR_INVALID. */
 int registry_cluster(const struct registry *registry, char **cluster,
                      struct errmsg *msg);
 
@@ -46,13 +46,13 @@ struct discovery_service {
     struct client_config client_config;
     struct client *client;
     char *size_key;
-    char *members_key;        /* of all of them, as a prefix */
+    char *members_key;        /* the prefix of all member keys */
     struct registration self; /* this member's */
     struct registry registry;
     int64_t revision; /* at which the registry was read */
 };
 
-/* Each line of the log says which cluster and whom it is about. */
+/* The fields of every discovery log line: the token and the endpoints. */
 #define SERVICE_FIELDS(service)                                                \
     LOG_STR("discovery-token", (service)->config->discovery.token),            \
         LOG_STRS(                                                              \
@@ -64,16 +64,16 @@ int discovery_open(struct discovery_service *service,
                    const struct discovery *discovery, struct errmsg *msg);
 void discovery_close(struct discovery_service *service);
 
-/* Reads size and members afresh. */
+/* Reads the size and the members, and replaces the registry. */
 int discovery_read(struct discovery_service *service, struct errmsg *msg);
-/* Adds the members that have come since. */
+/* Adds the members that have registered since the last read. */
 int discovery_read_members(struct discovery_service *service,
                            struct errmsg *msg);
 int discovery_register(struct discovery_service *service, struct errmsg *msg);
 
-/* Adds members as they come, from `revision` on, until all are there; calls
- * `idle` at the begin, and after each minute in which none has come. An error:
- * some may have been missed. */
+/* Watches for registrations after `revision` until the registry is full. Calls
+ * `idle` at the start, and after each minute without a registration. After an error,
+ * some registrations may have been missed. */
 int discovery_watch(struct discovery_service *service, void (*idle)(void *arg),
                     void *arg, struct errmsg *msg);
 

@@ -9,27 +9,27 @@
 
 struct log_backup {
     char *path;
-    int64_t time_ms; /* since 1970, out of its name */
+    int64_t time_ms; /* Unix time, parsed from its name */
     bool compressed;
 };
 
 #define LOG_BACKUP_STAMP 24 /* "2006-01-02T15-04-05.000" */
 
-/* The name of a file that is closed at this time; the caller's to free. */
+/* Returns the path of a backup that is rotated at this time. The caller frees it. */
 char *log_backup_path(const char *path, int64_t time_ms, bool local_time);
 
-/* Those of the log at `path`, the newest first; a file and its compressed copy
- * are two. ERR_* of opendir(3). */
+/* Lists the backups of the log at `path`, newest first. A file and its compressed
+ * copy are separate entries. Fails with the errors of opendir(3). */
 int log_backups_list(const char *path, bool local_time, struct log_backup **out,
                      size_t *n);
 void log_backups_free(struct log_backup *backups, size_t n);
 
 /* ---- cleanup.c ---- */
 
-/* Removes what is too much or too old and compresses the rest, in a thread of
- * its own that ends when that is done. Returns at once. */
+/* Starts a thread that deletes surplus or expired backups, compresses the rest if
+ * configured, and exits. Returns immediately. */
 void log_cleanup_start(const char *path, const struct log_rotation *rotation);
-/* Until no such thread runs. */
+/* Blocks until no cleanup thread is running. */
 void log_cleanup_wait(void);
 
 #endif

@@ -7,7 +7,7 @@
 
 #include "chorad/recovery.h"
 
-/* ---- recover_inspect.c ---- */
+/* ---- inspect.c ---- */
 
 /* Checks the directory and describes it. Damage is not an error: it is reported in
  * report->problem. A sound directory stays locked until check_close, which the caller
@@ -18,15 +18,15 @@ int recover_inspect(struct check *check, const struct options *options,
 /* Writes a report or plan to standard output, and frees `text`. */
 int recover_write_result(struct buf *text, struct errmsg *msg);
 
-/* ---- recover_summary.c ---- */
+/* ---- summary.c ---- */
 
-/* One line for each report. */
+/* Prints one line for each report. */
 void recover_print_reports(FILE *out, const struct recovery_plan *plan);
-/* The choice, what it keeps and what it may lose. */
+/* Prints the chosen member, what the plan keeps and what it may lose. */
 void recover_print_outcome(FILE *out, const struct recovery_plan *plan);
-/* What happens to the revision, after recovery_set_revision. */
+/* Prints how the revision changes. Call it after recovery_set_revision. */
 void recover_print_revision(FILE *out, const struct recovery_plan *plan);
-/* What to do with the members that were not chosen. */
+/* Prints instructions for the members that were not chosen. */
 void recover_print_others(FILE *out, const struct recovery_plan *plan);
 
 #endif
