@@ -297,7 +297,7 @@ func main() {
 		b.failovers = failovers
 	}
 	if only != "" {
-		b.only = strings.Split(only, ",")
+		b.only = currentNames(strings.Split(only, ","))
 	}
 	for _, w := range works(b) {
 		if w.asked && only == "" {

@@ -179,5 +179,5 @@ func works(b *bench) []work {
 		repairWork(b.repairKeys),
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
-		overloadWorks(b.overload), backupWorks(b.backup), missionWorks())...)
+		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks())...)
 }

@@ -1,7 +1,6 @@
 package main
 
-// Measures the load that chorad is designed for: linearizable reads and puts on
-// three members, with TLS for clients and peers.
+// Measures linearizable reads and puts on three members, with TLS for clients and peers.
 
 import (
 	"context"
@@ -12,35 +11,50 @@ import (
 )
 
 const (
-	missionReads, missionPuts = 10000, 5000 // per second
-	missionKeys               = 10000
-	missionConns              = 99
-	missionDepth              = 10 // calls in flight per connection, at saturation
+	mixedReads, mixedPuts = 10000, 5000 // per second
+	mixedKeys             = 10000
+	mixedConns            = 99
+	mixedDepth            = 10 // calls in flight per connection, at saturation
 )
 
-func missionWorks() []work {
+// currentNames replaces the former names of these workloads, which -only still accepts.
+func currentNames(names []string) []string {
+	former := map[string]string{
+		"mission":      "mixed-tls",
+		"mission-rate": "mixed-tls-rate",
+		"mission-peak": "mixed-tls-peak",
+	}
+	for i, name := range names {
+		if current, ok := former[name]; ok {
+			names[i] = current
+		}
+	}
+	return names
+}
+
+func mixedTLSWorks() []work {
 	cheap := cpuAtMost(0.15)
 	return []work{
-		missionWork(row{name: "mission-rate", title: "10,000 reads and 5,000 puts per second",
+		mixedTLSWork(row{name: "mixed-tls-rate", title: "10,000 reads and 5,000 puts per second",
 			aims: []aim{{of: "p95", alone: 10}, cheap}},
-			offerMissionRate),
-		missionWork(row{name: "mission-peak", aims: []aim{cheap},
+			offerMixedRate),
+		mixedTLSWork(row{name: "mixed-tls-peak", aims: []aim{cheap},
 			title: fmt.Sprintf("saturation: 70 %% reads and 30 %% puts, %d in flight",
-				missionConns*missionDepth)},
-			func(conns []*conn) *steady { return saturate(conns, missionDepth, mixedCalls(0.3)) }),
+				mixedConns*mixedDepth)},
+			func(conns []*conn) *steady { return saturate(conns, mixedDepth, mixedCalls(0.3)) }),
 	}
 }
 
-func missionWork(r row, start func([]*conn) *steady) work {
-	return work{name: r.name, group: "mission", asked: true, once: true, members: 3, tls: true,
+func mixedTLSWork(r row, start func([]*conn) *steady) work {
+	return work{name: r.name, group: "mixed-tls", asked: true, once: true, members: 3, tls: true,
 		rows: []row{r}, run: func(ctx context.Context, b *bench, s *server) (samples, error) {
-			conns, err := dialMembers(s, missionConns)
+			conns, err := dialMembers(s, mixedConns)
 			if err != nil {
 				return nil, err
 			}
 			defer closeAll(conns)
 			v := value(valueSize)
-			if _, err := floodOn(ctx, conns, missionKeys, 1, pathPut, func(i int) []byte {
+			if _, err := floodOn(ctx, conns, mixedKeys, 1, pathPut, func(i int) []byte {
 				return putRequest(nil, key(i), v)
 			}); err != nil {
 				return nil, fmt.Errorf("cannot load the keys: %w", err)
@@ -69,7 +83,7 @@ func dialMembers(s *server, n int) (conns []*conn, err error) {
 func mixedCalls(putShare float64) func(int) (string, []byte) {
 	v := value(valueSize)
 	return func(int) (string, []byte) {
-		k := key(rand.IntN(missionKeys))
+		k := key(rand.IntN(mixedKeys))
 		if rand.Float64() < putShare {
 			return pathPut, putRequest(nil, k, v)
 		}
@@ -77,13 +91,13 @@ func mixedCalls(putShare float64) func(int) (string, []byte) {
 	}
 }
 
-// offerMissionRate limits the calls in flight, so that a server that cannot keep up runs
+// offerMixedRate limits the calls in flight, so that a server that cannot keep up runs
 // at its saturation rate instead of timing out. A call that waits for a slot is late.
-func offerMissionRate(conns []*conn) *steady {
-	const rate = missionReads + missionPuts
+func offerMixedRate(conns []*conn) *steady {
+	const rate = mixedReads + mixedPuts
 	s := newSteady(conns)
-	s.slots = make(chan struct{}, len(conns)*missionDepth)
-	go s.run(rate, mixedCalls(float64(missionPuts)/rate))
+	s.slots = make(chan struct{}, len(conns)*mixedDepth)
+	go s.run(rate, mixedCalls(float64(mixedPuts)/rate))
 	return s
 }
 
