@@ -145,8 +145,8 @@ func TestManualLinks(t *testing.T) {
 	}
 }
 
-// TestManualMonitoring checks the monitoring page against the source: it lists
-// every metric of chorad's own, and the log messages that it explains exist.
+// TestManualMonitoring checks the manual against the source: it lists every metric
+// of chorad's own, and the log messages that it explains exist.
 func TestManualMonitoring(t *testing.T) {
 	var text strings.Builder
 	err := filepath.WalkDir(filepath.Join(harness.Root(), "src"),
@@ -163,13 +163,14 @@ func TestManualMonitoring(t *testing.T) {
 	}
 	// Join string literals that continue on the next line.
 	source := regexp.MustCompile(`"\s+"`).ReplaceAllString(text.String(), "")
-	page := readRepositoryFile(t, "docs/monitoring.md")
+	page := readRepositoryFile(t, "docs/reference/metrics.md")
 	for _, metric := range regexp.MustCompile(`"(chorad_\w+)"`).
 		FindAllStringSubmatch(source, -1) {
 		if !strings.Contains(page, "\n| `"+metric[1]+"` |") {
-			t.Errorf("docs/monitoring.md does not list the metric %s", metric[1])
+			t.Errorf("docs/reference/metrics.md does not list the metric %s", metric[1])
 		}
 	}
+	page = readRepositoryFile(t, "docs/monitoring.md")
 	_, table, _ := strings.Cut(page, "\n## Log messages")
 	messages := regexp.MustCompile("\n\\| `([^`]+)`").FindAllStringSubmatch(table, -1)
 	if len(messages) == 0 {
