@@ -89,7 +89,7 @@ chorad_module(alarm store proto base)
 chorad_module(auth store json base PkgConfig::OPENSSL PkgConfig::CRYPT)
 chorad_module(request lease auth cluster raft codec)
 chorad_module(query request mvcc HEADERS chorad/query.h state/query/encode.h
-  state/query/range.h state/query/txn_remainders.h state/query/view.h)
+  state/query/txn_remainders.h state/query/view.h)
 chorad_module(apply query alarm)
 chorad_module(feed mvcc base)
 
@@ -98,7 +98,7 @@ chorad_group(ops)
 chorad_module(identity base)
 chorad_module(recovery identity json)
 chorad_module(doctor json base m)
-chorad_module(filter base PkgConfig::ZSTD DIR backup/stream)
+chorad_module(filter base PkgConfig::ZSTD DIR backup/filter)
 chorad_module(objstore curl_client base PkgConfig::OPENSSL PkgConfig::EXPAT
   DIR backup/objstore)
 chorad_module(backup raft base PkgConfig::OPENSSL DIR backup/format)

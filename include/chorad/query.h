@@ -66,6 +66,8 @@ bool query_range_collects(const Etcdserverpb__RangeRequest *req);
 /* Returns the bytes of memory that the remainder holds. */
 size_t query_remainder_bytes(const struct query_remainder *rest);
 void query_remainder_close(struct query_remainder *rest);
+/* Restores the remainder's initial state, keeping `max`. */
+void query_remainder_reset(struct query_remainder *rest);
 
 /* The arguments and results of query_range_chunk.
  *

@@ -104,14 +104,14 @@ def _plant_link(ctx: Context) -> None:
 
 
 def _plant_missing_link(ctx: Context) -> None:
-    """Compares the build with a list in which apply does not link mvcc."""
+    """Compares the build with a list in which query does not link mvcc."""
     planted = _fresh_folder(ctx, "list") / "CMakeLists.txt"
     planted.write_text("".join(
-        line.replace(" mvcc", "") if line.startswith("chorad_module(apply ") else line
+        line.replace(" mvcc", "") if line.startswith("chorad_module(query ") else line
         for line in (ROOT / "CMakeLists.txt").read_text().splitlines(keepends=True)))
     ctx.check_rejects("layers: an undeclared dependency is found",
                       [ROOT / "scripts/layers", RELEASE.path, planted],
-                      "apply calls mvcc_", "apply sees chorad/mvcc.h")
+                      "query calls mvcc_", "query sees chorad/mvcc.h")
 
 
 def _plant_loops(ctx: Context) -> None:

@@ -4,8 +4,9 @@
  * mean another entry each time. The command therefore prints the flags that repeat its
  * choice, and derives the member's origin from that choice: members with different
  * origins refuse to exchange messages. */
-#include "cmd/restore.h"
 #include "cmd/backup.h"
+
+#include "cmd/restore.h"
 
 #include "chorad/base/clock.h"
 

@@ -1,6 +1,6 @@
 /* Implements "chorad recover apply". It changes neither the WAL nor the store: it
  * leaves the plan in the data directory, and the next startup carries it out. */
-#include "recover.h"
+#include "internal.h"
 
 #include "chorad/base/file.h"
 

@@ -1,5 +1,5 @@
 /* Implements "chorad recover inspect", which describes a stopped member's data. */
-#include "recover.h"
+#include "internal.h"
 
 #include "chorad/base/file.h"
 #include "chorad/cluster.h"

@@ -1,5 +1,5 @@
 /* Implements "chorad recover plan", which compares the reports of the survivors. */
-#include "recover.h"
+#include "internal.h"
 
 #include "chorad/base/file.h"
 

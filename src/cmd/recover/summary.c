@@ -1,5 +1,5 @@
 /* Explains a recovery plan to the operator. */
-#include "recover.h"
+#include "internal.h"
 
 #include <inttypes.h>
 

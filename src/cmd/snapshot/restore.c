@@ -1,6 +1,7 @@
 /* Implements "chorad snapshot restore", which restores a member from a snapshot file. */
-#include "cmd/restore.h"
 #include "cmd/snapshot.h"
+
+#include "cmd/restore.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,8 @@
 /* Implements "chorad snapshot status", which verifies and summarizes a snapshot
  * file. */
-#include "cmd/offline.h"
 #include "cmd/snapshot.h"
+
+#include "cmd/offline.h"
 
 #include "chorad/base/crc32c.h"
 #include "chorad/base/size.h"

@@ -1,7 +1,8 @@
 /* Implements "chorad undo": checks the flags, opens the three revisions and
  * runs the undo. */
-#include "cmd/connection.h"
 #include "cmd/undo.h"
+
+#include "cmd/connection.h"
 #include "from_backup.h"
 #include "print.h"
 

@@ -4,7 +4,6 @@
 
 #include "internal.h"
 #include "state/query/encode.h"
-#include "state/query/range.h"
 #include <string.h>
 
 /* ---- compares ---- */

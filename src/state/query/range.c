@@ -1,7 +1,7 @@
 /* Encodes the records of a range into the response as they are read, in key
  * order. range_sorted.c handles ranges that need sorting, and range_slices.c
  * the parts that are encoded later. */
-#include "range.h"
+#include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"

@@ -1,6 +1,6 @@
 /* Sorts a range by value without holding all values. It sorts by a window of each
  * value, and then sorts each run of equal windows by the next window. */
-#include "range.h"
+#include "internal.h"
 
 #include <string.h>
 

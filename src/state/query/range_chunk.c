@@ -1,5 +1,5 @@
 /* Encodes the chunks of a streamed range. */
-#include "range.h"
+#include "internal.h"
 
 #include <stdlib.h>
 

@@ -1,7 +1,7 @@
 /* Encodes large responses in slices. The part that query_range_begin only
  * measured is read again, at the same revision, when there is buffer space for
  * it. */
-#include "range.h"
+#include "internal.h"
 
 #include "chorad/base/pb.h"
 #include <stdlib.h>

@@ -1,6 +1,6 @@
 /* Serves ranges that are sorted in another order than by key, or filtered. All their
  * keys are collected first. So are their records, if the response cannot be streamed. */
-#include "range.h"
+#include "internal.h"
 
 #include "chorad/base/fiber.h"
 #include "encode.h"

@@ -11,9 +11,9 @@ struct admin *admin_open(void)
 
     atomic_store(&admin->serving, true);
     CHECK(pthread_mutex_init(&admin->health_lock, NULL) == 0);
-    CHECK(pthread_mutex_init(&admin->backups_lock, NULL) == 0);
-    CHECK(pthread_cond_init(&admin->backup_ended, NULL) == 0);
-    admin->backup_took =
+    CHECK(pthread_mutex_init(&admin->snapshots_lock, NULL) == 0);
+    CHECK(pthread_cond_init(&admin->snapshot_ended, NULL) == 0);
+    admin->snapshot_took =
         metric_histogram_exp("etcd_disk_backend_snapshot_duration_seconds",
                              "Duration of store snapshots, in seconds.",
                              (struct metric_steps){0.01, 2, 17}, NULL, 0);
@@ -23,12 +23,12 @@ struct admin *admin_open(void)
 void admin_close(struct admin *admin)
 {
     /* A maker may be about to look at the store, which is closed next. */
-    pthread_mutex_lock(&admin->backups_lock);
-    while (admin->backups > 0)
-        pthread_cond_wait(&admin->backup_ended, &admin->backups_lock);
-    pthread_mutex_unlock(&admin->backups_lock);
-    pthread_cond_destroy(&admin->backup_ended);
-    pthread_mutex_destroy(&admin->backups_lock);
+    pthread_mutex_lock(&admin->snapshots_lock);
+    while (admin->snapshots > 0)
+        pthread_cond_wait(&admin->snapshot_ended, &admin->snapshots_lock);
+    pthread_mutex_unlock(&admin->snapshots_lock);
+    pthread_cond_destroy(&admin->snapshot_ended);
+    pthread_mutex_destroy(&admin->snapshots_lock);
     pthread_mutex_destroy(&admin->health_lock);
     free(admin);
 }

@@ -13,10 +13,10 @@ struct admin {
     pthread_mutex_t health_lock; /* guards the list and each `posted` */
     struct health_watch *health_watches;
     atomic_bool serving;
-    pthread_mutex_t backups_lock;
-    pthread_cond_t backup_ended;
-    unsigned backups; /* running snapshot threads; under backups_lock */
-    struct metric_histogram *backup_took;
+    pthread_mutex_t snapshots_lock;
+    pthread_cond_t snapshot_ended;
+    unsigned snapshots; /* running snapshot threads; under snapshots_lock */
+    struct metric_histogram *snapshot_took;
 };
 
 /* ---- snapshot_rpc.c: Maintenance.Snapshot ---- */

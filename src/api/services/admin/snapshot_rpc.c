@@ -1,4 +1,4 @@
-/* Streams the chunks of a backup from the producer thread to the client. */
+/* Streams the chunks of a snapshot from the producer thread to the client. */
 #include "snapshot_rpc.h"
 
 #include "chorad/base/check.h"
@@ -19,7 +19,7 @@ enum { RESPONSE_REMAINING = 2, RESPONSE_BLOB = 3, RESPONSE_VERSION = 4 };
 
 /* Not in the call's arena: the maker and the flush may still point to it when
  * the call is long gone. */
-static struct snapshot_stream *new_backup(struct rpc_call *call)
+static struct snapshot_stream *new_snapshot_stream(struct rpc_call *call)
 {
     struct snapshot_stream *s = mem_zalloc(sizeof(*s));
     pthread_condattr_t attr;
@@ -36,7 +36,7 @@ static struct snapshot_stream *new_backup(struct rpc_call *call)
     return s;
 }
 
-static void free_backup(struct snapshot_stream *s)
+static void free_snapshot_stream(struct snapshot_stream *s)
 {
     for (; s->n > 0; s->n--, s->first++)
         shared_unref(s->pieces[s->first % STREAM_WAITING].blob);
@@ -46,20 +46,20 @@ static void free_backup(struct snapshot_stream *s)
 }
 
 /* Lets go of the lock and of one reference. */
-static void unlock_backup(struct snapshot_stream *s)
+static void unlock_snapshot_stream(struct snapshot_stream *s)
 {
     bool last = --s->refs == 0;
 
     pthread_mutex_unlock(&s->lock);
     if (last)
-        free_backup(s);
+        free_snapshot_stream(s);
 }
 
 /* ---- the maker's side ---- */
 
 /* With the lock held. After `over` nothing is posted, so that the shard may
  * be gone then. */
-static void post_backup_turn(struct snapshot_stream *s)
+static void post_stream_turn(struct snapshot_stream *s)
 {
     if (s->posted || s->over)
         return;
@@ -102,7 +102,7 @@ int snapshot_stream_give(struct snapshot_stream *s, struct shared *blob,
     if (err == 0) {
         s->pieces[(s->first + s->n++) % STREAM_WAITING] =
             (struct snapshot_stream_piece){blob, remaining};
-        post_backup_turn(s);
+        post_stream_turn(s);
     }
     pthread_mutex_unlock(&s->lock);
     if (err < 0)
@@ -126,12 +126,12 @@ static void *run_maker(void *arg)
     pthread_mutex_lock(&s->lock);
     s->made = true;
     s->err = err;
-    post_backup_turn(s);
-    unlock_backup(s);
-    pthread_mutex_lock(&admin->backups_lock);
-    admin->backups--;
-    pthread_cond_broadcast(&admin->backup_ended);
-    pthread_mutex_unlock(&admin->backups_lock);
+    post_stream_turn(s);
+    unlock_snapshot_stream(s);
+    pthread_mutex_lock(&admin->snapshots_lock);
+    admin->snapshots--;
+    pthread_cond_broadcast(&admin->snapshot_ended);
+    pthread_mutex_unlock(&admin->snapshots_lock);
     return NULL;
 }
 
@@ -144,24 +144,24 @@ static int start_maker(struct snapshot_stream *s)
 
     CHECK(pthread_attr_init(&attr) == 0);
     CHECK(pthread_attr_setdetachstate(&attr, PTHREAD_CREATE_DETACHED) == 0);
-    pthread_mutex_lock(&admin->backups_lock);
+    pthread_mutex_lock(&admin->snapshots_lock);
     /* For the thread, which may be at its end before this goes on. */
     s->refs++;
-    if (admin->backups < STREAMS_MAX &&
+    if (admin->snapshots < STREAMS_MAX &&
         pthread_create(&thread, &attr, run_maker, s) == 0) {
-        admin->backups++;
+        admin->snapshots++;
         err = 0;
     } else {
         s->refs--;
     }
-    pthread_mutex_unlock(&admin->backups_lock);
+    pthread_mutex_unlock(&admin->snapshots_lock);
     pthread_attr_destroy(&attr);
     return err;
 }
 
 /* ---- the shard's side ---- */
 
-static void send_backup_piece(struct snapshot_stream *s,
+static void send_stream_piece(struct snapshot_stream *s,
                               const struct snapshot_stream_piece *piece)
 {
     struct bytes version = bytes_of(s->version, strlen(s->version));
@@ -209,10 +209,11 @@ static void log_sent(const struct snapshot_stream *s)
              LOG_U64("total-bytes", s->total), LOG_STR("size", size),
              LOG_NS("took", took_ns), LOG_STR("storage-version", s->version));
     free(size);
-    metric_observe(s->services->admin->backup_took, (double)took_ns / NS_PER_S);
+    metric_observe(s->services->admin->snapshot_took,
+                   (double)took_ns / NS_PER_S);
 }
 
-static void finish_backup(struct snapshot_stream *s, int err)
+static void finish_snapshot_stream(struct snapshot_stream *s, int err)
 {
     s->finished = true;
     if (err == 0)
@@ -222,7 +223,7 @@ static void finish_backup(struct snapshot_stream *s, int err)
 
 /* Sends what there is and the client has room for. A failure doesn't wait for
  * that room. */
-static void pump_backup(struct snapshot_stream *s)
+static void pump_snapshot_stream(struct snapshot_stream *s)
 {
     struct snapshot_stream_piece piece;
     bool made;
@@ -234,16 +235,16 @@ static void pump_backup(struct snapshot_stream *s)
     err = s->err;
     pthread_mutex_unlock(&s->lock);
     if (made && err < 0) {
-        finish_backup(s, err);
+        finish_snapshot_stream(s, err);
         return;
     }
     while (!call_is_full(s->call) && take_piece(s, &piece))
-        send_backup_piece(s, &piece);
+        send_stream_piece(s, &piece);
     if (made && !call_is_full(s->call))
-        finish_backup(s, 0);
+        finish_snapshot_stream(s, 0);
 }
 
-static void run_backup_turn(struct rpc_task *task)
+static void run_stream_turn(struct rpc_task *task)
 {
     struct snapshot_stream *s =
         container_of(task, struct snapshot_stream, turn);
@@ -252,18 +253,18 @@ static void run_backup_turn(struct rpc_task *task)
     s->posted = false;
     pthread_mutex_unlock(&s->lock);
     if (!s->over && !s->finished)
-        pump_backup(s);
+        pump_snapshot_stream(s);
     pthread_mutex_lock(&s->lock);
-    unlock_backup(s);
+    unlock_snapshot_stream(s);
 }
 
 void snapshot_stream_open(struct rpc_call *call)
 {
-    struct snapshot_stream *s = new_backup(call);
+    struct snapshot_stream *s = new_snapshot_stream(call);
     int err;
 
     call->state = s;
-    s->turn.run = run_backup_turn;
+    s->turn.run = run_stream_turn;
     if (call_unpack(call, &etcdserverpb__snapshot_request__descriptor) ==
             NULL ||
         !access_all(call, &s->access))
@@ -275,7 +276,7 @@ void snapshot_stream_open(struct rpc_call *call)
 
 void snapshot_stream_drained(struct rpc_call *call)
 {
-    pump_backup(call->state);
+    pump_snapshot_stream(call->state);
 }
 
 void snapshot_stream_done(struct rpc_call *call)
@@ -287,7 +288,7 @@ void snapshot_stream_done(struct rpc_call *call)
     s->over = true;
     s->call = NULL;
     pthread_cond_broadcast(&s->changed);
-    unlock_backup(s);
+    unlock_snapshot_stream(s);
     /* The maker may wait there instead. */
     store_flush_canceled(store);
 }

@@ -1,4 +1,4 @@
-/* Produces the chunks of a backup image and its checksum. Runs on its own
+/* Produces the chunks of a snapshot image and its checksum. Runs on its own
  * thread, so that waiting for the client blocks nothing else. */
 #include "snapshot_rpc.h"
 
@@ -159,7 +159,7 @@ static int write_image(struct maker *m)
 }
 
 /* The image is read from LMDB, which applied writes reach a little later:
- * without the wait the newest would be missing in the backup. */
+ * without the wait the newest would be missing in the snapshot. */
 int snapshot_stream_make(struct snapshot_stream *s)
 {
     struct maker m = {.s = s};

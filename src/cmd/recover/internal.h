@@ -1,6 +1,6 @@
 /* Declares the functions that the "chorad recover" commands share. */
-#ifndef CHORAD_CMD_RECOVER_RECOVER_H
-#define CHORAD_CMD_RECOVER_RECOVER_H
+#ifndef CHORAD_CMD_RECOVER_INTERNAL_H
+#define CHORAD_CMD_RECOVER_INTERNAL_H
 
 #include "cmd/check.h"
 #include "cmd/recover.h"

@@ -1,6 +1,6 @@
 /* Declares what the range files share. */
-#ifndef CHORAD_QUERY_RANGE_H
-#define CHORAD_QUERY_RANGE_H
+#ifndef CHORAD_QUERY_INTERNAL_H
+#define CHORAD_QUERY_INTERNAL_H
 
 #include "view.h"
 
@@ -33,8 +33,6 @@ bool range_in_key_order(const Etcdserverpb__RangeRequest *req);
 
 /* ---- range_slices.c ---- */
 
-/* Restores the remainder's initial state, keeping `max`. */
-void query_remainder_reset(struct query_remainder *rest);
 /* Adds a kv to a remainder that is not in key order. */
 void query_remainder_add(struct query_remainder *rest,
                          const struct mvcc_kv *kv);
