@@ -94,7 +94,7 @@ int rejoin_remove_file(const struct node_config *config, struct errmsg *msg);
 /* After the transport is open. */
 void rejoin_open(struct rejoin *rejoin);
 void rejoin_close(struct rejoin *rejoin);
-/* Called on every tick. */
+/* Sends the next request of an active rejoin, or ends it. Call on every tick. */
 void rejoin_check(struct rejoin *rejoin);
 
 /* ---- serve.c, leader.c: the routes ---- */

@@ -207,9 +207,11 @@ void watch_deliver(struct watch_round *round, struct watcher *watcher,
 /* Frees the round's cached events and clears its deliveries. */
 void watch_round_end(struct watch_round *round);
 
-/* The callbacks of the shard's changes_follower. */
+/* Delivers the batch's events from revision `from` on to the live watchers that match. */
 void watch_batch(struct changes_follower *follower, struct feed_batch *batch,
                  int64_t from);
+/* Makes the live watchers that overlap `span` (NULL: all) catch up from the store, because
+ * the feed has skipped the revisions from `from` on. */
 void watch_gap(struct changes_follower *follower, int64_t from,
                const struct mvcc_span *span);
 
