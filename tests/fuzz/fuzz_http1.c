@@ -78,6 +78,12 @@ struct auth *node_auth(struct node *n)
     return NULL;
 }
 
+const char *node_refusal(const struct node *node)
+{
+    (void)node;
+    return NULL;
+}
+
 void node_put_version(const struct node *n, struct buf *out)
 {
     (void)n;
