@@ -66,10 +66,12 @@ func strangeMember(t *testing.T) (*harness.Cluster, uint64) {
 			t.Fatal(err)
 		}
 		ours := live("ours", 5)
-		// Without the identity of this history the others would refuse it.
-		const identity = "/member/wal/identity"
-		if err := os.Rename(strange.DataDir+identity, kept+identity); err != nil {
-			t.Fatal(err)
+		// Without the identity of this history, the others would refuse the member, and the
+		// member would refuse its store.
+		for _, identity := range []string{"/member/wal/identity", "/member/kv/identity"} {
+			if err := os.Rename(strange.DataDir+identity, kept+identity); err != nil {
+				t.Fatal(err)
+			}
 		}
 		if err := os.RemoveAll(strange.DataDir); err != nil {
 			t.Fatal(err)
