@@ -15,8 +15,8 @@
 #define CHORAD_CONNECTION_H
 
 #include "chorad/base/heap.h"
+#include "chorad/base/loop_task.h"
 #include "chorad/base/mem.h"
-#include "chorad/base/queue.h"
 #include "chorad/tls.h"
 
 #include <stdbool.h>
@@ -29,13 +29,6 @@ struct shard;
 struct shards;
 
 /* ---- shards ---------------------------------------------------------- */
-
-/* Embedded in the posted object, which must stay valid until `run` is
- * called. */
-struct shard_task {
-    struct queue_node node;
-    void (*run)(struct shard_task *task);
-};
 
 /* Embedded in the object that needs a timer. Zeroed memory is not valid: call
  * shard_timer_init first. */
@@ -95,7 +88,7 @@ void shard_count_refusal(struct shard *shard);
 
 /* Runs the task on the shard's thread, in posting order. Any thread may call
  * this. A batch of posts costs at most one wake-up. */
-void shard_post(struct shard *shard, struct shard_task *task);
+void shard_post(struct shard *shard, struct loop_task *task);
 
 /* Returns the monotonic time of the first event of this loop iteration. Call it
  * on the shard's thread. */

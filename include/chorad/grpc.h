@@ -24,8 +24,8 @@
 #ifndef CHORAD_RPC_H
 #define CHORAD_RPC_H
 
+#include "chorad/base/loop_task.h"
 #include "chorad/base/mem.h"
-#include "chorad/base/queue.h"
 
 #include <stdbool.h>
 #include <stddef.h>
@@ -162,20 +162,13 @@ unsigned rpc_shard_index(const struct rpc_shard *shard);
 /* Returns the underlying shard, for the timers of connection.h. */
 struct shard *rpc_shard_thread(const struct rpc_shard *shard);
 
-/* Embedded in the posted object, which must stay valid until `run` is
- * called. */
-struct rpc_task {
-    struct queue_node node;
-    void (*run)(struct rpc_task *task);
-};
-
 /* Runs the task on the shard's thread, in posting order. Any thread may call
  * this. A batch of posts costs one wake-up. Every task posted before the
  * server's shutdown returns is run. */
-void rpc_post(struct rpc_shard *shard, struct rpc_task *task);
+void rpc_post(struct rpc_shard *shard, struct loop_task *task);
 /* Puts `task` at the front of the queue, so that it runs in this loop iteration
  * if time remains. Call it only from a task on this shard. */
-void rpc_post_next(struct rpc_shard *shard, struct rpc_task *task);
+void rpc_post_next(struct rpc_shard *shard, struct loop_task *task);
 
 /* Empties and returns the shard's buffer for encoding. Its content is valid
  * until the handler returns or calls this again. */

@@ -33,7 +33,7 @@ struct rpc_load_report {
     uint64_t window_ns; /* the time that they cover */
 
     struct rpc_shard *shard;
-    struct rpc_task task;
+    struct loop_task task;
 };
 
 /* Visits each shard in turn and copies its lists. Any thread, after rpc_load_enable.

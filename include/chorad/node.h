@@ -174,7 +174,7 @@ void node_lease_info(struct node *node, struct node_lease_query *query);
 /* ---- tasks and blocking work ---- */
 
 /* Queues `run` for the loop. Tasks run in order, also during shutdown. Any thread. */
-void node_run(struct node *node, struct node_task *task);
+void node_run(struct node *node, struct loop_task *task);
 
 /* Runs blocking work on the thread pool. Loop only; see node_run. */
 void node_work(struct node *node, struct node_work *work);

@@ -5,9 +5,9 @@
 #define CHORAD_NODE_REQUEST_H
 
 #include "chorad/base/list.h"
+#include "chorad/base/loop_task.h"
 #include "chorad/base/map.h"
 #include "chorad/base/mem.h"
-#include "chorad/base/queue.h"
 #include "chorad/request.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -80,12 +80,6 @@ struct node_transfer {
     /* Private to the node. */
     struct node_transfer *next;
     uint64_t timeout_ns;
-};
-
-/* A function to run on the loop. */
-struct node_task {
-    void (*run)(struct node_task *task);
-    struct queue_node node;
 };
 
 /* Each queue has its own share of the threads of libuv's pool, so

@@ -52,7 +52,7 @@ void node_hand_over(struct node *node, struct node_transfer *transfer)
     engine_hand_over(&node->engine, transfer);
 }
 
-void node_run(struct node *node, struct node_task *task)
+void node_run(struct node *node, struct loop_task *task)
 {
     engine_run(&node->engine, task);
 }

@@ -234,7 +234,7 @@ struct engine {
     uv_loop_t *loop;
     uv_timer_t tick;
     struct wake wake;
-    struct queue tasks;     /* node_task.node; from any thread */
+    struct queue tasks;     /* loop_task.node; from any thread */
     struct queue_node *due; /* dequeued tasks that run next */
     unsigned works; /* unfinished background jobs; closing waits for them */
     struct work_queue work_queues[NODE_QUEUES];
@@ -324,7 +324,7 @@ uint64_t engine_next_id(struct engine *engine);
 uint64_t engine_timeout_ns(const struct engine *engine);
 
 /* Queues `run` for the loop. Tasks run in order, also during shutdown. Any thread. */
-void engine_run(struct engine *engine, struct node_task *task);
+void engine_run(struct engine *engine, struct loop_task *task);
 /* Runs blocking work on libuv's pool, after earlier work of the same queue. */
 void engine_work(struct engine *engine, struct node_work *work);
 

@@ -15,13 +15,13 @@
 
 /* A physical compaction is through: its answer goes out from the loop. */
 struct compacted {
-    struct node_task task;
+    struct loop_task task;
     struct node *node;
     struct node_request *request;
     int err;
 };
 
-static void respond_compacted(struct node_task *task)
+static void respond_compacted(struct loop_task *task)
 {
     struct compacted *c = container_of(task, struct compacted, task);
 

@@ -112,7 +112,7 @@ struct scrub {
     uint64_t completed_ns;
     bool running;
     pthread_t thread;
-    struct node_task ended;
+    struct loop_task ended;
     struct metric *age;
     struct metric *passes;
     struct metric *bytes;

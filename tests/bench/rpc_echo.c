@@ -28,7 +28,7 @@
 
 struct write {
     struct queue_node node;
-    struct rpc_task task;
+    struct loop_task task;
     struct rpc_call *call;
 };
 
@@ -44,7 +44,7 @@ static void reply(struct rpc_call *call)
     rpc_reply_copy(call, bytes_of(answer, sizeof(answer)));
 }
 
-static void write_done(struct rpc_task *task)
+static void write_done(struct loop_task *task)
 {
     reply(container_of(task, struct write, task)->call);
 }

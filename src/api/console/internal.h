@@ -123,10 +123,10 @@ struct job {
     bool begun;       /* a chunk has been sent */
     atomic_bool gone; /* the client has hung up */
     struct list link;
-    struct node_task there;
+    struct loop_task there;
     struct http_exchange *x; /* shard only; NULL: the exchange has closed */
     struct shard *shard;
-    struct shard_task back;
+    struct loop_task back;
 };
 
 struct endpoint {

@@ -101,7 +101,7 @@ static void await_client(struct job *job)
         start_job(&job->responder);
 }
 
-static void on_job_back(struct shard_task *back)
+static void on_job_back(struct loop_task *back)
 {
     struct job *job = container_of(back, struct job, back);
     struct console *console = job->console;
@@ -166,7 +166,7 @@ bool job_turn(struct job *job, struct mvcc_reader *reader)
     return false;
 }
 
-static void on_loop(struct node_task *there)
+static void on_loop(struct loop_task *there)
 {
     struct job *job = container_of(there, struct job, there);
 

@@ -94,7 +94,7 @@ void live_stop(struct live *live)
 
 /* ---- the shard's ---------------------------------------------------------- */
 
-static void on_lines(struct shard_task *task)
+static void on_lines(struct loop_task *task)
 {
     struct live_stream *stream = container_of(task, struct live_stream, task);
 

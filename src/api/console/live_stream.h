@@ -42,7 +42,7 @@ struct live_stream {
     /* Shard only. */
     struct http_exchange *x; /* NULL: it has closed */
     struct shard *shard;
-    struct shard_task task;
+    struct loop_task task;
 };
 
 /* Appends new changes to `lines`. Takes at most a few milliseconds. */

@@ -127,7 +127,7 @@ int member_lead_run(struct job *job)
 /* ---- the end -------------------------------------------------------------- */
 
 struct recall {
-    struct node_task task;
+    struct loop_task task;
     struct console *console;
 };
 
@@ -144,7 +144,7 @@ static void count_recall(struct console *console, bool begins)
     pthread_mutex_unlock(&console->lock);
 }
 
-static void recall_admin_requests(struct node_task *task)
+static void recall_admin_requests(struct loop_task *task)
 {
     struct recall *recall = container_of(task, struct recall, task);
     struct console *console = recall->console;

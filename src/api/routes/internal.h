@@ -76,8 +76,8 @@ struct route_job {
     struct routes *routes;
     struct http_exchange *x; /* NULL: the request has closed */
     struct shard *shard;
-    struct node_task there;
-    struct shard_task back;
+    struct loop_task there;
+    struct loop_task back;
 };
 
 /* Starts the job and takes ownership of it. It must come from mem_alloc. */

@@ -26,7 +26,7 @@ static bool count_leaving(struct routes *routes)
     return leaves;
 }
 
-static void on_back(struct shard_task *back)
+static void on_back(struct loop_task *back)
 {
     struct route_job *job = container_of(back, struct route_job, back);
     struct routes *routes = job->routes;
@@ -41,7 +41,7 @@ static void on_back(struct shard_task *back)
     count_returned(routes);
 }
 
-static void on_loop(struct node_task *there)
+static void on_loop(struct loop_task *there)
 {
     struct route_job *job = container_of(there, struct route_job, there);
 

@@ -168,7 +168,7 @@ struct call_barrier {
     uint64_t ended_ns;         /* for `then`; 0 if there was no wait */
     struct call_barrier *next; /* in the same batch */
     struct node_barrier node;
-    struct rpc_task task;
+    struct loop_task task;
 };
 
 /* Calls `then` once a local read reflects every write that any member acknowledged
@@ -198,9 +198,9 @@ struct loop_job {
     bool linearizable;
     struct list link; /* in the slot's waiting list */
     struct node_barrier barrier;
-    struct node_task there;
+    struct loop_task there;
     struct node_work work;
-    struct rpc_task back;
+    struct loop_task back;
 };
 
 /* Allocates a job in the call's arena, for the caller to fill in. */
@@ -226,7 +226,7 @@ struct call_proposal {
     void (*done)(struct call_proposal *proposal);
     struct node_request request;
     uint64_t took_ns; /* set when `done` is called */
-    struct rpc_task back;
+    struct loop_task back;
     struct fair_item item;
 };
 

@@ -26,7 +26,7 @@
  *
  * Not by uv_async_send: up to libuv 1.44 the thread that is woken spins until the
  * sender has returned from that, whose processor it has often just taken. */
-void shard_post(struct shard *shard, struct shard_task *task)
+void shard_post(struct shard *shard, struct loop_task *task)
 {
     (void)queue_push(&shard->posted, &task->node);
     if (!atomic_exchange(&shard->pending, true) && atomic_load(&shard->asleep))
@@ -44,7 +44,7 @@ static void run_posted_tasks(struct shard *shard)
     atomic_store(&shard->pending, false);
     node = queue_take_all(&shard->posted);
     while (node != NULL) {
-        struct shard_task *task = container_of(node, struct shard_task, node);
+        struct loop_task *task = container_of(node, struct loop_task, node);
 
         node = node->next;
         task->run(task);

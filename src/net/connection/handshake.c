@@ -168,7 +168,7 @@ static void go_on_with(struct handshake *h)
         start_job(h, in.len);
 }
 
-static void job_done(struct shard_task *task)
+static void job_done(struct loop_task *task)
 {
     struct handshake *h = container_of(task, struct handshake, job.done);
     struct connection *c = h->connection;

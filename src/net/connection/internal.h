@@ -137,7 +137,7 @@ struct shard {
     struct shard_timer budget_timer;
     unsigned budget_ticks;
     bool budget_ticking;
-    struct shard_task stop;
+    struct loop_task stop;
     bool draining;
     bool stopping;
 };
@@ -235,8 +235,8 @@ struct handshake_job {
     struct handshake_job *next;
     void (*run)(struct handshake_job *job); /* on one of the threads */
     struct shard *shard;
-    struct shard_task done; /* posted to `shard` afterwards */
-    bool dropped;           /* not run, because of shutdown */
+    struct loop_task done; /* posted to `shard` afterwards */
+    bool dropped;          /* not run, because of shutdown */
 };
 
 struct handshake_pool *handshake_pool_new(void);

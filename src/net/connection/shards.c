@@ -98,7 +98,7 @@ void shards_start(struct shards *shards)
         start_shard_thread(&shards->list[i]);
 }
 
-static void stop_task(struct shard_task *task)
+static void stop_task(struct loop_task *task)
 {
     shard_loop_stop(container_of(task, struct shard, stop));
 }
@@ -147,7 +147,7 @@ uint64_t shard_now_ns(const struct shard *shard)
 /* ---- a socket's way in ----------------------------------------------- */
 
 struct arrival {
-    struct shard_task task;
+    struct loop_task task;
     struct shard *shard;
     const struct connection_protocol *protocol;
     void *arg;
@@ -167,7 +167,7 @@ static bool has_connection_room(struct shard *shard)
            connection_evict(shard);
 }
 
-static void take_arrival(struct shard_task *task)
+static void take_arrival(struct loop_task *task)
 {
     struct arrival *arrival = container_of(task, struct arrival, task);
     struct shard *shard = arrival->shard;

@@ -172,8 +172,8 @@ struct rpc_shard {
     struct queue posted;
     bool announced;         /* `run_posted` has run; `posted` may be taken */
     struct queue_node *due; /* taken out of `posted`, to be run next */
-    struct shard_task run_posted;
-    struct shard_task run_rest; /* continues in the next loop iteration */
+    struct loop_task run_posted;
+    struct loop_task run_rest; /* continues in the next loop iteration */
     bool rest_posted;
     struct buf scratch; /* rpc_scratch */
     struct buf joined;  /* the parts of a message that are copied */
@@ -188,9 +188,9 @@ struct rpc_shard {
     struct shard_load load;
     struct api_version versions[RPC_API_VERSIONS];
     size_t versions_n;
-    struct shard_task drain_task;
-    struct shard_task cancel_task;
-    struct shard_task lost_task;
+    struct loop_task drain_task;
+    struct loop_task cancel_task;
+    struct loop_task lost_task;
     atomic_bool lost_posted;
     bool draining;
     bool quiet; /* draining and without calls */

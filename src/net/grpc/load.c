@@ -96,7 +96,7 @@ void call_load_close(struct call *call)
 
 /* ---- collecting ---- */
 
-static void collect_shard_load(struct rpc_task *task)
+static void collect_shard_load(struct loop_task *task)
 {
     struct rpc_load_report *report =
         container_of(task, struct rpc_load_report, task);

@@ -118,7 +118,7 @@ static void free_local(struct rpc_local *local)
         shard_check_quiet(shard);
 }
 
-static void run_local(struct shard_task *task)
+static void run_local(struct loop_task *task)
 {
     struct rpc_local *local = container_of(task, struct rpc_local, task);
 

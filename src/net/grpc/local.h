@@ -19,7 +19,7 @@ struct rpc_local {
     const struct rpc_local_handler *handler;
     void *user;
     const char *peer;
-    struct shard_task task;
+    struct loop_task task;
     struct shard_timer due;
     struct list messages;
     size_t bytes; /* of the messages, their sources included */

@@ -11,13 +11,13 @@
 /* The first task in the queue posts `run_posted`, which must have come before
  * the queue is taken: the next first one posts it again, and a task that is
  * posted twice tears the list that it is in. */
-void rpc_post(struct rpc_shard *shard, struct rpc_task *task)
+void rpc_post(struct rpc_shard *shard, struct loop_task *task)
 {
     if (queue_push(&shard->posted, &task->node))
         shard_post(shard->shard, &shard->run_posted);
 }
 
-void rpc_post_next(struct rpc_shard *shard, struct rpc_task *task)
+void rpc_post_next(struct rpc_shard *shard, struct loop_task *task)
 {
     task->node.next = shard->due;
     shard->due = &task->node;
@@ -44,7 +44,7 @@ static void run_due(struct rpc_shard *shard, uint64_t until_ns)
 {
     for (unsigned n = 1; is_task_due(shard); n++) {
         struct queue_node *node = shard->due;
-        struct rpc_task *task = container_of(node, struct rpc_task, node);
+        struct loop_task *task = container_of(node, struct loop_task, node);
 
         shard->due = node->next;
         task->run(task);
@@ -62,7 +62,7 @@ static void run_tasks(struct rpc_shard *shard)
     shard_post(shard->shard, &shard->run_rest);
 }
 
-static void run_posted(struct shard_task *task)
+static void run_posted(struct loop_task *task)
 {
     struct rpc_shard *shard = container_of(task, struct rpc_shard, run_posted);
 
@@ -70,7 +70,7 @@ static void run_posted(struct shard_task *task)
     run_tasks(shard);
 }
 
-static void run_rest(struct shard_task *task)
+static void run_rest(struct loop_task *task)
 {
     struct rpc_shard *shard = container_of(task, struct rpc_shard, run_rest);
 
@@ -137,7 +137,7 @@ static void drain_calls(struct rpc_shard *shard)
 
 /* In this order: streams get their status, and calls that wait theirs, before
  * the connections are told to go away once they are empty. */
-static void drain_task(struct shard_task *task)
+static void drain_task(struct loop_task *task)
 {
     struct rpc_shard *shard = container_of(task, struct rpc_shard, drain_task);
 
@@ -154,7 +154,7 @@ void shard_drain(struct rpc_shard *shard)
     shard_post(shard->shard, &shard->drain_task);
 }
 
-static void cancel_task(struct shard_task *task)
+static void cancel_task(struct loop_task *task)
 {
     struct rpc_shard *shard = container_of(task, struct rpc_shard, cancel_task);
 
@@ -169,7 +169,7 @@ void shard_cancel(struct rpc_shard *shard)
 
 /* Cleared before the streams are looked at: a loss that is told from now on
  * posts again. */
-static void lost_task(struct shard_task *task)
+static void lost_task(struct loop_task *task)
 {
     struct rpc_shard *shard = container_of(task, struct rpc_shard, lost_task);
 

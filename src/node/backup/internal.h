@@ -25,7 +25,7 @@ struct upload_thread {
     pthread_t id;
     bool running;
     bool joinable;
-    struct node_task ended;
+    struct loop_task ended;
     int err;
     struct errmsg msg;
 };

@@ -95,7 +95,7 @@ static void *run_base_job(void *arg)
     return NULL;
 }
 
-static void on_base_job_ended(struct node_task *task)
+static void on_base_job_ended(struct loop_task *task)
 {
     struct uploader *u =
         container_of(task, struct uploader, base_job.thread.ended);
@@ -249,7 +249,7 @@ static void *run_log_job(void *arg)
     return NULL;
 }
 
-static void on_log_job_ended(struct node_task *task)
+static void on_log_job_ended(struct loop_task *task)
 {
     struct uploader *u = container_of(task, struct uploader, log.thread.ended);
     struct log_job *job = &u->log;

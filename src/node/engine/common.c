@@ -37,7 +37,7 @@ uint64_t engine_timeout_ns(const struct engine *engine)
 
 /* ---- tasks ---- */
 
-void engine_run(struct engine *engine, struct node_task *task)
+void engine_run(struct engine *engine, struct loop_task *task)
 {
     if (queue_push(&engine->tasks, &task->node))
         wake_up(&engine->wake);
@@ -51,8 +51,8 @@ bool engine_run_tasks(struct engine *engine, uint64_t for_ns)
     if (all)
         engine->due = queue_take_all(&engine->tasks);
     while (engine->due != NULL) {
-        struct node_task *task =
-            container_of(engine->due, struct node_task, node);
+        struct loop_task *task =
+            container_of(engine->due, struct loop_task, node);
 
         engine->due = engine->due->next; /* the task may free itself */
         task->run(task);

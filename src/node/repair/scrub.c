@@ -140,7 +140,7 @@ static void *run_scrub(void *arg)
     return NULL;
 }
 
-static void on_scrub_ended(struct node_task *task)
+static void on_scrub_ended(struct loop_task *task)
 {
     struct scrub *scrub = container_of(task, struct scrub, ended);
     uint64_t now_ns = clock_mono_ns();

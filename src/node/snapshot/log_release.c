@@ -76,7 +76,7 @@ void snapshotter_release_log(struct snapshotter *snapshotter, uint64_t index)
 
 struct snapshot_job {
     struct snapshotter *snapshotter;
-    struct node_task task;
+    struct loop_task task;
     struct wal_job wal;
     struct raft_snapshot *snapshot;
     struct raft_hard_state hard_state;
@@ -92,7 +92,7 @@ static void snapshot_end(struct snapshot_job *job)
 }
 
 /* The loop: the record is durable. */
-static void snapshot_recorded(struct node_task *task)
+static void snapshot_recorded(struct loop_task *task)
 {
     struct snapshot_job *job = container_of(task, struct snapshot_job, task);
     struct snapshotter *snapshotter = job->snapshotter;
@@ -122,7 +122,7 @@ static void snapshot_written(struct wal_job *wal, int err,
 }
 
 /* The loop: all that was applied when it began is on disk. */
-static void snapshot_flushed(struct node_task *task)
+static void snapshot_flushed(struct loop_task *task)
 {
     struct snapshot_job *job = container_of(task, struct snapshot_job, task);
     struct snapshotter *snapshotter = job->snapshotter;

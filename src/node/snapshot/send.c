@@ -48,8 +48,8 @@ struct snapshot_send {
     bool owed;
 
     /* Handed from the thread to the loop. */
-    struct node_task begin;
-    struct node_task end;
+    struct loop_task begin;
+    struct loop_task end;
     struct raft_snapshot *snapshot;
     uint64_t image_bytes;
     int err;
@@ -215,7 +215,7 @@ static void close_pipe_end(struct snapshot_send *s)
     s->pipe[0] = -1;
 }
 
-static void send_begun(struct node_task *task)
+static void send_begun(struct loop_task *task)
 {
     struct snapshot_send *s = container_of(task, struct snapshot_send, begin);
     struct snapshotter *snapshotter = s->snapshotter;
@@ -242,7 +242,7 @@ static void send_begun(struct node_task *task)
     s->pipe[0] = -1;
 }
 
-static void send_ended(struct node_task *task)
+static void send_ended(struct loop_task *task)
 {
     struct snapshot_send *s = container_of(task, struct snapshot_send, end);
     struct snapshotter *snapshotter = s->snapshotter;

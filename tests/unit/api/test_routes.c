@@ -35,7 +35,7 @@ static struct {
 
 static struct node *const node = (struct node *)&fake;
 
-void node_run(struct node *n, struct node_task *task)
+void node_run(struct node *n, struct loop_task *task)
 {
     (void)n;
     task->run(task);

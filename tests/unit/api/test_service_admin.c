@@ -172,7 +172,7 @@ static void slow_done(struct node_work *work)
     (void)work;
 }
 
-static void start_slow(struct node_task *task)
+static void start_slow(struct loop_task *task)
 {
     struct member *m = container_of(task, struct member, task);
 

@@ -197,7 +197,7 @@ static void send_puts(const struct writer *writer, int n)
 }
 
 /* No put completes on the shard before this task has queued all of them. */
-static void send_all_puts(struct shard_task *task)
+static void send_all_puts(struct loop_task *task)
 {
     (void)task;
     for (int i = 0; i < HEAVY_PUTS; i++)
@@ -209,7 +209,7 @@ static void send_all_puts(struct shard_task *task)
 /* In the order of arrival, or by connection, the light users would finish last. */
 static void writes_take_turns_by_user(void **state)
 {
-    static struct shard_task task = {.run = send_all_puts};
+    static struct loop_task task = {.run = send_all_puts};
     struct member *m = *state;
     int64_t last[3];
 

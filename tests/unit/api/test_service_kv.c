@@ -273,7 +273,7 @@ static void what_is_compacted_is_gone(void **state)
 struct unread {
     size_t charged;
     struct member *member;
-    struct shard_task task;
+    struct loop_task task;
     const char *path;
     struct buf request;
     int code;
@@ -308,7 +308,7 @@ static void note_code(void *user, int code, const char *text)
     uv_sem_post(&u->member->sem);
 }
 
-static void ask_inside(struct shard_task *task)
+static void ask_inside(struct loop_task *task)
 {
     static const struct rpc_local_handler handler = {
         .on_message = pass_over, .backlog = leaves_much, .on_end = note_code};

@@ -21,7 +21,7 @@ struct member {
     uv_timer_t tick;
     struct node *node;
     struct services *services;
-    struct node_task task;
+    struct loop_task task;
     struct arena arena; /* of answers */
     char *token;        /* shown with each call, unless NULL */
 };
@@ -94,14 +94,14 @@ static void *run_member(void *arg)
 
 /* Runs it there, and waits until it has. */
 static inline void on_member_loop(struct member *m,
-                                  void (*run)(struct node_task *task))
+                                  void (*run)(struct loop_task *task))
 {
     m->task.run = run;
     node_run(m->node, &m->task);
     uv_sem_wait(&m->sem);
 }
 
-static void start_ticking(struct node_task *task)
+static void start_ticking(struct loop_task *task)
 {
     struct member *m = container_of(task, struct member, task);
 
@@ -111,7 +111,7 @@ static void start_ticking(struct node_task *task)
     uv_sem_post(&m->sem);
 }
 
-static void stop_serving(struct node_task *task)
+static void stop_serving(struct loop_task *task)
 {
     struct member *m = container_of(task, struct member, task);
 
@@ -127,7 +127,7 @@ static void node_closed(void *arg)
     (void)arg;
 }
 
-static void close_member(struct node_task *task)
+static void close_member(struct loop_task *task)
 {
     struct member *m = container_of(task, struct member, task);
 

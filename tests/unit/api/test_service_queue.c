@@ -98,7 +98,7 @@ static void run_posted(struct world *w)
 
     (void)queue_take_all(&w->thread.posted);
     while (at != NULL) {
-        struct rpc_task *task = container_of(at, struct rpc_task, node);
+        struct loop_task *task = container_of(at, struct loop_task, node);
         at = at->next;
         task->run(task);
     }
@@ -110,7 +110,7 @@ static void run_tasks(struct world *w)
     struct queue_node *at = queue_take_all(&w->node.engine.tasks);
 
     while (at != NULL) {
-        struct node_task *task = container_of(at, struct node_task, node);
+        struct loop_task *task = container_of(at, struct loop_task, node);
         at = at->next;
         w->works++;
         task->run(task);

@@ -327,7 +327,7 @@ static void each_of_a_crowd_gets_each_event_once(void **state)
 
 struct inside_client {
     struct member *member;
-    struct shard_task task;
+    struct loop_task task;
     struct rpc_local *local;
     size_t waiting; /* answers, when all had been asked */
     size_t heard;
@@ -345,7 +345,7 @@ static void open_inside(struct inside_client *c,
                               "/etcdserverpb.Watch/Watch", &nobody, handler, c);
 }
 
-static void leave_at_last(struct shard_task *task)
+static void leave_at_last(struct loop_task *task)
 {
     struct inside_client *c = container_of(task, struct inside_client, task);
 
@@ -354,7 +354,7 @@ static void leave_at_last(struct shard_task *task)
 }
 
 static void run_inside(struct inside_client *c,
-                       void (*run)(struct shard_task *task))
+                       void (*run)(struct loop_task *task))
 {
     c->task.run = run;
     shard_post(shards_at(c->member->client.shards, 0), &c->task);
@@ -374,7 +374,7 @@ static void hear_answer(void *user, struct bytes message)
         uv_sem_post(&c->member->sem);
 }
 
-static void ask_without_reading(struct shard_task *task)
+static void ask_without_reading(struct loop_task *task)
 {
     static const struct rpc_local_handler handler = {.on_message = hear_answer};
     struct inside_client *c = container_of(task, struct inside_client, task);
@@ -389,7 +389,7 @@ static void ask_without_reading(struct shard_task *task)
     uv_sem_post(&c->member->sem);
 }
 
-static void read_at_last(struct shard_task *task)
+static void read_at_last(struct loop_task *task)
 {
     rpc_local_resume(container_of(task, struct inside_client, task)->local);
 }
@@ -408,7 +408,7 @@ static void a_client_that_only_asks_is_held_back(void **state)
 
 #define HISTORY 12000 /* more than WATCH_NEAR_REVS, by two scans */
 
-static void write_history(struct node_task *task)
+static void write_history(struct loop_task *task)
 {
     struct member *m = container_of(task, struct member, task);
     struct mvcc *mvcc = node_mvcc(m->node);
@@ -450,7 +450,7 @@ static void watch_inside(struct inside_client *c, const char *key, int64_t rev)
 }
 
 /* Both before the store is read for one of them. */
-static void watch_far_and_near(struct shard_task *task)
+static void watch_far_and_near(struct loop_task *task)
 {
     static const struct rpc_local_handler handler = {.on_message = hear_event};
     struct inside_client *c = container_of(task, struct inside_client, task);
@@ -488,7 +488,7 @@ static void await_no_watchers(void)
     assert_true(all_watchers() == 0);
 }
 
-static void watch_very_often(struct shard_task *task)
+static void watch_very_often(struct loop_task *task)
 {
     static const struct rpc_local_handler handler = {.on_message = hear_answer};
     struct inside_client *c = container_of(task, struct inside_client, task);
@@ -498,7 +498,7 @@ static void watch_very_often(struct shard_task *task)
         watch_inside(c, "gone", 0);
 }
 
-static void leave_and_count(struct shard_task *task)
+static void leave_and_count(struct loop_task *task)
 {
     struct inside_client *c = container_of(task, struct inside_client, task);
 

@@ -299,13 +299,13 @@ static const struct rpc_local_handler plain_handler = {
 };
 
 struct local_task {
-    struct shard_task task;
+    struct loop_task task;
     void (*run)(void *arg);
     void *arg;
     unsigned over;
 };
 
-static void run_task(struct shard_task *task)
+static void run_task(struct loop_task *task)
 {
     struct local_task *t = container_of(task, struct local_task, task);
 

@@ -354,10 +354,10 @@ static void test_end(void **state)
 }
 
 struct resume {
-    struct shard_task task;
+    struct loop_task task;
 };
 
-static void resume(struct shard_task *task)
+static void resume(struct loop_task *task)
 {
     (void)task;
     connection_resume(seen.connection);
@@ -397,13 +397,13 @@ static void test_gone_while_paused(void **state)
 #define TASKS 1000
 
 struct numbered {
-    struct shard_task task;
+    struct loop_task task;
     unsigned n;
 };
 
 static unsigned order[TASKS];
 
-static void run_numbered(struct shard_task *task)
+static void run_numbered(struct loop_task *task)
 {
     struct numbered *t = container_of(task, struct numbered, task);
 
@@ -436,7 +436,7 @@ static void fire(struct shard_timer *timer)
 
 static uint64_t armed_ns;
 
-static void arm(struct shard_task *task)
+static void arm(struct loop_task *task)
 {
     struct shard *shard = seen.shard;
 
@@ -453,7 +453,7 @@ static void arm(struct shard_task *task)
 static void test_timers(void **state)
 {
     struct fixture *f = *state;
-    struct shard_task task = {.run = arm};
+    struct loop_task task = {.run = arm};
 
     seen.shard = shards_at(f->shards, 0);
     memset(fired_ns, 0, sizeof(fired_ns));
@@ -465,7 +465,7 @@ static void test_timers(void **state)
     assert_int_equal(fired_ns[2], 0);
 }
 
-static void drain(struct shard_task *task)
+static void drain(struct loop_task *task)
 {
     (void)task;
     shard_drain_connections(seen.shard);
@@ -475,7 +475,7 @@ static void drain(struct shard_task *task)
 static void test_drain(void **state)
 {
     struct fixture *f = *state;
-    struct shard_task task = {.run = drain};
+    struct loop_task task = {.run = drain};
     int late;
 
     f->fd = dial(f, &plain);
@@ -648,7 +648,7 @@ static void test_no_room(void **state)
 
 static unsigned closed_by_next_turn;
 
-static void count_closed(struct shard_task *task)
+static void count_closed(struct loop_task *task)
 {
     (void)task;
     closed_by_next_turn = seen.closed;
@@ -657,7 +657,7 @@ static void count_closed(struct shard_task *task)
 
 static void closed_slowly(void *state)
 {
-    static struct shard_task next_turn = {.run = count_closed};
+    static struct loop_task next_turn = {.run = count_closed};
 
     if (seen.closed == 0)
         shard_post(connection_shard(state), &next_turn);
@@ -665,7 +665,7 @@ static void closed_slowly(void *state)
     closed(state);
 }
 
-static void abort_all(struct shard_task *task)
+static void abort_all(struct loop_task *task)
 {
     (void)task;
     shard_abort_connections(seen.shard);
@@ -676,7 +676,7 @@ static void test_ends_take_turns(void **state)
 {
     static const struct connection_protocol slow = {
         .open = opened, .input = input, .closed = closed_slowly};
-    static struct shard_task task = {.run = abort_all};
+    static struct loop_task task = {.run = abort_all};
     struct fixture *f = *state;
     int fds[DYING];
 

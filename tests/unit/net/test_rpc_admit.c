@@ -113,9 +113,9 @@ static bool admit(void *ctx, struct rpc_call *call)
     return false;
 }
 
-static struct rpc_task admission;
+static struct loop_task admission;
 
-static void run_admission(struct rpc_task *task)
+static void run_admission(struct loop_task *task)
 {
     (void)task;
     rpc_admit(seen.waiting);

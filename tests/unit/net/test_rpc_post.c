@@ -26,7 +26,7 @@ struct fixture {
     struct rpc_shard shard;
     struct prng prng;
     struct tried {
-        struct rpc_task task;
+        struct loop_task task;
         struct fixture *f;
         uint64_t number; /* of its posting; 0: isn't posted */
     } tasks[TASKS];
@@ -76,7 +76,7 @@ static void stay_busy(void)
 
 static void post_some(struct fixture *f, unsigned n);
 
-static void run_task(struct rpc_task *task)
+static void run_task(struct loop_task *task)
 {
     struct tried *tried = container_of(task, struct tried, task);
     struct fixture *f = tried->f;
@@ -149,14 +149,14 @@ struct poster {
     struct prng prng;
     uint64_t run;
     struct handed {
-        struct rpc_task task;
+        struct loop_task task;
         struct poster *poster;
         uint64_t number; /* of its posting */
         atomic_bool under_way;
     } tasks[POSTERS_TASKS];
 };
 
-static void run_handed(struct rpc_task *task)
+static void run_handed(struct loop_task *task)
 {
     struct handed *handed = container_of(task, struct handed, task);
     struct poster *poster = handed->poster;

@@ -345,11 +345,11 @@ static void test_compressed(void **state)
 /* ---- answers from elsewhere ------------------------------------------ */
 
 struct answer {
-    struct rpc_task task;
+    struct loop_task task;
     struct rpc_call *call;
 };
 
-static void run_answer(struct rpc_task *task)
+static void run_answer(struct loop_task *task)
 {
     struct answer *answer = container_of(task, struct answer, task);
 
@@ -585,12 +585,12 @@ static void test_stop_is_told(void **state)
 }
 
 struct release {
-    struct rpc_task task;
+    struct loop_task task;
     struct rpc_call *call;
     uint64_t at_ns;
 };
 
-static void run_release(struct rpc_task *task)
+static void run_release(struct loop_task *task)
 {
     struct release *release = container_of(task, struct release, task);
 

@@ -329,11 +329,11 @@ static void test_server_closes(void **state)
 }
 
 struct drain {
-    struct shard_task task;
+    struct loop_task task;
     struct shard *shard;
 };
 
-static void drain(struct shard_task *task)
+static void drain(struct loop_task *task)
 {
     shard_drain_connections(container_of(task, struct drain, task)->shard);
 }

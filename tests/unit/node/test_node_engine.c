@@ -407,7 +407,7 @@ static void what_takes_long_to_apply_leaves_room_for_others(void **state)
 
 static int tasks_run;
 
-static void take_a_while(struct node_task *task)
+static void take_a_while(struct loop_task *task)
 {
     (void)task;
     usleep(1000);
@@ -417,7 +417,7 @@ static void take_a_while(struct node_task *task)
 static void tasks_are_run_in_pieces(void **state)
 {
     struct bench *b = *state;
-    struct node_task tasks[100];
+    struct loop_task tasks[100];
     int most = 0;
 
     tasks_run = 0;
@@ -929,7 +929,7 @@ static void behind_a_snapshot_nothing_is_proposed_again(void **state)
 
 /* ---- tasks ---- */
 
-static void on_run(struct node_task *task)
+static void on_run(struct loop_task *task)
 {
     task->run = NULL;
 }
@@ -947,7 +947,7 @@ static void on_work(struct node_work *work)
 static void runs_tasks_and_work(void **state)
 {
     struct bench *b = *state;
-    struct node_task task = {.run = on_run};
+    struct loop_task task = {.run = on_run};
     struct node_work work = {.run = on_work, .done = on_worked};
     Etcdserverpb__PutRequest req = ETCDSERVERPB__PUT_REQUEST__INIT;
     size_t before = b->applied;

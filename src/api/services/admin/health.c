@@ -14,7 +14,7 @@ enum { SERVING = 1, NOT_SERVING = 2, SERVICE_UNKNOWN = 3 };
  * long as it is in the list or its task is posted. */
 struct health_watch {
     struct rpc_call *call;
-    struct rpc_task task;
+    struct loop_task task;
     bool posted;  /* under the lock */
     bool unknown; /* the shard's: of a name that nobody has */
     int sent;     /* the shard's */
@@ -87,7 +87,7 @@ static void send_status(struct health_watch *w)
     rpc_send_copy(w->call, encode_status(out, status));
 }
 
-static void on_change(struct rpc_task *task)
+static void on_change(struct loop_task *task)
 {
     struct health_watch *w = container_of(task, struct health_watch, task);
     struct admin *admin = services_of(w->call)->admin;

@@ -244,7 +244,7 @@ static void pump_snapshot_stream(struct snapshot_stream *s)
         finish_snapshot_stream(s, 0);
 }
 
-static void run_stream_turn(struct rpc_task *task)
+static void run_stream_turn(struct loop_task *task)
 {
     struct snapshot_stream *s =
         container_of(task, struct snapshot_stream, turn);

@@ -60,7 +60,7 @@ struct snapshot_stream {
     bool posted; /* `turn` is queued on the shard */
     bool made;   /* the producer has finished */
     int err;     /* the producer's result */
-    struct rpc_task turn;
+    struct loop_task turn;
 
     bool finished; /* shard only */
 };

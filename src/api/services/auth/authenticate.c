@@ -26,7 +26,7 @@ struct authentication {
     uint64_t rev; /* at which the hash was the user's */
     struct call_barrier barrier;
     struct node_request request;
-    struct rpc_task back;
+    struct loop_task back;
     uint64_t proposed_ns;
 };
 
@@ -74,7 +74,7 @@ static void respond_signed(struct authentication *a)
     loop_job_start(job, false);
 }
 
-static void given_out(struct rpc_task *task)
+static void given_out(struct loop_task *task)
 {
     struct authentication *a = container_of(task, struct authentication, back);
     struct node_request *request = &a->request;

@@ -144,7 +144,7 @@ static void unref_job(struct pool_job *job)
         job->drop(job);
 }
 
-static void back_on_shard(struct rpc_task *task)
+static void back_on_shard(struct loop_task *task)
 {
     struct pool_job *job = container_of(task, struct pool_job, back);
 

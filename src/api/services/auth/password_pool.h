@@ -29,7 +29,7 @@ struct pool_job {
     struct password_pool *pool;
     struct pool_job *next; /* in the waiting or the running list */
     struct pool_job **prev;
-    struct rpc_task back;
+    struct loop_task back;
     uint64_t round;
     unsigned refs;
     int err;

@@ -10,7 +10,7 @@
 #include "chorad/base/clock.h"
 
 /* Each is a task of its own: a turn may end between any two reads. */
-static void barrier_back(struct rpc_task *task)
+static void barrier_back(struct loop_task *task)
 {
     struct call_barrier *barrier =
         container_of(task, struct call_barrier, task);
@@ -34,7 +34,7 @@ static void barriers_passed(struct node_barrier *node)
     rpc_post(first->call->shard, &first->task);
 }
 
-static void send_barriers(struct rpc_task *task)
+static void send_barriers(struct loop_task *task)
 {
     struct call_barrier *first = container_of(task, struct call_barrier, task);
 

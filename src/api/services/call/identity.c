@@ -55,16 +55,16 @@ bool call_require_root(struct rpc_call *call)
 struct admission {
     struct rpc_call *call;
     struct node_barrier barrier;
-    struct rpc_task back;
+    struct loop_task back;
 };
 
 /* A token that is still unknown after the wait is refused when it is used. */
-static void admit_waiting(struct rpc_task *task)
+static void admit_waiting(struct loop_task *task)
 {
     rpc_admit(container_of(task, struct admission, back)->call);
 }
 
-static void admit_if_caught_up(struct rpc_task *task)
+static void admit_if_caught_up(struct loop_task *task)
 {
     struct admission *a = container_of(task, struct admission, back);
 
@@ -84,7 +84,7 @@ static void index_applied(struct node_barrier *barrier)
 }
 
 static struct node_barrier *hold_call(struct rpc_call *call,
-                                      void (*then)(struct rpc_task *task))
+                                      void (*then)(struct loop_task *task))
 {
     struct admission *a = arena_alloc(&call->arena, sizeof(*a));
 

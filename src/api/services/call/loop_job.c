@@ -10,7 +10,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/err.h"
 
-static void respond_job(struct rpc_task *task)
+static void respond_job(struct loop_task *task)
 {
     struct loop_job *job = container_of(task, struct loop_job, back);
     struct rpc_call *call = job->call;
@@ -111,7 +111,7 @@ static void job_barrier_passed(struct node_barrier *barrier)
 
 /* The barrier is asked for here, so that what belongs to the loop runs there
  * even where it passes at once. */
-static void start_on_loop(struct node_task *task)
+static void start_on_loop(struct loop_task *task)
 {
     struct loop_job *job = container_of(task, struct loop_job, there);
 

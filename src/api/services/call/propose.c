@@ -29,7 +29,7 @@ static bool too_large(struct services *services, const struct auth_who *who,
            services->config.max_request_bytes;
 }
 
-static void proposal_back(struct rpc_task *task)
+static void proposal_back(struct loop_task *task)
 {
     struct call_proposal *p = container_of(task, struct call_proposal, back);
     const struct node_request *request = &p->request;

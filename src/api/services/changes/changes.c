@@ -40,12 +40,12 @@ static void take_changes(struct changes *changes, struct feed_batch *batch)
 }
 
 struct batch_task {
-    struct rpc_task task;
+    struct loop_task task;
     struct changes *changes;
     struct feed_batch *batch;
 };
 
-static void run_batch_task(struct rpc_task *task)
+static void run_batch_task(struct loop_task *task)
 {
     struct batch_task *t = container_of(task, struct batch_task, task);
     struct changes *changes = t->changes;

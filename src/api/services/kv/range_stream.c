@@ -27,7 +27,7 @@ struct range_stream {
     Etcdserverpb__RangeRequest req;
     struct call_barrier barrier;
     int err; /* of the barrier */
-    struct rpc_task turn;
+    struct loop_task turn;
     bool posted; /* `turn` is under way */
     bool over;
     bool begun;
@@ -165,7 +165,7 @@ static void advance_stream(struct range_stream *s)
         post_stream_turn(s);
 }
 
-static void run_stream_turn(struct rpc_task *task)
+static void run_stream_turn(struct loop_task *task)
 {
     struct range_stream *s = container_of(task, struct range_stream, turn);
     struct rpc_call *call = s->call;

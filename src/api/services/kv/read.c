@@ -19,7 +19,7 @@
 struct read {
     struct rpc_call *call;
     struct call_barrier barrier;
-    struct rpc_task turn;
+    struct loop_task turn;
     void (*run)(struct read *read);
     union {
         Etcdserverpb__RangeRequest range;
@@ -328,7 +328,7 @@ static void read_barrier_passed(struct call_barrier *barrier, int err)
     resume_read(container_of(barrier, struct read, barrier), err);
 }
 
-static void read_turn(struct rpc_task *task)
+static void read_turn(struct loop_task *task)
 {
     resume_read(container_of(task, struct read, turn), 0);
 }

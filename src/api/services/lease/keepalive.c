@@ -48,14 +48,14 @@ struct keepalive {
     struct apply_header header; /* of all their answers */
     struct auth_who *who;       /* NULL while auth is off */
     int err;                    /* after those that are renewed */
-    struct node_task there;
-    struct rpc_task back;
+    struct loop_task there;
+    struct loop_task back;
     /* The loop's. */
     struct node_renewal renewal;
     bool renewing;
     /* Taking a waiting renewal back. */
-    struct node_task cancel;
-    struct rpc_task cancelled;
+    struct loop_task cancel;
+    struct loop_task cancelled;
     bool cancelling;
 };
 
@@ -101,7 +101,7 @@ static size_t count_permitted(struct keepalive *k)
     return n;
 }
 
-static void run_renewals(struct node_task *task)
+static void run_renewals(struct loop_task *task)
 {
     struct keepalive *k = container_of(task, struct keepalive, there);
 
@@ -114,7 +114,7 @@ static void run_renewals(struct node_task *task)
         renewed(&k->renewal);
 }
 
-static void run_cancel(struct node_task *task)
+static void run_cancel(struct loop_task *task)
 {
     struct keepalive *k = container_of(task, struct keepalive, cancel);
 
@@ -213,7 +213,7 @@ static void continue_stream(struct keepalive *k)
     }
 }
 
-static void batch_back(struct rpc_task *task)
+static void batch_back(struct loop_task *task)
 {
     struct keepalive *k = container_of(task, struct keepalive, back);
     struct rpc_call *call = k->call;
@@ -232,7 +232,7 @@ static void batch_back(struct rpc_task *task)
     rpc_release(call);
 }
 
-static void cancel_back(struct rpc_task *task)
+static void cancel_back(struct loop_task *task)
 {
     struct keepalive *k = container_of(task, struct keepalive, cancelled);
     struct rpc_call *call = k->call;

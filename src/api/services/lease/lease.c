@@ -57,7 +57,7 @@ struct inspection {
     size_t checked;
     struct apply_header header; /* of the time when they were listed */
     int err;
-    struct node_task more;
+    struct loop_task more;
     struct loop_job *job;
 };
 
@@ -249,7 +249,7 @@ static int pack_leases(struct loop_job *job)
 #define CHECK_NS NS_PER_MS
 
 /* Whoever is to see all leases must be permitted to read all their keys. */
-static void check_leases(struct node_task *task)
+static void check_leases(struct loop_task *task)
 {
     struct inspection *inspection = container_of(task, struct inspection, more);
     struct rpc_call *call = inspection->job->call;

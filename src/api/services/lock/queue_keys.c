@@ -116,9 +116,9 @@ struct queue_scan {
     struct feed_batch **kept;
     size_t n_kept;
     size_t cap_kept;
-    struct node_task there;
+    struct loop_task there;
     struct node_work work;
-    struct rpc_task back;
+    struct loop_task back;
 };
 
 static void read_all_keys(struct node_work *work)
@@ -141,7 +141,7 @@ static void scan_done(struct node_work *work)
     rpc_post(job->queue->queues->changes->rpc, &job->back);
 }
 
-static void scan_on_loop(struct node_task *task)
+static void scan_on_loop(struct loop_task *task)
 {
     struct queue_scan *job = container_of(task, struct queue_scan, there);
 
@@ -181,7 +181,7 @@ static void take_kept(struct wait_queue *queue, const struct queue_scan *job)
     }
 }
 
-static void scan_back(struct rpc_task *task)
+static void scan_back(struct loop_task *task)
 {
     struct queue_scan *job = container_of(task, struct queue_scan, back);
     struct wait_queue *queue = job->queue;

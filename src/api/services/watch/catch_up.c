@@ -284,7 +284,7 @@ static bool run_scan(struct watch_shard *shard)
 
 /* No watcher can catch up while every stream is over its send budget;
  * on_drained schedules this task again. */
-void watch_catch_up(struct rpc_task *task)
+void watch_catch_up(struct loop_task *task)
 {
     struct watch_shard *shard =
         container_of(task, struct watch_shard, catch_up);

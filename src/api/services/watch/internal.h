@@ -100,7 +100,7 @@ struct watch_stream {
     bool paused; /* no requests are read */
     bool in_gap; /* watchers are behind because the feed skipped revisions */
     /* For freeing the watchers after the call has finished. */
-    struct rpc_task end;
+    struct loop_task end;
     size_t emptied; /* buckets freed so far */
 };
 
@@ -143,12 +143,12 @@ struct watch_shard {
     struct watch_stream *behind;
     struct watch_round round;
     struct watch_large *large; /* see large.h; NULL: none is being delivered */
-    struct rpc_task catch_up;
+    struct loop_task catch_up;
     bool catching_up;
     /* The last scan preferred watchers within WATCH_NEAR_REVS. */
     bool near_turn;
     bool crowded; /* see WATCH_CROWD; until no watcher lags */
-    struct rpc_task tick;
+    struct loop_task tick;
     atomic_bool ticking;
     atomic_uint progress_watchers;
     uint64_t progress_interval_ns;
@@ -234,6 +234,6 @@ void watch_fall_behind(struct watcher *watcher, int64_t next_rev);
 void watch_leave_behind(struct watcher *watcher);
 /* Posts watch_catch_up to the shard, if a watcher lags and it is not already posted. */
 void watch_schedule(struct watch_shard *shard);
-void watch_catch_up(struct rpc_task *task);
+void watch_catch_up(struct loop_task *task);
 
 #endif

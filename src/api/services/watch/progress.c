@@ -88,7 +88,7 @@ static size_t notify_progress(struct watch_stream *stream, uint64_t now_ns,
     return n;
 }
 
-static void run_progress_tick(struct rpc_task *task)
+static void run_progress_tick(struct loop_task *task)
 {
     struct watch_shard *shard = container_of(task, struct watch_shard, tick);
     uint64_t now_ns = clock_mono_ns();

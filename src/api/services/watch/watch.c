@@ -344,7 +344,7 @@ static void free_stream(struct watch_stream *stream)
 
 /* A proxy's stream may have a million watchers: the shard's other calls come in
  * between. Those that are left meanwhile work as ever, and send to nobody. */
-static void end_stream(struct rpc_task *task)
+static void end_stream(struct loop_task *task)
 {
     struct watch_stream *stream = container_of(task, struct watch_stream, end);
 
