@@ -263,6 +263,9 @@ func TestRejoinKeepsAcknowledgedWrite(t *testing.T) {
 			if status := cluster.peerPage(t, b, "/chorad/status"); !strings.Contains(status, `"role":"rejoining"`) {
 				t.Error(status)
 			}
+			if code, page := clientPage(b, "/readyz/non_learner"); code != 503 {
+				t.Errorf("the waiting member passes as a voter: %d %s", code, page)
+			}
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
 			if _, err := httpClient(t, b).Get(ctx, "before", clientv3.WithSerializable()); err == nil {

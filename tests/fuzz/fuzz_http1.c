@@ -78,6 +78,12 @@ struct auth *node_auth(struct node *n)
     return NULL;
 }
 
+bool node_is_learner(const struct node *node)
+{
+    (void)node;
+    return false;
+}
+
 const char *node_refusal(const struct node *node)
 {
     (void)node;

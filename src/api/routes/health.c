@@ -271,19 +271,27 @@ static void conclude_probes(struct inquiry *inquiry, int err)
     buf_close(&lines);
 }
 
-/* Those that need no waiting, and then the one that does. */
-static void run_probes(struct route_job *job)
+/* The state is read after the linearizable read, which can wait for the entry that adds
+ * this member as a learner. An operator who takes a learner for ready may stop a voter
+ * that the quorum needs. */
+static void conclude_read_probes(struct inquiry *inquiry, int err)
 {
-    struct inquiry *inquiry = inquiry_of(job);
     struct node *node = node_of(inquiry);
-    int err = read_locally(inquiry);
 
     if (alarms_active(node_alarms(node), ALARM_CORRUPT))
         inquiry->results.errors[PROBE_DATA_CORRUPTION] =
             "alarm activated: CORRUPT";
-    if (node_status(node).is_learner)
+    if (node_is_learner(node))
         inquiry->results.errors[PROBE_NON_LEARNER] =
             "not supported for learner";
+    conclude_probes(inquiry, err);
+}
+
+static void run_probes(struct route_job *job)
+{
+    struct inquiry *inquiry = inquiry_of(job);
+    int err = read_locally(inquiry);
+
     if (err < 0)
         inquiry->results.errors[PROBE_SERIALIZABLE_READ] = err_text(err);
     start_read(inquiry, (inquiry->results.ran &
@@ -316,7 +324,7 @@ void health_run_probes(struct http_exchange *x, enum probe_type type)
     enum probe named;
 
     inquiry->job.run = run_probes;
-    inquiry->conclude = conclude_probes;
+    inquiry->conclude = conclude_read_probes;
     inquiry->type = type;
     (void)snprintf(inquiry->path, sizeof(inquiry->path), "%s", http_path(x));
     http_query(x, on_probe_parameter, inquiry);

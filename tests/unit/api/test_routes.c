@@ -77,6 +77,12 @@ struct auth *node_auth(struct node *n)
     return NULL;
 }
 
+bool node_is_learner(const struct node *n)
+{
+    (void)n;
+    return fake.status.is_learner;
+}
+
 const char *node_refusal(const struct node *n)
 {
     (void)n;
@@ -399,6 +405,21 @@ static void test_barrier(void **state)
     assert_int_equal(status(), 200);
 }
 
+/* A new member applies its own addition as a learner while the read waits. */
+static void test_readyz_reports_state_after_read(void **state)
+{
+    (void)state;
+    fake.barriers_pass = false;
+    dial(ROUTES_CLIENT);
+    ask("GET /readyz");
+    fake.status.is_learner = true;
+    fake.alarms[fake.n_alarms++] = (struct alarm){.type = ALARM_CORRUPT};
+    finish_barrier(0);
+    expect(503, "[-]data_corruption failed: alarm activated: CORRUPT\n"
+                "[+]serializable_read ok\n[+]linearizable_read ok\n"
+                "[-]non_learner failed: not supported for learner\n\n");
+}
+
 /* The barrier comes back when the client is gone. */
 static void test_gone_while_waiting(void **state)
 {
@@ -559,6 +580,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_health, setup, teardown),
         cmocka_unit_test_setup_teardown(test_alarms, setup, teardown),
         cmocka_unit_test_setup_teardown(test_barrier, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_readyz_reports_state_after_read,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_gone_while_waiting, setup,
                                         teardown),
         cmocka_unit_test_setup_teardown(test_surfaces, setup, teardown),
