@@ -98,6 +98,7 @@ chorad_group(ops)
 chorad_module(identity base)
 chorad_module(recovery identity json)
 chorad_module(doctor json base m)
+chorad_module(member_status doctor)
 chorad_module(filter base PkgConfig::ZSTD DIR backup/filter)
 chorad_module(objstore curl_client base PkgConfig::OPENSSL PkgConfig::EXPAT
   DIR backup/objstore)
@@ -113,9 +114,9 @@ chorad_module(node_engine request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
 chorad_module(node_domain apply feed
   DIR domain HEADERS node/domain.h chorad/node_config.h)
-chorad_module(node_remote node_domain node_engine peer
+chorad_module(node_remote node_domain node_engine peer member_status
   DIR remote HEADERS node/remote.h chorad/node_calls.h)
-chorad_module(node_members node_remote identity doctor json
+chorad_module(node_members node_remote identity json
   DIR members HEADERS node/members.h)
 chorad_module(node_rejoin node_members DIR rejoin HEADERS node/rejoin.h)
 chorad_module(node_leases node_members codec DIR leases HEADERS node/leases.h)

@@ -4,11 +4,13 @@
 #ifndef CHORAD_DOCTOR_H
 #define CHORAD_DOCTOR_H
 
+#include "chorad/base/metrics.h"
 #include "chorad/json.h"
 
 #define DOCTOR_MEMBERS_MAX 64
 
-/* X(name, metric, how its series are combined, text that its labels contain) */
+/* X(name, metric, how its series are combined, text that its labels contain). The names
+ * are also the JSON names in a member's status, so they cannot change. */
 #define DOCTOR_FACTS(X)                                                        \
     X(HAS_LEADER, "etcd_server_has_leader", MAX, "")                           \
     X(DB_SIZE, "etcd_mvcc_db_total_size_in_bytes", MAX, "")                    \
@@ -102,18 +104,18 @@ void doctor_add_url(struct doctor_member *member, const char *url, bool peer);
 void doctor_add_urls(struct doctor_member *member, char *const *client_urls,
                      char *const *peer_urls);
 
+/* Sets every fact to unknown. */
+void doctor_clear_facts(double facts[DOCTOR_FACT_COUNT]);
+/* Combines one series into the facts that come from its metric. `facts` is an array of
+ * DOCTOR_FACT_COUNT doubles. A callback for metrics_visit. */
+void doctor_add_reading(void *facts, const struct metric_reading *reading);
 /* Replaces the facts with those in a page of Prometheus's text format. Ignores
  * lines that it cannot read. */
 void doctor_read_metrics(double facts[DOCTOR_FACT_COUNT], struct bytes page);
 /* The chorad release that the page names, or "". */
 struct doctor_text doctor_read_release(struct bytes page);
-/* The metrics that doctor_read_metrics uses, followed by NULL. */
+/* The metrics that the facts come from, followed by NULL. */
 extern const char *const doctor_metric_names[];
-
-/* Appends the known facts as a JSON object, and reads such an object. */
-void doctor_put_facts(struct buf *out, const double facts[DOCTOR_FACT_COUNT]);
-void doctor_read_facts(double facts[DOCTOR_FACT_COUNT],
-                       const struct json_object *object);
 
 /* ---- findings ---- */
 

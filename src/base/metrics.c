@@ -261,10 +261,8 @@ static void add_series_to(struct metric_total *total, const struct series *s)
         for (size_t i = 0; i < DISTRIBUTION_BUCKETS; i++)
             total->distribution.counts[i] +=
                 atomic_load(&s->histogram->distribution[i]);
-    } else if (s->source.read != NULL) {
-        total->sum += s->source.read(s->source.arg);
     } else {
-        total->sum += metric_value(&s->metric);
+        total->sum += series_value(s);
     }
 }
 
@@ -307,7 +305,33 @@ void metrics_print(struct buf *out)
     pthread_mutex_unlock(&lock);
 }
 
-void metrics_print_named(struct buf *out, const char *const *names)
+/* The caller frees the counts. */
+static struct metric_reading read_series(const char *name,
+                                         const struct series *s)
+{
+    const struct metric_histogram *h = s->histogram;
+    struct metric_reading reading = {.name = name, .labels = s->label_text};
+    double *counts;
+
+    if (h == NULL) {
+        reading.value = series_value(s);
+        return reading;
+    }
+    counts = mem_alloc((h->n_bounds + 1) * sizeof(*counts));
+    for (size_t i = 0; i <= h->n_bounds; i++) {
+        reading.value += (double)atomic_load(&h->counts[i]);
+        counts[i] = reading.value;
+    }
+    reading.bounds = h->bounds;
+    reading.counts = counts;
+    reading.n_bounds = h->n_bounds;
+    return reading;
+}
+
+void metrics_visit(const char *const *names,
+                   void (*visit)(void *arg,
+                                 const struct metric_reading *reading),
+                   void *arg)
 {
     pthread_mutex_lock(&lock);
     for (const struct family *f = families; f != NULL; f = f->next) {
@@ -315,8 +339,16 @@ void metrics_print_named(struct buf *out, const char *const *names)
 
         while (*name != NULL && strcmp(*name, f->name) != 0)
             name++;
-        if (*name != NULL)
-            metrics_print_family(out, f);
+        for (const struct series *s = f->series; *name != NULL && s != NULL;
+             s = s->next) {
+            struct metric_reading reading;
+
+            if (s->forgotten)
+                continue;
+            reading = read_series(f->name, s);
+            visit(arg, &reading);
+            free((void *)(uintptr_t)reading.counts);
+        }
     }
     pthread_mutex_unlock(&lock);
 }

@@ -28,6 +28,13 @@ struct series {
     char *label_text; /* `a="x",b="y"`, escaped, made once */
 };
 
+/* Returns the value of a counter or gauge. The caller holds the registry's lock. */
+static inline double series_value(const struct series *s)
+{
+    return s->source.read != NULL ? s->source.read(s->source.arg)
+                                  : metric_value(&s->metric);
+}
+
 /* Series are linked in the order they are printed in. */
 struct family {
     const char *name;

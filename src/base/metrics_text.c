@@ -104,8 +104,7 @@ static void put_series(struct buf *out, const char *name,
         return;
     }
     put_series_name(out, name, "", s);
-    put_metric_value(out, s->source.read != NULL ? s->source.read(s->source.arg)
-                                                 : metric_value(&s->metric));
+    put_metric_value(out, series_value(s));
     append_text(out, "\n");
 }
 

@@ -5,6 +5,7 @@
 
 #include "chorad/base/metrics.h"
 #include "chorad/identity.h"
+#include "chorad/member_status.h"
 #include "chorad/node_calls.h"
 #include "chorad/peer.h"
 #include "node/domain.h"
@@ -74,9 +75,9 @@ struct members {
     uint64_t quorum_log_ns;      /* when a lost quorum may be logged again */
     struct raft_ids leaving_ids; /* see members_is_leaving */
     uint64_t leaving_index;      /* of the last of those removals */
-    const char *defrag_state;    /* of --auto-defrag, for the status; or NULL */
-    /* Appends a JSON object for the status. NULL without a backup URL. */
-    void (*put_backup_status)(const void *arg, struct buf *out);
+    enum defrag_claim defrag;    /* for the status */
+    /* Returns the backup's part of the status. NULL without a backup URL. */
+    struct backup_status (*backup_status)(const void *arg);
     const void *backup_arg;
 
     uint64_t conf_index;    /* of the newest configuration change */

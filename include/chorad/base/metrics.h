@@ -98,7 +98,24 @@ struct metric_total metrics_total(const char *name, const char *part);
 
 /* Appends all metrics in the text format. */
 void metrics_print(struct buf *out);
-/* Appends only the families with these names; NULL ends the list. */
-void metrics_print_named(struct buf *out, const char *const *names);
+
+/* One series at one moment. Its pointers are valid only during the call that gets it. */
+struct metric_reading {
+    const char *name;
+    const char *labels; /* as the page prints them: `a="x",b="y"` */
+    double value;       /* of a histogram: the number of observations */
+    /* Only for a histogram, else NULL: the finite upper bounds, and the number of
+     * observations up to each. */
+    const double *bounds;
+    const double *counts;
+    size_t n_bounds;
+};
+
+/* Calls `visit` for each series of the named families; NULL ends `names`. `visit` runs
+ * under the registry's lock, so it must be quick and must not call the registry. */
+void metrics_visit(const char *const *names,
+                   void (*visit)(void *arg,
+                                 const struct metric_reading *reading),
+                   void *arg);
 
 #endif

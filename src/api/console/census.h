@@ -4,25 +4,28 @@
 
 #include "internal.h"
 
+#include "chorad/member_status.h"
+
 #define CENSUS_ALARMS_MAX 64
 
-struct member_status {
+struct polled_member {
     bool reachable;
     bool rejoining; /* a learner that the leader will promote */
     uint64_t after_ns;
     uint64_t lost_ms; /* Unix time of the disconnection; 0 if connected */
     struct bytes status_text;  /* chorad's /chorad/status; empty: none */
     struct bytes version_text; /* /version */
-    /* The two texts, parsed on a console thread; NULL if absent or invalid. */
-    struct json_object *status;
-    struct json_object *version;
+    /* The two texts, decoded on a console thread. */
+    bool has_status;
+    struct member_status status;
+    struct json_object *version; /* NULL if absent or invalid */
 };
 
 struct census {
     struct node_status_poll poll;
     struct job *job;
-    struct cluster_member *members;      /* copies */
-    struct member_status *member_status; /* of each of them */
+    struct cluster_member *members; /* copies */
+    struct polled_member *polled;   /* of each of them */
     size_t n;
     struct alarm alarms[CENSUS_ALARMS_MAX];
     size_t n_alarms;
@@ -30,9 +33,9 @@ struct census {
 };
 
 /* Such a member responds to the poll, but does not count toward the quorum. */
-static inline bool census_is_repairing(const struct member_status *member)
+static inline bool census_is_repairing(const struct polled_member *member)
 {
-    return json_member(member->status, "repair_percent", json_type_int) != NULL;
+    return member->status.repairing;
 }
 
 /* Adds the findings of chorad/doctor.h to the response, as "doctor". */

@@ -5,9 +5,9 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
+#include <inttypes.h>
+#include <stdio.h>
 #include <string.h>
-
-#define CONSOLE_URLS_MAX 8
 
 /* ---- on the loop, which has the members ----------------------------------- */
 
@@ -23,17 +23,17 @@ static void on_status(struct node_status_poll *poll, uint64_t id,
     static const char own[] = "{\"server\"";
 
     for (size_t i = 0; i < census->n; i++) {
-        struct member_status *member_status = &census->member_status[i];
+        struct polled_member *polled = &census->polled[i];
 
         if (census->members[i].id != id)
             continue;
-        if (!member_status->reachable || after_ns < member_status->after_ns)
-            member_status->after_ns = after_ns;
-        member_status->reachable = true;
+        if (!polled->reachable || after_ns < polled->after_ns)
+            polled->after_ns = after_ns;
+        polled->reachable = true;
         if (json.len >= strlen(own) && memcmp(json.data, own, strlen(own)) == 0)
-            member_status->status_text = keep_bytes(census->job, json);
+            polled->status_text = keep_bytes(census->job, json);
         else if (json.len > 0)
-            member_status->version_text = keep_bytes(census->job, json);
+            polled->version_text = keep_bytes(census->job, json);
     }
 }
 
@@ -50,9 +50,9 @@ static void inspect_self(struct job *job, struct census *census)
     node_put_status(job->console->config.node, &status);
     for (size_t i = 0; i < census->n; i++)
         if (census->members[i].id == self)
-            census->member_status[i] = (struct member_status){
+            census->polled[i] = (struct polled_member){
                 .reachable = true,
-                .rejoining = census->member_status[i].rejoining,
+                .rejoining = census->polled[i].rejoining,
                 .status_text =
                     keep_bytes(job, bytes_of(status.data, status.len))};
     buf_close(&status);
@@ -76,15 +76,14 @@ static void inspect_members(struct job *job)
 
     census->members =
         arena_zalloc(&job->arena, census->n * sizeof(*census->members));
-    census->member_status =
-        arena_zalloc(&job->arena, census->n * sizeof(*census->member_status));
+    census->polled =
+        arena_zalloc(&job->arena, census->n * sizeof(*census->polled));
     for (size_t i = 0; i < census->n; i++) {
         census->members[i] = cluster_member_copy(&members[i]);
-        census->member_status[i].rejoining =
+        census->polled[i].rejoining =
             cluster_rejoin_step(node_cluster(node), &members[i], 0).step ==
             CLUSTER_REJOIN_PROMOTE;
-        census->member_status[i].lost_ms =
-            disconnected_at_ms(node, members[i].id);
+        census->polled[i].lost_ms = disconnected_at_ms(node, members[i].id);
     }
     census->n_alarms = alarms_list(node_alarms(node), ALARM_NONE,
                                    census->alarms, CENSUS_ALARMS_MAX);
@@ -110,21 +109,15 @@ static void json_out_urls(struct json_object *row, const char *name,
 
 /* They become links: only what a browser can't take for a script. */
 static void json_out_console_urls(struct json_object *row,
-                                  const struct json_object *status)
+                                  const char *const *urls)
 {
-    const struct json_object *urls =
-        json_member(status, "console_urls", json_type_array);
     struct json_object *list = json_out_list(row, "console_urls");
 
-    for (size_t i = 0; urls != NULL && i < json_object_array_length(urls) &&
-                       json_object_array_length(list) < CONSOLE_URLS_MAX;
-         i++) {
-        struct json_object *text = json_object_array_get_idx(urls, i);
+    for (; *urls != NULL; urls++) {
         struct errmsg msg;
         struct url url;
 
-        if (!json_object_is_type(text, json_type_string) ||
-            url_parse(&url, json_object_get_string(text), &msg) < 0)
+        if (url_parse(&url, *urls, &msg) < 0)
             continue;
         if (!url_is_unix(&url))
             json_object_array_add(list, json_object_new_string(url.text));
@@ -132,53 +125,62 @@ static void json_out_console_urls(struct json_object *row,
     }
 }
 
-/* Copies the named members that have this type. `names` ends with NULL. */
-static void json_out_known(struct json_object *to,
-                           const struct json_object *from, enum json_type type,
-                           const char *const *names)
+static void json_out_known(struct json_object *row, const char *name,
+                           const char *text)
 {
-    for (; *names != NULL; names++) {
-        struct json_object *value = json_member(from, *names, type);
+    if (text != NULL)
+        json_out_text(row, name, text);
+}
 
-        if (value != NULL)
-            json_object_object_add(to, *names, json_object_get(value));
-    }
+static void json_out_u64(struct json_object *row, const char *name, uint64_t n)
+{
+    json_object_object_add(row, name, json_object_new_uint64(n));
 }
 
 static void json_out_backup(struct json_object *row,
-                            const struct json_object *status)
+                            const struct backup_status *backup)
 {
-    static const char *const texts[] = {"state", "error", "url", "history",
-                                        NULL};
-    static const char *const numbers[] = {
-        "shipped_index", "lag_entries", "lag_ms",    "base_index", "base_time",
-        "verified_time", "gaps",        "conflicts", NULL};
-    static const char *const flags[] = {"encrypted", NULL};
-    struct json_object *from = json_member(status, "backup", json_type_object);
-    struct json_object *to;
+    char history[17];
 
-    if (from == NULL)
-        return;
-    to = json_out_object(row, "backup");
-    json_out_known(to, from, json_type_string, texts);
-    json_out_known(to, from, json_type_int, numbers);
-    json_out_known(to, from, json_type_boolean, flags);
+    (void)snprintf(history, sizeof(history), "%016" PRIx64, backup->history);
+    json_out_known(row, "state", backup->state);
+    json_out_known(row, "error", backup->error);
+    json_out_known(row, "url", backup->url);
+    json_out_text(row, "history", history);
+    json_out_u64(row, "history_term", backup->history_term);
+    json_out_u64(row, "shipped_index", backup->shipped_index);
+    json_out_u64(row, "lag_entries", backup->lag_entries);
+    json_out_u64(row, "lag_ms", backup->lag_ms);
+    json_out_u64(row, "base_index", backup->base_index);
+    json_out_u64(row, "base_time", backup->base_time);
+    json_out_u64(row, "verified_time", backup->verified_time);
+    json_out_u64(row, "gaps", backup->gaps);
+    json_out_u64(row, "conflicts", backup->conflicts);
+    json_out_true(row, "encrypted", backup->encrypted);
 }
 
-/* Another member's words: what isn't known or of another type is left out. */
 static void json_out_status(struct json_object *row,
-                            const struct json_object *status)
+                            const struct member_status *status)
 {
-    static const char *const texts[] = {"server", "version", "chorad", "role",
-                                        NULL};
-    static const char *const numbers[] = {
-        "term",  "index",   "applied",        "rev", "db_size", "db_in_use",
-        "quota", "started", "repair_percent", NULL};
-
-    json_out_known(row, status, json_type_string, texts);
-    json_out_known(row, status, json_type_int, numbers);
-    json_out_backup(row, status);
-    json_out_console_urls(row, status);
+    json_out_text(row, "server", "chorad");
+    json_out_known(row, "version", status->version);
+    json_out_known(row, "chorad", status->release);
+    json_out_known(row, "role", status->role);
+    if (status->repairing) {
+        json_out_u64(row, "repair_percent", status->repair_percent);
+    } else {
+        json_out_u64(row, "term", status->term);
+        json_out_u64(row, "index", status->index);
+        json_out_u64(row, "applied", status->applied);
+        json_out_u64(row, "rev", status->rev);
+        json_out_u64(row, "db_size", status->db_size);
+        json_out_u64(row, "db_in_use", status->db_in_use);
+        json_out_u64(row, "quota", status->quota);
+        json_out_u64(row, "started", status->started);
+    }
+    if (status->has_backup)
+        json_out_backup(json_out_object(row, "backup"), &status->backup);
+    json_out_console_urls(row, status->console_urls);
 }
 
 /* It tells no more; who leads is known here. */
@@ -219,9 +221,8 @@ static void json_out_member(struct json_object *row,
 {
     uint64_t self = status->member_id;
     const struct cluster_member *member = &census->members[i];
-    const struct member_status *member_status = &census->member_status[i];
-    bool reachable =
-        member_status->reachable && !census_is_repairing(member_status);
+    const struct polled_member *polled = &census->polled[i];
+    bool reachable = polled->reachable && !census_is_repairing(polled);
 
     json_out_id(row, "id", member->id);
     json_out_text(row, "name", member->name != NULL ? member->name : "");
@@ -231,16 +232,15 @@ static void json_out_member(struct json_object *row,
     json_out_urls(row, "client_urls", member->client_urls);
     json_out_alarms(row, census, member->id);
     json_out_true(row, "reachable", reachable);
-    if (!reachable && member_status->lost_ms != 0)
-        json_out_int(row, "unreachable_since", (int64_t)member_status->lost_ms);
+    if (!reachable && polled->lost_ms != 0)
+        json_out_int(row, "unreachable_since", (int64_t)polled->lost_ms);
     if (reachable && member->id != self)
-        json_out_int(row, "rtt_us",
-                     (int64_t)(member_status->after_ns / NS_PER_US));
-    if (member_status->status != NULL)
-        json_out_status(row, member_status->status);
+        json_out_int(row, "rtt_us", (int64_t)(polled->after_ns / NS_PER_US));
+    if (polled->has_status)
+        json_out_status(row, &polled->status);
     else
-        json_out_etcd(row, member_status->version, member, status->leader);
-    if (member_status->rejoining) {
+        json_out_etcd(row, polled->version, member, status->leader);
+    if (polled->rejoining) {
         json_object_object_del(row, "role");
         json_out_text(row, "role", "rejoining");
     }
@@ -265,9 +265,10 @@ int cluster_run(struct job *job)
     json_out_true(job->response, "quorum", status.leader != 0);
     list = json_out_list(job->response, "members");
     for (size_t i = 0; i < census->n; i++) {
-        struct member_status *polled = &census->member_status[i];
+        struct polled_member *polled = &census->polled[i];
 
-        polled->status = json_read(polled->status_text, json_type_object);
+        polled->has_status =
+            member_status_decode(polled->status_text, &polled->status) == 0;
         polled->version = json_read(polled->version_text, json_type_object);
         json_out_member(json_out_item(list), census, i, &status);
     }
@@ -281,7 +282,7 @@ void cluster_end(struct job *job)
 
     for (size_t i = 0; i < census->n; i++) {
         cluster_member_close(&census->members[i]);
-        json_object_put(census->member_status[i].status);
-        json_object_put(census->member_status[i].version);
+        member_status_close(&census->polled[i].status);
+        json_object_put(census->polled[i].version);
     }
 }

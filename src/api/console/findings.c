@@ -8,12 +8,7 @@
 
 #include <math.h>
 #include <stdlib.h>
-
-static const char *status_text(const struct json_object *status,
-                               const char *name)
-{
-    return json_object_get_string(json_member(status, name, json_type_string));
-}
+#include <string.h>
 
 static void set_member_version(struct doctor_member *member, const char *server,
                                const char *release)
@@ -25,17 +20,15 @@ static void set_member_version(struct doctor_member *member, const char *server,
 }
 
 static void read_chorad_status(struct doctor_member *member,
-                               const struct json_object *status, double began_s,
-                               double now_s)
+                               const struct member_status *status,
+                               double began_s, double now_s)
 {
-    const struct json_object *facts =
-        json_member(status, "facts", json_type_object);
-    const char *release = status_text(status, "chorad");
-    double its_s = (double)json_int64(status, "now") / 1000;
+    double its_s = (double)status->now / 1000;
 
-    set_member_version(member, "chorad", release != NULL ? release : "0.1.0");
-    doctor_read_facts(member->facts, facts);
-    if (facts != NULL && isnan(member->facts[DOCTOR_CLIENT_CAS]))
+    set_member_version(member, "chorad",
+                       status->release != NULL ? status->release : "0.1.0");
+    memcpy(member->facts, status->facts, sizeof(member->facts));
+    if (status->has_facts && isnan(member->facts[DOCTOR_CLIENT_CAS]))
         member->facts[DOCTOR_CLIENT_CAS] = 0;
     member->has_clock = its_s > 0;
     member->clock_min_s = its_s - now_s;
@@ -46,8 +39,9 @@ static void add_census_member(struct doctor_cluster *cluster,
                               const struct census *census, size_t i)
 {
     const struct cluster_member *listed = &census->members[i];
-    const struct member_status *polled = &census->member_status[i];
-    const char *etcd = status_text(polled->version, "etcdserver");
+    const struct polled_member *polled = &census->polled[i];
+    const char *etcd = json_object_get_string(
+        json_member(polled->version, "etcdserver", json_type_string));
     struct doctor_member *member =
         doctor_add_member(cluster, listed->id, listed->name);
 
@@ -58,8 +52,8 @@ static void add_census_member(struct doctor_cluster *cluster,
         member->error = doctor_text_of("no response on its peer URL");
     if (census_is_repairing(polled))
         member->error = doctor_text_of("it is repairing its database");
-    if (polled->status != NULL) {
-        read_chorad_status(member, polled->status,
+    if (polled->has_status) {
+        read_chorad_status(member, &polled->status,
                            (double)census->began_ms / 1000, cluster->now_s);
     } else if (etcd != NULL) {
         set_member_version(member, "etcd", etcd);

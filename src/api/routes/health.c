@@ -1,5 +1,6 @@
 /* Runs the checks of /health, /livez and /readyz and writes their responses. */
 #include "health.h"
+#include "chorad/base/json_writer.h"
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
 
@@ -119,20 +120,27 @@ static void put_health(struct inquiry *inquiry, const char *reason,
                        const char *detail)
 {
     struct reply *reply = &inquiry->job.reply;
-    char *text;
+    struct buf json = {0};
+    struct json_writer w = {.out = &json};
+    char *text = mem_printf("%s%s", reason != NULL ? reason : "",
+                            reason != NULL ? detail : "");
 
+    json_begin_object(&w, NULL);
+    json_write_string(&w, "health", reason == NULL ? "true" : "false");
+    json_write_string(&w, "reason", text);
+    json_end_object(&w);
     if (reason == NULL) {
         metric_inc(successes);
         reply->status = 200;
         reply->content_type = "text/plain; charset=utf-8";
-        buf_printf(&reply->body, "{\"health\":\"true\",\"reason\":\"\"}");
-        return;
+        buf_append(&reply->body, json.data, json.len);
+    } else {
+        metric_inc(failures);
+        buf_append(&json, "", 1);
+        log_warn("/health check failed", LOG_STR("output", (char *)json.data));
+        reply_error(reply, 503, (char *)json.data);
     }
-    metric_inc(failures);
-    text = mem_printf("{\"health\":\"false\",\"reason\":\"%s%s\"}", reason,
-                      detail);
-    log_warn("/health check failed", LOG_STR("output", text));
-    reply_error(reply, 503, text);
+    buf_close(&json);
     free(text);
 }
 

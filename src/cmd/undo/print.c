@@ -2,7 +2,7 @@
 #include "print.h"
 
 #include "chorad/base/base64.h"
-#include "chorad/base/json_string.h"
+#include "chorad/base/json_writer.h"
 #include "chorad/base/quote.h"
 
 #include <inttypes.h>
@@ -34,18 +34,19 @@ static void write_and_close(struct buf *out)
     buf_close(out);
 }
 
-/* Bytes that are not printable text go into NAME64, as base64. */
-static void append_bytes_field(struct buf *out, const char *name,
-                               struct bytes bytes)
+/* Bytes that are not printable text are written as `name64`, in base64. */
+static void write_key(struct json_writer *w, const char *name,
+                      const char *name64, struct bytes key)
 {
-    if (quote_is_printable(bytes)) {
-        buf_printf(out, "\"%s\":", name);
-        (void)json_append_string(out, bytes, JSON_PLAIN);
+    struct buf encoded = {0};
+
+    if (quote_is_printable(key)) {
+        json_write_bytes(w, name, key);
         return;
     }
-    buf_printf(out, "\"%s64\":\"", name);
-    base64_encode(out, BASE64_PADDED, bytes);
-    buf_printf(out, "\"");
+    base64_encode(&encoded, BASE64_PADDED, key);
+    json_write_bytes(w, name64, bytes_of(encoded.data, encoded.len));
+    buf_close(&encoded);
 }
 
 void undo_print_begin(const struct undo_printer *printer)
@@ -55,15 +56,16 @@ void undo_print_begin(const struct undo_printer *printer)
     struct buf out = {0};
 
     if (printer->json) {
-        buf_printf(&out, "{");
-        append_bytes_field(&out, "prefix", run->cluster->prefix);
-        buf_printf(&out,
-                   ",\"to_revision\":%" PRId64 ",\"until_revision\":%" PRId64
-                   ",\"start_revision\":%" PRId64
-                   ",\"source\":\"%s\",\"applied\":%s,\"keys\":[",
-                   run->target_revision, run->until_revision,
-                   printer->start_revision, source,
-                   run->apply ? "true" : "false");
+        struct json_writer w = {.out = &out};
+
+        json_begin_object(&w, NULL);
+        write_key(&w, "prefix", "prefix64", run->cluster->prefix);
+        json_write_i64(&w, "to_revision", run->target_revision);
+        json_write_i64(&w, "until_revision", run->until_revision);
+        json_write_i64(&w, "start_revision", printer->start_revision);
+        json_write_string(&w, "source", source);
+        json_write_bool(&w, "applied", run->apply);
+        json_begin_array(&w, "keys");
     } else {
         buf_printf(&out, "Comparing prefix ");
         quote_bytes(&out, run->cluster->prefix);
@@ -84,12 +86,15 @@ void undo_print_key(void *arg, enum undo_action action, struct bytes key,
     struct buf out = {0};
 
     if (printer->json) {
-        buf_printf(&out, "%s\n{\"action\":\"%s\",",
-                   printer->printed_keys > 0 ? "," : "", actions[action].name);
-        append_bytes_field(&out, "key", key);
+        struct json_writer w = {.out = &out};
+
+        buf_printf(&out, "%s\n", printer->printed_keys > 0 ? "," : "");
+        json_begin_object(&w, NULL);
+        json_write_string(&w, "action", actions[action].name);
+        write_key(&w, "key", "key64", key);
         if (lease != 0)
-            buf_printf(&out, ",\"lease\":\"%" PRIx64 "\"", (uint64_t)lease);
-        buf_printf(&out, "}");
+            json_write_hex(&w, "lease", (uint64_t)lease, 0);
+        json_end_object(&w);
     } else {
         buf_printf(&out, "%-21s ", actions[action].label);
         quote_bytes(&out, key);
@@ -104,22 +109,23 @@ void undo_print_key(void *arg, enum undo_action action, struct bytes key,
 static void append_json_end(struct buf *out, const struct undo_result *result,
                             const struct errmsg *failure)
 {
-    buf_printf(out, "],\n\"counts\":");
+    struct json_writer w = {.out = out};
+
+    buf_printf(out, "],\n");
+    json_begin_object(&w, "counts");
     for (int i = 0; i < UNDO_ACTION_COUNT; i++)
-        buf_printf(out, "%c\"%s\":%" PRIu64, i == 0 ? '{' : ',',
-                   actions[i].name, result->counts[i]);
-    buf_printf(out, "}");
-    if (result->last_revision != 0)
-        buf_printf(out,
-                   ",\"reverse\":{\"to_revision\":%" PRId64
-                   ",\"until_revision\":%" PRId64 "}",
-                   result->before_revision, result->last_revision);
-    if (failure != NULL) {
-        buf_printf(out, ",\"error\":");
-        (void)json_append_string(out, bytes_of_string(failure->text),
-                                 JSON_PLAIN);
+        json_write_u64(&w, actions[i].name, result->counts[i]);
+    json_end_object(&w);
+    if (result->last_revision != 0) {
+        json_begin_object(&w, "reverse");
+        json_write_i64(&w, "to_revision", result->before_revision);
+        json_write_i64(&w, "until_revision", result->last_revision);
+        json_end_object(&w);
     }
-    buf_printf(out, "}\n");
+    if (failure != NULL)
+        json_write_string(&w, "error", failure->text);
+    json_end_object(&w);
+    buf_printf(out, "\n");
 }
 
 static void append_counts(struct buf *out, const struct undo_run *run,

@@ -3,58 +3,42 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
-#include "chorad/json.h"
 
-#include <stdlib.h>
-
-#define RESPONSE_MAX ((size_t)16 << 10)
 /* With nothing to ship, it polls after this many segment intervals. */
 #define IDLE_INTERVALS 5
-
-static uint64_t unsigned_member(const struct json_object *object,
-                                const char *name)
-{
-    int64_t value = json_int64(object, name);
-
-    return value > 0 ? (uint64_t)value : 0;
-}
 
 /* Identities travel only with new peer requests, and a new leader needs the history id
  * at once. */
 static void adopt_leader_history(struct uploader *u,
-                                 const struct json_object *status)
+                                 const struct backup_status *backup)
 {
-    struct json_object *id = json_member(status, "history", json_type_string);
-    struct identity leader = {
-        .history =
-            id != NULL ? strtoull(json_object_get_string(id), NULL, 16) : 0,
-        .history_term = unsigned_member(status, "history_term"),
-    };
+    struct identity leader = {.history = backup->history,
+                              .history_term = backup->history_term};
 
     if (identity_adopt_history(&u->members->identity, &leader))
         u->members->identity_changed = true;
 }
 
 static void adopt_leader_status(struct uploader *u,
-                                const struct json_object *status)
+                                const struct member_status *status)
 {
-    uint64_t shipped = unsigned_member(status, "shipped_index");
+    const struct backup_status *backup = &status->backup;
 
-    if (status == NULL && !u->leader_takes_none)
+    if (!status->has_backup && !u->leader_takes_none)
         log_warn("no backups are taken: the leader runs etcd or an older "
                  "chorad, or has no --backup-url",
                  LOG_HEX("leader-id", u->engine->leader),
                  LOG_STR("remedy", "run `etcdctl move-leader`, or set "
                                    "--backup-url on every member"));
-    u->leader_takes_none = status == NULL;
-    u->leader_fails = json_member(status, "error", json_type_string) != NULL;
-    adopt_leader_history(u, status);
-    if (shipped != 0 && !u->log.thread.running)
+    u->leader_takes_none = !status->has_backup;
+    u->leader_fails = backup->error != NULL;
+    adopt_leader_history(u, backup);
+    if (backup->shipped_index != 0 && !u->log.thread.running)
         u->planner.progress = (struct planner_progress){
-            .shipped = shipped,
-            .base_index = unsigned_member(status, "base_index"),
-            .base_ms = unsigned_member(status, "base_time"),
-            .verified_ms = unsigned_member(status, "verified_time"),
+            .shipped = backup->shipped_index,
+            .base_index = backup->base_index,
+            .base_ms = backup->base_time,
+            .verified_ms = backup->verified_time,
         };
 }
 
@@ -73,17 +57,17 @@ static bool end_backup_poll_as_leader(struct forward *forward)
     return true;
 }
 
-static bool on_backup_poll_response(struct forward *forward, unsigned status,
+static bool on_backup_poll_response(struct forward *forward, unsigned code,
                                     struct bytes body)
 {
     struct uploader *u = forward->arg;
-    struct json_object *root =
-        status == 200 ? json_read(body, json_type_object) : NULL;
+    struct member_status status = {0};
+    bool decoded = code == 200 && member_status_decode(body, &status) == 0;
 
     /* etcd has no such path. */
-    if (u->engine->role != RAFT_LEADER && (root != NULL || status == 404))
-        adopt_leader_status(u, json_member(root, "backup", json_type_object));
-    json_object_put(root);
+    if (u->engine->role != RAFT_LEADER && (decoded || code == 404))
+        adopt_leader_status(u, &status);
+    member_status_close(&status);
     end_backup_poll(forward, 0);
     return true;
 }
@@ -102,8 +86,8 @@ void uploader_follow(struct uploader *u, uint64_t now_ns)
     u->polling = true;
     u->polled_ns = now_ns;
     u->polled_leader = leader;
-    forward = forward_new(&u->members->remote, "GET", "/chorad/status");
-    forward->response_max = RESPONSE_MAX;
+    forward = forward_new(&u->members->remote, "GET", MEMBER_STATUS_PATH);
+    forward->response_max = MEMBER_STATUS_BYTES_MAX;
     forward->arg = u;
     forward->local = end_backup_poll_as_leader;
     forward->responded = on_backup_poll_response;

@@ -166,8 +166,8 @@ void uploader_count_gap(struct uploader *uploader, const char *reason);
 struct metric *uploader_register_metrics(struct upload_metrics *metrics,
                                          bool enabled);
 void uploader_update_metrics(struct uploader *uploader);
-/* Implements the `put_backup_status` callback of struct members. */
-void uploader_put_status(const void *arg, struct buf *out);
+/* Implements the `backup_status` callback of struct members. */
+struct backup_status uploader_status(const void *arg);
 
 /* ---- follow.c ---- */
 

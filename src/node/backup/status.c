@@ -1,11 +1,8 @@
-/* Reports the state of the backup as metrics and as JSON. */
+/* Reports the state of the backup as metrics and in the member's status. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/json_string.h"
 #include "chorad/base/units.h"
-
-#include <inttypes.h>
 
 #define MS_PER_S 1000.0
 
@@ -92,31 +89,26 @@ static const char *backup_state_of(const struct uploader *u)
     return "ok";
 }
 
-void uploader_put_status(const void *arg, struct buf *out)
+struct backup_status uploader_status(const void *arg)
 {
     const struct uploader *u = arg;
     const struct planner_progress *progress = &u->planner.progress;
-    const struct identity *identity = &u->members->identity;
     const char *error = backup_error_of(u);
 
-    buf_printf(out,
-               "{\"state\":\"%s\",\"history\":\"%016" PRIx64
-               "\",\"history_term\":%" PRIu64 ",\"shipped_index\":%" PRIu64
-               ",\"lag_entries\":%" PRIu64 ",\"lag_ms\":%" PRIu64
-               ",\"base_index\":%" PRIu64 ",\"base_time\":%" PRIu64
-               ",\"verified_time\":%" PRIu64
-               ",\"gaps\":%.0f,\"conflicts\":%.0f,\"encrypted\":%s,\"url\":",
-               backup_state_of(u), identity->history, identity->history_term,
-               progress->shipped, backup_lag_entries(u), backup_lag_ms(u),
-               progress->base_index, progress->base_ms, progress->verified_ms,
-               metric_value(u->metrics.gaps),
-               metric_value(u->metrics.conflicts),
-               u->settings.recipients != NULL ? "true" : "false");
-    (void)json_append_string(
-        out, bytes_of_string(objstore_url(u->log.objstore)), JSON_PLAIN);
-    if (error[0] != '\0') {
-        buf_printf(out, ",\"error\":");
-        (void)json_append_string(out, bytes_of_string(error), JSON_PLAIN);
-    }
-    buf_append(out, "}", 1);
+    return (struct backup_status){
+        .state = backup_state_of(u),
+        .url = objstore_url(u->log.objstore),
+        .error = error[0] != '\0' ? error : NULL,
+        .encrypted = u->settings.recipients != NULL,
+        .history = u->members->identity.history,
+        .history_term = u->members->identity.history_term,
+        .shipped_index = progress->shipped,
+        .lag_entries = backup_lag_entries(u),
+        .lag_ms = backup_lag_ms(u),
+        .base_index = progress->base_index,
+        .base_time = progress->base_ms,
+        .verified_time = progress->verified_ms,
+        .gaps = (uint64_t)metric_value(u->metrics.gaps),
+        .conflicts = (uint64_t)metric_value(u->metrics.conflicts),
+    };
 }

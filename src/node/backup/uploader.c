@@ -72,7 +72,7 @@ int uploader_open(struct uploader **out, struct members *members,
         uploader_close(u);
         return err;
     }
-    members->put_backup_status = uploader_put_status;
+    members->backup_status = uploader_status;
     members->backup_arg = u;
     *out = u;
     return 0;

@@ -14,16 +14,11 @@
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
 #include "chorad/base/units.h"
-#include "chorad/json.h"
 
 #include <string.h>
 
-#define WANTED "wanted"
-#define CLAIMED "claimed"
-
 #define CHECK_NS NS_PER_S
 #define POLL_TIMEOUT_MS 2000
-#define RESPONSE_MAX ((size_t)16 << 10)
 #define LAG_ENTRIES_MAX 1000
 #define LOG_EVERY_NS (60 * NS_PER_S)
 /* Checks without a running compaction before a member claims the turn. The leader
@@ -70,7 +65,7 @@ static void finish_auto_defrag(struct node_work *work)
     struct store_size after = store_size(d->maintenance->domain->store);
 
     d->busy = false;
-    d->maintenance->members->defrag_state = NULL;
+    d->maintenance->members->defrag = DEFRAG_NONE;
     /* ERR_BUSY: a client's defragmentation does the same work. */
     if (d->err == ERR_BUSY || engine_ends(d->maintenance->engine))
         return;
@@ -120,34 +115,26 @@ static void disarm_nospace(struct auto_defrag *d)
 
 /* ---- polling the other members ---- */
 
-static bool status_has(const json_object *status, const char *name,
-                       const char *text)
-{
-    json_object *value = json_member(status, name, json_type_string);
-
-    return value != NULL && strcmp(json_object_get_string(value), text) == 0;
-}
-
 /* etcd has no such route, so a cluster with an etcd member is never healthy here. */
 static void on_defrag_status(struct ask_all *ask, uint64_t id, int err,
                              unsigned code, struct bytes body)
 {
     struct auto_defrag *d = container_of(ask, struct auto_defrag, poll);
     const struct engine *engine = d->maintenance->engine;
-    json_object *status =
-        err == 0 && code == 200 ? json_read(body, json_type_object) : NULL;
+    struct member_status status = {0};
+    bool decoded =
+        err == 0 && code == 200 && member_status_decode(body, &status) == 0;
     bool goes_first = engine->role == RAFT_LEADER ||
                       (id != engine->leader && id < engine->config.member_id);
 
-    if (status == NULL || (uint64_t)json_int64(status, "term") != d->term ||
-        status_has(status, "role", "candidate") ||
-        (uint64_t)json_int64(status, "applied") + LAG_ENTRIES_MAX < d->commit)
+    if (!decoded || status.term != d->term ||
+        (status.role != NULL && strcmp(status.role, "candidate") == 0) ||
+        status.applied + LAG_ENTRIES_MAX < d->commit)
         d->unhealthy = id;
-    d->must_wait |= status_has(status, "defrag", CLAIMED) ||
-                    (goes_first && status_has(status, "defrag", WANTED));
-    d->all_have_room &= defrag_has_room((uint64_t)json_int64(status, "db_size"),
-                                        (uint64_t)json_int64(status, "quota"));
-    json_object_put(status);
+    d->must_wait |= status.defrag == DEFRAG_CLAIMED ||
+                    (goes_first && status.defrag == DEFRAG_WANTED);
+    d->all_have_room &= defrag_has_room(status.db_size, status.quota);
+    member_status_close(&status);
 }
 
 static void on_defrag_poll_ended(struct ask_all *ask)
@@ -164,7 +151,7 @@ static void on_defrag_poll_ended(struct ask_all *ask)
     }
     d->busy = false;
     if (d->claimed)
-        d->maintenance->members->defrag_state = WANTED;
+        d->maintenance->members->defrag = DEFRAG_WANTED;
     else if (may_act && d->all_have_room)
         disarm_nospace(d);
     if (d->unhealthy != 0 && !engine_ends(engine) &&
@@ -179,7 +166,7 @@ static void poll_for_defrag(struct auto_defrag *d, bool claim)
     const struct maintenance *maintenance = d->maintenance;
 
     if (claim)
-        maintenance->members->defrag_state = CLAIMED;
+        maintenance->members->defrag = DEFRAG_CLAIMED;
     d->busy = true;
     d->claimed = claim;
     d->term = maintenance->engine->term;
@@ -188,8 +175,8 @@ static void poll_for_defrag(struct auto_defrag *d, bool claim)
     d->must_wait = false;
     d->all_have_room = true;
     d->poll = (struct ask_all){.method = "GET",
-                               .path = "/chorad/status",
-                               .response_max = RESPONSE_MAX,
+                               .path = MEMBER_STATUS_PATH,
+                               .response_max = MEMBER_STATUS_BYTES_MAX,
                                .timeout_ms = POLL_TIMEOUT_MS,
                                .responded = on_defrag_status,
                                .ended = on_defrag_poll_ended};
@@ -208,7 +195,7 @@ static void check_auto_defrag(struct auto_defrag *d, uint64_t now_ns)
 
     d->last_in_use = size.in_use;
     d->steady_checks = wanted && !shrinking ? d->steady_checks + 1 : 0;
-    maintenance->members->defrag_state = wanted ? WANTED : NULL;
+    maintenance->members->defrag = wanted ? DEFRAG_WANTED : DEFRAG_NONE;
     if (engine->leader == RAFT_NONE || engine_ends(engine) ||
         !atomic_load(&maintenance->published) ||
         engine->applied + LAG_ENTRIES_MAX <

@@ -4,6 +4,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/json_writer.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 #include "chorad/json.h"
@@ -167,10 +168,12 @@ void members_put_version(const struct members *members, struct buf *out)
 {
     const char *decided = cluster_version(members->domain->cluster);
     const char *storage = cluster_storage_version(members->domain->cluster);
+    struct json_writer w = {.out = out};
 
-    buf_printf(out,
-               "{\"etcdserver\":\"%s\",\"etcdcluster\":\"%s\",\"storage\":"
-               "\"%s\"}",
-               CLUSTER_API_VERSION, decided != NULL ? decided : "not_decided",
-               storage != NULL ? storage : "unknown");
+    json_begin_object(&w, NULL);
+    json_write_string(&w, "etcdserver", CLUSTER_API_VERSION);
+    json_write_string(&w, "etcdcluster",
+                      decided != NULL ? decided : "not_decided");
+    json_write_string(&w, "storage", storage != NULL ? storage : "unknown");
+    json_end_object(&w);
 }

@@ -2,6 +2,7 @@
  * cluster's corruption check. */
 #include "internal.h"
 
+#include "chorad/base/json_writer.h"
 #include "chorad/base/log.h"
 #include "chorad/json.h"
 #include <inttypes.h>
@@ -27,21 +28,25 @@ static void hash_for_member(struct node_work *work)
 }
 
 /* The structs of protobuf as Go's encoding/json has them: zeros left out. */
-static void put_unless_zero(struct buf *out, const char *name, int64_t n)
+static void put_unless_zero(struct json_writer *w, const char *name, int64_t n)
 {
     if (n != 0)
-        buf_printf(out, ",\"%s\":%" PRId64, name, n);
+        json_write_i64(w, name, n);
 }
 
 static void respond_hash(const struct hashing *h)
 {
     struct buf out = {0};
+    struct json_writer w = {.out = &out};
 
-    buf_printf(&out, "{\"header\":{\"revision\":%" PRId64 "}", h->current);
-    put_unless_zero(&out, "hash", h->hash.hash);
-    put_unless_zero(&out, "compact_revision", h->hash.compact_rev);
-    put_unless_zero(&out, "hash_revision", h->hash.hash_rev);
-    buf_printf(&out, "}");
+    json_begin_object(&w, NULL);
+    json_begin_object(&w, "header");
+    json_write_i64(&w, "revision", h->current);
+    json_end_object(&w);
+    put_unless_zero(&w, "hash", h->hash.hash);
+    put_unless_zero(&w, "compact_revision", h->hash.compact_rev);
+    put_unless_zero(&w, "hash_revision", h->hash.hash_rev);
+    json_end_object(&w);
     peers_respond(h->request, 200, "application/json",
                   bytes_of(out.data, out.len));
     buf_close(&out);

@@ -225,7 +225,7 @@ static void on_downgrade(void *arg, struct peers_request *request,
 const struct peers_route peer_api_routes[] = {
     {"/members", on_members},
     {"/version", on_version},
-    {"/chorad/status", on_status},
+    {MEMBER_STATUS_PATH, on_status},
     {REPAIR_PATH, on_repair},
     {"/chorad/defragment", route_defragment},
     {"/chorad/lead/", route_lead},

@@ -2,11 +2,11 @@
 #include "node/remote.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/member_status.h"
 
 #include <stdlib.h>
 
 #define TIMEOUT_MS 1000
-#define RESPONSE_MAX ((size_t)16 << 10)
 
 /* A member of etcd knows the second path only. Both are asked for at once, so
  * that none waits for two answers. */
@@ -67,14 +67,14 @@ void remote_status_poll(struct remote *remote, struct node_status_poll *asked)
 
     *poll = (struct status_poll){
         .status = {.method = "GET",
-                   .path = "/chorad/status",
-                   .response_max = RESPONSE_MAX,
+                   .path = MEMBER_STATUS_PATH,
+                   .response_max = MEMBER_STATUS_BYTES_MAX,
                    .timeout_ms = TIMEOUT_MS,
                    .responded = status_responded,
                    .ended = status_ended},
         .version = {.method = "GET",
                     .path = "/version",
-                    .response_max = RESPONSE_MAX,
+                    .response_max = MEMBER_STATUS_BYTES_MAX,
                     .timeout_ms = TIMEOUT_MS,
                     .responded = version_responded,
                     .ended = version_ended},

@@ -289,7 +289,7 @@ static bool none_is_removed(void *arg, uint64_t id)
 static void open_repair_transport(struct repair *repair)
 {
     static const struct peers_route routes[] = {
-        {"/chorad/status", repair_progress_serve}, {NULL, NULL}};
+        {MEMBER_STATUS_PATH, repair_progress_serve}, {NULL, NULL}};
     const struct repair_target *target = &repair->target;
     struct buf identity = {0};
 

@@ -3,8 +3,6 @@
 
 #include "chorad/base/metrics.h"
 
-#include <stdlib.h>
-
 static struct metric *in_progress;
 /* The console reads these two on its shards. `size` is set last. */
 static struct metric *_Atomic fetched;
@@ -58,15 +56,17 @@ bool repair_progress_percent(unsigned *percent)
 void repair_progress_serve(void *arg, struct peers_request *request,
                            const struct peers_query *query)
 {
+    struct member_status status = {
+        .release = CHORAD_VERSION, .role = "repairing", .repairing = true};
+    struct buf json = {0};
     unsigned percent;
-    char *json;
 
     (void)arg;
     (void)query;
     (void)repair_progress_percent(&percent);
-    json = mem_printf("{\"server\":\"chorad\",\"chorad\":\"" CHORAD_VERSION
-                      "\",\"role\":\"repairing\",\"repair_percent\":%u}",
-                      percent);
-    peers_respond(request, 200, "application/json", bytes_of_string(json));
-    free(json);
+    status.repair_percent = percent;
+    member_status_encode(&status, &json);
+    peers_respond(request, 200, "application/json",
+                  bytes_of(json.data, json.len));
+    buf_close(&json);
 }

@@ -1,14 +1,7 @@
-/* Builds the list of members, and converts their facts to and from JSON. */
+/* Builds the list of members to diagnose. */
 #include "chorad/doctor.h"
 
-#include <math.h>
 #include <stdio.h>
-
-static const char *const fact_names[DOCTOR_FACT_COUNT] = {
-#define X(name, metric, combine, label) #name,
-    DOCTOR_FACTS(X)
-#undef X
-};
 
 struct doctor_text doctor_text_of(const char *text)
 {
@@ -30,7 +23,7 @@ struct doctor_member *doctor_add_member(struct doctor_cluster *cluster,
         return NULL;
     member = &cluster->members[cluster->member_count++];
     *member = (struct doctor_member){.id = id, .name = doctor_text_of(name)};
-    doctor_read_facts(member->facts, NULL);
+    doctor_clear_facts(member->facts);
     return member;
 }
 
@@ -70,29 +63,4 @@ void doctor_add_urls(struct doctor_member *member, char *const *client_urls,
         doctor_add_url(member, *client_urls, false);
     for (; peer_urls != NULL && *peer_urls != NULL; peer_urls++)
         doctor_add_url(member, *peer_urls, true);
-}
-
-void doctor_put_facts(struct buf *out, const double facts[DOCTOR_FACT_COUNT])
-{
-    const char *separator = "";
-
-    buf_append(out, "{", 1);
-    for (int i = 0; i < DOCTOR_FACT_COUNT; i++) {
-        if (!isfinite(facts[i]))
-            continue;
-        buf_printf(out, "%s\"%s\":%.16e", separator, fact_names[i], facts[i]);
-        separator = ",";
-    }
-    buf_append(out, "}", 1);
-}
-
-void doctor_read_facts(double facts[DOCTOR_FACT_COUNT],
-                       const struct json_object *object)
-{
-    for (int i = 0; i < DOCTOR_FACT_COUNT; i++) {
-        const struct json_object *number =
-            json_member(object, fact_names[i], json_type_double);
-
-        facts[i] = number != NULL ? json_object_get_double(number) : NAN;
-    }
 }

@@ -1,4 +1,5 @@
-/* Extracts a member's facts from Prometheus's text format.
+/* Extracts a member's facts from its metrics, or from their page in Prometheus's text
+ * format.
  *
  * A quantile is the highest bucket bound that a share of the samples exceeds.
  * It also needs a minimum number of such samples, so that a few outliers soon
@@ -28,11 +29,52 @@ static const struct {
 #undef X
 };
 
-struct sample {
-    const char *name;
-    const char *labels;
-    double value;
-};
+static double quantile_of(const struct metric_reading *histogram,
+                          enum combine combine)
+{
+    double share = combine == P99 ? 0.01 : 0.5;
+    double minimum = combine == P99 ? 10 : 3;
+    double quantile = 0;
+
+    for (size_t i = 0; i < histogram->n_bounds; i++) {
+        double above = histogram->value - histogram->counts[i];
+
+        if (above >= minimum && above > share * histogram->value)
+            quantile = histogram->bounds[i];
+    }
+    return quantile;
+}
+
+static void add_value(double *fact, enum combine combine, double value)
+{
+    if (combine == COUNT)
+        *fact = isnan(*fact) ? 1 : *fact + 1;
+    else if (isnan(*fact) || (combine == MIN ? value < *fact : value > *fact))
+        *fact = value;
+}
+
+void doctor_clear_facts(double facts[DOCTOR_FACT_COUNT])
+{
+    for (int i = 0; i < DOCTOR_FACT_COUNT; i++)
+        facts[i] = NAN;
+}
+
+void doctor_add_reading(void *facts, const struct metric_reading *reading)
+{
+    for (int i = 0; i < DOCTOR_FACT_COUNT && isfinite(reading->value); i++) {
+        enum combine combine = fact_sources[i].combine;
+        bool histogram = combine == P99 || combine == MEDIAN;
+
+        if (strcmp(reading->name, doctor_metric_names[i]) == 0 &&
+            histogram == (reading->bounds != NULL) &&
+            strstr(reading->labels, fact_sources[i].label) != NULL)
+            add_value((double *)facts + i, combine,
+                      histogram ? quantile_of(reading, combine)
+                                : reading->value);
+    }
+}
+
+/* ---- the text format ---- */
 
 /* The buckets of the series that is being read; +Inf ends a series. */
 struct buckets {
@@ -42,7 +84,7 @@ struct buckets {
 };
 
 /* line: NAME[{LABELS}] VALUE [TIMESTAMP] */
-static bool split_sample(char *line, struct sample *sample)
+static bool split_sample(char *line, struct metric_reading *sample)
 {
     char *name_end = line + strcspn(line, "{ ");
     char *value = *name_end == '{' ? strrchr(name_end, '}') : name_end;
@@ -58,57 +100,41 @@ static bool split_sample(char *line, struct sample *sample)
     return end != value && isfinite(sample->value);
 }
 
-/* Returns the quantile at the end of a series, and NAN before. */
-static double add_bucket(struct buckets *buckets, const struct sample *sample,
-                         enum combine combine)
+/* Returns true at the last bucket, when `sample` has become the whole histogram. */
+static bool add_bucket(struct buckets *buckets, struct metric_reading *sample)
 {
     const char *le = strstr(sample->labels, "le=\"");
     double bound = le != NULL ? strtod(le + 4, NULL) : 0;
-    double share = combine == P99 ? 0.01 : 0.5;
-    double minimum = combine == P99 ? 10 : 3;
-    double quantile = 0;
 
     if (isfinite(bound)) {
         if (buckets->n < BUCKETS_MAX) {
             buckets->bounds[buckets->n] = bound;
             buckets->counts[buckets->n++] = sample->value;
         }
-        return NAN;
+        return false;
     }
-    for (size_t i = 0; i < buckets->n; i++) {
-        double above = sample->value - buckets->counts[i];
-
-        if (above >= minimum && above > share * sample->value)
-            quantile = buckets->bounds[i];
-    }
+    sample->bounds = buckets->bounds;
+    sample->counts = buckets->counts;
+    sample->n_bounds = buckets->n;
     buckets->n = 0;
-    return quantile;
+    return true;
 }
 
-static void add_sample(double *fact, enum combine combine, double value)
+static void read_metric_line(double facts[DOCTOR_FACT_COUNT],
+                             struct buckets *buckets, char *line)
 {
-    if (combine == COUNT)
-        *fact = isnan(*fact) ? 1 : *fact + 1;
-    else if (isnan(*fact) || (combine == MIN ? value < *fact : value > *fact))
-        *fact = value;
-}
+    struct metric_reading sample = {0};
+    char *suffix;
 
-static void read_sample(double facts[DOCTOR_FACT_COUNT],
-                        struct buckets *buckets, const struct sample *sample)
-{
-    for (int i = 0; i < DOCTOR_FACT_COUNT; i++) {
-        enum combine combine = fact_sources[i].combine;
-        bool histogram = combine == P99 || combine == MEDIAN;
-        size_t len = strlen(doctor_metric_names[i]);
-
-        if (strncmp(sample->name, doctor_metric_names[i], len) != 0 ||
-            strcmp(sample->name + len, histogram ? "_bucket" : "") != 0 ||
-            strstr(sample->labels, fact_sources[i].label) == NULL)
-            continue;
-        add_sample(&facts[i], combine,
-                   histogram ? add_bucket(buckets, sample, combine)
-                             : sample->value);
+    if (!split_sample(line, &sample))
+        return;
+    suffix = strrchr(line, '_');
+    if (suffix != NULL && strcmp(suffix, "_bucket") == 0) {
+        *suffix = '\0';
+        if (!add_bucket(buckets, &sample))
+            return;
     }
+    doctor_add_reading(facts, &sample);
 }
 
 void doctor_read_metrics(double facts[DOCTOR_FACT_COUNT], struct bytes page)
@@ -116,20 +142,18 @@ void doctor_read_metrics(double facts[DOCTOR_FACT_COUNT], struct bytes page)
     struct buckets buckets = {0};
     char line[LINE_BYTES_MAX];
 
-    doctor_read_facts(facts, NULL);
+    doctor_clear_facts(facts);
     for (size_t at = 0; at < page.len;) {
         const uint8_t *start = page.data + at;
         const uint8_t *end = memchr(start, '\n', page.len - at);
         size_t len = end != NULL ? (size_t)(end - start) : page.len - at;
-        struct sample sample;
 
         at += len + 1;
         if (len >= sizeof(line))
             continue;
         memcpy(line, start, len);
         line[len] = '\0';
-        if (split_sample(line, &sample))
-            read_sample(facts, &buckets, &sample);
+        read_metric_line(facts, &buckets, line);
     }
 }
 

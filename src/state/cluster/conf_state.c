@@ -2,17 +2,17 @@
  * of it in the meta bucket: raftpb.ConfState as Go's JSON. */
 #include "internal.h"
 
-#include <inttypes.h>
+#include "chorad/base/json_writer.h"
 
-static void append_ids(struct buf *out, const char *name, const uint64_t *ids,
-                       size_t n)
+static void write_ids(struct json_writer *w, const char *name,
+                      const uint64_t *ids, size_t n)
 {
     if (n == 0)
         return;
-    buf_printf(out, "\"%s\":[", name);
+    json_begin_array(w, name);
     for (size_t i = 0; i < n; i++)
-        buf_printf(out, "%s%" PRIu64, i ? "," : "", ids[i]);
-    buf_printf(out, "],");
+        json_write_u64(w, NULL, ids[i]);
+    json_end_array(w);
 }
 
 /* Go leaves empty lists out. */
@@ -21,13 +21,15 @@ void cluster_save_conf_state(struct cluster *cluster, const uint64_t *voters,
                              size_t n_learners)
 {
     struct buf json = {0};
+    struct json_writer w = {.out = &json};
 
-    buf_printf(&json, "{");
-    append_ids(&json, "voters", voters, n_voters);
-    append_ids(&json, "learners", learners, n_learners);
+    json_begin_object(&w, NULL);
+    write_ids(&w, "voters", voters, n_voters);
+    write_ids(&w, "learners", learners, n_learners);
     /* etcd's server changes one member at a time, without joint
      * configurations. */
-    buf_printf(&json, "\"auto_leave\":false}");
+    json_write_bool(&w, "auto_leave", false);
+    json_end_object(&w);
     store_put(cluster->store, STORE_META, text_bytes("confState"),
               bytes_of(json.data, json.len));
     buf_close(&json);

@@ -3,7 +3,7 @@
 
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
-#include "chorad/base/json_string.h"
+#include "chorad/base/json_writer.h"
 #include "chorad/json.h"
 #include <inttypes.h>
 #include <openssl/evp.h>
@@ -118,62 +118,52 @@ uint64_t cluster_id(uint64_t *ids, size_t n)
 
 /* ---- JSON: as Go's encoding has it, in the order of its fields ---- */
 
-static void append_strings(struct buf *out, char *const *list)
+static void write_raft_fields(struct json_writer *w,
+                              const struct cluster_member *member)
 {
-    buf_printf(out, "[");
-    for (size_t i = 0; list != NULL && list[i] != NULL; i++) {
-        if (i > 0)
-            buf_printf(out, ",");
-        json_append_string(out, bytes_of_string(list[i]), JSON_HTML_SAFE);
-    }
-    buf_printf(out, "]");
-}
-
-static void append_raft_fields(struct buf *out,
-                               const struct cluster_member *member)
-{
-    buf_printf(out, "\"peerURLs\":");
-    append_strings(out, member->peer_urls);
+    json_write_strings(w, "peerURLs", (const char *const *)member->peer_urls);
     if (member->is_learner)
-        buf_printf(out, ",\"isLearner\":true");
+        json_write_bool(w, "isLearner", true);
 }
 
-static void append_fields(struct buf *out, const struct cluster_member *member,
-                          const char *before)
+static void write_attributes(struct json_writer *w,
+                             const struct cluster_member *member)
 {
-    if (member->name != NULL && member->name[0]) {
-        buf_printf(out, "%s\"name\":", before);
-        json_append_string(out, bytes_of_string(member->name), JSON_HTML_SAFE);
-        before = ",";
-    }
-    if (member->client_urls != NULL && member->client_urls[0] != NULL) {
-        buf_printf(out, "%s\"clientURLs\":", before);
-        append_strings(out, member->client_urls);
-    }
+    if (member->name != NULL && member->name[0])
+        json_write_string(w, "name", member->name);
+    if (member->client_urls != NULL && member->client_urls[0] != NULL)
+        json_write_strings(w, "clientURLs",
+                           (const char *const *)member->client_urls);
 }
 
 void json_append_raft_attributes(struct buf *out,
                                  const struct cluster_member *member)
 {
-    buf_printf(out, "{");
-    append_raft_fields(out, member);
-    buf_printf(out, "}");
+    struct json_writer w = {out, JSON_HTML_SAFE};
+
+    json_begin_object(&w, NULL);
+    write_raft_fields(&w, member);
+    json_end_object(&w);
 }
 
 void json_append_attributes(struct buf *out,
                             const struct cluster_member *member)
 {
-    buf_printf(out, "{");
-    append_fields(out, member, "");
-    buf_printf(out, "}");
+    struct json_writer w = {out, JSON_HTML_SAFE};
+
+    json_begin_object(&w, NULL);
+    write_attributes(&w, member);
+    json_end_object(&w);
 }
 
-static void append_member(struct buf *out, const struct cluster_member *member)
+static void write_member(struct json_writer *w,
+                         const struct cluster_member *member)
 {
-    buf_printf(out, "{\"id\":%" PRIu64 ",", member->id);
-    append_raft_fields(out, member);
-    append_fields(out, member, ",");
-    buf_printf(out, "}");
+    json_begin_object(w, NULL);
+    json_write_u64(w, "id", member->id);
+    write_raft_fields(w, member);
+    write_attributes(w, member);
+    json_end_object(w);
 }
 
 /* The buffer's bytes, which become the caller's, as a string. */
@@ -187,7 +177,7 @@ char *cluster_member_json(const struct cluster_member *member)
 {
     struct buf out = {0};
 
-    append_member(&out, member);
+    write_member(&(struct json_writer){&out, JSON_HTML_SAFE}, member);
     return own_text(&out);
 }
 
@@ -202,14 +192,15 @@ char *cluster_promote_json(uint64_t id)
 char *cluster_list_json(const struct cluster_member *members, size_t n)
 {
     struct buf out = {0};
+    struct json_writer w = {&out, JSON_HTML_SAFE};
 
-    buf_printf(&out, n == 0 ? "null" : "[");
-    for (size_t i = 0; i < n; i++) {
-        if (i > 0)
-            buf_printf(&out, ",");
-        append_member(&out, &members[i]);
-    }
-    buf_printf(&out, n == 0 ? "\n" : "]\n");
+    if (n == 0)
+        return mem_strdup("null\n");
+    json_begin_array(&w, NULL);
+    for (size_t i = 0; i < n; i++)
+        write_member(&w, &members[i]);
+    json_end_array(&w);
+    buf_append(&out, "\n", 1);
     return own_text(&out);
 }
 

@@ -11,45 +11,51 @@
  * which nobody can ask for, is left out. */
 #include "internal.h"
 
-#include "chorad/base/json_string.h"
+#include "chorad/base/json_writer.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 struct writer {
-    struct buf out;
+    struct json_writer json;
     uint64_t index;
 };
 
-/* Everything of a node up to its value, which is its own to write. The time is
- * Go's zero: the node never expires. */
-static void begin_node(struct writer *w, const char *path, uint64_t index)
+/* A node is named by the last part of its path. The time is Go's zero: the node never
+ * expires. */
+static void begin_node(struct writer *w, const char *path, uint64_t index,
+                       const char *value)
 {
-    buf_printf(&w->out,
-               "{\"Path\":\"%s\",\"CreatedIndex\":%" PRIu64
-               ",\"ModifiedIndex\":%" PRIu64
-               ",\"ExpireTime\":\"0001-01-01T00:00:00Z\",\"Value\":",
-               path, index, index);
+    const char *name = strrchr(path, '/') + 1;
+
+    json_begin_object(&w->json, name[0] != '\0' ? name : "Root");
+    json_write_string(&w->json, "Path", path);
+    json_write_u64(&w->json, "CreatedIndex", index);
+    json_write_u64(&w->json, "ModifiedIndex", index);
+    json_write_string(&w->json, "ExpireTime", "0001-01-01T00:00:00Z");
+    json_write_string(&w->json, "Value", value);
 }
 
 static void begin_dir(struct writer *w, const char *path, uint64_t index)
 {
-    begin_node(w, path, index);
-    buf_printf(&w->out, "\"\",\"Children\":{");
+    begin_node(w, path, index, "");
+    json_begin_object(&w->json, "Children");
 }
 
 static void end_dir(struct writer *w)
 {
-    buf_printf(&w->out, "}}");
+    json_end_object(&w->json);
+    json_end_object(&w->json);
 }
 
 /* Each has an index of its own, as if it had been written one after the
  * other. */
 static void put_leaf(struct writer *w, const char *path, const char *value)
 {
-    begin_node(w, path, ++w->index);
-    json_append_string(&w->out, bytes_of_string(value), JSON_HTML_SAFE);
-    buf_printf(&w->out, ",\"Children\":null}");
+    begin_node(w, path, ++w->index, value);
+    json_write_null(&w->json, "Children");
+    json_end_object(&w->json);
 }
 
 static void put_attributes(struct writer *w, const char *member,
@@ -63,7 +69,6 @@ static void put_attributes(struct writer *w, const char *member,
 
     append(&json, from);
     buf_append(&json, "", 1);
-    buf_printf(&w->out, "\"%s\":", name);
     put_leaf(w, path, (const char *)json.data);
     buf_close(&json);
     free(path);
@@ -73,41 +78,24 @@ static void put_member(struct writer *w, const struct cluster_member *member)
 {
     char *path = mem_printf("/0/members/%" PRIx64, member->id);
 
-    buf_printf(&w->out, "\"%" PRIx64 "\":", member->id);
     begin_dir(w, path, w->index + 1);
     put_attributes(w, path, "raftAttributes", json_append_raft_attributes,
                    member);
     /* A member that hasn't published itself has no attributes (source: etcd's
      * RaftCluster.Store). */
-    if (member->client_urls[0] != NULL) {
-        buf_printf(&w->out, ",");
+    if (member->client_urls[0] != NULL)
         put_attributes(w, path, "attributes", json_append_attributes, member);
-    }
     end_dir(w);
     free(path);
 }
 
-static void put_v2_members(struct writer *w, const struct cluster *cluster)
-{
-    buf_printf(&w->out, "\"members\":");
-    begin_dir(w, "/0/members", 1);
-    for (size_t i = 0; i < cluster->len; i++) {
-        if (i > 0)
-            buf_printf(&w->out, ",");
-        put_member(w, &cluster->members[i]);
-    }
-    end_dir(w);
-}
-
 static void put_removed(struct writer *w, const struct cluster *cluster)
 {
-    buf_printf(&w->out, ",\"removed_members\":");
     begin_dir(w, "/0/removed_members", w->index + 1);
     for (size_t i = 0; i < cluster->removed_len; i++) {
-        uint64_t id = cluster->removed[i];
-        char *path = mem_printf("/0/removed_members/%" PRIx64, id);
+        char *path =
+            mem_printf("/0/removed_members/%" PRIx64, cluster->removed[i]);
 
-        buf_printf(&w->out, "%s\"%" PRIx64 "\":", i ? "," : "", id);
         put_leaf(w, path, "");
         free(path);
     }
@@ -118,26 +106,27 @@ static void put_removed(struct writer *w, const struct cluster *cluster)
  * keys of clients, of which there are none. */
 char *cluster_v2_store(const struct cluster *cluster)
 {
-    struct writer w = {0};
+    struct buf out = {0};
+    struct writer w = {.json = {&out, JSON_HTML_SAFE}};
 
-    buf_printf(&w.out, "{\"Root\":");
+    json_begin_object(&w.json, NULL);
     begin_dir(&w, "/", 0);
-    buf_printf(&w.out, "\"0\":");
     begin_dir(&w, "/0", 0);
-    put_v2_members(&w, cluster);
+    begin_dir(&w, "/0/members", 1);
+    for (size_t i = 0; i < cluster->len; i++)
+        put_member(&w, &cluster->members[i]);
+    end_dir(&w);
     if (cluster->removed_len > 0)
         put_removed(&w, cluster);
-    if (cluster->version != NULL) {
-        buf_printf(&w.out, ",\"version\":");
+    if (cluster->version != NULL)
         put_leaf(&w, "/0/version", cluster->version);
-    }
     end_dir(&w);
-    buf_printf(&w.out, ",\"1\":");
     begin_dir(&w, "/1", 0);
     end_dir(&w);
     end_dir(&w);
-    buf_printf(&w.out, ",\"CurrentIndex\":%" PRIu64 ",\"CurrentVersion\":2}",
-               w.index);
-    buf_append(&w.out, "", 1);
-    return (char *)w.out.data;
+    json_write_u64(&w.json, "CurrentIndex", w.index);
+    json_write_u64(&w.json, "CurrentVersion", 2);
+    json_end_object(&w.json);
+    buf_append(&out, "", 1);
+    return (char *)out.data;
 }

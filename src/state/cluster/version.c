@@ -1,7 +1,7 @@
 /* Keeps the cluster version and the storage version. */
 #include "internal.h"
 
-#include "chorad/base/json_string.h"
+#include "chorad/base/json_writer.h"
 #include "chorad/base/log.h"
 #include <stdlib.h>
 #include <string.h>
@@ -24,11 +24,12 @@ void cluster_set_version(struct cluster *cluster, const char *version)
 void cluster_set_downgrade(struct cluster *cluster, const char *target)
 {
     struct buf json = {0};
+    struct json_writer w = {&json, JSON_HTML_SAFE};
 
-    buf_printf(&json, "{\"target-version\":");
-    json_append_string(&json, bytes_of_string(target != NULL ? target : ""),
-                       JSON_HTML_SAFE);
-    buf_printf(&json, ",\"enabled\":%s}", target != NULL ? "true" : "false");
+    json_begin_object(&w, NULL);
+    json_write_string(&w, "target-version", target != NULL ? target : "");
+    json_write_bool(&w, "enabled", target != NULL);
+    json_end_object(&w);
     store_put(cluster->store, STORE_CLUSTER, text_bytes("downgrade"),
               bytes_of(json.data, json.len));
     buf_close(&json);
