@@ -1,7 +1,8 @@
-/* Fuzzes the doctor with a member's metrics page, facts, name and URL. */
+/* Fuzzes the doctor with a member's metrics page, status, name and URL. */
 #include "chorad/doctor.h"
 
 #include "chorad/base/check.h"
+#include "chorad/member_status.h"
 
 #include <stdlib.h>
 
@@ -23,7 +24,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
     char *text = mem_printf("%.*s", (int)size, (const char *)data);
-    struct json_object *facts = json_read(input, json_type_object);
+    struct member_status status;
     struct json_object *report = json_object_new_object();
     struct doctor_member *scraped;
 
@@ -32,13 +33,14 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     scraped = add_member(text);
     doctor_read_metrics(scraped->facts, input);
     scraped->version = doctor_read_release(input);
-    doctor_read_facts(add_member(text)->facts, facts);
+    if (member_status_decode(input, &status) == 0)
+        memcpy(add_member(text)->facts, status.facts, sizeof(status.facts));
     (void)doctor_diagnose(&cluster, report);
     /* json-c would escape a control character in this way. */
     CHECK(strstr(text, "u00") != NULL ||
           strstr(json_object_to_json_string(report), "\\u00") == NULL);
     json_object_put(report);
-    json_object_put(facts);
+    member_status_close(&status);
     free(text);
     return 0;
 }

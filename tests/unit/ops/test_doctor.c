@@ -169,22 +169,40 @@ static void reads_metrics(void **state)
         "0\n"
         "etcd_network_peer_round_trip_time_seconds_bucket{le=\"+Inf\"} 2";
     double facts[DOCTOR_FACT_COUNT];
-    struct json_object *sent;
-    struct buf json = {0};
 
     (void)state;
     doctor_read_metrics(facts, bytes_of_string(page));
-    doctor_put_facts(&json, facts);
-    sent = json_read(bytes_of(json.data, json.len), json_type_object);
-    doctor_read_facts(facts, sent);
     assert_true(isnan(facts[DOCTOR_MAX_FDS]) && isnan(facts[DOCTOR_OPEN_FDS]));
     assert_true(facts[DOCTOR_QUOTA] == 2147483648.0);
     assert_true(facts[DOCTOR_CERT_EXPIRY] == 50);
     assert_true(facts[DOCTOR_CLIENT_CAS] == 1);
     assert_true(facts[DOCTOR_FSYNC] == 0.032);
     assert_true(facts[DOCTOR_PEER_RTT] == 1);
-    json_object_put(sent);
-    buf_close(&json);
+}
+
+static void registry_and_page_give_the_same_facts(void **state)
+{
+    const struct metric_label ca = {"flag", "--trusted-ca-file"};
+    struct metric_histogram *fsyncs =
+        metric_histogram_exp("etcd_disk_wal_fsync_duration_seconds", "",
+                             (struct metric_steps){0.001, 2, 14}, NULL, 0);
+    double read[DOCTOR_FACT_COUNT];
+    double parsed[DOCTOR_FACT_COUNT];
+    struct buf page = {0};
+
+    (void)state;
+    for (int i = 0; i < 100; i++)
+        metric_observe(fsyncs, i < 80 ? 0.0005 : 0.05);
+    metric_set(
+        metric_gauge("chorad_tls_certificate_expiry_seconds", "", &ca, 1), 50);
+    doctor_clear_facts(read);
+    metrics_visit(doctor_metric_names, doctor_add_reading, read);
+    metrics_print(&page);
+    doctor_read_metrics(parsed, bytes_of(page.data, page.len));
+    assert_true(read[DOCTOR_FSYNC] == 0.032);
+    assert_true(read[DOCTOR_CLIENT_CAS] == 1);
+    assert_memory_equal(read, parsed, sizeof(read));
+    buf_close(&page);
 }
 
 int main(void)
@@ -193,6 +211,7 @@ int main(void)
         cmocka_unit_test(judges_single_facts),
         cmocka_unit_test(compares_members),
         cmocka_unit_test(reads_metrics),
+        cmocka_unit_test(registry_and_page_give_the_same_facts),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
