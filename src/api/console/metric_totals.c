@@ -5,6 +5,7 @@
 #include "chorad/base/usage.h"
 
 #include <math.h>
+#include <string.h>
 
 enum kind { LEVEL, RATE, CALLS, MEAN, P50, P95, P99 };
 
@@ -25,11 +26,16 @@ const char *figure_name(enum figure figure)
     return table[figure].name;
 }
 
+static bool have_same_source(size_t a, size_t b)
+{
+    return strcmp(table[a].metric, table[b].metric) == 0 &&
+           strcmp(table[a].part, table[b].part) == 0;
+}
+
 void figures_read(struct metric_total *totals)
 {
-    /* PERCENTILES lists p50 first, and all three come from one histogram. */
     for (size_t i = 0; i < FIGURES_N; i++)
-        totals[i] = table[i].kind == P95 || table[i].kind == P99
+        totals[i] = i > 0 && have_same_source(i - 1, i)
                         ? totals[i - 1]
                         : metrics_total(table[i].metric, table[i].part);
     totals[FIGURE_BEHIND].sum =
