@@ -75,15 +75,41 @@ const still = `async (name) => {
 	return before && at && before.every((x, i) => x === at[i]) ? at : null;
 }`
 
+// guard swallows the next click if it misses the button at a point, and records that in
+// window.missed. The page can redraw and move the button before the click arrives.
+const guard = `([x, y]) => {
+	const button = document.elementFromPoint(x, y)?.closest("button");
+	window.missed = false;
+	window.guard = (event) => {
+		if (!button || button.contains(event.target)) return;
+		window.missed = true;
+		event.preventDefault();
+		event.stopImmediatePropagation();
+	};
+	addEventListener("click", window.guard, { capture: true, once: true });
+}`
+
 // Click clicks what find finds.
 func (tab *Tab) Click(name string) error {
-	var at []float64
-	for end := time.Now().Add(patience); at == nil; time.Sleep(30 * time.Millisecond) {
-		if err := tab.Do("("+still+")("+Quote(name)+")", &at); at == nil && time.Now().After(end) {
+	aim := "(" + still + ")(" + Quote(name) + ").then((at) => (at && (" + guard + ")(at), at))"
+	for end := time.Now().Add(patience); ; time.Sleep(30 * time.Millisecond) {
+		var at []float64
+		err := tab.Do(aim, &at)
+		if at != nil {
+			if err := tab.Run(patience, chromedp.MouseClickXY(at[0], at[1])); err != nil {
+				return err
+			}
+			// An error here means that the click has loaded another page.
+			missed := false
+			_ = tab.Do(`(removeEventListener("click", window.guard, true), window.missed === true)`, &missed)
+			if !missed {
+				return nil
+			}
+		}
+		if time.Now().After(end) {
 			return fmt.Errorf("nothing to click: %s (%v)", name, err)
 		}
 	}
-	return tab.Run(patience, chromedp.MouseClickXY(at[0], at[1]))
 }
 
 // Write types into the field that find finds, in the place of what is there: the last
