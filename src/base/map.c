@@ -4,16 +4,11 @@
 #include <stdlib.h>
 
 /* There may be many maps with a few items each. */
-#define BUCKETS_FIRST 8
-
-static struct map_node **bucket_for(const struct map *map, uint64_t hash)
-{
-    return &map->buckets[(size_t)hash & (map->n_buckets - 1)];
-}
+#define BUCKETS_FIRST 4
 
 static void put_node(struct map *map, struct map_node *node)
 {
-    struct map_node **bucket = bucket_for(map, node->hash);
+    struct map_node **bucket = map_bucket(map, node->hash);
 
     node->next = *bucket;
     *bucket = node;
@@ -49,7 +44,7 @@ void map_add(struct map *map, struct map_node *node, uint64_t hash)
 
 void map_remove(struct map *map, struct map_node *node)
 {
-    struct map_node **at = bucket_for(map, node->hash);
+    struct map_node **at = map_bucket(map, node->hash);
 
     while (*at != node)
         at = &(*at)->next;
@@ -66,7 +61,7 @@ static struct map_node *skip_others(struct map_node *node, uint64_t hash)
 
 struct map_node *map_find(const struct map *map, uint64_t hash)
 {
-    return map->n > 0 ? skip_others(*bucket_for(map, hash), hash) : NULL;
+    return map->n > 0 ? skip_others(*map_bucket(map, hash), hash) : NULL;
 }
 
 struct map_node *map_next(const struct map_node *node)
@@ -81,7 +76,7 @@ struct map_node *map_each(const struct map *map, const struct map_node *node)
     if (node != NULL && node->next != NULL)
         return node->next;
     if (node != NULL)
-        bucket = (size_t)(bucket_for(map, node->hash) - map->buckets) + 1;
+        bucket = (size_t)(map_bucket(map, node->hash) - map->buckets) + 1;
     for (; bucket < map->n_buckets; bucket++) {
         if (map->buckets[bucket] != NULL)
             return map->buckets[bucket];

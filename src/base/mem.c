@@ -64,6 +64,21 @@ void *mem_realloc(void *ptr, size_t size)
     return moved;
 }
 
+void *mem_grow(void *array, size_t *cap, size_t need, size_t size)
+{
+    size_t bytes;
+
+    if (need <= *cap)
+        return array;
+    if (*cap == 0)
+        *cap = 4;
+    while (*cap < need && *cap <= SIZE_MAX / 2)
+        *cap *= 2;
+    if (*cap < need || __builtin_mul_overflow(*cap, size, &bytes))
+        out_of_memory(SIZE_MAX);
+    return mem_realloc(array, bytes);
+}
+
 char *mem_strdup(const char *s)
 {
     size_t size = strlen(s) + 1;

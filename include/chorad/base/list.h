@@ -50,6 +50,15 @@ static inline void list_remove(struct list *link)
     link->next->prev = link->prev;
 }
 
+/* Like list_remove, for an item that is not always in a list. Call list_init on
+ * its link first; list_is_empty(link) is then true while it is in no list, and
+ * list_detach does nothing. */
+static inline void list_detach(struct list *link)
+{
+    list_remove(link);
+    list_init(link);
+}
+
 /* list_first and list_last return NULL for an empty list. */
 static inline struct list *list_first(const struct list *list)
 {

@@ -14,12 +14,19 @@ struct map_node {
     uint64_t hash;
 };
 
-/* Zeroed memory is an empty map. */
+/* Zeroed memory is an empty map. A scan that pauses may use an index into
+ * `buckets` as its position: growth never moves a node to a lower index. */
 struct map {
     struct map_node **buckets;
     size_t n_buckets; /* a power of two, or 0 */
     size_t n;
 };
+
+/* Returns the bucket for `hash`. The map must have buckets. */
+static inline struct map_node **map_bucket(const struct map *map, uint64_t hash)
+{
+    return &map->buckets[(size_t)hash & (map->n_buckets - 1)];
+}
 
 /* Inserts the node. The low bits of `hash` select the bucket: a counter can be
  * used as it is, and other keys need map_hash. */
@@ -34,7 +41,8 @@ struct map_node *map_next(const struct map_node *node);
 
 /* Iterates in no particular order: returns the first node if `node` is NULL,
  * else the next one, and NULL after the last. During the iteration the map must
- * not change, except by map_close. */
+ * not change, except by map_close. A node may be freed once the next one has been
+ * returned, if the map is closed afterwards. */
 struct map_node *map_each(const struct map *map, const struct map_node *node);
 
 /* Returns FNV-1a, with its high bits mixed into the low ones. With a random

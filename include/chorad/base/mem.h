@@ -51,6 +51,12 @@ char *mem_strdup(const char *s);
 /* Returns the formatted string, which the caller frees. */
 char *mem_printf(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 
+/* Returns `array`, reallocated if its capacity `*cap` is less than `need` items
+ * of `size` bytes. The capacity doubles, starting at 4; NULL with a capacity of 0
+ * is an empty array. Aborts if out of memory or if the size overflows. */
+void *mem_grow(void *array, size_t *cap, size_t need, size_t size)
+    __attribute__((warn_unused_result));
+
 /* Allocates a size that a client or peer chooses. NULL if out of memory. */
 void *mem_try_alloc(size_t size);
 /* The same, zeroed. Fresh pages use no RAM until they are written. */

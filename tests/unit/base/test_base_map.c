@@ -48,6 +48,24 @@ static void a_list_keeps_its_order(void **state)
     assert_true(list_is_empty(&list));
 }
 
+static void a_link_can_be_detached_twice(void **state)
+{
+    struct list list;
+    struct list links[2];
+
+    (void)state;
+    list_init(&list);
+    list_add(&list, &links[0]);
+    list_add(&list, &links[1]);
+    assert_false(list_is_empty(&links[0]));
+    list_detach(&links[0]);
+    assert_true(list_is_empty(&links[0]));
+    assert_ptr_equal(list_first(&list), &links[1]);
+    list_detach(&links[1]);
+    list_detach(&links[0]);
+    assert_true(list_is_empty(&list));
+}
+
 #define N 500
 
 /* All items have one of 64 hashes, so that each has many. */
@@ -111,6 +129,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_list_keeps_its_order),
+        cmocka_unit_test(a_link_can_be_detached_twice),
         cmocka_unit_test(a_map_has_what_was_added),
         cmocka_unit_test(hashes_differ_by_seed_and_bytes),
     };

@@ -10,8 +10,11 @@
 
 #include <malloc.h>
 #include <pthread.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/resource.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 static struct bytes str(const char *s)
@@ -51,6 +54,59 @@ static void test_alloc(void **state)
     free(copy);
     free(text);
     free(none);
+}
+
+static void test_grow(void **state)
+{
+    size_t *items = NULL;
+    size_t cap = 0;
+
+    (void)state;
+    assert_null(mem_grow(items, &cap, 0, sizeof(*items)));
+    assert_int_equal(cap, 0);
+    for (size_t n = 0, expected = 4; n < 100; n++) {
+        if (n == expected)
+            expected *= 2;
+        items = mem_grow(items, &cap, n + 1, sizeof(*items));
+        assert_int_equal(cap, expected);
+        items[n] = n;
+    }
+    assert_ptr_equal(mem_grow(items, &cap, 1, sizeof(*items)), items);
+    assert_int_equal(cap, 128);
+    items = mem_grow(items, &cap, 1025, sizeof(*items));
+    assert_int_equal(cap, 2048);
+    assert_true(malloc_usable_size(items) >= cap * sizeof(*items));
+    for (size_t i = 0; i < 100; i++)
+        assert_int_equal(items[i], i);
+    free(items);
+}
+
+static bool grow_aborts(size_t need, size_t size)
+{
+    pid_t pid = fork();
+    int status;
+
+    assert_true(pid >= 0);
+    if (pid == 0) {
+        struct rlimit no_core = {0, 0};
+        size_t cap = 0;
+
+        (void)setrlimit(RLIMIT_CORE, &no_core);
+        (void)signal(SIGABRT, SIG_DFL);
+        (void)alarm(60); /* a capacity that wraps to 0 doubles forever */
+        free(mem_grow(NULL, &cap, need, size));
+        _exit(0);
+    }
+    assert_int_equal(waitpid(pid, &status, 0), pid);
+    return WIFSIGNALED(status) && WTERMSIG(status) == SIGABRT;
+}
+
+static void test_grow_aborts_on_overflow(void **state)
+{
+    (void)state;
+    assert_false(grow_aborts(5, 8));
+    assert_true(grow_aborts(SIZE_MAX / 8 + 1, 8)); /* the size in bytes */
+    assert_true(grow_aborts(SIZE_MAX, 1));         /* the capacity */
 }
 
 /* Also where it lies in the heap, on pages that it shares with others. */
@@ -230,6 +286,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_bytes_cmp),
         cmocka_unit_test(test_alloc),
+        cmocka_unit_test(test_grow),
+        cmocka_unit_test(test_grow_aborts_on_overflow),
         cmocka_unit_test(test_free_large),
         cmocka_unit_test(test_try_alloc_refuses),
         cmocka_unit_test(test_arena_keeps_all_apart),
