@@ -110,11 +110,8 @@ static void push_batch(struct rlog *log, struct apply_batch batch)
                 log->batch_count * sizeof(batch));
         log->batch_start = 0;
     }
-    if (log->batch_count == log->batch_cap) {
-        log->batch_cap = log->batch_cap ? log->batch_cap * 2 : 8;
-        log->batches =
-            mem_realloc(log->batches, log->batch_cap * sizeof(batch));
-    }
+    log->batches = mem_grow(log->batches, &log->batch_cap, log->batch_count + 1,
+                            sizeof(batch));
     log->batches[log->batch_start + log->batch_count++] = batch;
 }
 

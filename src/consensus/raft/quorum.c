@@ -63,11 +63,8 @@ void votes_record(struct votes *votes, uint64_t id, bool granted)
     /* The first answer counts: a message may come twice. */
     if (votes_of(votes, id) >= 0)
         return;
-    if (votes->count == votes->cap) {
-        votes->cap = votes->cap ? votes->cap * 2 : 8;
-        votes->items =
-            mem_realloc(votes->items, votes->cap * sizeof(*votes->items));
-    }
+    votes->items = mem_grow(votes->items, &votes->cap, votes->count + 1,
+                            sizeof(*votes->items));
     votes->items[votes->count++] = (struct vote){id, granted};
 }
 

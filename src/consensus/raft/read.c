@@ -29,11 +29,8 @@ static struct shared *own_context(const struct raft_entry *e)
 
 void core_push_read(struct raft *r, uint64_t index, const struct raft_entry *e)
 {
-    if (r->read_count == r->read_cap) {
-        r->read_cap = r->read_cap ? r->read_cap * 2 : 8;
-        r->read_states =
-            mem_realloc(r->read_states, r->read_cap * sizeof(*r->read_states));
-    }
+    r->read_states = mem_grow(r->read_states, &r->read_cap, r->read_count + 1,
+                              sizeof(*r->read_states));
     r->read_states[r->read_count++] =
         (struct raft_read){.index = index, .context = own_context(e)};
 }

@@ -22,10 +22,8 @@ void readonly_add(struct readonly *ro, uint64_t index,
         raft_message_close(&message);
         return;
     }
-    if (ro->count == ro->cap) {
-        ro->cap = ro->cap ? ro->cap * 2 : 8;
-        ro->items = mem_realloc(ro->items, ro->cap * sizeof(*ro->items));
-    }
+    ro->items =
+        mem_grow(ro->items, &ro->cap, ro->count + 1, sizeof(*ro->items));
     ro->items[ro->count++] = (struct read_request){
         .message = message, .index = index, .round = ro->round + 1};
 }
@@ -37,10 +35,8 @@ bool readonly_is_due(const struct readonly *ro)
 
 void readonly_add_early(struct readonly *ro, const struct raft_message *m)
 {
-    if (ro->early_count == ro->early_cap) {
-        ro->early_cap = ro->early_cap ? ro->early_cap * 2 : 8;
-        ro->early = mem_realloc(ro->early, ro->early_cap * sizeof(*ro->early));
-    }
+    ro->early = mem_grow(ro->early, &ro->early_cap, ro->early_count + 1,
+                         sizeof(*ro->early));
     ro->early[ro->early_count++] = raft_message_copy(m);
 }
 

@@ -158,10 +158,8 @@ bool message_is_vote_response(enum raft_message_type type)
 
 void messages_push(struct messages *list, const struct raft_message *message)
 {
-    if (list->count == list->cap) {
-        list->cap = list->cap ? list->cap * 2 : 8;
-        list->items = mem_realloc(list->items, list->cap * sizeof(*message));
-    }
+    list->items =
+        mem_grow(list->items, &list->cap, list->count + 1, sizeof(*message));
     list->items[list->count++] = *message;
 }
 

@@ -67,15 +67,6 @@ static struct raft_append *new_append(struct raft *r)
     return append;
 }
 
-static void *grow_responses(void *array, size_t *cap, size_t need, size_t size)
-{
-    if (need <= *cap)
-        return array;
-    while (*cap < need)
-        *cap = *cap ? *cap * 2 : 8;
-    return mem_realloc(array, *cap * size);
-}
-
 static void empty_append(struct raft_append *append)
 {
     for (size_t i = 0; i < append->entry_count; i++)
@@ -117,8 +108,8 @@ static void recycle(struct raft *r, struct raft_append *append)
 static void put_append_entries(struct raft_append *append,
                                struct entry_span span)
 {
-    append->entries = grow_responses(append->entries, &append->entry_cap,
-                                     span.count, sizeof(*append->entries));
+    append->entries = mem_grow(append->entries, &append->entry_cap, span.count,
+                               sizeof(*append->entries));
     if (span.count > 0)
         memcpy(append->entries, span.entries,
                span.count * sizeof(*append->entries));
@@ -131,8 +122,8 @@ static void put_response(struct raft_append *append,
                          const struct raft_message *m)
 {
     append->responses =
-        grow_responses(append->responses, &append->response_cap,
-                       append->response_count + 1, sizeof(*append->responses));
+        mem_grow(append->responses, &append->response_cap,
+                 append->response_count + 1, sizeof(*append->responses));
     append->responses[append->response_count++] = *m;
 }
 

@@ -71,10 +71,7 @@ int wal_dir_list(const char *dir, struct wal_name **names, size_t *count,
     while ((entry = readdir(d)) != NULL) {
         struct wal_name name;
         if (parse_segment_name(&name, entry->d_name)) {
-            if (n == cap) {
-                cap = cap ? cap * 2 : 16;
-                list = mem_realloc(list, cap * sizeof(*list));
-            }
+            list = mem_grow(list, &cap, n + 1, sizeof(*list));
             list[n++] = name;
         }
         errno = 0;

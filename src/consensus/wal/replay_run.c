@@ -70,11 +70,8 @@ static int take_entry(struct wal_replay_run *run, struct bytes data,
         return 0;
     }
     truncate_entries(c, (size_t)(entry.index - base - 1));
-    if (c->entry_count == run->entry_cap) {
-        run->entry_cap = run->entry_cap ? run->entry_cap * 2 : 256;
-        c->entries =
-            mem_realloc(c->entries, run->entry_cap * sizeof(c->entries[0]));
-    }
+    c->entries = mem_grow(c->entries, &run->entry_cap, c->entry_count + 1,
+                          sizeof(c->entries[0]));
     if (entry.len > 0)
         entry.owner = shared_ref(run->reader.window);
     c->entries[c->entry_count++] = entry;

@@ -8,7 +8,6 @@
 
 /* More memory than that isn't kept for the next message. */
 #define TEXT_KEPT ((size_t)1024)
-#define FIELDS_FIRST 8
 
 static struct http1_reader *reader_of(const http_parser *parser)
 {
@@ -49,11 +48,8 @@ static int add_field(struct http1_reader *r)
         r->too_long = true;
         return -1;
     }
-    if (r->fields_n == r->fields_cap) {
-        r->fields_cap = r->fields_cap == 0 ? FIELDS_FIRST : 2 * r->fields_cap;
-        r->fields =
-            mem_realloc(r->fields, r->fields_cap * sizeof(r->fields[0]));
-    }
+    r->fields = mem_grow(r->fields, &r->fields_cap, r->fields_n + 1,
+                         sizeof(r->fields[0]));
     r->fields[r->fields_n++] =
         (struct http1_field){.name = (uint32_t)r->text.len};
     return 0;

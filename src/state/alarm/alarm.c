@@ -19,11 +19,8 @@ struct alarms {
 
 static void add_alarm(struct alarms *alarms, struct alarm alarm)
 {
-    if (alarms->len == alarms->cap) {
-        alarms->cap = alarms->cap ? alarms->cap * 2 : 8;
-        alarms->list =
-            mem_realloc(alarms->list, alarms->cap * sizeof(struct alarm));
-    }
+    alarms->list = mem_grow(alarms->list, &alarms->cap, alarms->len + 1,
+                            sizeof(struct alarm));
     alarms->list[alarms->len++] = alarm;
 }
 

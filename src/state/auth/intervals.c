@@ -33,12 +33,10 @@ void intervals_close(struct intervals *set)
 /* Nodes are numbers, as the array moves when it grows. */
 static uint32_t new_node(struct intervals *set, struct interval interval)
 {
-    if (set->n == set->cap) {
-        set->cap = set->cap ? set->cap * 2 : 4;
-        set->nodes = mem_realloc(set->nodes, set->cap * sizeof(*set->nodes));
-        if (set->n == 0)
-            set->nodes[set->n++] = (struct interval_node){0};
-    }
+    set->nodes = mem_grow(set->nodes, &set->cap, (size_t)set->n + 1,
+                          sizeof(*set->nodes));
+    if (set->n == 0) /* the first capacity also holds the sentinel */
+        set->nodes[set->n++] = (struct interval_node){0};
     set->nodes[set->n] = (struct interval_node){
         .of = interval, .max = interval.end, .red = true};
     return set->n++;

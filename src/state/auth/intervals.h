@@ -24,8 +24,8 @@ struct interval_node;
 /* Zeroed memory is an empty set. */
 struct intervals {
     struct interval_node *nodes; /* [0] is the sentinel leaf */
+    size_t cap;
     uint32_t n;
-    uint32_t cap;
     uint32_t root;
 };
 

@@ -33,11 +33,8 @@ void *named_find(const struct named_list *list, struct bytes name)
 
 void named_insert(struct named_list *list, size_t at, struct named *item)
 {
-    if (list->n == list->cap) {
-        list->cap = list->cap ? list->cap * 2 : 8;
-        list->items =
-            mem_realloc(list->items, list->cap * sizeof(struct named *));
-    }
+    list->items =
+        mem_grow(list->items, &list->cap, list->n + 1, sizeof(struct named *));
     memmove(list->items + at + 1, list->items + at,
             (list->n - at) * sizeof(struct named *));
     list->items[at] = item;

@@ -108,11 +108,8 @@ void feed_builder_add(struct feed_builder *builder, int64_t rev,
     struct feed_event *event;
     struct bytes key;
 
-    if (builder->n == builder->cap) {
-        builder->cap = builder->cap ? builder->cap * 2 : 64;
-        builder->events = mem_realloc(builder->events,
-                                      builder->cap * sizeof(*builder->events));
-    }
+    builder->events = mem_grow(builder->events, &builder->cap, builder->n + 1,
+                               sizeof(*builder->events));
     event = &builder->events[builder->n++];
     event->rev = rev;
     event->tombstone = change->tombstone;

@@ -28,10 +28,8 @@ int sorted_kvs_add(void *arg, const struct mvcc_kv *kv)
 
     if (is_filtered_out(kvs->req, kv))
         return 0;
-    if (kvs->len == kvs->cap) {
-        kvs->cap = kvs->cap > 0 ? kvs->cap * 2 : 64;
-        kvs->items = mem_realloc(kvs->items, kvs->cap * sizeof(*kvs->items));
-    }
+    kvs->items =
+        mem_grow(kvs->items, &kvs->cap, kvs->len + 1, sizeof(*kvs->items));
     /* Copies: what mvcc shows is valid during the call only. */
     item = &kvs->items[kvs->len];
     *item = (struct sorted_kv){.kv = *kv, .position = kvs->seen++};

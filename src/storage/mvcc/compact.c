@@ -94,11 +94,8 @@ static bool compact_chunk(struct mvcc *mvcc, struct compaction *c, bool resumed)
     size_t n_gone = 0;
 
     /* Before the lock: megabytes may have to move for it. */
-    if (c->cap_dropped < notes_max) {
-        c->cap_dropped = 2 * notes_max;
-        c->dropped =
-            mem_realloc(c->dropped, c->cap_dropped * sizeof(c->dropped[0]));
-    }
+    c->dropped =
+        mem_grow(c->dropped, &c->cap_dropped, notes_max, sizeof(c->dropped[0]));
     pthread_rwlock_wrlock(&mvcc->lock);
     index_seek(&mvcc->index, bytes_of(c->resume.data, c->resume.len),
                resumed && c->noted == 0, bytes_of(NULL, 0), &cursor);

@@ -71,11 +71,8 @@ void mvcc_txn_bound(struct mvcc *mvcc, struct mvcc_budget *budget)
 
 static void list_change(struct txn *txn, struct rev_key at, struct bytes record)
 {
-    if (txn->len == txn->cap) {
-        txn->cap = txn->cap == 0 ? 16 : txn->cap * 2;
-        txn->changes =
-            mem_realloc(txn->changes, txn->cap * sizeof(*txn->changes));
-    }
+    txn->changes =
+        mem_grow(txn->changes, &txn->cap, txn->len + 1, sizeof(*txn->changes));
     txn->changes[txn->len] = (struct mvcc_change){.rev = at.rev,
                                                   .tombstone = at.tombstone,
                                                   .key = record_key(record),

@@ -273,11 +273,8 @@ void keepalive_message(struct rpc_call *call, struct bytes message)
     struct batch *waiting = &k->waiting;
     struct node_kept *kept;
 
-    if (waiting->n == waiting->cap) {
-        waiting->cap = waiting->cap ? waiting->cap * 2 : 4;
-        waiting->items =
-            mem_realloc(waiting->items, waiting->cap * sizeof(*waiting->items));
-    }
+    waiting->items = mem_grow(waiting->items, &waiting->cap, waiting->n + 1,
+                              sizeof(*waiting->items));
     kept = &waiting->items[waiting->n];
     if (read_lease_id(message, &kept->id) < 0) {
         call_fail_malformed(call);

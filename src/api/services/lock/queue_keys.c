@@ -40,11 +40,8 @@ static int list_key(void *arg, const struct mvcc_kv *kv)
 
     if (scan->n == scan->max)
         return ERR_TOOBIG;
-    if (scan->n == scan->cap) {
-        scan->cap = scan->cap ? scan->cap * 2 : 16;
-        scan->keys =
-            mem_realloc(scan->keys, scan->cap * sizeof(struct listed_key));
-    }
+    scan->keys = mem_grow(scan->keys, &scan->cap, scan->n + 1,
+                          sizeof(struct listed_key));
     scan->keys[scan->n++] =
         (struct listed_key){scan->bytes.len, kv->key.len, kv->create_rev};
     buf_append(&scan->bytes, kv->key.data, kv->key.len);
@@ -241,11 +238,8 @@ void wait_queue_keep_batch(struct wait_queue *queue, struct feed_batch *batch)
 
     if (job->n_kept > 0 && job->kept[job->n_kept - 1] == batch)
         return;
-    if (job->n_kept == job->cap_kept) {
-        job->cap_kept = job->cap_kept ? job->cap_kept * 2 : 16;
-        job->kept =
-            mem_realloc(job->kept, job->cap_kept * sizeof(struct feed_batch *));
-    }
+    job->kept = mem_grow(job->kept, &job->cap_kept, job->n_kept + 1,
+                         sizeof(struct feed_batch *));
     job->kept[job->n_kept++] = feed_batch_ref(batch);
 }
 

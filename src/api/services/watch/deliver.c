@@ -19,11 +19,8 @@ void watch_deliver(struct watch_round *round, struct watcher *watcher,
     if (rev < watcher->next_rev ||
         (tombstone ? watcher->no_delete : watcher->no_put))
         return;
-    if (round->n == round->cap) {
-        round->cap = round->cap ? round->cap * 2 : 256;
-        round->deliveries = mem_realloc(
-            round->deliveries, round->cap * sizeof(*round->deliveries));
-    }
+    round->deliveries = mem_grow(round->deliveries, &round->cap, round->n + 1,
+                                 sizeof(*round->deliveries));
     at = (uint32_t)round->n++;
     round->deliveries[at] = (struct watch_delivery){round->event, WATCH_NOBODY};
     if (watcher->first != WATCH_NOBODY) {
@@ -32,11 +29,8 @@ void watch_deliver(struct watch_round *round, struct watcher *watcher,
         return;
     }
     watcher->first = watcher->last = at;
-    if (round->n_touched == round->cap_touched) {
-        round->cap_touched = round->cap_touched ? round->cap_touched * 2 : 256;
-        round->touched = mem_realloc(
-            round->touched, round->cap_touched * sizeof(struct watcher *));
-    }
+    round->touched = mem_grow(round->touched, &round->cap_touched,
+                              round->n_touched + 1, sizeof(struct watcher *));
     round->touched[round->n_touched++] = watcher;
 }
 

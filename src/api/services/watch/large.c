@@ -102,11 +102,8 @@ static struct large_target *target_of(struct watch_large *large,
 {
     if (watcher->first != WATCH_NOBODY)
         return &large->targets[watcher->first];
-    if (large->n == large->cap) {
-        large->cap = large->cap > 0 ? large->cap * 2 : 16;
-        large->targets =
-            mem_realloc(large->targets, large->cap * sizeof(*large->targets));
-    }
+    large->targets = mem_grow(large->targets, &large->cap, large->n + 1,
+                              sizeof(*large->targets));
     watcher->first = (uint32_t)large->n++;
     large->targets[watcher->first] = (struct large_target){.watcher = watcher};
     return &large->targets[watcher->first];
