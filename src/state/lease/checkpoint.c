@@ -2,7 +2,6 @@
 #include "internal.h"
 
 #include "chorad/base/units.h"
-#include <stddef.h>
 
 /* (source: etcd's lessor) */
 #define INTERVAL_S 300
@@ -53,9 +52,7 @@ size_t lessor_checkpoints(struct lessor *lessor, uint64_t now_ns,
 
     while (n < max && (node = heap_min(&lessor->checkpoints)) != NULL &&
            node->key <= now_ns) {
-        struct lease *lease =
-            (struct lease *)(void *)((char *)node -
-                                     offsetof(struct lease, checkpoint));
+        struct lease *lease = container_of(node, struct lease, checkpoint);
 
         /* The checkpoint itself, once applied, schedules the next. */
         heap_remove(&lessor->checkpoints, node);

@@ -4,18 +4,19 @@
 #define CHORAD_LEASE_INTERNAL_H
 
 #include "chorad/base/heap.h"
+#include "chorad/base/list.h"
+#include "chorad/base/map.h"
 #include "chorad/base/metrics.h"
+#include "chorad/base/queue.h"
 #include "chorad/lease.h"
 
 #define LEASE_FOREVER UINT64_MAX
 
 struct lease_item {
-    struct lease_item *hash_next;
+    /* The high half of the hash is the key's length, which saves a field. */
+    struct map_node by_key;
     struct lease *lease;
-    struct lease_item *next; /* of the lease's keys */
-    struct lease_item **prev;
-    uint32_t hash;
-    uint32_t len;
+    struct list link; /* in the lease's `items` */
     uint8_t key[];
 };
 
@@ -26,17 +27,17 @@ struct lease_waiter {
 };
 
 struct lease {
-    struct lease *hash_next;
+    struct map_node by_id;
     int64_t id;
     int64_t ttl_s;
     int64_t remaining_s; /* 0: not checkpointed */
+    uint32_t item_count; /* 32 bits, like the sub-revisions of its revocation */
     /* Returned by lessor_checkpoints, not yet applied. */
     bool checkpoint_under_way;
     uint64_t expiry_ns;          /* LEASE_FOREVER while not primary */
     struct heap_node due;        /* key: when lessor_expired next reports it */
     struct heap_node checkpoint; /* key: when the next checkpoint is due */
-    struct lease_item *items;
-    size_t item_count;
+    struct list items;           /* newest first */
     struct lease_permit *permit; /* cache of lessor_permit_keys, or NULL */
     struct lease_waiter *waiters;
 };
@@ -47,12 +48,8 @@ struct lessor {
     bool primary;
 
     uint64_t seed; /* of both tables */
-    struct lease **leases;
-    size_t lease_buckets; /* a power of two */
-    size_t lease_count;
-    struct lease_item **items;
-    size_t item_buckets;
-    size_t item_count;
+    struct map leases;
+    struct map items;
     struct heap due;
     bool checkpointing;
     struct heap checkpoints;
@@ -64,11 +61,14 @@ struct lessor {
     struct metric_histogram *ttls;
 };
 
-/* Returns the hash chain for `hash`. The table must not be empty. */
-static inline struct lease_item **item_bucket(const struct lessor *lessor,
-                                              uint32_t hash)
+static inline struct lease_item *item_at(const struct list *link)
 {
-    return &lessor->items[hash & (lessor->item_buckets - 1)];
+    return container_of(link, struct lease_item, link);
+}
+
+static inline struct bytes item_key(const struct lease_item *item)
+{
+    return bytes_of(item->key, (size_t)(item->by_key.hash >> 32));
 }
 
 /* table.c */
@@ -79,9 +79,9 @@ struct lease_item *item_find(const struct lessor *lessor, struct bytes key);
 void item_attach(struct lessor *lessor, struct lease *lease, struct bytes key);
 void item_detach(struct lessor *lessor, struct lease_item *item);
 
-/* Returns the next lease in table order, or NULL at the end. Start with *bucket = 0 and
- * lease = NULL. */
-struct lease *lease_next(const struct lessor *lessor, size_t *bucket,
+/* Returns the next lease in table order, or NULL at the end. Start with NULL. The
+ * table must not change during the iteration. */
+struct lease *lease_next(const struct lessor *lessor,
                          const struct lease *lease);
 
 /* keys.c: updates the lease's permission cache before `item` is detached. */

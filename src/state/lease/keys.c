@@ -27,8 +27,11 @@ int lessor_keys(const struct lessor *lessor, int64_t id, struct arena *arena,
         return ERR_LEASE_NOT_FOUND;
     *n = lease->item_count;
     *keys = arena_alloc(arena, (*n + 1) * sizeof(struct bytes));
-    for (const struct lease_item *i = lease->items; i != NULL; i = i->next)
-        (*keys)[at++] = bytes_of(arena_dup(arena, i->key, i->len), i->len);
+    LIST_FOR_EACH (link, &lease->items) {
+        struct bytes key = item_key(item_at(link));
+
+        (*keys)[at++] = bytes_of(arena_dup(arena, key.data, key.len), key.len);
+    }
     return 0;
 }
 
@@ -38,32 +41,35 @@ void lease_sort_keys(struct bytes *keys, size_t n)
         qsort(keys, n, sizeof(*keys), compare_attached_keys);
 }
 
-static int visit_item(const struct lease_item *item,
-                      int (*visit)(void *arg, struct bytes key), void *arg)
+/* Visits the lease's keys, newest first, and stops before `end`. */
+static int visit_items(const struct lease *lease, const struct list *end,
+                       int (*visit)(void *arg, struct bytes key), void *arg)
 {
-    fiber_spend(1);
-    return visit(arg, bytes_of(item->key, item->len));
+    int err = 0;
+
+    for (const struct list *link = lease->items.next; link != end && err == 0;
+         link = link->next) {
+        fiber_spend(1);
+        err = visit(arg, item_key(item_at(link)));
+    }
+    return err;
 }
 
 int lessor_each_key(const struct lessor *lessor, int64_t id,
                     int (*visit)(void *arg, struct bytes key), void *arg)
 {
     const struct lease *lease = lease_find(lessor, id);
-    int err = 0;
 
     if (lease == NULL)
         return ERR_LEASE_NOT_FOUND;
-    for (const struct lease_item *i = lease->items; i != NULL && err == 0;
-         i = i->next)
-        err = visit_item(i, visit, arg);
-    return err;
+    return visit_items(lease, &lease->items, visit, arg);
 }
 
 /* Who puts one key after the other under a lease would have all of its keys
  * looked at for each of them. New ones come to the front of the list. */
 struct lease_permit {
     uint64_t auth_rev;
-    const struct lease_item *from; /* this key and all behind it */
+    const struct list *from; /* this key and all older ones are permitted */
     size_t name_len;
     uint8_t name[];
 };
@@ -85,7 +91,7 @@ static void keep_permit(struct lease *lease, struct bytes name,
         lease->permit->name_len = name.len;
         memcpy(lease->permit->name, name.data, name.len);
     }
-    lease->permit->from = lease->items;
+    lease->permit->from = lease->items.next;
 }
 
 int lessor_permit_keys(const struct lessor *lessor, int64_t id,
@@ -93,25 +99,23 @@ int lessor_permit_keys(const struct lessor *lessor, int64_t id,
                        int (*visit)(void *arg, struct bytes key), void *arg)
 {
     struct lease *lease = lease_find(lessor, id);
-    const struct lease_item *end = NULL;
-    int err = 0;
+    const struct list *end;
+    int err;
 
     if (lease == NULL)
         return ERR_LEASE_NOT_FOUND;
-    if (is_permit_of(lease->permit, name, auth_rev))
-        end = lease->permit->from;
-    for (const struct lease_item *i = lease->items; i != end && err == 0;
-         i = i->next)
-        err = visit_item(i, visit, arg);
-    if (err == 0 && lease->items != NULL)
+    end = is_permit_of(lease->permit, name, auth_rev) ? lease->permit->from
+                                                      : &lease->items;
+    err = visit_items(lease, end, visit, arg);
+    if (err == 0 && lease->item_count > 0)
         keep_permit(lease, name, auth_rev);
     return err;
 }
 
 void permit_leave_out(struct lease *lease, const struct lease_item *item)
 {
-    if (lease->permit != NULL && lease->permit->from == item)
-        lease->permit->from = item->next;
+    if (lease->permit != NULL && lease->permit->from == &item->link)
+        lease->permit->from = item->link.next;
 }
 
 void lessor_attach(struct lessor *lessor, int64_t id, struct bytes key)

@@ -35,6 +35,7 @@ static struct lease *new_lease(int64_t id, int64_t ttl_s)
     lease->id = id;
     lease->ttl_s = ttl_s;
     lease->expiry_ns = LEASE_FOREVER;
+    list_init(&lease->items);
     heap_node_init(&lease->due);
     heap_node_init(&lease->checkpoint);
     return lease;
@@ -109,8 +110,8 @@ int lessor_open(struct store *store, int64_t min_ttl_s, struct lessor **out,
 
 static void free_lease(struct lessor *lessor, struct lease *lease)
 {
-    while (lease->items != NULL)
-        item_detach(lessor, lease->items);
+    LIST_FOR_EACH (link, &lease->items)
+        item_detach(lessor, item_at(link));
     while (lease->waiters != NULL) {
         struct lease_waiter *waiter = lease->waiters;
         lease->waiters = waiter->next;
@@ -124,19 +125,18 @@ static void free_lease(struct lessor *lessor, struct lease *lease)
 
 void lessor_close(struct lessor *lessor)
 {
+    struct lease *next;
+
     if (lessor == NULL)
         return;
-    for (size_t i = 0; i < lessor->lease_buckets; i++) {
-        while (lessor->leases[i] != NULL) {
-            struct lease *lease = lessor->leases[i];
-            lessor->leases[i] = lease->hash_next;
-            free_lease(lessor, lease);
-        }
+    for (struct lease *l = lease_next(lessor, NULL); l != NULL; l = next) {
+        next = lease_next(lessor, l);
+        free_lease(lessor, l);
     }
     heap_close(&lessor->due);
     heap_close(&lessor->checkpoints);
-    free(lessor->leases);
-    free(lessor->items);
+    map_close(&lessor->leases);
+    map_close(&lessor->items);
     free(lessor);
 }
 
@@ -266,16 +266,14 @@ static int compare_expiry(const void *a, const void *b)
 /* In the order of their ends, so that none waits for longer than it has to. */
 static void spread_expiries(struct lessor *lessor, uint64_t now_ns)
 {
-    struct lease **all =
-        mem_alloc(lessor->lease_count * sizeof(struct lease *));
-    size_t bucket = 0;
+    struct lease **all = mem_alloc(lessor->leases.n * sizeof(struct lease *));
     size_t n = 0;
     uint64_t window = now_ns;
     uint64_t in_window = 0;
     uint64_t delay_s = 0;
 
-    for (struct lease *l = lease_next(lessor, &bucket, NULL); l != NULL;
-         l = lease_next(lessor, &bucket, l))
+    for (struct lease *l = lease_next(lessor, NULL); l != NULL;
+         l = lease_next(lessor, l))
         all[n++] = l;
     qsort(all, n, sizeof(struct lease *), compare_expiry);
     for (size_t i = 0; i < n; i++) {
@@ -301,24 +299,20 @@ static void spread_expiries(struct lessor *lessor, uint64_t now_ns)
  * all its time, and `extend_ns` on top (source: etcd's lessor). */
 void lessor_promote(struct lessor *lessor, uint64_t now_ns, uint64_t extend_ns)
 {
-    size_t bucket = 0;
-
     lessor->primary = true;
-    for (struct lease *l = lease_next(lessor, &bucket, NULL); l != NULL;
-         l = lease_next(lessor, &bucket, l))
+    for (struct lease *l = lease_next(lessor, NULL); l != NULL;
+         l = lease_next(lessor, l))
         refresh_lease(lessor, l, now_ns, extend_ns);
-    if (lessor->lease_count > REVOKES_PER_S)
+    if (lessor->leases.n > REVOKES_PER_S)
         spread_expiries(lessor, now_ns);
 }
 
 void lessor_postpone(struct lessor *lessor, uint64_t now_ns, uint64_t delay_ns)
 {
-    size_t bucket = 0;
-
     if (!lessor->primary)
         return;
-    for (struct lease *l = lease_next(lessor, &bucket, NULL); l != NULL;
-         l = lease_next(lessor, &bucket, l)) {
+    for (struct lease *l = lease_next(lessor, NULL); l != NULL;
+         l = lease_next(lessor, l)) {
         int64_t ttl_s = l->ttl_s < LEASE_TTL_MAX ? l->ttl_s : LEASE_TTL_MAX;
         uint64_t full_ns = now_ns + (uint64_t)ttl_s * NS_PER_S;
         uint64_t later_ns = l->expiry_ns + delay_ns;
@@ -334,11 +328,9 @@ void lessor_postpone(struct lessor *lessor, uint64_t now_ns, uint64_t delay_ns)
 /* Another member's clock counts now, and it may have renewed any of them. */
 void lessor_demote(struct lessor *lessor)
 {
-    size_t bucket = 0;
-
     lessor->primary = false;
-    for (struct lease *l = lease_next(lessor, &bucket, NULL); l != NULL;
-         l = lease_next(lessor, &bucket, l)) {
+    for (struct lease *l = lease_next(lessor, NULL); l != NULL;
+         l = lease_next(lessor, l)) {
         l->expiry_ns = LEASE_FOREVER;
         l->checkpoint_under_way = false;
         heap_remove(&lessor->due, &l->due);
@@ -424,9 +416,8 @@ size_t lessor_expired(struct lessor *lessor, uint64_t now_ns, int64_t *ids,
         return 0;
     while (n < max && (node = heap_min(&lessor->due)) != NULL &&
            node->key <= now_ns) {
-        struct lease *lease =
-            (struct lease *)(void *)((char *)node -
-                                     offsetof(struct lease, due));
+        struct lease *lease = container_of(node, struct lease, due);
+
         ids[n++] = lease->id;
         heap_set(&lessor->due, node, now_ns + REVOKE_RETRY_NS);
     }
@@ -459,12 +450,10 @@ int lessor_info(const struct lessor *lessor, int64_t id, uint64_t now_ns,
 void lessor_list(const struct lessor *lessor, struct arena *arena,
                  struct lease_end **leases, size_t *n)
 {
-    size_t bucket = 0;
-
-    *leases = arena_alloc(arena, (lessor->lease_count + 1) * sizeof(**leases));
+    *leases = arena_alloc(arena, (lessor->leases.n + 1) * sizeof(**leases));
     *n = 0;
-    for (const struct lease *l = lease_next(lessor, &bucket, NULL); l != NULL;
-         l = lease_next(lessor, &bucket, l))
+    for (const struct lease *l = lease_next(lessor, NULL); l != NULL;
+         l = lease_next(lessor, l))
         (*leases)[(*n)++] = end_of(l);
 }
 

@@ -17,39 +17,39 @@ struct sort_entry {
     struct lease_item *item;
 };
 
-static struct bytes item_key(const struct lease_item *item)
-{
-    return bytes_of(item->key, item->len);
-}
-
 /* Lists the items in the order of their attachment, which is often sorted already.
  * Returns the length of their common prefix. */
 static size_t list_items(const struct lease *lease, struct sort_entry *entries)
 {
-    const struct lease_item *first = lease->items;
-    size_t common = first != NULL ? first->len : 0;
     size_t at = lease->item_count;
+    struct bytes common;
 
-    for (struct lease_item *i = lease->items; i != NULL; i = i->next) {
+    if (at == 0)
+        return 0;
+    common = item_key(item_at(lease->items.next));
+    LIST_FOR_EACH (link, &lease->items) {
+        struct bytes key = item_key(item_at(link));
         size_t same = 0;
 
-        entries[--at].item = i;
+        entries[--at].item = item_at(link);
         fiber_spend(1);
-        if (i->len >= common && memcmp(i->key, first->key, common) == 0)
+        if (key.len >= common.len &&
+            memcmp(key.data, common.data, common.len) == 0)
             continue;
-        while (same < i->len && i->key[same] == first->key[same])
+        while (same < key.len && key.data[same] == common.data[same])
             same++;
-        common = same;
+        common.len = same;
     }
-    return common;
+    return common.len;
 }
 
 static uint64_t head_of_item(const struct lease_item *item, size_t skip)
 {
+    struct bytes key = item_key(item);
     uint8_t head[8] = {0};
 
-    for (size_t i = 0; i < sizeof(head) && skip + i < item->len; i++)
-        head[i] = item->key[skip + i];
+    for (size_t i = 0; i < sizeof(head) && skip + i < key.len; i++)
+        head[i] = key.data[skip + i];
     return be_get_u64(head);
 }
 
@@ -93,11 +93,13 @@ static void take_batch(struct lessor *lessor, const struct sort_entry *entries,
 
     for (size_t i = 0; i < n; i++) {
         keys[i] = item_key(entries[i].item);
-        __builtin_prefetch(item_bucket(lessor, entries[i].item->hash));
+        __builtin_prefetch(
+            map_bucket(&lessor->items, entries[i].item->by_key.hash));
     }
     take(arg, keys, n);
     for (size_t i = 0; i < n; i++)
-        __builtin_prefetch(*item_bucket(lessor, entries[i].item->hash));
+        __builtin_prefetch(
+            *map_bucket(&lessor->items, entries[i].item->by_key.hash));
     for (size_t i = 0; i < n; i++)
         item_detach(lessor, entries[i].item);
 }
