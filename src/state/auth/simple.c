@@ -6,6 +6,7 @@
 #include "tokens.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/list.h"
 #include "chorad/base/map.h"
 #include "chorad/base/queue.h"
 #include <pthread.h>
@@ -14,8 +15,7 @@
 
 struct token {
     struct map_node in_map;
-    struct token *next; /* of the row */
-    struct token *prev;
+    struct list link; /* in `by_check` */
     _Atomic uint64_t expiry_ns;
     uint64_t check_ns;
     size_t text_len;
@@ -27,8 +27,7 @@ struct simple_tokens {
     pthread_rwlock_t lock;
     uint64_t ttl_ns;
     struct map by_text;
-    struct token *first;
-    struct token *last;
+    struct list by_check;
 };
 
 static struct bytes text_of_token(const struct token *token)
@@ -52,6 +51,7 @@ struct simple_tokens *simple_tokens_new(uint64_t ttl_ns)
 
     CHECK(pthread_rwlock_init(&tokens->lock, NULL) == 0);
     tokens->ttl_ns = ttl_ns;
+    list_init(&tokens->by_check);
     return tokens;
 }
 
@@ -64,7 +64,7 @@ void simple_tokens_free(struct simple_tokens *tokens)
     free(tokens);
 }
 
-/* ---- the table and the row: with the lock held for writing ---- */
+/* ---- the table and the list: with the lock held for writing ---- */
 
 /* Members generate the texts, so clients cannot make their hashes collide. */
 static struct token *find_token(const struct simple_tokens *tokens,
@@ -80,33 +80,10 @@ static struct token *find_token(const struct simple_tokens *tokens,
     return NULL;
 }
 
-static void append_token(struct simple_tokens *tokens, struct token *token)
-{
-    token->next = NULL;
-    token->prev = tokens->last;
-    if (tokens->last != NULL)
-        tokens->last->next = token;
-    else
-        tokens->first = token;
-    tokens->last = token;
-}
-
-static void take_out_token(struct simple_tokens *tokens, struct token *token)
-{
-    if (token->prev != NULL)
-        token->prev->next = token->next;
-    else
-        tokens->first = token->next;
-    if (token->next != NULL)
-        token->next->prev = token->prev;
-    else
-        tokens->last = token->prev;
-}
-
 static void drop_token(struct simple_tokens *tokens, struct token *token)
 {
     map_remove(&tokens->by_text, &token->in_map);
-    take_out_token(tokens, token);
+    list_remove(&token->link);
     free(token);
 }
 
@@ -148,18 +125,17 @@ void simple_tokens_give(struct simple_tokens *tokens, struct bytes text,
     if (old != NULL)
         drop_token(tokens, old);
     map_add(&tokens->by_text, &token->in_map, map_hash(0, text));
-    append_token(tokens, token);
+    list_add(&tokens->by_check, &token->link);
     unlock_tokens(tokens);
 }
 
 /* Through all of them: users are deleted, and passwords changed, seldom. */
 void simple_tokens_forget(struct simple_tokens *tokens, struct bytes user)
 {
-    struct token *next;
-
     lock_tokens(tokens);
-    for (struct token *t = tokens->first; t != NULL; t = next) {
-        next = t->next;
+    LIST_FOR_EACH (link, &tokens->by_check) {
+        struct token *t = container_of(link, struct token, link);
+
         if (same_token_bytes(user_of(t), user))
             drop_token(tokens, t);
     }
@@ -168,14 +144,10 @@ void simple_tokens_forget(struct simple_tokens *tokens, struct bytes user)
 
 void simple_tokens_forget_all(struct simple_tokens *tokens)
 {
-    struct token *next;
-
     lock_tokens(tokens);
-    for (struct token *t = tokens->first; t != NULL; t = next) {
-        next = t->next;
-        free(t);
-    }
-    tokens->first = tokens->last = NULL;
+    LIST_FOR_EACH (link, &tokens->by_check)
+        free(container_of(link, struct token, link));
+    list_init(&tokens->by_check);
     map_close(&tokens->by_text);
     unlock_tokens(tokens);
 }
@@ -184,21 +156,20 @@ void simple_tokens_forget_all(struct simple_tokens *tokens)
  * simple_tokens_find asks for the time itself. */
 void simple_tokens_expire(struct simple_tokens *tokens, uint64_t now_ns)
 {
-    struct token *next;
-
     lock_tokens(tokens);
-    for (struct token *t = tokens->first; t != NULL && t->check_ns <= now_ns;
-         t = next) {
+    LIST_FOR_EACH (link, &tokens->by_check) {
+        struct token *t = container_of(link, struct token, link);
         uint64_t expiry_ns = atomic_load(&t->expiry_ns);
 
-        next = t->next;
+        if (t->check_ns > now_ns)
+            break;
         if (expiry_ns <= now_ns) {
             drop_token(tokens, t);
             continue;
         }
-        take_out_token(tokens, t);
+        list_remove(link);
         t->check_ns = expiry_ns;
-        append_token(tokens, t);
+        list_add(&tokens->by_check, link);
     }
     unlock_tokens(tokens);
 }
@@ -223,7 +194,7 @@ bool simple_tokens_find(struct simple_tokens *tokens, struct bytes text,
 
     CHECK(pthread_rwlock_rdlock(&tokens->lock) == 0);
     token = find_token(tokens, text);
-    /* Asked here as well: the row is gone through only every so often. */
+    /* Asked here as well: the list is checked only periodically. */
     if (token != NULL && atomic_load(&token->expiry_ns) > now_ns) {
         struct bytes user = user_of(token);
 

@@ -2,6 +2,7 @@
 #ifndef CHORAD_MVCC_INTERNAL_H
 #define CHORAD_MVCC_INTERNAL_H
 
+#include "chorad/base/list.h"
 #include "chorad/mvcc.h"
 #include "index.h"
 #include "tail.h"
@@ -83,7 +84,7 @@ struct mvcc {
 
     /* Guards the list of readers, not the readers. */
     pthread_mutex_t readers_lock;
-    struct mvcc_reader *readers;
+    struct list readers;
     _Atomic uint64_t epoch;
     uint64_t closed_ranges; /* ranges served by closed readers */
 
@@ -112,8 +113,7 @@ struct mvcc_reader {
     _Atomic uint64_t ranges;
     struct mvcc *mvcc;
     struct store_reader *store;
-    struct mvcc_reader *prev;
-    struct mvcc_reader *next;
+    struct list link; /* in `readers` */
     struct hit *hits;
     struct tail_entry *entries;
     struct buf keys;

@@ -43,6 +43,7 @@ static struct mvcc *new_mvcc(struct store *store,
     pthread_rwlock_init(&mvcc->lock, &attr);
     pthread_rwlockattr_destroy(&attr);
     pthread_mutex_init(&mvcc->readers_lock, NULL);
+    list_init(&mvcc->readers);
     pthread_mutex_init(&mvcc->hash_lock, NULL);
     index_init(&mvcc->index);
     return mvcc;

@@ -6,6 +6,8 @@
  * what was taken out. Readers never wait for the flush thread. */
 #include "internal.h"
 
+#include "chorad/base/queue.h"
+
 #include <stdlib.h>
 #include <time.h>
 
@@ -28,10 +30,7 @@ int mvcc_reader_open(struct mvcc *mvcc, struct mvcc_reader **out)
         return err;
     }
     pthread_mutex_lock(&mvcc->readers_lock);
-    reader->next = mvcc->readers;
-    if (reader->next != NULL)
-        reader->next->prev = reader;
-    mvcc->readers = reader;
+    list_add_first(&mvcc->readers, &reader->link);
     pthread_mutex_unlock(&mvcc->readers_lock);
     *out = reader;
     return 0;
@@ -42,12 +41,7 @@ void mvcc_reader_close(struct mvcc_reader *reader)
     struct mvcc *mvcc = reader->mvcc;
 
     pthread_mutex_lock(&mvcc->readers_lock);
-    if (reader->prev != NULL)
-        reader->prev->next = reader->next;
-    else
-        mvcc->readers = reader->next;
-    if (reader->next != NULL)
-        reader->next->prev = reader->prev;
+    list_remove(&reader->link);
     mvcc->closed_ranges += atomic_load(&reader->ranges);
     pthread_mutex_unlock(&mvcc->readers_lock);
 
@@ -70,7 +64,8 @@ void readers_wait(struct mvcc *mvcc)
     uint64_t epoch = atomic_fetch_add(&mvcc->epoch, 1) + 1;
 
     pthread_mutex_lock(&mvcc->readers_lock);
-    for (struct mvcc_reader *r = mvcc->readers; r != NULL; r = r->next) {
+    LIST_FOR_EACH (link, &mvcc->readers) {
+        struct mvcc_reader *r = container_of(link, struct mvcc_reader, link);
         uint64_t in;
 
         /* Polled: a reader that had to wake this thread would pay for it at
@@ -88,8 +83,10 @@ uint64_t readers_ranges(struct mvcc *mvcc)
 
     pthread_mutex_lock(&mvcc->readers_lock);
     sum = mvcc->closed_ranges;
-    for (struct mvcc_reader *r = mvcc->readers; r != NULL; r = r->next)
-        sum += atomic_load_explicit(&r->ranges, memory_order_relaxed);
+    LIST_FOR_EACH (link, &mvcc->readers)
+        sum += atomic_load_explicit(
+            &container_of(link, struct mvcc_reader, link)->ranges,
+            memory_order_relaxed);
     pthread_mutex_unlock(&mvcc->readers_lock);
     return sum;
 }
