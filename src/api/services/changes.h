@@ -11,6 +11,8 @@
 
 #include "services/call.h"
 
+#include "chorad/base/list.h"
+
 struct changes_follower {
     /* Receives a batch. Its events before revision `from` have already been seen. */
     void (*batch)(struct changes_follower *follower, struct feed_batch *batch,
@@ -20,8 +22,7 @@ struct changes_follower {
     void (*gap)(struct changes_follower *follower, int64_t from,
                 const struct mvcc_span *span);
 
-    struct changes_follower *next;
-    struct changes_follower **prev; /* NULL: not following */
+    struct list link; /* in `followers` */
 };
 
 struct changes {
@@ -31,7 +32,7 @@ struct changes {
     struct feed_subscriber subscriber;
     bool subscribed;
     int64_t seen; /* valid only while there are followers */
-    struct changes_follower *followers;
+    struct list followers;
 };
 
 /* Returns the state of the call's shard, and creates it on first use. */

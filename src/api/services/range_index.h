@@ -3,6 +3,7 @@
 #ifndef CHORAD_SERVICES_RANGE_INDEX_H
 #define CHORAD_SERVICES_RANGE_INDEX_H
 
+#include "chorad/base/list.h"
 #include "chorad/base/mem.h"
 
 struct range_index;
@@ -11,8 +12,7 @@ struct range_group;
 /* Embedded in each indexed object. */
 struct range_link {
     struct range_group *group;
-    struct range_link *next;
-    struct range_link **prev;
+    struct list in_group;
 };
 
 /* `seed` must be random, because clients choose the keys. */

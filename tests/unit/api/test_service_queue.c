@@ -364,8 +364,9 @@ static void assert_settled(struct world *w)
             assert_true(v->empty);
         }
     }
-    assert_int_equal(w->neighbour.waiter.queue != w->local.queues->all ||
-                         w->local.queues->all->next != NULL,
+    /* The neighbour's queue always exists. */
+    assert_int_equal(list_first(&w->local.queues->all) !=
+                         list_last(&w->local.queues->all),
                      here > 0);
 }
 
@@ -432,8 +433,8 @@ static void close_world(struct world *w)
     for (size_t i = 0; i < WAITERS; i++)
         assert_int_equal(w->visitors[i].call.holds, 1);
     leave(&w->neighbour);
-    assert_null(w->local.queues->all);
-    assert_null(w->local.changes->followers);
+    assert_true(list_is_empty(&w->local.queues->all));
+    assert_true(list_is_empty(&w->local.changes->followers));
     wait_queues_close(w->local.queues);
     feed_stop(w->node.domain.feed);
     changes_close_all(&w->services);

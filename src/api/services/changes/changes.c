@@ -9,17 +9,16 @@
 static void notify_gap(struct changes *changes, int64_t from,
                        const struct mvcc_span *span)
 {
-    struct changes_follower *next;
+    LIST_FOR_EACH (link, &changes->followers) {
+        struct changes_follower *f =
+            container_of(link, struct changes_follower, link);
 
-    for (struct changes_follower *f = changes->followers; f != NULL; f = next) {
-        next = f->next;
         f->gap(f, from, span);
     }
 }
 
 static void take_changes(struct changes *changes, struct feed_batch *batch)
 {
-    struct changes_follower *next;
     int64_t from = changes->seen + 1;
 
     if (batch->last_rev < from)
@@ -33,8 +32,10 @@ static void take_changes(struct changes *changes, struct feed_batch *batch)
         notify_gap(changes, from, known ? &batch->skipped : NULL);
         return;
     }
-    for (struct changes_follower *f = changes->followers; f != NULL; f = next) {
-        next = f->next;
+    LIST_FOR_EACH (link, &changes->followers) {
+        struct changes_follower *f =
+            container_of(link, struct changes_follower, link);
+
         f->batch(f, batch, from);
     }
 }
@@ -87,6 +88,7 @@ struct changes *changes_of(const struct rpc_call *call)
     changes->node = services->node;
     changes->rpc = call->shard;
     changes->subscriber.notify = notify_shard;
+    list_init(&changes->followers);
     local->changes = changes;
     /* Shards come by themselves, and the list is only closed when all are
      * gone. */
@@ -118,25 +120,17 @@ void changes_follow(struct changes *changes, struct changes_follower *follower)
     if (!changes->subscribed)
         feed_subscribe(node_feed(changes->node), &changes->subscriber);
     changes->subscribed = true;
-    if (changes->followers == NULL) {
+    if (list_is_empty(&changes->followers)) {
         (void)atomic_exchange(&changes->subscriber.wanted, true);
         changes->seen = mvcc_revision(node_mvcc(changes->node));
     }
-    follower->next = changes->followers;
-    follower->prev = &changes->followers;
-    if (follower->next != NULL)
-        follower->next->prev = &follower->next;
-    changes->followers = follower;
+    list_add_first(&changes->followers, &follower->link);
 }
 
 void changes_unfollow(struct changes *changes,
                       struct changes_follower *follower)
 {
-    *follower->prev = follower->next;
-    if (follower->next != NULL)
-        follower->next->prev = follower->prev;
-    follower->next = NULL;
-    follower->prev = NULL;
-    if (changes->followers == NULL)
+    list_remove(&follower->link);
+    if (list_is_empty(&changes->followers))
         atomic_store(&changes->subscriber.wanted, false);
 }

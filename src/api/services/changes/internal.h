@@ -6,17 +6,22 @@
 #include "services/range_index.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/map.h"
 
 /* All links of one range. Single keys are found by hash, ranges in a treap
  * ordered by (from, to), each node knowing the largest `to` below it. */
 struct range_group {
-    struct range_link *links;
-    struct range_group *hash_next; /* single keys */
-    struct range_group *left;      /* ranges */
-    struct range_group *right;
-    const struct range_group *farthest; /* has the subtree's largest end */
-    uint64_t priority;
-    uint32_t hash;
+    struct list links; /* never empty */
+    union {
+        struct map_node by_key; /* single keys */
+        struct {                /* ranges */
+            struct range_group *left;
+            struct range_group *right;
+            /* The group with the subtree's largest end. */
+            const struct range_group *farthest;
+            uint64_t priority;
+        };
+    };
     uint32_t key_len;
     uint32_t end_len;
     bool to_end;     /* key and all above */
@@ -24,12 +29,10 @@ struct range_group {
 };
 
 struct range_index {
-    struct range_group **keys;
-    size_t n_buckets; /* a power of two */
-    size_t n_keys;
+    struct map keys;
     struct range_group *root;
     struct prng prng;
-    uint32_t seed;
+    uint64_t seed; /* of `keys` */
 };
 
 static inline struct bytes group_key(const struct range_group *g)

@@ -2,6 +2,8 @@
  * keys are in a hash table and ranges in a treap. */
 #include "internal.h"
 
+#include "chorad/base/queue.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -10,7 +12,7 @@ struct range_index *range_index_new(uint64_t seed)
     struct range_index *index = mem_zalloc(sizeof(*index));
 
     index->prng.state = seed;
-    index->seed = (uint32_t)prng_next(&index->prng);
+    index->seed = prng_next(&index->prng);
     return index;
 }
 
@@ -26,60 +28,31 @@ static void free_tree(struct range_group *g)
 
 void range_index_free(struct range_index *index)
 {
+    struct map_node *next;
+
     if (index == NULL)
         return;
-    for (size_t i = 0; i < index->n_buckets; i++) {
-        while (index->keys[i] != NULL) {
-            struct range_group *g = index->keys[i];
-            index->keys[i] = g->hash_next;
-            free(g);
-        }
+    for (struct map_node *node = map_each(&index->keys, NULL); node != NULL;
+         node = next) {
+        next = map_each(&index->keys, node);
+        free(container_of(node, struct range_group, by_key));
     }
+    map_close(&index->keys);
     free_tree(index->root);
-    free(index->keys);
     free(index);
 }
 
-/* FNV-1a with a seed: clients choose the keys, and must not be able to choose
- * the bucket. */
-static uint32_t hash_single(const struct range_index *index, struct bytes key)
-{
-    uint32_t h = 2166136261u ^ index->seed;
-
-    for (size_t i = 0; i < key.len; i++)
-        h = (h ^ key.data[i]) * 16777619u;
-    return h ^ h >> 15;
-}
-
 static struct range_group *find_single(const struct range_index *index,
-                                       struct bytes key, uint32_t hash)
+                                       struct bytes key, uint64_t hash)
 {
-    if (index->n_keys == 0)
-        return NULL;
-    struct range_group *g = index->keys[hash & (index->n_buckets - 1)];
-    while (g != NULL && !(g->hash == hash && g->key_len == key.len &&
-                          memcmp(g->bytes, key.data, key.len) == 0))
-        g = g->hash_next;
-    return g;
-}
+    for (struct map_node *node = map_find(&index->keys, hash); node != NULL;
+         node = map_next(node)) {
+        struct range_group *g = container_of(node, struct range_group, by_key);
 
-/* It never shrinks: what was watched at once may be watched so again. */
-static void grow_keys(struct range_index *index)
-{
-    size_t n = index->n_buckets ? index->n_buckets * 2 : 64;
-    struct range_group **table = mem_zalloc(n * sizeof(struct range_group *));
-
-    for (size_t i = 0; i < index->n_buckets; i++) {
-        struct range_group *next;
-        for (struct range_group *g = index->keys[i]; g != NULL; g = next) {
-            next = g->hash_next;
-            g->hash_next = table[g->hash & (n - 1)];
-            table[g->hash & (n - 1)] = g;
-        }
+        if (g->key_len == key.len && memcmp(g->bytes, key.data, key.len) == 0)
+            return g;
     }
-    free(index->keys);
-    index->keys = table;
-    index->n_buckets = n;
+    return NULL;
 }
 
 /* One zero byte as the end means all keys from the first on (source: etcd's
@@ -96,6 +69,7 @@ static struct range_group *new_group(struct bytes key, struct bytes end)
     size_t end_len = to_end ? 0 : end.len;
     struct range_group *g = mem_zalloc(sizeof(*g) + key.len + end_len);
 
+    list_init(&g->links);
     g->key_len = (uint32_t)key.len;
     g->end_len = (uint32_t)end_len;
     g->to_end = to_end;
@@ -110,19 +84,13 @@ static struct range_group *new_group(struct bytes key, struct bytes end)
 static struct range_group *key_group(struct range_index *index,
                                      struct bytes key)
 {
-    uint32_t hash = hash_single(index, key);
+    uint64_t hash = map_hash(index->seed, key);
     struct range_group *g = find_single(index, key, hash);
 
     if (g != NULL)
         return g;
-    if (index->n_keys >= index->n_buckets)
-        grow_keys(index);
     g = new_group(key, bytes_of(NULL, 0));
-    g->hash = hash;
-    struct range_group **at = &index->keys[hash & (index->n_buckets - 1)];
-    g->hash_next = *at;
-    *at = g;
-    index->n_keys++;
+    map_add(&index->keys, &g->by_key, hash);
     return g;
 }
 
@@ -150,11 +118,7 @@ void range_index_add(struct range_index *index, struct bytes key,
         end.len == 0 ? key_group(index, key) : range_group(index, key, end);
 
     link->group = g;
-    link->next = g->links;
-    link->prev = &g->links;
-    if (link->next != NULL)
-        link->next->prev = &link->next;
-    g->links = link;
+    list_add_first(&g->links, &link->in_group);
 }
 
 static bool is_range_group(const struct range_group *g)
@@ -167,22 +131,14 @@ void range_index_remove(struct range_index *index, struct range_link *link)
 {
     struct range_group *g = link->group;
 
-    *link->prev = link->next;
-    if (link->next != NULL)
-        link->next->prev = link->prev;
+    list_remove(&link->in_group);
     link->group = NULL;
-    if (g->links != NULL)
+    if (!list_is_empty(&g->links))
         return;
-    if (is_range_group(g)) {
+    if (is_range_group(g))
         index->root = treap_remove(index->root, g);
-    } else {
-        struct range_group **at =
-            &index->keys[g->hash & (index->n_buckets - 1)];
-        while (*at != g)
-            at = &(*at)->hash_next;
-        *at = g->hash_next;
-        index->n_keys--;
-    }
+    else
+        map_remove(&index->keys, &g->by_key);
     free(g);
 }
 
@@ -215,17 +171,22 @@ static void gather(void *arg, const struct range_group *group)
     s->groups[s->n++] = (struct range_group *)(uintptr_t)group;
 }
 
-/* The next one is read first: a visit may remove the link that it is given. */
+/* The last visit may free the group, whose list head LIST_FOR_EACH would then read. */
 static void visit_links(struct range_group *g,
                         void (*visit)(void *arg, struct range_link *link),
                         void *arg)
 {
-    struct range_link *next;
+    struct list *next = g->links.next;
+    bool more;
 
-    for (struct range_link *link = g->links; link != NULL; link = next) {
-        next = link->next;
+    do {
+        struct range_link *link =
+            container_of(next, struct range_link, in_group);
+
+        next = next->next;
+        more = next != &g->links;
         visit(arg, link);
-    }
+    } while (more);
 }
 
 void range_index_match(const struct range_index *index, struct bytes key,
@@ -233,7 +194,7 @@ void range_index_match(const struct range_index *index, struct bytes key,
                        void *arg)
 {
     struct stabbed s = {.cap = STABBED_MAX};
-    struct range_group *g = find_single(index, key, hash_single(index, key));
+    struct range_group *g = find_single(index, key, map_hash(index->seed, key));
 
     s.groups = s.few;
     if (index->root != NULL)

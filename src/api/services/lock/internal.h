@@ -58,8 +58,8 @@ struct waiter {
     struct access access;     /* as of when it joined */
     struct wait_queue *queue; /* NULL: has left */
     bool pending;
-    bool waited; /* the candidate's key was not the first when it joined */
-    struct waiter_link link; /* of one of the queue's lists */
+    bool waited;      /* the candidate's key was not the first when it joined */
+    struct list link; /* of one of the queue's lists */
 };
 
 /* Adds the waiter to the queue of [prefix, end), which is copied. Fails like
@@ -79,22 +79,20 @@ struct wait_queues {
     struct changes_follower follower; /* while there are queues */
     struct access access; /* the first waiter's; each waiter is checked */
     struct range_index *index;
-    struct wait_queue *all;
-    struct wait_queue *unsettled;
+    struct list all;
+    struct list unsettled;
 };
 
 struct wait_queue {
     struct wait_queues *queues;
-    struct wait_queue *next; /* of all */
-    struct wait_queue **prev;
-    struct wait_queue *unsettled_next;  /* in the `unsettled` list */
-    struct wait_queue **unsettled_prev; /* NULL: not in that list */
+    struct list in_all;
+    struct list in_unsettled; /* or detached */
     struct range_link link;
     /* A waiter is linked to its key's entry in `keys`, or to one of the three lists. */
     struct key_order keys;
-    struct waiter_link *pending;
-    struct waiter_link *observers;
-    struct waiter_link *gone; /* candidates whose key was deleted */
+    struct list pending;
+    struct list observers;
+    struct list gone; /* candidates whose key was deleted */
     size_t waiters;
     int64_t scanned_rev;
     bool first_changed; /* observers are not yet notified */
@@ -104,7 +102,7 @@ struct wait_queue {
     struct queue_scan *scan;
 };
 
-static inline struct waiter *waiter_of(struct waiter_link *link)
+static inline struct waiter *waiter_of(const struct list *link)
 {
     return container_of(link, struct waiter, link);
 }

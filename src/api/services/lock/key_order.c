@@ -37,6 +37,7 @@ struct key_place *key_order_add(struct key_order *order, struct bytes key,
     struct key_place *place = mem_zalloc(sizeof(*place) + key.len);
     struct key_place *before = order->last;
 
+    list_init(&place->waiters);
     place->rev = rev;
     place->key_len = (uint32_t)key.len;
     memcpy(place->key, key.data, key.len);

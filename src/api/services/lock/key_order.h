@@ -2,29 +2,25 @@
 #ifndef CHORAD_SERVICES_LOCK_KEY_ORDER_H
 #define CHORAD_SERVICES_LOCK_KEY_ORDER_H
 
+#include "chorad/base/list.h"
 #include "chorad/base/map.h"
 #include "chorad/base/mem.h"
 
 #include <stdint.h>
-
-/* Embedded in a waiter. The user of the key_order maintains these lists. */
-struct waiter_link {
-    struct waiter_link *next;
-    struct waiter_link **prev;
-};
 
 /* One key. */
 struct key_place {
     struct key_place *next; /* created later */
     struct key_place *prev;
     struct map_node by_key;
-    struct waiter_link *waiters;
-    int64_t rev; /* of its creation */
+    struct list waiters; /* maintained by the user of the key_order */
+    int64_t rev;         /* of its creation */
     uint32_t key_len;
     uint8_t key[];
 };
 
-/* Zero it and set `seed`, which must be random because clients choose the keys. */
+/* Zero it and set `seed`, which must be random because clients choose the keys.
+ * It may be moved by assignment, so the order is not a struct list. */
 struct key_order {
     struct key_place *first;
     struct key_place *last;

@@ -208,8 +208,8 @@ static void scan_back(struct loop_task *task)
 /* Any will do: a call that is held keeps its shard. */
 static struct rpc_call *some_call(const struct wait_queue *queue)
 {
-    struct waiter_link *link =
-        queue->pending != NULL ? queue->pending : queue->observers;
+    struct list *link = list_first(
+        list_is_empty(&queue->pending) ? &queue->observers : &queue->pending);
 
     CHECK(link != NULL); /* without a waiter there is no queue */
     return waiter_of(link)->call;

@@ -29,20 +29,17 @@ static struct shared *encode_leader(const struct wait_queue *queue, int64_t rev,
     return message;
 }
 
-/* The next one is read first: an observer may leave when it is told. */
+/* An observer may leave inside its callback. */
 static void notify_observers(struct wait_queue *queue, struct waiter *only,
                              const struct queue_update *update)
 {
-    struct waiter_link *next;
-
     if (only != NULL) {
         only->update(only, update);
         return;
     }
-    for (struct waiter_link *link = queue->observers; link != NULL;
-         link = next) {
+    LIST_FOR_EACH (link, &queue->observers) {
         struct waiter *waiter = waiter_of(link);
-        next = link->next;
+
         waiter->update(waiter, update);
     }
 }
@@ -58,7 +55,7 @@ void wait_queue_notify_event(struct wait_queue *queue,
                                   .key_hash = queue->keys.first->by_key.hash};
 
     queue->first_changed = false;
-    if (queue->observers == NULL)
+    if (list_is_empty(&queue->observers))
         return;
     update.message = encode_leader(queue, event->rev, record);
     notify_observers(queue, NULL, &update);
@@ -94,8 +91,8 @@ static void fail_observers(struct wait_queue *queue, struct waiter *only,
         only->failed(only, err);
         return;
     }
-    while (queue->observers != NULL)
-        fail_observers(queue, waiter_of(queue->observers), err);
+    while (!list_is_empty(&queue->observers))
+        fail_observers(queue, waiter_of(queue->observers.next), err);
 }
 
 /* The store is ahead of what the queue knows. The key may be gone there: then
@@ -109,7 +106,7 @@ void wait_queue_notify(struct wait_queue *queue, struct waiter *only)
     struct mvcc_reader *reader = access_reader(&queue->queues->access);
     int err;
 
-    if (queue->observers == NULL || queue->scan != NULL)
+    if (list_is_empty(&queue->observers) || queue->scan != NULL)
         return;
     if (first == NULL) {
         notify_observers(queue, only, NULL);

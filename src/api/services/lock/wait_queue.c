@@ -14,37 +14,18 @@
 
 /* ---- lists of waiters ---- */
 
-static void put_waiter(struct waiter_link **list, struct waiter_link *link)
+static void move_waiters(struct list *from, struct list *to)
 {
-    link->next = *list;
-    link->prev = list;
-    if (link->next != NULL)
-        link->next->prev = &link->next;
-    *list = link;
-}
-
-static void take_waiter(struct waiter_link *link)
-{
-    *link->prev = link->next;
-    if (link->next != NULL)
-        link->next->prev = link->prev;
-    link->next = NULL;
-    link->prev = NULL;
-}
-
-static void move_waiters(struct waiter_link **from, struct waiter_link **to)
-{
-    while (*from != NULL) {
-        struct waiter_link *link = *from;
-        take_waiter(link);
-        put_waiter(to, link);
+    LIST_FOR_EACH (link, from) {
+        list_remove(link);
+        list_add_first(to, link);
     }
 }
 
 /* The queue is left before the callback: what it calls may join again. */
 static void remove_waiter(struct waiter *waiter)
 {
-    take_waiter(&waiter->link);
+    list_remove(&waiter->link);
     waiter->queue->waiters--;
     waiter->queue = NULL;
 }
@@ -73,6 +54,8 @@ static struct wait_queues *queues_of(const struct rpc_call *call,
         queues->follower.gap = queues_on_gap;
         queues->access = *access;
         queues->index = range_index_new(random_u64());
+        list_init(&queues->all);
+        list_init(&queues->unsettled);
         local->queues = queues;
     }
     return local->queues;
@@ -82,7 +65,7 @@ void wait_queues_close(struct wait_queues *queues)
 {
     if (queues == NULL)
         return;
-    CHECK(queues->all == NULL);
+    CHECK(list_is_empty(&queues->all));
     range_index_free(queues->index);
     free(queues);
 }
@@ -118,28 +101,17 @@ static struct wait_queue *new_queue(struct wait_queues *queues,
 {
     struct wait_queue *queue = mem_zalloc(sizeof(*queue));
 
-    if (queues->all == NULL)
+    if (list_is_empty(&queues->all))
         changes_follow(queues->changes, &queues->follower);
     queue->queues = queues;
     queue->keys.seed = random_u64();
-    queue->next = queues->all;
-    queue->prev = &queues->all;
-    if (queue->next != NULL)
-        queue->next->prev = &queue->next;
-    queues->all = queue;
+    list_init(&queue->pending);
+    list_init(&queue->observers);
+    list_init(&queue->gone);
+    list_init(&queue->in_unsettled);
+    list_add_first(&queues->all, &queue->in_all);
     range_index_add(queues->index, prefix, end, &queue->link);
     return queue;
-}
-
-static void end_unsettled(struct wait_queue *queue)
-{
-    if (queue->unsettled_prev == NULL)
-        return;
-    *queue->unsettled_prev = queue->unsettled_next;
-    if (queue->unsettled_next != NULL)
-        queue->unsettled_next->unsettled_prev = queue->unsettled_prev;
-    queue->unsettled_next = NULL;
-    queue->unsettled_prev = NULL;
 }
 
 /* A queue with a scan under way waits for it, and one whose waiters are being
@@ -150,14 +122,12 @@ static void free_if_unused(struct wait_queue *queue)
 
     if (queue->waiters > 0 || queue->busy || queue->scan != NULL)
         return;
-    end_unsettled(queue);
+    list_detach(&queue->in_unsettled);
     range_index_remove(queues->index, &queue->link);
-    *queue->prev = queue->next;
-    if (queue->next != NULL)
-        queue->next->prev = queue->prev;
+    list_remove(&queue->in_all);
     key_order_clear(&queue->keys);
     free(queue);
-    if (queues->all == NULL)
+    if (list_is_empty(&queues->all))
         changes_unfollow(queues->changes, &queues->follower);
 }
 
@@ -165,15 +135,8 @@ static void free_if_unused(struct wait_queue *queue)
 
 void wait_queue_unsettle(struct wait_queue *queue)
 {
-    struct wait_queues *queues = queue->queues;
-
-    if (queue->unsettled_prev != NULL)
-        return;
-    queue->unsettled_next = queues->unsettled;
-    queue->unsettled_prev = &queues->unsettled;
-    if (queue->unsettled_next != NULL)
-        queue->unsettled_next->unsettled_prev = &queue->unsettled_next;
-    queues->unsettled = queue;
+    if (list_is_empty(&queue->in_unsettled))
+        list_add_first(&queue->queues->unsettled, &queue->in_unsettled);
 }
 
 /* Either is enough: a scan may be ahead of the batches, and they go on behind
@@ -192,27 +155,26 @@ static void admit_waiter(struct wait_queue *queue, struct waiter *waiter)
 {
     struct key_place *place = key_order_find(&queue->keys, waiter->key);
 
-    take_waiter(&waiter->link);
+    list_remove(&waiter->link);
     waiter->pending = false;
     if (!is_candidate(waiter)) {
-        put_waiter(&queue->observers, &waiter->link);
+        list_add_first(&queue->observers, &waiter->link);
         wait_queue_notify(queue, waiter);
     } else if (place != NULL && place->rev == waiter->rev) {
         waiter->waited = waiter->waited || place != queue->keys.first;
-        put_waiter(&place->waiters, &waiter->link);
+        list_add_first(&place->waiters, &waiter->link);
     } else {
-        put_waiter(&queue->gone, &waiter->link);
+        list_add_first(&queue->gone, &waiter->link);
     }
 }
 
 static void admit_pending(struct wait_queue *queue)
 {
     int64_t rev = known_rev(queue);
-    struct waiter_link *next;
 
-    for (struct waiter_link *link = queue->pending; link != NULL; link = next) {
+    LIST_FOR_EACH (link, &queue->pending) {
         struct waiter *waiter = waiter_of(link);
-        next = link->next;
+
         if (waiter->rev <= rev)
             admit_waiter(queue, waiter);
     }
@@ -227,20 +189,21 @@ void wait_queue_settle(struct wait_queue *queue)
     }
     if (queue->scan == NULL)
         admit_pending(queue);
-    while (queue->gone != NULL) {
-        struct waiter *waiter = waiter_of(queue->gone);
+    while (!list_is_empty(&queue->gone)) {
+        struct waiter *waiter = waiter_of(queue->gone.next);
         remove_waiter(waiter);
         waiter->lost(waiter);
     }
     /* Looked up anew for each: a callback may have changed the queue. */
-    while (queue->keys.first != NULL && queue->keys.first->waiters != NULL) {
-        struct waiter *waiter = waiter_of(queue->keys.first->waiters);
+    while (queue->keys.first != NULL &&
+           !list_is_empty(&queue->keys.first->waiters)) {
+        struct waiter *waiter = waiter_of(queue->keys.first->waiters.next);
         remove_waiter(waiter);
         waiter->first(waiter);
     }
     queue->busy = false;
-    end_unsettled(queue);
-    if (queue->pending != NULL)
+    list_detach(&queue->in_unsettled);
+    if (!list_is_empty(&queue->pending))
         wait_queue_unsettle(queue);
     free_if_unused(queue);
 }
@@ -249,21 +212,15 @@ void wait_queue_settle(struct wait_queue *queue)
  * each is looked at once. */
 static void settle_all(struct wait_queues *queues)
 {
-    struct wait_queue *next;
-
-    for (struct wait_queue *queue = queues->unsettled; queue != NULL;
-         queue = next) {
-        next = queue->unsettled_next;
-        wait_queue_settle(queue);
-    }
+    LIST_FOR_EACH (link, &queues->unsettled)
+        wait_queue_settle(container_of(link, struct wait_queue, in_unsettled));
 }
 
 /* Observers stay: they are told again when the first key is known again. */
 void wait_queue_forget(struct wait_queue *queue)
 {
     for (struct key_place *p = queue->keys.first; p != NULL; p = p->next) {
-        for (struct waiter_link *link = p->waiters; link != NULL;
-             link = link->next)
+        LIST_FOR_EACH (link, &p->waiters)
             waiter_of(link)->pending = true;
         move_waiters(&p->waiters, &queue->pending);
     }
@@ -278,10 +235,10 @@ void wait_queue_remove(struct wait_queue *queue, struct key_place *place)
     key_order_remove(&queue->keys, place);
 }
 
-static void fail_waiters(struct waiter_link **list, int err)
+static void fail_waiters(struct list *list, int err)
 {
-    while (*list != NULL) {
-        struct waiter *waiter = waiter_of(*list);
+    while (!list_is_empty(list)) {
+        struct waiter *waiter = waiter_of(list->next);
         remove_waiter(waiter);
         waiter->failed(waiter, err);
     }
@@ -337,8 +294,10 @@ static void queues_on_gap(struct changes_follower *follower, int64_t from,
         container_of(follower, struct wait_queues, follower);
 
     (void)from;
-    for (struct wait_queue *queue = queues->all; queue != NULL;
-         queue = queue->next) {
+    LIST_FOR_EACH (link, &queues->all) {
+        struct wait_queue *queue =
+            container_of(link, struct wait_queue, in_all);
+
         if (span != NULL &&
             !range_link_overlaps(&queue->link, span->first, span->last))
             continue;
@@ -368,7 +327,7 @@ int wait_queue_join(struct waiter *waiter, struct bytes prefix,
     waiter->queue = queue;
     waiter->pending = true;
     queue->waiters++;
-    put_waiter(&queue->pending, &waiter->link);
+    list_add_first(&queue->pending, &waiter->link);
     if (fresh)
         wait_queue_read(queue);
     wait_queue_settle(queue);

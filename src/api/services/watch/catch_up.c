@@ -3,29 +3,18 @@
  * shard's other calls run in between. */
 #include "large.h"
 
-/* Behind are streams, each with those of its watchers: one that is over its
- * budget is passed over with all of them, which may be very many. */
-static void stream_falls_behind(struct watch_stream *stream)
-{
-    struct watch_shard *shard = stream->shard;
-
-    stream->behind_next = shard->behind;
-    stream->behind_prev = &shard->behind;
-    if (stream->behind_next != NULL)
-        stream->behind_next->behind_prev = &stream->behind_next;
-    shard->behind = stream;
-}
-
+/* Lagging watchers are listed by stream, so that a scan skips all watchers of a
+ * stream that is over its budget in one step. */
 void watch_fall_behind(struct watcher *watcher, int64_t next_rev)
 {
     struct watch_stream *stream = watcher->stream;
 
-    if (stream->behind == NULL)
-        stream_falls_behind(stream);
+    if (list_is_empty(&stream->behind))
+        list_add_first(&stream->shard->behind, &stream->behind_link);
     watcher->state = WATCHER_BEHIND;
     watcher->next_rev = next_rev;
-    watch_unlink(watcher);
-    watch_link(&stream->behind, watcher);
+    list_detach(&watcher->waiting);
+    list_add_first(&stream->behind, &watcher->waiting);
     metric_add(stream->shard->metrics.slow, 1);
 }
 
@@ -34,21 +23,19 @@ void watch_leave_behind(struct watcher *watcher)
     struct watch_stream *stream = watcher->stream;
 
     metric_add(stream->shard->metrics.slow, -1);
-    watch_unlink(watcher);
-    if (stream->behind != NULL)
+    list_detach(&watcher->waiting);
+    if (!list_is_empty(&stream->behind))
         return;
     stream->in_gap = false;
-    *stream->behind_prev = stream->behind_next;
-    if (stream->behind_next != NULL)
-        stream->behind_next->behind_prev = stream->behind_prev;
-    if (stream->shard->behind == NULL)
+    list_remove(&stream->behind_link);
+    if (list_is_empty(&stream->shard->behind))
         stream->shard->crowded = false;
 }
 
 /* In a turn of its own: other calls of the shard come in between. */
 void watch_schedule(struct watch_shard *shard)
 {
-    if (shard->catching_up || shard->behind == NULL)
+    if (shard->catching_up || list_is_empty(&shard->behind))
         return;
     shard->catching_up = true;
     shard->catch_up.run = watch_catch_up;
@@ -64,7 +51,7 @@ static void end_watcher(struct watcher *watcher, int64_t compacted)
 
     watch_leave_behind(watcher);
     watcher->state = WATCHER_DEAD;
-    watch_link(&watcher->stream->unsynced, watcher);
+    list_add_first(&watcher->stream->unsynced, &watcher->waiting);
     watch_response(watcher->stream, &response);
 }
 
@@ -92,12 +79,11 @@ static bool goes_on(const struct scan *scan, const struct choice *choice)
 static void choose_of_stream(struct scan *scan, struct watch_stream *stream,
                              int64_t compacted, struct choice *choice)
 {
-    struct watcher *next;
+    LIST_FOR_EACH (link, &stream->behind) {
+        struct watcher *w = watcher_of_waiting(link);
 
-    for (struct watcher *w = stream->behind;
-         w != NULL && goes_on(scan, choice) && !watch_over_budget(stream);
-         w = next) {
-        next = w->behind_next;
+        if (!goes_on(scan, choice) || watch_over_budget(stream))
+            break;
         choice->visited--;
         if (w->next_rev < compacted) {
             end_watcher(w, compacted);
@@ -116,13 +102,12 @@ static int64_t choose_watchers(struct scan *scan, struct choice choice)
 {
     struct watch_shard *shard = scan->shard;
     int64_t compacted = mvcc_compacted(node_mvcc(shard->node));
-    struct watch_stream *next;
     int64_t from = 0;
 
-    for (struct watch_stream *s = shard->behind;
-         s != NULL && goes_on(scan, &choice); s = next) {
-        next = s->behind_next;
-        choose_of_stream(scan, s, compacted, &choice);
+    LIST_FOR_EACH (link, &shard->behind) {
+        if (!goes_on(scan, &choice))
+            break;
+        choose_of_stream(scan, stream_of_behind(link), compacted, &choice);
     }
     for (size_t i = 0; i < scan->n_members; i++)
         if (from == 0 || scan->members[i]->next_rev < from)

@@ -87,9 +87,12 @@ static void send_live(struct watch_round *round)
 
 static void respond_progress(struct watch_shard *shard)
 {
-    for (struct watch_stream *s = shard->streams; s != NULL; s = s->next)
+    LIST_FOR_EACH (link, &shard->streams) {
+        struct watch_stream *s = container_of(link, struct watch_stream, link);
+
         if (s->progress_rev != 0)
             watch_respond_progress(s);
+    }
 }
 
 /* Live watchers that the gap may concern read the store from there on. The others stay
@@ -101,16 +104,19 @@ void watch_gap(struct changes_follower *follower, int64_t from,
         container_of(follower, struct watch_shard, follower);
     int64_t seen = shard->changes->seen;
 
-    for (struct watch_stream *s = shard->streams; s != NULL; s = s->next) {
-        for (size_t i = 0; i < s->n_buckets; i++) {
-            for (struct watcher *w = s->ids[i]; w != NULL; w = w->id_next) {
-                if (w->state != WATCHER_LIVE || w->next_rev > seen ||
-                    (span != NULL &&
-                     !range_link_overlaps(&w->link, span->first, span->last)))
-                    continue;
-                watch_fall_behind(w, w->next_rev > from ? w->next_rev : from);
-                s->in_gap = true;
-            }
+    LIST_FOR_EACH (link, &shard->streams) {
+        struct watch_stream *s = container_of(link, struct watch_stream, link);
+
+        for (struct map_node *node = map_each(&s->watchers, NULL); node != NULL;
+             node = map_each(&s->watchers, node)) {
+            struct watcher *w = watcher_of_node(node);
+
+            if (w->state != WATCHER_LIVE || w->next_rev > seen ||
+                (span != NULL &&
+                 !range_link_overlaps(&w->link, span->first, span->last)))
+                continue;
+            watch_fall_behind(w, w->next_rev > from ? w->next_rev : from);
+            s->in_gap = true;
         }
     }
     watch_schedule(shard);

@@ -21,6 +21,8 @@
 #include "services/watch.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/list.h"
+#include "chorad/base/map.h"
 #include "chorad/base/metrics.h"
 #include "chorad/grpc.h"
 
@@ -59,9 +61,9 @@ enum watcher_state { WATCHER_LIVE, WATCHER_BEHIND, WATCHER_DEAD };
 struct watcher {
     struct range_link link;
     struct watch_stream *stream;
-    struct watcher *id_next;     /* of the stream's table */
-    struct watcher *behind_next; /* of the stream's `behind` or `unsynced` */
-    struct watcher **behind_prev;
+    struct map_node by_id;
+    /* In the stream's `behind` or `unsynced`, or detached. */
+    struct list waiting;
     int64_t id;
     int64_t start_rev; /* as asked for; 0: from now on */
     int64_t next_rev;  /* nothing older is sent */
@@ -80,17 +82,13 @@ struct watcher {
 struct watch_stream {
     struct rpc_call *call;
     struct watch_shard *shard;
-    struct watch_stream *next;
-    struct watch_stream **prev;
-    struct watcher *behind;
+    struct list link; /* in the shard's `streams` */
+    struct list behind;
     /* Other watchers that may hold back a progress response: dead ones, and those that
      * were created with a future start revision. */
-    struct watcher *unsynced;
-    struct watch_stream *behind_next; /* in the shard's `behind` list */
-    struct watch_stream **behind_prev;
-    struct watcher **ids; /* hash table by id */
-    size_t n_buckets;
-    size_t n_watchers;
+    struct list unsynced;
+    struct list behind_link; /* in the shard's `behind`, while a watcher lags */
+    struct map watchers;     /* by id */
     int64_t next_id;
     int64_t progress_rev; /* a progress request waits for it; 0: none */
     uint64_t progress_due_ns;
@@ -139,8 +137,8 @@ struct watch_shard {
     struct changes_follower follower; /* while there are streams */
     struct mvcc_reader *reader;       /* made with the first watcher */
     struct range_index *index;
-    struct watch_stream *streams;
-    struct watch_stream *behind;
+    struct list streams;
+    struct list behind; /* streams with lagging watchers */
     struct watch_round round;
     struct watch_large *large; /* see large.h; NULL: none is being delivered */
     struct loop_task catch_up;
@@ -156,6 +154,21 @@ struct watch_shard {
     uint64_t seed; /* of the streams' tables */
     struct prng prng;
 };
+
+static inline struct watcher *watcher_of_node(const struct map_node *node)
+{
+    return container_of(node, struct watcher, by_id);
+}
+
+static inline struct watcher *watcher_of_waiting(const struct list *link)
+{
+    return container_of(link, struct watcher, waiting);
+}
+
+static inline struct watch_stream *stream_of_behind(const struct list *link)
+{
+    return container_of(link, struct watch_stream, behind_link);
+}
 
 /* ---- a shard's part (shard.c) ---- */
 
@@ -216,10 +229,6 @@ void watch_gap(struct changes_follower *follower, int64_t from,
                const struct mvcc_span *span);
 
 /* ---- progress (progress.c) ---- */
-
-/* Adds the watcher to one of its stream's lists, or removes it from the one it is in. */
-void watch_link(struct watcher **list, struct watcher *watcher);
-void watch_unlink(struct watcher *watcher);
 
 /* Responds to the stream's progress request, if that is possible now. */
 void watch_respond_progress(struct watch_stream *stream);

@@ -34,12 +34,16 @@ void watch_large_begin(struct watch_shard *shard, int64_t rev)
     large->rev = rev;
     large->has_prev = mvcc_compacted(node_mvcc(shard->node)) < rev;
     shard->large = large;
-    for (struct watch_stream *s = shard->behind; s != NULL;
-         s = s->behind_next) {
+    LIST_FOR_EACH (at, &shard->behind) {
+        struct watch_stream *s = stream_of_behind(at);
+
         if (watch_over_budget(s))
             continue;
-        for (struct watcher *w = s->behind; w != NULL; w = w->behind_next)
+        LIST_FOR_EACH (link, &s->behind) {
+            struct watcher *w = watcher_of_waiting(link);
+
             w->in_round = w->next_rev == rev;
+        }
     }
 }
 
@@ -64,9 +68,10 @@ static void end_large(struct watch_large *large, int64_t next_rev)
 {
     struct watch_shard *shard = large->shard;
 
-    for (struct watch_stream *s = shard->behind; s != NULL;
-         s = s->behind_next) {
-        for (struct watcher *w = s->behind; w != NULL; w = w->behind_next) {
+    LIST_FOR_EACH (at, &shard->behind) {
+        LIST_FOR_EACH (link, &stream_of_behind(at)->behind) {
+            struct watcher *w = watcher_of_waiting(link);
+
             if (w->in_round)
                 w->next_rev = next_rev;
             w->in_round = false;
@@ -203,7 +208,7 @@ int watch_large_step(struct watch_shard *shard)
 {
     struct watch_large *large = shard->large;
 
-    if (shard->behind == NULL) {
+    if (list_is_empty(&shard->behind)) {
         watch_large_drop(shard);
         return 0;
     }

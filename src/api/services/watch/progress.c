@@ -4,38 +4,20 @@
 
 #include "chorad/base/clock.h"
 
-void watch_link(struct watcher **list, struct watcher *watcher)
-{
-    watcher->behind_next = *list;
-    watcher->behind_prev = list;
-    if (watcher->behind_next != NULL)
-        watcher->behind_next->behind_prev = &watcher->behind_next;
-    *list = watcher;
-}
-
-void watch_unlink(struct watcher *watcher)
-{
-    if (watcher->behind_prev == NULL)
-        return;
-    *watcher->behind_prev = watcher->behind_next;
-    if (watcher->behind_next != NULL)
-        watcher->behind_next->behind_prev = watcher->behind_prev;
-    watcher->behind_next = NULL;
-    watcher->behind_prev = NULL;
-}
-
 /* All watchers have been sent everything up to what the shard has seen. Takes amortized
  * constant time, because a stream may have a million watchers. */
 static bool all_synced(struct watch_stream *stream)
 {
     int64_t seen = stream->shard->changes->seen;
 
-    while (stream->unsynced != NULL &&
-           stream->unsynced->state == WATCHER_LIVE &&
-           stream->unsynced->start_rev <= seen)
-        watch_unlink(stream->unsynced);
-    return stream->unsynced == NULL && stream->behind == NULL &&
-           stream->n_watchers > 0;
+    LIST_FOR_EACH (link, &stream->unsynced) {
+        const struct watcher *w = watcher_of_waiting(link);
+
+        if (w->state != WATCHER_LIVE || w->start_rev > seen)
+            return false;
+        list_detach(link);
+    }
+    return list_is_empty(&stream->behind) && stream->watchers.n > 0;
 }
 
 void watch_respond_progress(struct watch_stream *stream)
@@ -57,7 +39,9 @@ static void notify_bucket(struct watch_stream *stream, size_t bucket)
 {
     int64_t seen = stream->shard->changes->seen;
 
-    for (struct watcher *w = stream->ids[bucket]; w != NULL; w = w->id_next) {
+    for (struct map_node *node = stream->watchers.buckets[bucket]; node != NULL;
+         node = node->next) {
+        struct watcher *w = watcher_of_node(node);
         struct watch_response response = {.id = w->id, .revision = seen};
         if (!w->progress)
             continue;
@@ -83,7 +67,8 @@ static size_t notify_progress(struct watch_stream *stream, uint64_t now_ns,
                 now_ns + stream->shard->progress_interval_ns;
         }
         notify_bucket(stream, stream->progress_at);
-        stream->progress_at = (stream->progress_at + 1) % stream->n_buckets;
+        stream->progress_at =
+            (stream->progress_at + 1) % stream->watchers.n_buckets;
     }
     return n;
 }
@@ -95,13 +80,17 @@ static void run_progress_tick(struct loop_task *task)
     size_t left = WATCH_ROUND_MAX;
 
     atomic_store(&shard->ticking, false);
-    for (struct watch_stream *s = shard->streams; s != NULL && left > 0;
-         s = s->next)
+    LIST_FOR_EACH (link, &shard->streams) {
+        struct watch_stream *s = container_of(link, struct watch_stream, link);
+
         if (s->progress_count > 0 &&
             (s->progress_at > 0 || now_ns >= s->progress_due_ns))
             left -= notify_progress(s, now_ns, left);
-    if (left == 0)
-        watch_tick(shard);
+        if (left == 0) {
+            watch_tick(shard);
+            return;
+        }
+    }
 }
 
 void watch_tick(struct watch_shard *shard)

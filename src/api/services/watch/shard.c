@@ -39,6 +39,8 @@ static struct watch_shard *new_shard(const struct rpc_call *call)
     shard->prng.state = random_u64();
     shard->seed = prng_next(&shard->prng);
     shard->index = range_index_new(prng_next(&shard->prng));
+    list_init(&shard->streams);
+    list_init(&shard->behind);
     shard->follower.batch = watch_batch;
     shard->follower.gap = watch_gap;
     open_metrics(&shard->metrics);

@@ -7,7 +7,6 @@
 #include "services/access.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/map.h"
 #include "chorad/codec.h"
 #include "rpc.pb-c.h"
 
@@ -17,51 +16,27 @@
 /* ---- watchers by id ---- */
 
 /* Clients may choose the ids, and mustn't choose the bucket with them. */
-static struct watcher **bucket_of(const struct watch_stream *stream, int64_t id)
+static uint64_t watcher_hash(const struct watch_stream *stream, int64_t id)
 {
-    uint64_t hash = map_hash(stream->shard->seed, bytes_of(&id, sizeof(id)));
-
-    return &stream->ids[(size_t)hash & (stream->n_buckets - 1)];
+    return map_hash(stream->shard->seed, bytes_of(&id, sizeof(id)));
 }
 
 static struct watcher *find_watcher(const struct watch_stream *stream,
                                     int64_t id)
 {
-    if (stream->n_buckets == 0)
-        return NULL;
-    struct watcher *w = *bucket_of(stream, id);
-    while (w != NULL && w->id != id)
-        w = w->id_next;
-    return w;
-}
+    struct map_node *node =
+        map_find(&stream->watchers, watcher_hash(stream, id));
 
-static void grow_ids(struct watch_stream *stream)
-{
-    struct watcher **old = stream->ids;
-    size_t old_n = stream->n_buckets;
-
-    stream->n_buckets = old_n > 0 ? old_n * 2 : 4;
-    stream->ids = mem_zalloc(stream->n_buckets * sizeof(struct watcher *));
-    for (size_t i = 0; i < old_n; i++) {
-        struct watcher *next;
-        for (struct watcher *w = old[i]; w != NULL; w = next) {
-            struct watcher **at = bucket_of(stream, w->id);
-            next = w->id_next;
-            w->id_next = *at;
-            *at = w;
-        }
-    }
-    free(old);
+    for (; node != NULL; node = map_next(node))
+        if (watcher_of_node(node)->id == id)
+            return watcher_of_node(node);
+    return NULL;
 }
 
 static void insert_watcher(struct watch_stream *stream, struct watcher *watcher)
 {
-    if (stream->n_watchers >= stream->n_buckets)
-        grow_ids(stream);
-    struct watcher **at = bucket_of(stream, watcher->id);
-    watcher->id_next = *at;
-    *at = watcher;
-    stream->n_watchers++;
+    map_add(&stream->watchers, &watcher->by_id,
+            watcher_hash(stream, watcher->id));
     metric_add(stream->shard->metrics.watchers, 1);
 }
 
@@ -73,13 +48,13 @@ static void free_watcher(struct watcher *watcher)
         watch_large_forget(watcher);
     if (watcher->state == WATCHER_BEHIND)
         watch_leave_behind(watcher);
-    watch_unlink(watcher);
+    list_detach(&watcher->waiting);
     if (watcher->progress) {
         stream->progress_count--;
         atomic_fetch_sub(&stream->shard->progress_watchers, 1);
     }
     range_index_remove(stream->shard->index, &watcher->link);
-    stream->n_watchers--;
+    map_remove(&stream->watchers, &watcher->by_id);
     metric_add(stream->shard->metrics.watchers, -1);
     free(watcher);
 }
@@ -172,6 +147,7 @@ static struct watcher *new_watcher(struct watch_stream *stream,
     struct watcher *watcher = mem_zalloc(sizeof(*watcher));
 
     watcher->stream = stream;
+    list_init(&watcher->waiting);
     watcher->id = req->watch_id ? req->watch_id : free_id(stream);
     watcher->start_rev = req->start_revision;
     watcher->first = watcher->last = WATCH_NOBODY;
@@ -228,7 +204,7 @@ static void create_watcher(struct watch_stream *stream,
         watcher->next_rev = current + 1;
     } else if (watcher->start_rev > shard->changes->seen) {
         watcher->next_rev = watcher->start_rev;
-        watch_link(&stream->unsynced, watcher);
+        list_add_first(&stream->unsynced, &watcher->waiting);
     } else {
         watch_fall_behind(watcher, watcher->start_rev);
         watch_schedule(shard);
@@ -247,10 +223,6 @@ static void cancel_watcher(struct watch_stream *stream, int64_t id)
     /* Nothing is answered for an id that isn't there, as in etcd. */
     if (watcher == NULL)
         return;
-    struct watcher **at = bucket_of(stream, id);
-    while (*at != watcher)
-        at = &(*at)->id_next;
-    *at = watcher->id_next;
     free_watcher(watcher);
     watch_response(stream, &response);
 }
@@ -302,15 +274,13 @@ static void open_stream(struct rpc_call *call)
     struct watch_shard *shard = watch_shard_of(call);
     struct watch_stream *stream = mem_zalloc(sizeof(*stream));
 
-    if (shard->streams == NULL)
+    if (list_is_empty(&shard->streams))
         changes_follow(shard->changes, &shard->follower);
     stream->call = call;
     stream->shard = shard;
-    stream->next = shard->streams;
-    stream->prev = &shard->streams;
-    if (stream->next != NULL)
-        stream->next->prev = &stream->next;
-    shard->streams = stream;
+    list_init(&stream->behind);
+    list_init(&stream->unsynced);
+    list_add_first(&shard->streams, &stream->link);
     call->state = stream;
     metric_add(shard->metrics.streams, 1);
 }
@@ -331,14 +301,12 @@ static void free_stream(struct watch_stream *stream)
 {
     struct watch_shard *shard = stream->shard;
 
-    *stream->prev = stream->next;
-    if (stream->next != NULL)
-        stream->next->prev = stream->prev;
-    if (shard->streams == NULL)
+    list_remove(&stream->link);
+    if (list_is_empty(&shard->streams))
         changes_unfollow(shard->changes, &shard->follower);
     metric_add(shard->metrics.streams, -1);
     rpc_release(stream->call);
-    free(stream->ids);
+    map_close(&stream->watchers);
     free(stream);
 }
 
@@ -348,17 +316,13 @@ static void end_stream(struct loop_task *task)
 {
     struct watch_stream *stream = container_of(task, struct watch_stream, end);
 
-    for (size_t n = 0; n < WATCH_END_MAX && stream->n_watchers > 0; n++) {
-        struct watcher **bucket = &stream->ids[stream->emptied++];
+    for (size_t n = 0; n < WATCH_END_MAX && stream->watchers.n > 0; n++) {
+        struct map_node **bucket = &stream->watchers.buckets[stream->emptied++];
 
-        while (*bucket != NULL) {
-            struct watcher *watcher = *bucket;
-
-            *bucket = watcher->id_next;
-            free_watcher(watcher);
-        }
+        while (*bucket != NULL)
+            free_watcher(watcher_of_node(*bucket));
     }
-    if (stream->n_watchers > 0)
+    if (stream->watchers.n > 0)
         rpc_post(stream->shard->rpc, task);
     else
         free_stream(stream);
