@@ -84,10 +84,14 @@ func (b *bench) machine() []string {
 			runtime.NumCPU(), memory/1e6, strings.TrimSpace(string(kernel)),
 			disk(b.dir), syncTime(b.dir)),
 		fmt.Sprintf("chorad %s; %s; %s; benchmark of etcd 3.6; %s",
-			said("git", "-C", b.root, "describe", "--always", "--dirty"),
+			b.commit(),
 			said(b.tool("etcd"), "--version"), runtime.Version(),
 			said("h2load", "--version")),
 	}
+}
+
+func (b *bench) commit() string {
+	return said("git", "-C", b.root, "describe", "--always", "--dirty")
 }
 
 // busy is the processor time spent by everyone, and by this program and what

@@ -197,19 +197,27 @@ func (b *bench) keep(all results, w work, program string, rep int,
 	}
 }
 
-func (b *bench) report(all results, failures map[string]string,
-	share float64) string {
+func (b *bench) repetitions() int {
+	if slices.ContainsFunc(b.works, func(w work) bool { return !w.once }) {
+		return b.reps
+	}
+	return 1
+}
+
+// conditions describes the machine and the run.
+func (b *bench) conditions(share float64) string {
 	var t strings.Builder
 	for _, line := range b.machine() {
 		fmt.Fprintf(&t, "- %s\n", line)
 	}
-	reps := 1
-	if slices.ContainsFunc(b.works, func(w work) bool { return !w.once }) {
-		reps = b.reps
-	}
 	fmt.Fprintf(&t, "- %s; %d repetitions, medians; the load generators run "+
 		"on the same cores; other programs took %.0f %% of the CPU time\n",
-		b.began.UTC().Format("2006-01-02"), reps, share*100)
+		b.began.UTC().Format("2006-01-02"), b.repetitions(), share*100)
+	return t.String()
+}
+
+func (b *bench) report(all results, failures map[string]string) string {
+	var t strings.Builder
 	if limit := b.overload.memoryLimitMB; limit > 0 {
 		fmt.Fprintf(&t, "- each member is limited to %d MB of memory\n", limit)
 	}
@@ -336,8 +344,9 @@ func (b *bench) main(parent, document string) int {
 	raiseFiles()
 	before := busyNow()
 	all, failures := b.run(ctx)
-	report := b.report(all, failures, others(before, busyNow()))
-	fmt.Print(report)
+	share := others(before, busyNow())
+	report := b.report(all, failures)
+	fmt.Print(b.conditions(share), report)
 	for what, reason := range failures {
 		fmt.Fprintf(os.Stderr, "failed: %s: %s\n", what, reason)
 	}
@@ -346,7 +355,8 @@ func (b *bench) main(parent, document string) int {
 		return 1
 	}
 	if document != "" {
-		err := errors.Join(write(document, b.section(), report), b.draw(document, all))
+		err := errors.Join(write(document, b.section(), b.forManual(report, share)),
+			b.draw(document, all))
 		if err != nil {
 			fmt.Fprintln(os.Stderr, "error:", err)
 			return 1
