@@ -179,6 +179,20 @@ int file_write_atomic(const char *path, const void *data, size_t len,
     return err < 0 ? err : sync_parent_dir(path, msg);
 }
 
+int file_rename_durably(const char *from, const char *to, struct errmsg *msg)
+{
+    if (rename(from, to) != 0)
+        return err_errno(msg, errno, "rename %s", from);
+    return sync_parent_dir(to, msg);
+}
+
+int file_remove_durably(const char *path, struct errmsg *msg)
+{
+    int err = file_remove_tree(path, msg);
+
+    return err < 0 ? err : sync_parent_dir(path, msg);
+}
+
 /* Names are in the directory, not in the file: a file's own fsync doesn't make
  * them last. */
 int file_sync_dir(const char *path, struct errmsg *msg)

@@ -42,10 +42,17 @@ int file_make_dirs(const char *path, struct errmsg *msg);
  * durable. */
 int file_sync_dir(const char *path, struct errmsg *msg);
 
+/* Renames `from`, then syncs the directory that contains `to`. Both names must be in
+ * that directory. */
+int file_rename_durably(const char *from, const char *to, struct errmsg *msg);
+
 /* Removes a file, or a directory recursively, without following symbolic links.
  * Succeeds if `path` does not exist. A file system that is mounted below `path`
  * is an error, and keeps its contents. */
 int file_remove_tree(const char *path, struct errmsg *msg);
+
+/* Calls file_remove_tree, then syncs the parent directory, which must exist. */
+int file_remove_durably(const char *path, struct errmsg *msg);
 
 /* Frees the blocks of a durably unlinked file in small steps with pauses,
  * because freeing a large file at once stalls other writes to the file system.

@@ -319,6 +319,27 @@ static void test_another_name_keeps_the_contents(void **state)
     free(path);
 }
 
+static void test_rename_and_remove_durably(void **state)
+{
+    struct fixture *f = *state;
+    char *from = mem_strdup(in(f, "from"));
+    struct errmsg msg;
+
+    assert_int_equal(file_rename_durably(from, in(f, "to"), &msg),
+                     ERR_NOTFOUND);
+    assert_non_null(strstr(msg.text, from));
+    assert_int_equal(file_make_dirs(in(f, "from/inner"), &msg), 0);
+    assert_int_equal(file_rename_durably(from, in(f, "to"), &msg), 0);
+    assert_true(file_exists(in(f, "to/inner")));
+    assert_int_equal(file_remove_durably(in(f, "to"), &msg), 0);
+    assert_false(file_exists(in(f, "to")));
+    assert_int_equal(file_remove_durably(in(f, "to"), &msg), 0);
+    /* The sync fails, because the parent is gone. */
+    assert_int_equal(file_remove_durably(in(f, "to/inner"), &msg),
+                     ERR_NOTFOUND);
+    free(from);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -330,6 +351,7 @@ int main(void)
         TEST(test_make_dirs),
         TEST(test_relative_names),
         TEST(test_remove_tree),
+        TEST(test_rename_and_remove_durably),
         TEST(test_dissolve),
         TEST(test_remove_slowly),
         TEST(test_another_name_keeps_the_contents),
