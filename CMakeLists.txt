@@ -95,7 +95,8 @@ chorad_module(feed mvcc base)
 
 # The formats and rules that both a member and the commands use to protect a cluster.
 chorad_group(ops)
-chorad_module(identity base)
+chorad_module(data_dir)
+chorad_module(identity data_dir base)
 chorad_module(recovery identity json)
 chorad_module(doctor json base m)
 chorad_module(filter base PkgConfig::ZSTD DIR backup/filter)
@@ -103,12 +104,12 @@ chorad_module(objstore curl_client base PkgConfig::OPENSSL PkgConfig::EXPAT
   DIR backup/objstore)
 chorad_module(backup raft base PkgConfig::OPENSSL DIR backup/format)
 chorad_module(backup_io backup objstore DIR backup/io)
-chorad_module(replay backup_io filter apply snapshot DIR backup/replay)
+chorad_module(replay backup_io filter apply snapshot data_dir DIR backup/replay)
 
 # The engine drives Raft and reaches the other parts only through hooks; node connects
 # them.
 chorad_group(node)
-chorad_module(import snapshot wal raft cluster json)
+chorad_module(import data_dir snapshot wal raft cluster json)
 chorad_module(node_engine request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
 chorad_module(node_domain apply feed

@@ -45,7 +45,6 @@
 #include <stdbool.h>
 #include <stdint.h>
 
-#define IDENTITY_FILE "identity"
 #define IDENTITY_MEMBERS_MAX 64
 #define IDENTITY_TEXT_MAX 4096
 

@@ -19,7 +19,6 @@
 struct import_config {
     const char *data_dir;
     const char *wal_dir;
-    const char *kv_dir;  /* the store's directory; it need not exist */
     const char *version; /* of chorad, for README.chorad */
 };
 

@@ -24,11 +24,6 @@
 #include "chorad/base/err.h"
 #include "chorad/identity.h"
 
-/* In <data-dir>/member: the plan that the next startup carries out, and the last one
- * that was carried out. */
-#define RECOVERY_PENDING_FILE "recovery.pending"
-#define RECOVERY_DONE_FILE "recovery.done"
-
 #define RECOVERY_FILE_MAX ((size_t)2 << 20)
 #define RECOVERY_MEMBERS_MAX IDENTITY_MEMBERS_MAX
 #define RECOVERY_NAME_MAX 64

@@ -125,10 +125,6 @@ struct wal_contents {
  * that entry. */
 void wal_contents_close(struct wal_contents *contents);
 
-/* The member's WAL directory: `wal_dir`, or the default in `data_dir` if that is NULL
- * or empty. The caller frees it. */
-char *wal_dir_path(const char *data_dir, const char *wal_dir);
-
 /* Sets *exists to whether the directory contains a segment. A missing directory gives
  * false. An unreadable one is an error, because it may contain a WAL. */
 int wal_exists(const char *dir, bool *exists, struct errmsg *msg);

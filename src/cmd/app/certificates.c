@@ -7,6 +7,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/units.h"
+#include "chorad/data_dir.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -124,8 +125,8 @@ static int open_auto(struct certificates *s, const struct config_tls *tls,
 
     if (err < 0)
         return err;
-    s->auto_dir =
-        mem_printf("%s/fixtures/%s", s->config->data_dir, s->kind->folder);
+    s->auto_dir = mem_printf("%s/" DATA_FIXTURES "/%s", s->config->data_dir,
+                             s->kind->folder);
     s->auto_cert = mem_printf("%s/cert.pem", s->auto_dir);
     s->auto_key = mem_printf("%s/key.pem", s->auto_dir);
     s->settings.cert_file = s->auto_cert;

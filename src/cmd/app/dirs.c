@@ -5,6 +5,7 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/data_dir.h"
 
 #include <dirent.h>
 #include <stdlib.h>
@@ -15,11 +16,11 @@ static bool is_own_name(const char *name)
 {
     static const char *const own[] = {".",
                                       "..",
-                                      "member",
-                                      "README.chorad",
-                                      "README.chorad.tmp",
-                                      "lost",
-                                      "rejoin.pending"};
+                                      DATA_MEMBER,
+                                      DATA_README,
+                                      (DATA_README ".tmp"),
+                                      DATA_NAME_LOST,
+                                      DATA_REJOIN_PENDING};
 
     for (size_t i = 0; i < sizeof(own) / sizeof(own[0]); i++) {
         if (strcmp(name, own[i]) == 0)
@@ -31,15 +32,13 @@ static bool is_own_name(const char *name)
 /* The log may lie there, too. */
 static bool is_wal_dir(const struct config *config, const char *name)
 {
-    char *path = mem_printf("%s/%s", config->data_dir, name);
+    struct data_path path = data_path(config->data_dir, name);
     struct stat here;
     struct stat wal;
-    bool same = config->wal_dir[0] != '\0' && stat(path, &here) == 0 &&
-                stat(config->wal_dir, &wal) == 0 && here.st_dev == wal.st_dev &&
-                here.st_ino == wal.st_ino;
 
-    free(path);
-    return same;
+    return config->wal_dir[0] != '\0' && stat(path.text, &here) == 0 &&
+           stat(config->wal_dir, &wal) == 0 && here.st_dev == wal.st_dev &&
+           here.st_ino == wal.st_ino;
 }
 
 static void name_strange_files(const struct config *config)
@@ -65,31 +64,26 @@ static void name_strange_files(const struct config *config)
 /* Without this check, the member would found an empty cluster. */
 static void refuse_unfinished_restore(const struct config *config)
 {
-    char *unfinished = mem_printf("%s/member.tmp", config->data_dir);
-    char *member = mem_printf("%s/member", config->data_dir);
+    struct data_path unfinished = data_path(config->data_dir, DATA_NEW);
 
-    if (file_exists(unfinished) && !file_exists(member))
+    if (file_exists(unfinished.text) &&
+        !file_exists(data_path(config->data_dir, DATA_MEMBER).text))
         log_fatal("the data directory holds an unfinished restore; run the "
                   "restore again, or remove this path to start without data",
-                  LOG_STR("path", unfinished));
-    free(unfinished);
-    free(member);
+                  LOG_STR("path", unfinished.text));
 }
 
 void app_check_dirs(const struct config *config)
 {
-    static const char *const below[] = {"", "/member", "/member/snap",
-                                        "/member/kv", "/member/wal"};
+    static const char *const below[] = {DATA_MEMBER, DATA_SNAP, (DATA_STORE),
+                                        DATA_WAL};
     size_t n = sizeof(below) / sizeof(below[0]);
 
     refuse_unfinished_restore(config);
     name_strange_files(config);
-    for (size_t i = 0; i < n; i++) {
-        char *path = mem_printf("%s%s", config->data_dir, below[i]);
-
-        file_check_dir_mode(path);
-        free(path);
-    }
+    file_check_dir_mode(config->data_dir);
+    for (size_t i = 0; i < n; i++)
+        file_check_dir_mode(data_path(config->data_dir, below[i]).text);
     if (config->wal_dir[0] != '\0')
         file_check_dir_mode(config->wal_dir);
 }

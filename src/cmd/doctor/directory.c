@@ -5,9 +5,8 @@
 #include "chorad/base/file.h"
 #include "chorad/base/file_system.h"
 #include "chorad/cluster.h"
+#include "chorad/data_dir.h"
 #include "cmd/check.h"
-
-#include <stdlib.h>
 
 /* The check has already reported a bucket that cannot be read. */
 static void read_stored_state(struct store *store,
@@ -57,11 +56,7 @@ static void add_directory(const struct place *place,
 
 static bool is_etcd_directory(const char *data_dir)
 {
-    char *db = mem_printf("%s/member/snap/db", data_dir);
-    bool exists = file_exists(db);
-
-    free(db);
-    return exists;
+    return file_exists(data_path(data_dir, DATA_ETCD_DB).text);
 }
 
 int doctor_collect_directory(const struct options *options,

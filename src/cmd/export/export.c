@@ -4,6 +4,7 @@
 #include "cmd/offline.h"
 
 #include "chorad/base/file.h"
+#include "chorad/data_dir.h"
 #include "chorad/identity.h"
 #include "chorad/raft.h"
 
@@ -22,10 +23,9 @@ struct export
     const struct options *options;
     struct place place;
     struct wal_contents log;
-    char *dir; /* <to>/member.tmp */
     struct progress_meter meter;
     /* The database's file. */
-    char *path;
+    struct data_path path;
     int fd;
     uint8_t *buffer;
     size_t filled;
@@ -40,7 +40,7 @@ static int flush_image(struct export *e)
     int err = file_write_all(e->fd, e->buffer, e->filled, e->msg);
 
     e->filled = 0;
-    return err < 0 ? err_wrap(e->msg, err, "%s", e->path) : 0;
+    return err < 0 ? err_wrap(e->msg, err, "%s", e->path.text) : 0;
 }
 
 static int append_image(void *arg, struct bytes bytes)
@@ -58,7 +58,7 @@ static int append_image(void *arg, struct bytes bytes)
     if (bytes.len > BUFFER_BYTES) {
         int err = file_write_all(e->fd, bytes.data, bytes.len, e->msg);
 
-        return err < 0 ? err_wrap(e->msg, err, "%s", e->path) : 0;
+        return err < 0 ? err_wrap(e->msg, err, "%s", e->path.text) : 0;
     }
     memcpy(e->buffer + e->filled, bytes.data, bytes.len);
     e->filled += bytes.len;
@@ -100,9 +100,9 @@ static int write_database(struct export *e)
 
     /* O_EXCL: the directory was made for this, and no file of another process
      * is overwritten. */
-    e->fd = open(e->path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    e->fd = open(e->path.text, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
     if (e->fd < 0)
-        return err_errno(e->msg, errno, "%s", e->path);
+        return err_errno(e->msg, errno, "%s", e->path.text);
     e->buffer = mem_alloc(BUFFER_BYTES);
     tool_progress_meter(&e->meter, e->options, "exporting");
     err = read_exported_store(e);
@@ -110,9 +110,9 @@ static int write_database(struct export *e)
         err = flush_image(e);
     progress_meter_end(&e->meter);
     if (err == 0 && fsync(e->fd) != 0)
-        err = err_errno(e->msg, errno, "%s", e->path);
+        err = err_errno(e->msg, errno, "%s", e->path.text);
     if (close(e->fd) != 0 && err == 0)
-        err = err_errno(e->msg, errno, "%s", e->path);
+        err = err_errno(e->msg, errno, "%s", e->path.text);
     free(e->buffer);
     return err;
 }
@@ -141,9 +141,9 @@ static int write_exported_log(struct export *e, uint64_t applied)
         start->index == 0 ? NULL
                           : raft_snapshot_new(start->index, start->term,
                                               &start->conf_state, NULL);
-    char *dir = mem_printf("%s/wal", e->dir);
+    struct data_path dir = data_path(e->options->to, DATA_NEW_WAL);
     struct new_log log = {
-        .dir = dir,
+        .dir = dir.text,
         .metadata = e->log.metadata,
         .before = snapshot,
         .entries = e->log.entries,
@@ -156,7 +156,6 @@ static int write_exported_log(struct export *e, uint64_t applied)
         log.hard_state.commit = applied;
     err = new_log_write(&log, e->msg);
     raft_snapshot_unref(snapshot);
-    free(dir);
     return err;
 }
 
@@ -164,18 +163,17 @@ static int write_exported_log(struct export *e, uint64_t applied)
  * directory over again. */
 static int export_identity(struct export *e)
 {
-    char *from = mem_printf("%s/" IDENTITY_FILE, e->place.wal_dir);
-    char *to = mem_printf("%s/wal/" IDENTITY_FILE, e->dir);
+    struct data_path from = data_path(e->place.wal_dir, DATA_NAME_IDENTITY);
+    struct data_path to =
+        data_path(e->options->to, DATA_NEW_WAL "/" DATA_NAME_IDENTITY);
     struct buf text = {0};
-    int err = file_read(from, IDENTITY_TEXT_MAX, &text, e->msg);
+    int err = file_read(from.text, IDENTITY_TEXT_MAX, &text, e->msg);
 
     if (err == 0)
-        err = file_write_atomic(to, text.data, text.len, 0600, e->msg);
+        err = file_write_atomic(to.text, text.data, text.len, 0600, e->msg);
     else if (err == ERR_NOTFOUND)
         err = 0;
     buf_close(&text);
-    free(to);
-    free(from);
     return err;
 }
 
@@ -183,12 +181,12 @@ static int export_identity(struct export *e)
 
 static int export_all(struct export *e)
 {
-    char *snap = mem_printf("%s/snap", e->dir);
+    struct data_path snap = data_path(e->options->to, DATA_NEW_SNAP);
     uint64_t applied;
     uint64_t term;
     int err;
 
-    e->path = mem_printf("%s/db", snap);
+    e->path = data_path(e->options->to, DATA_NEW_ETCD_DB);
     store_consistent_index(e->place.store, &applied, &term);
     /* Before anything is made: entries between log and store would be lost, and
      * etcd would start all the same. */
@@ -196,13 +194,13 @@ static int export_all(struct export *e)
     if (err == 0)
         err = place_prepare(e->options->to, e->msg);
     if (err == 0)
-        err = file_make_dirs(snap, e->msg);
+        err = file_make_dirs(snap.text, e->msg);
     if (err == 0)
         err = write_database(e);
     if (err == 0)
         /* Each level before the one above it, the name that makes it valid
          * last. */
-        err = file_sync_dir(snap, e->msg);
+        err = file_sync_dir(snap.text, e->msg);
     if (err == 0)
         err = write_exported_log(e, applied);
     if (err == 0)
@@ -210,9 +208,7 @@ static int export_all(struct export *e)
     if (err == 0)
         err = place_finish(e->options->to, e->msg);
     if (err < 0)
-        (void)file_remove_tree(e->dir, NULL);
-    free(snap);
-    free(e->path);
+        (void)file_remove_tree(data_path(e->options->to, DATA_NEW).text, NULL);
     return err;
 }
 
@@ -226,11 +222,8 @@ int export_run(const struct options *options)
         err = err_set(&msg, ERR_INVALID, "--to is required");
     if (err == 0)
         err = wal_read(e.place.wal_dir, NULL, &e.log, &msg);
-    if (err == 0) {
-        e.dir = mem_printf("%s/member.tmp", options->to);
+    if (err == 0)
         err = export_all(&e);
-        free(e.dir);
-    }
     if (err == 0)
         (void)printf("exported member %" PRIx64 " of cluster %" PRIx64
                      ": start etcd 3.7 with --data-dir %s\n",

@@ -13,6 +13,7 @@
 #include "chorad/base/log.h"
 #include "chorad/cluster.h"
 #include "chorad/config.h"
+#include "chorad/data_dir.h"
 #include "chorad/identity.h"
 #include "chorad/mvcc.h"
 #include "chorad/raft.h"
@@ -23,7 +24,6 @@
 #include <string.h>
 
 #define TERM 1
-#define WAL_DIR_FILE "wal-dir"
 
 struct restore {
     const struct options *options;
@@ -34,7 +34,6 @@ struct restore {
     uint64_t own_id;
     uint64_t cluster_id;
     char *data_dir;
-    char *tmp;
     const struct restore_source *source;
     struct restore_edits edits;
     struct errmsg *msg;
@@ -226,10 +225,11 @@ static int edit_store(const struct restore *r, struct store *store)
 
 static int build_restored_store(struct restore *r)
 {
-    char *dir = mem_printf("%s/kv", r->tmp);
-    struct store_config config = {.dir = dir};
+    struct data_path tmp = data_path(r->data_dir, DATA_NEW);
+    struct data_path dir = data_path(r->data_dir, DATA_NEW_STORE);
+    struct store_config config = {.dir = dir.text};
     struct store *store;
-    int err = r->source->build(r->source->arg, r->tmp, &r->edits, r->msg);
+    int err = r->source->build(r->source->arg, tmp.text, &r->edits, r->msg);
 
     if (err == 0)
         err = store_open(&config, &store, r->msg);
@@ -239,10 +239,9 @@ static int build_restored_store(struct restore *r)
     }
     /* Marks the store as restored, so that it never starts on another WAL. */
     if (err == 0)
-        err = identity_write_file(dir, &(struct identity){0}, r->msg);
+        err = identity_write_file(dir.text, &(struct identity){0}, r->msg);
     if (err < 0)
-        (void)file_remove_tree(r->tmp, NULL);
-    free(dir);
+        (void)file_remove_tree(tmp.text, NULL);
     return err;
 }
 
@@ -301,17 +300,15 @@ static int write_first_log(const struct restore *r, const char *dir)
 /* The note is written before the WAL. It is stale once the directory has a member. */
 static bool is_interrupted_in(const struct restore *r, const char *wal_dir)
 {
-    char *note = mem_printf("%s/" WAL_DIR_FILE, r->tmp);
-    char *member = mem_printf("%s/member", r->data_dir);
+    struct data_path note = data_path(r->data_dir, DATA_NEW_RESTORE_NOTE);
+    struct data_path member = data_path(r->data_dir, DATA_MEMBER);
     struct buf noted = {0};
-    bool interrupted =
-        !file_exists(member) && file_read(note, 4096, &noted, NULL) == 0 &&
-        bytes_cmp(bytes_of(noted.data, noted.len), bytes_of_string(wal_dir)) ==
-            0;
+    bool interrupted = !file_exists(member.text) &&
+                       file_read(note.text, 4096, &noted, NULL) == 0 &&
+                       bytes_cmp(bytes_of(noted.data, noted.len),
+                                 bytes_of_string(wal_dir)) == 0;
 
     buf_close(&noted);
-    free(member);
-    free(note);
     return interrupted;
 }
 
@@ -319,51 +316,45 @@ static bool is_interrupted_in(const struct restore *r, const char *wal_dir)
  * The directory itself may exist, because it is often a mount point. */
 static int clear_wal_dir(const struct restore *r, const char *dir)
 {
-    char *identity = mem_printf("%s/" IDENTITY_FILE, dir);
+    struct data_path identity = data_path(dir, DATA_NAME_IDENTITY);
     bool has_wal = false;
     int err = 0;
 
     if (is_interrupted_in(r, dir)) {
-        err = file_remove_tree(identity, r->msg);
+        err = file_remove_tree(identity.text, r->msg);
         if (err == 0)
             err = wal_remove(dir, r->msg);
     }
     if (err == 0)
         err = wal_exists(dir, &has_wal, r->msg);
-    if (err == 0 && (has_wal || file_exists(identity)))
+    if (err == 0 && (has_wal || file_exists(identity.text)))
         err =
             err_set(r->msg, ERR_EXISTS,
                     "wal-dir \"%s\" exists and holds a member's %s, which "
                     "does not belong to the restored data; stop the member, "
                     "move the directory's contents away and repeat the command",
                     dir, has_wal ? "WAL" : "identity file");
-    free(identity);
     return err;
 }
 
 static int note_wal_dir(const struct restore *r, const char *dir)
 {
-    char *file = mem_printf("%s/" WAL_DIR_FILE, r->tmp);
-    int err = file_write_atomic(file, dir, strlen(dir), 0600, r->msg);
-
-    free(file);
-    return err;
+    return file_write_atomic(data_path(r->data_dir, DATA_NEW_RESTORE_NOTE).text,
+                             dir, strlen(dir), 0600, r->msg);
 }
 
 /* ---- all of it ---- */
 
 static int make_within(struct restore *r)
 {
-    char *dir = mem_printf("%s/wal", r->tmp);
     int err = place_prepare(r->data_dir, r->msg);
 
     if (err == 0)
         err = build_restored_store(r);
     if (err == 0)
-        err = write_first_log(r, dir);
+        err = write_first_log(r, data_path(r->data_dir, DATA_NEW_WAL).text);
     if (err == 0)
         err = place_finish(r->data_dir, r->msg);
-    free(dir);
     return err;
 }
 
@@ -371,7 +362,7 @@ static int make_within(struct restore *r)
  * the store gets its name. */
 static int make_elsewhere(struct restore *r, const char *wal_dir)
 {
-    char *note = mem_printf("%s/member/" WAL_DIR_FILE, r->data_dir);
+    struct data_path note = data_path(r->data_dir, DATA_RESTORE_NOTE);
     /* First, as the note that says whose log it is lies in what place_prepare
      * removes. */
     int err = clear_wal_dir(r, wal_dir);
@@ -387,8 +378,7 @@ static int make_elsewhere(struct restore *r, const char *wal_dir)
     if (err == 0)
         err = place_finish(r->data_dir, r->msg);
     if (err == 0)
-        (void)file_remove_tree(note, NULL);
-    free(note);
+        (void)file_remove_tree(note.text, NULL);
     return err;
 }
 
@@ -411,7 +401,6 @@ static void close_restore(struct restore *r)
     free(r->members);
     free(r->ids);
     free(r->data_dir);
-    free(r->tmp);
     config_close(&r->config);
 }
 
@@ -441,7 +430,6 @@ int restore_member(const struct options *options,
     int err;
 
     r.data_dir = restore_data_dir(options);
-    r.tmp = mem_printf("%s/member.tmp", r.data_dir);
     err = read_settings(&r);
     if (err == 0) {
         name_members(&r);

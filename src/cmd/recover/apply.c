@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include "chorad/base/file.h"
+#include "chorad/data_dir.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -26,14 +27,13 @@ static int read_plan_file(const char *path, struct recovery_plan *plan,
 static bool was_carried_out(const char *data_dir,
                             const struct recovery_report *chosen)
 {
-    char *path = mem_printf("%s/member/" RECOVERY_DONE_FILE, data_dir);
+    struct data_path path = data_path(data_dir, DATA_RECOVERY_DONE);
     struct recovery_plan *done = mem_zalloc(sizeof(*done));
     struct errmsg msg = {""};
-    bool same = read_plan_file(path, done, &msg) == 0 &&
+    bool same = read_plan_file(path.text, done, &msg) == 0 &&
                 recovery_same_report(&done->reports[done->chosen], chosen);
 
     free(done);
-    free(path);
     return same;
 }
 
@@ -72,37 +72,35 @@ static int check_plan_fits(const struct recovery_report *chosen,
 static void keep_pending_revision(const char *data_dir,
                                   struct recovery_plan *plan)
 {
-    char *path = mem_printf("%s/member/" RECOVERY_PENDING_FILE, data_dir);
+    struct data_path path = data_path(data_dir, DATA_RECOVERY_PENDING);
     struct recovery_plan *pending = mem_zalloc(sizeof(*pending));
     const struct recovery_report *chosen = &plan->reports[plan->chosen];
     struct errmsg msg = {""};
 
-    if (chosen->member_count == 1 && read_plan_file(path, pending, &msg) == 0 &&
+    if (chosen->member_count == 1 &&
+        read_plan_file(path.text, pending, &msg) == 0 &&
         pending->new_revision >= chosen->revision)
         plan->new_revision = pending->new_revision;
     free(pending);
-    free(path);
 }
 
 /* The command often runs as root, and the member as the owner of its directory. */
 static int leave_plan(const char *data_dir, const struct recovery_plan *plan,
                       struct errmsg *msg)
 {
-    char *dir = mem_printf("%s/member", data_dir);
-    char *path = mem_printf("%s/" RECOVERY_PENDING_FILE, dir);
+    struct data_path dir = data_path(data_dir, DATA_MEMBER);
+    struct data_path path = data_path(data_dir, DATA_RECOVERY_PENDING);
     struct buf text = {0};
     struct stat owner;
     int err;
 
     recovery_format_plan(plan, &text);
-    err = file_write_atomic(path, text.data, text.len, 0644, msg);
+    err = file_write_atomic(path.text, text.data, text.len, 0644, msg);
     if (err == 0 && geteuid() == 0 &&
-        (stat(dir, &owner) != 0 ||
-         lchown(path, owner.st_uid, owner.st_gid) != 0))
-        err = err_errno(msg, errno, "changing the owner of %s", path);
+        (stat(dir.text, &owner) != 0 ||
+         lchown(path.text, owner.st_uid, owner.st_gid) != 0))
+        err = err_errno(msg, errno, "changing the owner of %s", path.text);
     buf_close(&text);
-    free(path);
-    free(dir);
     return err;
 }
 
@@ -110,18 +108,17 @@ static int confirm_plan(const struct options *options,
                         const struct recovery_plan *plan, struct errmsg *msg)
 {
     const char *dir = options->data_dir;
-    char *pending = mem_printf("%s/member/" RECOVERY_PENDING_FILE, dir);
+    struct data_path pending = data_path(dir, DATA_RECOVERY_PENDING);
     int err = options->confirm ? leave_plan(dir, plan, msg) : 0;
 
     if (err == 0 && !options->confirm)
         (void)puts("Dry run: nothing was changed. To recover, repeat the "
                    "command with --confirm.");
-    if (err == 0 && file_exists(pending))
+    if (err == 0 && file_exists(pending.text))
         (void)printf("Recovery is confirmed. Start this member with its usual "
                      "settings to carry it out.\nTo cancel before that, delete "
                      "%s.\n",
-                     pending);
-    free(pending);
+                     pending.text);
     return err;
 }
 

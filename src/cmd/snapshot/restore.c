@@ -3,7 +3,7 @@
 
 #include "cmd/restore.h"
 
-#include <stdlib.h>
+#include "chorad/data_dir.h"
 
 struct snapshot_restore {
     const struct options *options;
@@ -29,16 +29,16 @@ static int build_from_image(void *arg, const char *dir,
                             struct restore_edits *edits, struct errmsg *msg)
 {
     const struct snapshot_restore *r = arg;
-    char *kv_dir = mem_printf("%s/kv", dir);
+    struct data_path kv_dir = data_path(dir, DATA_NAME_STORE);
     struct progress_meter meter;
-    struct snapshot_build build = {r->image.file, kv_dir, tool_report, &meter};
+    struct snapshot_build build = {r->image.file, kv_dir.text, tool_report,
+                                   &meter};
     struct snapshot_info info;
     int err;
 
     tool_progress_meter(&meter, r->options, "restoring");
     err = snapshot_build(&build, &info, msg);
     progress_meter_end(&meter);
-    free(kv_dir);
     edits->bump_by = r->options->bump_revision;
     return err;
 }

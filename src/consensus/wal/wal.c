@@ -306,10 +306,3 @@ err_after_wal:
     free_wal(wal);
     return err;
 }
-
-char *wal_dir_path(const char *data_dir, const char *wal_dir)
-{
-    return wal_dir != NULL && wal_dir[0] != '\0'
-               ? mem_strdup(wal_dir)
-               : mem_printf("%s/member/wal", data_dir);
-}

@@ -15,14 +15,14 @@
 
 #define RECEIVED ".snap.db"
 
-char *import_db_path(const struct import_config *config)
+static char *import_db_path(const struct import_config *config)
 {
-    return mem_printf("%s/member/snap/db", config->data_dir);
+    return mem_strdup(data_path(config->data_dir, DATA_ETCD_DB).text);
 }
 
 static char *received_path(const struct import_config *config, uint64_t index)
 {
-    return mem_printf("%s/member/snap/%016" PRIx64 RECEIVED, config->data_dir,
+    return mem_printf("%s/" DATA_SNAP "/%016" PRIx64 RECEIVED, config->data_dir,
                       index);
 }
 
@@ -30,8 +30,7 @@ static char *received_path(const struct import_config *config, uint64_t index)
  * on disk. */
 bool import_db_received(const struct import_config *config)
 {
-    char *dir = mem_printf("%s/member/snap", config->data_dir);
-    DIR *d = opendir(dir);
+    DIR *d = opendir(data_path(config->data_dir, DATA_SNAP).text);
     const struct dirent *entry;
     bool found = false;
 
@@ -43,7 +42,6 @@ bool import_db_received(const struct import_config *config)
     }
     if (d != NULL)
         (void)closedir(d);
-    free(dir);
     return found;
 }
 

@@ -131,7 +131,7 @@ int import_history(const struct import_config *config,
                    const struct wal_contents *log, uint64_t index, bool older,
                    struct membership *m, struct errmsg *msg)
 {
-    char *dir = mem_printf("%s/member/snap", config->data_dir);
+    struct data_path dir = data_path(config->data_dir, DATA_SNAP);
     uint64_t before = log->snapshot.index + 1;
     struct snap_name name = {0};
     int err = ERR_NOTFOUND;
@@ -140,10 +140,11 @@ int import_history(const struct import_config *config,
     if (log->snapshot.index == 0)
         err = replay_changes(log, index, m, msg);
     /* From the newest on: each one damaged costs some more of the log. */
-    while (err < 0 && err != ERR_UNSUPPORTED && find_name(dir, before, &name) &&
+    while (err < 0 && err != ERR_UNSUPPORTED &&
+           find_name(dir.text, before, &name) &&
            (older || name.index == log->snapshot.index)) {
         membership_close(m);
-        err = read_snap_file(dir, &name, m, msg);
+        err = read_snap_file(dir.text, &name, m, msg);
         if (err == 0)
             err = apply_from(config, &name, log, index, m, msg);
         if (err < 0)
@@ -152,6 +153,5 @@ int import_history(const struct import_config *config,
                      LOG_STR("error", msg->text));
         before = name.index;
     }
-    free(dir);
     return err;
 }

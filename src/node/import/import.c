@@ -6,14 +6,14 @@
 #include "chorad/base/log.h"
 #include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
 struct import {
     const struct import_config *config;
-    char *tmp; /* where the store is built */
-    char *old; /* where one that is replaced goes */
+    struct data_path kv;
+    struct data_path tmp; /* where the store is built */
+    struct data_path old; /* where one that is replaced goes */
     struct wal_contents log;
     struct database db;
 };
@@ -51,7 +51,7 @@ static int read_log(struct import *t, struct errmsg *msg)
         return err;
     if (!exists)
         return err_set(msg, ERR_CORRUPT,
-                       "found a database in %s/member/snap but no WAL in %s: "
+                       "found a database in %s/" DATA_SNAP " but no WAL in %s: "
                        "set --wal-dir to the WAL's location, or restore the "
                        "database with chorad snapshot restore",
                        t->config->data_dir, t->config->wal_dir);
@@ -84,19 +84,10 @@ static int find_history(struct import *t, struct membership *m,
  * builds it again, so it doesn't matter that an old one has to go first. */
 static int move_in(struct import *t, struct errmsg *msg)
 {
-    const char *kv = t->config->kv_dir;
-    char *member = mem_printf("%s/member", t->config->data_dir);
-    int err = 0;
-
     /* Aside, not removed: a rename is there at once, whatever the size. */
-    if (rename(kv, t->old) != 0 && errno != ENOENT)
-        err = err_errno(msg, errno, "rename %s", kv);
-    else if (rename(t->tmp, kv) != 0)
-        err = err_errno(msg, errno, "rename %s", t->tmp);
-    if (err == 0)
-        err = file_sync_dir(member, msg);
-    free(member);
-    return err;
+    if (rename(t->kv.text, t->old.text) != 0 && errno != ENOENT)
+        return err_errno(msg, errno, "rename %s", t->kv.text);
+    return file_rename_durably(t->tmp.text, t->kv.text, msg);
 }
 
 static int import_database(struct import *t, struct errmsg *msg)
@@ -107,7 +98,7 @@ static int import_database(struct import *t, struct errmsg *msg)
     uint64_t began = clock_mono_ns();
     /* What a crash has left half built. Not before the database is locked: else
      * it may be what another start is building. */
-    int err = file_remove_tree(t->tmp, msg);
+    int err = file_remove_tree(t->tmp.text, msg);
 
     if (err == 0)
         err = find_history(t, &members, &history, msg);
@@ -119,12 +110,12 @@ static int import_database(struct import *t, struct errmsg *msg)
              LOG_U64("index", info->index),
              LOG_STR("storage-version", info->version));
     if (err == 0)
-        err = import_convert(&t->db, t->tmp, &t->log, history, msg);
+        err = import_convert(&t->db, t->tmp.text, &t->log, history, msg);
     if (err == 0)
         err = move_in(t, msg);
     membership_close(&members);
     if (err < 0)
-        (void)file_remove_tree(t->tmp, NULL);
+        (void)file_remove_tree(t->tmp.text, NULL);
     else
         log_info("imported the etcd database", LOG_STR("path", t->db.path),
                  LOG_NS("took", clock_mono_ns() - began));
@@ -161,18 +152,18 @@ static int begins_anew(const struct import_config *config, bool *anew,
 
 /* With a store of ours etcd's database is the past, unless etcd has gone on with
  * it: then it has applied more. */
-static int inspect_directory(const struct import_config *config,
-                             const char *own, struct found *found,
-                             struct errmsg *msg)
+static int inspect_directory(const struct import *t, const char *own,
+                             struct found *found, struct errmsg *msg)
 {
+    const struct import_config *config = t->config;
     bool anew = false;
     int err = 0;
 
-    found->store = file_exists(config->kv_dir);
+    found->store = file_exists(t->kv.text);
     found->received = import_db_received(config);
     found->own = file_exists(own);
     if (found->store && (found->own || found->received)) {
-        err = store_index(config->kv_dir, &found->store_index, msg);
+        err = store_index(t->kv.text, &found->store_index, msg);
         found->own = found->own && import_db_index(own) > found->store_index;
     } else if (found->own) {
         err = begins_anew(config, &anew, msg);
@@ -183,15 +174,14 @@ static int inspect_directory(const struct import_config *config,
 
 static int import_if_needed(struct import *t, struct errmsg *msg)
 {
-    char *own = import_db_path(t->config);
+    struct data_path own = data_path(t->config->data_dir, DATA_ETCD_DB);
     struct found found = {.store = false};
-    int err = inspect_directory(t->config, own, &found, msg);
+    int err = inspect_directory(t, own.text, &found, msg);
 
     if (err == 0 && (found.own || found.received))
         err = take_if_newer(t, &found, msg);
-    if (err == 0 && file_exists(own))
-        import_note(t->config, own, t->db.path != NULL && !t->db.received);
-    free(own);
+    if (err == 0 && file_exists(own.text))
+        import_note(t->config, own.text, t->db.path != NULL && !t->db.received);
     return err;
 }
 
@@ -199,8 +189,9 @@ int import_run(const struct import_config *config, struct errmsg *msg)
 {
     struct import t = {
         .config = config,
-        .tmp = mem_printf("%s.tmp", config->kv_dir),
-        .old = mem_printf("%s.old", config->kv_dir),
+        .kv = data_path(config->data_dir, DATA_STORE),
+        .tmp = data_path(config->data_dir, DATA_STORE_TMP),
+        .old = data_path(config->data_dir, DATA_STORE_OLD),
         .db = {.fd = -1},
     };
     int err = import_if_needed(&t, msg);
@@ -208,12 +199,10 @@ int import_run(const struct import_config *config, struct errmsg *msg)
     /* Also what earlier starts were ended before they could remove. None is at
      * it any more, or this one would have found the database locked. */
     if (err == 0)
-        err = file_remove_tree(t.tmp, msg);
+        err = file_remove_tree(t.tmp.text, msg);
     if (err == 0)
-        err = file_remove_tree(t.old, msg);
+        err = file_remove_tree(t.old.text, msg);
     import_db_close(&t.db);
     wal_contents_close(&t.log);
-    free(t.tmp);
-    free(t.old);
     return err;
 }

@@ -12,6 +12,7 @@
 #define CHORAD_IMPORT_INTERNAL_H
 
 #include "chorad/cluster.h"
+#include "chorad/data_dir.h"
 #include "chorad/import.h"
 #include "chorad/snapshot.h"
 #include "chorad/wal.h"
@@ -43,8 +44,6 @@ uint64_t import_db_index(const char *path);
 int import_db_unused(const struct import_config *config, bool *unused,
                      struct errmsg *msg);
 
-/* Returns the path of etcd's own database. The caller frees it. */
-char *import_db_path(const struct import_config *config);
 /* Returns whether there is a .snap.db file, a snapshot from the leader. */
 bool import_db_received(const struct import_config *config);
 

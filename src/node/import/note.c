@@ -9,8 +9,6 @@
 #include <string.h>
 #include <unistd.h>
 
-#define NOTE "README.chorad"
-
 static const char note[] =
     "This data directory now belongs to chorad.\n\n"
     "chorad %s imported it from etcd.\n\n"
@@ -62,20 +60,17 @@ static void write_file(const struct import_config *config, const char *path,
 void import_note(const struct import_config *config, const char *path,
                  bool taken)
 {
-    char *file = mem_printf("%s/" NOTE, config->data_dir);
+    struct data_path file = data_path(config->data_dir, DATA_README);
     struct snapshot_info info;
     bool empty;
     int err = read_info(path, &info, &empty);
 
     /* A server that could not begin has left it. */
-    if (empty) {
-        free(file);
+    if (empty)
         return;
-    }
     log_info("this directory was imported from etcd, whose database is no "
              "longer updated; to return to etcd, use chorad export",
-             LOG_STR("database", path), LOG_STR("note", file));
-    if ((taken || !file_exists(file)) && err == 0)
-        write_file(config, file, &info);
-    free(file);
+             LOG_STR("database", path), LOG_STR("note", file.text));
+    if ((taken || !file_exists(file.text)) && err == 0)
+        write_file(config, file.text, &info);
 }

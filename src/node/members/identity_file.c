@@ -7,6 +7,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/data_dir.h"
 
 #include <stdlib.h>
 
@@ -23,12 +24,11 @@ static uint64_t random_id(void)
 static int write_identity(const struct members *members,
                           const struct identity *identity, struct errmsg *msg)
 {
-    char *kv_dir = mem_printf("%s/member/kv", members->config->data_dir);
+    struct data_path kv_dir = data_path(members->config->data_dir, DATA_STORE);
     int err = identity_write_file(members->wal_dir, identity, msg);
 
     if (err == 0)
-        (void)identity_write_file(kv_dir, identity, NULL);
-    free(kv_dir);
+        (void)identity_write_file(kv_dir.text, identity, NULL);
     return err;
 }
 
@@ -94,16 +94,9 @@ void members_save_identity_later(struct members *members)
 
 int members_drop_identity(const char *wal_dir, struct errmsg *msg)
 {
-    char *path = mem_printf("%s/" IDENTITY_FILE, wal_dir);
-    int err = 0;
+    struct data_path path = data_path(wal_dir, DATA_NAME_IDENTITY);
 
-    if (file_exists(path)) {
-        err = file_remove_tree(path, msg);
-        if (err == 0)
-            err = file_sync_dir(wal_dir, msg);
-    }
-    free(path);
-    return err;
+    return file_exists(path.text) ? file_remove_durably(path.text, msg) : 0;
 }
 
 int members_mark_wal_lost(const char *wal_dir, uint64_t member_id,

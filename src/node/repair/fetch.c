@@ -8,6 +8,7 @@
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
+#include "chorad/data_dir.h"
 #include "progress.h"
 
 #include <inttypes.h>
@@ -26,7 +27,7 @@ struct repair {
     uv_loop_t *loop;
     uv_timer_t timer;
     struct peers *peers;
-    char *snap_dir;
+    struct data_path snap_dir;
     void (*done)(void *arg, int err);
     void *arg;
 
@@ -55,7 +56,6 @@ static void free_repair(struct repair *repair)
 {
     cluster_list_close(&repair->sources);
     buf_close(&repair->request);
-    free(repair->snap_dir);
     free(repair);
 }
 
@@ -293,7 +293,7 @@ static void open_repair_transport(struct repair *repair)
     const struct repair_target *target = &repair->target;
     struct buf identity = {0};
 
-    repair->snap_dir = repair_path(target->config, "snap");
+    repair->snap_dir = data_path(target->config->data_dir, DATA_SNAP);
     repair->peers = peers_open(&(struct peers_config){
         .loop = repair->loop,
         .member_id = target->log.metadata.node_id,
@@ -306,7 +306,7 @@ static void open_repair_transport(struct repair *repair)
         .election_ms = target->config->election_ms,
         .read_timeout_ms = target->config->peer_read_timeout_ms,
         .write_timeout_ms = target->config->peer_write_timeout_ms,
-        .snap_dir = repair->snap_dir,
+        .snap_dir = repair->snap_dir.text,
         .routes = routes,
         .received = ignore_message,
         .received_all = ignore_event,

@@ -10,35 +10,24 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/units.h"
+#include "chorad/data_dir.h"
 
-#include <errno.h>
 #include <fcntl.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
 
-#define PEERS "repair/peers"
-#define MARKER "repair/pending"
-#define DONE "repair/done"
-#define HISTORY "repair/history"
 #define FILE_MAX_BYTES ((size_t)4 << 20)
 #define DAY_S 86400
 
-char *repair_path(const struct node_config *config, const char *name)
-{
-    return mem_printf("%s/member/%s", config->data_dir, name);
-}
-
 uint64_t repair_free_bytes(const struct node_config *config)
 {
-    char *dir = repair_path(config, "snap");
-    int fd = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    struct data_path dir = data_path(config->data_dir, DATA_SNAP);
+    int fd = open(dir.text, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
     uint64_t bytes = fd >= 0 ? file_free_bytes(fd) : UINT64_MAX;
 
     if (fd >= 0)
         (void)close(fd);
-    free(dir);
     return bytes;
 }
 
@@ -46,114 +35,88 @@ uint64_t repair_free_bytes(const struct node_config *config)
 static struct buf read_repair_file(const struct node_config *config,
                                    const char *name)
 {
-    char *path = repair_path(config, name);
     struct buf text = {0};
 
-    (void)file_read(path, FILE_MAX_BYTES, &text, NULL);
-    free(path);
+    (void)file_read(data_path(config->data_dir, name).text, FILE_MAX_BYTES,
+                    &text, NULL);
     return text;
 }
 
 static int write_repair_file(const struct node_config *config, const char *name,
                              struct bytes text, struct errmsg *msg)
 {
-    char *dir = repair_path(config, "repair");
-    char *path = repair_path(config, name);
-    int err = file_make_dirs(dir, msg);
+    struct data_path path = data_path(config->data_dir, name);
+    int err =
+        file_make_dirs(data_path(config->data_dir, DATA_REPAIR).text, msg);
 
-    if (err == 0)
-        err = file_write_atomic(path, text.data, text.len, 0600, msg);
-    free(path);
-    free(dir);
-    return err;
+    return err < 0
+               ? err
+               : file_write_atomic(path.text, text.data, text.len, 0600, msg);
 }
 
 static bool repair_file_exists(const struct node_config *config,
                                const char *name)
 {
-    char *path = repair_path(config, name);
-    bool exists = file_exists(path);
-
-    free(path);
-    return exists;
+    return file_exists(data_path(config->data_dir, name).text);
 }
 
 bool repair_is_pending(const struct node_config *config)
 {
-    return config->repair_limit > 0 && repair_file_exists(config, MARKER);
+    return config->repair_limit > 0 &&
+           repair_file_exists(config, DATA_REPAIR_PENDING);
 }
 
 bool repair_is_done(const struct node_config *config)
 {
-    return repair_file_exists(config, DONE);
+    return repair_file_exists(config, DATA_REPAIR_DONE);
 }
 
 int repair_write_marker(const struct node_config *config, const char *reason,
                         struct errmsg *msg)
 {
-    return write_repair_file(config, MARKER, bytes_of_string(reason), msg);
+    return write_repair_file(config, DATA_REPAIR_PENDING,
+                             bytes_of_string(reason), msg);
 }
 
 static int remove_repair_file(const struct node_config *config,
                               const char *name, struct errmsg *msg)
 {
-    char *dir = repair_path(config, "repair");
-    char *path = repair_path(config, name);
-    int err = 0;
+    struct data_path path = data_path(config->data_dir, name);
 
-    if (file_exists(path)) {
-        err = file_remove_tree(path, msg);
-        if (err == 0)
-            err = file_sync_dir(dir, msg);
-    }
-    free(path);
-    free(dir);
-    return err;
+    return file_exists(path.text) ? file_remove_durably(path.text, msg) : 0;
 }
 
 int repair_remove_marker(const struct node_config *config, struct errmsg *msg)
 {
-    return remove_repair_file(config, MARKER, msg);
+    return remove_repair_file(config, DATA_REPAIR_PENDING, msg);
 }
 
 int repair_forget_done(const struct node_config *config, struct errmsg *msg)
 {
-    return remove_repair_file(config, DONE, msg);
-}
-
-static int rename_in(const struct node_config *config, const char *dir_name,
-                     const char *from_name, const char *to_name,
-                     struct errmsg *msg)
-{
-    char *dir = repair_path(config, dir_name);
-    char *from = repair_path(config, from_name);
-    char *to = repair_path(config, to_name);
-    int err = rename(from, to) == 0 ? file_sync_dir(dir, msg)
-                                    : err_errno(msg, errno, "rename %s", from);
-
-    free(to);
-    free(from);
-    free(dir);
-    return err;
+    return remove_repair_file(config, DATA_REPAIR_DONE, msg);
 }
 
 int repair_mark_done(const struct node_config *config, struct errmsg *msg)
 {
-    return rename_in(config, "repair", MARKER, DONE, msg);
+    return file_rename_durably(
+        data_path(config->data_dir, DATA_REPAIR_PENDING).text,
+        data_path(config->data_dir, DATA_REPAIR_DONE).text, msg);
 }
 
 int repair_undo_rename(const struct node_config *config, struct errmsg *msg)
 {
-    if (!repair_file_exists(config, MARKER) ||
-        repair_file_exists(config, "kv") ||
-        !repair_file_exists(config, "kv.damaged"))
+    if (!repair_file_exists(config, DATA_REPAIR_PENDING) ||
+        repair_file_exists(config, DATA_STORE) ||
+        !repair_file_exists(config, DATA_STORE_DAMAGED))
         return 0;
-    return rename_in(config, "", "kv.damaged", "kv", msg);
+    return file_rename_durably(
+        data_path(config->data_dir, DATA_STORE_DAMAGED).text,
+        data_path(config->data_dir, DATA_STORE).text, msg);
 }
 
 struct cluster_list repair_read_peers(const struct node_config *config)
 {
-    struct buf text = read_repair_file(config, PEERS);
+    struct buf text = read_repair_file(config, DATA_REPAIR_PEERS);
     struct cluster_list peers = {0};
 
     if (text.len > 0 &&
@@ -166,13 +129,14 @@ struct cluster_list repair_read_peers(const struct node_config *config)
 int repair_write_peers(const struct node_config *config,
                        const struct cluster_list *peers, struct errmsg *msg)
 {
-    struct buf old = read_repair_file(config, PEERS);
+    struct buf old = read_repair_file(config, DATA_REPAIR_PEERS);
     char *json = cluster_list_json(peers->members, peers->n);
     struct bytes text = bytes_of_string(json);
     bool same = old.len == 0
                     ? peers->n == 0
                     : bytes_cmp(text, bytes_of(old.data, old.len)) == 0;
-    int err = same ? 0 : write_repair_file(config, PEERS, text, msg);
+    int err =
+        same ? 0 : write_repair_file(config, DATA_REPAIR_PEERS, text, msg);
 
     free(json);
     buf_close(&old);
@@ -181,7 +145,7 @@ int repair_write_peers(const struct node_config *config,
 
 struct repair_history repair_read_history(const struct node_config *config)
 {
-    struct buf times = read_repair_file(config, HISTORY);
+    struct buf times = read_repair_file(config, DATA_REPAIR_HISTORY);
     struct repair_history history = {.total = times.len / 8};
     uint64_t now_s = clock_wall_ns() / NS_PER_S;
 
@@ -197,15 +161,15 @@ struct repair_history repair_read_history(const struct node_config *config)
 
 int repair_add_to_history(const struct node_config *config, struct errmsg *msg)
 {
-    struct buf times = read_repair_file(config, HISTORY);
+    struct buf times = read_repair_file(config, DATA_REPAIR_HISTORY);
     uint8_t now[8];
     int err;
 
     times.len -= times.len % sizeof(now);
     be_put_u64(now, clock_wall_ns() / NS_PER_S);
     buf_append(&times, now, sizeof(now));
-    err = write_repair_file(config, HISTORY, bytes_of(times.data, times.len),
-                            msg);
+    err = write_repair_file(config, DATA_REPAIR_HISTORY,
+                            bytes_of(times.data, times.len), msg);
     buf_close(&times);
     return err;
 }

@@ -44,8 +44,6 @@ void repair_describe_refusal(struct errmsg *msg, uint64_t member, int err,
 
 /* ---- files.c: <data-dir>/member/repair ---- */
 
-/* "<data-dir>/member/<name>", which the caller frees. */
-char *repair_path(const struct node_config *config, const char *name);
 uint64_t repair_free_bytes(const struct node_config *config);
 
 int repair_write_marker(const struct node_config *config, const char *reason,

@@ -4,6 +4,7 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/data_dir.h"
 #include "chorad/snapshot.h"
 
 #include <errno.h>
@@ -15,9 +16,9 @@
 
 struct replacement {
     struct repair_target *target;
-    char *current;
+    struct data_path current;
     char *built;
-    char *damaged;
+    struct data_path damaged;
     struct snapshot_info info;
     struct raft_conf_state conf;
 };
@@ -26,12 +27,11 @@ struct replacement {
 static int remove_half_built(const struct node_config *config,
                              struct errmsg *msg)
 {
-    char *current = repair_path(config, "kv");
-    char *built = snapshotter_install_dir(current);
+    char *built =
+        snapshotter_install_dir(data_path(config->data_dir, DATA_STORE).text);
     int err = file_remove_tree(built, msg);
 
     free(built);
-    free(current);
     return err;
 }
 
@@ -39,18 +39,17 @@ int repair_target_open(struct repair_target *target, struct errmsg *msg)
 {
     const struct node_config *config = target->config;
     struct wal_options options = {.unsafe_no_fsync = config->unsafe_no_fsync};
-    char *wal_dir = wal_dir_path(config->data_dir, config->wal_dir);
+    struct data_path wal_dir = data_wal_path(config->data_dir, config->wal_dir);
     /* The WAL's lock keeps other processes out of the data directory. */
-    int err = wal_open(&target->wal, wal_dir, &options, &target->log, msg);
+    int err = wal_open(&target->wal, wal_dir.text, &options, &target->log, msg);
 
     if (err == 0)
-        err = identity_read_file(wal_dir, target->log.metadata.node_id,
+        err = identity_read_file(wal_dir.text, target->log.metadata.node_id,
                                  &target->identity, msg);
     if (err == 0 && config->force_new_cluster && !target->identity.forced)
         err = err_set(msg, ERR_INVALID, "--force-new-cluster is set");
     if (err == 0)
         err = remove_half_built(config, msg);
-    free(wal_dir);
     return err;
 }
 
@@ -144,19 +143,13 @@ static int record_replacement(struct replacement *r, uint64_t source_term,
 
 static int rename_replacement(const struct replacement *r, struct errmsg *msg)
 {
-    char *parent = mem_printf("%s/member", r->target->config->data_dir);
     /* After a crash between the two renames, the damaged copy is that of this repair. */
-    bool replaces = file_exists(r->current);
-    int err = replaces ? file_remove_tree(r->damaged, msg) : 0;
+    bool replaces = file_exists(r->current.text);
+    int err = replaces ? file_remove_tree(r->damaged.text, msg) : 0;
 
-    if (err == 0 && replaces && rename(r->current, r->damaged) != 0)
-        err = err_errno(msg, errno, "rename %s", r->current);
-    if (err == 0 && rename(r->built, r->current) != 0)
-        err = err_errno(msg, errno, "rename %s", r->built);
-    if (err == 0)
-        err = file_sync_dir(parent, msg);
-    free(parent);
-    return err;
+    if (err == 0 && replaces && rename(r->current.text, r->damaged.text) != 0)
+        err = err_errno(msg, errno, "rename %s", r->current.text);
+    return err < 0 ? err : file_rename_durably(r->built, r->current.text, msg);
 }
 
 static int commit_replacement(struct replacement *r,
@@ -180,7 +173,7 @@ static int commit_replacement(struct replacement *r,
         log_info("repaired the store", LOG_HEX("source", message->from),
                  LOG_U64("applied-index", r->info.index),
                  LOG_U64("bytes", r->info.bytes),
-                 LOG_STR("damaged-copy", r->damaged));
+                 LOG_STR("damaged-copy", r->damaged.text));
     return err == ERR_AGAIN ? ERR_IO : err;
 }
 
@@ -190,12 +183,12 @@ int repair_replace_store(struct repair_target *target,
 {
     struct replacement r = {
         .target = target,
-        .current = repair_path(target->config, "kv"),
-        .damaged = repair_path(target->config, "kv.damaged"),
+        .current = data_path(target->config->data_dir, DATA_STORE),
+        .damaged = data_path(target->config->data_dir, DATA_STORE_DAMAGED),
     };
     int err;
 
-    r.built = snapshotter_install_dir(r.current);
+    r.built = snapshotter_install_dir(r.current.text);
     err = build_replacement(&r, path, msg);
     (void)file_remove_tree(path, NULL);
     if (err == 0)
@@ -203,8 +196,6 @@ int repair_replace_store(struct repair_target *target,
     err = err == 0 ? commit_replacement(&r, message, msg) : ERR_AGAIN;
     (void)file_remove_tree(r.built, NULL);
     raft_conf_state_close(&r.conf);
-    free(r.current);
     free(r.built);
-    free(r.damaged);
     return err;
 }

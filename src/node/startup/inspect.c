@@ -3,6 +3,7 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/data_dir.h"
 #include "chorad/import.h"
 
 #include <inttypes.h>
@@ -47,7 +48,6 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
     struct startup *startup = boot->startup;
     const struct import_config import = {.data_dir = startup->config->data_dir,
                                          .wal_dir = startup->wal_dir,
-                                         .kv_dir = kv_dir,
                                          .version = CHORAD_VERSION};
     int err = remove_unfinished_install(kv_dir, msg);
 
@@ -87,15 +87,13 @@ static uint64_t restored_cluster(const char *wal_dir)
 static bool note_foreign_wal(struct boot *boot, bool marked)
 {
     const struct startup *startup = boot->startup;
-    char *inner;
     uint64_t inner_id;
     uint64_t outer_id;
 
     if (startup->config->wal_dir == NULL)
         return false;
-    inner = wal_dir_path(startup->config->data_dir, NULL);
-    inner_id = restored_cluster(inner);
-    free(inner);
+    inner_id =
+        restored_cluster(data_path(startup->config->data_dir, DATA_WAL).text);
     if (!marked && inner_id == 0)
         return false;
     outer_id = restored_cluster(startup->wal_dir);
@@ -272,18 +270,19 @@ static int inspect_requests(struct boot *boot, struct errmsg *msg)
 
 int boot_inspect(struct boot *boot, struct errmsg *msg)
 {
-    char *kv_dir = mem_printf("%s/member/kv", boot->startup->config->data_dir);
+    struct data_path kv_dir =
+        data_path(boot->startup->config->data_dir, DATA_STORE);
     int err = inspect_requests(boot, msg);
-    bool marked = identity_read_file(kv_dir, 0, &boot->store_copy, NULL) == 0 &&
-                  boot->store_copy.n == 0;
+    bool marked =
+        identity_read_file(kv_dir.text, 0, &boot->store_copy, NULL) == 0 &&
+        boot->store_copy.n == 0;
     /* The import must not read the members from a foreign WAL. */
     bool foreign =
-        err == 0 && !file_exists(kv_dir) && note_foreign_wal(boot, false);
+        err == 0 && !file_exists(kv_dir.text) && note_foreign_wal(boot, false);
 
     boot->identity = boot->store_copy;
     if (err == 0 && !foreign)
-        err = inspect_store(boot, kv_dir, msg);
-    free(kv_dir);
+        err = inspect_store(boot, kv_dir.text, msg);
     /* A restore writes term 1, and the first leader has term 2. */
     if (err < 0 || foreign ||
         (boot->applied_term == 1 && note_foreign_wal(boot, marked)))

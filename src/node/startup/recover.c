@@ -16,13 +16,10 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/data_dir.h"
 #include "chorad/recovery.h"
 
-#include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
-
-#define CANCELED_FILE "recovery.canceled"
 
 /* An interrupted attempt has appended only membership changes and, once the member was
  * alone, a snapshot record. Anything else means that the member has run since, under a
@@ -46,10 +43,9 @@ static bool plan_fits_log(const struct recovery_plan *plan,
     return chosen->last_index - first <= log->entry_count;
 }
 
-static char *pending_path(const struct startup *startup)
+static struct data_path pending_path(const struct startup *startup)
 {
-    return mem_printf("%s/member/" RECOVERY_PENDING_FILE,
-                      startup->config->data_dir);
+    return data_path(startup->config->data_dir, DATA_RECOVERY_PENDING);
 }
 
 /* The caller frees *plan, also after an error. */
@@ -69,25 +65,14 @@ static int read_plan(const char *path, struct recovery_plan **plan,
 static int retire_plan(const struct startup *startup, const char *name,
                        struct errmsg *msg)
 {
-    char *dir = mem_printf("%s/member", startup->config->data_dir);
-    char *from = pending_path(startup);
-    char *to = mem_printf("%s/%s", dir, name);
-    int err = rename(from, to) == 0 ? file_sync_dir(dir, msg)
-                                    : err_errno(msg, errno, "rename %s", from);
-
-    free(to);
-    free(from);
-    free(dir);
-    return err;
+    return file_rename_durably(pending_path(startup).text,
+                               data_path(startup->config->data_dir, name).text,
+                               msg);
 }
 
 bool startup_recovery_is_pending(const struct startup *startup)
 {
-    char *path = pending_path(startup);
-    bool pending = file_exists(path);
-
-    free(path);
-    return pending;
+    return file_exists(pending_path(startup).text);
 }
 
 /* Whether an interrupted attempt has appended its removals. */
@@ -106,11 +91,10 @@ static bool plan_has_begun(const struct recovery_plan *plan,
 int boot_cancel_recovery(struct boot *boot, struct errmsg *msg)
 {
     const struct startup *startup = boot->startup;
-    char *path = pending_path(startup);
     struct recovery_plan *plan;
     int err = 0;
 
-    if (read_plan(path, &plan, NULL) == 0 &&
+    if (read_plan(pending_path(startup).text, &plan, NULL) == 0 &&
         startup_is(&boot->facts, WAL_SOUND) &&
         plan_has_begun(plan, &boot->log)) {
         err = members_mark_wal_lost(startup->wal_dir,
@@ -121,20 +105,19 @@ int boot_cancel_recovery(struct boot *boot, struct errmsg *msg)
         boot_ask_peers(boot);
     }
     free(plan);
-    free(path);
-    return err < 0 ? err : retire_plan(startup, CANCELED_FILE, msg);
+    return err < 0 ? err : retire_plan(startup, DATA_RECOVERY_CANCELED, msg);
 }
 
 int startup_recover(struct startup *startup, struct wal_contents *log,
                     uint64_t applied, struct errmsg *msg)
 {
-    char *path = pending_path(startup);
+    struct data_path path = pending_path(startup);
     struct recovery_plan *plan;
-    int err = read_plan(path, &plan, msg);
+    int err = read_plan(path.text, &plan, msg);
     int64_t new_revision = (int64_t)plan->new_revision;
 
     log_warn("carrying out the plan of `chorad recover apply`",
-             LOG_STR("path", path));
+             LOG_STR("path", path.text));
     if (err == 0 && !plan_fits_log(plan, log, &startup->engine->conf))
         err = err_set(msg, ERR_INVALID,
                       "the WAL has changed since the plan was applied");
@@ -142,15 +125,14 @@ int startup_recover(struct startup *startup, struct wal_contents *log,
         err_wrap(msg, err,
                  "cannot carry out the recovery; delete %s, and run `chorad "
                  "recover apply` again if the cluster still has no quorum",
-                 path);
+                 path.text);
     free(plan);
-    free(path);
     if (err == 0)
         err = startup_force_alone(startup, log, applied, msg);
     if (err == 0 && new_revision != 0)
         err = startup_bump_revision(startup, log, applied, new_revision, msg);
     if (err == 0)
-        err = retire_plan(startup, RECOVERY_DONE_FILE, msg);
+        err = retire_plan(startup, DATA_RECOVERY_DONE, msg);
     if (err < 0 || new_revision == 0)
         return err;
     startup->config->restart(startup->config->arg, false);

@@ -5,9 +5,9 @@
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/data_dir.h"
 
 #include <inttypes.h>
-#include <stdlib.h>
 #include <sys/stat.h>
 #include <time.h>
 
@@ -27,13 +27,11 @@ static void pause_startup(void)
 /* Changes when a volume is mounted or a directory is put back. */
 static uint64_t disk_fingerprint(const struct startup *startup)
 {
-    char *kv_dir = mem_printf("%s/member/kv", startup->config->data_dir);
     struct stat st = {0};
     bool has_wal = false;
 
-    (void)stat(kv_dir, &st);
+    (void)stat(data_path(startup->config->data_dir, DATA_STORE).text, &st);
     (void)wal_exists(startup->wal_dir, &has_wal, NULL);
-    free(kv_dir);
     return ((uint64_t)st.st_dev << 40 ^ st.st_ino) << 1 | has_wal;
 }
 
@@ -234,8 +232,10 @@ int startup_run(struct startup *startup, struct cluster_start *start,
     struct boot boot = {.startup = startup, .start = start};
     int err;
 
-    startup->wal_dir = wal_dir_path(config->data_dir, config->wal_dir);
-    startup->snapshotter->dir = mem_printf("%s/member/snap", config->data_dir);
+    startup->wal_dir =
+        mem_strdup(data_wal_path(config->data_dir, config->wal_dir).text);
+    startup->snapshotter->dir =
+        mem_strdup(data_path(config->data_dir, DATA_SNAP).text);
     err = file_make_dirs(startup->snapshotter->dir, msg);
     if (err == 0)
         err = boot_inspect(&boot, msg);

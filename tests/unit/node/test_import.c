@@ -40,7 +40,7 @@ static int dirs_setup(void **state)
         return -1;
     d->wal = in(d, "member/wal");
     d->kv = in(d, "member/kv");
-    d->config = (struct import_config){d->root, d->wal, d->kv, "1.2.3"};
+    d->config = (struct import_config){d->root, d->wal, "1.2.3"};
     snap = in(d, "member/snap");
     assert_int_equal(file_make_dirs(snap, NULL), 0);
     free(snap);

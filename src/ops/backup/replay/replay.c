@@ -1,6 +1,8 @@
 /* Opens and runs a replay, and compares its state with the recorded HashKV values. */
 #include "internal.h"
 
+#include "chorad/data_dir.h"
+
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -99,7 +101,7 @@ int replay_open(const struct replay_config *config,
     struct machine *machine = &replay->machine;
     struct backup_mark *at = &replay->status.at;
     struct backup_envelope manifest;
-    char *kv_dir;
+    struct data_path kv_dir = data_path(config->dir, DATA_NAME_STORE);
     int err;
 
     *replay = (struct replay){.config = *config, .chain = chain};
@@ -107,11 +109,9 @@ int replay_open(const struct replay_config *config,
     err = read_manifest(replay, chain, HASH_OF_BASE, &manifest, msg);
     if (err < 0)
         return err;
-    kv_dir = mem_printf("%s/kv", config->dir);
-    err = replay_load_base(replay, &manifest, kv_dir, msg);
+    err = replay_load_base(replay, &manifest, kv_dir.text, msg);
     if (err == 0)
-        err = machine_open(machine, kv_dir, config->durable, msg);
-    free(kv_dir);
+        err = machine_open(machine, kv_dir.text, config->durable, msg);
     if (err < 0)
         return err_wrap(msg, err, "%s", backup_name_of(&chain->base).text);
     store_consistent_index(machine->store, &at->index, &replay->term);

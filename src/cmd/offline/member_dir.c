@@ -2,34 +2,29 @@
 #include "cmd/offline.h"
 
 #include "chorad/base/file.h"
-#include "chorad/wal.h"
+#include "chorad/data_dir.h"
 
 #include <dirent.h>
 #include <errno.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-
-#define UNFINISHED "member.tmp"
 
 int place_name(struct place *place, const struct options *options,
                struct errmsg *msg)
 {
-    char *db;
     bool is_etcd;
 
     *place = (struct place){0};
     if (options->data_dir == NULL || options->data_dir[0] == '\0')
         return err_set(msg, ERR_INVALID, "--data-dir is required");
     place->data_dir = mem_strdup(options->data_dir);
-    place->kv_dir = mem_printf("%s/member/kv", options->data_dir);
-    place->wal_dir = wal_dir_path(options->data_dir, options->wal_dir);
+    place->kv_dir = mem_strdup(data_path(options->data_dir, DATA_STORE).text);
+    place->wal_dir =
+        mem_strdup(data_wal_path(options->data_dir, options->wal_dir).text);
     /* Only a member of chorad's has that one. */
     if (file_exists(place->kv_dir))
         return 0;
-    db = mem_printf("%s/member/snap/db", options->data_dir);
-    is_etcd = file_exists(db);
-    free(db);
+    is_etcd = file_exists(data_path(options->data_dir, DATA_ETCD_DB).text);
     return err_set(msg, ERR_NOTFOUND,
                    is_etcd ? "%s is an etcd data directory; start chorad on it "
                              "once to import it"
@@ -83,7 +78,7 @@ void place_close(struct place *place)
 static bool is_foreign_file(const char *name)
 {
     return strcmp(name, ".") != 0 && strcmp(name, "..") != 0 &&
-           strcmp(name, UNFINISHED) != 0 && strcmp(name, "lost+found") != 0;
+           strcmp(name, DATA_NEW) != 0 && strcmp(name, "lost+found") != 0;
 }
 
 /* New data is never mixed with what is there, be it an empty file. */
@@ -107,16 +102,15 @@ static int check_empty(const char *dir, struct errmsg *msg)
 
 int place_prepare(const char *dir, struct errmsg *msg)
 {
-    char *tmp = mem_printf("%s/" UNFINISHED, dir);
+    struct data_path tmp = data_path(dir, DATA_NEW);
     int err = check_empty(dir, msg);
 
     if (err == 0)
         /* What a try that was cut off has left is of no use: a finished one has
          * another name. */
-        err = file_remove_tree(tmp, msg);
+        err = file_remove_tree(tmp.text, msg);
     if (err == 0)
-        err = file_make_dirs(tmp, msg);
-    free(tmp);
+        err = file_make_dirs(tmp.text, msg);
     return err;
 }
 
@@ -137,17 +131,12 @@ int tool_make_temp_dir(const char *purpose, char **dir, struct errmsg *msg)
 
 int place_finish(const char *dir, struct errmsg *msg)
 {
-    char *tmp = mem_printf("%s/" UNFINISHED, dir);
-    char *member = mem_printf("%s/member", dir);
-    int err = file_sync_dir(tmp, msg);
+    struct data_path tmp = data_path(dir, DATA_NEW);
+    int err = file_sync_dir(tmp.text, msg);
 
     /* All of it or nothing: a member that finds half a directory would start on
      * it. */
-    if (err == 0 && rename(tmp, member) != 0)
-        err = err_errno(msg, errno, "rename %s", tmp);
-    if (err == 0)
-        err = file_sync_dir(dir, msg);
-    free(member);
-    free(tmp);
-    return err;
+    return err < 0 ? err
+                   : file_rename_durably(tmp.text,
+                                         data_path(dir, DATA_MEMBER).text, msg);
 }
