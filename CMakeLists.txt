@@ -92,6 +92,7 @@ chorad_module(query request mvcc HEADERS chorad/query.h state/query/encode.h
   state/query/txn_remainders.h state/query/view.h)
 chorad_module(apply query alarm)
 chorad_module(feed mvcc base)
+chorad_module(domain apply feed)
 
 # The formats and rules that both a member and the commands use to protect a cluster.
 chorad_group(ops)
@@ -104,7 +105,7 @@ chorad_module(objstore curl_client base PkgConfig::OPENSSL PkgConfig::EXPAT
   DIR backup/objstore)
 chorad_module(backup raft base PkgConfig::OPENSSL DIR backup/format)
 chorad_module(backup_io backup objstore DIR backup/io)
-chorad_module(replay backup_io filter apply snapshot data_dir DIR backup/replay)
+chorad_module(replay backup_io filter domain snapshot data_dir DIR backup/replay)
 
 # The engine drives Raft and reaches the other parts only through hooks; node connects
 # them.
@@ -112,8 +113,7 @@ chorad_group(node)
 chorad_module(import data_dir snapshot wal raft cluster json)
 chorad_module(node_engine request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
-chorad_module(node_domain apply feed
-  DIR domain HEADERS node/domain.h chorad/node_config.h)
+chorad_module(node_domain domain DIR domain HEADERS node/domain.h chorad/node_config.h)
 chorad_module(node_remote node_domain node_engine peer
   DIR remote HEADERS node/remote.h chorad/node_calls.h)
 chorad_module(node_members node_remote identity doctor json

@@ -41,6 +41,21 @@ static int remove_unfinished_install(const char *kv_dir, struct errmsg *msg)
     return err;
 }
 
+static int open_member_domain(struct domain *domain, const char *kv_dir,
+                              struct errmsg *msg)
+{
+    int err = domain_open(domain, mem_strdup(kv_dir), msg);
+    struct errmsg cause;
+
+    if (err != ERR_CORRUPT)
+        return err;
+    cause = *msg;
+    return err_set(msg, err,
+                   "%s; the store is damaged: replace this member, or restore "
+                   "the cluster from a snapshot",
+                   cause.text);
+}
+
 /* Imports a database that etcd has left, or that a leader sent before a crash. */
 static int inspect_store(struct boot *boot, const char *kv_dir,
                          struct errmsg *msg)
@@ -56,7 +71,7 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
     if (err == 0)
         err = import_run(&import, msg);
     if (err == 0)
-        err = domain_open(startup->domain, mem_strdup(kv_dir), msg);
+        err = open_member_domain(startup->domain, kv_dir, msg);
     if (err == 0)
         store_consistent_index(startup->domain->store, &boot->applied,
                                &boot->applied_term);

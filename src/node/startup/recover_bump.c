@@ -15,9 +15,10 @@ static void read_stored_conf(const struct domain *domain,
                        &conf->learners.ids, &conf->learners.count);
 }
 
-static int apply_change_without_raft(struct domain *domain,
+static int apply_change_without_raft(const struct startup *startup,
                                      const struct raft_entry *entry)
 {
+    const struct domain *domain = startup->domain;
     struct raft_conf_state conf = {0};
     struct raft_conf_change cc;
     struct cluster_change change;
@@ -31,8 +32,8 @@ static int apply_change_without_raft(struct domain *domain,
         .id = cc.changes[0].node_id,
         .context = cc.context,
     };
-    if (cluster_check(domain->cluster, &change, domain->config->max_learners) ==
-        0)
+    if (cluster_check(domain->cluster, &change,
+                      startup->config->max_learners) == 0)
         cluster_apply(domain->cluster, &change);
     read_stored_conf(domain, &conf);
     cluster_save_conf_state(domain->cluster, conf.voters.ids, conf.voters.count,
@@ -42,14 +43,15 @@ static int apply_change_without_raft(struct domain *domain,
     return 0;
 }
 
-static int apply_without_raft(struct domain *domain,
+static int apply_without_raft(const struct startup *startup,
                               const struct raft_entry *entry)
 {
+    const struct domain *domain = startup->domain;
     struct apply_job job = {.entry = entry, .now_ns = clock_mono_ns()};
     struct apply_result result = {0};
     int err = entry->type == RAFT_ENTRY_NORMAL
                   ? apply_entry(domain->apply, &job, &result)
-                  : apply_change_without_raft(domain, entry);
+                  : apply_change_without_raft(startup, entry);
 
     buf_close(&result.body);
     if (err == 0 &&
@@ -68,19 +70,19 @@ static int flush_recovered_store(const struct domain *domain,
                    : 0;
 }
 
-static int apply_whole_log(struct domain *domain,
+static int apply_whole_log(const struct startup *startup,
                            const struct wal_contents *log, uint64_t applied,
                            struct errmsg *msg)
 {
-    domain_start(domain);
+    domain_start(startup->domain);
     for (size_t i = applied - log->snapshot.index; i < log->entry_count; i++) {
-        int err = apply_without_raft(domain, &log->entries[i]);
+        int err = apply_without_raft(startup, &log->entries[i]);
 
         if (err < 0)
             return err_set(msg, err, "failed to apply entry %" PRIu64 ": %s",
                            log->entries[i].index, err_text(err));
     }
-    return flush_recovered_store(domain, msg);
+    return flush_recovered_store(startup->domain, msg);
 }
 
 static int record_snapshot_at(struct startup *startup, struct wal_position last,
@@ -108,7 +110,7 @@ int startup_bump_revision(struct startup *startup,
     struct wal_position last = {log->snapshot.index + n,
                                 n > 0 ? log->entries[n - 1].term
                                       : log->snapshot.term};
-    int err = apply_whole_log(domain, log, applied, msg);
+    int err = apply_whole_log(startup, log, applied, msg);
 
     if (err == 0 && n > 0)
         err = record_snapshot_at(startup, last, msg);

@@ -1,13 +1,13 @@
 /* Declares the state of a replay.
  *
  * base.c     downloads a base and builds the store
- * machine.c  the state machine that entries are applied to
+ * machine.c  opens the domain and applies entries to it
  * log.c      reads segments and checks their continuity
  * replay.c   the public functions, and the HashKV comparisons */
 #ifndef CHORAD_REPLAY_INTERNAL_H
 #define CHORAD_REPLAY_INTERNAL_H
 
-#include "chorad/apply.h"
+#include "chorad/domain.h"
 #include "chorad/replay.h"
 
 /* The base's, the next base's and a segment's. */
@@ -18,21 +18,11 @@ struct expected_hash {
     struct backup_object source;
 };
 
-struct machine {
-    struct store *store;
-    struct mvcc *mvcc;
-    struct lessor *lessor;
-    struct alarms *alarms;
-    struct cluster *cluster;
-    struct auth *auth;
-    struct apply *apply;
-    struct errmsg failure; /* set by the flush thread before a wait fails */
-};
-
 struct replay {
     struct replay_config config;
     const struct backup_chain *chain;
-    struct machine machine;
+    struct domain domain;
+    struct errmsg failure; /* set by the flush thread before a wait fails */
     struct replay_status status;
     uint64_t term; /* of the last applied entry */
     struct expected_hash expected[HASH_SLOTS];
@@ -53,15 +43,13 @@ int replay_blame_key(int err, bool encrypted, struct errmsg *msg);
 
 /* ---- machine.c ---- */
 
-/* Close it after an error too. */
-int machine_open(struct machine *machine, const char *dir, bool durable,
-                 struct errmsg *msg);
+/* Call domain_close after an error too. */
+int machine_open(struct replay *replay, const char *dir, struct errmsg *msg);
 /* Returns after the compaction that the entry may have started. */
-int machine_apply(struct machine *machine, const struct raft_entry *entry,
+int machine_apply(struct replay *replay, const struct raft_entry *entry,
                   struct errmsg *msg);
 /* Waits until all writes and compactions are in the store's file. */
-int machine_settle(struct machine *machine, struct errmsg *msg);
-void machine_close(struct machine *machine);
+int machine_settle(struct replay *replay, struct errmsg *msg);
 
 /* ---- log.c ---- */
 

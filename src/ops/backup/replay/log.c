@@ -110,11 +110,11 @@ static int apply_marked_entry(struct log_reader *r,
         r->reached = true;
     if (is_at_target(r))
         return 0;
-    err = machine_apply(&replay->machine, entry, msg);
+    err = machine_apply(replay, entry, msg);
     if (err < 0)
         return err;
     at->index = entry->index;
-    at->revision = (uint64_t)mvcc_revision(replay->machine.mvcc);
+    at->revision = (uint64_t)mvcc_revision(replay->domain.mvcc);
     if (mark.time_ms > at->time_ms)
         at->time_ms = mark.time_ms;
     replay->term = entry->term;

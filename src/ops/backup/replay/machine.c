@@ -12,86 +12,49 @@
 /* For logs of etcd before 3.5, which hold passwords in clear. etcd's default. */
 #define BCRYPT_COST 10
 
-static void on_replay_flushed(void *arg, uint64_t seq)
+static void on_replay_failed(void *arg, int err, const char *why)
 {
-    const struct machine *machine = arg;
+    struct replay *replay = arg;
 
-    if (machine->mvcc != NULL)
-        mvcc_flushed(machine->mvcc, seq);
+    (void)err_set(&replay->failure, err, "%s", why);
 }
 
-static void on_replay_failed(void *arg, int err, const struct errmsg *msg)
+int machine_open(struct replay *replay, const char *dir, struct errmsg *msg)
 {
-    struct machine *machine = arg;
-
-    (void)err;
-    machine->failure = *msg;
-}
-
-static void attach_replayed_lease(void *arg, int64_t lease, struct bytes key)
-{
-    lessor_attach(arg, lease, key);
-}
-
-static int open_machine_auth(struct machine *m, struct errmsg *msg)
-{
-    struct auth_tokens *tokens;
-    /* Entries carry their user, so no tokens are needed. */
-    int err = auth_tokens_open("", 0, &tokens, msg);
-
-    if (err < 0)
-        return err;
-    err = auth_open(m->store, tokens, BCRYPT_COST, &m->auth, msg);
-    if (err < 0)
-        auth_tokens_close(tokens);
-    return err;
-}
-
-int machine_open(struct machine *m, const char *dir, bool durable,
-                 struct errmsg *msg)
-{
-    struct store_config store = {.dir = dir,
-                                 .no_sync = !durable,
-                                 .flushed = on_replay_flushed,
-                                 .failed = on_replay_failed,
-                                 .arg = m};
-    struct mvcc_config mvcc = {.compact_batch = COMPACT_BATCH,
-                               .compact_pause_ns = 1};
+    static const struct domain_hooks hooks = {.failed = on_replay_failed};
+    struct domain *domain = &replay->domain;
     uint64_t index;
     uint64_t term;
-    int err = store_open(&store, &m->store, msg);
+    int err;
 
+    domain->config = (struct domain_config){
+        .store = {.no_sync = !replay->config.durable},
+        .mvcc = {.compact_batch = COMPACT_BATCH, .compact_pause_ns = 1},
+        .min_ttl_s = MIN_TTL_S,
+        .bcrypt_cost = BCRYPT_COST,
+    };
+    domain->hooks = &hooks;
+    domain->arg = replay;
+    /* Entries carry their user, so no tokens are needed. */
+    err = auth_tokens_open("", 0, &domain->tokens, msg);
     if (err == 0)
-        err = lessor_open(m->store, MIN_TTL_S, &m->lessor, msg);
-    if (err == 0)
-        err = alarms_open(m->store, &m->alarms, msg);
-    if (err == 0)
-        err = cluster_open(m->store, &m->cluster, msg);
-    if (err == 0)
-        err = mvcc_open(m->store, &mvcc, attach_replayed_lease, m->lessor,
-                        &m->mvcc, msg);
-    if (err == 0)
-        err = open_machine_auth(m, msg);
+        err = domain_open(domain, mem_strdup(dir), msg);
     if (err < 0)
         return err;
-    m->apply = apply_new(&(struct apply_config){.store = m->store,
-                                                .mvcc = m->mvcc,
-                                                .lessor = m->lessor,
-                                                .cluster = m->cluster,
-                                                .alarms = m->alarms,
-                                                .auth = m->auth});
+    domain_start(domain);
     /* Opening may queue writes, and may resume a compaction. */
-    store_consistent_index(m->store, &index, &term);
-    store_mark(m->store, index, term);
-    return machine_settle(m, msg);
+    store_consistent_index(domain->store, &index, &term);
+    store_mark(domain->store, index, term);
+    return machine_settle(replay, msg);
 }
 
-static int report_store_failure(struct machine *m, int err, struct errmsg *msg)
+static int report_store_failure(struct replay *replay, int err,
+                                struct errmsg *msg)
 {
-    store_stop(m->store);
+    store_stop(replay->domain.store);
     return err_set(msg, err, "failed to write the store: %s",
-                   m->failure.text[0] != '\0' ? m->failure.text
-                                              : err_text(err));
+                   replay->failure.text[0] != '\0' ? replay->failure.text
+                                                   : err_text(err));
 }
 
 struct barrier_job {
@@ -114,57 +77,42 @@ static void finish_barrier_job(void *arg, int err)
     CHECK(sem_post(&job->finished) == 0);
 }
 
-int machine_settle(struct machine *m, struct errmsg *msg)
+int machine_settle(struct replay *replay, struct errmsg *msg)
 {
     struct barrier_job job;
-    int err = store_flush_wait(m->store);
+    int err = store_flush_wait(replay->domain.store);
 
     if (err < 0)
-        return report_store_failure(m, err, msg);
+        return report_store_failure(replay, err, msg);
     /* Jobs run in order, so this one ends after every compaction. */
     CHECK(sem_init(&job.finished, 0, 0) == 0);
-    store_job(m->store, step_barrier_job, finish_barrier_job, &job);
+    store_job(replay->domain.store, step_barrier_job, finish_barrier_job, &job);
     while (sem_wait(&job.finished) != 0)
         continue;
     (void)sem_destroy(&job.finished);
-    return job.err < 0 ? report_store_failure(m, job.err, msg) : 0;
+    return job.err < 0 ? report_store_failure(replay, job.err, msg) : 0;
 }
 
-int machine_apply(struct machine *m, const struct raft_entry *entry,
+int machine_apply(struct replay *replay, const struct raft_entry *entry,
                   struct errmsg *msg)
 {
-    int64_t compacted = mvcc_compacted(m->mvcc);
+    const struct domain *domain = &replay->domain;
+    int64_t compacted = mvcc_compacted(domain->mvcc);
     struct apply_result result = {0};
     int err = 0;
 
     /* An entry that the cluster rejected is rejected here too, in result.err. */
     if (entry->type == RAFT_ENTRY_NORMAL)
-        err =
-            apply_entry(m->apply, &(struct apply_job){.entry = entry}, &result);
+        err = apply_entry(domain->apply, &(struct apply_job){.entry = entry},
+                          &result);
     else
-        store_mark(m->store, entry->index, entry->term);
+        store_mark(domain->store, entry->index, entry->term);
     buf_close(&result.body);
     if (err < 0)
         return err_set(msg, err, "failed to apply entry %" PRIu64 ": %s",
                        entry->index, err_text(err));
-    if (mvcc_compacted(m->mvcc) != compacted ||
-        store_pending_bytes(m->store) > PENDING_BYTES_MAX)
-        return machine_settle(m, msg);
+    if (mvcc_compacted(domain->mvcc) != compacted ||
+        store_pending_bytes(domain->store) > PENDING_BYTES_MAX)
+        return machine_settle(replay, msg);
     return 0;
-}
-
-void machine_close(struct machine *m)
-{
-    apply_free(m->apply);
-    /* No callback of the store may run while the index is freed. */
-    if (m->store != NULL)
-        store_stop(m->store);
-    if (m->mvcc != NULL)
-        mvcc_close(m->mvcc);
-    if (m->store != NULL)
-        store_close(m->store);
-    lessor_close(m->lessor);
-    alarms_close(m->alarms);
-    auth_close(m->auth);
-    cluster_close(m->cluster);
 }

@@ -21,7 +21,7 @@ static int compare_hash(struct replay *replay,
 {
     const struct backup_hash *recorded = &expected->hash;
     struct mvcc_hash hash;
-    int err = mvcc_hash_kv(replay->machine.mvcc, recorded->revision, &hash);
+    int err = mvcc_hash_kv(replay->domain.mvcc, recorded->revision, &hash);
 
     /* Hashes with different compact revisions cover different records. */
     if (err == ERR_COMPACTED ||
@@ -41,7 +41,7 @@ static int compare_hash(struct replay *replay,
 
 int replay_compare_hashes(struct replay *replay, struct errmsg *msg)
 {
-    const struct mvcc *mvcc = replay->machine.mvcc;
+    const struct mvcc *mvcc = replay->domain.mvcc;
     int err = 0;
 
     for (size_t i = 0; i < HASH_SLOTS && err == 0; i++) {
@@ -98,7 +98,6 @@ int replay_open(const struct replay_config *config,
                 struct errmsg *msg)
 {
     struct replay *replay = mem_zalloc(sizeof(*replay));
-    struct machine *machine = &replay->machine;
     struct backup_mark *at = &replay->status.at;
     struct backup_envelope manifest;
     struct data_path kv_dir = data_path(config->dir, DATA_NAME_STORE);
@@ -111,11 +110,11 @@ int replay_open(const struct replay_config *config,
         return err;
     err = replay_load_base(replay, &manifest, kv_dir.text, msg);
     if (err == 0)
-        err = machine_open(machine, kv_dir.text, config->durable, msg);
+        err = machine_open(replay, kv_dir.text, msg);
     if (err < 0)
         return err_wrap(msg, err, "%s", backup_name_of(&chain->base).text);
-    store_consistent_index(machine->store, &at->index, &replay->term);
-    at->revision = (uint64_t)mvcc_revision(machine->mvcc);
+    store_consistent_index(replay->domain.store, &at->index, &replay->term);
+    at->revision = (uint64_t)mvcc_revision(replay->domain.mvcc);
     at->time_ms = chain->base.time_ms;
     return compare_with_manifest(replay, &manifest, msg);
 }
@@ -137,7 +136,7 @@ int replay_run(struct replay *replay, struct backup_target target,
                        "the log ends before the target, at revision %" PRIu64
                        " (index %" PRIu64 ")",
                        at->revision, at->index);
-    return machine_settle(&replay->machine, msg);
+    return machine_settle(replay, msg);
 }
 
 int replay_to_base(struct replay *replay, const struct backup_chain *next,
@@ -180,13 +179,13 @@ struct replay_status replay_status(const struct replay *replay)
 
 struct mvcc *replay_mvcc(const struct replay *replay)
 {
-    return replay->machine.mvcc;
+    return replay->domain.mvcc;
 }
 
 void replay_close(struct replay *replay)
 {
     if (replay == NULL)
         return;
-    machine_close(&replay->machine);
+    domain_close(&replay->domain);
     free(replay);
 }

@@ -1,18 +1,10 @@
 /* Opens the store and its in-memory state in dependency order. */
-#include "node/domain.h"
+#include "chorad/domain.h"
 
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
 #include <stdlib.h>
 
-#define DEFAULT_QUOTA ((uint64_t)2 << 30)
-/* The store's initial memory map, which is address space and not memory. Free pages
- * make the file larger than the size that the quota limits. */
-#define MAP_QUOTAS 4
-#define MAP_MAX_BYTES ((uint64_t)1 << 40)
-/* What the log may grow by while the store isn't flushed: by what waits for that
- * (PENDING_BYTES_MAX) and its next segment. */
-#define LOG_GROWTH ((uint64_t)320 << 20)
 /* Less is read in the blink of an eye, and then no compaction has to wait. */
 #define CHECK_LATER_BYTES ((uint64_t)32 << 20)
 
@@ -114,30 +106,12 @@ static void register_domain_metrics(struct domain *domain)
 
 /* ---- opening ---- */
 
-static struct store_config store_settings(const struct domain *domain,
-                                          const char *dir)
-{
-    const struct node_config *config = domain->config;
-    uint64_t quota = domain->quota_bytes;
-
-    return (struct store_config){
-        .dir = dir,
-        .map_bytes = quota == 0 || quota > MAP_MAX_BYTES / MAP_QUOTAS
-                         ? MAP_MAX_BYTES
-                         : quota * MAP_QUOTAS,
-        .flush_interval_ns = config->flush_interval_ns,
-        .flush_ops = config->flush_ops,
-        .no_sync = config->unsafe_no_fsync,
-        .keep_free = LOG_GROWTH,
-    };
-}
-
 /* While nobody is served yet. A store that can't be copied is as good as it
  * was. */
 static void defrag_at_start(const struct domain *domain)
 {
     struct store_size size = store_size(domain->store);
-    uint64_t threshold = domain->config->defrag_threshold_mib << 20;
+    uint64_t threshold = domain->config.defrag_threshold_mib << 20;
 
     if (threshold == 0)
         return;
@@ -151,31 +125,19 @@ static void defrag_at_start(const struct domain *domain)
     (void)store_defrag(domain->store, NULL); /* which logs what comes of it */
 }
 
-/* A TTL below one and a half election timeouts could run out while there is no
- * leader to renew it (source: etcd). */
-static int64_t min_ttl_s(const struct domain *domain)
-{
-    return (int64_t)((domain->config->election_ms * 3 / 2 + 999) / 1000);
-}
-
 /* What is in memory of an open store. The lessor comes before the index, whose
  * scan tells which keys are attached to which lease. */
 static int open_domain_parts(struct domain *domain, bool aside,
                              struct errmsg *msg)
 {
-    const struct node_config *config = domain->config;
-    bool checkpoints = !aside && config->checkpoint_ns > 0;
-    struct mvcc_config mvcc = {
-        .compact_batch = config->compact_batch,
-        .compact_pause_ns = config->compact_pause_ns,
-        .aside = aside,
-        .checkpoint_dir = checkpoints ? domain->dir : NULL,
-        .checkpoint_ns = config->checkpoint_ns,
-        .ends_process = config->ends_process && !aside,
-    };
+    const struct domain_config *config = &domain->config;
+    struct mvcc_config mvcc = config->mvcc;
     int err =
-        lessor_open(domain->store, min_ttl_s(domain), &domain->lessor, msg);
+        lessor_open(domain->store, config->min_ttl_s, &domain->lessor, msg);
 
+    mvcc.aside = aside;
+    mvcc.checkpoint_dir = !aside && mvcc.checkpoint_ns > 0 ? domain->dir : NULL;
+    mvcc.ends_process = mvcc.ends_process && !aside;
     if (err == 0)
         err = alarms_open(domain->store, &domain->alarms, msg);
     if (err == 0)
@@ -205,56 +167,28 @@ static void mark_new_store(const struct domain *domain)
         store_mark(domain->store, index, term);
 }
 
-void domain_init(struct domain *domain, const struct node_config *config,
-                 const struct domain_hooks *hooks, void *arg)
-{
-    int64_t quota = config->quota_bytes;
-
-    *domain = (struct domain){
-        .config = config,
-        .hooks = hooks,
-        .arg = arg,
-        .tokens = config->auth_tokens,
-        .quota_bytes = quota == 0  ? DEFAULT_QUOTA
-                       : quota < 0 ? 0
-                                   : (uint64_t)quota,
-        .feed = feed_new(),
-    };
-}
-
-static int add_recovery_advice(int err, struct errmsg *msg)
-{
-    struct errmsg cause;
-
-    if (err != ERR_CORRUPT || msg == NULL)
-        return err;
-    cause = *msg;
-    return err_set(msg, err,
-                   "%s; the store is damaged: replace this member, or restore "
-                   "the cluster from a snapshot",
-                   cause.text);
-}
-
 int domain_open(struct domain *domain, char *dir, struct errmsg *msg)
 {
-    struct store_config store = store_settings(domain, dir);
+    struct store_config store = domain->config.store;
     int err;
 
     domain->dir = dir;
+    store.dir = dir;
     store.flushed = on_domain_flushed;
     store.failed = on_domain_failed;
     store.arg = domain;
     /* Without one all records are read anyway. */
-    if (domain->config->checkpoint_ns > 0 && mvcc_has_checkpoint(dir))
+    if (domain->config.mvcc.checkpoint_ns > 0 && mvcc_has_checkpoint(dir))
         store.check_later = CHECK_LATER_BYTES;
     err = store_open(&store, &domain->store, msg);
     if (err < 0)
-        return add_recovery_advice(err, msg);
-    store_on_corrupt(domain->store, on_domain_corrupt, domain);
+        return err;
+    if (domain->hooks->corrupt != NULL)
+        store_on_corrupt(domain->store, on_domain_corrupt, domain);
     defrag_at_start(domain);
     err = open_domain_parts(domain, false, msg);
     if (err < 0)
-        return add_recovery_advice(err, msg);
+        return err;
     mark_new_store(domain);
     register_domain_metrics(domain);
     return 0;
@@ -272,8 +206,8 @@ void domain_start(struct domain *domain)
         .cluster_id = domain->cluster_id,
         .member_id = domain->member_id,
         .quota_bytes = domain->quota_bytes,
-        .checkpoint_persist = domain->config->lease_checkpoint_persist,
-        .changed = on_changed,
+        .checkpoint_persist = domain->config.lease_checkpoint_persist,
+        .changed = domain->feed != NULL ? on_changed : NULL,
         .arg = domain,
     };
 
@@ -306,10 +240,11 @@ void domain_close(struct domain *domain)
 int domain_open_aside(struct domain *aside, const struct domain *domain,
                       const char *dir, struct errmsg *msg)
 {
-    struct store_config store = store_settings(domain, dir);
+    struct store_config store = domain->config.store;
     int err;
 
     aside->config = domain->config;
+    store.dir = dir;
     store.aside = true;
     err = store_open(&store, &aside->store, msg);
     if (err == 0)
@@ -340,22 +275,4 @@ void domain_swap(struct domain *domain, struct domain *aside)
     alarms_swap(domain->alarms, aside->alarms);
     auth_swap(domain->auth, aside->auth);
     domain_start(domain);
-}
-
-/* A defragmentation suspends flushes, and writes should outlast that. */
-#define DEFRAG_EXTRA_BYTES (((uint64_t)256 << 20) - DOMAIN_HOLD_PROPOSALS_BYTES)
-
-uint64_t domain_unflushed_bytes(const struct domain *domain)
-{
-    uint64_t pending = store_pending_bytes(domain->store);
-    uint64_t extra =
-        store_is_defragmenting(domain->store) ? DEFRAG_EXTRA_BYTES : 0;
-
-    return pending > extra ? pending - extra : 0;
-}
-
-bool domain_has_room(const struct domain *domain, uint64_t cost)
-{
-    return cost == 0 || domain->quota_bytes == 0 ||
-           store_size(domain->store).total + cost < domain->quota_bytes;
 }

@@ -1,0 +1,79 @@
+/* Derives a domain's settings and write limits from the member's settings. */
+#include "node/domain.h"
+
+#define DEFAULT_QUOTA ((uint64_t)2 << 30)
+/* The store's initial memory map, which is address space and not memory. Free pages
+ * make the file larger than the size that the quota limits. */
+#define MAP_QUOTAS 4
+#define MAP_MAX_BYTES ((uint64_t)1 << 40)
+/* The WAL's growth while flushes are suspended: the unflushed writes and the next
+ * segment. */
+#define LOG_GROWTH ((uint64_t)320 << 20)
+
+static struct store_config store_settings(const struct node_config *config,
+                                          uint64_t quota)
+{
+    return (struct store_config){
+        .map_bytes = quota == 0 || quota > MAP_MAX_BYTES / MAP_QUOTAS
+                         ? MAP_MAX_BYTES
+                         : quota * MAP_QUOTAS,
+        .flush_interval_ns = config->flush_interval_ns,
+        .flush_ops = config->flush_ops,
+        .no_sync = config->unsafe_no_fsync,
+        .keep_free = LOG_GROWTH,
+    };
+}
+
+/* A TTL below one and a half election timeouts could run out while there is no
+ * leader to renew it (source: etcd). */
+static int64_t min_ttl_s(const struct node_config *config)
+{
+    return (int64_t)((config->election_ms * 3 / 2 + 999) / 1000);
+}
+
+void domain_init(struct domain *domain, const struct node_config *config,
+                 const struct domain_hooks *hooks, void *arg)
+{
+    uint64_t quota = config->quota_bytes == 0  ? DEFAULT_QUOTA
+                     : config->quota_bytes < 0 ? 0
+                                               : (uint64_t)config->quota_bytes;
+    struct domain_config settings = {
+        .store = store_settings(config, quota),
+        .mvcc = {.compact_batch = config->compact_batch,
+                 .compact_pause_ns = config->compact_pause_ns,
+                 .checkpoint_ns = config->checkpoint_ns,
+                 .ends_process = config->ends_process},
+        .defrag_threshold_mib = config->defrag_threshold_mib,
+        .min_ttl_s = min_ttl_s(config),
+        .lease_checkpoint = config->lease_checkpoint,
+        .lease_checkpoint_persist = config->lease_checkpoint_persist,
+        .bcrypt_cost = config->bcrypt_cost,
+    };
+
+    *domain = (struct domain){
+        .config = settings,
+        .hooks = hooks,
+        .arg = arg,
+        .tokens = config->auth_tokens,
+        .quota_bytes = quota,
+        .feed = feed_new(),
+    };
+}
+
+/* A defragmentation suspends flushes, and writes should outlast that. */
+#define DEFRAG_EXTRA_BYTES (((uint64_t)256 << 20) - DOMAIN_HOLD_PROPOSALS_BYTES)
+
+uint64_t domain_unflushed_bytes(const struct domain *domain)
+{
+    uint64_t pending = store_pending_bytes(domain->store);
+    uint64_t extra =
+        store_is_defragmenting(domain->store) ? DEFRAG_EXTRA_BYTES : 0;
+
+    return pending > extra ? pending - extra : 0;
+}
+
+bool domain_has_room(const struct domain *domain, uint64_t cost)
+{
+    return cost == 0 || domain->quota_bytes == 0 ||
+           store_size(domain->store).total + cost < domain->quota_bytes;
+}
