@@ -50,7 +50,8 @@ def _run(ctx: Context, log: str, build: Path, names: list[str], options: Sequenc
     junit = ctx.log(log).with_suffix(".xml")
     junit.unlink(missing_ok=True)
     done = ctx.run(log, ["ctest", "-j", str(JOBS), "--no-tests=error", "--output-junit", junit,
-                         "--test-output-size-failed", "4000000", *options], build, env)
+                         "--test-output-size-failed", "4000000",
+                         "--test-output-size-passed", "4000000", *options], build, env)
     found = _results(junit)
     results = {}
     for name in names:
@@ -91,6 +92,8 @@ def run_tests(ctx: Context, suite: str, build: Path, select: Sequence[str] = (),
                           [*limit, "-R", f"^{re.escape(name)}$"], env)[name]
         if result.passed:
             ctx.report.ok(label, result.seconds)
+            for case in sorted(set(re.findall(r"(?m)^\[  SKIPPED \] (\S+)$", result.output))):
+                ctx.report.skip(f"{label}/{case}", "the test called skip()")
         else:
             ctx.log(label).write_text(result.output)
             ctx.report.fail(label, result.output, result.seconds)

@@ -22,7 +22,10 @@ static void timed(void **state) {
     if (strstr(failing, "value")) fail_msg("wrong value");
     if (strstr(failing, "time")) fail_msg("too slow");
 }
-static void other(void **state) { assert_null(strstr(failing, "other")); }
+static void other(void **state) {
+    assert_null(strstr(failing, "other"));
+    if (strstr(failing, "skip")) { printf("%5000s\n", ""); skip(); }
+}
 int main(int argc, char **argv) {
     const struct CMUnitTest tests[] = {cmocka_unit_test(timed), cmocka_unit_test(other)};
     if (strcmp(argv[1], "segv") == 0) raise(SIGSEGV);
@@ -52,6 +55,11 @@ class CTest(DriverTest):
                                  "gone": "not-built"})
         self.expect(status, passed=["a"], failed=["segv", "fpe", "gone"])
         self.assertIn("SegFault", self.out.getvalue())
+
+    def test_skipped_case(self):
+        self.run_ctest({"a": "stub always skip"})
+        self.assertIn("skip  stub a/other", self.out.getvalue())
+        self.assertTrue(self.out.getvalue().endswith("\n1 passed, 0 failed, 1 skipped\n"))
 
     def test_hang(self):
         self.expect(self.run_ctest({"hang": "stub hang"}, timeout_s=1), failed=["hang"])
