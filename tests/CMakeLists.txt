@@ -30,8 +30,8 @@ foreach(source ${unit_tests})
   add_test(NAME unit.${stem} COMMAND ${stem})
 endforeach()
 
-# It reads a page of the manual.
-set_tests_properties(unit.test_startup_decide PROPERTIES
+# They read files of the source tree.
+set_tests_properties(unit.test_startup_decide unit.test_member_status PROPERTIES
   WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 
 # Members do the same with TLS.
