@@ -222,15 +222,8 @@ func TestTracingSampling(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			// Spans leave in order, and shutdown exports the remaining ones.
-			last := tracedCall(t, s, "KV/Put", tracingPut, &pb.PutResponse{})
-			if _, err := s.Stop(syscall.SIGTERM, harness.Patience()); err != nil {
-				t.Fatal(err)
-			}
-			if strings.Contains(s.Log(), "failed to export trace spans") {
-				t.Skip("the machine was too busy to export within the shutdown's second")
-			}
-			collector.Trace(last)
+			// Spans leave in order.
+			collector.Trace(tracedCall(t, s, "KV/Put", tracingPut, &pb.PutResponse{}))
 			roots := map[string]bool{}
 			for _, span := range collector.Spans() {
 				if span.TraceID == unsampled || span.TraceID == invalid ||
@@ -246,6 +239,23 @@ func TestTracingSampling(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The second call ends just after an export, so its spans are still queued at shutdown.
+func TestTracingExportsAtShutdown(t *testing.T) {
+	t.Parallel()
+	address := harness.FreeAddress(t)
+	collector := harness.StartCollector(t, address)
+	s := harness.Start(t, tracingOptions(address))
+	collector.Trace(tracedCall(t, s, "KV/Put", tracingPut, &pb.PutResponse{}))
+	last := tracedCall(t, s, "KV/Put", tracingPut, &pb.PutResponse{})
+	if _, err := s.Stop(syscall.SIGTERM, harness.Patience()); err != nil {
+		t.Fatal(err)
+	}
+	if strings.Contains(s.Log(), "failed to export trace spans") {
+		t.Fatal("the export did not end within the shutdown's second")
+	}
+	collector.Trace(last)
 }
 
 func TestTracingCollectorDown(t *testing.T) {
