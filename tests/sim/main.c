@@ -21,6 +21,7 @@
 struct options {
     uint64_t seed;
     uint64_t count;
+    uint64_t seconds; /* starts seeds for this long; 0: no limit */
     unsigned jobs;
     bool verbose;
     bool logs;
@@ -160,14 +161,17 @@ static int run_many(const struct options *o)
             return 2;
         bool ok = finish(o, child, status, &totals);
         running--;
-        if (!ok && (o->until_found || totals.faults == 20))
-            next = end;
+        if ((!ok && (o->until_found || totals.faults == 20)) ||
+            (o->seconds > 0 && (now_ms() - began) / 1000 >= o->seconds))
+            end = next;
         if (ok && o->twice && !child->again) {
             child->again = true;
             start(o, child, child->seed);
             running++;
         }
     }
+    if (o->seconds > 0)
+        printf("to continue: --seed %" PRIu64 "\n", next);
     printf("%" PRIu64 " runs, %" PRIu64 " failed; %.1f s; %" PRIu64
            " steps, %" PRIu64 " answers, %" PRIu64 " elections, %" PRIu64
            " entries\n",
@@ -180,7 +184,8 @@ static int run_many(const struct options *o)
 
 static int usage(void)
 {
-    printf("usage: chorad_sim [--seed N] [--count M] [--jobs J] [--twice] "
+    printf("usage: chorad_sim [--seed N] [--count M | --seconds S] [--jobs J] "
+           "[--twice] "
            "[-v] [--logs]\n"
            "                  [--plant NAME [--until-found]] [--plants]\n");
     return 2;
@@ -198,7 +203,11 @@ int main(int argc, char **argv)
             o.seed = strtoull(argv[++i], NULL, 10);
         else if (strcmp(arg, "--count") == 0 && value != NULL)
             o.count = strtoull(argv[++i], NULL, 10);
-        else if (strcmp(arg, "--jobs") == 0 && value != NULL)
+        else if (strcmp(arg, "--seconds") == 0 && value != NULL) {
+            o.seconds = strtoull(argv[++i], NULL, 10);
+            if (o.seconds == 0)
+                return usage();
+        } else if (strcmp(arg, "--jobs") == 0 && value != NULL)
             o.jobs = (unsigned)strtoul(argv[++i], NULL, 10);
         else if (strcmp(arg, "--plant") == 0 && value != NULL) {
             if (!plant_choose(argv[++i]))
@@ -218,6 +227,8 @@ int main(int argc, char **argv)
     }
     if (o.jobs < 1 || o.jobs > 64)
         o.jobs = 2;
+    if (o.seconds > 0)
+        o.count = UINT64_MAX - o.seed;
     if (o.count == 1 && !o.twice && !o.until_found)
         return run_one(&o, o.seed, -1);
     return run_many(&o);
