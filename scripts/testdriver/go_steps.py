@@ -17,12 +17,16 @@ QUICK = ["TestAuth", "TestAuthEtcdctl", "TestCluster", "TestDifferential", "Test
          "TestGatewayCases", "TestHTTP", "TestMetrics", "TestPythonEtcd3", "TestRealTimeOrder",
          "TestRecipes", "TestSnapshot", "TestTLS"]
 # Regular expressions for the tests that also run against a sanitized server.
+BACKGROUND_JOBS = ["TestUploadBasesUnderLoad", "TestRestoreReplaysEveryKindOfEntry",
+                   "TestRepairUnderLoad", "TestRejoinLostDirectory", "TestTracingPhases",
+                   "TestOverloadDropsAndReleases"]
 UNDER_ASAN = ["TestDifferential$", "TestBadInput", "TestHTTP", "TestRecipes$", "TestWaitingStop",
               "TestWidePrefix", "TestAuthMatrix", "TestAuthOwnKey",
-              "TestStartupRolledBackMemberRejoins", "TestStartupEmptyMemberServesNothing"]
+              "TestStartupRolledBackMemberRejoins", "TestStartupEmptyMemberServesNothing",
+              *BACKGROUND_JOBS]
 UNDER_TSAN = ["TestDifferential$", "TestCrash$", "TestDaemon", "TestRealTimeOrder$", "TestHTTP",
               "TestSlowWatcher", "TestLockRace", "TestElectionRace", "TestWidePrefix",
-              "TestAuthMatrix"]
+              "TestAuthMatrix", *BACKGROUND_JOBS]
 
 ENV = {"CHORAD": str(CHORAD), "TOOLS": str(TOOLS)}
 API_OPTIONS = ["-timeout", "30m", "-parallel", "4"]
