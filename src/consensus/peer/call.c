@@ -14,7 +14,7 @@ struct call {
     struct exchange x;
     /* For a call that names an URL. */
     struct peer_urls urls;
-    struct pool pool;
+    struct conn_pool pool;
     bool own_pool;
     int refused;
     struct net_timer end;
@@ -54,7 +54,7 @@ static void on_call_done(struct exchange *x, int err)
                     err == 0 ? x->response : bytes_of(NULL, 0));
     /* Made for this call alone; others go over the member's connections. */
     if (c->own_pool)
-        pool_close(&c->pool, ERR_CANCELED);
+        conn_pool_close(&c->pool, ERR_CANCELED);
     net_timer_set(&c->peers->net, &c->end, 0);
 }
 
@@ -65,7 +65,7 @@ static void refuse_call(struct call *c, int err)
     net_timer_set(&c->peers->net, &c->end, 0);
 }
 
-static int find_pool(struct call *c, struct pool **pool)
+static int find_pool(struct call *c, struct conn_pool **pool)
 {
     struct peers *peers = c->peers;
     struct peer *peer =
@@ -79,8 +79,8 @@ static int find_pool(struct call *c, struct pool **pool)
         return peer != NULL ? 0 : ERR_NOTFOUND;
     }
     peer_urls_init(&c->urls, (const char *const[]){c->call->url, NULL});
-    pool_init(&c->pool, &peers->net, &peers->self, &c->urls,
-              peers->limits.dial_ms, peers->limits.pool_idle_ms);
+    conn_pool_init(&c->pool, &peers->net, &peers->self, &c->urls,
+                   peers->limits.dial_ms, peers->limits.pool_idle_ms);
     c->own_pool = true;
     *pool = &c->pool;
     return c->urls.all.n > 0 ? 0 : ERR_IO;
@@ -89,7 +89,7 @@ static int find_pool(struct call *c, struct pool **pool)
 void peers_call(struct peers *peers, struct peers_call *call)
 {
     struct call *c = mem_zalloc(sizeof(*c));
-    struct pool *pool = NULL;
+    struct conn_pool *pool = NULL;
     int err;
 
     c->peers = peers;

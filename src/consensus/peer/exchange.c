@@ -22,7 +22,7 @@
 #define SLOTS_MAX 64
 
 struct slot {
-    struct pool *pool;
+    struct conn_pool *pool;
     struct slot *next;
     struct exchange *x; /* NULL: idle */
     struct dial *dial;
@@ -41,7 +41,7 @@ struct slot {
 
 static void on_slot_data(void *arg, struct bytes in);
 static void on_slot_ended(void *arg, const char *why);
-static void place_waiting(struct pool *pool);
+static void place_waiting(struct conn_pool *pool);
 
 static const struct conn_events conn_events = {on_slot_data, on_slot_ended,
                                                NULL};
@@ -98,7 +98,7 @@ static struct exchange *detach_exchange(struct slot *slot)
 /* The exchange has failed, and its slot with it. */
 static void fail_exchange(struct slot *slot, int err, const char *why)
 {
-    struct pool *pool = slot->pool;
+    struct conn_pool *pool = slot->pool;
     struct exchange *x = detach_exchange(slot);
 
     (void)snprintf(x->why, sizeof(x->why), "%s", why);
@@ -146,7 +146,7 @@ static const struct http1_events wire_events = {
 
 static void finish_exchange(struct slot *slot, bool keep)
 {
-    struct pool *pool = slot->pool;
+    struct conn_pool *pool = slot->pool;
     struct exchange *x = detach_exchange(slot);
 
     x->response = bytes_of(slot->response.data, slot->response.len);
@@ -230,7 +230,7 @@ static void on_slot_dialed(void *arg, struct conn *conn, const char *why);
 
 static void dial_slot(struct slot *slot)
 {
-    struct pool *pool = slot->pool;
+    struct conn_pool *pool = slot->pool;
     struct exchange *x = slot->x;
     const struct url *url = peer_urls_pick(pool->urls);
     uint64_t now = net_now_ms(pool->net);
@@ -259,7 +259,7 @@ static void dial_slot(struct slot *slot)
 static void on_slot_dialed(void *arg, struct conn *conn, const char *why)
 {
     struct slot *slot = arg;
-    struct pool *pool = slot->pool;
+    struct conn_pool *pool = slot->pool;
 
     slot->dial = NULL;
     if (conn != NULL) {
@@ -276,7 +276,7 @@ static void on_slot_dialed(void *arg, struct conn *conn, const char *why)
         fail_exchange(slot, ERR_IO, why);
 }
 
-static void start_on_new(struct pool *pool, struct exchange *x)
+static void start_on_new(struct conn_pool *pool, struct exchange *x)
 {
     struct slot *slot = mem_zalloc(sizeof(*slot));
 
@@ -308,7 +308,7 @@ static bool may_repeat(const struct slot *slot)
 static void on_slot_ended(void *arg, const char *why)
 {
     struct slot *slot = arg;
-    struct pool *pool = slot->pool;
+    struct conn_pool *pool = slot->pool;
 
     if (slot->closed)
         return;
@@ -337,7 +337,7 @@ static void on_slot_ended(void *arg, const char *why)
 
 static void unlink_exchange(struct exchange *x)
 {
-    struct pool *pool = x->pool;
+    struct conn_pool *pool = x->pool;
     struct exchange **at = &pool->waiting;
 
     while (*at != NULL && *at != x)
@@ -352,7 +352,7 @@ static void unlink_exchange(struct exchange *x)
 /* Takes it from wherever it is and ends it. */
 static void end_exchange(struct exchange *x, int err)
 {
-    struct pool *pool = x->pool;
+    struct conn_pool *pool = x->pool;
     struct slot *slot = x->slot;
 
     net_timer_stop(pool->net, &x->timer);
@@ -371,13 +371,13 @@ static void end_exchange(struct exchange *x, int err)
 static void on_exchange_timer(struct net_timer *timer)
 {
     struct exchange *x = container_of(timer, struct exchange, timer);
-    struct pool *pool = x->pool;
+    struct conn_pool *pool = x->pool;
 
     end_exchange(x, x->failed ? x->failed : ERR_DEADLINE);
     place_waiting(pool);
 }
 
-static struct slot *idle_slot(const struct pool *pool)
+static struct slot *idle_slot(const struct conn_pool *pool)
 {
     for (struct slot *slot = pool->slots; slot != NULL; slot = slot->next) {
         if (slot->x == NULL && !slot->ending)
@@ -386,7 +386,7 @@ static struct slot *idle_slot(const struct pool *pool)
     return NULL;
 }
 
-static bool place_exchange(struct pool *pool, struct exchange *x)
+static bool place_exchange(struct conn_pool *pool, struct exchange *x)
 {
     struct slot *idle = idle_slot(pool);
 
@@ -400,7 +400,7 @@ static bool place_exchange(struct pool *pool, struct exchange *x)
 }
 
 /* First come, first served. */
-static void place_waiting(struct pool *pool)
+static void place_waiting(struct conn_pool *pool)
 {
     while (pool->waiting != NULL && !pool->closed) {
         struct exchange *x = pool->waiting;
@@ -418,7 +418,7 @@ static void place_waiting(struct pool *pool)
     }
 }
 
-void exchange_start(struct pool *pool, struct exchange *x)
+void exchange_start(struct conn_pool *pool, struct exchange *x)
 {
     x->pool = pool;
     x->slot = NULL;
@@ -444,7 +444,7 @@ void exchange_start(struct pool *pool, struct exchange *x)
 
 void exchange_cancel(struct exchange *x, int err)
 {
-    struct pool *pool = x->pool;
+    struct conn_pool *pool = x->pool;
 
     end_exchange(x, err);
     place_waiting(pool);
@@ -452,20 +452,20 @@ void exchange_cancel(struct exchange *x, int err)
 
 /* ---- pools --------------------------------------------------------------- */
 
-void pool_init(struct pool *pool, struct net *net,
-               const struct wire_identity *self, struct peer_urls *urls,
-               uint64_t dial_ms, uint64_t idle_ms)
+void conn_pool_init(struct conn_pool *pool, struct net *net,
+                    const struct wire_identity *self, struct peer_urls *urls,
+                    uint64_t dial_ms, uint64_t idle_ms)
 {
-    *pool = (struct pool){.net = net,
-                          .self = self,
-                          .urls = urls,
-                          .dial_ms = dial_ms,
-                          .idle_ms = idle_ms,
-                          .slots_max = SLOTS_MAX};
+    *pool = (struct conn_pool){.net = net,
+                               .self = self,
+                               .urls = urls,
+                               .dial_ms = dial_ms,
+                               .idle_ms = idle_ms,
+                               .slots_max = SLOTS_MAX};
     pool->waiting_end = &pool->waiting;
 }
 
-void pool_forget(struct pool *pool)
+void conn_pool_forget(struct conn_pool *pool)
 {
     struct slot *next;
 
@@ -476,7 +476,7 @@ void pool_forget(struct pool *pool)
     }
 }
 
-void pool_close(struct pool *pool, int err)
+void conn_pool_close(struct conn_pool *pool, int err)
 {
     pool->closed = true;
     /* Those that wait first, or they would take the places of those that

@@ -24,7 +24,7 @@ struct exchange {
     uint64_t timeout_ms;
     /* `err` is 0, ERR_DEADLINE, ERR_IO, ERR_TOOBIG, ERR_MALFORMED (invalid HTTP),
      * ERR_NOTFOUND (no URL to try), ERR_STOPPED (closed pool), or the error passed to
-     * exchange_cancel or pool_close. Called from inside exchange_start only if
+     * exchange_cancel or conn_pool_close. Called from inside exchange_start only if
      * writing a POST to a reused connection fails at once. */
     void (*done)(struct exchange *x, int err);
 
@@ -36,7 +36,7 @@ struct exchange {
     uint64_t sent_ns; /* monotonic time of sending */
 
     /* Private to the pool. */
-    struct pool *pool;
+    struct conn_pool *pool;
     struct slot *slot;
     struct exchange *next;
     struct net_timer timer;
@@ -45,7 +45,7 @@ struct exchange {
     int failed;
 };
 
-struct pool {
+struct conn_pool {
     struct net *net;
     const struct wire_identity *self;
     /* The pool moves on to the next URL when a dial fails. */
@@ -60,16 +60,16 @@ struct pool {
     bool closed;
 };
 
-void pool_init(struct pool *pool, struct net *net,
-               const struct wire_identity *self, struct peer_urls *urls,
-               uint64_t dial_ms, uint64_t idle_ms);
+void conn_pool_init(struct conn_pool *pool, struct net *net,
+                    const struct wire_identity *self, struct peer_urls *urls,
+                    uint64_t dial_ms, uint64_t idle_ms);
 /* Fails all exchanges with `err` before returning. Later ones fail with
  * ERR_STOPPED. */
-void pool_close(struct pool *pool, int err);
+void conn_pool_close(struct conn_pool *pool, int err);
 /* Closes the idle connections. Call it when the URLs have changed. */
-void pool_forget(struct pool *pool);
+void conn_pool_forget(struct conn_pool *pool);
 
-void exchange_start(struct pool *pool, struct exchange *x);
+void exchange_start(struct conn_pool *pool, struct exchange *x);
 /* Cancels the exchange. Calls `done` with `err` before returning. */
 void exchange_cancel(struct exchange *x, int err);
 

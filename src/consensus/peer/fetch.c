@@ -9,7 +9,7 @@
 
 struct fetch {
     struct net net;
-    struct pool pool;
+    struct conn_pool pool;
     struct peer_urls urls;
     struct exchange x;
     struct net_timer end;
@@ -28,7 +28,7 @@ static void on_fetch_over(struct net_timer *timer)
 {
     struct fetch *f = container_of(timer, struct fetch, end);
 
-    pool_close(&f->pool, ERR_CANCELED);
+    conn_pool_close(&f->pool, ERR_CANCELED);
     net_close(&f->net, on_fetch_closed);
 }
 
@@ -65,8 +65,8 @@ int peer_fetch(struct peer_fetch *fetch, struct errmsg *msg)
     net_init(&f.net, &loop);
     if (fetch->tls != NULL)
         f.net.tls = net_tls_new(fetch->tls);
-    pool_init(&f.pool, &f.net, &nobody, &f.urls, fetch->timeout_ms,
-              fetch->timeout_ms);
+    conn_pool_init(&f.pool, &f.net, &nobody, &f.urls, fetch->timeout_ms,
+                   fetch->timeout_ms);
     f.x = (struct exchange){
         .method = "GET",
         .path = fetch->path,

@@ -175,9 +175,9 @@ struct peer {
     unsigned signs_of_life;
     /* The etcd minor version that it last reported; 0: unknown. */
     unsigned minor_version;
-    struct pool pool; /* for calls, which are mostly made for clients */
+    struct conn_pool pool; /* for calls, which are mostly made for clients */
     /* For the pipeline and probes, so that they never wait for calls. */
-    struct pool raft_pool;
+    struct conn_pool raft_pool;
     struct stream_reader readers[2]; /* by enum frame_kind */
     struct stream_writer writers[2]; /* by enum frame_kind */
     struct pipeline pipeline;

@@ -22,10 +22,10 @@ static struct peer *new_peer(struct peers *peers, uint64_t id, bool remote)
     metrics_of_peer(&peer->metrics, peers->self.member_id,
                     remote ? RAFT_NONE : id);
     /* A remote is answered by posts alone: only members get streams. */
-    pool_init(&peer->pool, &peers->net, &peers->self, &peer->urls,
-              peers->limits.dial_ms, peers->limits.pool_idle_ms);
-    pool_init(&peer->raft_pool, &peers->net, &peers->self, &peer->urls,
-              peers->limits.dial_ms, peers->limits.pool_idle_ms);
+    conn_pool_init(&peer->pool, &peers->net, &peers->self, &peer->urls,
+                   peers->limits.dial_ms, peers->limits.pool_idle_ms);
+    conn_pool_init(&peer->raft_pool, &peers->net, &peers->self, &peer->urls,
+                   peers->limits.dial_ms, peers->limits.pool_idle_ms);
     pipeline_init(&peer->pipeline, peer);
     stream_writer_init(&peer->writers[FRAME_MSGAPP], peer, FRAME_MSGAPP);
     stream_writer_init(&peer->writers[FRAME_MESSAGE], peer, FRAME_MESSAGE);
@@ -60,8 +60,8 @@ void peer_close(struct peer *peer, int err)
         rtt_close(&peer->rtt);
     if (peer->upload != NULL)
         upload_cancel(peer->upload);
-    pool_close(&peer->pool, err);
-    pool_close(&peer->raft_pool, err);
+    conn_pool_close(&peer->pool, err);
+    conn_pool_close(&peer->raft_pool, err);
     pipeline_close(&peer->pipeline);
     if (!peers->closing)
         peers_flush_soon(peers);
@@ -112,8 +112,8 @@ void peers_add(struct peers *peers, uint64_t id, const char *const *urls)
         peer_urls_close(&peer->urls);
         peer_urls_init(&peer->urls, urls);
         /* Streams that are up stay: they lead to the same member. */
-        pool_forget(&peer->pool);
-        pool_forget(&peer->raft_pool);
+        conn_pool_forget(&peer->pool);
+        conn_pool_forget(&peer->raft_pool);
         log_info("updated remote peer", LOG_HEX("updated-remote-peer-id", id),
                  LOG_STRS("updated-remote-peer-urls", urls, n));
         return;
