@@ -5,6 +5,7 @@
  *       |                        `--refused---> an alert, and the end
  *       `--too late--> closed
  *
+ * The public-key work takes up to milliseconds, so it runs on a pool's thread.
  * Nothing is read while a thread is at it, so that a client has no more under
  * way than one read. The session belongs to the thread meanwhile. */
 #include "internal.h"
@@ -16,7 +17,9 @@
 #include <string.h>
 
 struct handshake {
-    struct handshake_job job;
+    struct pool_job job;
+    struct shard *shard;
+    struct loop_task back;
     struct connection *connection; /* NULL: it has gone */
     const struct connection_tls *settings;
     struct tls_session *session; /* made by the first job */
@@ -29,6 +32,7 @@ struct handshake {
     bool begun;
     bool busy;
     bool refused;
+    bool dropped; /* the job did not run, because of shutdown */
 };
 
 /* ---- on a thread ---------------------------------------------------------- */
@@ -41,7 +45,7 @@ static void put_handshake_output(void *arg, struct bytes ciphertext)
 }
 
 /* Clients that say nothing cost no session. */
-static void run_handshake(struct handshake_job *job)
+static void run_handshake(struct pool_job *job)
 {
     struct handshake *h = container_of(job, struct handshake, job);
     struct bytes in = bytes_of(h->reading.data, h->reading.len);
@@ -53,6 +57,14 @@ static void run_handshake(struct handshake_job *job)
     }
     h->err = tls_handshake(h->session, &in);
     h->read_len = h->reading.len - in.len;
+}
+
+static void post_handshake(struct pool_job *job, int err)
+{
+    struct handshake *h = container_of(job, struct handshake, job);
+
+    h->dropped = err < 0;
+    shard_post(h->shard, &h->back);
 }
 
 /* ---- on the shard --------------------------------------------------------- */
@@ -148,7 +160,7 @@ static void start_job(struct handshake *h, size_t len)
     h->begun = true;
     h->busy = true;
     connection_pause(h->connection);
-    if (handshake_pool_start(h->connection->shard->shards->pool, &h->job))
+    if (pool_submit(h->shard->shards->handshakes, &h->job) == 0)
         return;
     h->busy = false;
     refuse_client(h, "too many TLS handshakes are waiting; retry later");
@@ -170,7 +182,7 @@ static void go_on_with(struct handshake *h)
 
 static void job_done(struct loop_task *task)
 {
-    struct handshake *h = container_of(task, struct handshake, job.done);
+    struct handshake *h = container_of(task, struct handshake, back);
     struct connection *c = h->connection;
 
     h->busy = false;
@@ -178,7 +190,7 @@ static void job_done(struct loop_task *task)
         free_handshake(h);
         return;
     }
-    if (h->job.dropped)
+    if (h->dropped)
         connection_abort(c);
     if (c->aborted || c->finishing)
         return;
@@ -215,8 +227,9 @@ static void *handshake_open(struct connection *c, void *arg)
     h->connection = c;
     h->settings = arg;
     h->job.run = run_handshake;
-    h->job.shard = c->shard;
-    h->job.done.run = job_done;
+    h->job.done = post_handshake;
+    h->shard = c->shard;
+    h->back.run = job_done;
     shard_timer_init(&h->late, handshake_too_late);
     shard_timer_set(c->shard, &h->late,
                     c->shard->now_ns + h->settings->wait_ms * NS_PER_MS);

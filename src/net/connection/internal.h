@@ -7,6 +7,7 @@
 #include "chorad/base/budget.h"
 #include "chorad/base/list.h"
 #include "chorad/base/metrics.h"
+#include "chorad/base/pool.h"
 #include "chorad/tls.h"
 
 #include <pthread.h>
@@ -157,7 +158,7 @@ struct shards {
     unsigned n;
     atomic_uint next;
     atomic_size_t connections_n; /* accepted and not yet destroyed */
-    struct handshake_pool *pool;
+    struct pool *handshakes;
     struct budget budget;
     struct budget_gauge gauges[BUDGET_KINDS];
     struct metric *refused;
@@ -228,25 +229,6 @@ void secure_input(struct connection *connection, struct bytes in);
 /* Encrypts one loop iteration's share of the output and writes it. Returns as
  * output_write does. */
 int secure_write(struct connection *connection);
-
-/* ---- handshake_pool.c: threads for TLS handshakes -------------------- */
-
-struct handshake_job {
-    struct handshake_job *next;
-    void (*run)(struct handshake_job *job); /* on one of the threads */
-    struct shard *shard;
-    struct loop_task done; /* posted to `shard` afterwards */
-    bool dropped;          /* not run, because of shutdown */
-};
-
-struct handshake_pool *handshake_pool_new(void);
-/* Queues the job, from any shard. False if the pool is full or stopped. */
-bool handshake_pool_start(struct handshake_pool *pool,
-                          struct handshake_job *job);
-/* Joins the threads. All jobs have then been posted back to their shards, and
- * new ones are refused. */
-void handshake_pool_stop(struct handshake_pool *pool);
-void handshake_pool_free(struct handshake_pool *pool);
 
 /* ---- tls_rejection.c ------------------------------------------------------------ */
 

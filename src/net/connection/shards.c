@@ -11,6 +11,9 @@
 #include <unistd.h>
 
 #define SHARDS_MAX 8
+/* With RSA keys of 2,048 bits, one core completes this many handshakes before the first
+ * client's timeout. */
+#define HANDSHAKES_WAITING_MAX 4096
 
 /* The number of cores. */
 static unsigned default_shards(void)
@@ -71,7 +74,12 @@ struct shards *shards_open(const struct shards_config *config)
     shards->config = *config;
     shards->n = config->n > 0 ? config->n : default_shards();
     shards->list = mem_zalloc(shards->n * sizeof(shards->list[0]));
-    shards->pool = handshake_pool_new();
+    shards->handshakes = pool_open(&(struct pool_config){
+        .name = "handshake",
+        .threads_max = pool_cpu_threads(cpu_count()),
+        .waiting_max = HANDSHAKES_WAITING_MAX,
+        .keeps_threads = true,
+    });
     overload_open(shards);
     for (unsigned i = 0; i < shards->n; i++) {
         struct shard *shard = &shards->list[i];
@@ -106,7 +114,7 @@ static void stop_task(struct loop_task *task)
 void shards_close(struct shards *shards)
 {
     metric_forget(shards);
-    handshake_pool_stop(shards->pool);
+    pool_stop(shards->handshakes);
     for (unsigned i = 0; i < shards->n; i++) {
         shards->list[i].stop.run = stop_task;
         shard_post(&shards->list[i], &shards->list[i].stop);
@@ -118,7 +126,7 @@ void shards_close(struct shards *shards)
         shard_loop_close(&shards->list[i]);
     }
     overload_close(shards);
-    handshake_pool_free(shards->pool);
+    pool_close(shards->handshakes);
     free(shards->list);
     free(shards);
 }
