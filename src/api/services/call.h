@@ -54,7 +54,7 @@ enum service_type {
 struct access_source;
 struct admin;
 struct changes;
-struct password_pool;
+struct pool;
 struct proposal_queue;
 struct wait_queues;
 struct watch_shard;
@@ -79,7 +79,7 @@ struct services {
     struct metric *slow_apply;
     /* Each of these belongs to the service that uses it. */
     struct admin *admin;
-    struct password_pool *passwords;
+    struct pool *passwords;
     struct job_slot listings; /* of a lease's many keys */
     struct job_slot sorts;    /* of large ranges */
     /* Lists that only grow until services_close. */

@@ -27,7 +27,7 @@ struct services *services_open(const struct services_config *config)
     services->mvcc = node_mvcc(config->node);
     services->auth = node_auth(config->node);
     services->auth_on = auth_switch(services->auth);
-    services->passwords = password_pool_new();
+    services->passwords = password_pool_open();
     services->admin = admin_open();
     list_init(&services->listings.waiting);
     list_init(&services->sorts.waiting);
@@ -38,7 +38,7 @@ struct services *services_open(const struct services_config *config)
 
 void services_stop(struct services *services)
 {
-    password_pool_stop(services->passwords);
+    pool_stop(services->passwords);
 }
 
 /* Watches and changes aren't closed with their shards: until here the loop
@@ -50,7 +50,7 @@ void services_close(struct services *services)
     watches_close(services);
     changes_close_all(services);
     admin_close(services->admin);
-    password_pool_unref(services->passwords);
+    pool_close(services->passwords);
     free(services);
 }
 

@@ -1,110 +1,27 @@
-/* Work on threads of its own: who waits, who is told what, and that nobody has
- * to wait for it at a stop. */
-#include "api/services/auth/password_pool.h"
-#include "chorad/base/clock.h"
+/* Checks how a call's password job ends: hashed, refused, canceled or stopped. The
+ * scheduling is checked in test_base_pool.c. */
+#include "api/services/auth/password_job.h"
 #include "chorad/base/err.h"
 #include "chorad/base/metrics.h"
 #include "test_rpc_client.h"
 
-#include <pthread.h>
 #include <stdatomic.h>
 #include <time.h>
 
-static struct password_pool *pool;
-static atomic_bool gate; /* jobs run until it is open */
+#define WAITING_MAX 2
+
+static struct services shared;
+static atomic_bool gate; /* the blocker runs until it is open */
+static atomic_uint cost;
 static atomic_uint begun;
-static atomic_uint dropped;
-static atomic_uint refused;     /* of the flood */
-static atomic_uint other_begun; /* how many had, when the other caller's did */
-
-#define FLOODER 1
-#define OTHER 2
-#define WAITING_MAX 1024
-
-struct job {
-    struct pool_job slow;
-    struct rpc_call *call;
-    uint8_t result[64]; /* written by the thread */
-};
-
-static struct job *job_of(struct pool_job *slow)
-{
-    return container_of(slow, struct job, slow);
-}
+static atomic_uint opened;
+static atomic_uint ended;
 
 static void sleep_a_little(void)
 {
     struct timespec ms = {0, 1000000};
 
     (void)nanosleep(&ms, NULL);
-}
-
-static void run(struct pool_job *slow)
-{
-    struct job *job = job_of(slow);
-    unsigned n = atomic_fetch_add(&begun, 1) + 1;
-
-    if (slow->caller == OTHER)
-        atomic_store(&other_begun, n);
-    while (!atomic_load(&gate))
-        sleep_a_little();
-    memset(job->result, 7, sizeof(job->result));
-}
-
-static void done(struct pool_job *slow, int err)
-{
-    struct job *job = job_of(slow);
-
-    if (job->call == NULL) {
-        if (err == ERR_TOO_MANY_REQUESTS)
-            atomic_fetch_add(&refused, 1);
-        return;
-    }
-    job->call->state = NULL;
-    if (err != 0)
-        rpc_fail(job->call, err);
-    else
-        rpc_reply_copy(job->call, bytes_of(job->result, sizeof(job->result)));
-}
-
-static void drop(struct pool_job *slow)
-{
-    atomic_fetch_add(&dropped, 1);
-    free(job_of(slow));
-}
-
-static struct job *new_job(struct rpc_shard *shard, uint64_t caller)
-{
-    struct job *job = mem_zalloc(sizeof(*job));
-
-    job->slow.shard = shard;
-    job->slow.run = run;
-    job->slow.done = done;
-    job->slow.drop = drop;
-    job->slow.caller = caller;
-    return job;
-}
-
-static void start_for(struct rpc_call *call, uint64_t caller)
-{
-    struct job *job = new_job(call->shard, caller);
-
-    job->call = call;
-    call->state = job;
-    password_pool_start(pool, &job->slow);
-}
-
-static void open_work(struct rpc_call *call)
-{
-    start_for(call, FLOODER);
-}
-
-static void cancel_work(struct rpc_call *call)
-{
-    struct job *job = call->state;
-
-    if (job != NULL)
-        password_pool_cancel(&job->slow);
 }
 
 static bool becomes(atomic_uint *count, unsigned want)
@@ -114,72 +31,74 @@ static bool becomes(atomic_uint *count, unsigned want)
     return atomic_load(count) == want;
 }
 
-/* As many as run at once. */
-static unsigned threads(void)
+static void run_blocker(struct pool_job *job)
 {
-    return password_pool_threads(sysconf(_SC_NPROCESSORS_ONLN));
+    (void)job;
+    atomic_fetch_add(&begun, 1);
+    while (!atomic_load(&gate))
+        sleep_a_little();
 }
 
-/* The flooder's jobs run, and as many as the request says wait; then comes the
- * call's own. */
-static void open_flood(struct rpc_call *call)
+static void blocker_done(struct pool_job *job, int err)
 {
-    unsigned n = (unsigned)call->request.len;
-
-    for (unsigned i = 0; i < threads(); i++)
-        password_pool_start(pool, &new_job(call->shard, FLOODER)->slow);
-    CHECK(becomes(&begun, threads()));
-    for (unsigned i = 0; i < n; i++)
-        password_pool_start(pool, &new_job(call->shard, FLOODER)->slow);
-    start_for(call, OTHER);
-    atomic_store(&gate, true);
+    (void)err;
+    pool_job_release(job);
 }
 
-/* The call's own job is the last of the flood, and the queue is full by then. */
-static void open_overflow(struct rpc_call *call)
+static void discard_blocker(struct pool_job *job)
 {
-    for (unsigned i = 0; i < threads(); i++)
-        password_pool_start(pool, &new_job(call->shard, FLOODER)->slow);
-    CHECK(becomes(&begun, threads()));
-    for (unsigned i = 0; i < WAITING_MAX; i++)
-        password_pool_start(pool, &new_job(call->shard, FLOODER)->slow);
-    start_for(call, FLOODER);
-    atomic_store(&gate, true);
+    free(job);
+    atomic_fetch_sub(&begun, 1);
+}
+
+static void hashed(struct password_job *job, int err)
+{
+    if (err != 0)
+        rpc_fail(job->call, err);
+    else
+        rpc_reply_copy(job->call, bytes_of(job->hash.data, job->hash.len));
+    atomic_fetch_add(&ended, 1);
+}
+
+static void open_work(struct rpc_call *call)
+{
+    shared.config.bcrypt_cost = atomic_load(&cost);
+    password_hash(call, bytes_of_string("user"), bytes_of_string("secret"),
+                  hashed, NULL);
+    atomic_fetch_add(&opened, 1);
 }
 
 static const struct rpc_method methods[] = {
-    {.name = "Overflow",
-     .kind = RPC_UNARY,
-     .open = open_overflow,
-     .on_cancel = cancel_work},
     {.name = "Work",
      .kind = RPC_UNARY,
      .open = open_work,
-     .on_cancel = cancel_work},
-    {.name = "Flood",
-     .kind = RPC_UNARY,
-     .open = open_flood,
-     .on_cancel = cancel_work},
+     .on_cancel = password_cancel},
 };
 static const struct rpc_service service = {
-    .name = "test.Service", .methods = methods, .n = 3};
+    .name = "test.Service", .methods = methods, .n = 1};
 static const struct rpc_service *const services[] = {&service, NULL};
 
+/* The pool's only thread is blocked. */
 static int setup(void **state)
 {
     static struct fixture f;
     struct rpc_config config = {.services = services,
+                                .ctx = &shared,
                                 .shards = new_shards(1),
                                 .max_recv_bytes = 4096,
                                 .max_concurrent_streams = UINT32_MAX,
                                 .keepalive_min_ms = 5000};
+    struct pool_job *blocker = mem_alloc(sizeof(*blocker));
 
     atomic_store(&gate, false);
-    atomic_store(&begun, 0);
-    atomic_store(&dropped, 0);
-    atomic_store(&refused, 0);
-    atomic_store(&other_begun, 0);
-    pool = password_pool_new();
+    atomic_store(&opened, 0);
+    atomic_store(&ended, 0);
+    atomic_store(&cost, 4);
+    shared.passwords = pool_open(
+        &(struct pool_config){.threads_max = 1, .waiting_max = WAITING_MAX});
+    *blocker = (struct pool_job){run_blocker, blocker_done, discard_blocker};
+    assert_int_equal(pool_submit(shared.passwords, blocker), 0);
+    assert_true(becomes(&begun, 1));
     connect_to(&f, &config);
     *state = &f;
     return 0;
@@ -189,20 +108,21 @@ static int teardown(void **state)
 {
     atomic_store(&gate, true);
     disconnect(*state);
-    password_pool_unref(pool);
+    pool_close(shared.passwords);
+    assert_true(becomes(&begun, 0));
     return 0;
 }
-
-#define CALLS_MAX 32
 
 static void start_calls(struct fixture *f, struct client_call *calls,
                         unsigned n)
 {
+    unsigned before = atomic_load(&opened);
+
     for (unsigned i = 0; i < n; i++) {
         begin(f, &calls[i], "test.Service/Work");
         unary_start(&calls[i], "", 0, NULL, 0);
     }
-    assert_true(becomes(&begun, n < threads() ? n : threads()));
+    assert_true(becomes(&opened, before + n));
 }
 
 static void assert_ended(struct client_call *calls, unsigned n, int code,
@@ -213,137 +133,78 @@ static void assert_ended(struct client_call *calls, unsigned n, int code,
         assert_int_equal(calls[i].code, code);
         assert_string_equal(calls[i].text, text);
         if (code == 0)
-            assert_int_equal(calls[i].body.data[63], 7);
+            assert_true(auth_password_matches(
+                bytes_of(calls[i].body.data, calls[i].body.len),
+                bytes_of_string("secret")));
         end(&calls[i]);
     }
-}
-
-static void test_a_core_is_left(void **state)
-{
-    (void)state;
-    assert_int_equal(password_pool_threads(-1), 1);
-    assert_int_equal(password_pool_threads(1), 1);
-    assert_int_equal(password_pool_threads(2), 1);
-    assert_int_equal(password_pool_threads(3), 2);
-    assert_int_equal(password_pool_threads(8), 7);
-    assert_int_equal(password_pool_threads(64), 8);
-}
-
-static void test_all_get_their_turn(void **state)
-{
-    struct client_call calls[CALLS_MAX];
-
-    start_calls(*state, calls, CALLS_MAX);
-    assert_int_equal(atomic_load(&begun), threads());
-    atomic_store(&gate, true);
-    assert_ended(calls, CALLS_MAX, GRPC_STATUS_OK, "");
-    assert_true(becomes(&dropped, CALLS_MAX));
-    /* The threads have ended meanwhile, perhaps; new ones come. */
-    begin(*state, &calls[0], "test.Service/Work");
-    unary_start(&calls[0], "", 0, NULL, 0);
-    assert_ended(calls, 1, GRPC_STATUS_OK, "");
-}
-
-static void assert_flooded(struct fixture *f, unsigned n)
-{
-    static const uint8_t body[2 * WAITING_MAX];
-    struct client_call call;
-
-    begin(f, &call, "test.Service/Flood");
-    unary_start(&call, body, n, NULL, 0);
-    assert_ended(&call, 1, GRPC_STATUS_OK, "");
-}
-
-/* One caller's jobs aren't in another's way: it begins behind those that ran
- * and one that waited, but for what other threads take meanwhile. */
-static void test_callers_take_turns(void **state)
-{
-    assert_flooded(*state, 100);
-    assert_in_range(atomic_load(&other_begun), threads() + 1,
-                    3 * threads() + 1);
-    assert_true(becomes(&dropped, threads() + 101));
-    assert_int_equal(atomic_load(&refused), 0);
-}
-
-/* Who has most in the queue gives way when it is full. */
-static void test_a_full_queue_has_room_for_another(void **state)
-{
-    assert_flooded(*state, WAITING_MAX + 50);
-    assert_true(becomes(&dropped, threads() + WAITING_MAX + 51));
-    assert_true(becomes(&refused, 51));
 }
 
 static void test_a_refusal_is_counted(void **state)
 {
     double before = metrics_total("chorad_overload_refused_total", "").sum;
-    struct client_call call;
+    struct client_call calls[WAITING_MAX];
+    struct client_call refused;
 
-    begin(*state, &call, "test.Service/Overflow");
-    unary_start(&call, "", 0, NULL, 0);
-    assert_ended(&call, 1, err_grpc_status(ERR_TOO_MANY_REQUESTS),
+    start_calls(*state, calls, WAITING_MAX);
+    start_calls(*state, &refused, 1);
+    assert_ended(&refused, 1, err_grpc_status(ERR_TOO_MANY_REQUESTS),
                  "etcdserver: too many requests");
+    atomic_store(&gate, true);
+    assert_ended(calls, WAITING_MAX, GRPC_STATUS_OK, "");
     assert_true(metrics_total("chorad_overload_refused_total", "").sum ==
                 before + 1);
-    assert_true(becomes(&dropped, threads() + WAITING_MAX + 1));
 }
 
-static void test_who_goes_before_his_turn_costs_nothing(void **state)
+static void test_a_canceled_call_leaves_the_queue(void **state)
 {
-    struct client_call calls[CALLS_MAX];
-    unsigned n = threads() + 3;
+    struct client_call call;
 
-    start_calls(*state, calls, n);
-    for (unsigned i = 0; i < n; i++)
-        grpc_call_cancel(calls[i].call, NULL);
-    for (unsigned i = 0; i < n; i++) {
-        unary_finish(&calls[i]);
-        assert_int_equal(calls[i].code, GRPC_STATUS_CANCELLED);
-        end(&calls[i]);
-    }
-    /* Those that wait go at once, those that run do so to their end. */
-    assert_true(becomes(&dropped, 3));
-    atomic_store(&gate, true);
-    assert_true(becomes(&dropped, n));
-    assert_int_equal(atomic_load(&begun), threads());
+    start_calls(*state, &call, 1);
+    grpc_call_cancel(call.call, NULL);
+    unary_finish(&call);
+    assert_int_equal(call.code, GRPC_STATUS_CANCELLED);
+    end(&call);
+    assert_true(becomes(&ended, 1));
 }
 
 static void test_a_stop_waits_for_none(void **state)
 {
-    struct fixture *f = *state;
-    struct client_call calls[CALLS_MAX];
-    unsigned n = threads() + 3;
-    uint64_t start_ns = clock_mono_ns();
+    struct client_call calls[WAITING_MAX];
 
-    start_calls(f, calls, n);
-    password_pool_stop(pool);
-    assert_ended(calls, n, GRPC_STATUS_UNAVAILABLE,
+    start_calls(*state, calls, WAITING_MAX);
+    pool_stop(shared.passwords);
+    assert_ended(calls, WAITING_MAX, GRPC_STATUS_UNAVAILABLE,
                  "etcdserver: server stopped");
-    begin(f, &calls[0], "test.Service/Work");
-    unary_start(&calls[0], "", 0, NULL, 0);
+    start_calls(*state, calls, 1);
     assert_ended(calls, 1, GRPC_STATUS_UNAVAILABLE,
                  "etcdserver: server stopped");
-    grpc_channel_destroy(f->channel);
-    f->channel = NULL;
-    rpc_stop(f->server, 1000);
-    f->server = NULL;
-    assert_true(clock_mono_ns() - start_ns < UINT64_C(9000000000));
-    /* What still runs has nobody left but itself. */
-    assert_int_equal(atomic_load(&dropped), 4);
+}
+
+/* The hash takes about a minute, and still runs when the process exits. */
+static void test_a_running_job_outlives_its_call(void **state)
+{
+    struct client_call call;
+
+    atomic_store(&cost, 20);
     atomic_store(&gate, true);
-    assert_true(becomes(&dropped, n + 1));
+    assert_true(becomes(&begun, 0));
+    start_calls(*state, &call, 1);
+    for (int i = 0; i < 10; i++)
+        sleep_a_little();
+    pool_stop(shared.passwords);
+    assert_ended(&call, 1, GRPC_STATUS_UNAVAILABLE,
+                 "etcdserver: server stopped");
 }
 
 int main(void)
 {
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
-        TEST(test_all_get_their_turn),
-        TEST(test_a_core_is_left),
-        TEST(test_callers_take_turns),
-        TEST(test_a_full_queue_has_room_for_another),
         TEST(test_a_refusal_is_counted),
-        TEST(test_who_goes_before_his_turn_costs_nothing),
+        TEST(test_a_canceled_call_leaves_the_queue),
         TEST(test_a_stop_waits_for_none),
+        TEST(test_a_running_job_outlives_its_call),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -1,11 +1,22 @@
 /* Runs a call's password job, and wipes the password whatever the result. */
 #include "password_job.h"
 
+#include "chorad/base/cpu.h"
 #include "chorad/base/crc32c.h"
 
 #include <openssl/crypto.h>
 #include <stdlib.h>
 #include <string.h>
+
+#define WAITING_MAX 1024
+
+struct pool *password_pool_open(void)
+{
+    return pool_open(&(struct pool_config){
+        .threads_max = pool_cpu_threads(cpu_count()),
+        .waiting_max = WAITING_MAX,
+    });
+}
 
 static struct password_job *job_of(struct pool_job *pooled)
 {
@@ -29,13 +40,22 @@ static void free_password_job(struct pool_job *pooled)
     free(job);
 }
 
-static void password_back(struct pool_job *pooled, int err)
+static void password_back(struct loop_task *task)
 {
-    struct password_job *job = job_of(pooled);
+    struct password_job *job = container_of(task, struct password_job, back);
 
     /* From now on a cancel has nothing to take out of the pool. */
     job->call->state = NULL;
-    job->then(job, err < 0 ? err : job->err);
+    job->then(job, job->pool_err < 0 ? job->pool_err : job->err);
+    pool_job_release(&job->pool);
+}
+
+static void post_password_job(struct pool_job *pooled, int err)
+{
+    struct password_job *job = job_of(pooled);
+
+    job->pool_err = err;
+    rpc_post(job->call->shard, &job->back);
 }
 
 static struct bytes bytes_in(const struct buf *buf)
@@ -65,14 +85,15 @@ static void compare_on_thread(struct pool_job *pooled)
 
 /* One user at one host: neither one host that tries many passwords nor many
  * hosts of one user shall keep the others from logging in. */
-static uint64_t caller_of(struct rpc_call *call, struct bytes user)
+static void set_password_caller(struct password_job *job, struct bytes user)
 {
-    const char *peer = rpc_peer(call);
+    const char *peer = rpc_peer(job->call);
     const char *port = strrchr(peer, ':');
     size_t len = port != NULL ? (size_t)(port - peer) : strlen(peer);
 
-    return (uint64_t)crc32c(0, peer, len) << 32 |
-           crc32c(0, user.data, user.len);
+    job->caller[0] = crc32c(0, peer, len);
+    job->caller[1] = crc32c(0, user.data, user.len);
+    job->pool.caller = bytes_of(job->caller, sizeof(job->caller));
 }
 
 static struct password_job *new_job(struct rpc_call *call, struct bytes user,
@@ -81,16 +102,24 @@ static struct password_job *new_job(struct rpc_call *call, struct bytes user,
 {
     struct password_job *job = mem_zalloc(sizeof(*job));
 
-    job->pool.caller = caller_of(call, user);
-    job->pool.shard = call->shard;
-    job->pool.done = password_back;
-    job->pool.drop = free_password_job;
+    job->pool.done = post_password_job;
+    job->pool.discard = free_password_job;
+    job->back.run = password_back;
     job->call = call;
+    set_password_caller(job, user);
     job->then = then;
     job->arg = arg;
     buf_append(&job->password, password.data, password.len);
     call->state = job;
     return job;
+}
+
+static void submit_password_job(struct password_job *job)
+{
+    int err = pool_submit(services_of(job->call)->passwords, &job->pool);
+
+    if (err < 0)
+        post_password_job(&job->pool, err);
 }
 
 void password_hash(struct rpc_call *call, struct bytes user,
@@ -100,7 +129,7 @@ void password_hash(struct rpc_call *call, struct bytes user,
 
     job->cost = services_of(call)->config.bcrypt_cost;
     job->pool.run = hash_on_thread;
-    password_pool_start(services_of(call)->passwords, &job->pool);
+    submit_password_job(job);
 }
 
 void password_compare(struct rpc_call *call, struct bytes user,
@@ -113,7 +142,7 @@ void password_compare(struct rpc_call *call, struct bytes user,
     job->hash = *hash;
     *hash = (struct buf){0};
     job->pool.run = compare_on_thread;
-    password_pool_start(services_of(call)->passwords, &job->pool);
+    submit_password_job(job);
 }
 
 void password_cancel(struct rpc_call *call)
@@ -121,5 +150,5 @@ void password_cancel(struct rpc_call *call)
     struct password_job *job = call->state;
 
     if (job != NULL)
-        password_pool_cancel(&job->pool);
+        pool_cancel(services_of(call)->passwords, &job->pool);
 }

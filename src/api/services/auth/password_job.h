@@ -2,16 +2,19 @@
 #ifndef CHORAD_SERVICES_AUTH_PASSWORD_JOB_H
 #define CHORAD_SERVICES_AUTH_PASSWORD_JOB_H
 
-#include "password_pool.h"
-
+#include "services/auth.h"
 #include "services/call.h"
 
 struct password_job;
 /* Runs on the shard. The job is invalid after it returns. */
 typedef void (*password_job_cb)(struct password_job *job, int err);
 
+/* A separate allocation, because an abandoned job outlives its call. */
 struct password_job {
     struct pool_job pool;
+    uint32_t caller[2]; /* checksums of the host and the user name */
+    struct loop_task back;
+    int pool_err;
     struct rpc_call *call;
     password_job_cb then;
     void *arg;
