@@ -67,7 +67,8 @@ static void open_console(void)
     console.samples = samples_new(0, totals);
     for (uint64_t ms = 0; ms < 20000; ms += 1000)
         samples_add(console.samples, ms, totals);
-    list_init(&console.waiting);
+    /* It has no threads, so job_resume only calls ignore_turn. */
+    console.pool = pool_open(&(struct pool_config){0});
     CHECK(pthread_mutex_init(&console.lock, NULL) == 0);
     CHECK(pthread_cond_init(&console.changed, NULL) == 0);
 }
@@ -78,15 +79,19 @@ static void check_text(struct bytes text)
     CHECK(utf8_is_valid(text));
 }
 
+static void ignore_turn(struct pool_job *turn, int err)
+{
+    (void)turn;
+    (void)err;
+}
+
 /* What is looked up on the loop comes back at once, and a client takes each
  * piece. */
 static void run_job(struct job *job)
 {
     while (job_turn(job, reader))
-        if (job->on_loop != NULL) {
+        if (job->on_loop != NULL)
             job->on_loop(job);
-            list_remove(&job->link);
-        }
     CHECK(job->err <= 0);
     if (job->err < 0)
         return;
@@ -108,6 +113,7 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     job->caller.auth = console.auth;
     job->endpoint = &endpoints[data[0] % ENDPOINTS];
     job->peer = "";
+    job->turn.done = ignore_turn;
     job_add_body(job, bytes_of(data + 1, size - 1));
     run_job(job);
     if (job->endpoint->run == live_run && job->err == 0) {

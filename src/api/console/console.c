@@ -206,6 +206,7 @@ void console_close(struct console *console)
     samples_free(console->samples);
     attempts_free(console->attempts);
     downloads_close(console);
+    pool_close(console->pool);
     (void)pthread_cond_destroy(&console->changed);
     (void)pthread_mutex_destroy(&console->lock);
     free(console);

@@ -4,6 +4,7 @@
 
 #include "caller.h"
 #include "chorad/base/list.h"
+#include "chorad/base/pool.h"
 #include "chorad/console.h"
 #include "chorad/grpc.h"
 #include "chorad/json.h"
@@ -42,13 +43,6 @@ struct ticket {
     uint64_t end_ns;    /* expiry; 0: the slot is free */
 };
 
-struct console_thread {
-    struct console *console;
-    pthread_t id;
-    struct mvcc_reader *reader;
-    struct job *job; /* the running job, or NULL */
-};
-
 struct console {
     struct console_config config;
     struct guard_names names;
@@ -59,6 +53,7 @@ struct console {
     struct samples *samples;
     struct live *live;
     struct attempts *attempts;
+    struct pool *pool;
 
     /* Pending requests to other members; main loop only. */
     struct list admin_requests;
@@ -66,11 +61,11 @@ struct console {
 
     pthread_mutex_t lock; /* guards the fields below */
     pthread_cond_t changed;
-    struct list waiting; /* runnable jobs */
-    size_t n_jobs;       /* started, and not yet back on their shard */
-    bool stopping;
+    size_t n_jobs; /* started, and not yet back on their shard */
+    struct mvcc_reader
+        *readers[CONSOLE_THREADS]; /* a stack of the unused ones */
+    size_t n_readers;
     struct ticket tickets[TICKETS_MAX];
-    struct console_thread threads[CONSOLE_THREADS];
     pthread_t ticker;
     pthread_cond_t ticker_stopping;
     bool ticker_done;
@@ -83,7 +78,7 @@ struct console {
  *            `--- the client has read a chunk -------'
  *
  * Jobs run round-robin in time slices of a few milliseconds, so that a short job
- * does not wait for a long one. */
+ * does not wait for a long one. Owners take turns, and each uses one thread at a time. */
 struct job {
     struct responder responder;
     struct console *console;
@@ -99,7 +94,7 @@ struct job {
     struct caller caller; /* refreshed for each time slice */
 
     /* For `run`. */
-    struct mvcc_reader *reader; /* the thread's */
+    struct mvcc_reader *reader; /* for this time slice */
     uint64_t turn_end_ns;
     int64_t rev; /* to read at */
     void *state; /* in the arena; NULL in the first time slice */
@@ -122,7 +117,8 @@ struct job {
     bool started;
     bool begun;       /* a chunk has been sent */
     atomic_bool gone; /* the client has hung up */
-    struct list link;
+    bool unfinished;  /* the result of job_turn */
+    struct pool_job turn;
     struct loop_task there;
     struct http_exchange *x; /* shard only; NULL: the exchange has closed */
     struct shard *shard;

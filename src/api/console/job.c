@@ -37,11 +37,6 @@ static struct bytes owner_of(struct job *job)
     return bytes_of(job->peer, strlen(job->peer));
 }
 
-static bool is_same_caller(const struct job *a, const struct job *b)
-{
-    return bytes_cmp(a->owner, b->owner) == 0;
-}
-
 /* ---- an answer ------------------------------------------------------------ */
 
 void job_free(struct job *job)
@@ -175,77 +170,39 @@ static void on_loop(struct loop_task *there)
 
 void job_resume(struct job *job)
 {
+    int err = pool_submit(job->console->pool, &job->turn);
+
+    if (err < 0)
+        job->turn.done(&job->turn, err);
+}
+
+static void run_turn(struct pool_job *turn)
+{
+    struct job *job = container_of(turn, struct job, turn);
     struct console *console = job->console;
+    struct mvcc_reader *reader;
 
     pthread_mutex_lock(&console->lock);
-    if (console->stopping) {
-        end_job(job, ERR_STOPPED);
+    reader = console->readers[--console->n_readers];
+    pthread_mutex_unlock(&console->lock);
+    job->unfinished = job_turn(job, reader);
+    pthread_mutex_lock(&console->lock);
+    console->readers[console->n_readers++] = reader;
+    pthread_mutex_unlock(&console->lock);
+}
+
+static void on_turn_done(struct pool_job *turn, int err)
+{
+    struct job *job = container_of(turn, struct job, turn);
+
+    if (err < 0)
+        end_job(job, err);
+    if (err < 0 || !job->unfinished)
         shard_post(job->shard, &job->back);
-    } else {
-        list_add(&console->waiting, &job->link);
-        pthread_cond_broadcast(&console->changed);
-    }
-    pthread_mutex_unlock(&console->lock);
-}
-
-/* A caller's jobs run one at a time, however many threads there are: who asks
- * for much waits for himself. */
-static struct job *next_job(struct console *console)
-{
-    LIST_FOR_EACH (at, &console->waiting) {
-        struct job *job = container_of(at, struct job, link);
-        bool busy = false;
-
-        for (size_t i = 0; i < CONSOLE_THREADS; i++) {
-            const struct job *other = console->threads[i].job;
-
-            busy = busy || (other != NULL && is_same_caller(other, job));
-        }
-        if (!busy)
-            return job;
-    }
-    return NULL;
-}
-
-/* With the lock held, but for the turn. */
-static void give_turn(struct console_thread *thread, struct job *job)
-{
-    struct console *console = thread->console;
-    bool goes_on;
-
-    list_remove(&job->link);
-    thread->job = job;
-    pthread_mutex_unlock(&console->lock);
-    goes_on = job_turn(job, thread->reader);
-    pthread_mutex_lock(&console->lock);
-    thread->job = NULL;
-    if (goes_on && job->on_loop != NULL)
-        node_run(console->config.node, &job->there);
-    else if (goes_on)
-        list_add(&console->waiting, &job->link);
+    else if (job->on_loop != NULL)
+        node_run(job->console->config.node, &job->there);
     else
-        /* The last that is seen of it here: the shard frees it. */
-        shard_post(job->shard, &job->back);
-    pthread_cond_broadcast(&console->changed);
-}
-
-static void *run_jobs(void *arg)
-{
-    struct console_thread *thread = arg;
-    struct console *console = thread->console;
-
-    (void)pthread_setname_np(pthread_self(), "console");
-    pthread_mutex_lock(&console->lock);
-    while (!console->stopping) {
-        struct job *job = next_job(console);
-
-        if (job != NULL)
-            give_turn(thread, job);
-        else
-            pthread_cond_wait(&console->changed, &console->lock);
-    }
-    pthread_mutex_unlock(&console->lock);
-    return NULL;
+        job_resume(job);
 }
 
 /* ---- the shard's side ----------------------------------------------------- */
@@ -276,20 +233,13 @@ void job_set_token(struct job *job, struct bytes token)
             : (struct bytes){0};
 }
 
-/* With the lock held. */
-static int check_room(const struct console *console, const struct job *job)
+/* A job that has sent a chunk is exempt. The lock is held. */
+static bool exceeds_job_limits(const struct console *console,
+                               const struct job *job)
 {
-    size_t same = 0;
-
-    if (console->stopping)
-        return ERR_STOPPED;
-    if (job->begun)
-        return 0;
-    LIST_FOR_EACH (at, &console->waiting)
-        same += is_same_caller(container_of(at, struct job, link), job);
-    return console->n_jobs >= JOBS_MAX || same >= JOBS_OF_ONE_MAX
-               ? ERR_TOO_MANY_REQUESTS
-               : 0;
+    return !job->begun &&
+           (console->n_jobs >= JOBS_MAX ||
+            pool_waiting(console->pool, job->owner) >= JOBS_OF_ONE_MAX);
 }
 
 static void start_job(struct responder *responder)
@@ -300,13 +250,14 @@ static void start_job(struct responder *responder)
 
     if (!job->begun)
         job->owner = owner_of(job);
+    job->turn.caller = job->owner;
     pthread_mutex_lock(&console->lock);
-    err = check_room(console, job);
+    err = exceeds_job_limits(console, job)
+              ? ERR_TOO_MANY_REQUESTS
+              : pool_submit(console->pool, &job->turn);
     if (err == 0) {
         job->started = true;
         console->n_jobs++;
-        list_add(&console->waiting, &job->link);
-        pthread_cond_broadcast(&console->changed);
     }
     pthread_mutex_unlock(&console->lock);
     if (err == 0)
@@ -340,6 +291,8 @@ struct job *job_new(struct http_exchange *x, struct console *console,
     job->endpoint = endpoint;
     job->x = x;
     job->shard = http_shard(x);
+    job->turn.run = run_turn;
+    job->turn.done = on_turn_done;
     job->back.run = on_job_back;
     job->there.run = on_loop;
     job_set_token(job, bytes_of(token, strlen(token)));
@@ -354,36 +307,27 @@ void jobs_open(struct console *console)
 {
     CHECK(pthread_mutex_init(&console->lock, NULL) == 0);
     CHECK(pthread_cond_init(&console->changed, NULL) == 0);
-    list_init(&console->waiting);
     list_init(&console->admin_requests);
-    for (size_t i = 0; i < CONSOLE_THREADS; i++) {
-        struct console_thread *thread = &console->threads[i];
-
-        thread->console = console;
-        CHECK(mvcc_reader_open(console->mvcc, &thread->reader) == 0);
-        CHECK(pthread_create(&thread->id, NULL, run_jobs, thread) == 0);
-    }
+    for (size_t i = 0; i < CONSOLE_THREADS; i++)
+        CHECK(mvcc_reader_open(console->mvcc, &console->readers[i]) == 0);
+    console->n_readers = CONSOLE_THREADS;
+    console->pool = pool_open(&(struct pool_config){
+        .name = "console",
+        .threads_min = CONSOLE_THREADS,
+        .threads_max = CONSOLE_THREADS,
+        .waiting_max = POOL_UNLIMITED, /* start_job applies the limits */
+        .keeps_threads = true,
+        .serial_callers = true,
+    });
 }
 
 void jobs_stop(struct console *console)
 {
-    pthread_mutex_lock(&console->lock);
-    console->stopping = true;
-    pthread_cond_broadcast(&console->changed);
-    pthread_mutex_unlock(&console->lock);
-    for (size_t i = 0; i < CONSOLE_THREADS; i++) {
-        CHECK(pthread_join(console->threads[i].id, NULL) == 0);
-        mvcc_reader_close(console->threads[i].reader);
-    }
+    pool_stop(console->pool);
+    for (size_t i = 0; i < CONSOLE_THREADS; i++)
+        mvcc_reader_close(console->readers[i]);
     admin_requests_stop(console);
     pthread_mutex_lock(&console->lock);
-    LIST_FOR_EACH (at, &console->waiting) {
-        struct job *job = container_of(at, struct job, link);
-
-        list_remove(at);
-        end_job(job, ERR_STOPPED);
-        shard_post(job->shard, &job->back);
-    }
     /* They are the shards' to free, and point here. */
     while (console->n_jobs > 0)
         pthread_cond_wait(&console->changed, &console->lock);
