@@ -4,7 +4,6 @@
 #include "chorad/base/check.h"
 #include "chorad/base/mem.h"
 #include "chorad/base/queue.h"
-#include "work.h"
 #include <stdlib.h>
 
 static void on_net_clock(uv_timer_t *clock);
@@ -70,9 +69,7 @@ void net_init(struct net *net, uv_loop_t *loop)
     CHECK(err == 0);
     net->clock.data = net;
     net->handles = 1;
-    CHECK(uv_async_init(loop, &net->wake, net_work_on_wake) == 0);
-    net->wake.data = net;
-    list_init(&net->finished);
+    net_workers_open(net);
     resolver_open(&net->dialed_names, net);
     resolver_open(&net->inbound_names, net);
 }
@@ -84,6 +81,7 @@ void net_close(struct net *net, void (*closed)(struct net *net))
     net->closed = closed;
     resolver_close(&net->dialed_names);
     resolver_close(&net->inbound_names);
+    pool_stop(net->workers.queries);
     /* Timers of 0 ms free what can't be freed from inside of a callback: they
      * have to come first. */
     (void)close_clock(net);
@@ -93,22 +91,20 @@ static void on_wake_closed(uv_handle_t *handle)
 {
     struct net *net = handle->data;
 
-    if (net->last_thread.joinable)
-        CHECK(pthread_join(net->last_thread.id, NULL) == 0);
     heap_close(&net->timers);
     free(net->scratch);
     net->scratch = NULL;
     net->closed(net);
 }
 
-/* `wake` is not counted: it is closed last, when no job can finish any more. */
+/* `workers.wake` is not counted: it is closed last, when no job can finish any more. */
 void net_handle_closed(struct net *net)
 {
     CHECK(net->handles > 0);
     if (--net->handles > 0)
         return;
     CHECK(net->closing && net->timers.len == 0);
-    uv_close((uv_handle_t *)&net->wake, on_wake_closed);
+    net_workers_close(net, on_wake_closed);
 }
 
 void net_timer_set(struct net *net, struct net_timer *timer, uint64_t in_ms)

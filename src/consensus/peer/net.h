@@ -5,7 +5,7 @@
 
 #include "chorad/base/heap.h"
 #include "resolver.h"
-#include <pthread.h>
+#include "work.h"
 #include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
@@ -23,11 +23,6 @@ struct net_timer {
 
 struct net_tls;
 
-struct net_thread {
-    pthread_t id;
-    bool joinable;
-};
-
 struct net {
     uv_loop_t *loop;
     struct net_tls *tls; /* borrowed; NULL: no certificates */
@@ -37,10 +32,7 @@ struct net {
     /* Separate, so that names in certificates cannot delay a dial. */
     struct resolver dialed_names;
     struct resolver inbound_names;
-    /* Threads of work.c hand their jobs back through these. */
-    uv_async_t wake;
-    struct list finished;
-    struct net_thread last_thread;
+    struct net_workers workers;
     unsigned handles; /* libuv handles that are still open */
     bool closing;
     void (*closed)(struct net *net);

@@ -4,7 +4,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/mem.h"
 #include "chorad/base/queue.h"
-#include "work.h"
+#include "net.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -36,14 +36,20 @@ static struct resolver_entry *entry_at(struct list *link)
     return container_of(link, struct resolver_entry, link);
 }
 
-static void free_resolver_entry(struct net_work *work)
+static void free_resolver_entry(struct pool_job *job)
 {
-    struct resolver_entry *e = container_of(work, struct resolver_entry, work);
+    struct resolver_entry *e =
+        container_of(job, struct resolver_entry, work.job);
 
     dns_records_free(&e->result.records);
     dns_records_free(&e->records);
     free(e->subject);
     free(e);
+}
+
+static void release_query(struct net_work *work)
+{
+    pool_job_release(&work->job);
 }
 
 static void evict_entry(struct resolver_entry *e)
@@ -56,9 +62,9 @@ static void evict_entry(struct resolver_entry *e)
     resolver->count--;
     net_timer_stop(resolver->net, &e->no_thread);
     if (has_thread)
-        net_work_abandon(&e->work);
+        e->work.done = release_query;
     else
-        free_resolver_entry(&e->work);
+        free_resolver_entry(&e->work.job);
 }
 
 static void run_query(struct net_work *work)
@@ -80,7 +86,7 @@ static void start_queries(struct resolver *resolver)
         e->running = true;
         e->status = DNS_FAILED;
         resolver->running++;
-        if (!net_work_try_start(resolver->net, &e->work))
+        if (!net_work_start_query(resolver->net, &e->work))
             net_timer_set(resolver->net, &e->no_thread, 1);
     }
 }
@@ -169,8 +175,9 @@ static struct resolver_entry *new_entry(struct resolver *resolver,
     e->kind = kind;
     e->subject = mem_strdup(subject);
     e->no_thread.due = on_no_thread;
-    e->work = (struct net_work){
-        .run = run_query, .done = finish_query, .discard = free_resolver_entry};
+    e->work = (struct net_work){.run = run_query,
+                                .done = finish_query,
+                                .job.discard = free_resolver_entry};
     list_init(&e->waiting);
     resolver->count++;
     return e;

@@ -37,7 +37,7 @@ struct resolver_wait {
 };
 
 void resolver_open(struct resolver *resolver, struct net *net);
-/* Abandons the queries in flight. No caller may be waiting. */
+/* Discards the results of the queries in flight. No caller may be waiting. */
 void resolver_close(struct resolver *resolver);
 
 /* Returns the cached result, borrowed until the next call, or NULL if there is

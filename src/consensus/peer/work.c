@@ -2,115 +2,92 @@
 #include "work.h"
 
 #include "chorad/base/check.h"
-#include "chorad/base/queue.h"
+#include "net.h"
 
-#define STACK_BYTES ((size_t)1 << 20)
+static const struct pool_config thread_per_job = {
+    .name = "peer-work",
+    .stack_bytes = (size_t)1 << 20,
+    .threads_max = POOL_UNLIMITED,
+    .waiting_max = 0,
+};
 
-/* Guards `net` and `finished` of every job, and `finished` and `last_thread` of
- * every net. It is global because an abandoned job outlives its net. */
-static pthread_mutex_t work_lock = PTHREAD_MUTEX_INITIALIZER;
-
-/* Under the lock, which keeps the loop from closing the handle meanwhile. */
-static void hand_back(struct net_work *work)
+static void run_net_work(struct pool_job *job)
 {
-    work->finished = true;
-    list_add(&work->net->finished, &work->link);
-    CHECK(uv_async_send(&work->net->wake) == 0);
-}
+    struct net_work *work = container_of(job, struct net_work, job);
 
-/* Each thread joins the one that finished before it, and the net joins the last
- * one when it closes. The loop therefore never blocks on a thread, and no thread
- * is still in OpenSSL's thread destructors when the process exits. */
-static void *run_work_thread(void *arg)
-{
-    struct net_work *work = arg;
-    struct net_thread previous = {0};
-    struct net *net;
-
-    (void)pthread_setname_np(pthread_self(), "peer-work");
     work->run(work);
-    CHECK(pthread_mutex_lock(&work_lock) == 0);
-    net = work->net;
-    if (net != NULL) {
-        previous = net->last_thread;
-        net->last_thread = (struct net_thread){pthread_self(), true};
-        hand_back(work);
-    }
-    CHECK(pthread_mutex_unlock(&work_lock) == 0);
-    if (net == NULL) {
-        CHECK(pthread_detach(pthread_self()) == 0);
-        work->discard(work);
-    }
-    if (previous.joinable)
-        CHECK(pthread_join(previous.id, NULL) == 0);
-    return NULL;
 }
 
-static struct net_work *take_finished(struct net *net)
+static void hand_back(struct pool_job *job, int err)
 {
-    struct list *link;
+    struct net_work *work = container_of(job, struct net_work, job);
+    struct net_workers *workers = &work->net->workers;
 
-    CHECK(pthread_mutex_lock(&work_lock) == 0);
-    link = list_first(&net->finished);
-    if (link != NULL)
-        list_remove(link);
-    CHECK(pthread_mutex_unlock(&work_lock) == 0);
-    return link != NULL ? container_of(link, struct net_work, link) : NULL;
+    (void)err; /* only a query at net_close, whose result is not used */
+    (void)queue_push(&workers->finished, &work->node);
+    CHECK(uv_async_send(&workers->wake) == 0);
 }
 
 /* One job per loop iteration: `done` may start a job that finishes at once. */
-void net_work_on_wake(uv_async_t *wake)
+static void finish_net_work(uv_async_t *wake)
 {
     struct net *net = wake->data;
-    struct net_work *work = take_finished(net);
+    struct net_workers *workers = &net->workers;
+    struct net_work *work;
 
-    if (work == NULL)
+    if (workers->due == NULL)
+        workers->due = queue_take_all(&workers->finished);
+    if (workers->due == NULL)
         return;
+    work = container_of(workers->due, struct net_work, node);
+    workers->due = workers->due->next;
     CHECK(uv_async_send(wake) == 0);
     work->done(work);
     net_handle_closed(net);
 }
 
-bool net_work_try_start(struct net *net, struct net_work *work)
+static bool submit_net_work(struct net *net, struct pool *pool,
+                            struct net_work *work)
 {
-    pthread_attr_t attr;
-    pthread_t thread;
-    bool started;
-
     work->net = net;
-    work->finished = false;
-    CHECK(pthread_attr_init(&attr) == 0);
-    CHECK(pthread_attr_setstacksize(&attr, STACK_BYTES) == 0);
-    started = pthread_create(&thread, &attr, run_work_thread, work) == 0;
-    CHECK(pthread_attr_destroy(&attr) == 0);
-    if (started)
-        net_handle_opened(net);
-    return started;
+    work->job.run = run_net_work;
+    work->job.done = hand_back;
+    return pool_submit(pool, &work->job) == 0;
 }
 
 void net_work_start(struct net *net, struct net_work *work)
 {
-    if (net_work_try_start(net, work))
-        return;
     net_handle_opened(net);
+    if (submit_net_work(net, net->workers.jobs, work))
+        return;
     work->run(work);
-    CHECK(pthread_mutex_lock(&work_lock) == 0);
-    hand_back(work);
-    CHECK(pthread_mutex_unlock(&work_lock) == 0);
+    hand_back(&work->job, 0);
 }
 
-void net_work_abandon(struct net_work *work)
+bool net_work_start_query(struct net *net, struct net_work *work)
 {
-    struct net *net = work->net;
-    bool finished;
+    if (!submit_net_work(net, net->workers.queries, work))
+        return false;
+    net_handle_opened(net);
+    return true;
+}
 
-    CHECK(pthread_mutex_lock(&work_lock) == 0);
-    finished = work->finished;
-    if (finished)
-        list_remove(&work->link);
-    work->net = NULL;
-    CHECK(pthread_mutex_unlock(&work_lock) == 0);
-    if (finished)
-        work->discard(work);
-    net_handle_closed(net);
+void net_workers_open(struct net *net)
+{
+    struct net_workers *workers = &net->workers;
+
+    workers->jobs = pool_open(&thread_per_job);
+    workers->queries = pool_open(&thread_per_job);
+    queue_init(&workers->finished);
+    CHECK(uv_async_init(net->loop, &workers->wake, finish_net_work) == 0);
+    workers->wake.data = net;
+}
+
+/* The pools close first, because a thread may still be in hand_back. */
+void net_workers_close(struct net *net, uv_close_cb closed)
+{
+    pool_close(net->workers.jobs);
+    pool_close(net->workers.queries);
+    queue_close(&net->workers.finished);
+    uv_close((uv_handle_t *)&net->workers.wake, closed);
 }

@@ -5,30 +5,40 @@
 #ifndef CHORAD_PEER_WORK_H
 #define CHORAD_PEER_WORK_H
 
-#include "net.h"
+#include "chorad/base/pool.h"
+#include "chorad/base/queue.h"
+#include <uv.h>
+
+struct net;
+
+struct net_workers {
+    struct pool *jobs;
+    struct pool *queries; /* stopped by net_close */
+    uv_async_t wake;
+    struct queue finished;  /* net_work.node; from any thread */
+    struct queue_node *due; /* taken from `finished` */
+};
 
 /* Embedded in its owner, which sets the callbacks. */
 struct net_work {
     void (*run)(struct net_work *work);  /* on the job's thread */
     void (*done)(struct net_work *work); /* later, on the loop */
-    /* Only for net_work_abandon: frees the job, on either thread. */
-    void (*discard)(struct net_work *work);
 
-    struct net *net; /* NULL: abandoned */
-    struct list link;
-    bool finished;
+    struct net *net;
+    struct pool_job job;
+    struct queue_node node;
 };
 
-/* Starts the job. The net stays open until `done` has returned. False if no
- * thread can be created; no callback is called then. */
-bool net_work_try_start(struct net *net, struct net_work *work);
-/* The same for short jobs, which run on the loop if no thread can be created. */
-void net_work_start(struct net *net, struct net_work *work);
-/* Stops waiting for a started job: `discard` is called instead of `done`, possibly
- * after the net is gone. `run` must use only memory that `discard` frees. */
-void net_work_abandon(struct net_work *work);
+void net_workers_open(struct net *net);
+/* All jobs must be done. `closed` gets the `wake` handle, whose data is the net. */
+void net_workers_close(struct net *net, uv_close_cb closed);
 
-/* The callback of the net's `wake` handle. */
-void net_work_on_wake(uv_async_t *wake);
+/* Starts a short job, which runs on the loop if no thread can be created. The net stays
+ * open until `done` has returned. */
+void net_work_start(struct net *net, struct net_work *work);
+/* Starts a DNS query, which net_close does not wait for: `done` may then be called while
+ * `run` continues. `job.discard` must be set; see pool.h. False if no thread can be
+ * created; no callback is called then. */
+bool net_work_start_query(struct net *net, struct net_work *work);
 
 #endif
