@@ -236,7 +236,7 @@ struct engine {
     struct wake wake;
     struct queue tasks;     /* loop_task.node; from any thread */
     struct queue_node *due; /* dequeued tasks that run next */
-    unsigned works; /* unfinished background jobs; closing waits for them */
+    unsigned holds;         /* private to work.c; see engine_hold */
     struct work_queue work_queues[NODE_QUEUES];
     atomic_bool stop_works; /* long jobs should stop early */
     void (*ended)(void *arg);
@@ -325,8 +325,41 @@ uint64_t engine_timeout_ns(const struct engine *engine);
 
 /* Queues `run` for the loop. Tasks run in order, also during shutdown. Any thread. */
 void engine_run(struct engine *engine, struct loop_task *task);
+
+/* ---- work.c: background jobs, which engine_detach waits for ---- */
+
 /* Runs blocking work on libuv's pool, after earlier work of the same queue. */
 void engine_work(struct engine *engine, struct node_work *work);
+
+/* A long job with its own thread. Embedded in its owner, which sets the first three
+ * fields and keeps it valid until `done` is called. */
+struct engine_thread {
+    const char *name;
+    /* Runs on the thread. It should return soon after `stop_works` is set. */
+    int (*run)(struct engine_thread *thread, struct errmsg *msg);
+    /* Runs on the loop, after the thread has exited. May free or restart the job. */
+    void (*done)(struct engine_thread *thread);
+
+    bool running; /* from engine_start_thread until `done` is called */
+    /* For `done`: the result of `run`, or the error of creating the thread. */
+    int err;
+    struct errmsg msg;
+
+    /* Private to work.c. */
+    struct engine *engine;
+    pthread_t id;
+    bool joinable;
+    struct loop_task ended;
+};
+/* Starts the job, which must not be running. `done` is always called, but not before
+ * this returns. */
+void engine_start_thread(struct engine *engine, struct engine_thread *thread);
+
+/* Keeps the engine open for another kind of asynchronous operation, until the matching
+ * engine_release. */
+void engine_hold(struct engine *engine);
+void engine_release(struct engine *engine);
+bool engine_is_held(const struct engine *engine);
 
 /* ---- pump.c ---- */
 

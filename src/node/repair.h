@@ -110,9 +110,7 @@ struct scrub {
 
     uint64_t due_ns;
     uint64_t completed_ns;
-    bool running;
-    pthread_t thread;
-    struct loop_task ended;
+    struct engine_thread thread;
     struct metric *age;
     struct metric *passes;
     struct metric *bytes;

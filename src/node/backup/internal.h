@@ -8,8 +8,6 @@
 #include "marks.h"
 #include "planner.h"
 
-#include <pthread.h>
-
 /* A check is due after this many segments at the latest. */
 #define UNCHECKED_MAX 64
 
@@ -21,18 +19,9 @@ struct upload_settings {
     struct metric *bytes;
 };
 
-struct upload_thread {
-    pthread_t id;
-    bool running;
-    bool joinable;
-    struct loop_task ended;
-    int err;
-    struct errmsg msg;
-};
-
 /* Ships segments. It belongs to its thread while that runs. */
 struct log_job {
-    struct upload_thread thread;
+    struct engine_thread thread;
     const struct upload_settings *settings;
     struct objstore *objstore;
 
@@ -76,7 +65,7 @@ struct withdrawal {
 
 /* Uploads a base or takes a hash, then prunes. */
 struct base_job {
-    struct upload_thread thread;
+    struct engine_thread thread;
     const struct upload_settings *settings;
     struct domain *domain;
     /* Opened by the thread and closed by the loop, because a cancellation is final. */

@@ -2,7 +2,6 @@
  * back on the main loop. */
 #include "internal.h"
 
-#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
@@ -38,34 +37,6 @@ static struct planner_view planner_view_of(const struct uploader *u,
     };
 }
 
-/* ---- threads ---- */
-
-/* A thread that cannot be created counts as a failed job. */
-static void start_upload_thread(struct uploader *u,
-                                struct upload_thread *thread,
-                                void *(*run)(void *arg))
-{
-    int code;
-
-    thread->running = true;
-    thread->msg.text[0] = '\0';
-    u->engine->works++;
-    code = pthread_create(&thread->id, NULL, run, u);
-    thread->joinable = code == 0;
-    if (code == 0)
-        return;
-    thread->err = err_errno(&thread->msg, code, "create a thread");
-    engine_run(u->engine, &thread->ended);
-}
-
-static void end_upload_thread(struct uploader *u, struct upload_thread *thread)
-{
-    if (thread->joinable)
-        CHECK(pthread_join(thread->id, NULL) == 0);
-    thread->running = false;
-    u->engine->works--;
-}
-
 static void report_upload_failure(struct uploader *u, struct errmsg *error,
                                   const struct errmsg *why, uint64_t now_ns)
 {
@@ -83,26 +54,18 @@ static void report_upload_failure(struct uploader *u, struct errmsg *error,
 
 /* ---- the store job ---- */
 
-static void *run_base_job(void *arg)
+static int run_base_job(struct engine_thread *thread, struct errmsg *msg)
 {
-    struct uploader *u = arg;
-
-    (void)pthread_setname_np(pthread_self(), "backup-base");
     pacing_mark_background();
-    u->base_job.thread.err =
-        base_job_run(&u->base_job, &u->base_job.thread.msg);
-    engine_run(u->engine, &u->base_job.thread.ended);
-    return NULL;
+    return base_job_run(container_of(thread, struct base_job, thread), msg);
 }
 
-static void on_base_job_ended(struct loop_task *task)
+static void on_base_job_ended(struct engine_thread *thread)
 {
-    struct uploader *u =
-        container_of(task, struct uploader, base_job.thread.ended);
+    struct uploader *u = container_of(thread, struct uploader, base_job.thread);
     struct base_job *job = &u->base_job;
     uint64_t now_ns = clock_mono_ns();
 
-    end_upload_thread(u, &job->thread);
     objstore_close(atomic_exchange(&job->objstore, NULL));
     if (job->base.first != 0)
         log_info("uploaded a backup base", LOG_U64("index", job->base.first),
@@ -136,7 +99,7 @@ static void start_base_job(struct uploader *u, const struct planner_view *view)
     if (step == PLANNER_BASE_WAIT)
         return;
     u->base_job = (struct base_job){
-        .thread.ended.run = on_base_job_ended,
+        .thread = {"backup-base", run_base_job, on_base_job_ended},
         .settings = &u->settings,
         .domain = domain,
         .step = step,
@@ -148,7 +111,7 @@ static void start_base_job(struct uploader *u, const struct planner_view *view)
     };
     if (step == PLANNER_BASE_UPLOAD || u->planner.progress.base_index != 0)
         u->base_job.withdrawal = u->withdrawal;
-    start_upload_thread(u, &u->base_job.thread, run_base_job);
+    engine_start_thread(u->engine, &u->base_job.thread);
 }
 
 /* The loop watches the read transaction, because the thread may be waiting for the
@@ -239,23 +202,17 @@ void uploader_count_gap(struct uploader *u, const char *reason)
               LOG_U64("applied-index", u->engine->applied));
 }
 
-static void *run_log_job(void *arg)
+static int run_log_job(struct engine_thread *thread, struct errmsg *msg)
 {
-    struct uploader *u = arg;
-
-    (void)pthread_setname_np(pthread_self(), "backup-log");
-    u->log.thread.err = log_job_run(&u->log, &u->log.thread.msg);
-    engine_run(u->engine, &u->log.thread.ended);
-    return NULL;
+    return log_job_run(container_of(thread, struct log_job, thread), msg);
 }
 
-static void on_log_job_ended(struct loop_task *task)
+static void on_log_job_ended(struct engine_thread *thread)
 {
-    struct uploader *u = container_of(task, struct uploader, log.thread.ended);
+    struct uploader *u = container_of(thread, struct uploader, log.thread);
     struct log_job *job = &u->log;
     uint64_t now_ns = clock_mono_ns();
 
-    end_upload_thread(u, &job->thread);
     if (job->gap)
         uploader_count_gap(u, "the entries are not in this member's WAL");
     planner_log_done(&u->planner, &job->result, now_ns);
@@ -287,7 +244,8 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
     if (step == PLANNER_LOG_WAIT)
         return;
     uploader_note_applied(u);
-    job->thread.ended.run = on_log_job_ended;
+    job->thread =
+        (struct engine_thread){"backup-log", run_log_job, on_log_job_ended};
     job->step = step;
     if (job->history != u->planner.history)
         job->confirmed_from = 0;
@@ -303,7 +261,7 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
                                               .progress.shipped = job->shipped};
     job->conflict_from = 0;
     job->gap = false;
-    start_upload_thread(u, &job->thread, run_log_job);
+    engine_start_thread(u->engine, &job->thread);
 }
 
 void uploader_run_jobs(struct uploader *u, uint64_t now_ns)

@@ -127,7 +127,7 @@ static void on_stop_timer_closed(uv_handle_t *handle)
 {
     struct uploader *u = handle->data;
 
-    u->engine->works--;
+    engine_release(u->engine);
 }
 
 void uploader_end_flush(struct uploader *u)
@@ -153,7 +153,7 @@ void uploader_stop(struct uploader *u)
     CHECK(uv_timer_init(u->engine->loop, &u->stop_timer) == 0);
     u->stop_timer.data = u;
     CHECK(uv_timer_start(&u->stop_timer, on_flush_deadline, FLUSH_MS, 0) == 0);
-    u->engine->works++;
+    engine_hold(u->engine);
     u->flushing = true;
     uploader_run_jobs(u, clock_mono_ns());
 }

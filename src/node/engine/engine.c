@@ -221,7 +221,7 @@ static void wait_for_works(uv_timer_t *timer)
 {
     struct engine *engine = timer->data;
 
-    if (engine_run_tasks(engine, UINT64_MAX) || engine->works > 0)
+    if (engine_run_tasks(engine, UINT64_MAX) || engine_is_held(engine))
         return;
     uv_timer_stop(timer);
     (void)engine_run_tasks(engine, UINT64_MAX);

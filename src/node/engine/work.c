@@ -1,11 +1,30 @@
-/* Runs blocking work on libuv's pool. The pool serves all users in one order, so work
- * waits in the engine's queues and enters the pool only when a thread is free for it. */
+/* Runs background jobs, on libuv's pool or on their own threads, and counts them for
+ * shutdown. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/loop_timer.h"
 
-/* NODE_POOL_THREADS has to cover their sum. */
+void engine_hold(struct engine *engine)
+{
+    engine->holds++;
+}
+
+void engine_release(struct engine *engine)
+{
+    CHECK(engine->holds > 0);
+    engine->holds--;
+}
+
+bool engine_is_held(const struct engine *engine)
+{
+    return engine->holds > 0;
+}
+
+/* ---- libuv's pool ---- */
+
+/* The pool serves all users in one order, so work waits in the engine's queues and enters
+ * the pool only when a thread is free for it. NODE_POOL_THREADS has to cover the sum. */
 static const unsigned queue_threads[NODE_QUEUES] = {
     [NODE_QUEUE_CLIENT] = 4,
     [NODE_QUEUE_STORE] = 1,
@@ -43,7 +62,7 @@ static void back_from_pool(uv_work_t *uv, int status)
     struct engine *engine = uv->data;
 
     (void)status; /* nothing is ever cancelled */
-    engine->works--;
+    engine_release(engine);
     engine->work_queues[work->queue].running--;
     start_next_work(engine, work->queue);
     loop_timer_part(TURN_TASKS);
@@ -53,7 +72,49 @@ static void back_from_pool(uv_work_t *uv, int status)
 
 void engine_work(struct engine *engine, struct node_work *work)
 {
-    engine->works++;
+    engine_hold(engine);
     list_add(&engine->work_queues[work->queue].waiting, &work->link);
     start_next_work(engine, work->queue);
+}
+
+/* ---- a thread for one job ---- */
+
+static void *run_engine_thread(void *arg)
+{
+    struct engine_thread *thread = arg;
+
+    (void)pthread_setname_np(pthread_self(), thread->name);
+    thread->err = thread->run(thread, &thread->msg);
+    engine_run(thread->engine, &thread->ended);
+    return NULL;
+}
+
+static void end_engine_thread(struct loop_task *task)
+{
+    struct engine_thread *thread =
+        container_of(task, struct engine_thread, ended);
+
+    if (thread->joinable)
+        CHECK(pthread_join(thread->id, NULL) == 0);
+    thread->running = false;
+    engine_release(thread->engine);
+    thread->done(thread);
+}
+
+void engine_start_thread(struct engine *engine, struct engine_thread *thread)
+{
+    int code;
+
+    CHECK(!thread->running);
+    thread->running = true;
+    thread->msg.text[0] = '\0';
+    thread->engine = engine;
+    thread->ended.run = end_engine_thread;
+    engine_hold(engine);
+    code = pthread_create(&thread->id, NULL, run_engine_thread, thread);
+    thread->joinable = code == 0;
+    if (code == 0)
+        return;
+    thread->err = err_errno(&thread->msg, code, "create a thread");
+    engine_run(engine, &thread->ended);
 }

@@ -2,7 +2,6 @@
  * damage is found before another member's copy fails too. Each pass has its own thread. */
 #include "internal.h"
 
-#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
@@ -106,16 +105,14 @@ static bool is_finding(int err)
     return err == ERR_CORRUPT || err == ERR_IO;
 }
 
-static void *run_scrub(void *arg)
+static int run_scrub(struct engine_thread *thread, struct errmsg *msg)
 {
-    struct scrub *scrub = arg;
+    struct scrub *scrub = container_of(thread, struct scrub, thread);
     const struct wal_scrub wal = {scrub->engine->wal, scrub->snapshot_index,
                                   pause_scrub, scrub};
-    struct errmsg msg = {""};
     int store_err;
     int wal_err;
 
-    (void)pthread_setname_np(pthread_self(), "scrub");
     pacing_mark_background();
     scrub->since_ns = 0;
     store_err = scrub_store(scrub);
@@ -125,29 +122,28 @@ static void *run_scrub(void *arg)
         /* The store reports a wrong checksum itself, but not a damaged page. */
         scrub->domain->hooks->corrupt(scrub->domain->arg);
     }
-    wal_err = wal_scrub(&wal, &msg);
+    wal_err = wal_scrub(&wal, msg);
     if (is_finding(wal_err)) {
         metric_inc(scrub->wal_findings);
         log_error("the scrub found damage in the WAL",
-                  LOG_STR("error", msg.text));
+                  LOG_STR("error", msg->text));
     }
     /* ERR_IO proves nothing about the data: it may be a lack of file descriptors. */
     if (wal_err == 0 || wal_err == ERR_CORRUPT)
         atomic_store(&scrub->wal_damaged, wal_err == ERR_CORRUPT);
     scrub->completed = (store_err == 0 || store_err == ERR_CORRUPT) &&
                        (wal_err == 0 || is_finding(wal_err));
-    engine_run(scrub->engine, &scrub->ended);
-    return NULL;
+    return 0;
 }
 
-static void on_scrub_ended(struct loop_task *task)
+static void on_scrub_ended(struct engine_thread *thread)
 {
-    struct scrub *scrub = container_of(task, struct scrub, ended);
+    struct scrub *scrub = container_of(thread, struct scrub, thread);
     uint64_t now_ns = clock_mono_ns();
 
-    CHECK(pthread_join(scrub->thread, NULL) == 0);
-    scrub->engine->works--;
-    scrub->running = false;
+    /* A thread that cannot be created is tried again on the next tick. */
+    if (thread->err < 0)
+        return;
     scrub->due_ns = now_ns + scrub->interval_ns;
     if (!scrub->completed)
         return;
@@ -166,7 +162,8 @@ static struct metric *findings_metric(const char *part)
 
 void scrub_open(struct scrub *scrub, uint64_t now_ns)
 {
-    scrub->ended.run = on_scrub_ended;
+    scrub->thread = (struct engine_thread){
+        .name = "scrub", .run = run_scrub, .done = on_scrub_ended};
     scrub->completed_ns = now_ns;
     scrub->due_ns =
         now_ns + (scrub->interval_ns < FIRST_DELAY_MAX_NS ? scrub->interval_ns
@@ -189,13 +186,9 @@ void scrub_check(struct scrub *scrub, uint64_t snapshot_index, uint64_t now_ns)
     if (now_ns > scrub->completed_ns)
         metric_set(scrub->age,
                    (double)(now_ns - scrub->completed_ns) / (double)NS_PER_S);
-    if (scrub->interval_ns == 0 || scrub->running || now_ns < scrub->due_ns ||
-        engine_ends(scrub->engine))
+    if (scrub->interval_ns == 0 || scrub->thread.running ||
+        now_ns < scrub->due_ns || engine_ends(scrub->engine))
         return;
     scrub->snapshot_index = snapshot_index;
-    /* A thread that cannot be created is tried again on the next tick. */
-    if (pthread_create(&scrub->thread, NULL, run_scrub, scrub) != 0)
-        return;
-    scrub->running = true;
-    scrub->engine->works++;
+    engine_start_thread(scrub->engine, &scrub->thread);
 }

@@ -86,7 +86,7 @@ struct snapshot_job {
 static void snapshot_end(struct snapshot_job *job)
 {
     job->snapshotter->under_way = false;
-    job->snapshotter->engine->works--;
+    engine_release(job->snapshotter->engine);
     raft_snapshot_unref(job->snapshot);
     free(job);
 }
@@ -274,6 +274,6 @@ void snapshotter_check(struct snapshotter *snapshotter)
     job->snapshotter = snapshotter;
     snapshotter->under_way = true;
     /* The member doesn't close before this has come back. */
-    snapshotter->engine->works++;
+    engine_hold(snapshotter->engine);
     store_flush(snapshotter->domain->store, flush_done, job);
 }

@@ -22,7 +22,6 @@
 #include "chorad/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
-#include <pthread.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -39,20 +38,16 @@ struct snapshot_send {
     struct snapshot_send *next;
     uint64_t to;
     struct raft_message message; /* the peers', once they have the pipe */
-    pthread_t thread;
-    bool has_thread;
+    struct engine_thread thread;
     bool with_peers; /* they have the pipe's end */
-    bool ended;      /* the thread has */
     /* Raft has asked for one, and won't hear from the peers what became of it.
      * Until it does it sends that member nothing else. */
     bool owed;
 
     /* Handed from the thread to the loop. */
     struct loop_task begin;
-    struct loop_task end;
     struct raft_snapshot *snapshot;
     uint64_t image_bytes;
-    int err;
 
     int pipe[2]; /* to read: the loop's, to write: the thread's */
     atomic_bool complete;
@@ -164,22 +159,22 @@ static int make_image(struct snapshot_send *s, struct errmsg *msg)
     return err;
 }
 
-static void *send_thread(void *arg)
+/* Returns an error only if it could not start. */
+static int send_thread(struct engine_thread *thread, struct errmsg *msg)
 {
-    struct snapshot_send *s = arg;
-    struct errmsg msg = {""};
+    struct snapshot_send *s =
+        container_of(thread, struct snapshot_send, thread);
 
-    (void)pthread_setname_np(pthread_self(), "snapshot");
     pacing_mark_background();
-    s->err = make_image(s, &msg);
-    if (s->err < 0)
+    if (pipe2(s->pipe, O_CLOEXEC) != 0)
+        return err_errno(msg, errno, "create a pipe");
+    if (make_image(s, msg) < 0)
         log_warn("failed to create a snapshot for a member",
-                 LOG_HEX("to", s->to), LOG_STR("error", msg.text));
+                 LOG_HEX("to", s->to), LOG_STR("error", msg->text));
     else
         atomic_store(&s->complete, true);
     CHECK(close(s->pipe[1]) == 0);
-    engine_run(s->snapshotter->engine, &s->end);
-    return NULL;
+    return 0;
 }
 
 /* ---- the loop ---- */
@@ -198,7 +193,7 @@ static void free_if_over(struct snapshot_send *s)
 {
     struct raft *raft = s->snapshotter->engine->raft;
 
-    if (!s->ended || s->with_peers)
+    if (s->thread.running || s->with_peers)
         return;
     if (s->owed && raft != NULL)
         raft_report_snapshot(raft, s->to, false);
@@ -242,45 +237,16 @@ static void send_begun(struct loop_task *task)
     s->pipe[0] = -1;
 }
 
-static void send_ended(struct loop_task *task)
+static void send_ended(struct engine_thread *thread)
 {
-    struct snapshot_send *s = container_of(task, struct snapshot_send, end);
-    struct snapshotter *snapshotter = s->snapshotter;
+    struct snapshot_send *s =
+        container_of(thread, struct snapshot_send, thread);
 
-    if (s->has_thread)
-        CHECK(pthread_join(s->thread, NULL) == 0);
-    s->ended = true;
-    snapshotter->engine->works--;
+    if (thread->err < 0)
+        log_warn("failed to start sending a snapshot to a member",
+                 LOG_HEX("to", s->to), LOG_STR("error", thread->msg.text));
     close_pipe_end(s);
     free_if_over(s);
-}
-
-static int open_send_pipe(struct snapshot_send *s)
-{
-    if (pipe2(s->pipe, O_CLOEXEC) != 0) {
-        s->pipe[0] = s->pipe[1] = -1;
-        return -1;
-    }
-    return 0;
-}
-
-static void start_send(struct snapshot_send *s)
-{
-    struct snapshotter *snapshotter = s->snapshotter;
-
-    s->begin.run = send_begun;
-    s->end.run = send_ended;
-    snapshotter->engine->works++;
-    if (open_send_pipe(s) == 0 &&
-        pthread_create(&s->thread, NULL, send_thread, s) == 0) {
-        s->has_thread = true;
-        return;
-    }
-    log_warn("failed to start sending a snapshot to a member",
-             LOG_HEX("to", s->to), LOG_STR("error", strerror(errno)));
-    if (s->pipe[1] >= 0)
-        CHECK(close(s->pipe[1]) == 0);
-    engine_run(snapshotter->engine, &s->end);
 }
 
 static struct snapshot_send *find_send(const struct snapshotter *snapshotter,
@@ -313,7 +279,11 @@ void snapshotter_send(struct snapshotter *snapshotter,
     s->next = snapshotter->sends;
     snapshotter->sends = s;
     *message = (struct raft_message){0};
-    start_send(s);
+    s->pipe[0] = -1;
+    s->begin.run = send_begun;
+    s->thread = (struct engine_thread){
+        .name = "snapshot", .run = send_thread, .done = send_ended};
+    engine_start_thread(snapshotter->engine, &s->thread);
 }
 
 void snapshotter_send_for_repair(struct snapshotter *snapshotter, uint64_t to)

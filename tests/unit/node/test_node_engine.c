@@ -954,11 +954,40 @@ static void runs_tasks_and_work(void **state)
 
     engine_run(&b->engine, &task);
     engine_work(&b->engine, &work);
-    assert_int_equal(b->engine.works, 1);
+    assert_true(engine_is_held(&b->engine));
     until(b, task.run == NULL && work.run == NULL);
     engine_propose_internal(&b->engine, REQUEST_PUT, &req.base, 0);
     assert_int_equal(b->authorized, 1);
     until(b, b->applied > before);
+}
+
+static int fail_with_thread_name(struct engine_thread *thread,
+                                 struct errmsg *msg)
+{
+    (void)thread;
+    (void)pthread_getname_np(pthread_self(), msg->text, sizeof(msg->text));
+    return ERR_IO;
+}
+
+static void on_thread_done(struct engine_thread *thread)
+{
+    assert_false(thread->running);
+    thread->run = NULL;
+}
+
+static void a_thread_holds_the_engine_until_it_is_done(void **state)
+{
+    struct bench *b = *state;
+    struct engine_thread thread = {
+        .name = "job", .run = fail_with_thread_name, .done = on_thread_done};
+
+    engine_start_thread(&b->engine, &thread);
+    assert_true(thread.running);
+    assert_true(engine_is_held(&b->engine));
+    until(b, thread.run == NULL);
+    assert_false(engine_is_held(&b->engine));
+    assert_int_equal(thread.err, ERR_IO);
+    assert_string_equal(thread.msg.text, "job");
 }
 
 struct slow_work {
@@ -999,7 +1028,7 @@ static void slow_work_leaves_room_for_others(void **state)
     assert_non_null(slow[0].work.run);
     for (int i = 0; i < 8; i++)
         assert_int_equal(sem_post(&go), 0);
-    until(b, b->engine.works == 0);
+    until(b, !engine_is_held(&b->engine));
     assert_null(slow[7].work.run);
     assert_int_equal(sem_destroy(&go), 0);
 }
@@ -1032,7 +1061,7 @@ static void snapshot_install_waits_for_no_other_queue(void **state)
     until(b, install.run == NULL);
     for (int i = 0; i < 48; i++)
         assert_int_equal(sem_post(&go), 0);
-    until(b, b->engine.works == 0);
+    until(b, !engine_is_held(&b->engine));
     assert_int_equal(sem_destroy(&go), 0);
 }
 
@@ -1056,6 +1085,7 @@ int main(void)
         ALONE(reads_are_free_for_one_alone),
         ALONE(only_so_many_await_an_index),
         ALONE(runs_tasks_and_work),
+        ALONE(a_thread_holds_the_engine_until_it_is_done),
         ALONE(slow_work_leaves_room_for_others),
         ALONE(snapshot_install_waits_for_no_other_queue),
         OF_THREE(says_why_it_took_too_long),
