@@ -83,7 +83,8 @@ void shard_free(struct shard *shard, void *ptr);
 
 /* The account for calls that have no connection; the shard's thread. */
 struct budget_account *shard_account(const struct shard *shard);
-/* Counts a request that was refused with ERR_TOO_MANY_REQUESTS. */
+/* Counts a request that was refused with ERR_TOO_MANY_REQUESTS. The grpc module
+ * does this for every call that ends with that error. */
 void shard_count_refusal(struct shard *shard);
 
 /* Runs the task on the shard's thread, in posting order. Any thread may call

@@ -54,7 +54,8 @@ struct http2_handler {
      * and has fallen below both. */
     void (*on_drained)(struct http2_stream *stream);
     /* Optional. The memory budget is exceeded, and this incomplete request has
-     * to go: respond with an error. Without this, the stream is reset. */
+     * to go: respond with an error and count the refusal. Without this, the
+     * stream is reset. */
     void (*on_refused)(struct http2_stream *stream);
     /* `clean` is true if the whole response was sent and the stream closed
      * without an error. */

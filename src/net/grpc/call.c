@@ -270,6 +270,9 @@ void rpc_call_handled(struct call *call, int status, const char *text)
     if (status < 0 || status >= RPC_CODES)
         status = GRPC_UNKNOWN;
     count(&call->slot->handled[status], 1);
+    /* As in etcd, a refusal has no status code of its own. */
+    if (text != NULL && strcmp(text, err_text(ERR_TOO_MANY_REQUESTS)) == 0)
+        shard_count_refusal(call->pub.shard->shard);
     if (call->slot->seconds != NULL)
         metric_observe(call->slot->seconds,
                        (double)(clock_mono_ns() - call->pub.start_ns) /

@@ -214,12 +214,9 @@ static void grpc_on_drained(struct http2_stream *stream)
         stream_notify_drained(call);
 }
 
-/* HTTP/2 has counted this refusal, which rpc_fail would count again. */
 static void grpc_on_refused(struct http2_stream *stream)
 {
-    rpc_fail_text(&((struct call *)http2_user(stream))->pub,
-                  err_grpc_status(ERR_TOO_MANY_REQUESTS),
-                  err_text(ERR_TOO_MANY_REQUESTS));
+    rpc_fail(&((struct call *)http2_user(stream))->pub, ERR_TOO_MANY_REQUESTS);
 }
 
 static void on_closed(struct http2_stream *stream, bool clean)

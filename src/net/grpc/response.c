@@ -128,13 +128,10 @@ int rpc_status_of(const struct rpc_call *pub, int err)
 
 void rpc_fail(struct rpc_call *pub, int err)
 {
-    if (pub->method->kind != RPC_UNARY) {
+    if (pub->method->kind == RPC_UNARY)
+        rpc_fail_text(pub, rpc_status_of(pub, err), err_text(err));
+    else
         rpc_finish(pub, err);
-        return;
-    }
-    if (err == ERR_TOO_MANY_REQUESTS)
-        shard_count_refusal(pub->shard->shard);
-    rpc_fail_text(pub, rpc_status_of(pub, err), err_text(err));
 }
 
 /* ---- a stream's message ---------------------------------------------- */

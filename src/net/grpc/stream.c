@@ -32,8 +32,6 @@ void rpc_finish_text(struct rpc_call *pub, int grpc_code, const char *text)
 
 void rpc_finish(struct rpc_call *pub, int err)
 {
-    if (err == ERR_TOO_MANY_REQUESTS && stream_is_open(call_of(pub)))
-        shard_count_refusal(pub->shard->shard);
     if (err == 0)
         rpc_finish_text(pub, GRPC_OK, NULL);
     else

@@ -52,11 +52,12 @@ static void limit_unsettled(struct http2_session *session)
     while (budget_is_exceeded(session->account, BUDGET_RECEIVING) &&
            (s = stream_oldest(session)) != NULL) {
         stream_settled(s);
-        shard_count_refusal(http2_shard(s));
-        if (s->announced && !s->responded && s->handler->on_refused != NULL)
+        if (s->announced && !s->responded && s->handler->on_refused != NULL) {
             s->handler->on_refused(s);
-        else
+        } else {
+            shard_count_refusal(http2_shard(s));
             http2_reset(s, NGHTTP2_ENHANCE_YOUR_CALM);
+        }
     }
 }
 

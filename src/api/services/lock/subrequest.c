@@ -147,8 +147,6 @@ void lock_reply(struct rpc_call *call, const ProtobufCMessage *message)
 
 void lock_fail(struct rpc_call *call, int err)
 {
-    if (err == ERR_TOO_MANY_REQUESTS)
-        shard_count_refusal(rpc_shard_thread(call->shard));
     if (err == ERR_CANCELED || err == ERR_DEADLINE || err == ERR_STOPPED)
         rpc_fail(call, err);
     else
