@@ -207,9 +207,10 @@ struct loop_job {
 struct loop_job *loop_job_new(struct rpc_call *call);
 /* Starts the job, after a read barrier if `linearizable` is set. */
 void loop_job_start(struct loop_job *job, bool linearizable);
-/* Waits for `slot`, then calls `begin` again. For the `begin` of a job without a
- * slot. */
-void loop_job_enter(struct loop_job *job, struct job_slot *slot);
+/* Waits for `slot`, then continues with a new `begin` step, or with the worker if that is
+ * NULL. Call it at most once, from the job's first `begin`. */
+void loop_job_enter(struct loop_job *job, struct job_slot *slot,
+                    void (*begin)(struct loop_job *job));
 /* Completes the job's `begin` step with the result `err`. Main loop only. */
 void loop_job_resume(struct loop_job *job, int err);
 

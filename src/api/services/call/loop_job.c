@@ -56,8 +56,10 @@ static void advance_slot(struct job_slot *slot)
     slot->starting = false;
 }
 
-void loop_job_enter(struct loop_job *job, struct job_slot *slot)
+void loop_job_enter(struct loop_job *job, struct job_slot *slot,
+                    void (*begin)(struct loop_job *job))
 {
+    job->begin = begin;
     job->slot = slot;
     list_add(&slot->waiting, &job->link);
     advance_slot(slot);

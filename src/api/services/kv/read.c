@@ -91,7 +91,7 @@ static struct mvcc_reader *bound_reader(const struct access *access,
 }
 
 /* Counting is cheap beside reading: the index knows, without the records. */
-static bool is_wide_range(const struct read *read)
+static bool has_more_keys_than(const struct read *read, int64_t keys)
 {
     const Etcdserverpb__RangeRequest *req = &read->req.range;
     struct mvcc_range range = {
@@ -100,10 +100,17 @@ static bool is_wide_range(const struct read *read)
         .rev = req->revision,
     };
 
+    return access_count(read->call, &range, keys + 1) > keys;
+}
+
+static bool is_wide_range(const struct read *read)
+{
+    const Etcdserverpb__RangeRequest *req = &read->req.range;
+
     if (req->range_end.len == 0 || req->count_only ||
         (req->limit > 0 && req->limit <= WIDE_KEYS))
         return false;
-    return access_count(read->call, &range, WIDE_KEYS + 1) > WIDE_KEYS;
+    return has_more_keys_than(read, WIDE_KEYS);
 }
 
 /* On a worker, with a reader of its own. */
@@ -139,32 +146,17 @@ static void reply_wide(struct loop_job *job)
 /* Sorting more keys takes over 4 MB, so only one call does that at a time. */
 #define SORT_ALONE_KEYS 25000
 
-static bool is_large_sort(const struct rpc_call *call,
-                          const Etcdserverpb__RangeRequest *req)
-{
-    struct mvcc_range range = {
-        .key = bytes_of(req->key.data, req->key.len),
-        .end = bytes_of(req->range_end.data, req->range_end.len),
-        .rev = req->revision,
-    };
-
-    return query_range_collects(req) &&
-           access_count(call, &range, SORT_ALONE_KEYS + 1) > SORT_ALONE_KEYS;
-}
-
 static void begin_sort(struct loop_job *job)
 {
-    if (job->slot == NULL)
-        loop_job_enter(job, &services_of(job->call)->sorts);
-    else
-        loop_job_resume(job, 0);
+    loop_job_enter(job, &services_of(job->call)->sorts, NULL);
 }
 
 static void start_wide(struct read *read, bool linearizable)
 {
     struct loop_job *job = loop_job_new(read->call);
 
-    if (is_large_sort(read->call, &read->req.range))
+    if (query_range_collects(&read->req.range) &&
+        has_more_keys_than(read, SORT_ALONE_KEYS))
         job->begin = begin_sort;
     job->worker = read_wide;
     job->reply = reply_wide;

@@ -153,6 +153,13 @@ static void queried(struct node_lease_query *node)
     loop_job_resume(job, job->worker != NULL ? 0 : respond_query(job));
 }
 
+static void send_lease_query(struct loop_job *job)
+{
+    struct query *query = job->state;
+
+    node_lease_info(services_of(job->call)->node, &query->node);
+}
+
 /* Concurrent listings would each copy all key names in one iteration of the main loop.
  * This member's own count of the keys is close enough to the leader's. */
 static void begin_query(struct loop_job *job)
@@ -160,12 +167,11 @@ static void begin_query(struct loop_job *job)
     struct services *services = services_of(job->call);
     struct query *query = job->state;
 
-    if (job->slot == NULL && query->node.keys &&
-        lessor_key_count(node_lessor(services->node), query->node.id) >
-            LOOP_KEYS_MAX)
-        loop_job_enter(job, &services->listings);
+    if (query->node.keys && lessor_key_count(node_lessor(services->node),
+                                             query->node.id) > LOOP_KEYS_MAX)
+        loop_job_enter(job, &services->listings, send_lease_query);
     else
-        node_lease_info(services->node, &query->node);
+        send_lease_query(job);
 }
 
 static void reply_query(struct loop_job *job)
