@@ -2,21 +2,13 @@
  * statuses and the texts are etcd's. */
 #include "inbound.h"
 
+#include "chorad/base/hex.h"
 #include "chorad/base/log.h"
-#include <ctype.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 /* ---- the path ------------------------------------------------------------ */
-
-static int hex_value(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c = (char)tolower((unsigned char)c);
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 /* Decodes what is before the query. Zero bytes and bad escapes stay as they are
  * written: no route has them. */
@@ -27,8 +19,8 @@ static void decode_path(struct inbound *inbound)
     size_t n = 0;
 
     for (; *p != '\0' && *p != '?'; p++) {
-        int high = *p == '%' ? hex_value(p[1]) : -1;
-        int low = high >= 0 ? hex_value(p[2]) : -1;
+        int high = *p == '%' ? hex_digit_value(p[1]) : -1;
+        int low = high >= 0 ? hex_digit_value(p[2]) : -1;
         if (low < 0 || (high == 0 && low == 0)) {
             out[n++] = *p;
             continue;

@@ -3,19 +3,12 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/hex.h"
 
 #include <string.h>
 #include <time.h>
 
 /* ---- percent encoding ------------------------------------------------ */
-
-static int value_of_hex(char c)
-{
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    c |= 0x20;
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
 
 /* NULL where it can't be decoded, or not to a string. `plus`: is a blank. */
 static char *percent_decode(struct arena *arena, const char *text, size_t len,
@@ -32,8 +25,8 @@ static char *percent_decode(struct arena *arena, const char *text, size_t len,
             out[n++] = (char)(plus && text[i] == '+' ? ' ' : text[i]);
             continue;
         }
-        high = i + 2 < len ? value_of_hex(text[i + 1]) : -1;
-        low = i + 2 < len ? value_of_hex(text[i + 2]) : -1;
+        high = i + 2 < len ? hex_digit_value(text[i + 1]) : -1;
+        low = i + 2 < len ? hex_digit_value(text[i + 2]) : -1;
         /* A zero byte would end the text here, and not where others look at it.
          */
         if (high < 0 || low < 0 || high + low == 0)

@@ -1,6 +1,8 @@
 /* Parses the traceparent and tracestate headers of W3C Trace Context. */
 #include "chorad/trace.h"
 
+#include "chorad/base/hex.h"
+
 /* version "-" trace-id "-" parent-id "-" flags, all in lowercase hex. */
 #define TRACE_ID_AT 3
 #define PARENT_ID_AT 36
@@ -14,9 +16,7 @@
 
 static int lower_hex_value(uint8_t c)
 {
-    if (c >= '0' && c <= '9')
-        return c - '0';
-    return c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
+    return c >= 'A' && c <= 'F' ? -1 : hex_digit_value(c);
 }
 
 /* Reads `n` bytes at `at`. A dash or the end of the header must follow them. */
