@@ -297,9 +297,9 @@ struct rpc_config {
     /* If it returns true, calls are refused unless their `on_learner` allows
      * them. NULL: never a learner. Called on any shard's thread. */
     bool (*is_learner)(void *ctx);
-    /* The member is about to repair its store: ERR_CORRUPT is reported as
-     * UNAVAILABLE, so that clients try another member. NULL: never. Any thread. */
-    bool (*is_repairing)(void *ctx);
+    /* If it returns true, the member repairs a damaged store, so ERR_CORRUPT is
+     * reported as UNAVAILABLE and clients try another member. NULL: never. Any thread. */
+    bool (*repairs_damage)(void *ctx);
     /* Optional. Called once for each call, on its shard, when its status is
      * decided. `text` may be NULL. */
     void (*on_status)(struct rpc_call *call, enum grpc_code code,

@@ -35,7 +35,7 @@ bool services_is_learner(void *ctx);
 /* Returns why the member serves no clients, or NULL. Any thread. */
 const char *services_refusal(void *ctx);
 /* Returns whether store damage leads to a repair instead of an alarm. Any thread. */
-bool services_is_repairing(void *ctx);
+bool services_repairs_damage(void *ctx);
 
 /* For struct rpc_config: returns false if the call must wait for this member to
  * catch up, for example with a token that another member has just issued. */

@@ -79,11 +79,8 @@ void heap_set(struct heap *heap, struct heap_node *node, uint64_t key)
 
     node->key = key;
     if (index == HEAP_NONE) {
-        if (heap->len == heap->cap) {
-            heap->cap = heap->cap == 0 ? 16 : heap->cap * 2;
-            heap->places =
-                mem_realloc(heap->places, heap->cap * sizeof(*heap->places));
-        }
+        heap->places = mem_grow(heap->places, &heap->cap, heap->len + 1,
+                                sizeof(*heap->places));
         index = heap->len++;
     } else {
         CHECK(index < heap->len && heap->places[index].node == node);

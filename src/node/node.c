@@ -17,6 +17,7 @@ static void tie_parts(struct node *node)
                                 .engine = engine,
                                 .domain = domain,
                                 .remote = {.engine = engine, .domain = domain}};
+    list_init(&members->remote.forwards);
     node->rejoin.members = members;
     node->leases =
         (struct leases){.engine = engine, .domain = domain, .members = members};

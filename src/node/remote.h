@@ -13,7 +13,7 @@ struct remote {
     struct domain *domain;
     struct peers *peers;      /* the transport; NULL while it is closed */
     struct raft_ids peer_ids; /* the members that the transport knows */
-    struct forward *forwards;
+    struct list forwards;     /* forward.link, newest first */
 };
 
 /* ---- forward.c: requests to the leader ---- */
@@ -44,8 +44,7 @@ struct forward {
     bool calling;
     bool canceled;
     uint64_t timeout_ns;
-    struct forward *next;
-    struct forward **prev;
+    struct list link;
 };
 
 struct forward *forward_new(struct remote *remote, const char *method,

@@ -18,11 +18,8 @@ void spans_add(struct spans *spans, struct bytes begin, struct bytes end)
 
     if (span_is_empty(span))
         return;
-    if (spans->n == spans->cap) {
-        spans->cap = spans->cap ? spans->cap * 2 : 4;
-        spans->items =
-            mem_realloc(spans->items, spans->cap * sizeof(spans->items[0]));
-    }
+    spans->items =
+        mem_grow(spans->items, &spans->cap, spans->n + 1, sizeof(span));
     span.begin.data = arena_dup(&spans->arena, begin.data, begin.len);
     span.end.data = arena_dup(&spans->arena, end.data, end.len);
     spans->items[spans->n++] = span;

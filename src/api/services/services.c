@@ -92,7 +92,7 @@ bool services_is_learner(void *ctx)
     return node_is_learner(services->node);
 }
 
-bool services_is_repairing(void *ctx)
+bool services_repairs_damage(void *ctx)
 {
     const struct services *services = ctx;
 

@@ -26,7 +26,7 @@ static struct rpc_server *open_rpc(const struct client_server *server)
         config.admit = services_admit;
         config.refusal = services_refusal;
         config.is_learner = services_is_learner;
-        config.is_repairing = services_is_repairing;
+        config.repairs_damage = services_repairs_damage;
         config.open_local = services_open_local;
         config.close_local = services_close_local;
         config.ctx = server->services;

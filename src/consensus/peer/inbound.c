@@ -19,34 +19,6 @@ static void begin_request(struct inbound *inbound);
 static const struct conn_events conn_events = {
     on_inbound_data, on_inbound_ended, on_inbound_written};
 
-/* ---- the ring of inbound connections ------------------------------------- */
-
-static void unlink_inbound(struct inbound *inbound)
-{
-    struct peers *peers = inbound->peers;
-
-    if (peers->inbound == inbound)
-        peers->inbound = inbound->next == inbound ? NULL : inbound->next;
-    inbound->prev->next = inbound->next;
-    inbound->next->prev = inbound->prev;
-}
-
-/* As the one that was used last. */
-static void link_inbound(struct inbound *inbound)
-{
-    struct peers *peers = inbound->peers;
-    struct inbound *first = peers->inbound;
-
-    if (first == NULL) {
-        peers->inbound = inbound->prev = inbound->next = inbound;
-        return;
-    }
-    inbound->next = first;
-    inbound->prev = first->prev;
-    first->prev->next = inbound;
-    first->prev = inbound;
-}
-
 /* ---- life ---------------------------------------------------------------- */
 
 /* When no callback of the connection can come any more. */
@@ -77,11 +49,11 @@ static void uncount_inbound(struct inbound *inbound)
 }
 
 /* Out of the ring; its memory stays as long as it may be on the stack. */
-static void leave_ring(struct inbound *inbound)
+static void unlist_inbound(struct inbound *inbound)
 {
     /* Callers up the stack look at this before they go on. */
     inbound->closed = true;
-    unlink_inbound(inbound);
+    list_remove(&inbound->link);
     inbound->peers->inbound_count--;
     uncount_inbound(inbound);
     if (inbound->download != NULL)
@@ -94,7 +66,7 @@ static void close_inbound(struct inbound *inbound)
 {
     if (inbound->closed)
         return;
-    leave_ring(inbound);
+    unlist_inbound(inbound);
     conn_close(inbound->conn, free_inbound, inbound);
 }
 
@@ -105,7 +77,7 @@ static void on_handed_over(struct net_timer *timer)
 
 struct conn *inbound_hand_over(struct inbound *inbound)
 {
-    leave_ring(inbound);
+    unlist_inbound(inbound);
     inbound->end.due = on_handed_over;
     net_timer_set(&inbound->peers->net, &inbound->end, 0);
     return inbound->conn;
@@ -113,17 +85,19 @@ struct conn *inbound_hand_over(struct inbound *inbound)
 
 void inbound_close_all(struct peers *peers)
 {
-    while (peers->inbound != NULL)
-        close_inbound(peers->inbound);
+    while (!list_is_empty(&peers->inbound))
+        close_inbound(
+            container_of(list_first(&peers->inbound), struct inbound, link));
 }
 
 /* Makes room: one that does nothing, else one that has not come far. */
 static bool close_idlest(struct peers *peers)
 {
     struct inbound *half = NULL;
-    struct inbound *inbound = peers->inbound;
 
-    for (size_t i = 0; i < peers->inbound_count; i++, inbound = inbound->next) {
+    LIST_FOR_EACH (link, &peers->inbound) {
+        struct inbound *inbound = container_of(link, struct inbound, link);
+
         if (inbound->state == INBOUND_LINGERING ||
             (inbound->state == INBOUND_HEAD && !inbound->reader.begun)) {
             close_inbound(inbound);
@@ -153,7 +127,7 @@ static void add_inbound(struct peers *peers, struct conn *conn)
     inbound->peers = peers;
     inbound->conn = conn;
     http1_reader_init(&inbound->reader, HTTP_REQUEST, NULL, inbound);
-    link_inbound(inbound);
+    list_add(&inbound->peers->inbound, &inbound->link);
     peers->inbound_count++;
     begin_request(inbound);
     conn_use(conn, &conn_events, inbound);
@@ -392,8 +366,8 @@ static size_t read_one_request(struct inbound *inbound, struct bytes in)
      * longest makes room first. */
     if (begins) {
         inbound->begun_ms = now;
-        unlink_inbound(inbound);
-        link_inbound(inbound);
+        list_remove(&inbound->link);
+        list_add(&inbound->peers->inbound, &inbound->link);
     }
     if (inbound->refused && (err < 0 || inbound->reader.whole)) {
         respond_refused(inbound);

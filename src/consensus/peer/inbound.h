@@ -42,8 +42,7 @@ enum inbound_purpose {
 
 struct inbound {
     struct peers *peers;
-    struct inbound *prev;
-    struct inbound *next;
+    struct list link; /* in peers.inbound */
     struct conn *conn;
     enum inbound_state state;
     enum inbound_purpose purpose;

@@ -208,9 +208,9 @@ struct peers {
     struct peers_limits limits;
     struct wire_identity self;
     char *snap_dir;
-    struct peer *list;       /* members and remotes */
-    struct peer *gone;       /* closed peers, freed by the next flush */
-    struct inbound *inbound; /* a ring, least recently used first */
+    struct peer *list;   /* members and remotes */
+    struct peer *gone;   /* closed peers, freed by the next flush */
+    struct list inbound; /* inbound.link, least recently used first */
     size_t inbound_count;
     uint64_t complained_ms; /* start of the log rate limit window */
     unsigned complaints;    /* rejected requests in that window */

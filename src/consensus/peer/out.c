@@ -23,10 +23,8 @@ void out_payload(struct out *out, struct shared *owner, const uint8_t *data,
         out_append(out, data, len);
         return;
     }
-    if (out->ref_count == out->ref_cap) {
-        out->ref_cap = out->ref_cap ? out->ref_cap * 2 : 16;
-        out->refs = mem_realloc(out->refs, out->ref_cap * sizeof(out->refs[0]));
-    }
+    out->refs = mem_grow(out->refs, &out->ref_cap, out->ref_count + 1,
+                         sizeof(out->refs[0]));
     out->refs[out->ref_count++] =
         (struct out_ref){out->copied.len, shared_ref(owner), data, len};
     out->len += len;

@@ -213,6 +213,7 @@ struct peers *peers_open(const struct peers_config *config)
 
     peers->config = *config;
     peers->snap_dir = mem_strdup(config->snap_dir);
+    list_init(&peers->inbound);
     set_limits(peers);
     set_identity(peers);
     net_init(&peers->net, config->loop);

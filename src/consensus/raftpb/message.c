@@ -166,12 +166,9 @@ static int get_entry(struct raft_message *m, size_t *cap, struct bytes in)
      * memory. */
     if (m->entry_count == RAFTPB_ENTRIES_MAX)
         return ERR_TOOBIG;
-    if (m->entry_count == *cap) {
-        *cap = *cap ? *cap * 2 : 4;
-        /* Grows with what has been read, not with what the message says that it
-         * has. */
-        m->entries = mem_realloc(m->entries, *cap * sizeof(*m->entries));
-    }
+    /* The array grows with the entries read, not with a count in the message. */
+    m->entries =
+        mem_grow(m->entries, cap, m->entry_count + 1, sizeof(*m->entries));
     /* Entries point into the message's bytes; frame_adopt gives them an
      * owner. */
     int err = raftpb_entry_get(&m->entries[m->entry_count], in, NULL);

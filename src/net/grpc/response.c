@@ -120,8 +120,8 @@ int rpc_status_of(const struct rpc_call *pub, int err)
 {
     const struct rpc_config *config = &pub->shard->server->config;
 
-    if (err == ERR_CORRUPT && config->is_repairing != NULL &&
-        config->is_repairing(config->ctx))
+    if (err == ERR_CORRUPT && config->repairs_damage != NULL &&
+        config->repairs_damage(config->ctx))
         return err_grpc_status(ERR_AGAIN);
     return err_grpc_status(err);
 }

@@ -13,24 +13,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-static void list_forward(struct forward *forward)
-{
-    struct remote *remote = forward->remote;
-
-    forward->next = remote->forwards;
-    forward->prev = &remote->forwards;
-    if (forward->next != NULL)
-        forward->next->prev = &forward->next;
-    remote->forwards = forward;
-}
-
-static void unlist_forward(struct forward *forward)
-{
-    *forward->prev = forward->next;
-    if (forward->next != NULL)
-        forward->next->prev = forward->prev;
-}
-
 struct forward *forward_new(struct remote *remote, const char *method,
                             const char *path)
 {
@@ -53,9 +35,9 @@ static void on_called(struct peers_call *call, int err, unsigned status,
     forward->calling = false;
     if (forward->canceled || err < 0)
         return;
-    unlist_forward(forward);
+    list_remove(&forward->link);
     if (!forward->responded(forward, status, body))
-        list_forward(forward);
+        list_add_first(&forward->remote->forwards, &forward->link);
 }
 
 static void call_leader(struct forward *forward, uint64_t now_ns)
@@ -90,14 +72,14 @@ static void advance_forward(struct forward *forward, uint64_t now_ns)
     if (forward->calling)
         return;
     if (forward->timeout_ns <= now_ns) {
-        unlist_forward(forward);
+        list_remove(&forward->link);
         forward->failed(forward, remote->engine->leader == RAFT_NONE
                                      ? ERR_NO_LEADER
                                      : ERR_TIMEOUT);
     } else if (remote->engine->role == RAFT_LEADER) {
-        unlist_forward(forward);
+        list_remove(&forward->link);
         if (!forward->local(forward))
-            list_forward(forward);
+            list_add_first(&forward->remote->forwards, &forward->link);
     } else if (remote->engine->leader != RAFT_NONE &&
                raft_ids_has(&remote->peer_ids, remote->engine->leader)) {
         call_leader(forward, now_ns);
@@ -108,9 +90,9 @@ void forward_start(struct forward *forward)
 {
     struct remote *remote = forward->remote;
 
-    list_forward(forward);
+    list_add_first(&forward->remote->forwards, &forward->link);
     if (engine_ends(remote->engine)) {
-        unlist_forward(forward);
+        list_remove(&forward->link);
         forward->failed(forward, ERR_STOPPED);
         return;
     }
@@ -119,7 +101,7 @@ void forward_start(struct forward *forward)
 
 void forward_cancel(struct forward *forward)
 {
-    unlist_forward(forward);
+    list_remove(&forward->link);
     forward->canceled = true;
     if (forward->calling)
         peers_call_cancel(forward->remote->peers, &forward->call);
@@ -133,19 +115,17 @@ void forward_free(struct forward *forward)
 
 void remote_check_forwards(struct remote *remote, uint64_t now_ns)
 {
-    struct forward *next;
-
-    /* The one at hand may end and free itself. */
-    for (struct forward *f = remote->forwards; f != NULL; f = next) {
-        next = f->next;
-        advance_forward(f, now_ns);
-    }
+    /* advance_forward may free the forward that it is given. */
+    LIST_FOR_EACH (link, &remote->forwards)
+        advance_forward(container_of(link, struct forward, link), now_ns);
 }
 
 void remote_fail_forwards(struct remote *remote, int err)
 {
-    while (remote->forwards != NULL) {
-        struct forward *forward = remote->forwards;
+    while (!list_is_empty(&remote->forwards)) {
+        struct forward *forward =
+            container_of(list_first(&remote->forwards), struct forward, link);
+
         forward_cancel(forward);
         forward->failed(forward, err);
     }

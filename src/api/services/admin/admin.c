@@ -10,6 +10,7 @@ struct admin *admin_open(void)
     struct admin *admin = mem_zalloc(sizeof(*admin));
 
     atomic_store(&admin->serving, true);
+    list_init(&admin->health_watches);
     CHECK(pthread_mutex_init(&admin->health_lock, NULL) == 0);
     CHECK(pthread_mutex_init(&admin->snapshots_lock, NULL) == 0);
     CHECK(pthread_cond_init(&admin->snapshot_ended, NULL) == 0);

@@ -18,8 +18,8 @@ struct health_watch {
     bool posted;  /* under the lock */
     bool unknown; /* the shard's: of a name that nobody has */
     int sent;     /* the shard's */
-    struct health_watch *next;
-    struct health_watch **prev; /* NULL: not in the list */
+    bool listed;  /* changed by the shard, under the lock */
+    struct list link;
 };
 
 static int status_now(const struct rpc_call *call)
@@ -95,7 +95,7 @@ static void on_change(struct loop_task *task)
 
     pthread_mutex_lock(&admin->health_lock);
     w->posted = false;
-    listed = w->prev != NULL;
+    listed = w->listed;
     pthread_mutex_unlock(&admin->health_lock);
     /* Else the stream ended while this was under way, and has left the hold to
      * it. */
@@ -109,8 +109,9 @@ void health_set_serving(struct admin *admin, bool serving)
 {
     pthread_mutex_lock(&admin->health_lock);
     atomic_store(&admin->serving, serving);
-    for (struct health_watch *w = admin->health_watches; w != NULL;
-         w = w->next) {
+    LIST_FOR_EACH (link, &admin->health_watches) {
+        struct health_watch *w = container_of(link, struct health_watch, link);
+
         if (w->posted)
             continue;
         w->posted = true;
@@ -133,11 +134,8 @@ static void open_watch(struct rpc_call *call)
     w->unknown = name.len > 0;
     rpc_hold(call);
     pthread_mutex_lock(&admin->health_lock);
-    w->next = admin->health_watches;
-    w->prev = &admin->health_watches;
-    if (w->next != NULL)
-        w->next->prev = &w->next;
-    admin->health_watches = w;
+    list_add_first(&admin->health_watches, &w->link);
+    w->listed = true;
     pthread_mutex_unlock(&admin->health_lock);
     send_status(w);
 }
@@ -148,13 +146,11 @@ static void done_watch(struct rpc_call *call)
     struct health_watch *w = call->state;
     bool held;
 
-    if (w->prev == NULL)
+    if (!w->listed)
         return;
     pthread_mutex_lock(&admin->health_lock);
-    *w->prev = w->next;
-    if (w->next != NULL)
-        w->next->prev = w->prev;
-    w->prev = NULL;
+    list_remove(&w->link);
+    w->listed = false;
     held = w->posted;
     pthread_mutex_unlock(&admin->health_lock);
     /* A task that is under way ends the hold. */

@@ -11,7 +11,7 @@ struct health_watch;
 
 struct admin {
     pthread_mutex_t health_lock; /* guards the list and each `posted` */
-    struct health_watch *health_watches;
+    struct list health_watches;
     atomic_bool serving;
     pthread_mutex_t snapshots_lock;
     pthread_cond_t snapshot_ended;
