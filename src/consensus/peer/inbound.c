@@ -48,7 +48,7 @@ static void uncount_inbound(struct inbound *inbound)
     inbound->counted = 0;
 }
 
-/* Out of the ring; its memory stays as long as it may be on the stack. */
+/* Out of the list; its memory stays as long as it may be on the stack. */
 static void unlist_inbound(struct inbound *inbound)
 {
     /* Callers up the stack look at this before they go on. */
@@ -362,7 +362,7 @@ static size_t read_one_request(struct inbound *inbound, struct bytes in)
 
     if (inbound->closed)
         return in.len;
-    /* The ring is in the order of use: the connection that has rested for
+    /* The list is in the order of use: the connection that has rested for
      * longest makes room first. */
     if (begins) {
         inbound->begun_ms = now;
