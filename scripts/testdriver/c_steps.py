@@ -18,6 +18,7 @@ TSAN_OPTIONS = f"ignore_noninstrumented_modules=1 suppressions={ROOT}/tests/tsan
 SIM = RELEASE.path / "tests/sim/chorad_sim"
 # The simulation must find each planted fault within this many seeds.
 PLANT_SEEDS = 1000
+SANITIZED_SEEDS = 200
 
 
 def require_registered(ctx: Context, sources: Path, registered: Sequence[str]) -> None:
@@ -80,6 +81,14 @@ def seeds(ctx: Context, count: int | None = None) -> None:
     count = count or int(os.environ.get("SIM_COUNT", 2000))
     if ctx.build(RELEASE, "chorad_sim"):
         ctx.check(f"sim {count} seeds", [SIM, "--count", str(count)])
+
+
+def sanitized_seeds(ctx: Context) -> None:
+    """A simulated crash frees nothing, so leaks are not checked."""
+    if ctx.build(ASAN, "chorad_sim"):
+        ctx.check(f"sim {SANITIZED_SEEDS} seeds under ASan and UBSan",
+                  [ASAN.path / "tests/sim/chorad_sim", "--count", str(SANITIZED_SEEDS)],
+                  env={**ASAN_ENV, "ASAN_OPTIONS": "detect_leaks=0"})
 
 
 def sim(ctx: Context) -> None:

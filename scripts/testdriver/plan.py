@@ -24,6 +24,7 @@ STEPS: dict[str, tuple[Step, str]] = {
     "api-extended": (partial(go_steps.api, without=go_steps.QUICK), "the rest of tests/api"),
     "api": (go_steps.api, "all of tests/api: api-quick and api-extended"),
     "sim": (c_steps.sim, "seeds, and planted faults that the simulation must find"),
+    "sim-asan": (c_steps.sanitized_seeds, "200 seeds under ASan and UBSan"),
     "tidy": (static_steps.tidy, "clang-tidy on src/"),
     "vet": (go_steps.vet, "go vet on the Go suites; compiles the benchmark"),
     "sanitized": (c_steps.sanitized, "only the builds for asan and tsan"),
@@ -97,7 +98,8 @@ def quick(ctx: Context) -> None:
 
 def extended(ctx: Context) -> None:
     run(ctx, "build")
-    idle = _start_idle(ctx, "image", "sim", "sanitized", "fuzz", "tidy", "vet", "patient")
+    idle = _start_idle(ctx, "image", "sim", "sanitized", "fuzz", "tidy", "vet", "patient",
+                       "sim-asan")
     run(ctx, "interop", "config", "api-extended", "console", "harness", "abuse", "faults")
     # docker is the longest of the remaining steps: it builds its images for minutes.
     threads = [_start(ctx, "docker")]
