@@ -203,6 +203,8 @@ struct appends {
     struct queue done;   /* append.back; from the WAL writer */
     struct append *last; /* the newest unfinished WAL job, or NULL */
     struct append *idle; /* commit-only appends with no WAL job to wait for */
+    uint64_t submitted;  /* counts the WAL jobs */
+    uint64_t finished;
     /* The append whose snapshot is being installed, or NULL. The metrics read it. */
     struct append *_Atomic installed;
     /* Written, and waiting in order for that install. */
@@ -232,6 +234,7 @@ struct engine {
     void *arg;
 
     uv_loop_t *loop;
+    pthread_t thread; /* of the loop */
     uv_timer_t tick;
     struct wake wake;
     struct queue tasks;     /* loop_task.node; from any thread */

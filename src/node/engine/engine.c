@@ -125,6 +125,7 @@ int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
     set_raft_config(engine, &config);
     err = raft_new(&engine->raft, &config, &init, msg);
     raft_snapshot_unref(snapshot);
+    engine->thread = pthread_self();
     engine->applied = applied;
     engine->applied_term = applied_term;
     engine->term = contents->hard_state.term;

@@ -6,6 +6,7 @@
  *                              refused by Raft    lost with its leader */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
@@ -381,6 +382,7 @@ static struct node_request *propose_lost(struct engine *engine,
 
     for (; end != NULL && n < BATCH_MAX && bytes < BATCH_BYTES; end = end->next)
         if (is_lost(engine, end)) {
+            CHECK(end->term < engine->applied_term); /* invariant 4 */
             bytes += end->entry->len;
             entries[n++] = entry_of(end);
         }
@@ -499,6 +501,8 @@ struct node_request *engine_waiting(const struct engine *engine,
 void engine_respond_later(struct engine *engine, struct node_request *request,
                           struct buf *body)
 {
+    /* Invariant 1: only the application of a committed entry completes a request. */
+    CHECK(engine->pumping);
     waiting_remove(&engine->proposals.waiting, request);
     drop_entry(request);
     request->committed_ns = engine->apply_since_ns;

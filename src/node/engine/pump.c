@@ -9,6 +9,7 @@
  *                                     and all later appends wait for it */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/loop_timer.h"
@@ -24,6 +25,7 @@ struct append {
     struct queue_node back; /* in appends.done */
     struct engine *engine;
     struct raft_append *asked; /* owned by Raft, and returned to it */
+    uint64_t number;           /* of a WAL job, in the order of submission */
     bool failed;
     uint64_t written_ns;
     struct append *coalesced;
@@ -125,6 +127,7 @@ static void submit_append(struct engine *engine, struct raft_append *asked)
     if (asked->snapshot != NULL)
         engine->replacing = true;
     append->wal.done = append_written;
+    append->number = ++engine->appends.submitted;
     engine->appends.last = append;
     engine_set_batching(engine);
     wal_writer_submit(engine->writer, &append->wal);
@@ -157,6 +160,9 @@ static void finish_append(struct engine *engine, struct append *append,
 {
     struct append *coalesced = append->coalesced;
 
+    engine->appends.finished++;
+    CHECK(failed ||
+          append->number == engine->appends.finished); /* invariant 3 */
     if (engine->appends.last == append)
         engine->appends.last = NULL;
     if (!failed)
@@ -266,6 +272,7 @@ static uint64_t apply_committed(struct engine *engine,
         /* A snapshot's image may include entries after the index in its message. */
         if (entry->index <= engine->applied)
             continue;
+        CHECK(entry->index == engine->applied + 1); /* invariant 2 */
         engine->applying = !engine->hooks->apply(engine->arg, entry, now_ns);
         /* Raft hands the entry out again with its next update. */
         if (engine->applying)
@@ -403,6 +410,7 @@ void engine_pump(struct engine *engine)
     if (engine->pumping || engine->failed || engine->raft == NULL ||
         engine->detached)
         return;
+    CHECK(pthread_equal(pthread_self(), engine->thread)); /* invariant 7 */
     engine->pumping = true;
     before = loop_timer_part(TURN_RAFT);
     while (!engine->failed && !more && raft_has_update(engine->raft)) {
