@@ -206,6 +206,9 @@ bool node_has_caught_up(const struct node *node);
 /* Returns whether this member is a learner or is rejoining, and therefore
  * serves only a few kinds of request. Any thread. */
 bool node_is_learner(const struct node *node);
+/* Returns whether the applied membership lists this member as a voter, and it is not
+ * rejoining. Loop only. */
+bool node_is_voter(const struct node *node);
 /* Returns whether damage in the store would start a repair rather than raise an
  * alarm. Any thread. */
 bool node_repairs_damage(const struct node *node);

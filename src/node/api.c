@@ -188,6 +188,12 @@ bool node_is_learner(const struct node *node)
            node_is_rejoining(node);
 }
 
+bool node_is_voter(const struct node *node)
+{
+    return cluster_find(node->domain.cluster, node->domain.member_id) != NULL &&
+           !node_is_learner(node);
+}
+
 bool node_is_rejoining(const struct node *node)
 {
     return atomic_load(&node->rejoin.active);

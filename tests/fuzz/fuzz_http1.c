@@ -78,10 +78,10 @@ struct auth *node_auth(struct node *n)
     return NULL;
 }
 
-bool node_is_learner(const struct node *node)
+bool node_is_voter(const struct node *n)
 {
-    (void)node;
-    return false;
+    (void)n;
+    return true;
 }
 
 const char *node_refusal(const struct node *node)

@@ -279,17 +279,30 @@ static void conclude_probes(struct inquiry *inquiry, int err)
     buf_close(&lines);
 }
 
+/* A restart would not help such a member, so /livez passes. */
+static void refuse_probes(struct inquiry *inquiry, const char *reason)
+{
+    for (int i = 0; inquiry->type == PROBE_READYZ && i < PROBE_COUNT; i++)
+        inquiry->results.errors[i] = reason;
+    conclude_probes(inquiry, 0);
+}
+
 /* The state is read after the linearizable read, which can wait for the entry that adds
- * this member as a learner. An operator who takes a learner for ready may stop a voter
+ * this member as a learner or removes it. An operator who takes a learner for ready may stop a voter
  * that the quorum needs. */
 static void conclude_read_probes(struct inquiry *inquiry, int err)
 {
     struct node *node = node_of(inquiry);
+    const char *refusal = node_refusal(node);
 
+    if (refusal != NULL) {
+        refuse_probes(inquiry, refusal);
+        return;
+    }
     if (alarms_active(node_alarms(node), ALARM_CORRUPT))
         inquiry->results.errors[PROBE_DATA_CORRUPTION] =
             "alarm activated: CORRUPT";
-    if (node_is_learner(node))
+    if (!node_is_voter(node))
         inquiry->results.errors[PROBE_NON_LEARNER] =
             "not supported for learner";
     conclude_probes(inquiry, err);
@@ -304,14 +317,6 @@ static void run_probes(struct route_job *job)
         inquiry->results.errors[PROBE_SERIALIZABLE_READ] = err_text(err);
     start_read(inquiry, (inquiry->results.ran &
                          PROBE_BIT(PROBE_LINEARIZABLE_READ)) != 0);
-}
-
-/* A restart would not help such a member, so /livez passes. */
-static void refuse_probes(struct inquiry *inquiry, const char *reason)
-{
-    for (int i = 0; inquiry->type == PROBE_READYZ && i < PROBE_COUNT; i++)
-        inquiry->results.errors[i] = reason;
-    conclude_probes(inquiry, 0);
 }
 
 /* `verbose` needs no value (source: etcd, which looks whether the name is

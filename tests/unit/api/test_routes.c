@@ -28,6 +28,7 @@ static struct {
     struct alarm alarms[4];
     size_t n_alarms;
     int read_err;
+    const char *refusal;
     bool barriers_pass;
     struct node_barrier *barrier; /* the one that waits */
     int readers;
@@ -77,16 +78,16 @@ struct auth *node_auth(struct node *n)
     return NULL;
 }
 
-bool node_is_learner(const struct node *n)
+bool node_is_voter(const struct node *n)
 {
     (void)n;
-    return fake.status.is_learner;
+    return !fake.status.is_learner;
 }
 
 const char *node_refusal(const struct node *n)
 {
     (void)n;
-    return NULL;
+    return fake.refusal;
 }
 
 bool auth_enabled(const struct auth *auth)
@@ -418,6 +419,13 @@ static void test_readyz_reports_state_after_read(void **state)
     expect(503, "[-]data_corruption failed: alarm activated: CORRUPT\n"
                 "[+]serializable_read ok\n[+]linearizable_read ok\n"
                 "[-]non_learner failed: not supported for learner\n\n");
+
+    fake.status.is_learner = false;
+    fake.n_alarms = 0;
+    ask("GET /readyz/linearizable_read");
+    fake.refusal = "removed";
+    finish_barrier(0);
+    expect(503, "[-]linearizable_read failed: removed\n\n");
 }
 
 /* The barrier comes back when the client is gone. */
