@@ -62,7 +62,7 @@ struct identity {
     uint64_t unapplied; /* entries in the Raft log that may be committed */
     bool forced;   /* --force-new-cluster has taken effect and is still set */
     bool wal_lost; /* the WAL lacks something that this member acknowledged */
-    bool removed;  /* a peer has reported this member's removal */
+    bool removed;  /* this member has been removed from this history */
     size_t n;
     struct identity_entry entries[IDENTITY_MEMBERS_MAX];
 };

@@ -125,6 +125,9 @@ struct peers_config {
     /* Called at most once, when a peer reports that this member was permanently
      * removed. */
     void (*removed)(void *arg);
+    /* Optional. Called after `removed`, for each such report from a peer that has also
+     * accepted this member's identity. */
+    void (*removal_verified)(void *arg);
     void *arg;
 };
 

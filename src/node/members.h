@@ -55,8 +55,8 @@ struct members {
     /* A peer knows another directory id for this member, or has another origin. */
     bool refused_as_replaced;
     bool started_empty;
-    /* This member started empty and founded a second cluster, although its
-     * peers already had one. */
+    /* This member started empty and founded a cluster alone. A peer of an older cluster
+     * reached it before its first write, or within 3 s of its startup. */
     bool founded_beside;
     bool damaged; /* the store or the WAL; see node/startup.h */
 
@@ -83,6 +83,7 @@ struct members {
     uint64_t conf_index;    /* of the newest configuration change */
     atomic_bool is_learner; /* this member */
     bool removed;           /* from the cluster: about to stop */
+    bool removal_verified;
     bool removed_notified;
     uint64_t removed_ns;
 
@@ -109,8 +110,10 @@ void members_changed(struct members *members);
 
 /* ---- standing.c: whether this member may vote and serve ---- */
 
-/* Takes this member out of Raft and refuses clients, because it was removed. */
-void members_removed_self(struct members *members);
+/* Takes this member out of Raft and refuses clients, because it was removed.
+ * `verified` is false if the report may come from another history with the same ids. Such a
+ * removal is not recorded, so a restart ends it, as in etcd. */
+void members_removed_self(struct members *members, bool verified);
 /* Calls the config's `removed` after a delay in which the response to the
  * removal can be sent. */
 void members_check_removed(struct members *members, uint64_t now_ns);

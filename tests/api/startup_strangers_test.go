@@ -78,3 +78,51 @@ func TestStartupOldPeerCannotRemoveRestoredMember(t *testing.T) {
 	}
 	putOnce(t, replaced, "after")
 }
+
+// etcd reports a removal without comparing identities, so the report may concern an
+// earlier cluster with the same IDs. The member exits, as etcd does, but can restart.
+func TestStartupForgetsRemovalReportedByOldEtcd(t *testing.T) {
+	t.Parallel()
+	etcd := harness.Tool(t, "etcd")
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{noReconfigCheckFlag}}, etcd, etcd, etcd)
+	stale, other, s := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	lead(t, cluster, stale)
+	mustCall(t)(httpClient(t, stale).MemberRemove(timeout(t), memberID(t, s)))
+	shutDownMembers(t, stale)
+	for _, m := range []*harness.Server{other, s} {
+		emptyVolume(t, m)
+		m.SetBinary(harness.Chorad(t))
+	}
+	launchAndPut(t, "new", other, s)
+	awaitHistory(t, &harness.Cluster{Members: []*harness.Server{other, s}})
+
+	other.Kill()
+	launchMembers(t, stale)
+	awaitLogs(t, "permanently removed", s)
+	awaitExitStatus(t, s)
+	stale.Kill()
+	launchAndPut(t, "restarted", other, s)
+	requireKey(t, s, "new")
+}
+
+func TestStartupOldPeerSparesLaterSoleVoter(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithHistory(t, false, noReconfigCheckFlag)
+	s, other, stale := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	removed := []uint64{memberID(t, stale), memberID(t, other)}
+	cluster.Kill()
+	emptyVolume(t, s)
+	emptyVolume(t, other)
+	launchMembers(t, s, other, stale)
+	awaitLogs(t, refusedHistory, s)
+	stale.Kill()
+	putOnce(t, s, "new")
+	for _, id := range removed {
+		lead(t, &harness.Cluster{Members: []*harness.Server{s, other}}, s)
+		mustCall(t)(httpClient(t, s).MemberRemove(timeout(t), id))
+	}
+	if harness.Eventually(observationTime, func() bool { return strings.Contains(s.Log(), refusesClients) }) {
+		t.Fatal(s.LogTail(10))
+	}
+	putOnce(t, s, "alone")
+}

@@ -277,8 +277,11 @@ static void tell_removed(void *arg)
 {
     struct peers *peers = arg;
 
-    if (!peers->closed)
-        peers->config.removed(peers->config.arg);
+    if (peers->closed)
+        return;
+    peers->config.removed(peers->config.arg);
+    if (peers->config.removal_verified != NULL)
+        peers->config.removal_verified(peers->config.arg);
 }
 
 struct look {

@@ -196,7 +196,10 @@ static void judge_stream(struct inbound *inbound)
         if (inbound_may_complain(inbound))
             log_warn("rejected stream from remote peer because it was removed",
                      LOG_HEX("remote-peer-id-from", from));
-        inbound_refuse(inbound, 410, "removed member");
+        inbound_refuse(inbound, 410,
+                       http1_value(&inbound->reader, WIRE_IDENTITY)[0] != '\0'
+                           ? WIRE_REMOVED_VERIFIED
+                           : WIRE_REMOVED);
         return;
     }
     peer = peers_find_member(peers, from);

@@ -265,8 +265,8 @@ void peers_refused(struct peers *peers, const char *why, uint64_t sender,
  * it. */
 void peers_note_remote(struct peers *peers, uint64_t id, const char *urls);
 /* Handles the report of peer `by` that this member was removed. Calls `removed`
- * once. */
-void peers_notify_removed(struct peers *peers, uint64_t by);
+ * once, and `removal_verified` if `verified` is set. */
+void peers_notify_removed(struct peers *peers, uint64_t by, bool verified);
 
 /* ---- member.c ------------------------------------------------------------ */
 

@@ -98,7 +98,7 @@ int pipeline_check_response(struct peers *peers, uint64_t id, unsigned status,
         return err_set(msg, ERR_IO, WIRE_CLUSTER_MISMATCH);
     /* A message that reached the wrong member is answered 403 as well. */
     if (status == 403 && contains_text(response, "removed member")) {
-        peers_notify_removed(peers, id);
+        peers_notify_removed(peers, id, false);
         return err_set(msg, ERR_IO,
                        "the member has been permanently removed from the "
                        "cluster");

@@ -48,15 +48,19 @@ const char *peers_receive(struct peers *peers, uint64_t sender,
     return why;
 }
 
-void peers_notify_removed(struct peers *peers, uint64_t by)
+void peers_notify_removed(struct peers *peers, uint64_t by, bool verified)
 {
-    if (peers->notified_removed || peers->closing)
+    if (peers->closing)
         return;
-    peers->notified_removed = true;
-    log_warn("the member has been permanently removed from the cluster",
-             LOG_HEX("local-member-id", peers->self.member_id),
-             LOG_HEX("remote-peer-id", by));
-    peers->config.removed(peers->config.arg);
+    if (!peers->notified_removed) {
+        peers->notified_removed = true;
+        log_warn("the member has been permanently removed from the cluster",
+                 LOG_HEX("local-member-id", peers->self.member_id),
+                 LOG_HEX("remote-peer-id", by));
+        peers->config.removed(peers->config.arg);
+    }
+    if (verified && peers->config.removal_verified != NULL)
+        peers->config.removal_verified(peers->config.arg);
 }
 
 bool peers_admit(const struct peers *peers, uint64_t from,

@@ -216,6 +216,7 @@ static void end_without_stream(struct stream_reader *reader)
     unsigned status = reader->reader.parser.status_code;
     char why[160];
     int len = (int)reader->text.len;
+    bool verified;
 
     while (len > 0 && reader->text.data[len - 1] == '\n')
         len--;
@@ -230,9 +231,11 @@ static void end_without_stream(struct stream_reader *reader)
             why, sizeof(why), "http status %u: %.*s", status,
             len < 80 ? len : 80,
             reader->text.data != NULL ? (const char *)reader->text.data : "");
+    verified = bytes_cmp(bytes_of(reader->text.data, (size_t)len),
+                         bytes_of_string(WIRE_REMOVED_VERIFIED)) == 0;
     fail_stream_reader(reader, why);
     if (status == 410)
-        peers_notify_removed(peer->peers, peer->id);
+        peers_notify_removed(peer->peers, peer->id, verified);
 }
 
 /* ---- the connection ------------------------------------------------------ */

@@ -201,6 +201,7 @@ void members_check_identity(struct members *members)
 
     if (members->remote.peers == NULL)
         return;
+    members->founded_beside &= engine->conf.voters.count <= 1;
     if (engine->role == RAFT_LEADER && members->identity.history == 0) {
         members_choose_history(members, engine->term);
         peers_probe_now(members->remote.peers);

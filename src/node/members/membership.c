@@ -270,6 +270,6 @@ void members_changed(struct members *members)
     if (members->identity.removed ||
         cluster_is_removed(members->domain->cluster,
                            members->domain->member_id))
-        members_removed_self(members);
+        members_removed_self(members, true);
     members_metrics_update(members);
 }

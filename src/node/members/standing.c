@@ -47,8 +47,9 @@ bool members_may_exchange(const struct members *members,
 
 /* ---- removal ---- */
 
-void members_removed_self(struct members *members)
+void members_removed_self(struct members *members, bool verified)
 {
+    members->removal_verified |= verified;
     if (members->removed)
         return;
     members->removed = true;

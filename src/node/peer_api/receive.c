@@ -109,7 +109,14 @@ static void on_self_removed(void *arg)
 {
     const struct peer_api *api = arg;
 
-    members_removed_self(api->members);
+    members_removed_self(api->members, false);
+}
+
+static void on_removal_verified(void *arg)
+{
+    const struct peer_api *api = arg;
+
+    members_removed_self(api->members, true);
 }
 
 void peer_api_serve(struct peer_api *api, struct peers_config *config)
@@ -125,5 +132,6 @@ void peer_api_serve(struct peer_api *api, struct peers_config *config)
     config->admit = on_admit;
     config->is_removed = on_asked_if_removed;
     config->removed = on_self_removed;
+    config->removal_verified = on_removal_verified;
     config->arg = api;
 }

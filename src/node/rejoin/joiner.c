@@ -95,7 +95,7 @@ static void on_rejoin_response(struct peers_call *call, int err,
     else if (err == 0 && status == REJOIN_WAIT)
         log_waiting(rejoin, body);
     else if (err == 0 && status == REJOIN_REMOVED)
-        members_removed_self(rejoin->members);
+        members_removed_self(rejoin->members, true);
     else {
         try_next_peer(rejoin, status);
         return;

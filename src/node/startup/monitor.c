@@ -134,7 +134,7 @@ static bool record_standing(struct members *members)
     struct identity *identity = &members->identity;
     bool lost = members->lost_entries || (members->loss_claim.term != 0 &&
                                           members->loss_claim.ticks > 0);
-    bool removed = members->removed && identity->history != 0;
+    bool removed = members->removal_verified && identity->history != 0;
 
     members->identity_changed |=
         identity->wal_lost != lost || identity->removed != removed;
