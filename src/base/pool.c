@@ -6,6 +6,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/err.h"
+#include "chorad/base/map.h"
 #include "chorad/base/queue.h"
 
 #include <pthread.h>
@@ -22,7 +23,9 @@ struct pool {
     struct list waiting;
     struct list running;
     size_t waiting_n;
-    uint64_t round;     /* the highest of the jobs that have started */
+    uint64_t round; /* the highest of the jobs that have started */
+    uint64_t
+        turns; /* caller_bit of the callers that have had a turn in `round` */
     unsigned threads_n; /* without those of abandoned jobs */
     unsigned idle_n;    /* threads that will check the queue next */
     pthread_t exited;   /* the thread that exited last */
@@ -71,14 +74,24 @@ static struct pool_job *last_job_of(const struct list *jobs,
     return NULL;
 }
 
-/* Never the current round: a series of new callers could keep that from ending. */
-static uint64_t next_round(const struct pool *pool, struct bytes caller)
+static uint64_t caller_bit(struct bytes caller)
 {
-    const struct pool_job *last = last_job_of(&pool->waiting, caller);
+    return UINT64_C(1) << (map_hash(0, caller) % 64);
+}
 
-    if (last != NULL && last->round > pool->round)
-        return last->round + 1;
-    return pool->round + 1;
+/* A caller joins the current round at most once, and at most 64 callers do, so the round
+ * always ends. Two callers with the same bit cost one of them a round. */
+static void choose_round(struct pool *pool, struct pool_job *job)
+{
+    const struct pool_job *last = last_job_of(&pool->waiting, job->caller);
+    uint64_t bit = caller_bit(job->caller);
+
+    job->backlog = last != NULL;
+    if (last != NULL && last->round >= pool->round)
+        job->round = last->round + 1;
+    else
+        job->round = pool->round + ((pool->turns & bit) != 0);
+    pool->turns |= bit;
 }
 
 static void add_waiting(struct pool *pool, struct pool_job *job)
@@ -123,8 +136,11 @@ static struct pool_job *take_next_job(struct pool *pool)
         return NULL;
     remove_waiting(pool, job);
     list_add(&pool->running, &job->link);
-    if (pool->round < job->round)
+    if (pool->round < job->round) {
         pool->round = job->round;
+        pool->turns = 0;
+    }
+    pool->turns |= caller_bit(job->caller);
     return job;
 }
 
@@ -178,11 +194,19 @@ static void try_add_thread(struct pool *pool)
 {
     pthread_attr_t attr;
     pthread_t thread;
+    int code;
 
     CHECK(pthread_attr_init(&attr) == 0);
     if (pool->config.stack_bytes > 0)
         CHECK(pthread_attr_setstacksize(&attr, pool->config.stack_bytes) == 0);
-    if (pthread_create(&thread, &attr, run_pool_thread, pool) == 0) {
+    code = pthread_create(&thread, &attr, run_pool_thread, pool);
+    /* The thread that exited last keeps its stack until it is joined. */
+    if (code != 0 && pool->has_exited) {
+        CHECK(pthread_join(pool->exited, NULL) == 0);
+        pool->has_exited = false;
+        code = pthread_create(&thread, &attr, run_pool_thread, pool);
+    }
+    if (code == 0) {
         pool->threads_n++;
         pool->idle_n++;
     }
@@ -220,7 +244,7 @@ struct pool *pool_open(const struct pool_config *config)
 static struct pool_job *add_within_bound(struct pool *pool,
                                          struct pool_job *job)
 {
-    job->round = next_round(pool, job->caller);
+    choose_round(pool, job);
     add_waiting(pool, job);
     if (pool->waiting_n > pool->idle_n &&
         pool->threads_n < pool->config.threads_max)
@@ -228,7 +252,12 @@ static struct pool_job *add_within_bound(struct pool *pool,
     if (pool->threads_n > 0 &&
         pool->waiting_n <= (uint64_t)pool->idle_n + pool->config.waiting_max)
         return NULL;
-    job = job_at(pool->waiting.prev);
+    for (struct list *at = pool->waiting.prev; at != &pool->waiting;
+         at = at->prev)
+        if (job_at(at)->backlog) {
+            job = job_at(at);
+            break;
+        }
     remove_waiting(pool, job);
     return job;
 }

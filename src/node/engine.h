@@ -338,7 +338,7 @@ void engine_work(struct engine *engine, struct node_work *work);
  * fields and keeps it valid until `done` is called. */
 struct engine_thread {
     const char *name;
-    /* Runs on the thread. It should return soon after `stop_works` is set. */
+    /* Runs on the thread. Shutdown waits for it, so its owner must make it return. */
     int (*run)(struct engine_thread *thread, struct errmsg *msg);
     /* Runs on the loop, after the thread has exited. May free or restart the job. */
     void (*done)(struct engine_thread *thread);

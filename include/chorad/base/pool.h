@@ -10,8 +10,8 @@
  * name no caller is a FIFO.
  *
  * Bounds. At most `waiting_max` jobs wait for a busy thread. When the queue is full, the
- * job that would start last is refused: either the new job, or a waiting job of a caller
- * that has a longer backlog.
+ * last job that was queued behind another of the same caller is refused. If there is none,
+ * the new job is.
  *
  * Threads start on demand, and inherit the signal mask of the submitting thread. Any
  * thread may call these functions. No lock is held during a callback. */
@@ -54,6 +54,7 @@ struct pool_job {
     uint64_t round;
     atomic_uint refs;
     bool waiting;
+    bool backlog; /* queued behind another job of its caller */
     bool abandoned;
 };
 

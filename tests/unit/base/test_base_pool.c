@@ -7,11 +7,15 @@
 #include <pthread.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/resource.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
-#define JOBS_MAX 64
+#define JOBS_MAX 1024
 #define WAIT_MS 20000
 #define PENDING 1
 
@@ -145,7 +149,7 @@ static void test_cpu_threads_leave_a_core(void **state)
 static void test_callers_take_turns(void **state)
 {
     static const char *const callers[] = {"a", "a", "a", "b", "b", "c"};
-    static const unsigned positions[] = {2, 5, 7, 3, 6, 4};
+    static const unsigned positions[] = {4, 6, 7, 2, 5, 3};
 
     (void)state;
     open_pool(1, POOL_UNLIMITED);
@@ -196,6 +200,60 @@ static void test_full_queue_refuses_the_longest_backlog(void **state)
     finish_all();
     assert_int_equal(other->err, 0);
     assert_int_equal(evicted->position, 0);
+}
+
+/* So many callers have had their turn that the new one waits for the next round. */
+static void test_full_queue_admits_a_new_caller(void **state)
+{
+    static char callers[300][8];
+    struct job *last;
+
+    (void)state;
+    open_pool(1, 600);
+    submit_and_await_start("first");
+    for (int i = 0; i < 600; i++) {
+        (void)snprintf(callers[i % 300], sizeof(callers[0]), "%d", i % 300);
+        submit(callers[i % 300]);
+    }
+    jobs[0].unblocked = true;
+    UNTIL(started == 2);
+    submit("other");
+    last = submit("new");
+    finish_all();
+    assert_int_equal(last->err, 0);
+    assert_int_equal(started, 602);
+}
+
+/* There is address space for one stack only, and the first thread has not been joined. */
+static void test_thread_is_replaced_at_the_memory_limit(void **state)
+{
+    const size_t stack_bytes = (size_t)512 << 20;
+    FILE *statm = fopen("/proc/self/statm", "r");
+    struct job *second;
+    struct rlimit before;
+    struct rlimit limit;
+    char line[256];
+    int err = -1;
+
+    (void)state;
+    pool = pool_open(
+        &(struct pool_config){.stack_bytes = stack_bytes, .threads_max = 1});
+    submit_and_await_start("");
+    finish_all();
+    assert_non_null(fgets(line, sizeof(line), statm));
+    assert_int_equal(fclose(statm), 0);
+    assert_int_equal(getrlimit(RLIMIT_AS, &before), 0);
+    limit = before;
+    limit.rlim_cur =
+        strtoull(line, NULL, 10) * (size_t)getpagesize() + stack_bytes / 2;
+    second = new_job("");
+    assert_int_equal(setrlimit(RLIMIT_AS, &limit), 0);
+    for (int ms = 0; ms < WAIT_MS && err != 0; ms++) {
+        sleep_ms();
+        err = pool_submit(pool, &second->pooled);
+    }
+    assert_int_equal(setrlimit(RLIMIT_AS, &before), 0);
+    assert_int_equal(err, 0);
 }
 
 static void test_without_a_queue_each_job_has_a_thread(void **state)
@@ -315,6 +373,8 @@ int main(void)
         TEST(test_callers_take_turns),
         TEST(test_a_backlog_is_not_starved),
         TEST(test_full_queue_refuses_the_longest_backlog),
+        TEST(test_full_queue_admits_a_new_caller),
+        TEST(test_thread_is_replaced_at_the_memory_limit),
         TEST(test_without_a_queue_each_job_has_a_thread),
         TEST(test_job_is_refused_if_no_thread_starts),
         TEST(test_serial_caller_uses_one_thread),
