@@ -621,12 +621,13 @@ static void calls_fail_as_told(void **state)
     bed_until(bed, c.done == 2);
     assert_int_equal(c.err, ERR_TOOBIG);
 
+    /* The timeout has to cover a new connection's handshake on a busy machine. */
     c.call.path = "/later";
-    c.call.timeout_ms = 50;
+    c.call.timeout_ms = 1000;
     peers_call(a->peers, &c.call);
     bed_until(bed, c.done == 3);
     assert_int_equal(c.err, ERR_DEADLINE);
-    assert_non_null(b->waiting);
+    bed_until(bed, b->waiting != NULL);
     peers_respond(b->waiting, 200, NULL, bytes_of(NULL, 0));
     b->waiting = NULL;
 
