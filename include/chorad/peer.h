@@ -122,11 +122,14 @@ struct peers_config {
     bool (*admit)(void *arg, uint64_t id, const char *identity);
     /* Returns true if the id belongs to a removed member. */
     bool (*is_removed)(void *arg, uint64_t id);
+    /* Optional. Returns whether `identity` is known to belong to this member's history,
+     * which is more than `admit` requires. */
+    bool (*is_related)(void *arg, const char *identity);
     /* Called at most once, when a peer reports that this member was permanently
      * removed. */
     void (*removed)(void *arg);
-    /* Optional. Called after `removed`, for each such report from a peer that has also
-     * accepted this member's identity. */
+    /* Optional. Called after `removed`, for each such report from a peer whose
+     * `is_related` has accepted this member's identity. */
     void (*removal_verified)(void *arg);
     void *arg;
 };

@@ -113,7 +113,9 @@ func TestStartupOldPeerSparesLaterSoleVoter(t *testing.T) {
 	cluster.Kill()
 	emptyVolume(t, s)
 	emptyVolume(t, other)
-	launchMembers(t, s, other, stale)
+	launchMembers(t, s, other)
+	awaitHistory(t, &harness.Cluster{Members: []*harness.Server{s, other}})
+	launchMembers(t, stale)
 	awaitLogs(t, refusedHistory, s)
 	stale.Kill()
 	putOnce(t, s, "new")
@@ -125,4 +127,31 @@ func TestStartupOldPeerSparesLaterSoleVoter(t *testing.T) {
 		t.Fatal(s.LogTail(10))
 	}
 	putOnce(t, s, "alone")
+}
+
+// The old cluster has dropped the directory IDs of its removed members, so the two
+// identities do not conflict. They have nothing in common either.
+func TestStartupForgetsRemovalReportedByUnrelatedPeer(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithHistory(t, false, noReconfigCheckFlag)
+	stale, others := cluster.Members[0], cluster.Members[1:]
+	lead(t, cluster, stale)
+	for _, id := range []uint64{memberID(t, others[0]), memberID(t, others[1])} {
+		mustCall(t)(httpClient(t, stale).MemberRemove(timeout(t), id))
+	}
+	for _, s := range others {
+		awaitExitStatus(t, s)
+		emptyVolume(t, s)
+	}
+	shutDownMembers(t, stale)
+	launchAndPut(t, "new", others...)
+	awaitHistory(t, &harness.Cluster{Members: others})
+
+	launchMembers(t, stale)
+	for _, s := range others {
+		awaitExitStatus(t, s)
+	}
+	stale.Kill()
+	launchAndPut(t, "restarted", others...)
+	requireKey(t, others[0], "new")
 }

@@ -113,6 +113,15 @@ static bool check_identity(struct inbound *inbound)
     return false;
 }
 
+static bool is_related(const struct inbound *inbound)
+{
+    const struct peers_config *config = &inbound->peers->config;
+
+    return config->is_related != NULL &&
+           config->is_related(config->arg,
+                              http1_value(&inbound->reader, WIRE_IDENTITY));
+}
+
 static bool check_method(struct inbound *inbound, const char *method)
 {
     if (strcmp(http1_method(&inbound->reader), method) == 0)
@@ -197,9 +206,8 @@ static void judge_stream(struct inbound *inbound)
             log_warn("rejected stream from remote peer because it was removed",
                      LOG_HEX("remote-peer-id-from", from));
         inbound_refuse(inbound, 410,
-                       http1_value(&inbound->reader, WIRE_IDENTITY)[0] != '\0'
-                           ? WIRE_REMOVED_VERIFIED
-                           : WIRE_REMOVED);
+                       is_related(inbound) ? WIRE_REMOVED_VERIFIED
+                                           : WIRE_REMOVED);
         return;
     }
     peer = peers_find_member(peers, from);

@@ -47,7 +47,7 @@ int wire_check_sender(const struct wire_identity *self,
 /* etcd's response texts for these two errors. */
 #define WIRE_INCOMPATIBLE "incompatible version"
 #define WIRE_CLUSTER_MISMATCH "cluster ID mismatch"
-/* The body of a 410. A peer that has accepted the caller's identity sends the second. */
+/* The body of a 410. The second one tells a caller that `is_related` accepted it. */
 #define WIRE_REMOVED "removed member"
 #define WIRE_REMOVED_VERIFIED WIRE_REMOVED " of this history"
 /* The text for a peer that `admit` refuses. */

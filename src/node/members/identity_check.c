@@ -142,6 +142,7 @@ static void note_conflict(struct members *members, const struct identity *peer)
     members->founded_beside |=
         members->refused_as_replaced && members->started_empty &&
         members->identity.origin == 1 &&
+        members->engine->conf.voters.count <= 1 &&
         (mvcc_revision(members->domain->mvcc) == 1 ||
          clock_mono_ns() - members->engine->leadership.opened_ns <
              FIRST_CONTACT_NS);
@@ -201,6 +202,7 @@ void members_check_identity(struct members *members)
 
     if (members->remote.peers == NULL)
         return;
+    /* A founder applies the additions of the other founders only after it has started. */
     members->founded_beside &= engine->conf.voters.count <= 1;
     if (engine->role == RAFT_LEADER && members->identity.history == 0) {
         members_choose_history(members, engine->term);

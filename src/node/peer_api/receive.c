@@ -96,6 +96,15 @@ static bool on_admit(void *arg, uint64_t id, const char *identity)
     return members_admit_peer(api->members, id, identity);
 }
 
+static bool on_asked_if_related(void *arg, const char *identity)
+{
+    const struct peer_api *api = arg;
+    struct identity peer;
+
+    return identity_parse(bytes_of_string(identity), &peer) == 0 &&
+           identity_is_related(&api->members->identity, &peer);
+}
+
 static bool on_asked_if_removed(void *arg, uint64_t id)
 {
     const struct peer_api *api = arg;
@@ -130,6 +139,7 @@ void peer_api_serve(struct peer_api *api, struct peers_config *config)
     config->died = on_died;
     config->snapshot_sent = on_snapshot_sent;
     config->admit = on_admit;
+    config->is_related = on_asked_if_related;
     config->is_removed = on_asked_if_removed;
     config->removed = on_self_removed;
     config->removal_verified = on_removal_verified;
