@@ -52,7 +52,7 @@ void members_put_status(const struct members *members, struct buf *out)
         status.console_urls[i] = urls[i];
     doctor_clear_facts(status.facts);
     metrics_visit(doctor_metric_names, doctor_add_reading, status.facts);
-    if (status.has_backup)
+    if (members->backup_status != NULL)
         status.backup = members->backup_status(members->backup_arg);
     member_status_encode(&status, out);
 }
