@@ -20,7 +20,7 @@ static void ask_peer(const struct maintenance *maintenance,
                                .request = request,
                                .timeout_ms = timeout_ms,
                                .response_max = CORRUPT_RESPONSE_MAX};
-        int err = peer_fetch(&f, &why);
+        int err = maintenance->config->fetch(&f, &why);
 
         if (err < 0 || f.status != 200 ||
             f.cluster_id != maintenance->domain->cluster_id ||
