@@ -1,12 +1,18 @@
 /* The system calls of the members' code, on the simulated disks. */
 #include "chorad/base/check.h"
 #include "disk.h"
-#include "wraps.h"
+#include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <stdarg.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <sys/statvfs.h>
+#include <sys/uio.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 /* Descriptors from here on are simulated. */
@@ -29,7 +35,9 @@ struct handle {
     char *path;
     uint64_t offset;
     uint64_t count; /* of an eventfd */
+    uv_poll_t *poll;
     bool direct;
+    bool dsync;
     bool writes; /* the writing end */
     struct pipe *pipe;
 };
@@ -85,11 +93,13 @@ static int open_path(const char *path, int flags)
     else if (flags & O_TRUNC)
         disk_set_size(file, 0);
     file->refs++;
-    return new_handle((struct handle){
-        .kind = HANDLE_FILE, .file = file, .path = mem_strdup(path)});
+    return new_handle((struct handle){.kind = HANDLE_FILE,
+                                      .file = file,
+                                      .path = mem_strdup(path),
+                                      .dsync = flags & O_DSYNC});
 }
 
-int __wrap_open(const char *path, int flags, ...)
+SIM_WRAP(int, open, const char *path, int flags, ...)
 {
     return open_path(path, flags);
 }
@@ -99,7 +109,7 @@ static char *path_at(int dir, const char *path)
     return mem_printf("%s/%s", handle_of(dir)->path, path);
 }
 
-int __wrap_openat(int dir, const char *path, int flags, ...)
+SIM_WRAP(int, openat, int dir, const char *path, int flags, ...)
 {
     char *full = path_at(dir, path);
     int fd = open_path(full, flags);
@@ -108,13 +118,13 @@ int __wrap_openat(int dir, const char *path, int flags, ...)
     return fd;
 }
 
-int __wrap_eventfd(unsigned count, int flags)
+SIM_WRAP(int, eventfd, unsigned count, int flags)
 {
     (void)flags;
     return new_handle((struct handle){.kind = HANDLE_EVENT, .count = count});
 }
 
-int __wrap_pipe2(int fds[2], int flags)
+SIM_WRAP(int, pipe2, int fds[2], int flags)
 {
     struct pipe *pipe = mem_zalloc(sizeof(*pipe));
 
@@ -137,7 +147,7 @@ static void close_pipe(const struct handle *h)
     }
 }
 
-int __wrap_close(int fd)
+SIM_WRAP(int, close, int fd)
 {
     struct handle *h;
 
@@ -153,6 +163,53 @@ int __wrap_close(int fd)
     return 0;
 }
 
+void calls_life_ended(const struct life *life)
+{
+    for (size_t i = 0; i < handle_count; i++)
+        if (handles[i].kind != HANDLE_FREE && handles[i].life == life)
+            (void)__wrap_close(FD_BASE + (int)i);
+}
+
+void calls_watch(int fd, uv_poll_t *poll)
+{
+    struct handle *h = handle_of(fd);
+
+    CHECK(h->kind == HANDLE_EVENT);
+    h->poll = poll;
+    if (h->count > 0)
+        loop_poll_ready(poll);
+}
+
+void calls_unwatch(const uv_poll_t *poll)
+{
+    for (size_t i = 0; i < handle_count; i++)
+        if (handles[i].poll == poll)
+            handles[i].poll = NULL;
+}
+
+/* Nothing of the real machine, such as /proc, may influence a run. */
+SIM_WRAP(FILE *, fopen, const char *path, const char *mode)
+{
+    (void)mode;
+    SIM_RULE(!disk_is_path(path), "fopen of %s is not simulated", path);
+    errno = ENOENT;
+    return NULL;
+}
+
+SIM_WRAP(int, socket, int domain, int type, int protocol)
+{
+    (void)protocol;
+    sim_fail("socket(%d, %d) is not simulated", domain, type);
+}
+
+SIM_WRAP(void *, mmap, void *at, size_t len, int prot, int flags, int fd,
+         off_t offset)
+{
+    if (fd >= FD_BASE)
+        fd = disk_mirror(handle_of(fd)->file);
+    return __real_mmap(at, len, prot, flags, fd, offset);
+}
+
 /* ---- reading and writing ------------------------------------------------ */
 
 /* Bytes of [offset, offset + len) that are there. */
@@ -163,13 +220,31 @@ static size_t within(const struct file *file, size_t len, uint64_t offset)
     return len < file->size - offset ? len : (size_t)(file->size - offset);
 }
 
-ssize_t __wrap_pread(int fd, void *out, size_t len, off_t offset)
+SIM_WRAP(ssize_t, pread, int fd, void *out, size_t len, off_t offset)
 {
     const struct handle *h = handle_of(fd);
     size_t n = within(h->file, len, (uint64_t)offset);
 
     disk_read_at(h->file, out, n, (uint64_t)offset);
     return (ssize_t)n;
+}
+
+static void wait_for_disk(unsigned slot)
+{
+    const struct disk_faults *faults = disk_faults(slot);
+
+    task_sleep(sim_between(faults->sync_ns / 2, faults->sync_ns * 2));
+    while (faults->stall_until > sim.now_ns)
+        task_sleep(faults->stall_until - sim.now_ns);
+}
+
+/* For O_DSYNC, which LMDB uses for its meta page: only the written range is synced. */
+static void sync_range(struct file *file, uint64_t offset, size_t len)
+{
+    file->refs++;
+    wait_for_disk(file->slot);
+    disk_sync_range(file, offset, len);
+    disk_unref(file);
 }
 
 static ssize_t write_file(struct handle *h, const void *data, size_t len,
@@ -184,14 +259,16 @@ static ssize_t write_file(struct handle *h, const void *data, size_t len,
     }
     if (h->direct && (len % DISK_SECTOR || offset % DISK_SECTOR))
         return fail(EINVAL);
-    /* A short one now and then. */
-    if (len > DISK_PAGE && sim_chance(20))
+    /* LMDB takes a short write for an I/O error. */
+    if (len > DISK_PAGE && strstr(h->path, ".mdb") == NULL && sim_chance(20))
         len = DISK_PAGE;
     disk_write_at(h->file, data, len, offset);
+    if (h->dsync)
+        sync_range(h->file, offset, len);
     return (ssize_t)len;
 }
 
-ssize_t __wrap_pwrite(int fd, const void *data, size_t len, off_t offset)
+SIM_WRAP(ssize_t, pwrite, int fd, const void *data, size_t len, off_t offset)
 {
     return write_file(handle_of(fd), data, len, (uint64_t)offset);
 }
@@ -210,7 +287,7 @@ static ssize_t read_pipe(const struct handle *h, void *out, size_t len)
     return (ssize_t)n;
 }
 
-ssize_t __wrap_read(int fd, void *out, size_t len)
+SIM_WRAP(ssize_t, read, int fd, void *out, size_t len)
 {
     struct handle *h;
     ssize_t n;
@@ -232,7 +309,7 @@ ssize_t __wrap_read(int fd, void *out, size_t len)
     return n;
 }
 
-ssize_t __wrap_write(int fd, const void *data, size_t len)
+SIM_WRAP(ssize_t, write, int fd, const void *data, size_t len)
 {
     struct handle *h;
     ssize_t n;
@@ -248,29 +325,35 @@ ssize_t __wrap_write(int fd, const void *data, size_t len)
     }
     if (h->kind == HANDLE_EVENT) {
         h->count++;
-        loop_fd_ready(h->life, fd);
+        if (h->poll != NULL)
+            loop_poll_ready(h->poll);
         return (ssize_t)len;
     }
     n = write_file(h, data, len, h->offset);
     if (n > 0)
-        h->offset += (uint64_t)n;
+        handle_of(fd)->offset += (uint64_t)n;
     return n;
+}
+
+SIM_WRAP(ssize_t, writev, int fd, const struct iovec *pieces, int count)
+{
+    ssize_t total = 0;
+
+    for (int i = 0; i < count; i++) {
+        ssize_t n = __wrap_write(fd, pieces[i].iov_base, pieces[i].iov_len);
+
+        if (n < 0)
+            return total > 0 ? total : n;
+        total += n;
+        if ((size_t)n < pieces[i].iov_len)
+            break;
+    }
+    return total;
 }
 
 /* ---- syncing ------------------------------------------------------------ */
 
-static void wait_for_disk(unsigned slot)
-{
-    const struct disk_faults *faults = disk_faults(slot);
-
-    if (task_current() == NULL)
-        return;
-    task_sleep(sim_between(faults->sync_ns / 2, faults->sync_ns * 2));
-    while (faults->stall_until > sim.now_ns)
-        task_sleep(faults->stall_until - sim.now_ns);
-}
-
-int __wrap_fdatasync(int fd)
+SIM_WRAP(int, fdatasync, int fd)
 {
     struct file *file = handle_of(fd)->file;
 
@@ -289,30 +372,70 @@ int __wrap_fdatasync(int fd)
     return 0;
 }
 
-int __wrap_fsync(int fd)
+SIM_WRAP(int, fsync, int fd)
 {
     return __wrap_fdatasync(fd);
 }
 
+/* It only starts the writeback, and promises nothing. */
+SIM_WRAP(int, sync_file_range, int fd, off_t offset, off_t len, unsigned flags)
+{
+    (void)fd;
+    (void)offset;
+    (void)len;
+    (void)flags;
+    return 0;
+}
+
 /* ---- files -------------------------------------------------------------- */
 
-int __wrap_ftruncate(int fd, off_t size)
+SIM_WRAP(int, ftruncate, int fd, off_t size)
 {
     disk_set_size(handle_of(fd)->file, (uint64_t)size);
     return 0;
 }
 
-int __wrap_fallocate(int fd, int mode, off_t offset, off_t len)
+SIM_WRAP(int, fallocate, int fd, int mode, off_t offset, off_t len)
 {
     struct file *file = handle_of(fd)->file;
 
-    CHECK(mode == 0 && offset == 0);
-    if (file->size < (uint64_t)len)
+    CHECK(offset == 0);
+    if (mode != FALLOC_FL_KEEP_SIZE && file->size < (uint64_t)len)
         disk_set_size(file, (uint64_t)len);
     return 0;
 }
 
-int __wrap_posix_fadvise(int fd, off_t offset, off_t len, int advice)
+SIM_WRAP(int, posix_fallocate, int fd, off_t offset, off_t len)
+{
+    return __wrap_fallocate(fd, 0, offset, len) == 0 ? 0 : errno;
+}
+
+SIM_WRAP(int, truncate, const char *path, off_t size)
+{
+    struct file *file = disk_find(path);
+
+    if (file == NULL)
+        return fail(ENOENT);
+    disk_set_size(file, (uint64_t)size);
+    return 0;
+}
+
+/* The size of the file system is unknown. */
+SIM_WRAP(int, fstatvfs, int fd, struct statvfs *fs)
+{
+    (void)fd;
+    *fs = (struct statvfs){0};
+    return 0;
+}
+
+SIM_WRAP(int, fstatfs, int fd, struct statfs *fs)
+{
+    (void)fd;
+    *fs = (struct statfs){0};
+    return 0;
+}
+
+SIM_WRAP(int, posix_fadvise, int fd, off_t offset, off_t len, int advice)
 {
     (void)fd;
     (void)offset;
@@ -321,25 +444,28 @@ int __wrap_posix_fadvise(int fd, off_t offset, off_t len, int advice)
     return 0;
 }
 
-off_t __wrap_lseek(int fd, off_t offset, int whence)
+SIM_WRAP(off_t, lseek, int fd, off_t offset, int whence)
 {
-    const struct handle *h = handle_of(fd);
+    struct handle *h = handle_of(fd);
 
-    CHECK(whence == SEEK_DATA || whence == SEEK_SET);
+    if (whence == SEEK_END)
+        offset += (off_t)h->file->size;
+    CHECK(whence == SEEK_END || whence == SEEK_DATA || whence == SEEK_SET);
     if (whence == SEEK_DATA && (uint64_t)offset >= h->file->size)
         return fail(ENXIO);
+    h->offset = (uint64_t)offset;
     return offset;
 }
 
 /* Nobody else is there. */
-int __wrap_flock(int fd, int operation)
+SIM_WRAP(int, flock, int fd, int operation)
 {
     (void)fd;
     (void)operation;
     return 0;
 }
 
-int __wrap_fcntl(int fd, int command, ...)
+SIM_WRAP(int, fcntl, int fd, int command, ...)
 {
     struct handle *h = handle_of(fd);
     va_list args;
@@ -347,7 +473,8 @@ int __wrap_fcntl(int fd, int command, ...)
 
     if (command == F_GETFL)
         return h->direct ? O_DIRECT : 0;
-    if (command == F_OFD_SETLK)
+    if (command == F_OFD_SETLK || command == F_SETLK || command == F_SETLKW ||
+        command == F_GETFD || command == F_SETFD)
         return 0;
     CHECK(command == F_SETFL);
     va_start(args, command);
@@ -366,16 +493,25 @@ static int stat_file(const struct file *file, struct stat *st)
     *st = (struct stat){
         .st_mode = file->is_dir ? S_IFDIR | 0700 : S_IFREG | 0600,
         .st_size = (off_t)file->size,
+        .st_ino = file->inode,
+        .st_nlink = file->links,
     };
     return 0;
 }
 
-int __wrap_fstat(int fd, struct stat *st)
+SIM_WRAP(int, fstat, int fd, struct stat *st)
 {
     return stat_file(handle_of(fd)->file, st);
 }
 
-int __wrap_stat(const char *path, struct stat *st)
+/* LMDB's archive was built for an older C library. */
+SIM_WRAP(int, __fxstat, int version, int fd, struct stat *st)
+{
+    (void)version;
+    return __wrap_fstat(fd, st);
+}
+
+SIM_WRAP(int, stat, const char *path, struct stat *st)
 {
     if (strcmp(path, "/sim") == 0) {
         *st = (struct stat){.st_mode = S_IFDIR | 0700};
@@ -384,12 +520,12 @@ int __wrap_stat(const char *path, struct stat *st)
     return stat_file(disk_find(path), st);
 }
 
-int __wrap_lstat(const char *path, struct stat *st)
+SIM_WRAP(int, lstat, const char *path, struct stat *st)
 {
     return stat_file(disk_find(path), st);
 }
 
-int __wrap_access(const char *path, int mode)
+SIM_WRAP(int, access, const char *path, int mode)
 {
     (void)mode;
     return disk_find(path) != NULL ? 0 : fail(ENOENT);
@@ -397,7 +533,7 @@ int __wrap_access(const char *path, int mode)
 
 /* ---- names -------------------------------------------------------------- */
 
-int __wrap_mkdir(const char *path, mode_t mode)
+SIM_WRAP(int, mkdir, const char *path, mode_t mode)
 {
     (void)mode;
     /* What lies above the members' directories is always there. */
@@ -407,14 +543,15 @@ int __wrap_mkdir(const char *path, mode_t mode)
     return 0;
 }
 
-int __wrap_rename(const char *from, const char *to)
+SIM_WRAP(int, rename, const char *from, const char *to)
 {
     int errnum = disk_rename(from, to);
 
     return errnum ? fail(errnum) : 0;
 }
 
-int __wrap_renameat(int from_dir, const char *from, int to_dir, const char *to)
+SIM_WRAP(int, renameat, int from_dir, const char *from, int to_dir,
+         const char *to)
 {
     char *full_from = path_at(from_dir, from);
     char *full_to = path_at(to_dir, to);
@@ -425,14 +562,14 @@ int __wrap_renameat(int from_dir, const char *from, int to_dir, const char *to)
     return err;
 }
 
-int __wrap_unlink(const char *path)
+SIM_WRAP(int, unlink, const char *path)
 {
     int errnum = disk_unlink(path);
 
     return errnum ? fail(errnum) : 0;
 }
 
-int __wrap_unlinkat(int dir, const char *path, int flags)
+SIM_WRAP(int, unlinkat, int dir, const char *path, int flags)
 {
     char *full = path_at(dir, path);
     int err = __wrap_unlink(full);
@@ -442,7 +579,7 @@ int __wrap_unlinkat(int dir, const char *path, int flags)
     return err;
 }
 
-int __wrap_rmdir(const char *path)
+SIM_WRAP(int, rmdir, const char *path)
 {
     return __wrap_unlink(path);
 }
@@ -456,7 +593,7 @@ struct listing {
     struct dirent entry;
 };
 
-DIR *__wrap_opendir(const char *path)
+SIM_WRAP(DIR *, opendir, const char *path)
 {
     int fd = open_path(path, O_DIRECTORY);
     struct listing *listing;
@@ -469,7 +606,7 @@ DIR *__wrap_opendir(const char *path)
     return (DIR *)listing;
 }
 
-struct dirent *__wrap_readdir(DIR *dir)
+SIM_WRAP(struct dirent *, readdir, DIR *dir)
 {
     struct listing *listing = (struct listing *)dir;
     const char *name = disk_list(listing->path, listing->next);
@@ -482,7 +619,7 @@ struct dirent *__wrap_readdir(DIR *dir)
     return &listing->entry;
 }
 
-int __wrap_closedir(DIR *dir)
+SIM_WRAP(int, closedir, DIR *dir)
 {
     struct listing *listing = (struct listing *)dir;
 
@@ -492,7 +629,7 @@ int __wrap_closedir(DIR *dir)
     return 0;
 }
 
-int __wrap_dirfd(DIR *dir)
+SIM_WRAP(int, dirfd, DIR *dir)
 {
     return ((struct listing *)dir)->fd;
 }

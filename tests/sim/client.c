@@ -7,6 +7,7 @@
 #include "member.h"
 #include "node/internal.h"
 #include "rpc.pb-c.h"
+#include "rules.h"
 #include "watcher.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -221,6 +222,14 @@ static void written(struct node_request *request)
     free_call(call);
 }
 
+static void propose_now(void *arg)
+{
+    struct call *call = arg;
+
+    if (call->client != NULL)
+        node_propose(call->life->node, &call->request);
+}
+
 static void propose(struct call *call, enum request_kind kind,
                     const ProtobufCMessage *message,
                     void (*done)(struct node_request *request))
@@ -229,7 +238,7 @@ static void propose(struct call *call, enum request_kind kind,
     call->request.kind = kind;
     call->request.payload = bytes_of(call->payload.data, call->payload.len);
     call->request.done = done;
-    node_propose(call->life->node, &call->request);
+    sim_at(SIM_US, call->life, propose_now, call);
 }
 
 static ProtobufCBinaryData data_of(const char *s)
@@ -339,10 +348,14 @@ static void read_now(struct call *call)
     if (op != NULL) {
         req.key = data_of("key-");
         req.range_end = data_of("key.");
-        CHECK(query_range(watcher_reader(call->life), &req,
-                          node_header(call->life->node), &out) == 0);
-        op->end_ns = sim.now_ns;
-        take_kvs(op, &out);
+        int err = query_range(watcher_reader(call->life), &req,
+                              node_header(call->life->node), &out);
+
+        rules_read_ended(call->life, err);
+        if (err == 0) {
+            ops[call->op].end_ns = sim.now_ns;
+            take_kvs(&ops[call->op], &out);
+        }
     }
     arena_close(&arena);
     buf_close(&out);
@@ -361,16 +374,25 @@ static void barrier_passed(struct node_barrier *barrier)
     free_call(call);
 }
 
+static void start_read(void *arg)
+{
+    struct call *call = arg;
+
+    if (call->client == NULL)
+        return;
+    if (ops[call->op].kind == HISTORY_STALE_READ)
+        read_now(call);
+    else
+        node_barrier(call->life->node, &call->barrier);
+}
+
 static void read_all(struct client *c, struct life *life, bool stale)
 {
     struct call *call = new_call(c, life);
 
     new_op(call, stale ? HISTORY_STALE_READ : HISTORY_READ, 0);
     call->barrier.done = barrier_passed;
-    if (stale)
-        read_now(call);
-    else
-        node_barrier(life->node, &call->barrier);
+    sim_at(SIM_US, life, start_read, call);
 }
 
 /* ---- leases ------------------------------------------------------------- */

@@ -65,10 +65,19 @@ static struct event pop(void)
     return top;
 }
 
+void sim_schedule(uint64_t delay_ns, struct life *life, void (*run)(void *arg),
+                  void *arg)
+{
+    push((struct event){sim.now_ns + delay_ns, ++event_number, life, run, arg});
+}
+
 void sim_at(uint64_t delay_ns, struct life *life, void (*run)(void *arg),
             void *arg)
 {
-    push((struct event){sim.now_ns + delay_ns, ++event_number, life, run, arg});
+    if (life != NULL)
+        loop_post(&life->loop, delay_ns, run, arg);
+    else
+        sim_schedule(delay_ns, NULL, run, arg);
 }
 
 bool sim_step(void)
@@ -90,11 +99,7 @@ bool sim_step(void)
     sim.steps++;
     sim_note(e.due_ns);
     sim.life = e.life;
-    sim.threaded = false;
     e.run(e.arg);
-    if (e.life != NULL && !e.life->dead && !sim.threaded)
-        loop_turn_ends(e.life);
-    sim.last_life = e.life;
     sim.life = NULL;
     return true;
 }
@@ -116,29 +121,6 @@ bool sim_chance(unsigned permille)
     return permille > 0 && prng_below(&sim.random, 1000) < permille;
 }
 
-/* ---- the clock: in the place of base/clock.c ---------------------------- */
-
-uint64_t clock_mono_ns(void)
-{
-    return sim.now_ns;
-}
-
-uint64_t clock_wall_ns(void)
-{
-    return sim.now_ns + sim.wall_offset_ns;
-}
-
-uint64_t random_u64(void)
-{
-    return prng_next(&sim.random);
-}
-
-void random_bytes(void *out, size_t len)
-{
-    for (size_t i = 0; i < len; i++)
-        ((uint8_t *)out)[i] = (uint8_t)prng_next(&sim.random);
-}
-
 /* ---- telling ------------------------------------------------------------ */
 
 void sim_init(uint64_t seed, bool verbose)
@@ -146,7 +128,6 @@ void sim_init(uint64_t seed, bool verbose)
     sim = (struct sim){
         .seed = seed,
         .now_ns = 1000 * SIM_S,
-        .wall_offset_ns = UINT64_C(1700000000) * SIM_S,
         .random = {seed},
         .verbose = verbose,
     };

@@ -1,12 +1,14 @@
-/* Files, names and databases of the simulated disks, and what a crash makes of
+/* Files and names of the simulated disks, and what a crash makes of
  * those that weren't synced. */
 #include "disk.h"
 #include "chorad/base/check.h"
-#include "db.h"
+#include "keys.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
+#include <unistd.h>
 
 struct name {
     char *path;
@@ -49,6 +51,40 @@ static unsigned slot_of(const char *path)
 
 /* ---- files -------------------------------------------------------------- */
 
+int __real_ftruncate(int fd, off_t size);
+ssize_t __real_pwrite(int fd, const void *data, size_t len, off_t offset);
+
+static void mirror_page(const struct file *file, size_t i)
+{
+    uint64_t offset = i * DISK_PAGE;
+    size_t len = DISK_PAGE;
+
+    if (file->mirror == 0 || file->pages[i] == NULL || offset >= file->size)
+        return;
+    if (len > file->size - offset)
+        len = (size_t)(file->size - offset);
+    CHECK(__real_pwrite(file->mirror, file->pages[i], len, (off_t)offset) ==
+          (ssize_t)len);
+}
+
+static void mirror_size(const struct file *file)
+{
+    CHECK(file->mirror == 0 ||
+          __real_ftruncate(file->mirror, (off_t)file->size) == 0);
+}
+
+int disk_mirror(struct file *file)
+{
+    if (file->mirror != 0)
+        return file->mirror;
+    file->mirror = memfd_create("sim", MFD_CLOEXEC);
+    CHECK(file->mirror > 0);
+    mirror_size(file);
+    for (size_t i = 0; i < file->page_count; i++)
+        mirror_page(file, i);
+    return file->mirror;
+}
+
 static void grow(struct file *file, uint64_t size)
 {
     size_t need = (size_t)((size + DISK_PAGE - 1) / DISK_PAGE);
@@ -75,6 +111,8 @@ static void free_file(struct file *file)
         free_page(file, i);
         free(file->stable[i]);
     }
+    if (file->mirror != 0)
+        CHECK(close(file->mirror) == 0);
     free(file->pages);
     free(file->stable);
     free(file);
@@ -132,6 +170,8 @@ void disk_write_at(struct file *file, const void *data, size_t len,
     grow(file, offset + len);
     if (file->size < offset + len)
         file->size = offset + len;
+    CHECK(file->mirror == 0 || __real_pwrite(file->mirror, data, len,
+                                             (off_t)offset) == (ssize_t)len);
     while (len > 0) {
         size_t page = (size_t)(offset / DISK_PAGE);
         size_t in = (size_t)(offset % DISK_PAGE);
@@ -154,6 +194,7 @@ void disk_set_size(struct file *file, uint64_t size)
             memset(dirty_page(file, i) + in, 0, DISK_PAGE - in);
     }
     file->size = size;
+    mirror_size(file);
 }
 
 static void forget_undos(unsigned slot)
@@ -173,18 +214,30 @@ static void forget_undos(unsigned slot)
     undo_count = kept;
 }
 
+static void sync_page(struct file *file, size_t i)
+{
+    if (file->pages[i] == file->stable[i])
+        return;
+    free(file->stable[i]);
+    file->stable[i] = file->pages[i];
+}
+
+void disk_sync_range(struct file *file, uint64_t offset, size_t len)
+{
+    for (size_t i = offset / DISK_PAGE; i * DISK_PAGE < offset + len; i++)
+        sync_page(file, i);
+    if (file->stable_size < offset + len)
+        file->stable_size = offset + len;
+}
+
 void disk_sync(struct file *file)
 {
     if (file->is_dir) {
         forget_undos(file->slot);
         return;
     }
-    for (size_t i = 0; i < file->page_count; i++) {
-        if (file->pages[i] == file->stable[i])
-            continue;
-        free(file->stable[i]);
-        file->stable[i] = file->pages[i];
-    }
+    for (size_t i = 0; i < file->page_count; i++)
+        sync_page(file, i);
     file->stable_size = file->size;
 }
 
@@ -207,6 +260,7 @@ void disk_lose(struct file *file)
         }
         free(file->stable[i]);
         file->stable[i] = page;
+        mirror_page(file, i);
     }
     if (sizes_differ && sim_chance(500))
         disk_set_size(file, file->stable_size);
@@ -258,6 +312,7 @@ static void add_name(char *path, struct file *file)
     names[at] = (struct name){path, file};
     name_count++;
     file->refs++;
+    file->links++;
 }
 
 /* Gives the reference back to the caller. */
@@ -269,6 +324,7 @@ static struct file *take_name(const char *path)
     if (name == NULL)
         return NULL;
     file = name->file;
+    file->links--;
     free(name->path);
     size_t at = (size_t)(name - names);
     memmove(names + at, names + at + 1, (name_count - at - 1) * sizeof(*names));
@@ -287,8 +343,10 @@ static void note_undo(struct undo undo)
 
 struct file *disk_make(const char *path, bool is_dir)
 {
+    static uint64_t inodes;
     struct file *file = mem_zalloc(sizeof(*file));
 
+    file->inode = ++inodes;
     file->slot = slot_of(path);
     file->is_dir = is_dir;
     add_name(mem_strdup(path), file);
@@ -486,27 +544,43 @@ bool disk_flip(unsigned slot)
     return false;
 }
 
-/* ---- databases ---------------------------------------------------------- */
+/* Returns the offset of a client's key in the page, or of any byte that is not zero. */
+static size_t pick_byte(const uint8_t *page, bool any)
+{
+    size_t at = (size_t)sim_below(DISK_PAGE);
+    const uint8_t *key;
 
-struct db *disk_db(const char *path)
+    if (any)
+        return page[at] != 0 ? at : DISK_PAGE;
+    key = memmem(page + at, DISK_PAGE - at, KEYS_PREFIX, strlen(KEYS_PREFIX));
+    return key != NULL ? (size_t)(key - page) : DISK_PAGE;
+}
+
+bool disk_flip_store(const char *path, bool any_page)
+{
+    struct file *file = disk_find(path);
+
+    for (unsigned tries = 0; file != NULL && file->size > 0 && tries < 200;
+         tries++) {
+        size_t i = (size_t)sim_below(file->page_count);
+        uint8_t *page = file->stable[i];
+        size_t at = page != NULL && page == file->pages[i]
+                        ? pick_byte(page, any_page)
+                        : DISK_PAGE;
+
+        if (at == DISK_PAGE)
+            continue;
+        page[at] ^= (uint8_t)(1U << sim_below(8));
+        mirror_page(file, i);
+        file->flipped = true;
+        return true;
+    }
+    return false;
+}
+
+bool disk_is_flipped(const char *path)
 {
     const struct file *file = disk_find(path);
 
-    return file != NULL ? file->db : NULL;
-}
-
-struct db *disk_make_db(const char *path)
-{
-    struct file *file = disk_make(path, false);
-
-    file->db = mem_zalloc(sizeof(*file->db));
-    return file->db;
-}
-
-void disk_rename_db(const char *from, const char *to)
-{
-    unsigned slot = slot_of(from);
-
-    CHECK(disk_rename(from, to) == 0);
-    forget_undos(slot);
+    return file != NULL && file->flipped;
 }

@@ -13,8 +13,6 @@
 #define DISK_PAGE ((size_t)4096)
 #define DISK_SECTOR ((size_t)512)
 
-struct db;
-
 struct file {
     unsigned slot;
     bool is_dir;
@@ -26,7 +24,10 @@ struct file {
     uint8_t **pages;
     uint8_t **stable;
     size_t page_count;
-    struct db *db; /* a database instead of bytes, which is always durable */
+    uint64_t inode;
+    unsigned links;
+    int mirror; /* a real file with the same contents, for mmap; 0: none */
+    bool flipped;
 };
 
 /* Where the path begins with "/sim/". */
@@ -49,6 +50,10 @@ void disk_write_at(struct file *file, const void *data, size_t len,
 void disk_set_size(struct file *file, uint64_t size);
 /* All of it, or the names of the directory's slot. */
 void disk_sync(struct file *file);
+void disk_sync_range(struct file *file, uint64_t offset, size_t len);
+/* Returns a real descriptor to map the file with. Writes through the mapping, as to LMDB's
+ * lock file, are not seen by read. */
+int disk_mirror(struct file *file);
 /* A sync that failed: what was unsynced is as after a crash. */
 void disk_lose(struct file *file);
 void disk_unref(struct file *file);

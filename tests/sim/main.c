@@ -6,7 +6,7 @@
  *   chorad_sim --seed 1 --count 50 --twice   each twice: do they agree?
  *   chorad_sim --plant NAME ...          with that fault in the code */
 #include "chorad/base/log.h"
-#include "plants.h"
+#include "plant.h"
 #include "run.h"
 #include <errno.h>
 #include <signal.h>

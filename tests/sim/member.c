@@ -4,11 +4,11 @@
 #include "chorad/base/check.h"
 #include "chorad/wal.h"
 #include "client.h"
-#include "db.h"
 #include "disk.h"
 #include "nemesis.h"
 #include "net.h"
 #include "node/internal.h"
+#include "part.h"
 #include "refound.h"
 #include "rejoin.h"
 #include "rules.h"
@@ -92,6 +92,8 @@ static void end_life(struct life *life)
     net_life_ended(life);
     watcher_life_ended(life);
     client_life_ended(life);
+    PARTS_CALL(ended, life);
+    calls_life_ended(life);
     if (m->life == life)
         m->life = NULL;
 }
@@ -141,30 +143,27 @@ void member_empty(struct member *m)
     sim_say("%u loses its disk", m->slot);
 }
 
-static void damage_running(void *arg)
+static const char *store_path(const struct member *m)
 {
-    struct life *life = arg;
+    static char path[48];
 
-    if (!life->up)
-        return;
-    members[life->slot].damaged = true;
-    store_damage(life->node->domain.store, sim_chance(300));
+    (void)snprintf(path, sizeof(path), "%s/member/kv/data.mdb", dirs[m->slot]);
+    return path;
 }
 
+/* LMDB trusts the pages of an open file, so only a record may be damaged then. */
 void member_damage(struct member *m)
 {
-    char path[48];
-
-    sim_say("%u: the store is damaged", m->slot);
-    if (m->life != NULL) {
-        sim_at(SIM_US, m->life, damage_running, m->life);
+    if (!disk_flip_store(store_path(m), m->life == NULL && sim_chance(700)))
         return;
-    }
-    (void)snprintf(path, sizeof(path), "%s/member/kv/data.mdb", dirs[m->slot]);
-    if (disk_db(path) != NULL) {
-        disk_db(path)->damaged = true;
-        m->damaged = true;
-    }
+    sim_say("%u: a bit of the store flips", m->slot);
+    if (m->life != NULL)
+        m->life->store_damaged = true;
+}
+
+bool member_is_damaged(const struct member *m)
+{
+    return disk_is_flipped(store_path(m));
 }
 
 /* The process ends as main would end it. */
@@ -184,7 +183,7 @@ static void on_fatal(void *arg, const char *why)
 
     sim_say("%u gives up: %s", life->slot, why);
     SIM_RULE(life->io_failed || members[life->slot].flipped ||
-                 members[life->slot].damaged,
+                 life->store_damaged,
              "%u gives up: %s", life->slot, why);
     sim_at(SIM_US, NULL, die, life);
 }
@@ -274,6 +273,13 @@ static struct node_config settings(struct life *life)
         .lease_checkpoint = member_settings.lease_checkpoint,
         .lease_checkpoint_persist = member_settings.lease_checkpoint,
         .compact_batch = 5,
+        .flush_interval_ns = member_settings.flush_interval_ns,
+        .scrub_interval_ns = member_settings.scrub_ns,
+        .checkpoint_ns = member_settings.checkpoint_ns,
+        .corrupt_check_ns = member_settings.corrupt_check_ns,
+        .compact_check_ns = member_settings.compact_check_ns,
+        .initial_check = member_settings.initial_check,
+        .auto_defrag = member_settings.auto_defrag,
         .auth_tokens = tokens,
         .bcrypt_cost = 4,
         .fatal = on_fatal,
@@ -285,11 +291,6 @@ static struct node_config settings(struct life *life)
     };
 }
 
-static void first_turn(void *arg)
-{
-    (void)arg; /* the loop polls behind it */
-}
-
 static void start_failed(struct life *life, const struct errmsg *msg)
 {
     struct member *m = &members[life->slot];
@@ -299,7 +300,7 @@ static void start_failed(struct life *life, const struct errmsg *msg)
              "%u does not start after its repair: %s", m->slot, msg->text);
     if (life->restarts)
         return;
-    SIM_RULE(m->flipped || m->damaged || life->io_failed,
+    SIM_RULE(m->flipped || life->store_damaged || life->io_failed,
              "%u doesn't start: %s", m->slot, msg->text);
     m->lost = m->flipped && !member_settings.auto_rejoin;
     end_life(life);
@@ -340,19 +341,19 @@ static bool starts_repair(struct life *life, struct node_config *config)
     return life->repairing;
 }
 
-static void *boot(void *arg)
+static void boot(struct life *life)
 {
-    struct life *life = arg;
     struct member *m = &members[life->slot];
     struct node_config config = settings(life);
     struct errmsg msg = {""};
     struct node *node;
 
+    PARTS_CALL(configure, life, &config);
     if (starts_repair(life, &config))
-        return NULL;
+        return;
     if (node_open(&life->loop, &config, &node, &msg) < 0) {
         start_failed(life, &msg);
-        return NULL;
+        return;
     }
     life->node = node;
     life->up = true;
@@ -362,7 +363,7 @@ static void *boot(void *arg)
              ", but had released its WAL up to %" PRIu64,
              m->slot, node->engine.applied, m->wal_start);
     sim_rejoin_booted(m, node);
-    m->damaged = m->repaired = false;
+    m->repaired = false;
     m->id = node->domain.member_id;
     watcher_life_begins(life);
     rules_booted(life);
@@ -371,7 +372,16 @@ static void *boot(void *arg)
             m->slot, m->id, node->engine.applied,
             raft_last_index(node->engine.raft),
             mvcc_revision(node->domain.mvcc));
-    sim_at(SIM_US, life, first_turn, NULL);
+    PARTS_CALL(opened, life);
+}
+
+static void *run_main(void *arg)
+{
+    struct life *life = arg;
+
+    boot(life);
+    if (!life->dead)
+        (void)uv_run(&life->loop, UV_RUN_DEFAULT);
     return NULL;
 }
 
@@ -384,10 +394,12 @@ void member_start(struct member *m)
     life->number = ++lives;
     life->starts_alone = !m->restarts_itself &&
                          (refound_has_emptied(m->slot) || sim_chance(400));
+    life->store_damaged = member_is_damaged(m);
     m->restarts_itself = false;
     m->life = life;
     m->restarts_at = 0;
-    task_start(life, boot, life);
+    loop_open(&life->loop, life);
+    life->main_task = task_start(life, run_main, life);
 }
 
 void member_start_cluster(void)
@@ -411,6 +423,18 @@ static void on_closed(void *arg)
               life->restarts ? SIM_MS : sim_between(SIM_MS, 2 * SIM_S));
 }
 
+static void shut_down(void *arg)
+{
+    struct life *life = arg;
+
+    node_stop(life->node);
+    PARTS_CALL(stopping, life);
+    watcher_life_stops(life);
+    net_life_ended(life);
+    node_close(life->node, on_closed, life);
+    life->up = false;
+}
+
 void member_stop(struct member *m)
 {
     struct life *life = m->life;
@@ -419,12 +443,8 @@ void member_stop(struct member *m)
         return;
     sim_say("%u is told to stop", m->slot);
     life->stopping = true;
-    node_stop(life->node);
-    watcher_life_stops(life);
     client_life_ended(life);
-    net_life_ended(life);
-    node_close(life->node, on_closed, life);
-    life->up = false;
+    sim_at(SIM_US, life, shut_down, life);
 }
 
 /* ---- who there is ------------------------------------------------------- */
@@ -527,13 +547,8 @@ void member_join(struct member *m, uint64_t id, bool learner,
 
 /* ---- settings that are fixed in production ------------------------------ */
 
-int __real_raft_new(struct raft **out, const struct raft_config *config,
-                    const struct raft_init *init, struct errmsg *msg);
-int __wrap_raft_new(struct raft **out, const struct raft_config *config,
-                    const struct raft_init *init, struct errmsg *msg);
-
-int __wrap_raft_new(struct raft **out, const struct raft_config *config,
-                    const struct raft_init *init, struct errmsg *msg)
+SIM_WRAP(int, raft_new, struct raft **out, const struct raft_config *config,
+         const struct raft_init *init, struct errmsg *msg)
 {
     struct raft_config small = *config;
 
@@ -544,22 +559,9 @@ int __wrap_raft_new(struct raft **out, const struct raft_config *config,
     return __real_raft_new(out, &small, init, msg);
 }
 
-int __real_wal_create(struct wal **out, const char *dir,
-                      const struct wal_options *options,
-                      const struct wal_metadata *metadata, struct errmsg *msg);
-int __wrap_wal_create(struct wal **out, const char *dir,
-                      const struct wal_options *options,
-                      const struct wal_metadata *metadata, struct errmsg *msg);
-int __real_wal_open(struct wal **out, const char *dir,
-                    const struct wal_options *options,
-                    struct wal_contents *contents, struct errmsg *msg);
-int __wrap_wal_open(struct wal **out, const char *dir,
-                    const struct wal_options *options,
-                    struct wal_contents *contents, struct errmsg *msg);
-
-int __wrap_wal_create(struct wal **out, const char *dir,
-                      const struct wal_options *options,
-                      const struct wal_metadata *metadata, struct errmsg *msg)
+SIM_WRAP(int, wal_create, struct wal **out, const char *dir,
+         const struct wal_options *options, const struct wal_metadata *metadata,
+         struct errmsg *msg)
 {
     struct wal_options small = *options;
 
@@ -567,9 +569,9 @@ int __wrap_wal_create(struct wal **out, const char *dir,
     return __real_wal_create(out, dir, &small, metadata, msg);
 }
 
-int __wrap_wal_open(struct wal **out, const char *dir,
-                    const struct wal_options *options,
-                    struct wal_contents *contents, struct errmsg *msg)
+SIM_WRAP(int, wal_open, struct wal **out, const char *dir,
+         const struct wal_options *options, struct wal_contents *contents,
+         struct errmsg *msg)
 {
     struct wal_options small = *options;
 

@@ -15,7 +15,6 @@ struct member {
     bool emptied;         /* lost its disk, and runs under its old id */
     bool restarts_itself; /* its next life is a restart in place */
     bool removed;
-    bool damaged;  /* its store is, and has not been repaired yet */
     bool repaired; /* and has not started since */
     bool
         repair_failed; /* the next life opens the node without another attempt */
@@ -36,6 +35,14 @@ struct member_settings {
     bool lease_checkpoint;
     bool strict_reconfig;
     bool auto_rejoin;
+    bool damages; /* stores may be damaged in this run */
+    uint64_t flush_interval_ns;
+    uint64_t scrub_ns; /* these four intervals are 0 for never */
+    uint64_t checkpoint_ns;
+    uint64_t corrupt_check_ns;
+    uint64_t compact_check_ns;
+    bool initial_check;
+    bool auto_defrag;
 };
 extern struct member_settings member_settings;
 
@@ -46,8 +53,10 @@ void member_start(struct member *m);
 void member_crash(struct member *m, bool power);
 /* Takes the data directory of a member that is down away. */
 void member_empty(struct member *m);
-/* Damages the store, whether the member runs or not. */
+/* Flips a bit in the store, whether the member runs or not. */
 void member_damage(struct member *m);
+/* Returns whether its store file has a flipped bit, which may be in a free page. */
+bool member_is_damaged(const struct member *m);
 /* In order. */
 void member_stop(struct member *m);
 

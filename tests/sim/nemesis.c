@@ -35,7 +35,7 @@ static struct member *random_member(void)
 static bool is_healthy(const struct member *m)
 {
     return member_counts(m) && !m->learner && !m->flipped && !m->emptied &&
-           !m->damaged;
+           !member_is_damaged(m);
 }
 
 /* One disk may lose data for good, as long as a quorum has its own. */
@@ -51,7 +51,7 @@ static bool may_flip(const struct member *m)
     if (member_settings.auto_rejoin &&
         2 * healthy <= member_settings.first_members)
         return false;
-    return damaged == 0 && healthy >= 2 && !m->damaged &&
+    return damaged == 0 && healthy >= 2 && !member_is_damaged(m) &&
            member_at(m->slot)->started;
 }
 
@@ -93,9 +93,10 @@ static bool may_damage(const struct member *m)
     unsigned damaged = 0;
 
     for (unsigned i = 0; i < SIM_SLOTS; i++)
-        damaged += member_settings.auto_rejoin ? member_counts(member_at(i)) &&
-                                                     !is_healthy(member_at(i))
-                                               : member_at(i)->damaged;
+        damaged +=
+            member_settings.auto_rejoin
+                ? member_counts(member_at(i)) && !is_healthy(member_at(i))
+                : member_is_damaged(member_at(i));
     return !over && member_life(m->slot) != NULL &&
            node_repairs_damage(m->life->node) && knows_all(m) &&
            2 * (damaged + 1) < member_count();
@@ -403,15 +404,15 @@ static void compacted(struct node_request *request)
     free(c);
 }
 
-static void compact(void)
+static void compact_now(void *arg)
 {
-    struct life *life = member_random_life();
+    struct life *life = arg;
     Etcdserverpb__CompactionRequest req =
         ETCDSERVERPB__COMPACTION_REQUEST__INIT;
     struct compaction *c;
     uint8_t *at;
 
-    if (life == NULL || rules_revision() < 20)
+    if (life->stopping || rules_revision() < 20)
         return;
     c = mem_zalloc(sizeof(*c));
     req.revision = rules_revision() - (int64_t)sim_below(20);
@@ -424,6 +425,14 @@ static void compact(void)
     c->request.done = compacted;
     sim_say("compaction at %" PRId64, req.revision);
     node_propose(life->node, &c->request);
+}
+
+static void compact(void)
+{
+    struct life *life = member_random_life();
+
+    if (life != NULL)
+        sim_at(SIM_US, life, compact_now, life);
 }
 
 static void transferred(struct node_transfer *transfer)

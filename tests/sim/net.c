@@ -10,13 +10,13 @@
 #include "refound.h"
 #include "rejoin.h"
 #include "rules.h"
-#include "wraps.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define PEERS_MAX 16
 
@@ -35,6 +35,7 @@ struct peers {
     char identity[IDENTITY_TEXT_MAX];
     bool closed;
     bool notified_removed;
+    bool fetches; /* for peer_fetch, which blocks the main thread */
 };
 
 struct net_faults net_faults;
@@ -416,18 +417,18 @@ static void tell_failed(void *arg)
 
 static int save_image(const char *path, const struct buf *image)
 {
-    int fd = __wrap_open(path, O_CREAT | O_TRUNC | O_WRONLY);
+    int fd = open(path, O_CREAT | O_TRUNC | O_WRONLY, 0600);
     size_t done = 0;
     bool ok = fd >= 0;
 
     while (ok && done < image->len) {
-        ssize_t n = __wrap_write(fd, image->data + done, image->len - done);
+        ssize_t n = write(fd, image->data + done, image->len - done);
         ok = n > 0;
         done += ok ? (size_t)n : 0;
     }
-    ok = ok && __wrap_fsync(fd) == 0;
+    ok = ok && fsync(fd) == 0;
     if (fd >= 0)
-        (void)__wrap_close(fd);
+        (void)close(fd);
     return ok ? 0 : -1;
 }
 
@@ -490,13 +491,13 @@ static void read_image(void *arg)
     ssize_t n;
 
     do
-        n = __wrap_read(s->fd, buf_reserve(&s->image, 65536), 65536);
+        n = read(s->fd, buf_reserve(&s->image, 65536), 65536);
     while (n > 0 && (s->image.len += (size_t)n, true));
     if (n < 0) {
         sim_at(SIM_MS, s->from->life, read_image, s);
         return;
     }
-    (void)__wrap_close(s->fd);
+    (void)close(s->fd);
     hand_over(s, s->complete == NULL || atomic_load(s->complete));
     raft_message_close(&s->message);
     free(s);
@@ -677,6 +678,12 @@ static void finish_call(struct peers_request *r, int err)
     call->done(call, err, r->status, bytes_of(r->answer.data, r->answer.len));
 }
 
+static void at_caller(struct peers_request *r, uint64_t delay_ns,
+                      void (*run)(void *arg))
+{
+    (r->from->fetches ? sim_schedule : sim_at)(delay_ns, r->asker, run, r);
+}
+
 static void call_ends(void *arg)
 {
     struct peers_request *r = arg;
@@ -728,8 +735,7 @@ void peers_respond(struct peers_request *request, unsigned status,
     request->status = status;
     if (body.len > 0)
         buf_append(&request->answer, body.data, body.len);
-    sim_at(delay_of(request->to, request->from), request->asker, call_ends,
-           request);
+    at_caller(request, delay_of(request->to, request->from), call_ends);
 }
 
 static struct peers *find_by_url(const char *url)
@@ -762,10 +768,10 @@ void peers_call(struct peers *peers, struct peers_call *call)
     bool has_url = call->to == 0 || (known != NULL && !known->remote);
     if (!has_url || to == NULL || !to->life->up) {
         r->err = has_url ? ERR_IO : ERR_NOTFOUND;
-        sim_at(SIM_MS, peers->life, call_ends, r);
+        at_caller(r, SIM_MS, call_ends);
         return;
     }
-    sim_at(call->timeout_ms * SIM_MS, peers->life, call_times_out, r);
+    at_caller(r, call->timeout_ms * SIM_MS, call_times_out);
     if (reachable(peers, to) && !sim_chance(net_faults.lose))
         sim_at(delay_of(peers, to), to->life, call_arrives, r);
 }
@@ -794,6 +800,7 @@ int net_fetch(struct peer_fetch *fetch)
                               .arg = fetch};
 
     peers->life = sim.life;
+    peers->fetches = true;
     fetch->cluster_id = to != NULL ? to->config.cluster_id : 0;
     peers_call(peers, &call);
     while (call.inner != NULL)

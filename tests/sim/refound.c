@@ -18,7 +18,7 @@ static bool has_only_founders(void)
     for (unsigned i = 0; i < member_settings.first_members; i++) {
         const struct member *m = member_at(i);
 
-        if (member_life(i) == NULL || m->flipped || m->damaged ||
+        if (member_life(i) == NULL || m->flipped || member_is_damaged(m) ||
             m->id != cluster_member_id(member_urls(i), "sim") ||
             !member_is_known_to_all(m))
             return false;

@@ -44,7 +44,7 @@ void sim_rejoin_booted(struct member *m, const struct node *node)
     former[former_count++].slot = m->slot;
     if (!node->rejoin.active)
         return;
-    SIM_RULE(m->damaged || m->emptied || m->flipped ||
+    SIM_RULE(member_settings.damages || m->emptied || m->flipped ||
                  refound_has_emptied(m->slot),
              "%u rejoins although its data is sound", m->slot);
     sim_say("%u rejoins", m->slot);

@@ -141,13 +141,8 @@ static void check_changes(const struct wal_batch *batch)
         *open = 0;
 }
 
-int __real_wal_append(struct wal *wal, const struct wal_batch *batch,
-                      struct errmsg *msg);
-int __wrap_wal_append(struct wal *wal, const struct wal_batch *batch,
-                      struct errmsg *msg);
-
-int __wrap_wal_append(struct wal *wal, const struct wal_batch *batch,
-                      struct errmsg *msg)
+SIM_WRAP(int, wal_append, struct wal *wal, const struct wal_batch *batch,
+         struct errmsg *msg)
 {
     for (size_t i = 0; one_history && i < batch->entry_count; i++)
         check_logged(&batch->entries[i]);
@@ -495,6 +490,12 @@ void rules_step(struct life *life)
         check_leader(life, &st);
     check_committed(life, &st);
     check_applied(life);
+}
+
+void rules_read_ended(const struct life *life, int err)
+{
+    SIM_RULE(err == 0 || (err == ERR_CORRUPT && life->store_damaged),
+             "a read at %u fails: %s", life->slot, err_text(err));
 }
 
 /* ---- changes ------------------------------------------------------------ */

@@ -30,6 +30,9 @@ void rules_arrived(const struct life *life, const struct raft_message *m);
 /* The life has a reason to take its leader for dead. */
 void rules_left(const struct life *life);
 
+/* Fails the run if a read has failed although the member's store is sound. */
+void rules_read_ended(const struct life *life, int err);
+
 /* A life shows the changes of a revision (encoded events, as watchers get
  * them). */
 void rules_changes(const struct life *life, int64_t rev, struct bytes events);

@@ -8,6 +8,7 @@
 #include "nemesis.h"
 #include "net.h"
 #include "node/internal.h"
+#include "part.h"
 #include "refound.h"
 #include "rejoin.h"
 #include "rules.h"
@@ -18,6 +19,50 @@
 #define FAULTS_NS (15 * SIM_S)
 /* Within that the cluster must have found itself again. */
 #define SETTLE_NS (40 * SIM_S)
+
+struct part *parts;
+
+void part_add(struct part *part)
+{
+    struct part **end = &parts;
+
+    while (*end != NULL)
+        end = &(*end)->next;
+    *end = part;
+}
+
+static uint64_t sometimes_seconds(uint64_t least, uint64_t most)
+{
+    return sim_chance(500) ? sim_between(least * SIM_S, most * SIM_S) : 0;
+}
+
+static void choose_background_jobs(void)
+{
+    struct member_settings *s = &member_settings;
+
+    s->damages = nemesis_settings.damage > 0;
+    s->flush_interval_ns = sim_chance(600) ? 100 * SIM_MS : SIM_S;
+    s->scrub_ns = s->damages ? 2 * SIM_S : sometimes_seconds(2, 9);
+    s->checkpoint_ns = sometimes_seconds(1, 5);
+    s->corrupt_check_ns = sometimes_seconds(2, 6);
+    s->compact_check_ns = sometimes_seconds(1, 4);
+    s->initial_check = sim_chance(300);
+    s->auto_defrag = sim_chance(500);
+    sim.preempt = sim_chance(500) ? 0 : (unsigned)sim_below(100);
+}
+
+static void choose_clocks(void)
+{
+    if (sim_chance(300))
+        return;
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        *machine_clock(i) = (struct machine_clock){
+            .slow = (unsigned)sim_below(30),
+            .mono_offset_ns = sim_below(100000 * SIM_S),
+            .wall_offset_ns =
+                (int64_t)sim_below(4 * SIM_S) - (int64_t)(2 * SIM_S),
+        };
+}
 
 static void choose_extremes(void)
 {
@@ -100,6 +145,9 @@ static void choose_settings(void)
         .flip = sim_chance(300) ? 500 : 0,
     };
     choose_extremes();
+    choose_background_jobs();
+    choose_clocks();
+    PARTS_CALL(choose);
 }
 
 static void make_roots(void)
@@ -111,10 +159,46 @@ static void make_roots(void)
     }
 }
 
-static void run_until(uint64_t time_ns)
+void run_until(uint64_t time_ns)
 {
     while (sim.now_ns < time_ns && sim_step())
         rules_step(sim.last_life);
+}
+
+struct awaited {
+    void (*call)(void *arg);
+    void *arg;
+    bool done;
+};
+
+static void *run_awaited(void *arg)
+{
+    struct awaited *awaited = arg;
+
+    awaited->call(awaited->arg);
+    awaited->done = true;
+    return NULL;
+}
+
+bool run_task(struct life *life, void (*call)(void *arg), void *arg)
+{
+    struct awaited awaited = {call, arg, false};
+    uint64_t end_ns = sim.now_ns + SETTLE_NS;
+
+    task_start(life, run_awaited, &awaited);
+    while (!awaited.done && !life->dead && sim_step()) {
+        rules_step(sim.last_life);
+        SIM_RULE(sim.now_ns < end_ns, "a thread of %u hangs", life->slot);
+    }
+    return awaited.done;
+}
+
+struct life *run_new_process(unsigned slot)
+{
+    struct life *life = mem_zalloc(sizeof(*life));
+
+    life->slot = slot;
+    return life;
 }
 
 /* ---- the end ------------------------------------------------------------ */
@@ -148,17 +232,34 @@ static bool is_settled(void)
     return true;
 }
 
-static void settle(void)
+static const char *unsettled(void)
+{
+    const char *what = is_settled() ? NULL : "the members have not converged";
+
+    for (const struct part *p = parts; p != NULL && what == NULL; p = p->next)
+        if (p->unsettled != NULL)
+            what = p->unsettled();
+    return what;
+}
+
+static void await_settled(void)
 {
     uint64_t end = sim.now_ns + SETTLE_NS;
+    const char *what;
 
-    run_until(sim.now_ns + 12 * SIM_S);
-    client_quiet();
-    run_until(sim.now_ns + SIM_S);
-    while (!is_settled()) {
-        SIM_RULE(sim.now_ns < end, "the cluster doesn't find itself again");
+    while ((what = unsettled()) != NULL) {
+        SIM_RULE(sim.now_ns < end, "long after the last fault, %s", what);
         run_until(sim.now_ns + SIM_S / 10);
     }
+}
+
+static void settle(void)
+{
+    run_until(sim.now_ns + 12 * SIM_S);
+    client_quiet();
+    PARTS_CALL(quiet);
+    run_until(sim.now_ns + SIM_S);
+    await_settled();
 }
 
 struct hashing {
@@ -166,26 +267,23 @@ struct hashing {
     int64_t rev;
     struct mvcc_hash hash;
     int err;
-    bool done;
 };
 
-static void *hash(void *arg)
+static void hash(void *arg)
 {
     struct hashing *h = arg;
 
     h->err = mvcc_hash_kv(h->life->node->domain.mvcc, h->rev, &h->hash);
-    h->done = true;
-    return NULL;
+    if (h->err == 0)
+        watcher_look_back(h->life);
 }
 
 static struct mvcc_hash hash_of(struct life *life, int64_t rev)
 {
     struct hashing h = {.life = life, .rev = rev};
 
-    task_start(life, hash, &h);
-    while (!h.done && sim_step())
-        rules_step(sim.last_life);
-    SIM_RULE(h.err == 0, "%u: no hash: %s", life->slot, err_text(h.err));
+    SIM_RULE(run_task(life, hash, &h) && h.err == 0, "%u: no hash: %s",
+             life->slot, err_text(h.err));
     return h.hash;
 }
 
@@ -206,7 +304,6 @@ static void compare_members(void)
                  "%u has another hash at revision %" PRId64
                  " (compacted %" PRId64 ") than %u (compacted %" PRId64 ")",
                  i, rev, got.compact_rev, leader->slot, want.compact_rev);
-        watcher_look_back(m->life);
     }
 }
 
@@ -231,12 +328,15 @@ struct run_result run(uint64_t seed, bool verbose)
     member_start_cluster();
     client_start();
     nemesis_start();
+    PARTS_CALL(start);
     run_until(sim.now_ns + FAULTS_NS);
     sim_say("no more faults");
     nemesis_end();
+    PARTS_CALL(end_faults);
     settle();
     compare_members();
     judge();
+    PARTS_CALL(verify);
     refound_run();
     return (struct run_result){
         .trace = sim.trace,

@@ -16,4 +16,12 @@ struct run_result {
 /* One run; ends the process if it shows a fault. */
 struct run_result run(uint64_t seed, bool verbose);
 
+/* Handles events, and checks the rules after each, until this simulated time. */
+void run_until(uint64_t time_ns);
+/* Calls `call` on a new thread of the life, and handles events until it has returned.
+ * Returns false if the life ended first. */
+bool run_task(struct life *life, void (*call)(void *arg), void *arg);
+/* Returns a process on the machine in `slot` that is not a member, such as a command. */
+struct life *run_new_process(unsigned slot);
+
 #endif

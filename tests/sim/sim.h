@@ -1,24 +1,20 @@
-/* A whole cluster in one process: the members' real code on a simulated clock,
- * network and disk. Everything that happens is an event of one queue, and every
- * choice is drawn from one seed, so that a run can be repeated bit for bit.
+/* Runs a whole cluster in one process: the members' real code on simulated clocks,
+ * disks and network. Everything that happens is an event of one queue, and every choice
+ * is drawn from one seed, so a run can be repeated exactly.
  *
- *   core.c     events, time, randomness, the trace
- *   task.c     threads, as coroutines that give way where they would block
- *   disk.c     files that lose what was not synced; calls.c, the system calls
- *   loop.c     libuv's timers, polls and workers
- *   store*.c   the store's interface on sorted arrays instead of LMDB
- *   net*.c     the transport's interface on a network that loses and delays
- *   member.c   members: started, crashed, stopped, replaced
- *   rejoin.c   members that replace themselves after losing their data
- *   refound.c  a second cluster with the same ids, beside the survivors
- *   client.c   clients and what they were told; watcher.c those who watch
- *   rules.c    what must hold at every step; history.c what clients may see
- *   nemesis.c  the faults
- *   run.c      one run from its seed to its verdict
+ *   core.c, clock.c    events, randomness and the trace; each machine's clocks
+ *   task.c, locks.c    threads as coroutines
+ *   loop.c             libuv
+ *   disk.c, calls.c    files that lose what was not synced; their system calls
+ *   net.c              the peer transport, on a network that loses and delays
+ *   member.c           starts, stops and crashes members
+ *   nemesis.c          the faults
+ *   client.c           requests; history.c judges the responses
+ *   rules.c            the invariants that are checked after every step
+ *   run.c              one run, from its seed to its verdict; part.h extends it
  *
- * Production code knows nothing of it: the linker puts these files in the place
- * of the clock, the store, the transport and libuv, and --wrap leads the system
- * calls here. A run is one process, so there is one `struct sim`. */
+ * Production code has no simulator branches: the linker substitutes these files. A run is
+ * one process, so there is one `struct sim`. */
 #ifndef SIM_H
 #define SIM_H
 
@@ -35,7 +31,16 @@
 #define SIM_MS UINT64_C(1000000)
 #define SIM_S UINT64_C(1000000000)
 
+#define SIM_NEVER UINT64_MAX
+
 #define SIM_SLOTS 8
+
+/* Begins the definition of a function that the linker puts in the place of `name`, for all
+ * calls from other object files. __real_NAME is the original. */
+#define SIM_WRAP(type, name, ...)                                              \
+    type __real_##name(__VA_ARGS__);                                           \
+    type __wrap_##name(__VA_ARGS__);                                           \
+    type __wrap_##name(__VA_ARGS__)
 
 struct node;
 
@@ -47,16 +52,16 @@ struct life {
     bool dead;
     bool up; /* node_open has returned */
     bool stopping;
-    bool repairing;    /* only the transport runs */
-    bool starts_alone; /* its startup reaches no peer */
-    bool restarts;     /* at once, when it has stopped */
-    bool io_failed;    /* the disk has failed one of its writes or syncs */
-    bool blocked;      /* the loop waits for a thread */
+    bool repairing;     /* only the transport runs */
+    bool starts_alone;  /* its startup reaches no peer */
+    bool restarts;      /* at once, when it has stopped */
+    bool io_failed;     /* the disk has failed one of its writes or syncs */
+    bool store_damaged; /* at any time of this life */
     uint64_t paused_until;
     struct node *node;
     struct peers *peers;
-    uv_loop_t loop;
-    uv_prepare_t *prepare;
+    struct task *main_task;
+    uv_loop_t loop; /* the main loop */
 };
 
 /* ---- core.c ---- */
@@ -64,13 +69,14 @@ struct life {
 struct sim {
     uint64_t seed;
     uint64_t now_ns;
-    uint64_t wall_offset_ns;
     struct prng random;
     uint64_t trace; /* a hash over all that has happened */
     uint64_t steps;
-    struct life *life;      /* whose event is being handled, or NULL */
-    struct life *last_life; /* whose event was the last one */
-    bool threaded;          /* and it is a thread's, not the loop's */
+    struct life *life; /* whose event is being handled, or NULL */
+    struct life
+        *last_life; /* whose main loop has just finished a turn, or NULL */
+    unsigned
+        preempt; /* per mille of locks before which a thread loses the CPU */
     bool verbose;
     bool over;
 };
@@ -78,9 +84,13 @@ extern struct sim sim;
 
 void sim_init(uint64_t seed, bool verbose);
 
-/* Calls `run` after so long, unless the life has ended by then. */
+/* Calls `run` after a delay: on the life's main loop, unless the life has ended by then,
+ * or in the scheduler if `life` is NULL. The scheduler must not call a member's code. */
 void sim_at(uint64_t delay_ns, struct life *life, void (*run)(void *arg),
             void *arg);
+/* Like sim_at, but always in the scheduler, as the life's kernel would. */
+void sim_schedule(uint64_t delay_ns, struct life *life, void (*run)(void *arg),
+                  void *arg);
 /* Handles the next event; false: there is none. */
 bool sim_step(void);
 
@@ -105,30 +115,43 @@ _Noreturn void sim_fail(const char *fmt, ...)
 /* Exit codes of a run. */
 enum { SIM_OK = 0, SIM_FAILED = 3 };
 
+/* ---- clock.c ---- */
+
+struct machine_clock {
+    unsigned slow; /* per mille; no clock is fast, so no lease may end early */
+    uint64_t mono_offset_ns; /* may change only while the member is down */
+    int64_t wall_offset_ns;
+};
+struct machine_clock *machine_clock(unsigned slot);
+/* Converts a duration on the running member's clock to the simulation's time. */
+uint64_t sim_delay(uint64_t member_ns);
+
 /* ---- task.c ---- */
 
-struct task;
-
-/* A thread of the life; it begins a little later. */
+/* Starts a thread of the life, a little later. */
 struct task *task_start(struct life *life, void *(*run)(void *arg), void *arg);
-/* The one that runs now, or NULL: the loop, or the world. */
+/* Returns NULL in the scheduler. */
 struct task *task_current(void);
-/* Gives way for so long; only within a task. */
 void task_sleep(uint64_t ns);
+/* Blocks until task_wake names the same address. Returns false after the timeout. */
+bool task_wait(const void *what, uint64_t timeout_ns);
+void task_wake(const void *what, bool all);
+/* Blocks until the scheduler calls task_unpark, which runs the task at once. */
+void task_park(void);
+void task_unpark(struct task *task);
+/* Leaves a task whose life has ended. */
+_Noreturn void task_exit_process(void);
+/* Count the locks that a task holds. The first may preempt it. */
+void task_before_lock(void);
+void task_after_unlock(void);
 
 /* ---- loop.c ---- */
 
-/* An eventfd of the life was written to. */
-void loop_fd_ready(struct life *life, int fd);
-/* The callbacks before a poll: at the end of each event of the life. */
-void loop_turn_ends(struct life *life);
-
-/* ---- store.c ---- */
-
-struct store;
-
-/* Damages an open store, and reports a damaged record or a `failed` store. */
-void store_damage(struct store *store, bool failed);
+void loop_open(uv_loop_t *uv, struct life *life);
+/* Calls `run` on the loop after a delay, unless its life has ended by then. */
+void loop_post(uv_loop_t *uv, uint64_t delay_ns, void (*run)(void *arg),
+               void *arg);
+void loop_poll_ready(uv_poll_t *poll);
 
 /* ---- disk.c, calls.c ---- */
 
@@ -147,10 +170,16 @@ bool disk_flip(unsigned slot);
 /* Everything goes: a new machine. */
 void disk_wipe(unsigned slot);
 
-/* The database at that path; NULL if there is none. */
-struct db *disk_db(const char *path);
-struct db *disk_make_db(const char *path);
-/* Durably. */
-void disk_rename_db(const char *from, const char *to);
+/* Flips one bit of a store file: of any used page, or of a record that has a checksum.
+ * Returns false if it found none. */
+bool disk_flip_store(const char *path, bool any_page);
+/* Returns whether a bit of the file that is now at `path` was flipped. */
+bool disk_is_flipped(const char *path);
+
+/* Has loop_poll_ready called whenever the eventfd is readable. */
+void calls_watch(int fd, uv_poll_t *poll);
+void calls_unwatch(const uv_poll_t *poll);
+/* Closes the life's descriptors. */
+void calls_life_ended(const struct life *life);
 
 #endif

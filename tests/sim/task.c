@@ -1,55 +1,105 @@
-/* Threads as coroutines. One runs until it would block: on a sync, a sleep, a
- * condition, a futex, another thread's end. */
+/* Runs threads as coroutines. A task runs until it blocks; the scheduler, which is the
+ * process's own stack, then handles the next event. locks.c builds on task_wait. */
 #include "chorad/base/check.h"
 #include "sim.h"
-#include "wraps.h"
-#include <errno.h>
-#include <linux/futex.h>
+
 #include <pthread.h>
-#include <stdarg.h>
-#include <stdatomic.h>
+#include <sanitizer/asan_interface.h>
 #include <stdlib.h>
 #include <sys/mman.h>
-#include <sys/syscall.h>
 #include <time.h>
 #include <ucontext.h>
 
 #define STACK_BYTES ((size_t)512 << 10)
+#define SPARE_STACKS_MAX 64
+
+/* For __builtin_setjmp. swapcontext would cost a system call for each switch. */
+struct context {
+    void *words[5];
+};
 
 struct task {
-    ucontext_t context;
+    struct context context;
     struct life *life;
     void *(*run)(void *arg);
     void *arg;
+    void *result;
+    void *stack;
+    bool started;
     bool ended;
-    /* What it waits for, by address, and how often it has: a timeout that comes
-     * after the wait has ended is no timeout. */
-    const void *waits_for;
-    uint64_t waits;
+    unsigned locks;        /* mutexes and read-write locks that it holds */
+    const void *waits_for; /* NULL: it runs, sleeps or has been woken */
+    uint64_t waits; /* counts its waits, to recognize an outdated timeout */
     bool timed_out;
     struct task *next_waiting;
-    void *stack;
 };
 
 static struct task *current;
-static ucontext_t world;
-static struct task *waiting;
-/* Stacks that are free again. */
-static void *stacks[64];
-static size_t stack_count;
+static struct context scheduler;
+static struct task *waiting; /* oldest first */
+static void *spare_stacks[SPARE_STACKS_MAX];
+static size_t spare_count;
 
-struct task *task_current(void)
+/* ---- switching ---------------------------------------------------------- */
+
+/* GCC must not conclude from these functions' code that registers survive a call. */
+#if __has_attribute(noipa)
+#define SWITCHES_STACKS __attribute__((noipa, no_sanitize_address))
+#else
+#define SWITCHES_STACKS __attribute__((noinline, no_sanitize_address))
+#endif
+
+SWITCHES_STACKS static void jump(struct context *to)
 {
-    return current;
+    __builtin_longjmp(to->words, 1);
 }
 
-static void give_way(void)
+SWITCHES_STACKS static void switch_to(struct context *from, struct context *to)
+{
+    if (__builtin_setjmp(from->words) == 0)
+        jump(to);
+}
+
+static void yield(void)
+{
+    SIM_RULE(current != NULL,
+             "the scheduler would block; call the member from sim_at instead");
+    switch_to(&current->context, &scheduler);
+}
+
+static void task_main(void)
 {
     struct task *task = current;
 
-    current = NULL;
-    CHECK(swapcontext(&task->context, &world) == 0);
-    current = task;
+    task->result = task->run(task->arg);
+    task->ended = true;
+    task_wake(task, true);
+    yield();
+}
+
+SWITCHES_STACKS static void enter_new_stack(void *stack)
+{
+    static ucontext_t context;
+
+    if (__builtin_setjmp(scheduler.words) != 0)
+        return;
+    CHECK(getcontext(&context) == 0);
+    context.uc_stack = (stack_t){.ss_sp = stack, .ss_size = STACK_BYTES};
+    makecontext(&context, task_main, 0);
+    CHECK(setcontext(&context) == 0);
+}
+
+static void *new_stack(void)
+{
+    void *stack =
+        spare_count > 0
+            ? spare_stacks[--spare_count]
+            : mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE,
+                   MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
+
+    CHECK(stack != MAP_FAILED);
+    ASAN_UNPOISON_MEMORY_REGION(stack, STACK_BYTES);
+    return stack;
 }
 
 static void resume(void *arg)
@@ -57,32 +107,48 @@ static void resume(void *arg)
     struct task *task = arg;
 
     CHECK(current == NULL);
-    sim.threaded = true;
     current = task;
-    CHECK(swapcontext(&world, &task->context) == 0);
-    current = NULL;
-    if (task->ended && task->stack != NULL) {
-        if (stack_count < 64)
-            stacks[stack_count++] = task->stack;
-        task->stack = NULL;
+    if (task->started) {
+        switch_to(&scheduler, &task->context);
+    } else {
+        task->started = true;
+        task->stack = new_stack();
+        enter_new_stack(task->stack);
     }
+    current = NULL;
+    if (task->ended && spare_count < SPARE_STACKS_MAX)
+        spare_stacks[spare_count++] = task->stack;
+}
+
+struct task *task_start(struct life *life, void *(*run)(void *arg), void *arg)
+{
+    struct task *task = mem_alloc(sizeof(*task));
+
+    *task = (struct task){.life = life, .run = run, .arg = arg};
+    sim_schedule(sim_between(1, 200) * SIM_US, life, resume, task);
+    return task;
+}
+
+struct task *task_current(void)
+{
+    return current;
+}
+
+void task_sleep(uint64_t ns)
+{
+    if (current != NULL)
+        sim_schedule(ns, current->life, resume, current);
+    yield();
+}
+
+void task_exit_process(void)
+{
+    CHECK(current->life->dead);
+    yield();
+    abort();
 }
 
 /* ---- waiting ------------------------------------------------------------ */
-
-static void wait_on(const void *what)
-{
-    CHECK(current != NULL);
-    current->waits_for = what;
-    current->waits++;
-    current->timed_out = false;
-    struct task **at = &waiting;
-    while (*at != NULL)
-        at = &(*at)->next_waiting;
-    *at = current;
-    current->next_waiting = NULL;
-    give_way();
-}
 
 static void stop_waiting(struct task *task)
 {
@@ -94,22 +160,6 @@ static void stop_waiting(struct task *task)
     task->waits_for = NULL;
 }
 
-/* The first, or all, of those that wait for it. */
-static void wake(const void *what, bool all)
-{
-    struct task *next;
-
-    for (struct task *task = waiting; task != NULL; task = next) {
-        next = task->next_waiting;
-        if (task->waits_for != what || task->life->dead)
-            continue;
-        stop_waiting(task);
-        sim_at(sim_between(1, 20) * SIM_US, task->life, resume, task);
-        if (!all)
-            return;
-    }
-}
-
 struct timeout {
     struct task *task;
     uint64_t waits;
@@ -117,64 +167,89 @@ struct timeout {
 
 static void on_timeout(void *arg)
 {
-    struct timeout *timeout = arg;
-    struct task *task = timeout->task;
+    struct timeout timeout = *(struct timeout *)arg;
 
-    if (task->waits == timeout->waits && task->waits_for != NULL) {
-        stop_waiting(task);
-        task->timed_out = true;
-        resume(task);
-    }
-    free(timeout);
+    free(arg);
+    if (timeout.task->waits != timeout.waits || timeout.task->waits_for == NULL)
+        return;
+    stop_waiting(timeout.task);
+    timeout.task->timed_out = true;
+    resume(timeout.task);
 }
 
-void task_sleep(uint64_t ns)
-{
-    CHECK(current != NULL);
-    sim_at(ns, current->life, resume, current);
-    give_way();
-}
-
-/* ---- threads ------------------------------------------------------------ */
-
-static void task_main(void)
+bool task_wait(const void *what, uint64_t timeout_ns)
 {
     struct task *task = current;
+    struct task **at = &waiting;
 
-    (void)task->run(task->arg);
-    task->ended = true;
-    wake(task, true);
-    give_way();
+    if (task == NULL)
+        yield();
+    task->waits_for = what;
+    task->waits++;
+    task->timed_out = false;
+    task->next_waiting = NULL;
+    while (*at != NULL)
+        at = &(*at)->next_waiting;
+    *at = task;
+    if (timeout_ns != SIM_NEVER) {
+        struct timeout *timeout = mem_alloc(sizeof(*timeout));
+
+        *timeout = (struct timeout){task, task->waits};
+        sim_schedule(timeout_ns, task->life, on_timeout, timeout);
+    }
+    yield();
+    return !task->timed_out;
 }
 
-static void *new_stack(void)
+void task_wake(const void *what, bool all)
 {
-    if (stack_count > 0)
-        return stacks[--stack_count];
-    void *stack = mmap(NULL, STACK_BYTES, PROT_READ | PROT_WRITE,
-                       MAP_PRIVATE | MAP_ANONYMOUS | MAP_NORESERVE, -1, 0);
-    CHECK(stack != MAP_FAILED);
-    return stack;
+    struct task *next;
+
+    for (struct task *task = waiting; task != NULL; task = next) {
+        next = task->next_waiting;
+        if (task->life->dead) {
+            stop_waiting(task);
+        } else if (task->waits_for == what) {
+            stop_waiting(task);
+            sim_schedule(sim_between(1, 20) * SIM_US, task->life, resume, task);
+            if (!all)
+                return;
+        }
+    }
 }
 
-struct task *task_start(struct life *life, void *(*run)(void *arg), void *arg)
+void task_park(void)
 {
-    struct task *task = mem_zalloc(sizeof(*task));
-
-    task->life = life;
-    task->run = run;
-    task->arg = arg;
-    task->stack = new_stack();
-    CHECK(getcontext(&task->context) == 0);
-    task->context.uc_stack.ss_sp = task->stack;
-    task->context.uc_stack.ss_size = STACK_BYTES;
-    makecontext(&task->context, task_main, 0);
-    sim_at(sim_between(1, 200) * SIM_US, life, resume, task);
-    return task;
+    yield();
 }
 
-int __wrap_pthread_create(pthread_t *thread, const pthread_attr_t *attr,
-                          void *(*run)(void *arg), void *arg)
+void task_unpark(struct task *task)
+{
+    resume(task);
+}
+
+/* The main loop is never preempted: it may be inside a fiber, and base/fiber keeps the
+ * running fiber in a thread-local variable, which all tasks share. */
+void task_before_lock(void)
+{
+    if (current == NULL)
+        return;
+    if (current->locks == 0 && current != current->life->main_task &&
+        sim_chance(sim.preempt))
+        task_sleep(sim_between(1, sim_chance(100) ? 20000 : 200) * SIM_US);
+    current->locks++;
+}
+
+void task_after_unlock(void)
+{
+    if (current != NULL && current->locks > 0)
+        current->locks--;
+}
+
+/* ---- the C library's functions ------------------------------------------ */
+
+SIM_WRAP(int, pthread_create, pthread_t *thread, const pthread_attr_t *attr,
+         void *(*run)(void *arg), void *arg)
 {
     (void)attr;
     CHECK(sim.life != NULL);
@@ -182,75 +257,45 @@ int __wrap_pthread_create(pthread_t *thread, const pthread_attr_t *attr,
     return 0;
 }
 
-int __wrap_pthread_join(pthread_t thread, void **out)
+SIM_WRAP(int, pthread_join, pthread_t thread, void **out)
 {
     struct task *task = (struct task *)(uintptr_t)thread;
 
-    (void)out;
     while (!task->ended)
-        wait_on(task);
+        (void)task_wait(task, SIM_NEVER);
+    if (out != NULL)
+        *out = task->result;
     return 0;
 }
 
-int __wrap_pthread_setname_np(pthread_t thread, const char *name)
+SIM_WRAP(int, pthread_detach, pthread_t thread)
+{
+    (void)thread;
+    return 0;
+}
+
+SIM_WRAP(pthread_t, pthread_self, void)
+{
+    return (pthread_t)(uintptr_t)current;
+}
+
+SIM_WRAP(int, pthread_setname_np, pthread_t thread, const char *name)
 {
     (void)thread;
     (void)name;
     return 0;
 }
 
-int __wrap_pthread_cond_wait(pthread_cond_t *cond, pthread_mutex_t *mutex)
-{
-    CHECK(pthread_mutex_unlock(mutex) == 0);
-    wait_on(cond);
-    CHECK(pthread_mutex_lock(mutex) == 0);
-    return 0;
-}
-
-int __wrap_pthread_cond_timedwait(pthread_cond_t *cond, pthread_mutex_t *mutex,
-                                  const struct timespec *until)
-{
-    uint64_t due_ns =
-        (uint64_t)until->tv_sec * SIM_S + (uint64_t)until->tv_nsec;
-    struct timeout *timeout = mem_alloc(sizeof(*timeout));
-
-    *timeout = (struct timeout){current, current->waits + 1};
-    sim_at(due_ns > sim.now_ns ? due_ns - sim.now_ns : 0, current->life,
-           on_timeout, timeout);
-    CHECK(pthread_mutex_unlock(mutex) == 0);
-    wait_on(cond);
-    CHECK(pthread_mutex_lock(mutex) == 0);
-    return current->timed_out ? ETIMEDOUT : 0;
-}
-
-int __wrap_pthread_cond_signal(pthread_cond_t *cond)
-{
-    wake(cond, false);
-    return 0;
-}
-
-int __wrap_nanosleep(const struct timespec *time, struct timespec *left)
+SIM_WRAP(int, nanosleep, const struct timespec *time, struct timespec *left)
 {
     (void)left;
-    if (current != NULL)
-        task_sleep((uint64_t)time->tv_sec * SIM_S + (uint64_t)time->tv_nsec);
+    task_sleep(
+        sim_delay((uint64_t)time->tv_sec * SIM_S + (uint64_t)time->tv_nsec));
     return 0;
 }
 
-/* The log's writer sleeps on a futex. */
-long __wrap_syscall(long number, ...)
+SIM_WRAP(int, sched_yield, void)
 {
-    va_list args;
-
-    CHECK(number == SYS_futex);
-    va_start(args, number);
-    const atomic_uint *word = va_arg(args, const atomic_uint *);
-    int op = va_arg(args, int);
-    unsigned value = va_arg(args, unsigned);
-    va_end(args);
-    if (op == FUTEX_WAKE_PRIVATE)
-        wake(word, false);
-    else if (atomic_load(word) == value)
-        wait_on(word);
+    task_sleep(sim_between(1, 100) * SIM_US);
     return 0;
 }

@@ -84,9 +84,12 @@ static void catch_up(struct follower *f, int64_t *seen)
             return;
         struct mvcc_past past = {*seen + 1, to, 100};
         int err = mvcc_changes(f->reader, &past, on_change, &r, &next);
-        CHECK(err == 0);
-        flush_reading(&r);
+        rules_read_ended(f->life, err);
+        if (err == 0)
+            flush_reading(&r);
         buf_close(&r.events);
+        if (err < 0)
+            return;
         SIM_RULE(*seen == next - 1, "%u shows up to %" PRId64 " of %" PRId64,
                  f->life->slot, *seen, next - 1);
     }
@@ -183,17 +186,25 @@ void watcher_life_ended(const struct life *life)
             movers[i].at = NULL;
 }
 
-void watcher_move(void)
+static void move_now(void *arg)
 {
+    const struct life *life = arg;
     struct mover *m = &movers[sim_below(MOVERS)];
-    struct life *life = member_random_life();
 
-    if (life == NULL)
+    if (life->stopping)
         return;
     if (m->seen == 0)
         m->seen = 1;
     m->at = followers[life->slot];
     catch_up(m->at, &m->seen);
+}
+
+void watcher_move(void)
+{
+    struct life *life = member_random_life();
+
+    if (life != NULL)
+        sim_at(SIM_US, life, move_now, life);
 }
 
 void watcher_look_back(const struct life *life)
