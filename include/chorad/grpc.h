@@ -3,8 +3,8 @@
  * (grpc_local.h) look the same to a service.
  *
  * Threads. A call belongs to its shard's thread. Its handlers run there, and
- * every function that takes a call must be called there. Other threads hand
- * work to the shard with rpc_post.
+ * every function that takes a call, except rpc_cancelled, must be called there.
+ * Other threads hand work to the shard with rpc_post.
  *
  * Life of a unary call. The handler is called once with the whole request, and
  * responds exactly once (rpc_reply*, rpc_fail*), immediately or later. Until
@@ -176,7 +176,8 @@ struct buf *rpc_scratch(struct rpc_shard *shard);
 
 /* ---- any call -------------------------------------------------------- */
 
-/* True if the client has cancelled the call or its deadline has passed. */
+/* True if the client has cancelled the call or its deadline has passed. Any
+ * thread may call this while the call is valid. */
 bool rpc_cancelled(const struct rpc_call *call);
 
 /* Returns the unsent response bytes of all calls on this call's connection. */

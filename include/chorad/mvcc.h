@@ -84,10 +84,11 @@ int mvcc_open(struct store *store, const struct mvcc_config *config,
  * ERR_STOPPED, and the next mvcc_open resumes it. */
 void mvcc_close(struct mvcc *mvcc);
 
-/* Takes over the index and revisions of `with`, which was opened with `aside` on
- * `with_store`. Calls store_replaced under the same lock, then resumes any interrupted
- * compaction. Ranges in progress continue at their revision. `with` then owns the old
- * index; a worker must close it before its store. Loop thread only. */
+/* Takes over the index and revisions of `with`, which was opened with `aside`
+ * on `with_store`. Calls store_replaced while it holds the index lock, so that
+ * the index and the store change together. Then resumes any interrupted
+ * compaction. Ranges in progress continue at their revision. `with` then owns
+ * the old index; a worker must close it before its store. Loop thread only. */
 void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store);
 
 /* Queues an empty record at `rev`, which is above the store's revision, and a compaction

@@ -224,7 +224,9 @@ void shard_drain(struct rpc_shard *shard);
 void shard_cancel(struct rpc_shard *shard);
 /* Ends the streams that sent "hasleader: true". */
 void shard_leader_lost(struct rpc_shard *shard);
-/* Notifies rpc_stop if a draining shard has no calls or streams left. */
+/* Notifies rpc_stop, once, if the shard has no open or held calls and no
+ * streams. Call it only while the shard is draining, after each of those
+ * ends. */
 void shard_check_quiet(struct rpc_shard *shard);
 void shard_posts_init(struct rpc_shard *shard);
 /* Runs all posted tasks, without a time limit. */

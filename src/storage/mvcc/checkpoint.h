@@ -108,9 +108,10 @@ struct checkpoint_found {
     uint64_t revisions; /* the number of revisions in the index */
     bool leases;        /* some key has a lease */
 };
-/* Loads the checkpoint into the empty index, without the revisions that compactions up
- * to at.finished have removed. After an error the index is empty and `msg` gives the
- * reason. ERR_NOTFOUND: there is no checkpoint. */
+/* Loads the checkpoint into the empty index, without the revisions that
+ * compactions up to at.finished have removed. After an error the index is empty
+ * and `msg` gives the reason. ERR_NOTFOUND: there is no checkpoint.
+ * ERR_COMPACTED: at.finished or at.scheduled is beyond its revision. */
 int checkpoint_read(struct mvcc *mvcc, struct checkpoint_at at,
                     struct checkpoint_found *found, struct errmsg *msg);
 

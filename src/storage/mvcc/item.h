@@ -158,8 +158,8 @@ static inline bool item_live_at(const struct item *item, int64_t rev,
     return item_at(item, rev, out) && !out->tombstone;
 }
 
-/* Returns whether the transaction of revision `rev` deleted the key and then put it
- * again. */
+/* Returns whether the key exists at `rev` because the transaction of that
+ * revision deleted it and then put it again. */
 bool item_reborn_at(const struct item *item, int64_t rev);
 
 enum item_left {
@@ -168,8 +168,9 @@ enum item_left {
     ITEM_KEPT,  /* one revision up to rev, and all above */
 };
 
-/* Drops the revisions that a compaction at `rev` removes. Of those up to `rev` it keeps
- * only the newest, and only if that is a put or a tombstone at exactly `rev`. */
+/* Drops the revisions that a compaction at `rev` removes. Of those up to `rev`
+ * it keeps only the newest, and drops that too if it is a tombstone older than
+ * `rev`. */
 enum item_left item_compact(struct item *item, int64_t rev);
 
 #endif

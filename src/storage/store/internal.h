@@ -249,14 +249,16 @@ struct store {
     uint64_t stamps[STORE_STAMPS]; /* at open */
     _Atomic uint64_t generation;
 
-    /* Written by the loop thread, or the flush thread for flushed_*. Other threads may
-     * read only the atomics. */
+    /* The loop thread writes these, except for the head of `ops`, which the
+     * flush thread owns. Other threads may read only the atomics. */
     struct ops ops;
     unsigned page_size;
     _Atomic uint64_t queued_entries;
     _Atomic uint64_t queued_bytes;
     _Atomic uint64_t queued_pages;
 
+    /* The flush thread writes these. store_replaced also sets flushed_index,
+     * while that thread is parked. */
     _Atomic uint64_t flushed_bytes;
     _Atomic uint64_t flushed_index;
 
@@ -361,8 +363,10 @@ void store_unpark(struct store *store);
 void store_cancel_jobs(struct store *store);
 
 /* defrag.c */
-/* Excludes other defragmentations and replacements until store_release_file. If one is
- * running, waits if `replaces` is set, and otherwise returns ERR_BUSY. ERR_STOPPED. */
+/* Excludes other defragmentations and replacements until store_release_file.
+ * If another has claimed the file, waits if `replaces` is set, and otherwise
+ * returns ERR_BUSY. Without `replaces`, first waits for the page check.
+ * ERR_STOPPED at shutdown. */
 int store_claim_file(struct store *store, bool replaces, struct errmsg *msg);
 void store_release_file(struct store *store);
 
