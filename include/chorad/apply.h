@@ -126,7 +126,8 @@ struct apply_result {
     int err;
     /* The encoded response, valid only if wanted. The caller must close it. */
     struct buf body;
-    /* The store is over its quota: the caller should raise NOSPACE. */
+    /* The store is over its quota, which did not prevent the write. The caller
+     * should raise NOSPACE. */
     bool over_quota;
     /* A physical compaction: hold the response until `compacted` is called. */
     bool deferred;

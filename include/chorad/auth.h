@@ -175,8 +175,9 @@ struct auth_password {
  * base64. */
 int auth_user_add(struct auth *auth, struct bytes name, bool no_password,
                   struct auth_password password);
-/* Both invalidate the user's tokens. ERR_USER_NOT_FOUND; ERR_AUTH_MGMT for deleting
- * root while auth is enabled. */
+/* Both remove the user's simple tokens. A JWT cannot be removed: it then fails
+ * the checks that compare the auth revision, which auth_may_manage does not.
+ * ERR_USER_NOT_FOUND; ERR_AUTH_MGMT for deleting root while auth is enabled. */
 int auth_user_delete(struct auth *auth, struct bytes name);
 int auth_user_set_password(struct auth *auth, struct bytes name,
                            struct auth_password password);

@@ -200,7 +200,8 @@ void cluster_set_version(struct cluster *cluster, const char *version);
 void cluster_set_downgrade(struct cluster *cluster, const char *target);
 
 /* Sets the storage version to the cluster version, if this server knows that schema.
- * Returns true if it changed. Each member does this locally, without a Raft entry. */
+ * Below 3.6 it deletes the storage version instead. Returns true if it changed.
+ * Each member does this locally, without a Raft entry. */
 bool cluster_follow_version(struct cluster *cluster);
 
 /* Writes Raft's configuration to the meta bucket, as etcd does; the ids must be sorted.
@@ -291,7 +292,8 @@ const char *cluster_storage_version(const struct cluster *cluster);
 const char *cluster_downgrade(const struct cluster *cluster);
 
 /* Return whether the started voters, those that have published a name, would still be a
- * quorum after the change (source: etcd's strict reconfiguration check). */
+ * quorum after the change (source: etcd's strict reconfiguration check). As an
+ * exception, a single started voter may add a second one. */
 bool cluster_may_add_voter(const struct cluster *cluster);
 bool cluster_may_remove_voter(const struct cluster *cluster, uint64_t id);
 bool cluster_may_promote(const struct cluster *cluster);

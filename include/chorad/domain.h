@@ -55,7 +55,8 @@ void domain_start(struct domain *domain);
 void domain_close(struct domain *domain);
 
 /* Opens the store in `dir` as `aside`, a second domain that is to replace `domain`.
- * The new store accepts no writes yet. Blocks, so call it on a worker. */
+ * The new store accepts no writes yet. `aside` must be zeroed; close it even
+ * after an error. Blocks, so call it on a worker. */
 int domain_open_aside(struct domain *aside, const struct domain *domain,
                       const char *dir, struct errmsg *msg);
 /* Exchanges the contents of the two domains, so that readers and watchers

@@ -105,7 +105,8 @@ struct node_backlog node_backlog(const struct node *node);
 uint64_t node_timeout_ns(const struct node *node);
 
 /* Returns a new id for a request or a lease, made of the low 16 bits of the
- * member id, the startup time and a counter, as in etcd. Any thread. */
+ * member id, the startup time and a counter, as in etcd. Ids are unique across
+ * restarts, and among members whose ids differ in those bits. Any thread. */
 uint64_t node_next_id(struct node *node);
 
 /* ---- reads ---- */

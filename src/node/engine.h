@@ -93,7 +93,7 @@ struct engine_hooks {
     void (*tick)(void *arg, uint64_t now_ns);
     /* Returns since when (monotonic ns) that member has been reachable, or 0. */
     uint64_t (*active_since)(void *arg, uint64_t id);
-    /* Returns whether the id belongs to a removed member. */
+    /* Returns whether the member was removed, or is leaving (members.h). */
     bool (*is_removed)(void *arg, uint64_t id);
     /* Returns whether the store's unflushed backlog permits more proposals. */
     bool (*has_room)(void *arg);
@@ -321,7 +321,8 @@ static inline bool engine_ends(const struct engine *engine)
 }
 
 /* Returns a new id, made of the low 16 bits of the member id, the startup time
- * and a counter. Any thread. */
+ * and a counter. Ids are unique across restarts (see start_ids), and among
+ * members whose ids differ in those bits. Any thread. */
 uint64_t engine_next_id(struct engine *engine);
 /* Returns the request timeout: 5 s plus two election timeouts. */
 uint64_t engine_timeout_ns(const struct engine *engine);

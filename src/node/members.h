@@ -52,7 +52,8 @@ struct members {
     uint64_t waiting_log_ns;
     /* For node/rejoin.h. */
     bool awaits_admission; /* trusts no peer's identity before the leader's */
-    /* A peer knows another directory id for this member, or has another origin. */
+    /* A peer knows another directory id for this member, or has another origin.
+     * Also set if a rejoin finds only peers with another cluster id. */
     bool refused_as_replaced;
     bool started_empty;
     /* This member started empty and founded a cluster alone. A peer of an older cluster

@@ -88,7 +88,8 @@ void route_job_forget(struct http_exchange *x);
 
 /* ---- access.c -------------------------------------------------------- */
 
-/* Responds with 421 and returns false if --host-whitelist rejects the host. */
+/* Responds with 421 and returns false if --host-whitelist rejects the host.
+ * Requests over TLS always pass. */
 bool access_check(struct http_exchange *x);
 /* Responds with 400 and returns false if auth is enabled and the client certificate
  * has a common name. The gateway authenticates only by token. */

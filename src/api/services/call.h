@@ -163,7 +163,8 @@ bool call_admit(struct rpc_call *call);
 /* Must stay allocated until `then` is called. The caller sets the first two fields. */
 struct call_barrier {
     struct rpc_call *call;
-    /* Runs on the shard. `err` is negative without a leader, or during shutdown. */
+    /* Runs on the shard. ERR_TIMEOUT, for example without a leader;
+     * ERR_STOPPED during shutdown. */
     void (*then)(struct call_barrier *barrier, int err);
     uint64_t ended_ns;         /* for `then`; 0 if there was no wait */
     struct call_barrier *next; /* in the same batch */
@@ -203,7 +204,7 @@ struct loop_job {
     struct loop_task back;
 };
 
-/* Allocates a job in the call's arena, for the caller to fill in. */
+/* Allocates a zeroed job in the call's arena, for the caller to fill in. */
 struct loop_job *loop_job_new(struct rpc_call *call);
 /* Starts the job, after a read barrier if `linearizable` is set. */
 void loop_job_start(struct loop_job *job, bool linearizable);

@@ -47,7 +47,8 @@ void engine_set_batching(struct engine *engine);
 /* Proposes lost and held requests, if proposing is possible now. */
 void engine_release_held(struct engine *engine);
 /* Records that an entry of `term` was applied. Requests from earlier terms that
- * still wait can never commit, and will be proposed again. */
+ * still wait can never commit. They will be proposed again, with the exceptions
+ * that is_lost in propose.c lists. */
 void engine_lose_before(struct engine *engine, uint64_t term);
 /* Prevents waiting requests from being proposed again, because an installed
  * snapshot may already contain them. */

@@ -242,9 +242,9 @@ static void wait_for(struct engine *engine, struct node_request *request)
     }
 }
 
-/* Raft refuses proposals during a leadership transfer or a configuration
- * change, or if too much is uncommitted. A refused batch is in no log, so it is
- * safe to hold it and retry. */
+/* Raft refuses a batch during a leadership transfer or if too much is
+ * uncommitted, and propose_batch refuses one with a second configuration
+ * change. A refused batch is in no log, so it is safe to hold it and retry. */
 static void propose_list(struct engine *engine, struct node_request *request)
 {
     while (request != NULL) {
@@ -334,8 +334,8 @@ void engine_take_requests(struct engine *engine)
     }
     if (first == NULL)
         return;
-    /* Never overtake held requests: requests are proposed in the order of
-     * submission. */
+    /* Never overtake held requests: one caller's requests must be applied in
+     * the order of submission. */
     if (engine->proposals.held != NULL || !may_propose(engine))
         hold_behind(engine, first, last);
     else

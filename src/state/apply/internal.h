@@ -86,7 +86,8 @@ int apply_compaction(struct apply_context *ctx,
 
 /* Returns whether this kind of request always needs the root role. */
 bool apply_needs_root(uint32_t kind);
-/* Returns whether this kind changes nothing, so that it is skipped unless wanted. */
+/* Returns whether this kind is skipped unless wanted: UserGet, RoleGet and
+ * AuthStatus, which change nothing. */
 bool apply_is_read_only(uint32_t kind);
 int apply_auth(struct apply_context *ctx, uint32_t kind,
                const struct request_auth *req);

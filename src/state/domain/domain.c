@@ -5,16 +5,18 @@
 #include "chorad/base/metrics.h"
 #include <stdlib.h>
 
-/* Less is read in the blink of an eye, and then no compaction has to wait. */
+/* From this file size on, the store verifies its pages in the background. A
+ * smaller file is verified quickly at startup, so that no compaction has to
+ * wait for the check. */
 #define CHECK_LATER_BYTES ((uint64_t)32 << 20)
 
-/* ---- what the parts tell ---- */
+/* ---- callbacks and metrics ---- */
 
 static void on_domain_flushed(void *arg, uint64_t seq)
 {
     const struct domain *domain = arg;
 
-    /* The store flushes before the index is there: what mvcc_open repairs. */
+    /* The flush thread already runs before mvcc_open has returned. */
     if (domain->mvcc != NULL)
         mvcc_flushed(domain->mvcc, seq);
 }
@@ -23,8 +25,8 @@ static void on_domain_failed(void *arg, int err, const struct errmsg *msg)
 {
     const struct domain *domain = arg;
 
-    /* So that the next start looks at all pages first, and says what is wrong
-     * before it serves anybody. */
+    /* Without a checkpoint, the next startup verifies all pages first, and
+     * reports the damage before it serves clients. */
     if (err == ERR_CORRUPT)
         mvcc_drop_checkpoint(domain->dir);
     domain->hooks->failed(domain->arg, err, msg->text);
@@ -106,8 +108,8 @@ static void register_domain_metrics(struct domain *domain)
 
 /* ---- opening ---- */
 
-/* While nobody is served yet. A store that can't be copied is as good as it
- * was. */
+/* Defragments the store before any client is served, if enough of its file is
+ * free. A failure is ignored: if the copy fails, the old file stays in use. */
 static void defrag_at_start(const struct domain *domain)
 {
     struct store_size size = store_size(domain->store);
@@ -122,11 +124,11 @@ static void defrag_at_start(const struct domain *domain)
                  LOG_U64("bootstrap-defrag-threshold-bytes", threshold));
         return;
     }
-    (void)store_defrag(domain->store, NULL); /* which logs what comes of it */
+    (void)store_defrag(domain->store, NULL); /* logs its result */
 }
 
-/* What is in memory of an open store. The lessor comes before the index, whose
- * scan tells which keys are attached to which lease. */
+/* Loads the in-memory state from the open store. The lessor must be opened
+ * before the index, because mvcc_open attaches the keys to their leases. */
 static int open_domain_parts(struct domain *domain, bool aside,
                              struct errmsg *msg)
 {
@@ -155,8 +157,9 @@ static int open_domain_parts(struct domain *domain, bool aside,
     return err;
 }
 
-/* What a new store begins with doesn't wait for the first entry to be written:
- * a snapshot may come before, and take the place of all that is on disk. */
+/* Marks a new store's initial records, so that they are flushed without waiting
+ * for the first entry. A snapshot may arrive before that entry, and
+ * store_replace requires that all queued operations are marked. */
 static void mark_new_store(const struct domain *domain)
 {
     uint64_t index;
@@ -177,7 +180,7 @@ int domain_open(struct domain *domain, char *dir, struct errmsg *msg)
     store.flushed = on_domain_flushed;
     store.failed = on_domain_failed;
     store.arg = domain;
-    /* Without one all records are read anyway. */
+    /* Without a checkpoint, mvcc_open reads all records anyway. */
     if (domain->config.mvcc.checkpoint_ns > 0 && mvcc_has_checkpoint(dir))
         store.check_later = CHECK_LATER_BYTES;
     err = store_open(&store, &domain->store, msg);
@@ -219,7 +222,7 @@ void domain_close(struct domain *domain)
 {
     metric_forget(domain);
     apply_free(domain->apply);
-    /* No callback of the store may find the index half gone. */
+    /* Stop the store first: its callbacks use the index. */
     if (domain->store != NULL)
         store_stop(domain->store);
     if (domain->mvcc != NULL)
@@ -235,7 +238,7 @@ void domain_close(struct domain *domain)
     free(domain->dir);
 }
 
-/* ---- another one in its place ---- */
+/* ---- replacing the domain ---- */
 
 int domain_open_aside(struct domain *aside, const struct domain *domain,
                       const char *dir, struct errmsg *msg)
@@ -259,10 +262,10 @@ void domain_swap(struct domain *domain, struct domain *aside)
     struct lessor *lessor = domain->lessor;
     struct cluster *cluster = domain->cluster;
 
-    /* Renewals that wait for it go to the leader. */
+    /* Renewals that wait for the old lessor are forwarded to the leader. */
     lessor_demote(lessor);
-    /* The store and its index at the same moment: readers never see one without
-     * the other. */
+    /* Swaps the store and its index under one lock, so that readers never see
+     * one without the other. */
     mvcc_swap(domain->mvcc, aside->mvcc, aside->store);
     domain->lessor = aside->lessor;
     aside->lessor = lessor;
@@ -270,8 +273,8 @@ void domain_swap(struct domain *domain, struct domain *aside)
     domain->cluster = aside->cluster;
     aside->cluster = cluster;
     cluster_use_store(domain->cluster, domain->store);
-    /* Other threads look at these two all the time: their insides change
-     * places, not they. */
+    /* Other threads keep pointers to these two, so exchange their contents
+     * instead of the pointers. */
     alarms_swap(domain->alarms, aside->alarms);
     auth_swap(domain->auth, aside->auth);
     domain_start(domain);

@@ -38,9 +38,10 @@
 /* Limits the bytes of changes in one catch-up scan, which blocks the shard's other
  * calls. The scan's last revision may exceed it. */
 #define WATCH_CATCH_UP_BYTES ((size_t)256 * 1024)
-/* Every other scan serves only watchers that lag by at most this many revisions. A
- * client that reads and then watches, or reconnects quickly, thus does not wait for
- * watchers that replay the whole history. */
+/* Every other scan serves only watchers that lag by at most this many
+ * revisions, if it finds any. A client that reads and then watches, or
+ * reconnects quickly, thus does not wait for watchers that replay the whole
+ * history. */
 #define WATCH_NEAR_REVS 10000
 /* Watchers that catch up in one scan of the store. */
 #define WATCH_CATCH_UP_MAX 512
