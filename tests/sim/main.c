@@ -6,6 +6,7 @@
  *   chorad_sim --seed 1 --count 50 --twice   each twice: do they agree?
  *   chorad_sim --plant NAME ...          with that fault in the code */
 #include "chorad/base/log.h"
+#include "known.h"
 #include "plant.h"
 #include "run.h"
 #include <errno.h>
@@ -170,6 +171,7 @@ static int run_many(const struct options *o)
             running++;
         }
     }
+    (void)known_report();
     if (o->seconds > 0)
         printf("to continue: --seed %" PRIu64 "\n", next);
     printf("%" PRIu64 " runs, %" PRIu64 " failed; %.1f s; %" PRIu64
@@ -211,6 +213,9 @@ int main(int argc, char **argv)
             o.jobs = (unsigned)strtoul(argv[++i], NULL, 10);
         else if (strcmp(arg, "--plant") == 0 && value != NULL) {
             if (!plant_choose(argv[++i]))
+                return usage();
+        } else if (strcmp(arg, "--fail-on") == 0 && value != NULL) {
+            if (!known_fail_on(argv[++i]))
                 return usage();
         } else if (strcmp(arg, "--plants") == 0)
             return plant_list(), 0;
