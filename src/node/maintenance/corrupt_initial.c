@@ -45,6 +45,13 @@ int maintenance_check_initially(struct maintenance *maintenance,
         cluster_members(maintenance->domain->cluster, &n);
     int err = mvcc_hash_kv(maintenance->domain->mvcc, 0, &own);
 
+    /* Exiting would repeat at every startup. A running member repairs itself. */
+    if (err == ERR_CORRUPT && n > 1 &&
+        (maintenance->config->repair_limit > 0 || maintenance->config->auto_rejoin)) {
+        log_error("the initial corruption check found damage in the store");
+        maintenance->domain->hooks->corrupt(maintenance->domain->arg);
+        return 0;
+    }
     if (err < 0)
         return err_set(msg, err, "failed to hash the store: %s", err_text(err));
     log_info("starting initial corruption check",
