@@ -91,7 +91,7 @@ enum identity_verdict identity_compare(const struct identity *own,
                                        const struct identity *peer,
                                        uint64_t *member);
 
-/* Whether the two do not conflict, and have a directory id in common. */
+/* Whether the two do not conflict, and share a history id or a directory id. */
 bool identity_is_related(const struct identity *a, const struct identity *b);
 
 /* Copies the origin and history id of a peer that does not conflict. Returns

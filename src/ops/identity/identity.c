@@ -82,6 +82,8 @@ bool identity_is_related(const struct identity *a, const struct identity *b)
 
     if (identity_compare(a, b, &member) != IDENTITY_SAME)
         return false;
+    if (a->history != 0 && a->history == b->history)
+        return true;
     for (size_t i = 0; i < a->n; i++)
         if (a->entries[i].directory != 0 &&
             identity_directory(b, a->entries[i].member) != 0)

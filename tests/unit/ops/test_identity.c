@@ -113,12 +113,35 @@ static void test_every_bit_flip_in_the_file_is_noticed(void **state)
     buf_close(&file);
 }
 
+static void test_related_identities(void **state)
+{
+    static const struct {
+        const char *other;
+        bool related;
+    } cases[] = {
+        {"origin=1 b=2 c=3", true},
+        {"origin=1 history=9f c=3 d=4", true}, /* all others were replaced */
+        {"origin=1 history=77 c=3 d=4", false},
+        {"origin=1 c=3 d=4", false},
+        {"origin=1 history=9f a=5 b=2", false},
+    };
+    struct identity own = parsed("origin=1 history=9f a=1 b=2");
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct identity other = parsed(cases[i].other);
+
+        assert_int_equal(identity_is_related(&own, &other), cases[i].related);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_conflicts),
         cmocka_unit_test(test_an_entry_never_changes),
         cmocka_unit_test(test_the_newest_history_id_wins),
+        cmocka_unit_test(test_related_identities),
         cmocka_unit_test(test_malformed_text),
         cmocka_unit_test(test_every_bit_flip_in_the_file_is_noticed),
     };
