@@ -32,12 +32,6 @@ struct census {
     uint64_t began_ms; /* Unix time */
 };
 
-/* Such a member responds to the poll, but does not count toward the quorum. */
-static inline bool census_is_repairing(const struct polled_member *member)
-{
-    return member->status.repairing;
-}
-
 /* Adds the findings of chorad/doctor.h to the response, as "doctor". */
 void census_add_findings(struct job *job, const struct census *census);
 

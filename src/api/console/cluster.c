@@ -222,7 +222,7 @@ static void json_out_member(struct json_object *row,
     uint64_t self = status->member_id;
     const struct cluster_member *member = &census->members[i];
     const struct polled_member *polled = &census->polled[i];
-    bool reachable = polled->reachable && !census_is_repairing(polled);
+    bool reachable = polled->reachable && !polled->status.repairing;
 
     json_out_id(row, "id", member->id);
     json_out_text(row, "name", member->name != NULL ? member->name : "");

@@ -46,11 +46,11 @@ static void add_census_member(struct doctor_cluster *cluster,
         doctor_add_member(cluster, listed->id, listed->name);
 
     member->learner = listed->is_learner;
-    member->reachable = polled->reachable && !census_is_repairing(polled);
+    member->reachable = polled->reachable && !polled->status.repairing;
     doctor_add_urls(member, listed->client_urls, listed->peer_urls);
     if (!polled->reachable)
         member->error = doctor_text_of("no response on its peer URL");
-    if (census_is_repairing(polled))
+    if (polled->status.repairing)
         member->error = doctor_text_of("it is repairing its database");
     if (polled->has_status) {
         read_chorad_status(member, &polled->status,

@@ -47,7 +47,7 @@ static void on_fetched(struct exchange *x, int err)
 
 int peer_fetch(struct peer_fetch *fetch, struct errmsg *msg)
 {
-    static const struct wire_identity nobody;
+    static const struct wire_identity anonymous;
     struct fetch f = {
         .fetch = fetch, .msg = msg, .end = {.due = on_fetch_over}};
     struct url parsed;
@@ -65,7 +65,7 @@ int peer_fetch(struct peer_fetch *fetch, struct errmsg *msg)
     net_init(&f.net, &loop);
     if (fetch->tls != NULL)
         f.net.tls = net_tls_new(fetch->tls);
-    conn_pool_init(&f.pool, &f.net, &nobody, &f.urls, fetch->timeout_ms,
+    conn_pool_init(&f.pool, &f.net, &anonymous, &f.urls, fetch->timeout_ms,
                    fetch->timeout_ms);
     f.x = (struct exchange){
         .method = "GET",

@@ -246,7 +246,7 @@ static void widen_window(struct budget_reservation *reservation)
 
     /* Until now it was we who kept the client waiting. */
     stream_touch(s);
-    /* A window stays as large as it once was. A long_lived stream goes on behind
+    /* A window stays as large as it once was. A long-lived stream goes on behind
      * this message, where nobody may be reading: it gets through by the
      * ordinary window. Never shrink a window: it is 64 KiB until the client has
      * acknowledged our SETTINGS, and shrinking it twice stalls the stream. */
