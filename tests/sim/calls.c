@@ -1,6 +1,7 @@
 /* The system calls of the members' code, on the simulated disks. */
 #include "chorad/base/check.h"
 #include "disk.h"
+#include "rules.h"
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
@@ -74,6 +75,26 @@ static int fail(int errnum)
     return -1;
 }
 
+static const struct disk_faults *faults_of(const struct file *file)
+{
+    return disk_faults_at(file->slot, file->volume);
+}
+
+static bool no_space(const struct disk_faults *faults, bool grows)
+{
+    if (!faults->full || !grows)
+        return false;
+    sim.life->io_failed = true;
+    errno = ENOSPC;
+    return true;
+}
+
+static bool no_space_for_name(const char *path)
+{
+    return no_space(
+        disk_faults_at((unsigned)(path[5] - '0'), disk_volume_of(path)), true);
+}
+
 /* ---- opening ------------------------------------------------------------ */
 
 static int open_path(const char *path, int flags)
@@ -88,6 +109,8 @@ static int open_path(const char *path, int flags)
         return fail(EEXIST);
     if (file != NULL && (flags & O_DIRECTORY) && !file->is_dir)
         return fail(ENOTDIR);
+    if (file == NULL && no_space_for_name(path))
+        return -1;
     if (file == NULL)
         file = disk_make(path, false);
     else if (flags & O_TRUNC)
@@ -229,9 +252,9 @@ SIM_WRAP(ssize_t, pread, int fd, void *out, size_t len, off_t offset)
     return (ssize_t)n;
 }
 
-static void wait_for_disk(unsigned slot)
+static void wait_for_disk(const struct file *file)
 {
-    const struct disk_faults *faults = disk_faults(slot);
+    const struct disk_faults *faults = faults_of(file);
 
     task_sleep(sim_between(faults->sync_ns / 2, faults->sync_ns * 2));
     while (faults->stall_until > sim.now_ns)
@@ -242,7 +265,7 @@ static void wait_for_disk(unsigned slot)
 static void sync_range(struct file *file, uint64_t offset, size_t len)
 {
     file->refs++;
-    wait_for_disk(file->slot);
+    wait_for_disk(file);
     disk_sync_range(file, offset, len);
     disk_unref(file);
 }
@@ -250,13 +273,15 @@ static void sync_range(struct file *file, uint64_t offset, size_t len)
 static ssize_t write_file(struct handle *h, const void *data, size_t len,
                           uint64_t offset)
 {
-    const struct disk_faults *faults = disk_faults(h->file->slot);
+    const struct disk_faults *faults = faults_of(h->file);
 
     if (sim_chance(faults->fail_write)) {
         sim_say("%u: a write fails", h->file->slot);
         sim.life->io_failed = true;
         return fail(sim_chance(500) ? EIO : ENOSPC);
     }
+    if (no_space(faults, offset + len > h->file->size))
+        return -1;
     if (h->direct && (len % DISK_SECTOR || offset % DISK_SECTOR))
         return fail(EINVAL);
     /* LMDB takes a short write for an I/O error. */
@@ -359,8 +384,8 @@ SIM_WRAP(int, fdatasync, int fd)
 
     /* Another thread may close it meanwhile. */
     file->refs++;
-    wait_for_disk(file->slot);
-    if (sim_chance(disk_faults(file->slot)->fail_sync) && !file->is_dir) {
+    wait_for_disk(file);
+    if (sim_chance(faults_of(file)->fail_sync) && !file->is_dir) {
         sim_say("%u: a sync fails", file->slot);
         sim.life->io_failed = true;
         disk_lose(file);
@@ -368,6 +393,7 @@ SIM_WRAP(int, fdatasync, int fd)
         return fail(EIO);
     }
     disk_sync(file);
+    file->acknowledged |= rules_has_caught_up(sim.life);
     disk_unref(file);
     return 0;
 }
@@ -400,6 +426,8 @@ SIM_WRAP(int, fallocate, int fd, int mode, off_t offset, off_t len)
     struct file *file = handle_of(fd)->file;
 
     CHECK(offset == 0);
+    if (no_space(faults_of(file), file->size < (uint64_t)len))
+        return -1;
     if (mode != FALLOC_FL_KEEP_SIZE && file->size < (uint64_t)len)
         disk_set_size(file, (uint64_t)len);
     return 0;
@@ -420,12 +448,20 @@ SIM_WRAP(int, truncate, const char *path, off_t size)
     return 0;
 }
 
-/* The size of the file system is unknown. */
 SIM_WRAP(int, fstatvfs, int fd, struct statvfs *fs)
 {
-    (void)fd;
-    *fs = (struct statvfs){0};
+    const struct disk_faults *faults = faults_of(handle_of(fd)->file);
+
+    *fs = (struct statvfs){.f_frsize = DISK_PAGE, .f_blocks = 1 << 28};
+    fs->f_bavail = faults->full ? 0 : faults->low_space ? 1 : fs->f_blocks;
     return 0;
+}
+
+SIM_WRAP(int, lchown, const char *path, uid_t user, gid_t group)
+{
+    (void)user;
+    (void)group;
+    return disk_find(path) != NULL ? 0 : fail(ENOENT);
 }
 
 SIM_WRAP(int, fstatfs, int fd, struct statfs *fs)
@@ -480,7 +516,7 @@ SIM_WRAP(int, fcntl, int fd, int command, ...)
     va_start(args, command);
     flags = va_arg(args, int);
     va_end(args);
-    if ((flags & O_DIRECT) && !disk_faults(h->file->slot)->direct)
+    if ((flags & O_DIRECT) && !faults_of(h->file)->direct)
         return fail(EINVAL);
     h->direct = flags & O_DIRECT;
     return 0;
@@ -539,6 +575,8 @@ SIM_WRAP(int, mkdir, const char *path, mode_t mode)
     /* What lies above the members' directories is always there. */
     if (strlen(path) <= strlen("/sim/0") || disk_find(path) != NULL)
         return fail(EEXIST);
+    if (no_space_for_name(path))
+        return -1;
     disk_make(path, true);
     return 0;
 }
@@ -564,8 +602,10 @@ SIM_WRAP(int, renameat, int from_dir, const char *from, int to_dir,
 
 SIM_WRAP(int, unlink, const char *path)
 {
-    int errnum = disk_unlink(path);
+    int errnum;
 
+    rules_unlinks(path);
+    errnum = disk_unlink(path);
     return errnum ? fail(errnum) : 0;
 }
 

@@ -10,6 +10,8 @@
 #include <unistd.h>
 
 struct sim sim;
+/* `stdout` is redirected while a command of chorad runs. */
+static FILE *output;
 
 /* ---- events ------------------------------------------------------------- */
 
@@ -82,7 +84,7 @@ void sim_at(uint64_t delay_ns, struct life *life, void (*run)(void *arg),
 
 bool sim_step(void)
 {
-    if (event_count == 0 || sim.over)
+    if (event_count == 0)
         return false;
     struct event e = pop();
     CHECK(e.due_ns >= sim.now_ns);
@@ -101,6 +103,8 @@ bool sim_step(void)
     sim.life = e.life;
     e.run(e.arg);
     sim.life = NULL;
+    if (sim.over)
+        longjmp(sim.end, 1);
     return true;
 }
 
@@ -125,6 +129,7 @@ bool sim_chance(unsigned permille)
 
 void sim_init(uint64_t seed, bool verbose)
 {
+    output = stdout;
     sim = (struct sim){
         .seed = seed,
         .now_ns = 1000 * SIM_S,
@@ -141,9 +146,11 @@ void sim_note(uint64_t value)
 
 static void print_line(const char *prefix, const char *fmt, va_list args)
 {
-    printf("%10.6f %s", (double)(sim.now_ns - 1000 * SIM_S) * 1e-9, prefix);
-    vprintf(fmt, args);
-    printf("\n");
+    (void)fprintf(output, "%10.6f %s",
+                  (double)(sim.now_ns - 1000 * SIM_S) * 1e-9, prefix);
+    (void)vfprintf(output, fmt, args);
+    (void)fputc('\n', output);
+    (void)fflush(output);
 }
 
 void sim_say(const char *fmt, ...)
@@ -155,7 +162,6 @@ void sim_say(const char *fmt, ...)
     va_start(args, fmt);
     print_line("", fmt, args);
     va_end(args);
-    fflush(stdout);
 }
 
 void sim_fail(const char *fmt, ...)
@@ -165,6 +171,14 @@ void sim_fail(const char *fmt, ...)
     va_start(args, fmt);
     print_line("FAULT: ", fmt, args);
     va_end(args);
-    fflush(stdout);
     _exit(SIM_FAILED);
+}
+
+void sim_unavoidable(const char *why)
+{
+    sim_say("the run ends with an unavoidable loss: %s", why);
+    sim.over = true;
+    if (task_current() != NULL)
+        task_park();
+    longjmp(sim.end, 1);
 }

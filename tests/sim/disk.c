@@ -2,7 +2,7 @@
  * those that weren't synced. */
 #include "disk.h"
 #include "chorad/base/check.h"
-#include "keys.h"
+#include "volume.h"
 #include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,7 +22,7 @@ static size_t name_cap;
 /* What was done to names and isn't durable, oldest first. */
 struct undo {
     enum { UNDO_MAKE, UNDO_UNLINK, UNDO_RENAME } kind;
-    unsigned slot;
+    unsigned journal;
     char *path; /* the new one, for UNDO_RENAME */
     char *from;
     struct file *file; /* what stood there before */
@@ -47,6 +47,38 @@ bool disk_is_path(const char *path)
 static unsigned slot_of(const char *path)
 {
     return (unsigned)(path[5] - '0');
+}
+
+unsigned disk_volume_of(const char *path)
+{
+    return path[6] == '/' && path[7] == DISK_WAL_VOLUME ? VOLUME_WAL
+                                                        : VOLUME_DATA;
+}
+
+/* Each volume has a journal of its own. */
+static unsigned journal_of(unsigned slot, unsigned volume)
+{
+    return 2 * slot + (volume == VOLUME_WAL);
+}
+
+static unsigned journal_at(const char *path)
+{
+    return journal_of(slot_of(path), disk_volume_of(path));
+}
+
+const struct disk_faults *disk_faults_at(unsigned slot, unsigned volume)
+{
+    static const struct disk_faults none = {.sync_ns = 2 * SIM_MS,
+                                            .direct = true};
+
+    return faults[slot].spared & volume ? &none : &faults[slot];
+}
+
+bool disk_is_segment(const char *path)
+{
+    size_t len = strlen(path);
+
+    return len > 4 && strcmp(path + len - 4, ".wal") == 0;
 }
 
 /* ---- files -------------------------------------------------------------- */
@@ -83,6 +115,12 @@ int disk_mirror(struct file *file)
     for (size_t i = 0; i < file->page_count; i++)
         mirror_page(file, i);
     return file->mirror;
+}
+
+void disk_note_damage(struct file *file, uint64_t offset)
+{
+    mirror_page(file, (size_t)(offset / DISK_PAGE));
+    file->damaged = true;
 }
 
 static void grow(struct file *file, uint64_t size)
@@ -150,6 +188,15 @@ static bool all_zero(const uint8_t *p, size_t len)
     return len == 0 || (p[0] == 0 && memcmp(p, p + 1, len - 1) == 0);
 }
 
+static size_t without_zeros(const uint8_t *p, size_t len)
+{
+    while (len >= 64 && all_zero(p + len - 64, 64))
+        len -= 64;
+    while (len > 0 && p[len - 1] == 0)
+        len--;
+    return len;
+}
+
 /* A page of its own for what is about to be written. */
 static uint8_t *dirty_page(struct file *file, size_t i)
 {
@@ -176,7 +223,11 @@ void disk_write_at(struct file *file, const void *data, size_t len,
         size_t page = (size_t)(offset / DISK_PAGE);
         size_t in = (size_t)(offset % DISK_PAGE);
         size_t n = DISK_PAGE - in < len ? DISK_PAGE - in : len;
-        if (file->pages[page] != NULL || !all_zero(at, n))
+        size_t used = file->mirror == 0 ? without_zeros(at, n) : n;
+
+        if (used > 0 && file->end < offset + used)
+            file->end = offset + used;
+        if (file->pages[page] != NULL || used > 0)
             memcpy(dirty_page(file, page) + in, at, n);
         at += n;
         offset += n;
@@ -197,12 +248,12 @@ void disk_set_size(struct file *file, uint64_t size)
     mirror_size(file);
 }
 
-static void forget_undos(unsigned slot)
+static void forget_undos(unsigned journal)
 {
     size_t kept = 0;
 
     for (size_t i = 0; i < undo_count; i++) {
-        if (undos[i].slot != slot) {
+        if (undos[i].journal != journal) {
             undos[kept++] = undos[i];
             continue;
         }
@@ -233,12 +284,16 @@ void disk_sync_range(struct file *file, uint64_t offset, size_t len)
 void disk_sync(struct file *file)
 {
     if (file->is_dir) {
-        forget_undos(file->slot);
+        forget_undos(journal_of(file->slot, file->volume));
         return;
     }
     for (size_t i = 0; i < file->page_count; i++)
         sync_page(file, i);
     file->stable_size = file->size;
+    if (file->end > file->end_at_last_sync) {
+        file->end_before_last_sync = file->end_at_last_sync;
+        file->end_at_last_sync = file->end;
+    }
 }
 
 void disk_lose(struct file *file)
@@ -264,6 +319,7 @@ void disk_lose(struct file *file)
     }
     if (sizes_differ && sim_chance(500))
         disk_set_size(file, file->stable_size);
+    file->end = file->end_at_last_sync;
     disk_sync(file);
 }
 
@@ -341,17 +397,25 @@ static void note_undo(struct undo undo)
     undos[undo_count++] = undo;
 }
 
-struct file *disk_make(const char *path, bool is_dir)
+static struct file *new_file(const char *path, bool is_dir)
 {
     static uint64_t inodes;
     struct file *file = mem_zalloc(sizeof(*file));
 
     file->inode = ++inodes;
     file->slot = slot_of(path);
+    file->volume = disk_volume_of(path);
     file->is_dir = is_dir;
     add_name(mem_strdup(path), file);
-    note_undo(
-        (struct undo){UNDO_MAKE, file->slot, mem_strdup(path), NULL, NULL});
+    return file;
+}
+
+struct file *disk_make(const char *path, bool is_dir)
+{
+    struct file *file = new_file(path, is_dir);
+
+    note_undo((struct undo){UNDO_MAKE, journal_at(path), mem_strdup(path), NULL,
+                            NULL});
     return file;
 }
 
@@ -393,7 +457,7 @@ int disk_rename(const char *from, const char *to)
     file->refs--;
     if (file->is_dir)
         move_below(from, to);
-    note_undo((struct undo){UNDO_RENAME, file->slot, mem_strdup(to),
+    note_undo((struct undo){UNDO_RENAME, journal_at(to), mem_strdup(to),
                             mem_strdup(from), before});
     return 0;
 }
@@ -404,8 +468,8 @@ int disk_unlink(const char *path)
 
     if (file == NULL)
         return ENOENT;
-    note_undo(
-        (struct undo){UNDO_UNLINK, file->slot, mem_strdup(path), NULL, file});
+    note_undo((struct undo){UNDO_UNLINK, journal_at(path), mem_strdup(path),
+                            NULL, file});
     return 0;
 }
 
@@ -457,130 +521,85 @@ static void undo_one(const struct undo *u)
     }
 }
 
-static void lose_names(unsigned slot)
+static void lose_names(unsigned journal)
 {
     size_t count = 0;
     size_t keep;
 
     for (size_t i = 0; i < undo_count; i++)
-        count += undos[i].slot == slot;
+        count += undos[i].journal == journal;
     keep = (size_t)sim_between(0, count);
     for (size_t i = undo_count; i-- > 0 && count > keep;) {
-        if (undos[i].slot != slot)
+        if (undos[i].journal != journal)
             continue;
         undo_one(&undos[i]);
         count--;
     }
-    forget_undos(slot);
+    forget_undos(journal);
 }
 
 void disk_crash(unsigned slot)
 {
-    lose_names(slot);
+    lose_names(journal_of(slot, VOLUME_DATA));
+    lose_names(journal_of(slot, VOLUME_WAL));
     for (size_t i = 0; i < name_count; i++)
         if (names[i].file->slot == slot && !names[i].file->is_dir)
             disk_lose(names[i].file);
 }
 
-void disk_wipe(unsigned slot)
+/* ---- whole trees -------------------------------------------------------- */
+
+/* Returns the paths of a directory and of all below it, ended by NULL. */
+static char **list_tree(const char *root)
 {
-    forget_undos(slot);
-    for (size_t i = name_count; i-- > 0;) {
-        if (names[i].file->slot != slot)
-            continue;
-        char *path = mem_strdup(names[i].path);
-        disk_unref(take_name(path));
+    char **paths = mem_zalloc((name_count + 1) * sizeof(*paths));
+    size_t n = 0;
+
+    for (size_t i = 0; i < name_count; i++)
+        if (strcmp(names[i].path, root) == 0 || is_below(names[i].path, root))
+            paths[n++] = mem_strdup(names[i].path);
+    return paths;
+}
+
+void disk_remove_tree(const char *path)
+{
+    char **paths = list_tree(path);
+
+    if (paths[0] != NULL)
+        forget_undos(journal_at(path));
+    for (char **p = paths; *p != NULL; p++) {
+        disk_unref(take_name(*p));
+        free(*p);
+    }
+    free(paths);
+}
+
+static void copy_file(const struct file *from, const char *path)
+{
+    struct file *to = new_file(path, from->is_dir);
+
+    if (from->is_dir)
+        return;
+    disk_set_size(to, from->size);
+    for (size_t i = 0; i < to->page_count; i++)
+        if (from->pages[i] != NULL)
+            memcpy(dirty_page(to, i), from->pages[i], DISK_PAGE);
+    to->damaged = from->damaged;
+    to->acknowledged = from->acknowledged;
+    disk_sync(to);
+}
+
+void disk_copy_tree(const char *from, const char *to)
+{
+    char **paths = list_tree(from);
+
+    disk_remove_tree(to);
+    for (char **p = paths; *p != NULL; p++) {
+        char *path = mem_printf("%s%s", to, *p + strlen(from));
+
+        copy_file(disk_find(*p), path);
         free(path);
+        free(*p);
     }
-}
-
-static bool is_log(const struct name *name, unsigned slot)
-{
-    size_t len = strlen(name->path);
-
-    return name->file->slot == slot && len > 4 &&
-           strcmp(name->path + len - 4, ".wal") == 0;
-}
-
-/* Behind the last byte that isn't zero. */
-static uint64_t end_of_data(const struct file *file)
-{
-    for (size_t i = file->page_count; i-- > 0;)
-        for (size_t at = DISK_PAGE; file->stable[i] != NULL && at-- > 0;)
-            if (file->stable[i][at] != 0)
-                return i * DISK_PAGE + at + 1;
-    return 0;
-}
-
-/* Anywhere, or close to the end. */
-static bool flip_in(struct file *file)
-{
-    uint64_t end = end_of_data(file);
-    uint64_t from = sim_chance(500) && end > 300 ? end - 300 : 0;
-
-    for (unsigned tries = 0; tries < 20 && end > 0; tries++) {
-        uint64_t at = sim_between(from, end - 1);
-        uint8_t *page = file->stable[at / DISK_PAGE];
-        if (page == NULL || page[at % DISK_PAGE] == 0)
-            continue;
-        page[at % DISK_PAGE] ^= (uint8_t)(1U << sim_below(8));
-        return true;
-    }
-    return false;
-}
-
-bool disk_flip(unsigned slot)
-{
-    size_t logs = 0;
-
-    for (size_t i = 0; i < name_count; i++)
-        logs += is_log(&names[i], slot);
-    if (logs == 0)
-        return false;
-    size_t n = (size_t)sim_below(logs);
-    for (size_t i = 0; i < name_count; i++)
-        if (is_log(&names[i], slot) && n-- == 0)
-            return flip_in(names[i].file);
-    return false;
-}
-
-/* Returns the offset of a client's key in the page, or of any byte that is not zero. */
-static size_t pick_byte(const uint8_t *page, bool any)
-{
-    size_t at = (size_t)sim_below(DISK_PAGE);
-    const uint8_t *key;
-
-    if (any)
-        return page[at] != 0 ? at : DISK_PAGE;
-    key = memmem(page + at, DISK_PAGE - at, KEYS_PREFIX, strlen(KEYS_PREFIX));
-    return key != NULL ? (size_t)(key - page) : DISK_PAGE;
-}
-
-bool disk_flip_store(const char *path, bool any_page)
-{
-    struct file *file = disk_find(path);
-
-    for (unsigned tries = 0; file != NULL && file->size > 0 && tries < 200;
-         tries++) {
-        size_t i = (size_t)sim_below(file->page_count);
-        uint8_t *page = file->stable[i];
-        size_t at = page != NULL && page == file->pages[i]
-                        ? pick_byte(page, any_page)
-                        : DISK_PAGE;
-
-        if (at == DISK_PAGE)
-            continue;
-        page[at] ^= (uint8_t)(1U << sim_below(8));
-        mirror_page(file, i);
-        file->flipped = true;
-        return true;
-    }
-    return false;
-}
-
-bool disk_is_flipped(const char *path)
-{
-    const struct file *file = disk_find(path);
-
-    return file != NULL && file->flipped;
+    free(paths);
 }

@@ -1,5 +1,5 @@
-/* The simulated disks: what the system calls in calls.c work on. Each member
- * has one, under "/sim/<slot>/".
+/* The simulated disks: what the system calls in calls.c work on. A machine has
+ * a data volume under "/sim/<slot>/", and a WAL volume under "/sim/<slot>/w".
  *
  * Data: a page that was written since the last sync has two contents, and after
  * a crash each of its sectors has one of them. Names: what was done in the
@@ -11,10 +11,12 @@
 #include "sim.h"
 
 #define DISK_PAGE ((size_t)4096)
+#define DISK_WAL_VOLUME 'w'
 #define DISK_SECTOR ((size_t)512)
 
 struct file {
     unsigned slot;
+    unsigned volume; /* enum volume */
     bool is_dir;
     unsigned refs; /* names and descriptors */
     uint64_t size;
@@ -27,7 +29,14 @@ struct file {
     uint64_t inode;
     unsigned links;
     int mirror; /* a real file with the same contents, for mmap; 0: none */
-    bool flipped;
+    bool damaged;
+    bool
+        acknowledged; /* a WAL segment, synced by a member that had caught up */
+    /* The end of the bytes that are not zero: now, at the last sync that moved it, and
+     * at the one before. */
+    uint64_t end;
+    uint64_t end_at_last_sync;
+    uint64_t end_before_last_sync;
 };
 
 /* Where the path begins with "/sim/". */
@@ -57,5 +66,26 @@ int disk_mirror(struct file *file);
 /* A sync that failed: what was unsynced is as after a crash. */
 void disk_lose(struct file *file);
 void disk_unref(struct file *file);
+
+/* Both are durable at once. The copy replaces `to`, and has the unsynced data too. */
+void disk_remove_tree(const char *path);
+void disk_copy_tree(const char *from, const char *to);
+
+/* Returns the faults that apply to one volume. */
+const struct disk_faults *disk_faults_at(unsigned slot, unsigned volume);
+unsigned disk_volume_of(const char *path);
+bool disk_is_segment(const char *path);
+/* Call it after changing a synced page. */
+void disk_note_damage(struct file *file, uint64_t offset);
+
+/* ---- disk_damage.c: each returns false if it found nothing to damage ---- */
+
+bool disk_flip_wal(const char *dir);
+bool disk_zero_wal(const char *dir);
+bool disk_cut_wal(const char *dir);
+/* Flips a bit of any page, or only of a record, which has a checksum. */
+bool disk_flip_store(const char *path, bool any_page);
+/* Returns whether this file, or a segment in this directory, was damaged. */
+bool disk_is_damaged(const char *path);
 
 #endif

@@ -9,9 +9,11 @@
 #include "net.h"
 #include "node/internal.h"
 #include "part.h"
+#include "promises.h"
 #include "refound.h"
 #include "rejoin.h"
 #include "rules.h"
+#include "volume.h"
 #include "watcher.h"
 #include <stdio.h>
 #include <stdlib.h>
@@ -21,7 +23,6 @@ struct member_settings member_settings;
 
 static struct member members[SIM_SLOTS];
 static char names[SIM_SLOTS][8];
-static char dirs[SIM_SLOTS][16];
 static char urls[SIM_SLOTS][32];
 static const char *url_lists[SIM_SLOTS][2];
 static unsigned lives;
@@ -36,13 +37,26 @@ const char *const *member_urls(unsigned slot)
     return url_lists[slot];
 }
 
+const char *member_name(unsigned slot)
+{
+    return names[slot];
+}
+
+unsigned member_slot_at(const char *url)
+{
+    unsigned slot = 0;
+
+    while (slot < SIM_SLOTS && strcmp(urls[slot], url) != 0)
+        slot++;
+    return slot;
+}
+
 /* ---- the first start ---------------------------------------------------- */
 
 static void init_slot(unsigned slot)
 {
     members[slot].slot = slot;
     snprintf(names[slot], sizeof(names[slot]), "n%u", slot);
-    snprintf(dirs[slot], sizeof(dirs[slot]), "/sim/%u/d", slot);
     snprintf(urls[slot], sizeof(urls[slot]), "http://10.0.0.%u:2380", slot);
     url_lists[slot][0] = urls[slot];
 }
@@ -98,7 +112,7 @@ static void end_life(struct life *life)
         m->life = NULL;
 }
 
-static void come_back(struct member *m, uint64_t delay_ns)
+void member_restart_after(struct member *m, uint64_t delay_ns)
 {
     m->restarts_at = sim.now_ns + delay_ns;
 }
@@ -131,39 +145,18 @@ void member_crash(struct member *m, bool power)
         close_connections(m);
 }
 
-void member_empty(struct member *m)
-{
-    char path[32];
-
-    (void)snprintf(path, sizeof(path), "/sim/%u/lost%u", m->slot, lives);
-    CHECK(disk_rename(dirs[m->slot], path) == 0);
-    disk_sync(disk_find(path));
-    rules_forget(m->slot);
-    m->emptied = true;
-    sim_say("%u loses its disk", m->slot);
-}
-
-static const char *store_path(const struct member *m)
+const char *member_store_path(const struct member *m)
 {
     static char path[48];
 
-    (void)snprintf(path, sizeof(path), "%s/member/kv/data.mdb", dirs[m->slot]);
+    (void)snprintf(path, sizeof(path), "%s/member/kv/data.mdb",
+                   volume_data_dir(m->slot));
     return path;
-}
-
-/* LMDB trusts the pages of an open file, so only a record may be damaged then. */
-void member_damage(struct member *m)
-{
-    if (!disk_flip_store(store_path(m), m->life == NULL && sim_chance(700)))
-        return;
-    sim_say("%u: a bit of the store flips", m->slot);
-    if (m->life != NULL)
-        m->life->store_damaged = true;
 }
 
 bool member_is_damaged(const struct member *m)
 {
-    return disk_is_flipped(store_path(m));
+    return disk_is_damaged(member_store_path(m));
 }
 
 /* The process ends as main would end it. */
@@ -174,7 +167,8 @@ static void die(void *arg)
     if (life->dead)
         return;
     member_crash(&members[life->slot], sim_chance(300));
-    come_back(&members[life->slot], sim_between(SIM_S / 10, 2 * SIM_S));
+    member_restart_after(&members[life->slot],
+                         sim_between(SIM_S / 10, 2 * SIM_S));
 }
 
 static void on_fatal(void *arg, const char *why)
@@ -182,9 +176,8 @@ static void on_fatal(void *arg, const char *why)
     struct life *life = arg;
 
     sim_say("%u gives up: %s", life->slot, why);
-    SIM_RULE(life->io_failed || members[life->slot].flipped ||
-                 life->store_damaged,
-             "%u gives up: %s", life->slot, why);
+    SIM_RULE(life->io_failed || life->harmed, "%u gives up: %s", life->slot,
+             why);
     sim_at(SIM_US, NULL, die, life);
 }
 
@@ -192,10 +185,12 @@ static void on_removed(void *arg)
 {
     struct life *life = arg;
 
-    SIM_RULE(!member_settings.auto_rejoin || members[life->slot].emptied,
+    SIM_RULE(!member_settings.auto_rejoin || members[life->slot].was_harmed ||
+                 members[life->slot].removed,
              "%u was removed although it has its data", life->slot);
-    /* An emptied member that has reached no peer tries again after a restart. */
-    members[life->slot].removed = !member_settings.auto_rejoin;
+    /* With --auto-rejoin, a member that has reached no peer tries again. */
+    members[life->slot].removed |=
+        !member_settings.auto_rejoin && !rules_have_ended();
     sim_say("%u was removed", life->slot);
     sim_at(SIM_US, NULL, die, life);
 }
@@ -235,7 +230,7 @@ static void on_restart(void *arg, bool orderly)
  * mistake while it runs. */
 static int fetch_from_peer(struct peer_fetch *fetch, struct errmsg *msg)
 {
-    if (!member_settings.auto_rejoin || sim.life->starts_alone)
+    if (sim.life->starts_alone)
         return err_set(msg, ERR_IO, "no response");
     return net_fetch(fetch);
 }
@@ -255,7 +250,10 @@ static struct node_config settings(struct life *life)
     CHECK(auth_tokens_open("", 0, &tokens, &msg) == 0);
     return (struct node_config){
         .name = names[life->slot],
-        .data_dir = dirs[life->slot],
+        .data_dir = volume_data_dir(life->slot),
+        .wal_dir =
+            member_settings.wal_volume ? volume_wal_dir(life->slot) : NULL,
+        .force_new_cluster = members[life->slot].forces,
         .peer_urls = url_lists[life->slot],
         .client_urls = url_lists[life->slot],
         .start = on_start,
@@ -296,16 +294,15 @@ static void start_failed(struct life *life, const struct errmsg *msg)
     struct member *m = &members[life->slot];
 
     sim_say("%u doesn't start: %s", m->slot, msg->text);
-    SIM_RULE(!m->repaired || life->io_failed,
+    SIM_RULE(!m->repaired || life->io_failed ||
+                 disk_is_damaged(volume_wal_dir(m->slot)),
              "%u does not start after its repair: %s", m->slot, msg->text);
     if (life->restarts)
         return;
-    SIM_RULE(m->flipped || life->store_damaged || life->io_failed,
+    SIM_RULE(life->harmed || life->io_failed || m->removed,
              "%u doesn't start: %s", m->slot, msg->text);
-    m->lost = m->flipped && !member_settings.auto_rejoin;
     end_life(life);
-    if (!m->lost)
-        come_back(m, SIM_S);
+    member_restart_after(m, sim_between(SIM_S, 3 * SIM_S));
 }
 
 /* The node opens in a new life, because the simulated loop serves only one. */
@@ -366,7 +363,9 @@ static void boot(struct life *life)
     m->repaired = false;
     m->id = node->domain.member_id;
     watcher_life_begins(life);
-    rules_booted(life);
+    m->directory = promises_directory(life);
+    if (!rules_have_ended())
+        promises_booted(life);
     sim_say("%u is up: id %" PRIx64 ", applied %" PRIu64 ", last %" PRIu64
             ", revision %" PRId64,
             m->slot, m->id, node->engine.applied,
@@ -392,9 +391,10 @@ void member_start(struct member *m)
     CHECK(m->life == NULL);
     life->slot = m->slot;
     life->number = ++lives;
-    life->starts_alone = !m->restarts_itself &&
-                         (refound_has_emptied(m->slot) || sim_chance(400));
-    life->store_damaged = member_is_damaged(m);
+    life->starts_alone =
+        !m->restarts_itself &&
+        (refound_has_emptied(m->slot) || (!m->forces && sim_chance(400)));
+    life->harmed = m->harmed || member_is_damaged(m);
     m->restarts_itself = false;
     m->life = life;
     m->restarts_at = 0;
@@ -419,8 +419,9 @@ static void on_closed(void *arg)
     sim_say("%u has stopped", life->slot);
     end_life(life);
     close_connections(&members[life->slot]);
-    come_back(&members[life->slot],
-              life->restarts ? SIM_MS : sim_between(SIM_MS, 2 * SIM_S));
+    member_restart_after(&members[life->slot],
+                         life->restarts ? SIM_MS
+                                        : sim_between(SIM_MS, 2 * SIM_S));
 }
 
 static void shut_down(void *arg)
@@ -452,7 +453,7 @@ void member_stop(struct member *m)
 bool member_counts(const struct member *m)
 {
     return (m->id != 0 || m->slot < member_settings.first_members) &&
-           !m->removed && !m->lost;
+           !m->removed;
 }
 
 unsigned member_count(void)
@@ -467,7 +468,8 @@ unsigned member_count(void)
 static bool runs(const struct member *m)
 {
     return m->life != NULL && m->life->up && !m->life->stopping &&
-           m->life->paused_until <= sim.now_ns && !m->emptied;
+           m->life->paused_until <= sim.now_ns &&
+           (!m->harmed || node_has_caught_up(m->life->node));
 }
 
 struct life *member_life(unsigned slot)
@@ -475,15 +477,20 @@ struct life *member_life(unsigned slot)
     return runs(&members[slot]) ? members[slot].life : NULL;
 }
 
+static bool knows(const struct member *m, const struct member *other)
+{
+    return member_life(m->slot) != NULL && other->directory != 0 &&
+           identity_directory(&m->life->node->members.saved_identity,
+                              other->id) == other->directory;
+}
+
 bool member_is_known_to_all(const struct member *m)
 {
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
-        const struct life *life = member_life(i);
+        const struct member *other = member_at(i);
 
-        if (i != m->slot && member_counts(member_at(i)) &&
-            (life == NULL ||
-             identity_directory(&life->node->members.saved_identity, m->id) ==
-                 0))
+        if (other != m && member_counts(other) && !other->harmed &&
+            !(knows(other, m) && knows(m, other)))
             return false;
     }
     return true;

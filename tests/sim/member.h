@@ -10,9 +10,10 @@ struct member {
     struct life *life;    /* NULL: down */
     uint64_t id;          /* 0: none in this slot */
     bool started;         /* has booted once */
-    bool flipped;         /* a bit of its disk was */
-    bool lost;            /* it can't start any more: its disk is damaged */
-    bool emptied;         /* lost its disk, and runs under its old id */
+    bool harmed;          /* its data may be unusable under its id (harm.h) */
+    bool was_harmed;      /* at any time of the run */
+    bool forces;          /* its settings have --force-new-cluster */
+    uint64_t directory;   /* of its last life that opened */
     bool restarts_itself; /* its next life is a restart in place */
     bool removed;
     bool repaired; /* and has not started since */
@@ -35,7 +36,7 @@ struct member_settings {
     bool lease_checkpoint;
     bool strict_reconfig;
     bool auto_rejoin;
-    bool damages; /* stores may be damaged in this run */
+    bool wal_volume; /* --wal-dir */
     uint64_t flush_interval_ns;
     uint64_t scrub_ns; /* these four intervals are 0 for never */
     uint64_t checkpoint_ns;
@@ -51,10 +52,10 @@ void member_start_cluster(void);
 void member_start(struct member *m);
 /* Power failure, or only the process ends. */
 void member_crash(struct member *m, bool power);
-/* Takes the data directory of a member that is down away. */
-void member_empty(struct member *m);
-/* Flips a bit in the store, whether the member runs or not. */
-void member_damage(struct member *m);
+/* Starts the member after this delay if it is down, as a service manager does. */
+void member_restart_after(struct member *m, uint64_t delay_ns);
+/* Valid until the next call. */
+const char *member_store_path(const struct member *m);
 /* Returns whether its store file has a flipped bit, which may be in a free page. */
 bool member_is_damaged(const struct member *m);
 /* In order. */
@@ -70,12 +71,15 @@ struct member *member_newest(void);
 /* Belongs to the cluster as far as we know, and could run. */
 bool member_counts(const struct member *m);
 unsigned member_count(void);
-/* All others run and have saved its directory id, so they notice when it changes. */
+/* It and the sound members run, and have saved each other's directory id. */
 bool member_is_known_to_all(const struct member *m);
 
 /* A slot for a new one; NULL: all are used. */
 struct member *member_free_slot(void);
+const char *member_name(unsigned slot);
 const char *const *member_urls(unsigned slot);
+/* Returns the slot of a peer URL, or SIM_SLOTS. */
+unsigned member_slot_at(const char *url);
 /* The cluster has taken it in: it starts. */
 void member_join(struct member *m, uint64_t id, bool learner,
                  const struct cluster_list *list);

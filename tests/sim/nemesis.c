@@ -1,13 +1,14 @@
-/* Faults by chance, and their bounds: no more disks lose data for good than a
- * quorum can do without, since no rule would hold after that. */
+/* Injects the faults that lose no synced data. harm.c has the others. */
 #include "nemesis.h"
 #include "chorad/base/check.h"
 #include "client.h"
+#include "harm.h"
 #include "member.h"
 #include "net.h"
 #include "node/internal.h"
 #include "rpc.pb-c.h"
 #include "rules.h"
+#include "volume.h"
 #include "watcher.h"
 #include <stdlib.h>
 
@@ -21,7 +22,7 @@ static void restart(void *arg)
 {
     struct member *m = arg;
 
-    if (m->life == NULL && !m->lost && !m->removed)
+    if (m->life == NULL && (!m->removed || !over))
         member_start(m);
 }
 
@@ -30,29 +31,6 @@ static struct member *random_member(void)
     struct member *m = member_at((unsigned)sim_below(SIM_SLOTS));
 
     return member_counts(m) ? m : NULL;
-}
-
-static bool is_healthy(const struct member *m)
-{
-    return member_counts(m) && !m->learner && !m->flipped && !m->emptied &&
-           !member_is_damaged(m);
-}
-
-/* One disk may lose data for good, as long as a quorum has its own. */
-static bool may_flip(const struct member *m)
-{
-    unsigned healthy = 0;
-    unsigned damaged = 0;
-
-    for (unsigned i = 0; i < SIM_SLOTS; i++) {
-        healthy += is_healthy(member_at(i)) && member_at(i) != m;
-        damaged += member_at(i)->flipped || member_at(i)->emptied;
-    }
-    if (member_settings.auto_rejoin &&
-        2 * healthy <= member_settings.first_members)
-        return false;
-    return damaged == 0 && healthy >= 2 && !member_is_damaged(m) &&
-           member_at(m->slot)->started;
 }
 
 static void crash(void)
@@ -65,86 +43,7 @@ static void crash(void)
     if (m == NULL)
         return;
     member_crash(m, sim_chance(600));
-    if (m->life == NULL && sim_chance(nemesis_settings.flip) && may_flip(m) &&
-        disk_flip(m->slot)) {
-        m->flipped = true;
-        sim_say("%u: a bit flips", m->slot);
-    }
-    if (sim_chance(nemesis_settings.empty) && may_flip(m) &&
-        member_is_known_to_all(m))
-        member_empty(m);
     sim_at(sim_between(SIM_MS, 3 * SIM_S), NULL, restart, m);
-}
-
-/* Every other member is a possible source. */
-static bool knows_all(const struct member *m)
-{
-    for (unsigned i = 0; i < SIM_SLOTS; i++)
-        if (member_counts(member_at(i)) &&
-            identity_directory(&m->life->node->members.identity,
-                               member_at(i)->id) == 0)
-            return false;
-    return true;
-}
-
-/* A majority keeps sound stores, so a source that is recent enough will exist. */
-static bool may_damage(const struct member *m)
-{
-    unsigned damaged = 0;
-
-    for (unsigned i = 0; i < SIM_SLOTS; i++)
-        damaged +=
-            member_settings.auto_rejoin
-                ? member_counts(member_at(i)) && !is_healthy(member_at(i))
-                : member_is_damaged(member_at(i));
-    return !over && member_life(m->slot) != NULL &&
-           node_repairs_damage(m->life->node) && knows_all(m) &&
-           2 * (damaged + 1) < member_count();
-}
-
-static void heal(void *arg);
-
-static void cut_link(unsigned a, unsigned b, bool apart)
-{
-    net_cut(a, b, apart);
-    net_cut(b, a, apart);
-}
-
-/* For a while, the damaged member reaches only the member that lags. */
-static void damage_beside(void *arg)
-{
-    const struct member *lagging = arg;
-    struct life *leader = member_leader();
-    struct member *m = leader != NULL ? member_at(leader->slot) : NULL;
-
-    if (m != NULL && m != lagging && may_damage(m)) {
-        for (unsigned i = 0; i < SIM_SLOTS; i++)
-            cut_link(m->slot, i, i != lagging->slot);
-        member_crash(m, false);
-        member_damage(m);
-        sim_at(SIM_MS, NULL, restart, m);
-    }
-    sim_at(2 * SIM_S, NULL, heal, NULL);
-}
-
-static void damage_store(void)
-{
-    struct member *m = random_member();
-
-    if (m == NULL || !may_damage(m))
-        return;
-    if (sim_chance(300)) {
-        sim_say("%u is cut off, to become a stale source", m->slot);
-        for (unsigned i = 0; i < SIM_SLOTS; i++)
-            cut_link(m->slot, i, i != m->slot);
-        sim_at(3 * SIM_S, NULL, damage_beside, m);
-        return;
-    }
-    if (sim_chance(400)) {
-        member_crash(m, sim_chance(500));
-        sim_at(sim_between(SIM_MS, SIM_S), NULL, restart, m);
-    }
-    member_damage(m);
 }
 
 static void crash_now(void *arg)
@@ -205,6 +104,11 @@ static void heal(void *arg)
     (void)arg;
     if (!over)
         net_heal();
+}
+
+void nemesis_heal_after(uint64_t delay_ns)
+{
+    sim_at(delay_ns, NULL, heal, NULL);
 }
 
 static void cut(void)
@@ -273,6 +177,7 @@ static void repair_disk(void *arg)
 
     sim_say("a disk works again");
     faults->fail_sync = faults->fail_write = 0;
+    faults->full = false;
 }
 
 static void bad_disk(void)
@@ -280,7 +185,14 @@ static void bad_disk(void)
     unsigned slot = (unsigned)sim_below(SIM_SLOTS);
     struct disk_faults *faults = disk_faults(slot);
 
-    switch (sim_below(3)) {
+    faults->spared =
+        member_settings.wal_volume ? (unsigned)sim_below(VOLUME_BOTH) : 0;
+    switch (sim_below(4)) {
+    case 3:
+        sim_say("%u: the disk is full", slot);
+        faults->full = true;
+        sim_at(sim_between(SIM_S, 5 * SIM_S), NULL, repair_disk, faults);
+        break;
     case 0:
         faults->stall_until = sim.now_ns + sim_between(SIM_S / 10, 3 * SIM_S);
         sim_say("%u: the disk stalls", slot);
@@ -478,7 +390,7 @@ static void strike_now(void)
         {s->cut, cut},         {s->reset, reset_connections},
         {s->disk, bad_disk},   {s->change, change_members},
         {s->compact, compact}, {s->transfer, transfer},
-        {4, watcher_move},     {s->damage, damage_store},
+        {4, watcher_move},     {s->harm, harm_strike},
     };
     size_t n = sizeof(kinds) / sizeof(kinds[0]);
     unsigned all = 0;
@@ -534,6 +446,8 @@ void nemesis_end(void)
         struct disk_faults *faults = disk_faults(i);
         faults->fail_sync = faults->fail_write = 0;
         faults->stall_until = 0;
+        faults->full = faults->low_space = false;
+        faults->spared = 0;
         if (m->life != NULL)
             m->life->paused_until = 0;
         if (m->life == NULL && member_counts(m) &&

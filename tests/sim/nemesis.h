@@ -16,14 +16,14 @@ struct nemesis_settings {
     unsigned change;
     unsigned compact;
     unsigned transfer;
-    unsigned damage;
-    unsigned flip;   /* permille of the crashes */
-    unsigned empty;  /* per mille of crashes in which the disk is lost */
+    unsigned harm;
     unsigned moment; /* of the moments at which a crash would hurt most */
 };
 extern struct nemesis_settings nemesis_settings;
 
 void nemesis_start(void);
+/* Ends all cuts of the network after this delay. */
+void nemesis_heal_after(uint64_t delay_ns);
 /* Something is under way that a crash may break. */
 void nemesis_moment(const struct life *life);
 /* No more faults; all that was broken is repaired, who is down comes up. */

@@ -6,9 +6,10 @@
 #include "chorad/peer.h"
 #include "chorad/raftpb.h"
 #include "disk.h"
+#include "member.h"
 #include "nemesis.h"
+#include "promises.h"
 #include "refound.h"
-#include "rejoin.h"
 #include "rules.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -22,6 +23,7 @@
 
 struct known {
     uint64_t id;
+    unsigned slot; /* of its registered peer URL; SIM_SLOTS if it is `remote` */
     uint64_t active_since;
     uint64_t last_active;
     bool remote; /* only from what it sent */
@@ -35,6 +37,7 @@ struct peers {
     char identity[IDENTITY_TEXT_MAX];
     bool closed;
     bool notified_removed;
+    struct peers_request *calls; /* all that it has made */
     bool fetches; /* for peer_fetch, which blocks the main thread */
 };
 
@@ -74,12 +77,22 @@ void net_life_ended(const struct life *life)
         up[life->slot] = NULL;
 }
 
+static struct peers *peers_at(unsigned slot)
+{
+    return slot < SIM_SLOTS && up[slot] != NULL && !up[slot]->closed ? up[slot]
+                                                                     : NULL;
+}
+
+/* Of a member and its clone, either one may have the current stream. */
 static struct peers *find_peers(uint64_t id)
 {
+    struct peers *found = NULL;
+
     for (unsigned i = 0; i < SIM_SLOTS; i++)
-        if (up[i] != NULL && up[i]->config.member_id == id && !up[i]->closed)
-            return up[i];
-    return NULL;
+        if (peers_at(i) != NULL && up[i]->config.member_id == id &&
+            (found == NULL || sim.now_ns / SIM_S % 2 == 0))
+            found = up[i];
+    return found;
 }
 
 struct life *net_life(uint64_t member_id)
@@ -95,6 +108,21 @@ static struct known *find_known(struct peers *peers, uint64_t id)
         if (peers->known[i].id == id)
             return &peers->known[i];
     return NULL;
+}
+
+/* Returns the process at the URL that `peers` has for this member, whatever its id. */
+static struct peers *find_at_url_of(struct peers *peers, uint64_t id)
+{
+    const struct known *known = find_known(peers, id);
+
+    return known != NULL ? peers_at(known->slot) : NULL;
+}
+
+/* A stream needs only one of the two to reach the other at its URL. */
+static bool can_connect(struct peers *a, struct peers *b)
+{
+    return find_at_url_of(a, b->config.member_id) == b ||
+           find_at_url_of(b, a->config.member_id) == a;
 }
 
 /* Where connections are refused both ways nothing gets through either. */
@@ -137,7 +165,7 @@ static void learn(struct peers *peers, uint64_t id)
         return;
     CHECK(peers->known_count < PEERS_MAX);
     peers->known[peers->known_count++] =
-        (struct known){.id = id, .remote = true};
+        (struct known){.id = id, .slot = SIM_SLOTS, .remote = true};
 }
 
 /* ---- messages ----------------------------------------------------------- */
@@ -159,7 +187,8 @@ static struct peers_request *snapshot_request(struct peers *to,
 /* All members keep to the rules. */
 static void must_be_taken(const struct raft_message *m, const char *why)
 {
-    if (why != NULL)
+    if (why != NULL && !rules_have_ended() &&
+        !(sim.life->up && promises_were_forgotten(sim.life)))
         sim_fail("a %s was refused: %s", raft_message_type_name(m->type), why);
 }
 
@@ -254,6 +283,7 @@ static void post(struct peers *from, struct peers *to, struct shared *bytes)
 struct report {
     struct peers *peers;
     uint64_t id;
+    bool verified; /* of a removal */
 };
 
 static struct report *new_report(struct peers *peers, uint64_t id)
@@ -276,13 +306,16 @@ static void tell_unreachable(void *arg)
 
 static void tell_removed(void *arg)
 {
-    struct peers *peers = arg;
+    struct report *report = arg;
+    struct peers *peers = report->peers;
 
-    if (peers->closed)
-        return;
-    peers->config.removed(peers->config.arg);
-    if (peers->config.removal_verified != NULL)
-        peers->config.removal_verified(peers->config.arg);
+    if (!peers->closed) {
+        peers->config.removed(peers->config.arg);
+        peers->life->told_removed = peers->life->up;
+        if (report->verified && peers->config.removal_verified != NULL)
+            peers->config.removal_verified(peers->config.arg);
+    }
+    free(report);
 }
 
 struct look {
@@ -327,14 +360,42 @@ void net_reset(unsigned slot, uint64_t id, unsigned other, uint64_t other_id)
     notice_reset(other, slot, id);
 }
 
-/* Who was removed for good hears of it from those who know. */
-static void check_removed(struct peers *from, const struct peers *to)
+struct dial {
+    struct peers *from;
+    struct peers *to;
+};
+
+/* A removed member learns of it when it dials a peer of its own history. */
+static void on_dialed(void *arg)
 {
-    if (from->notified_removed ||
+    struct dial dial = *(struct dial *)arg;
+    const struct peers_config *config = &dial.to->config;
+    struct report *report;
+
+    free(arg);
+    if (!listens(dial.to->life) || dial.to->closed ||
+        !admits(dial.to, dial.from) ||
+        !config->is_removed(config->arg, dial.from->config.member_id) ||
+        dial.from->notified_removed)
+        return;
+    dial.from->notified_removed = true;
+    report = new_report(dial.from, config->member_id);
+    report->verified = config->is_related != NULL &&
+                       config->is_related(config->arg, dial.from->identity);
+    sim_at(delay_of(dial.to, dial.from), dial.from->life, tell_removed, report);
+}
+
+static void dial_if_removed(struct peers *from, struct peers *to)
+{
+    struct dial *dial;
+
+    if (from->notified_removed || !reachable(from, to) ||
+        !reachable(to, from) ||
         !to->config.is_removed(to->config.arg, from->config.member_id))
         return;
-    from->notified_removed = true;
-    sim_at(2 * net_faults.delay_ns + SIM_MS, from->life, tell_removed, from);
+    dial = mem_alloc(sizeof(*dial));
+    *dial = (struct dial){from, to};
+    sim_at(delay_of(from, to), to->life, on_dialed, dial);
 }
 
 static void send_one(struct peers *peers, const struct raft_message *m)
@@ -344,13 +405,12 @@ static void send_one(struct peers *peers, const struct raft_message *m)
     rules_sent(peers->life, m);
     if (find_known(peers, m->to) == NULL)
         return;
-    if (!reachable(peers, to)) {
+    if (!reachable(peers, to) || !can_connect(peers, to)) {
         if (sim_chance(100))
             sim_at(SIM_MS, peers->life, tell_unreachable,
                    new_report(peers, m->to));
         return;
     }
-    check_removed(peers, to);
     if (sim_chance(net_faults.lose))
         return;
     struct shared *bytes = pack(m);
@@ -473,7 +533,8 @@ static void hand_over(struct sending *s, bool ok)
     a->to_id = s->message.to;
     a->from = s->from;
     a->from_life = s->from->life;
-    if (!ok || !reachable(s->from, to) || sim_chance(net_faults.lose)) {
+    if (!ok || to != find_at_url_of(s->from, s->message.to) ||
+        !reachable(s->from, to) || sim_chance(net_faults.lose)) {
         sim_at(SIM_MS, a->from_life, tell_failed, a);
         buf_close(&s->image);
         return;
@@ -544,14 +605,18 @@ struct peers *peers_open(const struct peers_config *config)
 }
 
 struct closing {
+    struct peers *peers;
     void (*closed)(void *arg);
     void *arg;
 };
+
+static void end_calls(struct peers *peers);
 
 static void tell_closed(void *arg)
 {
     struct closing *closing = arg;
 
+    end_calls(closing->peers);
     closing->closed(closing->arg);
     free(closing);
 }
@@ -560,7 +625,7 @@ void peers_close(struct peers *peers, void (*closed)(void *arg), void *arg)
 {
     struct closing *closing = mem_alloc(sizeof(*closing));
 
-    *closing = (struct closing){closed, arg};
+    *closing = (struct closing){peers, closed, arg};
     peers->closed = true;
     sim_at(SIM_MS, peers->life, tell_closed, closing);
 }
@@ -578,8 +643,8 @@ void peers_add_secure_connection(struct peers *peers, int fd)
 
 void peers_add(struct peers *peers, uint64_t id, const char *const *urls)
 {
-    (void)urls;
     learn(peers, id);
+    find_known(peers, id)->slot = member_slot_at(urls[0]);
     find_known(peers, id)->remote = false;
 }
 
@@ -599,8 +664,10 @@ static void look(void *arg)
     for (size_t i = 0; i < peers->known_count; i++) {
         struct known *known = &peers->known[i];
         struct peers *to = find_peers(known->id);
+
+        dial_if_removed(peers, peers_at(known->slot));
         if (known->remote || !reachable(peers, to) || !reachable(to, peers) ||
-            to->life->repairing)
+            !can_connect(peers, to) || to->life->repairing)
             known->active_since = 0;
         else if (known->active_since == 0)
             known->active_since = sim.now_ns;
@@ -647,6 +714,7 @@ struct peers_request {
     unsigned status;
     struct buf answer;
     int err;
+    struct peers_request *next_call;
 };
 
 static struct peers_request *snapshot_request(struct peers *to,
@@ -676,6 +744,16 @@ static void finish_call(struct peers_request *r, int err)
     r->call = NULL;
     call->inner = NULL;
     call->done(call, err, r->status, bytes_of(r->answer.data, r->answer.len));
+}
+
+static void end_calls(struct peers *peers)
+{
+    while (peers->calls != NULL) {
+        struct peers_request *r = peers->calls;
+
+        peers->calls = r->next_call;
+        finish_call(r, ERR_STOPPED);
+    }
 }
 
 static void at_caller(struct peers_request *r, uint64_t delay_ns,
@@ -738,27 +816,19 @@ void peers_respond(struct peers_request *request, unsigned status,
     at_caller(request, delay_of(request->to, request->from), call_ends);
 }
 
-static struct peers *find_by_url(const char *url)
-{
-    for (unsigned i = 0; i < SIM_SLOTS; i++)
-        if (up[i] != NULL && !up[i]->closed &&
-            strcmp(up[i]->config.peer_urls[0], url) == 0)
-            return up[i];
-    return NULL;
-}
-
 /* Requests are never freed: an answer may be under way. */
 void peers_call(struct peers *peers, struct peers_call *call)
 {
     struct peers_request *r = mem_zalloc(sizeof(*r));
-    struct peers *to = call->to != 0
-                           ? find_peers(sim_rejoin_successor(call->to))
-                           : find_by_url(call->url);
+    struct peers *to = call->to != 0 ? find_at_url_of(peers, call->to)
+                                     : peers_at(member_slot_at(call->url));
 
     r->from = peers;
     r->to = to;
     r->call = call;
     r->asker = peers->life;
+    r->next_call = peers->calls;
+    peers->calls = r;
     call->inner = r;
     strncpy(r->method, call->method, sizeof(r->method) - 1);
     strncpy(r->path, call->path, sizeof(r->path) - 1);
@@ -790,7 +860,7 @@ static void on_fetched(struct peers_call *call, int err, unsigned status,
 int net_fetch(struct peer_fetch *fetch)
 {
     struct peers *peers = mem_zalloc(sizeof(*peers));
-    const struct peers *to = find_by_url(fetch->url);
+    const struct peers *to = peers_at(member_slot_at(fetch->url));
     struct peers_call call = {.url = fetch->url,
                               .method = "GET",
                               .path = fetch->path,

@@ -5,6 +5,7 @@
 #include "member.h"
 #include "node/internal.h"
 #include "rules.h"
+#include "volume.h"
 
 #define REFOUND_NS (8 * SIM_S)
 
@@ -18,7 +19,7 @@ static bool has_only_founders(void)
     for (unsigned i = 0; i < member_settings.first_members; i++) {
         const struct member *m = member_at(i);
 
-        if (member_life(i) == NULL || m->flipped || member_is_damaged(m) ||
+        if (member_life(i) == NULL || m->harmed || member_is_damaged(m) ||
             m->id != cluster_member_id(member_urls(i), "sim") ||
             !member_is_known_to_all(m))
             return false;
@@ -42,10 +43,8 @@ static void empty_majority(unsigned n)
 
         member_crash(m, false);
         refounded[m->slot] = i < count;
-        if (refounded[m->slot]) {
-            member_empty(m);
-            m->emptied = false; /* it starts as a founder, without an offer */
-        }
+        if (refounded[m->slot])
+            volume_empty(m->slot, VOLUME_BOTH);
         /* A survivor returns before or after the second cluster's first election. */
         sim_at(sim_below(i < count ? SIM_S / 2 : 3 * SIM_S), NULL,
                restart_member, m);

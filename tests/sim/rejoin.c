@@ -2,21 +2,9 @@
  * the cluster ends with the same voters under new ids. */
 #include "rejoin.h"
 
-#include "chorad/base/check.h"
 #include "nemesis.h"
 #include "node/internal.h"
 #include "refound.h"
-#include "rules.h"
-
-#include <stdlib.h>
-
-#define FORMER_MAX 256
-
-static struct {
-    uint64_t id;
-    unsigned slot;
-} former[FORMER_MAX];
-static size_t former_count;
 
 static void follow_rejoin(void *arg)
 {
@@ -36,30 +24,15 @@ static void follow_rejoin(void *arg)
 
 void sim_rejoin_booted(struct member *m, const struct node *node)
 {
-
     if (m->id == node->domain.member_id || !member_settings.auto_rejoin)
         return;
-    CHECK(former_count < FORMER_MAX);
-    former[former_count].id = m->id;
-    former[former_count++].slot = m->slot;
     if (!node->rejoin.active)
         return;
-    SIM_RULE(member_settings.damages || m->emptied || m->flipped ||
-                 refound_has_emptied(m->slot),
+    SIM_RULE(m->was_harmed || refound_has_emptied(m->slot),
              "%u rejoins although its data is sound", m->slot);
     sim_say("%u rejoins", m->slot);
-    rules_forget(m->slot);
-    m->emptied = m->flipped = false;
     m->learner = true;
     sim_at(SIM_MS, NULL, follow_rejoin, m);
-}
-
-uint64_t sim_rejoin_successor(uint64_t id)
-{
-    for (size_t i = 0; i < former_count; i++)
-        if (former[i].id == id)
-            return member_at(former[i].slot)->id;
-    return id;
 }
 
 bool sim_rejoin_settled(const struct life *leader)
@@ -73,8 +46,7 @@ bool sim_rejoin_settled(const struct life *leader)
         const struct member *m = member_at(i);
         const struct cluster_member *listed = cluster_find(cluster, m->id);
 
-        if (m->lost || m->emptied || m->learner || listed == NULL ||
-            listed->is_learner)
+        if (m->learner || listed == NULL || listed->is_learner)
             return false;
     }
     (void)cluster_members(cluster, &n);

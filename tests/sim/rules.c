@@ -5,11 +5,13 @@
 #include "chorad/base/crc32c.h"
 #include "chorad/base/pb.h"
 #include "chorad/feed.h"
+#include "disk.h"
 #include "keys.h"
 #include "member.h"
 #include "nemesis.h"
 #include "net.h"
 #include "node/internal.h"
+#include "promises.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -18,6 +20,11 @@ static bool one_history = true;
 void rules_end(void)
 {
     one_history = false;
+}
+
+bool rules_have_ended(void)
+{
+    return !one_history;
 }
 
 /* ---- the committed log -------------------------------------------------- */
@@ -114,16 +121,24 @@ static void check_logged(const struct raft_entry *e)
 
 /* Of each log, the change of the configuration that it doesn't call committed;
  * 0: none. */
-static uint64_t open_change[SIM_SLOTS];
+static struct {
+    const struct life *life;
+    uint64_t index;
+} open_change[SIM_SLOTS];
 
 /* A leader proposes a change only when it has applied the one before. A member
  * whose log doesn't say so would begin with the configuration before both, and
  * could elect a second leader with it. */
 static void check_changes(const struct wal_batch *batch)
 {
-    uint64_t *open = &open_change[sim.life->slot];
+    uint64_t *open = &open_change[sim.life->slot].index;
     uint64_t commit = batch->hard_state != NULL ? batch->hard_state->commit : 0;
 
+    /* The WAL may be another one. */
+    if (open_change[sim.life->slot].life != sim.life &&
+        member_at(sim.life->slot)->was_harmed)
+        *open = 0;
+    open_change[sim.life->slot].life = sim.life;
     for (size_t i = 0; i < batch->entry_count; i++) {
         const struct raft_entry *e = &batch->entries[i];
         /* Overwritten, or lost in a crash. */
@@ -146,7 +161,8 @@ SIM_WRAP(int, wal_append, struct wal *wal, const struct wal_batch *batch,
 {
     for (size_t i = 0; one_history && i < batch->entry_count; i++)
         check_logged(&batch->entries[i]);
-    check_changes(batch);
+    if (one_history)
+        check_changes(batch);
     return __real_wal_append(wal, batch, msg);
 }
 
@@ -156,40 +172,9 @@ SIM_WRAP(int, wal_append, struct wal *wal, const struct wal_batch *batch,
 
 static uint64_t leaders[TERMS_MAX];
 
-/* ---- promises ----------------------------------------------------------- */
-
-/* What a member has told others, or itself, that its disk has. */
-struct promise {
-    uint64_t term;
-    uint64_t vote_term;
-    uint64_t vote;
-    uint64_t log_term;  /* as of that term ... */
-    uint64_t log_index; /* ... its log goes that far */
-};
-
-static struct promise promises[SIM_SLOTS];
-
-void rules_forget(unsigned slot)
+uint64_t rules_leader_of(uint64_t term)
 {
-    promises[slot] = (struct promise){0};
-    open_change[slot] = 0;
-}
-
-static void promise_term(unsigned slot, uint64_t term)
-{
-    if (promises[slot].term < term)
-        promises[slot].term = term;
-}
-
-static void promise_log(unsigned slot, uint64_t term, uint64_t index)
-{
-    struct promise *p = &promises[slot];
-
-    promise_term(slot, term);
-    if (p->log_term == term && p->log_index >= index)
-        return;
-    p->log_term = term;
-    p->log_index = index;
+    return term < TERMS_MAX ? leaders[term] : 0;
 }
 
 /* ---- leaders that are heard --------------------------------------------- */
@@ -284,45 +269,54 @@ static void check_unseated(const struct life *life,
              life->slot, m->term, hear_it, voters->count, leads->slot);
 }
 
+static bool takes_part_in_raft(const struct raft_message *m)
+{
+    return m->type == RAFT_MSG_VOTE || m->type == RAFT_MSG_APP ||
+           (m->type == RAFT_MSG_VOTE_RESP && !m->reject);
+}
+
 void rules_sent(const struct life *life, const struct raft_message *m)
 {
-    struct promise *p = &promises[life->slot];
-
-    if (m->type == RAFT_MSG_APP_RESP && !m->reject && m->index > 0) {
-        promise_log(life->slot, m->term, m->index);
-    } else if (m->type == RAFT_MSG_VOTE_RESP && !m->reject) {
-        promise_term(life->slot, m->term);
-        SIM_RULE(p->vote_term != m->term || p->vote == m->to,
-                 "%u votes twice in term %" PRIu64, life->slot, m->term);
-        p->vote_term = m->term;
-        p->vote = m->to;
-    } else if (m->type == RAFT_MSG_PRE_VOTE) {
+    SIM_RULE(!life->told_removed || !takes_part_in_raft(m),
+             "%u sends a %s after it was told of its removal", life->slot,
+             raft_message_type_name(m->type));
+    if (!one_history)
+        return;
+    promises_sent(life, m);
+    if (m->type == RAFT_MSG_PRE_VOTE) {
         asked[life->slot].term = m->term;
         asked[life->slot].at_ns = sim.now_ns;
     } else if (m->type == RAFT_MSG_VOTE) {
-        promise_term(life->slot, m->term);
         check_unseated(life, m);
         nemesis_moment(life);
     }
 }
 
-void rules_booted(struct life *life)
-{
-    const struct promise *p = &promises[life->slot];
-    struct raft_status st;
+/* ---- the last copy ------------------------------------------------------ */
 
-    raft_status(life->node->engine.raft, &st);
-    SIM_RULE(st.term >= p->term,
-             "%u has been in term %" PRIu64 ", now knows of %" PRIu64,
-             life->slot, p->term, st.term);
-    SIM_RULE(st.term != p->vote_term || st.vote == p->vote,
-             "%u has forgotten its vote in term %" PRIu64, life->slot, st.term);
-    SIM_RULE(st.term != p->log_term ||
-                 raft_last_index(life->node->engine.raft) >= p->log_index,
-             "%u has acknowledged index %" PRIu64 " in term %" PRIu64
-             ", its log ends at %" PRIu64,
-             life->slot, p->log_index, p->log_term,
-             raft_last_index(life->node->engine.raft));
+bool rules_has_caught_up(const struct life *life)
+{
+    return life->up && node_has_caught_up(life->node);
+}
+
+/* A rejoin moves an old WAL to lost/, where only a newer copy replaces it. */
+void rules_unlinks(const char *path)
+{
+    const struct file *file = disk_find(path);
+    unsigned segments = 0;
+    const char *name;
+    char *dir;
+
+    if (file == NULL || !file->acknowledged || !disk_is_segment(path) ||
+        strstr(path, "/lost/") != NULL)
+        return;
+    dir = mem_strdup(path);
+    *strrchr(dir, '/') = '\0';
+    for (size_t i = 0; (name = disk_list(dir, i)) != NULL; i++)
+        segments += disk_is_segment(name);
+    SIM_RULE(segments > 1, "%s is deleted, the last segment of a used WAL",
+             path);
+    free(dir);
 }
 
 /* ---- every step --------------------------------------------------------- */
@@ -382,7 +376,7 @@ static void check_leader(const struct life *life, const struct raft_status *st)
              st->term, *leader, st->id);
     for (size_t i = 0; i < n && i < 16; i++)
         if (progress[i].id == st->id)
-            promise_log(life->slot, st->term, progress[i].match);
+            promises_logged(life, st->term, progress[i].match);
     check_rule(life, st);
     hear(life, st->id, st->term);
     if (seen[life->slot].led == st->term)
@@ -398,10 +392,12 @@ static void check_leader(const struct life *life, const struct raft_status *st)
     uint64_t index = newest;
     while (index > 0 && committed_at(index)->in_term >= st->term)
         index--;
-    SIM_RULE(index == 0 ||
-                 (raft_term_at(life->node->engine.raft, index, &term) == 0 &&
-                  term == committed_at(index)->term),
-             "%u leads in term %" PRIu64
+    if (index == 0 ||
+        (raft_term_at(life->node->engine.raft, index, &term) == 0 &&
+         term == committed_at(index)->term))
+        return;
+    promises_excuse_lost_entry(index);
+    sim_fail("%u leads in term %" PRIu64
              " without the committed entry at %" PRIu64,
              life->slot, st->term, index);
 }
@@ -478,7 +474,7 @@ void rules_step(struct life *life)
 {
     struct raft_status st;
 
-    if (life == NULL || life->dead || !life->up ||
+    if (!one_history || life == NULL || life->dead || !life->up ||
         life->node->engine.raft == NULL || life->node->engine.failed)
         return;
     if (seen[life->slot].life != life) {
@@ -490,11 +486,16 @@ void rules_step(struct life *life)
         check_leader(life, &st);
     check_committed(life, &st);
     check_applied(life);
+    promises_step(life);
+    /* No run gives the members different data, only damaged data. */
+    SIM_RULE(
+        alarms_list(life->node->domain.alarms, ALARM_CORRUPT, NULL, 0) == 0,
+        "%u has the CORRUPT alarm although a majority is sound", life->slot);
 }
 
 void rules_read_ended(const struct life *life, int err)
 {
-    SIM_RULE(err == 0 || (err == ERR_CORRUPT && life->store_damaged),
+    SIM_RULE(err == 0 || (err == ERR_CORRUPT && life->harmed),
              "a read at %u fails: %s", life->slot, err_text(err));
 }
 
@@ -555,6 +556,8 @@ void rules_changes(const struct life *life, int64_t rev, struct bytes all)
     struct revision *r;
     uint32_t crc = crc32c(0, all.data, all.len);
 
+    if (!one_history)
+        return;
     if ((size_t)rev >= revision_cap) {
         size_t cap = revision_cap ? revision_cap * 2 : 1024;
         while (cap <= (size_t)rev)

@@ -19,16 +19,20 @@ void rules_end(void);
 
 /* After each event of the life. */
 void rules_step(struct life *life);
-/* The life begins: what it has promised before, it must know. */
-void rules_booted(struct life *life);
-/* The slot's disk is a new one. */
-void rules_forget(unsigned slot);
 /* Before a message goes out. */
 void rules_sent(const struct life *life, const struct raft_message *m);
 /* Before one is given to the life. */
 void rules_arrived(const struct life *life, const struct raft_message *m);
 /* The life has a reason to take its leader for dead. */
 void rules_left(const struct life *life);
+
+/* Before a member deletes a file. */
+void rules_unlinks(const char *path);
+/* Whether the life is open and serves clients, or would if it were sound. */
+bool rules_has_caught_up(const struct life *life);
+/* Returns the id of the term's leader, or 0. */
+uint64_t rules_leader_of(uint64_t term);
+bool rules_have_ended(void);
 
 /* Fails the run if a read has failed although the member's store is sound. */
 void rules_read_ended(const struct life *life, int err);

@@ -4,6 +4,7 @@
 #include "chorad/base/check.h"
 #include "client.h"
 #include "disk.h"
+#include "harm.h"
 #include "member.h"
 #include "nemesis.h"
 #include "net.h"
@@ -40,9 +41,9 @@ static void choose_background_jobs(void)
 {
     struct member_settings *s = &member_settings;
 
-    s->damages = nemesis_settings.damage > 0;
     s->flush_interval_ns = sim_chance(600) ? 100 * SIM_MS : SIM_S;
-    s->scrub_ns = s->damages ? 2 * SIM_S : sometimes_seconds(2, 9);
+    s->scrub_ns =
+        nemesis_settings.harm > 0 ? 2 * SIM_S : sometimes_seconds(2, 9);
     s->checkpoint_ns = sometimes_seconds(1, 5);
     s->corrupt_check_ns = sometimes_seconds(2, 6);
     s->compact_check_ns = sometimes_seconds(1, 4);
@@ -75,25 +76,20 @@ static void choose_extremes(void)
         client_settings.faithful = 950;
         client_settings.think_ns = 100 * SIM_MS;
     }
-    /* A member that nobody was told of and a damaged one may be too many. */
-    if (nemesis_settings.flip > 0)
+    /* With an unknown membership, harm.c could not tell how much is too much. */
+    if (harm_choose()) {
+        nemesis_settings.harm = (unsigned)sim_between(10, 60);
         nemesis_settings.change = 0;
-    else if (nemesis_settings.change == 0 && sim_chance(300))
-        nemesis_settings.empty = 500;
-    else if (sim_chance(400))
-        nemesis_settings.damage = 40;
-    /* A source is stale only if the WAL is released often. */
-    if (nemesis_settings.damage > 0 && sim_chance(600))
-        member_settings.snapshot_count = 10;
-    if (nemesis_settings.flip + nemesis_settings.empty > 0 && sim_chance(500)) {
-        member_settings.auto_rejoin = true;
-        nemesis_settings.damage = sim_chance(400) ? 15 : 0;
+        nemesis_settings.moment = sim_chance(400) ? 200 : 0;
+        member_settings.auto_rejoin = sim_chance(700);
     }
-    if (member_settings.auto_rejoin || nemesis_settings.damage > 0)
-        nemesis_settings.moment = sim_chance(600) ? 200 : 0;
+    /* A source is stale only if the WAL is released often. */
+    if (harm_is_chosen(HARM_FLIP_STORE) && sim_chance(600))
+        member_settings.snapshot_count = 10;
     for (unsigned i = 0; i < SIM_SLOTS; i++)
         *disk_faults(i) = (struct disk_faults){
             .sync_ns = sim_chance(700) ? 2 * SIM_MS : 50 * SIM_MS,
+            .low_space = nemesis_settings.harm > 0 && sim_chance(100),
             .direct = sim_chance(500),
         };
 }
@@ -114,6 +110,7 @@ static void choose_settings(void)
         .pre_vote = sim_chance(700),
         .lease_checkpoint = sim_chance(200),
         .strict_reconfig = sim_chance(500),
+        .wal_volume = sim_chance(400),
     };
     net_faults = (struct net_faults){
         .lose = sim_chance(500) ? 0 : (unsigned)sim_below(60),
@@ -138,11 +135,10 @@ static void choose_settings(void)
         .cut = (unsigned)sim_below(20),
         .reset = (unsigned)sim_below(20),
         .disk = (unsigned)sim_below(10),
-        .change = sim_chance(400) ? (unsigned)sim_below(25) : 0,
+        .change = sim_chance(700) ? (unsigned)sim_below(25) : 0,
         .compact = (unsigned)sim_below(6),
         .transfer = (unsigned)sim_below(8),
         .moment = sim_chance(300) ? 200 : 0,
-        .flip = sim_chance(300) ? 500 : 0,
     };
     choose_extremes();
     choose_background_jobs();
@@ -208,33 +204,42 @@ static bool takes_part(const struct member *m)
     return m->life != NULL && m->life->up && !m->removed;
 }
 
-/* All that run have applied the same, there is a leader, and everybody who
- * should be there is. */
-static bool is_settled(void)
+/* Without --auto-rejoin, a harmed member may need an operator. */
+static bool must_converge(const struct member *m, const struct life *leader)
 {
+    if (m->removed || m->id == 0 || (m->harmed && !member_settings.auto_rejoin))
+        return false;
+    /* The outcome of its addition or removal may be unknown. */
+    return member_settings.auto_rejoin ||
+           cluster_find(leader->node->domain.cluster, m->id) != NULL;
+}
+
+const char *run_unconverged(void)
+{
+    static char text[80];
     struct life *leader = member_leader();
 
-    if (leader == NULL || leader->node->engine.applied < rules_committed() ||
+    if (leader == NULL ||
         leader->node->engine.applied_term != leader->node->engine.term ||
-        !sim_rejoin_settled(leader))
-        return false;
+        (!rules_have_ended() &&
+         leader->node->engine.applied < rules_committed()))
+        return "there is no leader that has caught up";
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);
-        if (m->removed || m->lost || m->emptied || m->id == 0)
+
+        if (!must_converge(m, leader) ||
+            (takes_part(m) && node_refusal(m->life->node) == NULL &&
+             m->life->node->engine.applied == leader->node->engine.applied))
             continue;
-        /* One whose joining or removal nobody was told of. */
-        if (cluster_find(leader->node->domain.cluster, m->id) == NULL)
-            continue;
-        if (!takes_part(m) ||
-            m->life->node->engine.applied != leader->node->engine.applied)
-            return false;
+        (void)snprintf(text, sizeof(text), "%u has not caught up", i);
+        return text;
     }
-    return true;
+    return sim_rejoin_settled(leader) ? NULL : "a rejoin has not finished";
 }
 
 static const char *unsettled(void)
 {
-    const char *what = is_settled() ? NULL : "the members have not converged";
+    const char *what = run_unconverged();
 
     for (const struct part *p = parts; p != NULL && what == NULL; p = p->next)
         if (p->unsettled != NULL)
@@ -296,7 +301,7 @@ static void compare_members(void)
 
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);
-        if (!takes_part(m) ||
+        if (!takes_part(m) || !must_converge(m, leader) ||
             m->life->node->engine.applied < leader->node->engine.applied)
             continue;
         struct mvcc_hash got = hash_of(m->life, rev);
@@ -318,9 +323,8 @@ static void judge(void)
     SIM_RULE(client_answers() > 0, "nobody was answered");
 }
 
-struct run_result run(uint64_t seed, bool verbose)
+static void run_steps(void)
 {
-    sim_init(seed, verbose);
     rules_init();
     choose_settings();
     sim_say("%u members", member_settings.first_members);
@@ -338,6 +342,13 @@ struct run_result run(uint64_t seed, bool verbose)
     judge();
     PARTS_CALL(verify);
     refound_run();
+}
+
+struct run_result run(uint64_t seed, bool verbose)
+{
+    sim_init(seed, verbose);
+    if (setjmp(sim.end) == 0)
+        run_steps();
     return (struct run_result){
         .trace = sim.trace,
         .steps = sim.steps,

@@ -24,4 +24,7 @@ bool run_task(struct life *life, void (*call)(void *arg), void *arg);
 /* Returns a process on the machine in `slot` that is not a member, such as a command. */
 struct life *run_new_process(unsigned slot);
 
+/* Returns NULL if every member that can has caught up with a leader, or what is missing. */
+const char *run_unconverged(void);
+
 #endif

@@ -23,6 +23,7 @@
 #include "chorad/base/mem.h"
 #include "chorad/base/queue.h"
 #include <inttypes.h>
+#include <setjmp.h>
 #include <stdbool.h>
 #include <stdint.h>
 #include <uv.h>
@@ -52,11 +53,12 @@ struct life {
     bool dead;
     bool up; /* node_open has returned */
     bool stopping;
-    bool repairing;     /* only the transport runs */
-    bool starts_alone;  /* its startup reaches no peer */
-    bool restarts;      /* at once, when it has stopped */
-    bool io_failed;     /* the disk has failed one of its writes or syncs */
-    bool store_damaged; /* at any time of this life */
+    bool repairing;    /* only the transport runs */
+    bool starts_alone; /* its startup reaches no peer */
+    bool restarts;     /* at once, when it has stopped */
+    bool io_failed;    /* the disk has failed one of its writes or syncs */
+    bool harmed; /* its data may be damaged, now or earlier in this life */
+    bool told_removed;
     uint64_t paused_until;
     struct node *node;
     struct peers *peers;
@@ -79,6 +81,7 @@ struct sim {
         preempt; /* per mille of locks before which a thread loses the CPU */
     bool verbose;
     bool over;
+    jmp_buf end; /* where sim_step goes once the run is over */
 };
 extern struct sim sim;
 
@@ -107,6 +110,8 @@ void sim_say(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 /* The run has shown a fault: says what, and ends the process. */
 _Noreturn void sim_fail(const char *fmt, ...)
     __attribute__((format(printf, 1, 2)));
+/* Ends the run without a fault: the faults have made a loss unavoidable. */
+_Noreturn void sim_unavoidable(const char *why);
 #define SIM_RULE(cond, ...)                                                    \
     do {                                                                       \
         if (!(cond))                                                           \
@@ -156,25 +161,18 @@ void loop_poll_ready(uv_poll_t *poll);
 /* ---- disk.c, calls.c ---- */
 
 struct disk_faults {
+    unsigned spared;      /* a mask of enum volume: these have no faults */
     uint64_t sync_ns;     /* a sync takes up to twice as long */
     uint64_t stall_until; /* and none ends before */
     unsigned fail_sync;   /* permille */
     unsigned fail_write;  /* permille */
+    bool low_space;       /* too little for a second store */
+    bool full;            /* no file can be created or grow */
     bool direct;          /* knows O_DIRECT */
 };
 struct disk_faults *disk_faults(unsigned slot);
 /* What was not synced is lost, or torn, or not. */
 void disk_crash(unsigned slot);
-/* Flips one bit of what is durably in the slot's log; false: there is none. */
-bool disk_flip(unsigned slot);
-/* Everything goes: a new machine. */
-void disk_wipe(unsigned slot);
-
-/* Flips one bit of a store file: of any used page, or of a record that has a checksum.
- * Returns false if it found none. */
-bool disk_flip_store(const char *path, bool any_page);
-/* Returns whether a bit of the file that is now at `path` was flipped. */
-bool disk_is_flipped(const char *path);
 
 /* Has loop_poll_ready called whenever the eventfd is readable. */
 void calls_watch(int fd, uv_poll_t *poll);

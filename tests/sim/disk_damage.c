@@ -1,0 +1,159 @@
+/* Damages the synced contents of WAL segments and stores. */
+#include "disk.h"
+#include "keys.h"
+
+#include <stdio.h>
+#include <string.h>
+
+#define TRIES 200
+
+static struct file *file_in(const char *dir, const char *name)
+{
+    char path[256];
+
+    (void)snprintf(path, sizeof(path), "%s/%s", dir, name);
+    return disk_find(path);
+}
+
+/* Returns the last segment, or any one if `any` is set; NULL if there is none. */
+static struct file *pick_segment(const char *dir, bool any)
+{
+    struct file *picked = NULL;
+    const char *name;
+    unsigned seen = 0;
+
+    for (size_t i = 0; (name = disk_list(dir, i)) != NULL; i++)
+        if (disk_is_segment(name) && (!any || sim_below(++seen) == 0))
+            picked = file_in(dir, name);
+    return picked;
+}
+
+/* Returns the byte, or NULL if its page is empty or has unsynced changes. */
+static uint8_t *synced_byte(const struct file *file, uint64_t offset)
+{
+    size_t i = (size_t)(offset / DISK_PAGE);
+
+    if (i >= file->page_count || file->stable[i] == NULL ||
+        file->stable[i] != file->pages[i])
+        return NULL;
+    return file->stable[i] + offset % DISK_PAGE;
+}
+
+/* Returns the offset after the last synced byte that is not zero. */
+static uint64_t end_of_data(const struct file *file)
+{
+    for (size_t i = file->page_count; i-- > 0;)
+        for (size_t at = DISK_PAGE; file->stable[i] != NULL && at-- > 0;)
+            if (file->stable[i][at] != 0)
+                return i * DISK_PAGE + at + 1;
+    return 0;
+}
+
+static bool flip(struct file *file, uint64_t offset)
+{
+    uint8_t *byte = synced_byte(file, offset);
+    uint8_t bit = (uint8_t)(1U << sim_below(8));
+
+    /* Zeros are padding, or the beginning of a torn write. */
+    if (byte == NULL || *byte == 0 || *byte == bit)
+        return false;
+    *byte ^= bit;
+    disk_note_damage(file, offset);
+    return true;
+}
+
+bool disk_flip_wal(const char *dir)
+{
+    struct file *file = pick_segment(dir, true);
+    uint64_t end = file != NULL ? end_of_data(file) : 0;
+    uint64_t from = sim_chance(500) && end > 300 ? end - 300 : 0;
+
+    for (unsigned i = 0; i < TRIES && end > 0; i++)
+        if (flip(file, sim_between(from, end - 1)))
+            return true;
+    return false;
+}
+
+static void zero(struct file *file, uint64_t from, uint64_t to)
+{
+    for (uint64_t at = from; at < to; at += DISK_SECTOR) {
+        uint8_t *sector = synced_byte(file, at);
+
+        if (sector == NULL)
+            continue;
+        memset(sector, 0, DISK_SECTOR);
+        disk_note_damage(file, at);
+    }
+}
+
+/* The zeros end before the last synced write. Without a later write, the WAL cannot tell
+ * them from a torn one. */
+bool disk_zero_wal(const char *dir)
+{
+    struct file *file = pick_segment(dir, sim_chance(300));
+    uint64_t sectors =
+        file != NULL ? file->end_before_last_sync / DISK_SECTOR : 0;
+    uint64_t first;
+    uint64_t count;
+
+    if (sectors < 2)
+        return false;
+    first = sim_below(sectors - 1);
+    count = sim_between(1, DISK_PAGE / DISK_SECTOR);
+    if (count > sectors - 1 - first)
+        count = sectors - 1 - first;
+    zero(file, first * DISK_SECTOR, (first + count) * DISK_SECTOR);
+    return file->damaged;
+}
+
+bool disk_cut_wal(const char *dir)
+{
+    struct file *file = pick_segment(dir, false);
+    uint64_t end = file != NULL ? end_of_data(file) : 0;
+    uint64_t lost = sim_between(1, sim_chance(700) ? 1000 : 10000);
+
+    if (end <= lost)
+        return false;
+    zero(file, (end - lost) / DISK_SECTOR * DISK_SECTOR, end);
+    return true;
+}
+
+/* Advances *offset to the next key of a client in its page, if there is one. */
+static bool find_key(const struct file *file, uint64_t *offset)
+{
+    const uint8_t *from = synced_byte(file, *offset);
+    const uint8_t *key = from == NULL
+                             ? NULL
+                             : memmem(from, DISK_PAGE - *offset % DISK_PAGE,
+                                      KEYS_PREFIX, strlen(KEYS_PREFIX));
+
+    if (key != NULL)
+        *offset += (uint64_t)(key - from);
+    return key != NULL;
+}
+
+bool disk_flip_store(const char *path, bool any_page)
+{
+    struct file *file = disk_find(path);
+
+    for (unsigned i = 0; i < TRIES && file != NULL && file->size > 0; i++) {
+        uint64_t offset = sim_below(file->size);
+
+        if ((any_page || find_key(file, &offset)) && flip(file, offset))
+            return true;
+    }
+    return false;
+}
+
+bool disk_is_damaged(const char *path)
+{
+    const struct file *file = disk_find(path);
+    const char *name;
+
+    if (file == NULL || !file->is_dir)
+        return file != NULL && file->damaged;
+    for (size_t i = 0; (name = disk_list(path, i)) != NULL; i++)
+        if (disk_is_segment(name) && file_in(path, name)->damaged)
+            return true;
+    return false;
+}

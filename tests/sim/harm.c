@@ -1,0 +1,406 @@
+/* Implements harm.h. */
+#include "harm.h"
+
+#include "disk.h"
+#include "member.h"
+#include "nemesis.h"
+#include "net.h"
+#include "node/internal.h"
+#include "part.h"
+#include "promises.h"
+#include "run.h"
+#include "volume.h"
+
+#include <stdlib.h>
+
+static unsigned chosen; /* one bit for each kind */
+static bool over;
+/* Volumes that are not mounted, as a mask of enum volume. */
+static unsigned unmounted[SIM_SLOTS];
+static bool has_copy[SIM_SLOTS];
+static uint64_t copied_directory[SIM_SLOTS];
+static struct member *swapped[2];
+static struct member *clone_host;
+
+bool harm_is_chosen(enum harm_kind kind)
+{
+    return chosen >> kind & 1;
+}
+
+bool harm_choose(void)
+{
+    for (uint64_t n = sim_chance(600) ? sim_between(1, 4) : 0; n > 0; n--)
+        chosen |= 1U << sim_below(HARM_KINDS);
+    /* Swapped volumes do harm only together with a loss. */
+    if (harm_is_chosen(HARM_SWAP))
+        chosen |= 1U << HARM_EMPTY;
+    return chosen != 0;
+}
+
+/* ---- how much the cluster can bear -------------------------------------- */
+
+static bool is_sound(const struct member *m)
+{
+    return !m->harmed && !m->learner && !member_is_damaged(m);
+}
+
+/* Whether a majority stays sound without these two members, which may be the same. */
+static bool can_spare(const struct member *a, const struct member *b)
+{
+    unsigned sound = 0;
+
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        const struct member *m = member_at(i);
+
+        sound += member_counts(m) && m != a && m != b && is_sound(m);
+    }
+    return 2 * sound > member_count();
+}
+
+/* No member can notice a loss before the members have recorded each other's identity. */
+static bool may_harm(const struct member *m)
+{
+    return !over && member_counts(m) && can_spare(m, m) &&
+           (m->harmed || member_is_known_to_all(m));
+}
+
+static bool is_in_order(const struct member *m)
+{
+    return unmounted[m->slot] == 0 && m != swapped[0] && m != swapped[1] &&
+           (clone_host == NULL || m->id != clone_host->id);
+}
+
+/* It has caught up as a voter, and no fault is waiting to be noticed. */
+static bool has_recovered(const struct member *m)
+{
+    const struct life *life = member_life(m->slot);
+    const struct life *leader = member_leader();
+
+    return life != NULL && leader != NULL && is_in_order(m) &&
+           node_has_caught_up(life->node) && node_refusal(life->node) == NULL &&
+           life->node->members.loss_claim.term == 0 &&
+           raft_ids_has(&leader->node->engine.conf.voters, m->id) &&
+           !disk_is_damaged(volume_wal_dir(m->slot));
+}
+
+static void note_recoveries(void *arg)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (member_at(i)->harmed && has_recovered(member_at(i)))
+            member_at(i)->harmed = false;
+    sim_at(SIM_S / 5, NULL, note_recoveries, arg);
+}
+
+static void mark_harmed(struct member *m, const char *how)
+{
+    sim_say("%u: %s", m->slot, how);
+    m->harmed = m->was_harmed = true;
+    m->repaired = false;
+    if (m->life != NULL)
+        m->life->harmed = true;
+}
+
+/* The member starts again a little later. */
+static void take_down(struct member *m)
+{
+    member_crash(m, sim_chance(500));
+    member_restart_after(m, sim_between(SIM_MS, 2 * SIM_S));
+}
+
+static unsigned random_volumes(void)
+{
+    return member_settings.wal_volume ? (unsigned)sim_between(1, VOLUME_BOTH)
+                                      : VOLUME_BOTH;
+}
+
+/* ---- damage ------------------------------------------------------------- */
+
+static void flip_store_now(struct member *m)
+{
+    /* LMDB trusts the pages of an open file, so only a record is damaged then. */
+    bool any_page = m->life == NULL && sim_chance(700);
+
+    if (disk_flip_store(member_store_path(m), any_page))
+        mark_harmed(m, "a bit of the store flips");
+}
+
+static void cut_off(const struct member *m, const struct member *except)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        net_cut(m->slot, i, i != except->slot);
+        net_cut(i, m->slot, i != except->slot);
+    }
+}
+
+/* For a while, the damaged leader reaches only a member that lags. */
+static void flip_store_beside(void *lagging)
+{
+    struct life *leader = member_leader();
+    struct member *m = leader != NULL ? member_at(leader->slot) : NULL;
+
+    if (m != NULL && m != lagging && may_harm(m)) {
+        cut_off(m, lagging);
+        member_crash(m, false);
+        flip_store_now(m);
+        member_restart_after(m, SIM_MS);
+    }
+    nemesis_heal_after(2 * SIM_S);
+}
+
+static void flip_store(struct member *m)
+{
+    if (sim_chance(300)) {
+        sim_say("%u is cut off, to become a stale source", m->slot);
+        cut_off(m, m);
+        sim_at(3 * SIM_S, NULL, flip_store_beside, m);
+        return;
+    }
+    if (sim_chance(400))
+        take_down(m);
+    flip_store_now(m);
+}
+
+static void flip_wal(struct member *m)
+{
+    if (sim_chance(700))
+        take_down(m);
+    if (disk_flip_wal(volume_wal_dir(m->slot)))
+        mark_harmed(m, "a bit of the WAL flips");
+}
+
+static void zero_wal(struct member *m)
+{
+    if (sim_chance(500))
+        take_down(m);
+    if (disk_zero_wal(volume_wal_dir(m->slot)))
+        mark_harmed(m, "a block of the WAL reads as zeros");
+}
+
+static void cut_wal(struct member *m)
+{
+    member_crash(m, true);
+    take_down(m);
+    if (!disk_cut_wal(volume_wal_dir(m->slot)))
+        return;
+    mark_harmed(m, "the WAL loses its tail");
+    promises_may_forget(m->directory);
+}
+
+/* ---- mistakes ----------------------------------------------------------- */
+
+static void empty(struct member *m)
+{
+    take_down(m);
+    mark_harmed(m, "a volume is emptied");
+    volume_empty(m->slot, random_volumes());
+}
+
+static void mount_again(void *arg)
+{
+    struct member *m = arg;
+
+    if (unmounted[m->slot] == 0)
+        return;
+    take_down(m);
+    mark_harmed(m, "its volume is mounted again");
+    volume_put_back(m->slot, unmounted[m->slot], "unmounted");
+    unmounted[m->slot] = 0;
+}
+
+static void unmount(struct member *m)
+{
+    if (!is_in_order(m))
+        return;
+    take_down(m);
+    mark_harmed(m, "a volume is not mounted");
+    unmounted[m->slot] = random_volumes();
+    volume_set_aside(m->slot, unmounted[m->slot], "unmounted");
+    sim_at(sim_between(SIM_S, 8 * SIM_S), NULL, mount_again, m);
+}
+
+static void put_copy_back(void *arg)
+{
+    struct member *m = arg;
+
+    has_copy[m->slot] = false;
+    if (!may_harm(m) || !is_in_order(m))
+        return;
+    take_down(m);
+    mark_harmed(m, "an older copy is put back");
+    volume_put_back(m->slot, random_volumes(), "copy");
+    promises_may_forget(copied_directory[m->slot]);
+}
+
+static void roll_back(struct member *m)
+{
+    if (has_copy[m->slot] || member_life(m->slot) == NULL || !is_in_order(m))
+        return;
+    has_copy[m->slot] = true;
+    copied_directory[m->slot] = m->directory;
+    volume_copy(m->slot, m->slot, "copy");
+    sim_at(sim_between(SIM_S / 2, 5 * SIM_S), NULL, put_copy_back, m);
+}
+
+static struct member *another_sound(const struct member *m)
+{
+    struct member *other = member_at((unsigned)sim_below(member_count()));
+
+    return other != m && is_sound(m) && is_sound(other) && is_in_order(m) &&
+                   is_in_order(other) && member_is_known_to_all(other)
+               ? other
+               : NULL;
+}
+
+static void exchange_volumes(struct member *a, struct member *b)
+{
+    struct member before = *a;
+
+    sim_say("%u and %u exchange their volumes", a->slot, b->slot);
+    take_down(a);
+    take_down(b);
+    volume_swap(a->slot, b->slot);
+    a->id = b->id;
+    b->id = before.id;
+    a->directory = b->directory;
+    b->directory = before.directory;
+    a->harmed = b->harmed;
+    b->harmed = before.harmed;
+    a->wal_start = b->wal_start = 0;
+    a->was_harmed = b->was_harmed = true;
+}
+
+static void swap(struct member *m)
+{
+    struct member *other = another_sound(m);
+
+    if (other == NULL || swapped[0] != NULL)
+        return;
+    swapped[0] = m;
+    swapped[1] = other;
+    exchange_volumes(m, other);
+}
+
+/* The operator empties whatever is not the data of the other host's first member. */
+static void undo_swap(void)
+{
+    exchange_volumes(swapped[0], swapped[1]);
+    for (size_t i = 0; i < 2; i++) {
+        struct member *m = swapped[i];
+
+        swapped[i] = NULL;
+        if (!m->harmed)
+            continue;
+        mark_harmed(m, "the operator empties its volumes");
+        volume_empty(m->slot, VOLUME_BOTH);
+    }
+}
+
+static void stop_clone(void *arg)
+{
+    (void)arg;
+    if (clone_host == NULL)
+        return;
+    take_down(clone_host);
+    mark_harmed(clone_host, "the operator removes the clone");
+    volume_empty(clone_host->slot, VOLUME_BOTH);
+    clone_host = NULL;
+}
+
+/* Two processes with one id forget each other's promises. */
+static void clone_onto(struct member *m)
+{
+    struct member *original = another_sound(m);
+
+    if (original == NULL || clone_host != NULL || !can_spare(m, original))
+        return;
+    take_down(m);
+    mark_harmed(m, "it gets a copy of another member's volumes");
+    mark_harmed(original, "it is cloned");
+    volume_copy(original->slot, m->slot, "clone");
+    volume_put_back(m->slot, VOLUME_BOTH, "clone");
+    promises_may_forget(original->directory);
+    m->id = original->id;
+    clone_host = m;
+    sim_at(sim_between(SIM_S, 5 * SIM_S), NULL, stop_clone, NULL);
+}
+
+/* ---- by chance ---------------------------------------------------------- */
+
+/* Half of the time a member that is harmed already, so that faults combine. */
+static struct member *choose_victim(void)
+{
+    struct life *leader = member_leader();
+
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (member_at(i)->harmed && sim_chance(500))
+            return member_at(i);
+    if (swapped[0] != NULL && sim_chance(500))
+        return swapped[sim_below(2)];
+    return member_at(leader != NULL && sim_chance(200)
+                         ? leader->slot
+                         : (unsigned)sim_below(member_count()));
+}
+
+void harm_strike(void)
+{
+    static void (*const strikes[HARM_KINDS])(struct member *) = {
+        [HARM_FLIP_STORE] = flip_store, [HARM_FLIP_WAL] = flip_wal,
+        [HARM_ZERO_WAL] = zero_wal,     [HARM_CUT_WAL] = cut_wal,
+        [HARM_EMPTY] = empty,           [HARM_UNMOUNT] = unmount,
+        [HARM_ROLL_BACK] = roll_back,   [HARM_SWAP] = swap,
+        [HARM_CLONE] = clone_onto,
+    };
+    struct member *m = choose_victim();
+    enum harm_kind kind;
+
+    do
+        kind = (enum harm_kind)sim_below(HARM_KINDS);
+    while (!harm_is_chosen(kind));
+    if (may_harm(m))
+        strikes[kind](m);
+}
+
+static void start_harm(void)
+{
+    if (chosen != 0)
+        note_recoveries(NULL);
+}
+
+static void end_harm(void)
+{
+    over = true;
+    stop_clone(NULL);
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        mount_again(member_at(i));
+    if (swapped[0] != NULL)
+        undo_swap();
+}
+
+/* ---- the scrub ---------------------------------------------------------- */
+
+static void check_scrub(void *arg)
+{
+    const struct life *life = arg;
+    struct errmsg msg = {""};
+    struct wal_contents log;
+    int err = wal_read(volume_wal_dir(life->slot), NULL, &log, &msg);
+
+    if (err == 0)
+        wal_contents_close(&log);
+    SIM_RULE(err != ERR_CORRUPT || atomic_load(&life->node->scrub.wal_damaged),
+             "the scrub of %u misses damage that its next startup finds: %s",
+             life->slot, msg.text);
+}
+
+static void verify_scrubs(void)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (member_life(i) != NULL && disk_is_damaged(volume_wal_dir(i)))
+            (void)run_task(member_life(i), check_scrub, member_life(i));
+}
+
+SIM_PART(harm) = {
+    .start = start_harm,
+    .end_faults = end_harm,
+    .verify = verify_scrubs,
+};

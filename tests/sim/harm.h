@@ -1,0 +1,28 @@
+/* Damages the data of members, and makes the mistakes of an operator. Any number of these
+ * may hit one member, but a majority always keeps sound data, so no write may be lost.
+ * disaster.c covers the loss of a majority. */
+#ifndef SIM_HARM_H
+#define SIM_HARM_H
+
+#include "sim.h"
+
+enum harm_kind {
+    HARM_FLIP_STORE,
+    HARM_FLIP_WAL,
+    HARM_ZERO_WAL,
+    HARM_CUT_WAL,
+    HARM_EMPTY,
+    HARM_UNMOUNT,
+    HARM_ROLL_BACK,
+    HARM_SWAP,
+    HARM_CLONE,
+    HARM_KINDS,
+};
+
+/* Draws the kinds of this run. Returns false if it has none. */
+bool harm_choose(void);
+bool harm_is_chosen(enum harm_kind kind);
+/* Inflicts one, if the cluster can bear it now. */
+void harm_strike(void);
+
+#endif

@@ -1,0 +1,30 @@
+/* Tracks what each data directory has promised to other members: its term, its vote and
+ * its acknowledged entries. A member must know them after any restart.
+ *
+ * Some losses leave no trace on the disk, such as a directory that was rolled back. After
+ * one, Raft cannot be safe if a forgotten promise matters. Only then does the run end as
+ * an unavoidable loss. */
+#ifndef SIM_PROMISES_H
+#define SIM_PROMISES_H
+
+#include "sim.h"
+
+struct raft_message;
+
+/* The life's directory suffers a loss that its member cannot be expected to notice. */
+void promises_may_forget(uint64_t directory);
+/* Returns the id of the directory that an open life runs on. */
+uint64_t promises_directory(const struct life *life);
+bool promises_were_forgotten(const struct life *life);
+
+/* Check a life when it opens, before it sends a message, and after each turn. */
+void promises_booted(const struct life *life);
+void promises_sent(const struct life *life, const struct raft_message *m);
+void promises_step(const struct life *life);
+/* A leader has counted its own log up to `index`. */
+void promises_logged(const struct life *life, uint64_t term, uint64_t index);
+
+/* Ends the run without a fault if an acknowledgement of this entry was forgotten. */
+void promises_excuse_lost_entry(uint64_t index);
+
+#endif
