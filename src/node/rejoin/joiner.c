@@ -142,15 +142,31 @@ static void finish_rejoin(struct rejoin *rejoin)
              LOG_HEX("local-member-id", members->domain->member_id));
 }
 
+/* The rejoin file is in the data directory, which can be lost while a separate WAL
+ * survives. The membership still shows that this learner is to become a voter. */
+static bool has_forgotten_rejoin(const struct rejoin *rejoin,
+                                 const struct cluster_member *self)
+{
+    const struct members *members = rejoin->members;
+
+    return self != NULL && self->is_learner && !rejoin->accepted &&
+           members->config->auto_rejoin && atomic_load(&members->caught_up) &&
+           cluster_rejoin_step(members->domain->cluster, self, 0).step ==
+               CLUSTER_REJOIN_PROMOTE;
+}
+
 void rejoin_check(struct rejoin *rejoin)
 {
     struct members *members = rejoin->members;
     const struct cluster_member *self;
 
     if (members->remote.peers == NULL || engine_ends(members->engine) ||
-        !rejoin->active || members->removed)
+        members->removed)
         return;
     self = cluster_find(members->domain->cluster, members->domain->member_id);
+    if (!rejoin->active && !has_forgotten_rejoin(rejoin, self))
+        return;
+    rejoin->active = true;
     if (self != NULL && (!self->is_learner || rejoin->accepted))
         finish_rejoin(rejoin);
     else if (!members->config->auto_rejoin)

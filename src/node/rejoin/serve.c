@@ -58,43 +58,60 @@ char *rejoin_offer_request(const struct node_config *config,
     return (char *)request.data;
 }
 
-/* Data from before a recovery, a restore or a second founding may hold writes that exist
- * nowhere else. The caller's own directory id may differ, because it may have lost it. */
-static bool has_other_history(const struct members *members, char *const *urls,
-                              struct bytes request)
+/* Returns a zeroed identity if the caller has no data. */
+static struct identity caller_identity(struct bytes request)
 {
-    const struct identity *own = &members->identity;
     struct json_object *object = json_read(request, json_type_object);
     struct json_object *text =
         json_member(object, "identity", json_type_string);
+    struct identity caller;
+
+    if (text == NULL ||
+        identity_parse(bytes_of_string(json_object_get_string(text)), &caller) <
+            0)
+        caller = (struct identity){0};
+    json_object_put(object);
+    return caller;
+}
+
+static const struct cluster_member *member_at_urls(
+    const struct members *members, char *const *urls)
+{
     size_t n;
     const struct cluster_member *all =
         cluster_members(members->domain->cluster, &n);
-    const struct cluster_member *caller =
-        cluster_member_at((struct cluster_member *)(uintptr_t)all, n, urls);
-    struct identity peer;
-    uint64_t differing;
-    bool known = text != NULL &&
-                 identity_parse(bytes_of_string(json_object_get_string(text)),
-                                &peer) == 0;
 
-    json_object_put(object);
-    if (!known)
-        return false;
-    if (caller != NULL)
-        identity_remove(&peer, caller->id);
-    return identity_compare(own, &peer, &differing) != IDENTITY_SAME ||
-           (peer.history != 0 && own->history != 0 &&
-            peer.history != own->history);
+    return cluster_member_at((struct cluster_member *)(uintptr_t)all, n, urls);
 }
 
-static unsigned offer_status(const struct members *members, char *const *urls)
+/* Data from before a recovery, a restore or a second founding may hold writes that exist
+ * nowhere else. The caller's own directory id may differ, because it may have lost it. */
+static bool has_other_history(const struct members *members, char *const *urls,
+                              struct identity caller)
+{
+    const struct identity *own = &members->identity;
+    const struct cluster_member *listed = member_at_urls(members, urls);
+    uint64_t differing;
+
+    if (listed != NULL)
+        identity_remove(&caller, listed->id);
+    return identity_compare(own, &caller, &differing) != IDENTITY_SAME ||
+           (caller.history != 0 && own->history != 0 &&
+            caller.history != own->history);
+}
+
+/* A voter with a name and no client URLs is a founder that has yet to start, or a joiner
+ * that stopped just after its promotion. If the caller has data, it is the second. */
+static unsigned offer_status(const struct members *members, char *const *urls,
+                             const struct identity *caller)
 {
     enum cluster_seat seat = cluster_seat_at(members->domain->cluster, urls);
 
     if (seat == CLUSTER_SEAT_NONE)
         return CLUSTER_OFFER_NONE;
-    if (seat == CLUSTER_SEAT_UNUSED)
+    if (seat == CLUSTER_SEAT_UNUSED &&
+        (caller->history == 0 ||
+         member_at_urls(members, urls)->name[0] == '\0'))
         return CLUSTER_OFFER_UNUSED;
     return members->engine->leader != RAFT_NONE && !members->damaged
                ? CLUSTER_OFFER_READY
@@ -109,8 +126,11 @@ static void serve_offer(const struct rejoin *rejoin,
     const struct cluster_member *m =
         cluster_members(members->domain->cluster, &n);
     struct cluster_member joiner;
+    int err = rejoin_read_member(body, &joiner);
+    struct identity caller =
+        err == 0 ? caller_identity(body) : (struct identity){0};
 
-    if (rejoin_read_member(body, &joiner) < 0) {
+    if (err < 0) {
         rejoin_respond(request, 400, "the request has no peer URLs");
     } else if (members->removed || members->lost_entries ||
                (members->damaged && !members->config->auto_rejoin)) {
@@ -122,13 +142,13 @@ static void serve_offer(const struct rejoin *rejoin,
     } else if (rejoin_log_is_new(members) || rejoin->active) {
         rejoin_respond(request, CLUSTER_OFFER_UNKNOWN,
                        "this member has not joined a cluster yet");
-    } else if (has_other_history(members, joiner.peer_urls, body)) {
+    } else if (has_other_history(members, joiner.peer_urls, caller)) {
         rejoin_respond(request, CLUSTER_OFFER_OTHER_HISTORY,
                        "this cluster has another history");
     } else {
         char *list = cluster_list_json(m, n);
 
-        peers_respond(request, offer_status(members, joiner.peer_urls),
+        peers_respond(request, offer_status(members, joiner.peer_urls, &caller),
                       "application/json", bytes_of_string(list));
         free(list);
     }
