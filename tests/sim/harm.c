@@ -306,7 +306,6 @@ static void stop_clone(void *arg)
     clone_host = NULL;
 }
 
-/* Two processes with one id forget each other's promises. */
 static void clone_onto(struct member *m)
 {
     struct member *original = another_sound(m);
@@ -318,7 +317,7 @@ static void clone_onto(struct member *m)
     mark_harmed(original, "it is cloned");
     volume_copy(original->slot, m->slot, "clone");
     volume_put_back(m->slot, VOLUME_BOTH, "clone");
-    promises_may_forget(original->directory);
+    promises_cloned(original->directory);
     m->id = original->id;
     clone_host = m;
     sim_at(sim_between(SIM_S, 5 * SIM_S), NULL, stop_clone, NULL);

@@ -1,6 +1,7 @@
 /* Replaces the C library's locks. All tasks share one thread, so a real lock would
  * deadlock. The state of a lock is the first word of its real structure. */
 #include "chorad/base/check.h"
+#include "chorad/base/log.h"
 #include "sim.h"
 
 #include <errno.h>
@@ -148,4 +149,15 @@ SIM_WRAP(long, syscall, long number, ...)
     else if (atomic_load(word) == value)
         (void)task_wait(word, SIM_NEVER);
     return 0;
+}
+
+/* A run must be the same with and without --logs, so the log's lock preempts no thread. */
+SIM_WRAP(void, log_write, enum log_level level, const char *file, int line,
+         const char *text, const struct log_field *fields, size_t n)
+{
+    unsigned preempt = sim.preempt;
+
+    sim.preempt = 0;
+    __real_log_write(level, file, line, text, fields, n);
+    sim.preempt = preempt;
 }

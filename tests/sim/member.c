@@ -71,20 +71,26 @@ static int first_cluster(struct cluster_start *start, const char *self,
     return err < 0 ? err : cluster_start_finish(start, self);
 }
 
+uint64_t member_first_cluster_id(void)
+{
+    struct cluster_start first = {0};
+    uint64_t id;
+
+    CHECK(first_cluster(&first, names[0], NULL) == 0);
+    id = first.cluster_id;
+    cluster_start_close(&first);
+    return id;
+}
+
 /* The node asks where it begins. */
 static int on_start(void *arg, struct cluster_start *start, struct errmsg *msg)
 {
     struct life *life = arg;
     struct member *m = &members[life->slot];
-    struct cluster_start first = {0};
-    uint64_t id;
 
-    CHECK(first_cluster(&first, names[0], msg) == 0);
-    id = first.cluster_id;
-    cluster_start_close(&first);
     if (m->joins.n == 0)
         return first_cluster(start, names[m->slot], msg);
-    start->cluster_id = id;
+    start->cluster_id = member_first_cluster_id();
     start->self = m->id;
     start->join = true;
     start->list.n = m->joins.n;
@@ -393,7 +399,8 @@ void member_start(struct member *m)
     life->number = ++lives;
     life->starts_alone =
         !m->restarts_itself &&
-        (refound_has_emptied(m->slot) || (!m->forces && sim_chance(400)));
+        (refound_has_emptied(m->slot) ||
+         (!member_settings.peers_reachable && sim_chance(400)));
     life->harmed = m->harmed || member_is_damaged(m);
     m->restarts_itself = false;
     m->life = life;
@@ -496,6 +503,26 @@ bool member_is_known_to_all(const struct member *m)
     return true;
 }
 
+bool member_all_are_sound(void)
+{
+    const struct life *leader = member_leader();
+    size_t n = 0;
+
+    if (leader != NULL)
+        (void)cluster_members(leader->node->domain.cluster, &n);
+    if (n != member_settings.first_members || n != member_count())
+        return false;
+    for (unsigned i = 0; i < n; i++) {
+        const struct member *m = &members[i];
+
+        if (!runs(m) || m->removed || m->harmed || member_is_damaged(m) ||
+            !member_is_known_to_all(m) ||
+            cluster_find(leader->node->domain.cluster, m->id) == NULL)
+            return false;
+    }
+    return true;
+}
+
 struct life *member_random_life(void)
 {
     unsigned n = 0;
@@ -550,38 +577,4 @@ void member_join(struct member *m, uint64_t id, bool learner,
     for (size_t i = 0; i < list->n; i++)
         m->joins.members[i] = cluster_member_copy(&list->members[i]);
     member_start(m);
-}
-
-/* ---- settings that are fixed in production ------------------------------ */
-
-SIM_WRAP(int, raft_new, struct raft **out, const struct raft_config *config,
-         const struct raft_init *init, struct errmsg *msg)
-{
-    struct raft_config small = *config;
-
-    small.max_size_per_msg = member_settings.message_bytes;
-    /* 0 would mean the same as for messages, and nothing be applied. */
-    small.max_committed_size = member_settings.message_bytes + 1;
-    small.max_inflight_msgs = member_settings.messages;
-    return __real_raft_new(out, &small, init, msg);
-}
-
-SIM_WRAP(int, wal_create, struct wal **out, const char *dir,
-         const struct wal_options *options, const struct wal_metadata *metadata,
-         struct errmsg *msg)
-{
-    struct wal_options small = *options;
-
-    small.segment_bytes = member_settings.segment_bytes;
-    return __real_wal_create(out, dir, &small, metadata, msg);
-}
-
-SIM_WRAP(int, wal_open, struct wal **out, const char *dir,
-         const struct wal_options *options, struct wal_contents *contents,
-         struct errmsg *msg)
-{
-    struct wal_options small = *options;
-
-    small.segment_bytes = member_settings.segment_bytes;
-    return __real_wal_open(out, dir, &small, contents, msg);
 }

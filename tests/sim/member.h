@@ -36,7 +36,8 @@ struct member_settings {
     bool lease_checkpoint;
     bool strict_reconfig;
     bool auto_rejoin;
-    bool wal_volume; /* --wal-dir */
+    bool peers_reachable; /* no startup fails to reach its peers by chance */
+    bool wal_volume;      /* --wal-dir */
     uint64_t flush_interval_ns;
     uint64_t scrub_ns; /* these four intervals are 0 for never */
     uint64_t checkpoint_ns;
@@ -66,6 +67,8 @@ struct life *member_life(unsigned slot);
 /* One that runs; NULL if none does. */
 struct life *member_random_life(void);
 struct life *member_leader(void);
+/* The members are those in the first slots, and all run with sound data. */
+bool member_all_are_sound(void);
 /* Of those who have joined, the last one that runs; or NULL. */
 struct member *member_newest(void);
 /* Belongs to the cluster as far as we know, and could run. */
@@ -76,6 +79,8 @@ bool member_is_known_to_all(const struct member *m);
 
 /* A slot for a new one; NULL: all are used. */
 struct member *member_free_slot(void);
+/* Returns the cluster id that the settings lead to. */
+uint64_t member_first_cluster_id(void);
 const char *member_name(unsigned slot);
 const char *const *member_urls(unsigned slot);
 /* Returns the slot of a peer URL, or SIM_SLOTS. */

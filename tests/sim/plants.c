@@ -19,6 +19,8 @@ PLANT(sync_lost, "sync-lost", "the log is written, but not synced");
 PLANT(name_unsynced, "name-unsynced",
       "a new segment's name is not made durable");
 PLANT(torn_tail, "torn-tail", "damage in the log is taken for its torn end");
+PLANT(hole_is_torn, "hole-is-torn",
+      "zeros inside the WAL are taken for a torn write");
 PLANT(read_unasked, "read-unasked", "a read passes without a barrier");
 PLANT(read_by_lease, "read-by-lease",
       "a leader doesn't ask whether it leads still");
@@ -178,8 +180,10 @@ SIM_WRAP(int, wal_fd_sync_dir, int dir_fd, const char *dir, struct errmsg *msg)
 SIM_WRAP(int, wal_reader_next, struct wal_reader *r, struct wal_record *record,
          struct errmsg *msg)
 {
-    int err = __real_wal_reader_next(r, record, msg);
+    int err;
 
+    r->find_holes &= !hole_is_torn.on;
+    err = __real_wal_reader_next(r, record, msg);
     if (!torn_tail.on || err != ERR_CORRUPT || !r->last || r->offset == 0)
         return err;
     r->torn = true;

@@ -21,6 +21,7 @@ struct directory {
         committed_before; /* the cluster's commit index when it was created */
     struct promise promise;
     bool may_forget;
+    bool cloned;
     uint64_t forgotten_term;  /* it may have voted in terms up to this one */
     uint64_t forgotten_index; /* 0 once it has acknowledged this index again */
 };
@@ -55,6 +56,12 @@ void promises_may_forget(uint64_t directory)
     find_directory(directory)->may_forget = true;
 }
 
+void promises_cloned(uint64_t directory)
+{
+    promises_may_forget(directory);
+    find_directory(directory)->cloned = true;
+}
+
 bool promises_were_forgotten(const struct life *life)
 {
     return directory_of(life)->may_forget;
@@ -84,6 +91,8 @@ static void promise_vote(const struct life *life, uint64_t term, uint64_t vote)
 
     if (term <= d->forgotten_term)
         sim_unavoidable("a member may vote twice in a term that it forgot");
+    if (d->cloned && term <= p->vote_term && p->vote != vote)
+        sim_unavoidable("a member and its clone vote in the same term");
     SIM_RULE(p->vote_term != term || p->vote == vote,
              "%u votes twice in term %" PRIu64, life->slot, term);
     p->term = larger(p->term, term);
@@ -154,6 +163,6 @@ void promises_step(const struct life *life)
 void promises_excuse_lost_entry(uint64_t index)
 {
     for (size_t i = 0; i < directory_count; i++)
-        if (directories[i].forgotten_index >= index)
+        if (directories[i].forgotten_index >= index || directories[i].cloned)
             sim_unavoidable("a forgotten entry was needed for a majority");
 }

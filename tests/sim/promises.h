@@ -11,8 +11,10 @@
 
 struct raft_message;
 
-/* The life's directory suffers a loss that its member cannot be expected to notice. */
+/* The directory suffers a loss that its member cannot be expected to notice. */
 void promises_may_forget(uint64_t directory);
+/* Two processes run on copies of it. Neither knows what the other promises. */
+void promises_cloned(uint64_t directory);
 /* Returns the id of the directory that an open life runs on. */
 uint64_t promises_directory(const struct life *life);
 bool promises_were_forgotten(const struct life *life);

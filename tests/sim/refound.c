@@ -14,16 +14,9 @@ static bool refounded[SIM_SLOTS];
 /* The flags found the same cluster again only if the membership has not changed. */
 static bool has_only_founders(void)
 {
-    if (member_count() != member_settings.first_members)
-        return false;
-    for (unsigned i = 0; i < member_settings.first_members; i++) {
-        const struct member *m = member_at(i);
-
-        if (member_life(i) == NULL || m->harmed || member_is_damaged(m) ||
-            m->id != cluster_member_id(member_urls(i), "sim") ||
-            !member_is_known_to_all(m))
+    for (unsigned i = 0; i < member_settings.first_members; i++)
+        if (member_at(i)->id != cluster_member_id(member_urls(i), "sim"))
             return false;
-    }
     return true;
 }
 
@@ -70,7 +63,7 @@ void refound_run(void)
     unsigned n = member_settings.first_members;
     uint64_t end_ns = sim.now_ns + REFOUND_NS;
 
-    if (!sim_chance(300) || !has_only_founders())
+    if (!has_only_founders())
         return;
     sim_say("a majority founds the cluster again");
     rules_end();

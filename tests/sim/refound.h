@@ -4,7 +4,7 @@
 
 #include "sim.h"
 
-/* After the verdict, in some runs: a majority loses its disks and founds the cluster
+/* After the verdict, with a sound cluster: a majority loses its disks and founds the cluster
  * again. Fails the run if the survivors merge with it. */
 void refound_run(void);
 /* With --auto-rejoin, such a member may begin to rejoin once a survivor refuses it. */

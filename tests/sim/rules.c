@@ -213,8 +213,26 @@ static void hear(const struct life *life, uint64_t leader, uint64_t term)
     heard[life->slot].last_ns = sim.now_ns;
 }
 
+/* When each slot last had a heartbeat response from each slot. */
+static uint64_t responded_ns[SIM_SLOTS][SIM_SLOTS];
+
+/* A rejoin may replace only a silent member. */
+SIM_WRAP(void, members_propose_change, struct members *members,
+         struct node_change *change, enum cluster_change_type kind,
+         char *context)
+{
+    const struct life *life = net_life(change->id);
+
+    SIM_RULE(kind != CLUSTER_REMOVE || context == NULL || life == NULL ||
+                 responded_ns[sim.life->slot][life->slot] + SIM_S < sim.now_ns,
+             "%u replaces %u, which it hears", sim.life->slot, life->slot);
+    __real_members_propose_change(members, change, kind, context);
+}
+
 void rules_arrived(const struct life *life, const struct raft_message *m)
 {
+    if (m->type == RAFT_MSG_HEARTBEAT_RESP && net_life(m->from) != NULL)
+        responded_ns[life->slot][net_life(m->from)->slot] = sim.now_ns;
     if (m->type == RAFT_MSG_APP || m->type == RAFT_MSG_HEARTBEAT)
         hear(life, m->from, m->term);
 }

@@ -3,6 +3,7 @@
 #include "run.h"
 #include "chorad/base/check.h"
 #include "client.h"
+#include "disaster.h"
 #include "disk.h"
 #include "harm.h"
 #include "member.h"
@@ -247,12 +248,12 @@ static const char *unsettled(void)
     return what;
 }
 
-static void await_settled(void)
+void run_await(const char *(*missing)(void))
 {
     uint64_t end = sim.now_ns + SETTLE_NS;
     const char *what;
 
-    while ((what = unsettled()) != NULL) {
+    while ((what = missing()) != NULL) {
         SIM_RULE(sim.now_ns < end, "long after the last fault, %s", what);
         run_until(sim.now_ns + SIM_S / 10);
     }
@@ -264,7 +265,7 @@ static void settle(void)
     client_quiet();
     PARTS_CALL(quiet);
     run_until(sim.now_ns + SIM_S);
-    await_settled();
+    run_await(unsettled);
 }
 
 struct hashing {
@@ -341,7 +342,12 @@ static void run_steps(void)
     compare_members();
     judge();
     PARTS_CALL(verify);
-    refound_run();
+    if (!sim_chance(500) || !member_all_are_sound())
+        return;
+    if (sim_chance(400))
+        refound_run();
+    else
+        disaster_run();
 }
 
 struct run_result run(uint64_t seed, bool verbose)

@@ -27,4 +27,7 @@ struct life *run_new_process(unsigned slot);
 /* Returns NULL if every member that can has caught up with a leader, or what is missing. */
 const char *run_unconverged(void);
 
+/* Handles events until `missing` returns NULL. Fails the run after a time limit. */
+void run_await(const char *(*missing)(void));
+
 #endif

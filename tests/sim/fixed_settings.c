@@ -1,0 +1,38 @@
+/* Varies the sizes that are fixed in production, so that small runs reach them. */
+#include "chorad/raft.h"
+#include "chorad/wal.h"
+#include "member.h"
+
+SIM_WRAP(int, raft_new, struct raft **out, const struct raft_config *config,
+         const struct raft_init *init, struct errmsg *msg)
+{
+    struct raft_config small = *config;
+
+    small.max_size_per_msg = member_settings.message_bytes;
+    /* 0 would mean the same as for messages, and nothing be applied. */
+    small.max_committed_size = member_settings.message_bytes + 1;
+    small.max_inflight_msgs = member_settings.messages;
+    return __real_raft_new(out, &small, init, msg);
+}
+
+SIM_WRAP(int, wal_create, struct wal **out, const char *dir,
+         const struct wal_options *options, const struct wal_metadata *metadata,
+         struct errmsg *msg)
+{
+    struct wal_options small =
+        options != NULL ? *options : (struct wal_options){0};
+
+    small.segment_bytes = member_settings.segment_bytes;
+    return __real_wal_create(out, dir, &small, metadata, msg);
+}
+
+SIM_WRAP(int, wal_open, struct wal **out, const char *dir,
+         const struct wal_options *options, struct wal_contents *contents,
+         struct errmsg *msg)
+{
+    struct wal_options small =
+        options != NULL ? *options : (struct wal_options){0};
+
+    small.segment_bytes = member_settings.segment_bytes;
+    return __real_wal_open(out, dir, &small, contents, msg);
+}

@@ -1,0 +1,128 @@
+/* The plants in startup, repair, rejoin and recovery. Release 27240440 had these faults. */
+#include "chorad/recovery.h"
+#include "member.h"
+#include "node/internal.h"
+#include "node/startup/internal.h"
+#include "plant.h"
+
+PLANT(force_acts_again, "force-acts-again",
+      "--force-new-cluster is not spent for a member that joined with it");
+PLANT(instruction_not_canceled, "instruction-not-canceled",
+      "a pending recovery or the force flag acts beside a serving quorum");
+PLANT(removed_keeps_voting, "removed-keeps-voting",
+      "a member that was told of its removal stays in Raft until it exits");
+PLANT(rollback_ignored, "rollback-ignored",
+      "a member ignores the proof that it has lost acknowledged entries");
+PLANT(live_member_replaced, "live-member-replaced",
+      "a rejoin removes a member that the leader still hears");
+PLANT(damage_stops_all, "damage-stops-all",
+      "a member that cannot repair a record raises CORRUPT");
+PLANT(rejoin_deletes_wal, "rejoin-deletes-wal",
+      "a rejoin deletes the old WAL instead of moving it");
+PLANT(empty_member_serves, "empty-member-serves",
+      "a member serves clients before it has caught up");
+PLANT(scrub_stops_at_zeros, "scrub-stops-at-zeros",
+      "the scrub takes zeros for the end of the WAL");
+PLANT(token_blocks_rejoin, "token-blocks-rejoin",
+      "an emptied member ignores a cluster whose id differs from its settings");
+PLANT(replaced_stays_out, "replaced-stays-out",
+      "a directory whose id a rejoin has replaced never rejoins");
+PLANT(recover_keeps_revision, "recover-keeps-revision",
+      "a recovery that loses writes reuses their revisions");
+
+static const struct startup_row *row_with(enum startup_action action)
+{
+    static struct startup_row row;
+
+    row = (struct startup_row){.action = action, .reason = "planted"};
+    return &row;
+}
+
+SIM_WRAP(const struct startup_row *, startup_decide,
+         const struct startup_facts *facts)
+{
+    const struct startup_row *row = __real_startup_decide(facts);
+
+    if (instruction_not_canceled.on &&
+        row->action == ACTION_CANCEL_INSTRUCTION &&
+        startup_is(facts, WAL_SOUND))
+        return row_with(startup_is(facts, INSTRUCTION_FORCE) ? ACTION_FORCE
+                                                             : ACTION_RECOVER);
+    if (damage_stops_all.on && row->action == ACTION_REFUSE_CLIENTS &&
+        startup_is(facts, STORE_BAD_RECORD))
+        return row_with(ACTION_ALARM);
+    if (replaced_stays_out.on && startup_is(facts, ID_REMOVED))
+        return row_with(ACTION_LEAVE);
+    return row;
+}
+
+SIM_WRAP(int, identity_read_file, const char *dir, uint64_t member_id,
+         struct identity *identity, struct errmsg *msg)
+{
+    int err = __real_identity_read_file(dir, member_id, identity, msg);
+
+    /* Only a rejoin gives a member an id that its flags do not lead to. */
+    if (force_acts_again.on && err == 0 &&
+        member_id != cluster_member_id(member_urls(sim.life->slot), "sim"))
+        identity->forced = false;
+    return err;
+}
+
+SIM_WRAP(void, members_removed_self, struct members *members, bool verified)
+{
+    if (!removed_keeps_voting.on)
+        __real_members_removed_self(members, verified);
+}
+
+SIM_WRAP(void, members_note_message, struct members *members,
+         const struct raft_message *message, const char *refusal)
+{
+    if (!rollback_ignored.on || refusal == NULL)
+        __real_members_note_message(members, message, refusal);
+}
+
+SIM_WRAP(bool, members_is_silent, const struct members *members, uint64_t id)
+{
+    return live_member_replaced.on || __real_members_is_silent(members, id);
+}
+
+SIM_WRAP(int, rejoin_move_aside, const struct node_config *config,
+         const struct cluster_start *start, struct rejoin_move move,
+         struct errmsg *msg)
+{
+    return rejoin_deletes_wal.on && move.empty_store
+               ? rejoin_remove_unused(config, start, msg)
+               : __real_rejoin_move_aside(config, start, move, msg);
+}
+
+SIM_WRAP(bool, node_has_caught_up, const struct node *node)
+{
+    return empty_member_serves.on || __real_node_has_caught_up(node);
+}
+
+SIM_WRAP(int, wal_scrub, const struct wal_scrub *scrub, struct errmsg *msg)
+{
+    int err = __real_wal_scrub(scrub, msg);
+
+    return scrub_stops_at_zeros.on && err == ERR_CORRUPT &&
+                   strstr(msg->text, "synced") != NULL
+               ? 0
+               : err;
+}
+
+SIM_WRAP(void, report_merge, struct peer_report *report,
+         struct peer_report *response)
+{
+    if (token_blocks_rejoin.on &&
+        response->cluster_id != member_first_cluster_id())
+        response->peers = PEERS_SILENT;
+    __real_report_merge(report, response);
+}
+
+SIM_WRAP(int, recovery_set_revision, struct recovery_plan *plan,
+         const uint64_t *bump, struct errmsg *msg)
+{
+    return recover_keeps_revision.on
+               ? 0
+               : __real_recovery_set_revision(plan, bump, msg);
+}
