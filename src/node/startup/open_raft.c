@@ -6,25 +6,41 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* An empty WAL remains from an interrupted first startup, and has to be this member's. */
+/* An empty WAL with other ids may be all that is left of a rejoin. It has promised
+ * nothing. Without --auto-rejoin, it shows that the settings have changed. */
+static int remove_empty_wal(struct startup *startup, struct errmsg *msg)
+{
+    const struct node_config *config = startup->config;
+
+    if (!config->auto_rejoin)
+        return err_set(msg, ERR_INVALID,
+                       "%s holds an interrupted first startup of another "
+                       "cluster or member: remove the directory",
+                       config->wal_dir != NULL ? config->wal_dir
+                                               : config->data_dir);
+    (void)wal_close(startup->engine->wal, NULL);
+    startup->engine->wal = NULL;
+    return wal_remove(startup->wal_dir, msg);
+}
+
+/* Continues with an empty WAL that an interrupted first startup has left. */
 static int create_wal(struct boot *boot, struct errmsg *msg)
 {
     struct startup *startup = boot->startup;
     struct wal_options options = {.unsafe_no_fsync =
                                       startup->config->unsafe_no_fsync};
     struct wal_metadata *ids = &boot->log.metadata;
-    int err;
+    int err = 0;
 
-    if (startup->engine->wal != NULL)
-        return ids->node_id == boot->start->self &&
-                       ids->cluster_id == boot->start->cluster_id
-                   ? 0
-                   : err_set(msg, ERR_INVALID,
-                             "%s holds an interrupted first startup of another "
-                             "cluster or member: remove the directory",
-                             startup->config->data_dir);
+    if (startup->engine->wal != NULL) {
+        if (ids->node_id == boot->start->self &&
+            ids->cluster_id == boot->start->cluster_id)
+            return 0;
+        err = remove_empty_wal(startup, msg);
+    }
     *ids = (struct wal_metadata){boot->start->self, boot->start->cluster_id};
-    err = members_drop_identity(startup->wal_dir, msg);
+    if (err == 0)
+        err = members_drop_identity(startup->wal_dir, msg);
     return err < 0 ? err
                    : wal_create(&startup->engine->wal, startup->wal_dir,
                                 &options, ids, msg);
