@@ -96,12 +96,12 @@ bool disk_zero_wal(const char *dir)
     uint64_t first;
     uint64_t count;
 
-    if (sectors < 2)
+    if (sectors == 0)
         return false;
-    first = sim_below(sectors - 1);
+    first = sim_chance(500) ? sectors - 1 : sim_below(sectors);
     count = sim_between(1, DISK_PAGE / DISK_SECTOR);
-    if (count > sectors - 1 - first)
-        count = sectors - 1 - first;
+    if (count > sectors - first)
+        count = sectors - first;
     zero(file, first * DISK_SECTOR, (first + count) * DISK_SECTOR);
     return file->damaged;
 }

@@ -157,6 +157,7 @@ static void flip_store(struct member *m)
     }
     if (sim_chance(400))
         take_down(m);
+    disk_faults(m->slot)->low_space = sim_chance(400);
     flip_store_now(m);
 }
 
@@ -174,6 +175,9 @@ static void zero_wal(struct member *m)
         take_down(m);
     if (disk_zero_wal(volume_wal_dir(m->slot)))
         mark_harmed(m, "a block of the WAL reads as zeros");
+    /* The store would show that the WAL once reached further. */
+    if (m->life == NULL && sim_chance(500))
+        flip_store_now(m);
 }
 
 static void cut_wal(struct member *m)

@@ -90,7 +90,6 @@ static void choose_extremes(void)
     for (unsigned i = 0; i < SIM_SLOTS; i++)
         *disk_faults(i) = (struct disk_faults){
             .sync_ns = sim_chance(700) ? 2 * SIM_MS : 50 * SIM_MS,
-            .low_space = nemesis_settings.harm > 0 && sim_chance(100),
             .direct = sim_chance(500),
         };
 }
