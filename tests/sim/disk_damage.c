@@ -6,6 +6,8 @@
 #include <string.h>
 
 #define TRIES 200
+/* A key and the revisions after it, which tell one record from another. */
+#define RECORD_BYTES 12
 
 static struct file *file_in(const char *dir, const char *name)
 {
@@ -118,18 +120,37 @@ bool disk_cut_wal(const char *dir)
     return true;
 }
 
-/* Advances *offset to the next key of a client in its page, if there is one. */
-static bool find_key(const struct file *file, uint64_t *offset)
+/* Flips a bit in the first occurrence of the bytes in each page. Most pages of a store are
+ * outdated copies, so a single flip would rarely matter. */
+static bool flip_everywhere(struct file *file, const uint8_t *bytes, size_t len)
 {
-    const uint8_t *from = synced_byte(file, *offset);
-    const uint8_t *key = from == NULL
-                             ? NULL
-                             : memmem(from, DISK_PAGE - *offset % DISK_PAGE,
-                                      KEYS_PREFIX, strlen(KEYS_PREFIX));
+    bool any = false;
 
-    if (key != NULL)
-        *offset += (uint64_t)(key - from);
-    return key != NULL;
+    for (uint64_t offset = 0; offset < file->size; offset += DISK_PAGE) {
+        const uint8_t *page = synced_byte(file, offset);
+        const uint8_t *at =
+            page != NULL ? memmem(page, DISK_PAGE, bytes, len) : NULL;
+
+        if (at != NULL)
+            any |= flip(file, offset + (uint64_t)(at - page));
+    }
+    return any;
+}
+
+/* Damages the next record of a client that follows in the page. */
+static bool flip_record(struct file *file, uint64_t offset)
+{
+    const uint8_t *from = synced_byte(file, offset);
+    size_t left = DISK_PAGE - offset % DISK_PAGE;
+    const uint8_t *key =
+        from != NULL ? memmem(from, left, KEYS_PREFIX, strlen(KEYS_PREFIX))
+                     : NULL;
+    uint8_t record[RECORD_BYTES];
+
+    if (key == NULL || left - (size_t)(key - from) < sizeof(record))
+        return false;
+    memcpy(record, key, sizeof(record));
+    return flip_everywhere(file, record, sizeof(record));
 }
 
 bool disk_flip_store(const char *path, bool any_page)
@@ -139,7 +160,7 @@ bool disk_flip_store(const char *path, bool any_page)
     for (unsigned i = 0; i < TRIES && file != NULL && file->size > 0; i++) {
         uint64_t offset = sim_below(file->size);
 
-        if ((any_page || find_key(file, &offset)) && flip(file, offset))
+        if (any_page ? flip(file, offset) : flip_record(file, offset))
             return true;
     }
     return false;

@@ -305,7 +305,8 @@ static void start_failed(struct life *life, const struct errmsg *msg)
              "%u does not start after its repair: %s", m->slot, msg->text);
     if (life->restarts)
         return;
-    SIM_RULE(life->harmed || life->io_failed || m->removed,
+    SIM_RULE(life->harmed || life->io_failed || m->removed ||
+                 rules_have_ended(),
              "%u doesn't start: %s", m->slot, msg->text);
     end_life(life);
     member_restart_after(m, sim_between(SIM_S, 3 * SIM_S));

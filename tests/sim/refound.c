@@ -48,6 +48,9 @@ static void check_apart(unsigned slot)
 {
     const struct life *life = member_life(slot);
 
+    /* It may be waiting for the survivors to have a quorum. */
+    if (life == NULL && refounded[slot] && member_settings.auto_rejoin)
+        return;
     SIM_RULE(life != NULL, "%u does not run beside the other history", slot);
     if (refounded[slot]) {
         SIM_RULE(mvcc_revision(life->node->domain.mvcc) == 1,

@@ -84,6 +84,11 @@ static void choose_extremes(void)
         nemesis_settings.moment = sim_chance(400) ? 200 : 0;
         member_settings.auto_rejoin = sim_chance(700);
     }
+    /* A leader resends what a member has forgotten as fast as that member rejects it.
+     * Duplicates, which TCP does not have, would multiply that exchange. */
+    if (harm_is_chosen(HARM_CUT_WAL) || harm_is_chosen(HARM_ROLL_BACK) ||
+        harm_is_chosen(HARM_CLONE))
+        net_faults.duplicate = 0;
     /* A source is stale only if the WAL is released often. */
     if (harm_is_chosen(HARM_FLIP_STORE) && sim_chance(600))
         member_settings.snapshot_count = 10;
