@@ -15,7 +15,7 @@
  * All functions except peer_fetch must be called on the loop thread. Callbacks run
  * from the loop, not from inside a function of this header, except for a call's
  * `done`: peers_call_cancel, peers_remove and peers_close invoke it for the calls
- * that they abort (see also peers_call). Callbacks may call any of these functions.
+ * that they abort. Callbacks may call any of these functions.
  *
  * Source: etcd's server/etcdserver/api/rafthttp. */
 #ifndef CHORAD_PEER_H
@@ -220,8 +220,7 @@ struct peers_call {
 };
 
 /* Sends an HTTP request, trying each of the member's URLs within the timeout. `done`
- * is called later, unless writing to a reused connection fails at once (see
- * exchange.h). */
+ * is called later, from the loop. */
 void peers_call(struct peers *peers, struct peers_call *call);
 /* Cancels a pending call. Calls `done` with ERR_CANCELED before returning. */
 void peers_call_cancel(struct peers *peers, struct peers_call *call);

@@ -194,6 +194,12 @@ static void on_slot_data(void *arg, struct bytes in)
 
 /* ---- the request --------------------------------------------------------- */
 
+static bool may_repeat(const struct slot *slot)
+{
+    return slot->reused && !slot->responded &&
+           strcmp(slot->x->method, "POST") != 0;
+}
+
 static void send_request(struct slot *slot)
 {
     struct exchange *x = slot->x;
@@ -220,10 +226,16 @@ static void send_request(struct slot *slot)
     conn_limit(slot->conn, 0, 0);
     x->sent_ns = clock_mono_ns();
     err = conn_write(slot->conn, pieces, x->body.len > 0 ? 2 : 1);
-    /* Its end comes by the connection's event as well, but perhaps later than
-     * the next exchange. */
-    if (err < 0)
+    if (err >= 0)
+        return;
+    if (may_repeat(slot)) {
         on_slot_ended(slot, uv_strerror(err));
+        return;
+    }
+    /* The timer ends it, because `done` must not run inside exchange_start. */
+    x->failed = ERR_IO;
+    (void)snprintf(x->why, sizeof(x->why), "%s", uv_strerror(err));
+    net_timer_set(slot->pool->net, &x->timer, 0);
 }
 
 static void on_slot_dialed(void *arg, struct conn *conn, const char *why);
@@ -297,12 +309,6 @@ static void start_on_idle(struct slot *slot, struct exchange *x)
     x->slot = slot;
     slot->reused = true;
     send_request(slot);
-}
-
-static bool may_repeat(const struct slot *slot)
-{
-    return slot->reused && !slot->responded &&
-           strcmp(slot->x->method, "POST") != 0;
 }
 
 static void on_slot_ended(void *arg, const char *why)

@@ -24,8 +24,7 @@ struct exchange {
     uint64_t timeout_ms;
     /* `err` is 0, ERR_DEADLINE, ERR_IO, ERR_TOOBIG, ERR_MALFORMED (invalid HTTP),
      * ERR_NOTFOUND (no URL to try), ERR_STOPPED (closed pool), or the error passed to
-     * exchange_cancel or conn_pool_close. Called from inside exchange_start only if
-     * writing a POST to a reused connection fails at once. */
+     * exchange_cancel or conn_pool_close. Never called from inside exchange_start. */
     void (*done)(struct exchange *x, int err);
 
     /* The response, valid during `done`. */

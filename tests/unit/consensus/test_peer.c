@@ -578,6 +578,35 @@ static void calls_are_answered(void **state)
     }
 }
 
+/* Makes the next write fail on every connection to the member. */
+static void shut_connections_to(const struct member *m)
+{
+    unsigned long port = strtoul(strrchr(m->url, ':') + 1, NULL, 10);
+
+    for (int fd = 0; fd < 1024; fd++) {
+        struct sockaddr_in peer = {0};
+        socklen_t len = sizeof(peer);
+
+        if (getpeername(fd, (struct sockaddr *)&peer, &len) == 0 &&
+            peer.sin_family == AF_INET && ntohs(peer.sin_port) == port)
+            assert_int_equal(shutdown(fd, SHUT_WR), 0);
+    }
+}
+
+static void a_failed_write_ends_the_call_from_the_loop(void **state)
+{
+    struct bed *bed = *state;
+    struct member *a = bed_member(bed, 1);
+    struct called c;
+
+    call(a, &c, 2, NULL, "/echo");
+    bed_until(bed, c.done == 1);
+    shut_connections_to(bed_member(bed, 2));
+    call(a, &c, 2, NULL, "/echo");
+    bed_until(bed, c.done == 1);
+    assert_int_equal(c.err, ERR_IO);
+}
+
 static void answers_may_come_later(void **state)
 {
     struct bed *bed = *state;
@@ -812,6 +841,7 @@ int main(int argc, char **argv)
         WITH_STRANGERS(other_clusters_are_refused),
         WITH_STRANGERS(old_versions_are_refused),
         WITH_TWO(calls_are_answered),
+        WITH_TWO(a_failed_write_ends_the_call_from_the_loop),
         WITH_TWO(answers_may_come_later),
         WITH_TWO(calls_fail_as_told),
         WITH_TWO(calls_end_with_the_transport),
