@@ -1,5 +1,6 @@
 /* Varies the sizes that are fixed in production, so that small runs reach them. */
 #include "chorad/raft.h"
+#include "chorad/store.h"
 #include "chorad/wal.h"
 #include "member.h"
 
@@ -35,4 +36,14 @@ SIM_WRAP(int, wal_open, struct wal **out, const char *dir,
 
     small.segment_bytes = member_settings.segment_bytes;
     return __real_wal_open(out, dir, &small, contents, msg);
+}
+
+SIM_WRAP(int, store_open, const struct store_config *config, struct store **out,
+         struct errmsg *msg)
+{
+    struct store_config small = *config;
+
+    if (small.check_later > 0 && member_settings.checks_pages_later)
+        small.check_later = 1;
+    return __real_store_open(&small, out, msg);
 }

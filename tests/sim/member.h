@@ -45,6 +45,7 @@ struct member_settings {
     uint64_t compact_check_ns;
     bool initial_check;
     bool auto_defrag;
+    bool checks_pages_later; /* as with a large store */
 };
 extern struct member_settings member_settings;
 

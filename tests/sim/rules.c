@@ -513,7 +513,8 @@ void rules_step(struct life *life)
 
 void rules_read_ended(const struct life *life, int err)
 {
-    SIM_RULE(err == 0 || (err == ERR_CORRUPT && life->harmed),
+    SIM_RULE(err == 0 || (err == ERR_CORRUPT && life->harmed) ||
+                 (err == ERR_IO && life->io_failed),
              "a read at %u fails: %s", life->slot, err_text(err));
 }
 

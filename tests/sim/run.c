@@ -49,6 +49,7 @@ static void choose_background_jobs(void)
     s->corrupt_check_ns = sometimes_seconds(2, 6);
     s->compact_check_ns = sometimes_seconds(1, 4);
     s->initial_check = sim_chance(300);
+    s->checks_pages_later = sim_chance(300);
     s->auto_defrag = sim_chance(500);
     sim.preempt = sim_chance(500) ? 0 : (unsigned)sim_below(100);
 }
