@@ -7,7 +7,7 @@
 #define PER_MILLE 1000
 #define WALL_START_NS (UINT64_C(1700000000) * SIM_S)
 
-static struct machine_clock clocks[SIM_SLOTS];
+static struct machine_clock clocks[SIM_OUTSIDE + 1];
 
 struct machine_clock *machine_clock(unsigned slot)
 {
@@ -46,11 +46,16 @@ uint64_t clock_boot_ns(void)
     return clock_mono_ns();
 }
 
-uint64_t clock_wall_ns(void)
+uint64_t machine_wall_ns(unsigned slot)
 {
-    struct machine_clock clock = current_clock();
+    struct machine_clock clock = clocks[slot];
 
     return WALL_START_NS + elapsed_ns(clock) + (uint64_t)clock.wall_offset_ns;
+}
+
+uint64_t clock_wall_ns(void)
+{
+    return machine_wall_ns(sim.life != NULL ? sim.life->slot : SIM_OUTSIDE);
 }
 
 SIM_WRAP(time_t, time, time_t *out)

@@ -32,7 +32,7 @@ static struct undo *undos;
 static size_t undo_count;
 static size_t undo_cap;
 
-static struct disk_faults faults[SIM_SLOTS];
+static struct disk_faults faults[SIM_OUTSIDE + 1];
 
 struct disk_faults *disk_faults(unsigned slot)
 {

@@ -35,6 +35,8 @@
 #define SIM_NEVER UINT64_MAX
 
 #define SIM_SLOTS 8
+/* The slot of one more machine, which never runs a member. */
+#define SIM_OUTSIDE SIM_SLOTS
 
 /* Begins the definition of a function that the linker puts in the place of `name`, for all
  * calls from other object files. __real_NAME is the original. */
@@ -128,6 +130,7 @@ struct machine_clock {
     int64_t wall_offset_ns;
 };
 struct machine_clock *machine_clock(unsigned slot);
+uint64_t machine_wall_ns(unsigned slot);
 /* Converts a duration on the running member's clock to the simulation's time. */
 uint64_t sim_delay(uint64_t member_ns);
 
