@@ -635,13 +635,17 @@ struct listing {
 
 SIM_WRAP(DIR *, opendir, const char *path)
 {
-    int fd = open_path(path, O_DIRECTORY);
+    size_t len = strlen(path);
+    char *name = mem_printf("%.*s", (int)len - (path[len - 1] == '/'), path);
+    int fd = open_path(name, O_DIRECTORY);
     struct listing *listing;
 
-    if (fd < 0)
+    if (fd < 0) {
+        free(name);
         return NULL;
+    }
     listing = mem_zalloc(sizeof(*listing));
-    listing->path = mem_strdup(path);
+    listing->path = name;
     listing->fd = fd;
     return (DIR *)listing;
 }
