@@ -1,0 +1,186 @@
+/* Runs commands against the backup location while the cluster writes to it, and a final
+ * drill. Some runs also lose or damage objects, through the same interface. */
+#include "backup.h"
+
+#include "known.h"
+#include "run.h"
+
+KNOWN_FAULT(default_by_time, "backup-default-by-time",
+            "a restore chooses an abandoned history, because its times are "
+            "later (issue 42, fault 5)");
+
+typedef void command_fn(struct objstore *store, const struct backup_history *h);
+
+static bool busy;
+static bool has_lost;
+static uint64_t current_history; /* during the final drill */
+
+/* ---- commands ---- */
+
+static uint64_t about(uint64_t from, uint64_t to)
+{
+    uint64_t margin = (to - from) / 16;
+
+    return sim_between(from > margin ? from - margin : 0, to + margin);
+}
+
+static void restore_latest(struct objstore *store,
+                           const struct backup_history *h)
+{
+    (void)restore_target(store, h, (struct backup_target){BACKUP_TO_LATEST});
+}
+
+static void restore_revision(struct objstore *store,
+                             const struct backup_history *h)
+{
+    uint64_t revision = about(h->ranges[0].from.revision, h->head.revision);
+
+    (void)restore_target(store, h,
+                         (struct backup_target){BACKUP_TO_REVISION, revision});
+}
+
+/* The time takes the way from the output of `backup list` to --to-time. */
+static void restore_time(struct objstore *store, const struct backup_history *h)
+{
+    uint64_t time_ms = about(h->ranges[0].from.time_ms, h->head.time_ms);
+    struct backup_name text = backup_time_text(time_ms);
+    struct backup_target target = {BACKUP_TO_TIME};
+    struct errmsg msg;
+
+    if (backup_time_parse(text.text, timeline_latest_ms(), &target.value,
+                          &msg) == 0)
+        (void)restore_target(store, h, target);
+}
+
+static void verify_chain(struct objstore *store, const struct backup_history *h)
+{
+    restore_verify(store, h, &h->chains[sim_below(h->chain_count)]);
+}
+
+static void prune(struct objstore *store, const struct backup_history *h)
+{
+    struct backup_pruning pruning = {
+        .cutoff_ms = (clock_wall_ns() - backup_config.retention_ns) / SIM_MS};
+    struct errmsg msg;
+
+    if (backup_config.retention_ns > 0)
+        (void)backup_prune(store, h, &pruning, &msg);
+}
+
+/* ---- faults ---- */
+
+static int lose(struct objstore *store, const struct backup_object *object)
+{
+    struct errmsg msg;
+
+    sim_say("the backup loses %s", backup_name_of(object).text);
+    has_lost = true;
+    claims_note_loss(object);
+    return objstore_delete(store, backup_name_of(object).text, &msg);
+}
+
+static void lose_object(struct objstore *store, const struct backup_history *h)
+{
+    (void)lose(store, &h->objects[sim_below(h->object_count)]);
+}
+
+static void lose_all(struct objstore *store, const struct backup_history *h)
+{
+    for (size_t i = 0; i < h->object_count; i++)
+        (void)lose(store, &h->objects[i]);
+}
+
+/* Prefers the newest object, which the next leader reads. */
+static void damage_object(struct objstore *store,
+                          const struct backup_history *h)
+{
+    size_t count = h->object_count;
+    const struct backup_object *object =
+        &h->objects[sim_chance(500) ? count - 1 : sim_below(count)];
+    struct backup_name name = backup_name_of(object);
+    struct buf data = {0};
+    struct errmsg msg;
+
+    if (objstore_get(store, name.text, SIZE_MAX, &data, &msg) == 0 &&
+        data.len > 0 && lose(store, object) == 0) {
+        size_t at = sim_below(data.len);
+
+        if (sim_chance(300))
+            data.len = at;
+        data.data[at] ^= (uint8_t)(1U << sim_below(8));
+        sim_say("the backup gets a damaged %s", name.text);
+        judge_note_damage(object);
+        (void)objstore_put(store, name.text, bytes_of(data.data, data.len),
+                           &msg);
+    }
+    buf_close(&data);
+}
+
+/* ---- running them ---- */
+
+/* Uses the default history if the id is 0. Does nothing if the history has no base. */
+static void run_command(command_fn *command, uint64_t history_id)
+{
+    struct objstore *store = location_open();
+    struct backup_catalog catalog = {0};
+    const struct backup_history *history = NULL;
+    struct errmsg msg;
+
+    if (backup_list(store, "", &catalog, &msg) == 0)
+        history = backup_catalog_find(&catalog, history_id);
+    if (history != NULL && backup_check_restorable(history, &msg) == 0)
+        command(store, history);
+    backup_catalog_close(&catalog);
+    objstore_close(store);
+}
+
+static void *run_operator(void *arg)
+{
+    static command_fn *const commands[] = {restore_latest, restore_revision,
+                                           restore_time, verify_chain, prune};
+    static command_fn *const harms[] = {lose_object, lose_object, lose_all,
+                                        damage_object, damage_object};
+    unsigned harmful = sim_chance(300) ? 600 : 0;
+
+    (void)arg;
+    for (;;) {
+        task_sleep(sim_between(SIM_S, 6 * SIM_S));
+        if (!faults_are_active())
+            break;
+        run_command((sim_chance(harmful) ? harms : commands)[sim_below(5)], 0);
+    }
+    busy = false;
+    return NULL;
+}
+
+void operator_start(void)
+{
+    busy = true;
+    task_start(run_new_process(SIM_OUTSIDE), run_operator, NULL);
+}
+
+bool operator_is_busy(void)
+{
+    return busy;
+}
+
+/* This is the command after a disaster. It names neither a history nor a target. */
+static void restore_default(struct objstore *store,
+                            const struct backup_history *h)
+{
+    int err = restore_target(store, h, (struct backup_target){BACKUP_TO_LATEST});
+
+    SIM_RULE(err == 0 || has_lost, "the end of the backup cannot be restored");
+    if (h->id != current_history && !has_lost)
+        known_seen(&default_by_time);
+}
+
+void operator_final_drill(uint64_t history)
+{
+    current_history = history;
+    run_command(restore_revision, history);
+    run_command(restore_time, history);
+    run_command(verify_chain, history);
+    run_command(prune, history);
+    run_command(restore_default, 0);
+}

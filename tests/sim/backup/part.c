@@ -1,0 +1,145 @@
+/* Chooses the backup settings of a run, and connects the backup's checks to its steps. */
+#include "backup.h"
+
+#include "chorad/base/check.h"
+#include "disk.h"
+#include "member.h"
+#include "node/internal.h"
+#include "part.h"
+#include "run.h"
+
+#define CREDENTIALS_FILE OUTSIDE_DIR "/credentials"
+#define CA_FILE OUTSIDE_DIR "/ca.pem"
+#define COMMAND_RETRY_MS 2000
+
+_Static_assert(SIM_OUTSIDE == 8, "OUTSIDE_DIR names the slot");
+
+struct node_backup_config backup_config;
+struct life *auditor;
+
+static bool auditing;
+
+/* All S3 options are given, so that the real environment has no influence. */
+static void choose_backup(void)
+{
+    static const char *const recipients[] = {"age1first", "age1second"};
+
+    if (!sim_chance(333))
+        return;
+    backup_config = (struct node_backup_config){
+        .url = sim_chance(500) ? "s3://bucket/prefix"
+                               : "file://" OUTSIDE_DIR "/share",
+        .s3_endpoint = sim_chance(500) ? "https://s3.invalid"
+                                       : "https://{bucket}.s3.invalid",
+        .s3_region = "sim-1",
+        .s3_ca_file = CA_FILE,
+        .s3_credentials_file = CREDENTIALS_FILE,
+        .recipients = recipients,
+        .recipient_count = sim_chance(300) ? 2 : 0,
+    };
+    backup_config.segment_interval_ns = sim_between(150, 1000) * SIM_MS;
+    backup_config.base_interval_ns = sim_between(2, 15) * SIM_S;
+    backup_config.retention_ns =
+        sim_chance(500) ? sim_between(1, 15) * SIM_S : 0;
+    backup_config.max_wal_bytes = sim_chance(500) ? 1 : 1 << 30;
+}
+
+static void configure_backup(struct life *life, struct node_config *config)
+{
+    (void)life;
+    config->backup = backup_config;
+}
+
+struct objstore *location_open(void)
+{
+    const struct objstore_options options = {
+        .endpoint = backup_config.s3_endpoint,
+        .region = backup_config.s3_region,
+        .ca_file = backup_config.s3_ca_file,
+        .credentials_file = backup_config.s3_credentials_file,
+        .retry_ms = COMMAND_RETRY_MS,
+    };
+    struct objstore *store;
+    struct errmsg msg;
+
+    SIM_RULE(objstore_open(&store, backup_config.url, &options, &msg) == 0,
+             "cannot open the backup location: %s", msg.text);
+    return store;
+}
+
+static void make_file(const char *path, const char *text)
+{
+    disk_write_at(disk_make(path, false), text, strlen(text), 0);
+}
+
+static void *run_auditor(void *arg)
+{
+    (void)arg;
+    while (auditing) {
+        claims_audit();
+        task_sleep(sim_between(SIM_MS, SIM_S));
+    }
+    return NULL;
+}
+
+static void start_backup(void)
+{
+    if (backup_config.url == NULL)
+        return;
+    sim_say("backups go to %s", backup_config.url);
+    (void)disk_make(OUTSIDE_DIR, true);
+    make_file(CA_FILE, "");
+    make_file(IDENTITY_FILE, "");
+    make_file(CREDENTIALS_FILE, "aws_access_key_id = sim-id # a comment\n"
+                                "aws_secret_access_key = \"sim-secret\"\n");
+    disk_faults(SIM_OUTSIDE)->sync_ns = sim_between(1, 20) * SIM_MS;
+    auditor = run_new_process(SIM_OUTSIDE);
+    auditing = true;
+    timeline_start();
+    faults_start();
+    operator_start();
+    task_start(auditor, run_auditor, NULL);
+}
+
+static const char *backup_unsettled(void)
+{
+    const struct life *leader = member_leader();
+    struct backup_status status;
+
+    if (backup_config.url == NULL)
+        return NULL;
+    if (leader == NULL || !claims_ok(leader, &status))
+        return "the backup's status is not ok";
+    if (status.lag_entries > 0)
+        return "the backup lacks entries";
+    return operator_is_busy() ? "a backup command has not finished" : NULL;
+}
+
+static void run_final_drill(void *history)
+{
+    claims_audit();
+    operator_final_drill(*(uint64_t *)history);
+    claims_audit();
+}
+
+static void verify_backup(void)
+{
+    uint64_t history;
+
+    if (backup_config.url == NULL)
+        return;
+    auditing = false;
+    history = member_leader()->node->members.identity.history;
+    CHECK(run_task(auditor, run_final_drill, &history));
+    claims_judge();
+    judge_restores();
+}
+
+SIM_PART(backup_part) = {
+    .choose = choose_backup,
+    .start = start_backup,
+    .end_faults = faults_end,
+    .unsettled = backup_unsettled,
+    .verify = verify_backup,
+    .configure = configure_backup,
+};
