@@ -4,6 +4,8 @@
 
 #include "chorad/base/log.h"
 
+#include <string.h>
+
 /* With nothing to ship, it polls after this many segment intervals. */
 #define IDLE_INTERVALS 5
 
@@ -23,6 +25,7 @@ static void adopt_leader_status(struct uploader *u,
                                 const struct member_status *status)
 {
     const struct backup_status *backup = &status->backup;
+    bool is_ok = backup->state != NULL && strcmp(backup->state, "ok") == 0;
 
     if (!status->has_backup && !u->leader_takes_none)
         log_warn("no backups are taken: the leader runs etcd or an older "
@@ -39,6 +42,8 @@ static void adopt_leader_status(struct uploader *u,
             .base_index = backup->base_index,
             .base_ms = backup->base_time,
             .verified_ms = backup->verified_time,
+            /* A failing leader does not report whether it needs a base. */
+            .base_needed = is_ok ? 0 : backup->shipped_index,
         };
 }
 

@@ -50,7 +50,7 @@ static int compare_with_wal(struct log_job *job,
     if (err == ERR_CORRUPT) {
         log_error("the newest backup segment is damaged; taking a new base",
                   LOG_STR("error", msg->text));
-        job->result.base_needed = segment->last;
+        job->result.progress.base_needed = segment->last;
     }
     if (err == 0)
         err = hash_wal_entries(job, segment, sum, msg);
@@ -116,8 +116,8 @@ static int adopt_listed_log(struct log_job *job,
                        objstore_url(job->objstore), backup_name_of(tip).text);
     }
     /* The gap's writer may have failed or lost the leadership before its base. */
-    if (gap_end > job->result.base_needed)
-        job->result.base_needed = gap_end;
+    if (gap_end > job->result.progress.base_needed)
+        job->result.progress.base_needed = gap_end;
     if (tip->last > job->shipped) {
         job->shipped = tip->last;
         job->shipped_term = 0;
@@ -197,7 +197,7 @@ static void adopt_listed_base(struct log_job *job,
     if (job->shipped == 0)
         job->shipped = chain->base.first;
     if (chain->end.index < job->shipped)
-        result->base_needed = job->shipped;
+        result->progress.base_needed = job->shipped;
     for (size_t i = 0; i < history->object_count; i++)
         if (history->objects[i].first > chain->base.first)
             result->log_bytes += history->objects[i].size;
@@ -239,7 +239,7 @@ static int join_listed(struct log_job *job,
     if (history != NULL && history->chain_count > 0)
         adopt_listed_base(job, history);
     else
-        job->result.base_needed = job->commit.index;
+        job->result.progress.base_needed = job->commit.index;
     /* The log of a new history starts with one entry, which a clone can compare. */
     if (job->shipped == 0)
         job->shipped = job->commit.index - 1;

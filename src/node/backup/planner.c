@@ -57,6 +57,12 @@ static void track_leadership(struct planner *p, const struct planner_view *view)
     p->led = view->leads;
 }
 
+bool planner_needs_base(const struct planner *p)
+{
+    return p->progress.base_index == 0 ||
+           p->progress.base_needed > p->progress.base_index;
+}
+
 static bool is_base_due(const struct planner *p,
                         const struct planner_view *view)
 {
@@ -67,7 +73,7 @@ static bool is_base_due(const struct planner *p,
 
     if (view->now_ns < p->base_due_ns)
         return false;
-    return p->base_needed > p->progress.base_index ||
+    return planner_needs_base(p) ||
            (view->applied > p->progress.base_index &&
             (age_ms >= p->base_interval_ns / NS_PER_MS ||
              (p->log_bytes > LOG_BYTES_MIN &&
@@ -121,8 +127,8 @@ void planner_log_done(struct planner *p,
     if (p->joined) {
         p->progress.shipped = result->progress.shipped;
         p->log_bytes += result->log_bytes;
-        if (result->base_needed > p->base_needed)
-            p->base_needed = result->base_needed;
+        if (result->progress.base_needed > p->progress.base_needed)
+            p->progress.base_needed = result->progress.base_needed;
     }
     if (result->failed) {
         p->log_due_ns =

@@ -24,6 +24,8 @@ struct planner_progress {
     uint64_t base_index;
     uint64_t base_ms;
     uint64_t verified_ms;
+    /* The log is useless without a base at or after this; or 0. */
+    uint64_t base_needed;
 };
 
 enum planner_log_step {
@@ -42,11 +44,10 @@ enum planner_base_step {
 
 struct planner_log_result {
     bool failed;
-    bool joined;      /* only then does `progress` have more than `shipped` */
+    bool joined;
     bool has_backlog; /* it stopped before the last entry that it was given */
+    /* Unless it joined, only `shipped` and `base_needed` are set. */
     struct planner_progress progress;
-    /* The log is useless without a base at or after this; or 0. */
-    uint64_t base_needed;
     uint64_t log_bytes; /* by which the log after the newest base is longer */
 };
 
@@ -71,7 +72,6 @@ struct planner {
     uint64_t log_due_ns;
     unsigned log_failures; /* in a row */
 
-    uint64_t base_needed;
     uint64_t log_bytes;
     bool base_running;
     uint64_t base_due_ns;
@@ -79,6 +79,9 @@ struct planner {
     uint64_t maintained_ns;
     uint64_t maintained_index;
 };
+
+/* Returns whether the shipped entries cannot be restored without another base. */
+bool planner_needs_base(const struct planner *planner);
 
 /* Call these two only while no step of their kind is running. */
 enum planner_log_step planner_next_log_step(struct planner *planner,

@@ -130,7 +130,7 @@ static int record_gap(struct log_job *job, struct errmsg *msg)
     job->gap = true;
     err = put_log_object(job, &gap, msg);
     if (err == 0)
-        job->result.base_needed = gap.object.last;
+        job->result.progress.base_needed = gap.object.last;
     return err;
 }
 

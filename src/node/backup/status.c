@@ -82,9 +82,8 @@ static const char *backup_state_of(const struct uploader *u)
         return "leader-takes-none";
     if (leads ? backup_error_of(u)[0] != '\0' : u->leader_fails)
         return "failing";
-    if (planner->progress.base_index == 0 ||
-        (leads && (planner->history != u->members->identity.history ||
-                   planner->base_needed > planner->progress.base_index)))
+    if (planner_needs_base(planner) ||
+        (leads && planner->history != u->members->identity.history))
         return "needs-base";
     return "ok";
 }

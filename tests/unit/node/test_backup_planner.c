@@ -64,7 +64,7 @@ static struct scene leading(void)
     assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
     log_done(&s, (struct planner_log_result){.joined = true,
                                              .progress.shipped = 10,
-                                             .base_needed = 10});
+                                             .progress.base_needed = 10});
     take_base(&s);
     return s;
 }
@@ -133,7 +133,7 @@ static void checks_after_a_failure_and_takes_no_base_meanwhile(void **state)
                          i ? PLANNER_LOG_CHECK : PLANNER_LOG_SHIP);
         log_done(&s, (struct planner_log_result){.failed = true,
                                                  .progress.shipped = 10,
-                                                 .base_needed = 11});
+                                                 .progress.base_needed = 11});
         assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
         assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     }
@@ -148,7 +148,7 @@ static void a_base_from_before_a_gap_does_not_close_it(void **state)
     pass(&s, 10 * NS_PER_S);
     assert_int_equal(log_step(&s), PLANNER_LOG_CHECK);
     log_done(&s, (struct planner_log_result){.progress.shipped = 90,
-                                             .base_needed = 90});
+                                             .progress.base_needed = 90});
     planner_base_done(&s.planner, 50, s.view.now_ms, s.view.now_ns);
     assert_int_equal(store_step(&s), PLANNER_BASE_UPLOAD);
     planner_base_done(&s.planner, 0, 0, s.view.now_ns);
@@ -156,6 +156,22 @@ static void a_base_from_before_a_gap_does_not_close_it(void **state)
     pass(&s, 2 * NS_PER_S);
     take_base(&s);
     assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
+}
+
+static void a_new_leader_needs_a_base_until_it_has_joined(void **state)
+{
+    struct scene s = leading();
+    const struct planner_progress listed = {.shipped = 90, .base_index = 90};
+
+    (void)state;
+    s.planner.progress = (struct planner_progress){
+        .shipped = 90, .base_index = 10, .base_needed = 90};
+    s.view.term++;
+    assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
+    assert_true(planner_needs_base(&s.planner));
+    log_done(&s,
+             (struct planner_log_result){.joined = true, .progress = listed});
+    assert_false(planner_needs_base(&s.planner));
 }
 
 static void a_large_log_brings_a_base_forward(void **state)
@@ -252,6 +268,7 @@ int main(void)
         cmocka_unit_test(checks_once_when_the_writes_end),
         cmocka_unit_test(checks_after_a_failure_and_takes_no_base_meanwhile),
         cmocka_unit_test(a_base_from_before_a_gap_does_not_close_it),
+        cmocka_unit_test(a_new_leader_needs_a_base_until_it_has_joined),
         cmocka_unit_test(a_large_log_brings_a_base_forward),
         cmocka_unit_test(a_former_leader_ships_once_more),
         cmocka_unit_test(a_new_history_is_joined),
