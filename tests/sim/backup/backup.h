@@ -94,7 +94,8 @@ struct restore {
     int err;
     struct errmsg msg;
     struct backup_mark reached;
-    struct history_event keys[HISTORY_KEYS]; /* zeroed if absent; without `rev` */
+    struct history_event
+        keys[HISTORY_KEYS]; /* zeroed if absent; without `rev` */
     struct mvcc_hash hash;
 };
 

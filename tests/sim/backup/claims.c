@@ -109,7 +109,7 @@ static void record_claim(unsigned slot, const struct backup_catalog *actual)
     if (life == NULL || !claims_ok(life, &status))
         return;
     claim = (struct backup_claim){status.history, status.shipped_index, slot,
-                           sim.now_ns};
+                                  sim.now_ns};
     if (status.base_index > claim.index)
         claim.index = status.base_index;
     if (!holds(&claim, actual, &msg) && holds(&claim, &unharmed, &msg))

@@ -168,7 +168,8 @@ bool operator_is_busy(void)
 static void restore_default(struct objstore *store,
                             const struct backup_history *h)
 {
-    int err = restore_target(store, h, (struct backup_target){BACKUP_TO_LATEST});
+    int err =
+        restore_target(store, h, (struct backup_target){BACKUP_TO_LATEST});
 
     SIM_RULE(err == 0 || has_lost, "the end of the backup cannot be restored");
     if (h->id != current_history && !has_lost)

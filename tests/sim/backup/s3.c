@@ -181,10 +181,13 @@ void s3_reject(struct s3_exchange *x)
         long status;
         const char *code;
     } errors[] = {
-        {503, "SlowDown"}, {500, "InternalError"},
+        {503, "SlowDown"},
+        {500, "InternalError"},
         {400, "RequestTimeout"},
-        {403, "AccessDenied"}, {403, "RequestTimeTooSkewed"},
-        {404, "NoSuchBucket"}, {307, "TemporaryRedirect"},
+        {403, "AccessDenied"},
+        {403, "RequestTimeTooSkewed"},
+        {404, "NoSuchBucket"},
+        {307, "TemporaryRedirect"},
     };
     size_t i = sim_below(sizeof(errors) / sizeof(errors[0]));
 

@@ -9,9 +9,9 @@
 #define SAMPLE_NS (50 * SIM_MS)
 
 struct moment {
-    uint64_t earliest_ms; /* that a clock shows now */
-    uint64_t latest_ms;   /* that a clock has shown so far */
-    uint64_t applied_max; /* by any member so far */
+    uint64_t earliest_ms;    /* that a clock shows now */
+    uint64_t latest_ms;      /* that a clock has shown so far */
+    uint64_t applied_max;    /* by any member so far */
     uint64_t leader_applied; /* 0 during the faults */
     uint64_t elections;
 };

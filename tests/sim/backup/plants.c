@@ -1,0 +1,130 @@
+/* Defines the plants in the uploader, in retention and in the replay. */
+#include "backup.h"
+
+#include "node/backup/internal.h"
+#include "ops/backup/replay/internal.h"
+#include "plant.h"
+
+PLANT(error_ignored, "backup-error-ignored",
+      "an upload that failed counts as stored");
+PLANT(gap_hidden, "backup-gap-hidden",
+      "the status is ok between a gap and the next base");
+PLANT(base_given_up, "backup-base-given-up",
+      "a base that failed is never taken again");
+PLANT(clone_imagined, "backup-clone-imagined",
+      "a leader takes its predecessor's segment for a clone's");
+PLANT(pruned_early, "backup-pruned-early",
+      "pruning ignores the retention period");
+PLANT(dated_early, "backup-dated-early",
+      "entries get a time before they were applied");
+PLANT(dated_late, "backup-dated-late",
+      "entries get a time a second after they were applied");
+PLANT(unencrypted, "backup-unencrypted", "some objects are not encrypted");
+PLANT(end_refused, "restore-end-refused",
+      "an old gap prevents a restore of the latest state");
+PLANT(log_skipped, "restore-log-skipped",
+      "a restore of the latest state stops at the base");
+PLANT(lease_dropped, "restore-lease-dropped",
+      "a replay detaches keys from their leases");
+PLANT(past_altered, "restore-past-altered",
+      "a replay stores a wrong value, which the next write hides");
+
+/* ---- the uploader ---- */
+
+SIM_WRAP(int, objstore_put, struct objstore *store, const char *name,
+         struct bytes data, struct errmsg *msg)
+{
+    int err = __real_objstore_put(store, name, data, msg);
+
+    return error_ignored.on && err == ERR_IO ? 0 : err;
+}
+
+/* The planner's own calls are not wrapped, so the base is still taken. */
+SIM_WRAP(bool, planner_needs_base, const struct planner *planner)
+{
+    return gap_hidden.on ? planner->progress.base_index == 0
+                         : __real_planner_needs_base(planner);
+}
+
+SIM_WRAP(void, planner_base_done, struct planner *planner, uint64_t index,
+         uint64_t time_ms, uint64_t now_ns)
+{
+    __real_planner_base_done(planner, index, time_ms, now_ns);
+    if (base_given_up.on && index == 0)
+        planner->base_due_ns = UINT64_MAX;
+}
+
+SIM_WRAP(int, backup_get, struct objstore *store,
+         const struct backup_object *object, struct buf *data,
+         struct backup_envelope *out, struct errmsg *msg)
+{
+    int err = __real_backup_get(store, object, data, out, msg);
+
+    if (clone_imagined.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
+        out->sha256[0] ^= 1;
+    return err;
+}
+
+SIM_WRAP(size_t, backup_expired, const struct backup_history *history,
+         uint64_t cutoff_ms, struct backup_object **out)
+{
+    return __real_backup_expired(history,
+                                 pruned_early.on ? UINT64_MAX : cutoff_ms, out);
+}
+
+SIM_WRAP(void, marks_add, struct marks *marks, struct backup_mark mark)
+{
+    if (dated_early.on)
+        mark.time_ms -= 1000;
+    if (dated_late.on)
+        mark.time_ms += 1000;
+    __real_marks_add(marks, mark);
+}
+
+SIM_WRAP(int, filter_encrypt, struct byte_sink **sink, const char *recipients,
+         struct errmsg *msg)
+{
+    return unencrypted.on && sim_chance(100)
+               ? 0
+               : __real_filter_encrypt(sink, recipients, msg);
+}
+
+/* ---- the replay ---- */
+
+SIM_WRAP(int, backup_plan, const struct backup_history *history,
+         struct backup_target target, const struct backup_chain **out,
+         struct errmsg *msg)
+{
+    if (end_refused.on && target.kind == BACKUP_TO_LATEST &&
+        history->range_count > 1)
+        return backup_describe_gap(&history->ranges[0], msg);
+    return __real_backup_plan(history, target, out, msg);
+}
+
+SIM_WRAP(int, replay_segments, struct replay *replay,
+         struct backup_target target, struct errmsg *msg)
+{
+    return log_skipped.on && target.kind == BACKUP_TO_LATEST
+               ? 0
+               : __real_replay_segments(replay, target, msg);
+}
+
+/* The replay's own comparison would find these two before judge.c could. */
+SIM_WRAP(int, replay_compare_hashes, struct replay *replay, struct errmsg *msg)
+{
+    if (lease_dropped.on || past_altered.on)
+        replay->config.check_hashes = false;
+    return __real_replay_compare_hashes(replay, msg);
+}
+
+SIM_WRAP(void, mvcc_txn_put, struct mvcc *mvcc, struct bytes key,
+         struct bytes value, int64_t lease)
+{
+    bool replays = sim.life->slot == SIM_OUTSIDE;
+
+    if (replays && lease_dropped.on)
+        lease = 0;
+    if (replays && past_altered.on && sim_chance(10))
+        value.len = 0;
+    __real_mvcc_txn_put(mvcc, key, value, lease);
+}
