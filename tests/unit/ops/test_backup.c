@@ -105,8 +105,9 @@ static void test_every_bit_flip_and_truncation_is_noticed(void **state)
         assert_true(backup_decode(bytes_of(data.data, bit / 8), &in.object,
                                   &out, NULL) < 0);
         data.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
-        assert_true(backup_decode(bytes_of(data.data, data.len), &in.object,
-                                  &out, NULL) < 0);
+        assert_int_equal(backup_decode(bytes_of(data.data, data.len),
+                                       &in.object, &out, NULL),
+                         ERR_CORRUPT);
         data.data[bit / 8] ^= (uint8_t)(1u << bit % 8);
     }
     assert_int_equal(

@@ -198,17 +198,10 @@ int backup_encode(const struct backup_envelope *envelope, struct buf *out,
 static int check_frame(struct bytes data, struct errmsg *msg)
 {
     uint8_t sum[BACKUP_SHA256_SIZE];
-    uint64_t version;
 
     if (data.len < AT_KIND || memcmp(data.data, MAGIC, AT_VERSION) != 0)
         return err_set(msg, ERR_CORRUPT,
                        "it is truncated or is not a backup object");
-    version = be_get_u64(data.data + AT_VERSION);
-    if (version > BACKUP_VERSION)
-        return err_set(msg, ERR_UNSUPPORTED,
-                       "it has format %" PRIu64
-                       ", and this chorad reads format %d: use a newer chorad",
-                       version, BACKUP_VERSION);
     if (data.len < HEADER_SIZE + sizeof(sum))
         return err_set(msg, ERR_CORRUPT, "it is truncated");
     SHA256(data.data, data.len - sizeof(sum), sum);
