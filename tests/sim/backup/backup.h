@@ -9,6 +9,7 @@
  *   operator.c          restores, verifies and prunes; loses and damages objects
  *   claims.c            checks that whatever the status `ok` claims can be restored
  *   restore.c, judge.c  replays a backup; compares the result with the cluster's past
+ *   clone.c             a second cluster that writes to the same history
  *   timeline.c          relates wall times to Raft indexes
  *
  * Two processes run on the machine SIM_OUTSIDE. The operator's requests meet the same
@@ -113,6 +114,11 @@ void restore_verify(struct objstore *store,
 void judge_add(const struct restore *restore);
 void judge_note_damage(const struct backup_object *object);
 void judge_restores(void);
+
+/* ---- clone.c ---- */
+
+/* Must follow all other checks, which expect a single writer. */
+void clone_run(void);
 
 /* ---- operator.c ---- */
 

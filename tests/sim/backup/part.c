@@ -19,6 +19,15 @@ struct life *auditor;
 
 static bool auditing;
 
+/* An outage of a few seconds then causes a gap. */
+static void choose_short_wal(void)
+{
+    backup_config.max_wal_bytes = 1;
+    member_settings.segment_bytes = DISK_PAGE;
+    member_settings.snapshot_count = 10;
+    member_settings.catchup_entries = 5;
+}
+
 /* All S3 options are given, so that the real environment has no influence. */
 static void choose_backup(void)
 {
@@ -41,7 +50,9 @@ static void choose_backup(void)
     backup_config.base_interval_ns = sim_between(2, 15) * SIM_S;
     backup_config.retention_ns =
         sim_chance(500) ? sim_between(1, 15) * SIM_S : 0;
-    backup_config.max_wal_bytes = sim_chance(500) ? 1 : 1 << 30;
+    backup_config.max_wal_bytes = (uint64_t)1 << 30;
+    if (sim_chance(400))
+        choose_short_wal();
 }
 
 static void configure_backup(struct life *life, struct node_config *config)
@@ -133,6 +144,8 @@ static void verify_backup(void)
     CHECK(run_task(auditor, run_final_drill, &history));
     claims_judge();
     judge_restores();
+    if (sim_chance(200))
+        clone_run();
 }
 
 SIM_PART(backup_part) = {

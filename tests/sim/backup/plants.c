@@ -13,6 +13,10 @@ PLANT(base_given_up, "backup-base-given-up",
       "a base that failed is never taken again");
 PLANT(clone_imagined, "backup-clone-imagined",
       "a leader takes its predecessor's segment for a clone's");
+PLANT(clone_ignored, "backup-clone-ignored",
+      "a leader that is not new does not look for other writers");
+PLANT(conflict_unmarked, "backup-conflict-unmarked",
+      "a leader leaves a clone's history without a conflict marker");
 PLANT(pruned_early, "backup-pruned-early",
       "pruning ignores the retention period");
 PLANT(dated_early, "backup-dated-early",
@@ -63,6 +67,19 @@ SIM_WRAP(int, backup_get, struct objstore *store,
     if (clone_imagined.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
         out->sha256[0] ^= 1;
     return err;
+}
+
+SIM_WRAP(int, log_job_check, struct log_job *job, struct errmsg *msg)
+{
+    if (!clone_ignored.on)
+        return __real_log_job_check(job, msg);
+    job->unchecked_count = 0;
+    return 0;
+}
+
+SIM_WRAP(int, log_job_mark_conflict, struct log_job *job, struct errmsg *msg)
+{
+    return conflict_unmarked.on ? 0 : __real_log_job_mark_conflict(job, msg);
 }
 
 SIM_WRAP(size_t, backup_expired, const struct backup_history *history,

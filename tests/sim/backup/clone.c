@@ -1,0 +1,129 @@
+/* Writes a segment into the cluster's history as a clone of the cluster would, and checks
+ * that the leader marks the conflict and continues in a new history. */
+#include "backup.h"
+
+#include "chorad/base/check.h"
+#include "chorad/filter.h"
+#include "member.h"
+#include "node/internal.h"
+#include "run.h"
+
+#include <openssl/sha.h>
+
+#define DETECTION_NS (20 * SIM_S)
+
+/* ---- the clone ---- */
+
+static void compress(const struct buf *entries, struct buf *body)
+{
+    struct byte_sink *sink = byte_sink_to_buf(body);
+
+    CHECK(filter_compress(&sink, NULL) == 0);
+    CHECK(byte_sink_write(sink, entries->data, entries->len, NULL) == 0);
+    CHECK(byte_sink_finish(sink, NULL) == 0);
+    byte_sink_close(sink);
+}
+
+/* Its entries are empty. */
+static void put_segment(void *arg)
+{
+    struct backup_envelope *segment = arg;
+    const struct backup_object *object = &segment->object;
+    struct objstore *store = location_open();
+    struct buf entries = {0};
+    struct buf marks = {0};
+    struct buf body = {0};
+
+    for (uint64_t i = object->first; i <= object->last; i++)
+        backup_put_entry(&entries, &(struct raft_entry){.term = segment->term});
+    backup_put_mark(&marks, (struct backup_mark){object->last, object->revision,
+                                                 object->time_ms});
+    compress(&entries, &body);
+    SHA256(entries.data, entries.len, segment->sha256);
+    segment->plain_size = entries.len;
+    segment->marks = bytes_of(marks.data, marks.len);
+    segment->body = bytes_of(body.data, body.len);
+    CHECK(backup_put(store, segment, NULL) == 0);
+    objstore_close(store);
+    buf_close(&entries);
+    buf_close(&marks);
+    buf_close(&body);
+}
+
+/* Returns false if the leader has written meanwhile: it need not list that range again. */
+static bool run_clone(const struct life *leader)
+{
+    const struct node *node = leader->node;
+    uint64_t applied = node->engine.applied;
+    struct backup_envelope segment = {
+        .object = {.kind = BACKUP_SEGMENT,
+                   .history = node->members.identity.history,
+                   .first = applied + 1,
+                   .last = applied + sim_between(1, 2),
+                   .revision = (uint64_t)mvcc_revision(node->domain.mvcc),
+                   .time_ms = timeline_latest_ms()},
+        .term = node->engine.term + 1,
+    };
+
+    sim_say("a clone writes %s", backup_name_of(&segment.object).text);
+    CHECK(run_task(auditor, put_segment, &segment));
+    return member_leader() == leader && node->engine.applied == applied;
+}
+
+/* ---- the cluster ---- */
+
+static void on_written(struct node_request *request)
+{
+    buf_close(&request->body);
+}
+
+/* An idle leader does not list the log. This request revokes no lease. */
+static void write_entry(void *arg)
+{
+    static struct node_request request = {.kind = REQUEST_LEASE_REVOKE,
+                                          .done = on_written};
+    struct life *life = arg;
+
+    node_propose(life->node, &request);
+}
+
+static bool has_left(uint64_t history)
+{
+    const struct life *leader = member_leader();
+    struct backup_status status;
+
+    return leader != NULL && claims_ok(leader, &status) &&
+           status.history != history;
+}
+
+static void check_no_default(void *arg)
+{
+    struct objstore *store = location_open();
+    struct backup_catalog catalog = {0};
+
+    (void)arg;
+    CHECK(backup_list(store, "", &catalog, NULL) == 0);
+    SIM_RULE(backup_catalog_find(&catalog, 0) == NULL,
+             "a restore chooses a history by itself after a conflict");
+    backup_catalog_close(&catalog);
+    objstore_close(store);
+}
+
+void clone_run(void)
+{
+    struct life *leader = member_leader();
+    uint64_t end_ns = sim.now_ns + DETECTION_NS;
+    uint64_t history;
+
+    if (leader == NULL)
+        return;
+    history = leader->node->members.identity.history;
+    if (!run_clone(leader))
+        return;
+    sim_at(0, leader, write_entry, leader);
+    while (!has_left(history)) {
+        SIM_RULE(sim.now_ns < end_ns, "the cluster stays in a clone's history");
+        run_until(sim.now_ns + SIM_S / 10);
+    }
+    CHECK(run_task(auditor, check_no_default, NULL));
+}
