@@ -58,6 +58,11 @@ bool faults_are_active(void);
 /* Decides what happens to the running process's next request. */
 struct request_fate faults_draw(void);
 
+/* ---- share.c ---- */
+
+/* Loses what was not synced. Does nothing while a member may be uploading. */
+void share_lose_power(void);
+
 /* ---- timeline.c ---- */
 
 void timeline_start(void);

@@ -80,7 +80,10 @@ struct objstore *location_open(void)
 
 static void make_file(const char *path, const char *text)
 {
-    disk_write_at(disk_make(path, false), text, strlen(text), 0);
+    struct file *file = disk_make(path, false);
+
+    disk_write_at(file, text, strlen(text), 0);
+    disk_sync(file);
 }
 
 static void *run_auditor(void *arg)
@@ -103,6 +106,7 @@ static void start_backup(void)
     make_file(IDENTITY_FILE, "");
     make_file(CREDENTIALS_FILE, "aws_access_key_id = sim-id # a comment\n"
                                 "aws_secret_access_key = \"sim-secret\"\n");
+    disk_sync(disk_find(OUTSIDE_DIR));
     disk_faults(SIM_OUTSIDE)->sync_ns = sim_between(1, 20) * SIM_MS;
     auditor = run_new_process(SIM_OUTSIDE);
     auditing = true;
@@ -140,6 +144,7 @@ static void verify_backup(void)
     if (backup_config.url == NULL)
         return;
     auditing = false;
+    share_lose_power();
     history = member_leader()->node->members.identity.history;
     CHECK(run_task(auditor, run_final_drill, &history));
     claims_judge();

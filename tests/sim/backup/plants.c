@@ -7,6 +7,8 @@
 
 PLANT(error_ignored, "backup-error-ignored",
       "an upload that failed counts as stored");
+PLANT(name_unsynced, "backup-name-unsynced",
+      "the name of an object in a directory is not made durable");
 PLANT(gap_hidden, "backup-gap-hidden",
       "the status is ok between a gap and the next base");
 PLANT(base_given_up, "backup-base-given-up",
@@ -41,6 +43,13 @@ SIM_WRAP(int, objstore_put, struct objstore *store, const char *name,
     int err = __real_objstore_put(store, name, data, msg);
 
     return error_ignored.on && err == ERR_IO ? 0 : err;
+}
+
+SIM_WRAP(int, file_sync_dir, const char *path, struct errmsg *msg)
+{
+    return name_unsynced.on && strstr(path, OUTSIDE_DIR "/share/") == path
+               ? 0
+               : __real_file_sync_dir(path, msg);
 }
 
 /* The planner's own calls are not wrapped, so the base is still taken. */

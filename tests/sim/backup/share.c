@@ -3,12 +3,33 @@
 #include "backup.h"
 
 #include "disk.h"
+#include "member.h"
+#include "node/backup/internal.h"
+#include "node/internal.h"
 #include "ops/backup/objstore/dir.h"
 
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/stat.h>
 #include <unistd.h>
+
+static bool may_be_uploading(const struct life *life)
+{
+    if (life == NULL || life->node == NULL)
+        return false;
+    return !life->up || life->node->uploader->log.thread.running ||
+           life->node->uploader->base_job.thread.running;
+}
+
+/* The disk would not report the loss of unsynced data to a writer that continues. */
+void share_lose_power(void)
+{
+    for (unsigned slot = 0; slot < SIM_SLOTS; slot++)
+        if (may_be_uploading(member_at(slot)->life))
+            return;
+    sim_say("the backup location loses power");
+    disk_crash(SIM_OUTSIDE);
+}
 
 static enum request_outcome await_share(void)
 {
