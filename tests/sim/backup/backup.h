@@ -1,7 +1,7 @@
 /* Simulates continuous backup in a third of the runs. The members and the commands run
  * the real code down to the system calls of a directory, or down to libcurl.
  *
- *   part.c              the settings, and the steps of a run
+ *   setup.c             the settings, and the steps of a run
  *   faults.c            failed and delayed requests, outages, steps of wall clocks
  *   share.c             the system calls of a directory on a network share
  *   curl.c, s3.c        libcurl and an S3 server
@@ -26,7 +26,7 @@
 #include "history.h"
 #include "sim.h"
 
-/* ---- part.c ---- */
+/* ---- setup.c ---- */
 
 #define OUTSIDE_DIR "/sim/8"
 #define IDENTITY_FILE OUTSIDE_DIR "/identity"
@@ -77,8 +77,9 @@ uint64_t timeline_index_max(uint64_t time_ms);
 
 /* ---- claims.c ---- */
 
-/* Sets *status and returns true if the member's backup status is `ok`. */
 struct backup_status;
+
+/* Sets *status, and returns whether the member's backup status is `ok`. */
 bool claims_ok(const struct life *life, struct backup_status *status);
 /* Records the members' claims and checks all claims so far. Runs in the auditor. */
 void claims_audit(void);

@@ -173,7 +173,10 @@ static CURLMcode multi_remove_handle(CURLM *multi, CURL *easy)
 static CURLMcode multi_poll(CURLM *multi, struct curl_waitfd fds[],
                             unsigned fd_count, int timeout_ms, int *ready)
 {
-    CHECK(fds == NULL && fd_count == 0 && ready == NULL);
+    (void)fds;
+    CHECK(fd_count == 0);
+    if (ready != NULL)
+        *ready = 0;
     (void)task_wait(transfer_of(multi), (uint64_t)timeout_ms * SIM_MS);
     return CURLM_OK;
 }
