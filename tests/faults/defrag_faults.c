@@ -73,7 +73,7 @@ static int child(const char *path, const char *arm)
     REQUIRE(close(open(arm, O_WRONLY | O_CREAT, 0600)) == 0);
     err = store_defrag(store, &msg);
     REQUIRE(unlink(arm) == 0);
-    if (err != 0)
+    if (err < 0)
         (void)dprintf(1, "error %s %s\n", err_name(err), msg.text);
     (void)snprintf(copy, sizeof(copy), "%s/data.mdb.tmp", path);
     REQUIRE(!file_exists(copy));

@@ -209,7 +209,7 @@ void disaster_run(void)
     ledger_start();
     pass(500, 1000);
     stop_all(&d);
-    member_settings.auto_rejoin = member_settings.peers_reachable = true;
+    member_settings.auto_rejoin = true;
     if (d.remedy == REMEDY_RESTORE)
         restore_all(&d);
     else

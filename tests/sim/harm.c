@@ -78,7 +78,8 @@ static bool has_recovered(const struct member *m)
 
     return life != NULL && leader != NULL && is_in_order(m) &&
            node_has_caught_up(life->node) && node_refusal(life->node) == NULL &&
-           life->node->members.loss_claim.term == 0 &&
+           life->node->engine.applied ==
+               raft_last_index(leader->node->engine.raft) &&
            raft_ids_has(&leader->node->engine.conf.voters, m->id) &&
            !disk_is_damaged(volume_wal_dir(m->slot));
 }

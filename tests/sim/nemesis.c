@@ -439,6 +439,7 @@ void nemesis_start(void)
 void nemesis_end(void)
 {
     over = true;
+    member_settings.peers_reachable = true;
     net_heal();
     net_faults.lose = 0;
     for (unsigned i = 0; i < SIM_SLOTS; i++) {

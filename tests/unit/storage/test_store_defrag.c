@@ -65,7 +65,7 @@ static void *defrag_often(void *arg)
         struct errmsg msg;
         int err = store_defrag(load->f->store, &msg);
 
-        if (err != 0)
+        if (err < 0)
             printf("store_defrag: %s\n", msg.text);
         CHECK(err == 0);
     }
