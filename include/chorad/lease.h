@@ -2,7 +2,13 @@
  * thread may use it. The caller passes the time, in monotonic nanoseconds.
  *
  * Only the leader's lessor is primary, and only a primary expires leases. On other
- * members a lease lasts until its revocation arrives through the Raft log. */
+ * members a lease lasts until its revocation arrives through the Raft log.
+ *
+ * Invariants
+ *
+ * 1. A primary has scheduled the expiry of every lease, and any other lessor of none.
+ * 2. No lease is reported as expired before its expiry.
+ * 3. A lease's key count equals the number of keys that are attached to it. */
 #ifndef CHORAD_LEASE_H
 #define CHORAD_LEASE_H
 

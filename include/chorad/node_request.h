@@ -66,6 +66,8 @@ struct node_barrier {
     struct node_barrier *next;
     uint64_t timeout_ns;
     uint64_t index;
+    uint64_t
+        earlier_round; /* the newest round that started before it arrived */
     bool awaits; /* waits for a given index and needs no ReadIndex round */
 };
 

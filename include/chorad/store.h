@@ -125,6 +125,8 @@ uint64_t store_seq(const struct store *store);
 /* Queues a mark: the Raft entry `index` of `term` is completely applied. The batch that
  * ends at this mark writes both numbers to the meta bucket. */
 void store_mark(struct store *store, uint64_t index, uint64_t term);
+/* Returns how many marks have been queued. */
+uint64_t store_mark_count(const struct store *store);
 
 /* Returns the consistent index and term that the file had when it was opened or
  * replaced; 0 for a new store. */

@@ -87,6 +87,8 @@ void budget_count_account(struct budget_account *account, enum budget_kind kind,
 {
     struct budget_part *part = account->part;
 
+    /* A charge is released from the account and the kind that it was made to. */
+    CHECK(*charged <= account->bytes[kind]);
     part->holders_n[kind] -= account->bytes[kind] > 0;
     account->bytes[kind] += bytes - *charged;
     part->holders_n[kind] += account->bytes[kind] > 0;
@@ -96,6 +98,7 @@ void budget_count_account(struct budget_account *account, enum budget_kind kind,
 void budget_count(struct budget_account *account, enum budget_kind kind,
                   size_t *charged, size_t bytes)
 {
+    CHECK(*charged <= part_bytes(account->part, kind));
     part_add(&account->part->bytes[kind], bytes - *charged);
     budget_count_account(account, kind, charged, bytes);
 }

@@ -1,6 +1,7 @@
 /* Decides which accounts may read more requests, and which have stalled. */
 #include "budget_internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/queue.h"
 
 /* One incomplete request, with its headers, never needs the overdraft. */
@@ -142,6 +143,8 @@ bool budget_needs_ticks(const struct budget_part *part)
 
 void budget_tick(struct budget_part *part)
 {
+    /* All accounts that wait for the overdraft depend on its holder's progress. */
+    CHECK(part->overdraft == NULL || part->overdraft->wait == BUDGET_READS);
     if (part->overdraft != NULL && ++part->overdraft_ticks >= OVERDRAFT_TICKS)
         part->overdraft = NULL;
     pass_overdraft(part);
@@ -164,6 +167,9 @@ bool budget_is_stalled(struct budget_account *account, size_t moved)
 {
     bool throttled = account->was_throttled || account->wait != BUDGET_READS;
 
+    /* Only the end of one of its own requests would resume such an account. */
+    CHECK(account->wait != BUDGET_AWAITS_OWN ||
+          account->bytes[BUDGET_EXECUTING] > 0);
     account->was_throttled = false;
     if (throttled || moved >= BUDGET_STALL_BYTES ||
         !blocks_others(account, moved))

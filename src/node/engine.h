@@ -261,6 +261,7 @@ struct engine {
      * that leadership can be handed over, but nothing is applied any more. */
     bool halted;
     atomic_bool failed;
+    bool failed_during_change; /* see check_may_change in pump.c */
     _Atomic uint64_t next_id;
 
     /* Raft's state as last reported, and the last applied entry. */

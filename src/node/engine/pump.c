@@ -233,9 +233,18 @@ void engine_installed(struct engine *engine, bool failed)
     engine_pump(engine);
 }
 
+/* Asserts invariant 6 after a change of the state. Any thread may call engine_fail, so
+ * one change can overlap with the failure, but none may follow that one. */
+static void check_may_change(struct engine *engine)
+{
+    CHECK(!engine->failed_during_change);
+    engine->failed_during_change = engine->failed;
+}
+
 void engine_jump(struct engine *engine, const struct raft_snapshot *snapshot,
                  uint64_t applied, uint64_t applied_term)
 {
+    check_may_change(engine);
     raft_conf_state_close(&engine->conf);
     engine->conf = raft_conf_state_copy(&snapshot->conf_state);
     engine->applied = applied;
@@ -274,6 +283,7 @@ static uint64_t apply_committed(struct engine *engine,
             continue;
         CHECK(entry->index == engine->applied + 1); /* invariant 2 */
         engine->applying = !engine->hooks->apply(engine->arg, entry, now_ns);
+        check_may_change(engine);
         /* Raft hands the entry out again with its next update. */
         if (engine->applying)
             return entry->index - 1;

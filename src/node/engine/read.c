@@ -4,6 +4,7 @@
 #include "internal.h"
 
 #include "chorad/base/be.h"
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
@@ -122,6 +123,7 @@ void engine_take_barriers(struct engine *engine)
             continue;
         }
         barrier->timeout_ns = barrier->awaits ? now_ns + AWAIT_NS : timeout_ns;
+        barrier->earlier_round = engine->reads.round_id;
         barrier->next = *list;
         *list = barrier;
     }
@@ -144,6 +146,8 @@ void engine_reads_ready(struct engine *engine, const struct raft_read *reads,
         engine->reads.round = NULL;
         while (barrier != NULL) {
             struct node_barrier *next = barrier->next;
+            /* Invariant 5: an earlier round may have missed an acknowledged write. */
+            CHECK(barrier->earlier_round != engine->reads.round_id);
             barrier->index = read->index;
             barrier->next = engine->reads.index;
             engine->reads.index = barrier;

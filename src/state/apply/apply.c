@@ -2,6 +2,7 @@
  * dispatches by request type. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include <stdlib.h>
@@ -220,13 +221,18 @@ int apply_whole_entry(struct apply *apply, const struct apply_job *job,
                       struct apply_result *result)
 {
     const struct raft_entry *entry = job->entry;
+    const struct apply_config *config = &apply->config;
+    int64_t revision = mvcc_revision(config->mvcc);
+    uint64_t marks = store_mark_count(config->store);
     struct apply_context ctx;
     int err = 0;
 
+    /* Invariant 5: this entry's mark would also cover the one that has failed. */
+    CHECK(!apply->failed);
     /* Field by field: `who` is large, and most entries don't need it. */
     ctx.apply = apply;
     ctx.job = job;
-    ctx.auth_on = auth_enabled(apply->config.auth);
+    ctx.auth_on = auth_enabled(config->auth);
     ctx.result = result;
     result->err = 0;
     result->over_quota = false;
@@ -236,14 +242,17 @@ int apply_whole_entry(struct apply *apply, const struct apply_job *job,
     if (entry->len > 0)
         err = apply_request(&ctx);
     arena_reset(&apply->arena);
+    CHECK(mvcc_revision(config->mvcc) <= revision + 1); /* invariant 3 */
+    CHECK(store_mark_count(config->store) == marks);    /* invariant 4 */
     /* Without a mark: the next start begins with this entry again. */
     if (err < 0) {
         log_error("failed to apply an entry", LOG_U64("index", entry->index),
                   LOG_U64("term", entry->term),
                   LOG_STR("error", err_text(err)));
+        apply->failed = true;
         return err;
     }
     /* Also for what was refused: the next start must not apply it again. */
-    store_mark(apply->config.store, entry->index, entry->term);
+    store_mark(config->store, entry->index, entry->term);
     return 0;
 }

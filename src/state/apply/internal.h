@@ -15,6 +15,7 @@ struct sliced_entry {
     struct raft_entry entry;
     struct apply_job job;
     struct apply_result result;
+    int64_t revision; /* before the entry */
     int err;
 };
 
@@ -23,6 +24,7 @@ struct apply {
     struct apply_header header; /* revision 0 */
     struct arena arena;         /* of the entry being applied */
     struct sliced_entry sliced;
+    bool failed; /* an entry has had a fatal error */
     struct metric *slow;
     struct metric_histogram *took[REQUEST_TYPES][2]; /* failed, succeeded */
 };

@@ -39,7 +39,7 @@ int apply_entry(struct apply *apply, const struct apply_job *job,
     struct sliced_entry *sliced = &apply->sliced;
 
     if (is_half_applied(apply)) {
-        CHECK(job->entry->index == sliced->entry.index);
+        CHECK(job->entry->index == sliced->entry.index); /* invariant 1 */
     } else if (job->slice == 0 || !may_take_long(apply, job->entry)) {
         return apply_whole_entry(apply, job, result);
     } else {
@@ -49,9 +49,13 @@ int apply_entry(struct apply *apply, const struct apply_job *job,
         sliced->job = *job;
         sliced->job.entry = &sliced->entry;
         sliced->result = (struct apply_result){0};
+        sliced->revision = mvcc_revision(apply->config.mvcc);
     }
-    if (!fiber_step(sliced->fiber, job->slice > 0 ? job->slice : SIZE_MAX))
+    if (!fiber_step(sliced->fiber, job->slice > 0 ? job->slice : SIZE_MAX)) {
+        /* Invariant 3: readers run between slices. */
+        CHECK(mvcc_revision(apply->config.mvcc) == sliced->revision);
         return ERR_AGAIN;
+    }
     *result = sliced->result;
     return sliced->err;
 }

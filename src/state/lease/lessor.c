@@ -112,6 +112,7 @@ static void free_lease(struct lessor *lessor, struct lease *lease)
 {
     LIST_FOR_EACH (link, &lease->items)
         item_detach(lessor, item_at(link));
+    CHECK(lease->item_count == 0); /* invariant 3 */
     while (lease->waiters != NULL) {
         struct lease_waiter *waiter = lease->waiters;
         lease->waiters = waiter->next;
@@ -299,6 +300,7 @@ static void spread_expiries(struct lessor *lessor, uint64_t now_ns)
  * all its time, and `extend_ns` on top (source: etcd's lessor). */
 void lessor_promote(struct lessor *lessor, uint64_t now_ns, uint64_t extend_ns)
 {
+    CHECK(lessor->primary || lessor->due.len == 0); /* invariant 1 */
     lessor->primary = true;
     for (struct lease *l = lease_next(lessor, NULL); l != NULL;
          l = lease_next(lessor, l))
@@ -414,10 +416,12 @@ size_t lessor_expired(struct lessor *lessor, uint64_t now_ns, int64_t *ids,
 
     if (!lessor->primary)
         return 0;
+    CHECK(lessor->due.len == lessor->leases.n); /* invariant 1 */
     while (n < max && (node = heap_min(&lessor->due)) != NULL &&
            node->key <= now_ns) {
         struct lease *lease = container_of(node, struct lease, due);
 
+        CHECK(lease->expiry_ns <= now_ns); /* invariant 2 */
         ids[n++] = lease->id;
         heap_set(&lessor->due, node, now_ns + REVOKE_RETRY_NS);
     }

@@ -324,6 +324,11 @@ uint64_t store_seq(const struct store *store)
     return store->ops.count.seq;
 }
 
+uint64_t store_mark_count(const struct store *store)
+{
+    return store->ops.count.entries - store->ops.count.seq;
+}
+
 /* ---- numbers ---- */
 
 void store_consistent_index(const struct store *store, uint64_t *index,
