@@ -19,6 +19,8 @@ SIM = RELEASE.path / "tests/sim/chorad_sim"
 # The simulation must find each planted fault within this many seeds.
 PLANT_SEEDS = 1000
 SANITIZED_SEEDS = 200
+# This many seeds must reach every mark and every expected failure.
+MARK_SEEDS = 2000
 
 
 def require_registered(ctx: Context, sources: Path, registered: Sequence[str]) -> None:
@@ -78,9 +80,10 @@ def coverage(ctx: Context) -> None:
 
 
 def seeds(ctx: Context, count: int | None = None) -> None:
-    count = count or int(os.environ.get("SIM_COUNT", 2000))
+    count = count or int(os.environ.get("SIM_COUNT", MARK_SEEDS))
+    marks = ["--marks"] if count >= MARK_SEEDS else []
     if ctx.build(RELEASE, "chorad_sim"):
-        ctx.check(f"sim {count} seeds", [SIM, "--count", str(count)])
+        ctx.check(f"sim {count} seeds", [SIM, "--count", str(count), *marks])
 
 
 def sanitized_seeds(ctx: Context) -> None:

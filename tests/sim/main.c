@@ -4,9 +4,12 @@
  *                                        are processors
  *   chorad_sim --seed 17 -v              one, and what happens in it
  *   chorad_sim --seed 1 --count 50 --twice   each twice: do they agree?
- *   chorad_sim --plant NAME ...          with that fault in the code */
+ *   chorad_sim --plant NAME ...          with that fault in the code
+ *   chorad_sim --fail-on NAME ...        that expected failure fails a run
+ *   chorad_sim --marks ...               counts the runs that reach each mark */
 #include "chorad/base/log.h"
 #include "known.h"
+#include "marks.h"
 #include "plant.h"
 #include "run.h"
 #include <errno.h>
@@ -28,6 +31,7 @@ struct options {
     bool logs;
     bool twice;
     bool until_found; /* stops at the first fault, and wants one */
+    bool marks;       /* every mark and expected failure must be reached */
 };
 
 /* What a child leaves for its parent. */
@@ -61,6 +65,7 @@ static int run_one(const struct options *o, uint64_t seed, int result_fd)
     log_set_level(o->logs ? LOG_DEBUG : LOG_FATAL);
     limit_time();
     struct run_result r = run(seed, o->verbose);
+    marks_count_run();
     if (result_fd >= 0)
         return write(result_fd, &r, sizeof(r)) == sizeof(r) ? SIM_OK : 1;
     printf("seed %" PRIu64 ": %" PRIu64 " steps, %" PRIu64 " answers, %" PRIu64
@@ -139,6 +144,30 @@ static uint64_t now_ms(void)
     return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
+/* Prints the summary, and returns the exit status. */
+static int report(const struct options *o, const struct totals *totals,
+                  uint64_t took_ms)
+{
+    unsigned unreached = o->marks ? marks_report() : 0;
+
+    unreached += known_report();
+    printf("%" PRIu64 " runs, %" PRIu64 " failed; %.1f s; %" PRIu64
+           " steps, %" PRIu64 " answers, %" PRIu64 " elections, %" PRIu64
+           " entries\n",
+           totals->runs, totals->faults, (double)took_ms / 1000, totals->steps,
+           totals->answers, totals->elections, totals->entries);
+    if (o->marks && unreached > 0) {
+        printf(
+            "error: %u of the marks and expected failures above have 0 runs; "
+            "extend the simulation, or remove those that are obsolete\n",
+            unreached);
+        return 1;
+    }
+    if (o->until_found)
+        return totals->faults > 0 ? 0 : 1;
+    return totals->faults > 0 ? 1 : 0;
+}
+
 static int run_many(const struct options *o)
 {
     struct child children[64] = {0};
@@ -171,17 +200,9 @@ static int run_many(const struct options *o)
             running++;
         }
     }
-    (void)known_report();
     if (o->seconds > 0)
         printf("to continue: --seed %" PRIu64 "\n", next);
-    printf("%" PRIu64 " runs, %" PRIu64 " failed; %.1f s; %" PRIu64
-           " steps, %" PRIu64 " answers, %" PRIu64 " elections, %" PRIu64
-           " entries\n",
-           totals.runs, totals.faults, (double)(now_ms() - began) / 1000,
-           totals.steps, totals.answers, totals.elections, totals.entries);
-    if (o->until_found)
-        return totals.faults > 0 ? 0 : 1;
-    return totals.faults > 0 ? 1 : 0;
+    return report(o, &totals, now_ms() - began);
 }
 
 static int usage(void)
@@ -189,7 +210,8 @@ static int usage(void)
     printf("usage: chorad_sim [--seed N] [--count M | --seconds S] [--jobs J] "
            "[--twice] "
            "[-v] [--logs]\n"
-           "                  [--plant NAME [--until-found]] [--plants]\n");
+           "                  [--plant NAME [--until-found]] [--plants] "
+           "[--fail-on NAME] [--marks]\n");
     return 2;
 }
 
@@ -221,6 +243,8 @@ int main(int argc, char **argv)
             return plant_list(), 0;
         else if (strcmp(arg, "--until-found") == 0)
             o.until_found = true;
+        else if (strcmp(arg, "--marks") == 0)
+            o.marks = true;
         else if (strcmp(arg, "--twice") == 0)
             o.twice = true;
         else if (strcmp(arg, "-v") == 0)
@@ -234,7 +258,8 @@ int main(int argc, char **argv)
         o.jobs = 2;
     if (o.seconds > 0)
         o.count = UINT64_MAX - o.seed;
-    if (o.count == 1 && !o.twice && !o.until_found)
+    marks_init();
+    if (o.count == 1 && !o.twice && !o.until_found && !o.marks)
         return run_one(&o, o.seed, -1);
     return run_many(&o);
 }

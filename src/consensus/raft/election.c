@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/rare.h"
 #include <string.h>
 
 /* A committed configuration change that isn't applied could mean that this
@@ -132,6 +133,7 @@ void core_handle_vote(struct raft *r, const struct raft_message *m)
     /* A log that is behind may lack what is committed: no vote for it
      * (dissertation, 3.6.1). */
     if (!can_vote || !rlog_up_to_date(&r->log, theirs)) {
+        MARK_RARE("raft: vote rejected");
         log_vote(r, m, "rejected", "from");
         /* In term 0, where nothing has happened, there is nothing to tell. */
         if (r->term == 0)
@@ -169,6 +171,7 @@ static void handle_vote_response(struct raft *r, const struct raft_message *m)
          r->id, granted, name, rejected);
     /* A majority has refused: this term's other votes can't help any more. */
     if (result == VOTE_LOST) {
+        MARK_RARE("raft: majority rejects a candidate");
         core_become_follower(r, r->term, RAFT_NONE);
     } else if (result == VOTE_WON && r->role == RAFT_PRE_CANDIDATE) {
         campaign_now(r, CAMPAIGN_ELECTION);

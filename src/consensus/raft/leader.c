@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/rare.h"
 #include <stdlib.h>
 
 static void send_timeout_now(struct raft *r, uint64_t to)
@@ -144,8 +145,10 @@ static void handle_snapshot_status(struct raft *r, struct progress *pr,
     if (pr->state != RAFT_PROGRESS_SNAPSHOT)
         return;
     /* Probing starts behind a snapshot only if it arrived. */
-    if (failed)
+    if (failed) {
+        MARK_RARE("raft: snapshot transfer fails");
         pr->pending_snapshot = 0;
+    }
     progress_become_probe(pr);
     char text[256];
     DEBUG(r,

@@ -2,6 +2,7 @@
  * at the front, with indexes that only advance (dissertation, 3.5). */
 #include "log.h"
 #include "chorad/base/check.h"
+#include "chorad/base/rare.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -158,6 +159,7 @@ static void make_log_room(struct rlog *log, size_t extra)
 static void truncate_from(struct rlog *log, uint64_t index)
 {
     if (index <= log->offset) {
+        MARK_RARE("raft: conflict truncates written entries");
         RAFT_LOG(log->logger, RAFT_LOG_INFO,
                  "replace the unstable entries from index %" PRIu64, index);
         log->offset = index;
@@ -272,8 +274,12 @@ bool rlog_try_commit(struct rlog *log, struct entry_id at)
 {
     /* Only entries of the leader's own term are committed by counting
      * (dissertation, 3.6.2); older ones go along with them. */
-    if (at.term == 0 || at.index <= log->committed || !rlog_matches(log, at))
+    if (at.term == 0 || at.index <= log->committed)
         return false;
+    if (!rlog_matches(log, at)) {
+        MARK_RARE("raft: majority has only an older term's entry");
+        return false;
+    }
     rlog_commit_to(log, at.index);
     return true;
 }

@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/rare.h"
 #include "confchange.h"
 
 static void step_down_if_removed(struct raft *r)
@@ -13,6 +14,7 @@ static void step_down_if_removed(struct raft *r)
 static void react_as_leader(struct raft *r)
 {
     if (core_try_commit(r)) {
+        MARK_RARE("raft: configuration change commits entries");
         /* Fewer voters can mean that more is committed. */
         core_release_reads(r);
         core_bcast_append(r);

@@ -13,6 +13,7 @@
 #include "internal.h"
 
 #include "chorad/base/be.h"
+#include "chorad/base/rare.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -105,6 +106,7 @@ void core_leader_read_index(struct raft *r, const struct raft_message *m)
      * far the log is: even a single voter may have acknowledged more than its
      * last hard state says. */
     if (!committed_in_term(r)) {
+        MARK_RARE("raft: read waits for the term's first commit");
         readonly_add_early(&r->reads, m);
         return;
     }

@@ -2,6 +2,7 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/rare.h"
 #include <string.h>
 
 /* Whoever has heard of a leader lately doesn't listen to others who want to
@@ -85,6 +86,7 @@ static void step_lower_term(struct raft *r, const struct raft_message *m)
     } else if (m->type == RAFT_MSG_PRE_VOTE) {
         reject_old_pre_vote(r, m);
     } else if (m->type == RAFT_MSG_STORAGE_APPEND_RESP) {
+        MARK_RARE("raft: write finishes in a later term");
         /* Appends of a later term may be overwriting what was written, so
          * it doesn't count as stable yet; a snapshot always does. */
         if (m->index != 0)

@@ -2,6 +2,8 @@
  * check. */
 #include "internal.h"
 
+#include "chorad/base/rare.h"
+
 static void tick_follower(struct raft *r)
 {
     r->election_elapsed++;
@@ -16,6 +18,7 @@ static void check_quorum(struct raft *r)
     /* A leader that is cut off from the majority must not let its clients wait
      * for ever (dissertation, 6.2). */
     if (!tracker_quorum_active(&r->trk)) {
+        MARK_RARE("raft: leader loses its quorum");
         WARN(r,
              "%" PRIx64 " stepped down to follower since quorum is not active",
              r->id);

@@ -12,6 +12,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include <errno.h>
 #include <inttypes.h>
@@ -175,8 +176,10 @@ static int append_entries(struct wal *wal, const struct raft_entry *entries,
         /* Nor a change of the configuration without word that the one before it
          * is committed: who knows of neither could lead by an old one. */
         if (i > 0 && entry->type != RAFT_ENTRY_NORMAL &&
-            wal->hard_state.commit >= entries[0].index)
+            wal->hard_state.commit >= entries[0].index) {
+            MARK_RARE("wal: commit index precedes a configuration change");
             append_state_before(wal, entry);
+        }
         p = wal_buf_reserve(wal, (size_t)entry->len + RAFTPB_ENTRY_HEAD_MAX +
                                      WAL_RECORD_OVERHEAD);
         p = wal_record_put_entry(p, &wal->crc, entry);

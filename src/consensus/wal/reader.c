@@ -7,6 +7,7 @@
 #include "chorad/base/crc32c.h"
 #include "chorad/base/file.h"
 #include "chorad/base/pb.h"
+#include "chorad/base/rare.h"
 #include "mark.h"
 #include <errno.h>
 #include <stdarg.h>
@@ -198,13 +199,16 @@ static int check_record_length(struct wal_reader *r, uint64_t announced,
     int err = load_window(r, offset, len, &p, msg);
     if (err < 0)
         return err;
-    if (wal_record_contradicts(bytes_of(p, len), announced))
+    if (wal_record_contradicts(bytes_of(p, len), announced)) {
+        MARK_RARE("wal: record length is damaged");
         return wal_reader_damaged(r, msg, "invalid record length");
+    }
     return 0;
 }
 
 static int end_torn(struct wal_reader *r)
 {
+    MARK_RARE("wal: last record is torn");
     r->torn = true;
     r->ended = true;
     return 0;
@@ -249,8 +253,10 @@ static int judge_broken(struct wal_reader *r, size_t len, uint64_t announced,
     if (err < 0)
         return err;
     if (!at_file_end &&
-        !has_unwritten_sector(p, (size_t)(end - offset), offset))
+        !has_unwritten_sector(p, (size_t)(end - offset), offset)) {
+        MARK_RARE("wal: last segment is damaged, not torn");
         return wal_reader_damaged(r, msg, "%s", what);
+    }
     /* All that is left, as the frame may announce too little. */
     uint64_t rest = r->source->size - offset;
     if (rest > RECORD_MAX)

@@ -3,6 +3,7 @@
  * may refer to a snapshot that never existed. */
 #include "replay.h"
 #include "chorad/base/file.h"
+#include "chorad/base/rare.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <inttypes.h>
@@ -154,8 +155,10 @@ static int find_snapshot(struct wal_replay *replay,
         if (last.term == 0 && i > 0)
             continue;
         struct wal_snapshot *best = newest_valid(replay, last.commit);
-        if (best == NULL)
+        if (best == NULL) {
+            MARK_RARE("wal: snapshot record is in an older segment");
             continue;
+        }
         contents->snapshot = *best;
         best->conf_state = (struct raft_conf_state){0};
         contents->hard_state = last;

@@ -2,6 +2,7 @@
  * earlier one and all that follow it, as in Raft (dissertation, 3.5). */
 #include "replay.h"
 
+#include "chorad/base/rare.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
@@ -33,8 +34,10 @@ void wal_replay_run_close(struct wal_replay_run *run)
 
 static void truncate_entries(struct wal_contents *c, size_t count)
 {
-    while (c->entry_count > count)
+    while (c->entry_count > count) {
+        MARK_RARE("wal: replay drops an overwritten entry");
         raft_entry_unref(&c->entries[--c->entry_count]);
+    }
 }
 
 static int take_entry(struct wal_replay_run *run, struct bytes data,

@@ -2,6 +2,7 @@
 #include "chorad/wal.h"
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "internal.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -215,6 +216,7 @@ static int clear_tail(struct wal_replay *replay, int fd, const char *path,
             wal_fd_is_zero(fd, path, replay->offset, replay->size, &clean, msg);
     if (err < 0 || (clean && !replay->torn))
         return err;
+    MARK_RARE("wal: tail is cleared");
     replay->torn = true;
     err = keep_broken_copy(replay, fd, path, msg);
     if (err == 0 && ftruncate(fd, (off_t)replay->offset) != 0)

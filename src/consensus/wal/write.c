@@ -6,6 +6,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include "mark.h"
 #include <errno.h>
@@ -47,6 +48,7 @@ int wal_fail(struct wal *wal, int err, const struct errmsg *why,
              struct errmsg *msg)
 {
     if (wal->failed == 0) {
+        MARK_RARE("wal: write or sync fails");
         wal->failed = err;
         wal->failed_msg = *why;
     }

@@ -5,6 +5,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/rare.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -57,6 +58,7 @@ void engine_defer(struct engine *engine, const struct raft_message *message)
      * request times out, unless a new term causes it to be proposed again. */
     if (engine->deferred.bytes + bytes > DEFERRED_BYTES_MAX)
         return;
+    MARK_RARE("engine: forwarded proposal is deferred");
     deferred = mem_zalloc(sizeof(*deferred));
     deferred->due_ns = clock_mono_ns() + engine_timeout_ns(engine);
     deferred->bytes = bytes;

@@ -3,6 +3,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include <stdlib.h>
 
@@ -268,6 +269,7 @@ void engine_check_stall(struct engine *engine)
             return;
         }
     }
+    MARK_RARE("engine: leader with a stalled WAL steps down");
     raft_step_down(engine->raft);
 }
 

@@ -9,6 +9,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include <stdlib.h>
 
@@ -141,8 +142,10 @@ static int admit_proposal(struct engine *engine, struct node_request *request,
     if (request->deadline_ns != 0 && now_ns >= request->deadline_ns)
         return ERR_DEADLINE;
     if (request->only_term != 0 &&
-        (engine->role != RAFT_LEADER || engine->term != request->only_term))
+        (engine->role != RAFT_LEADER || engine->term != request->only_term)) {
+        MARK_RARE("engine: former leader's request is refused");
         return ERR_NOT_LEADER;
+    }
     return engine->hooks->adapt(engine->arg, request);
 }
 
@@ -217,8 +220,10 @@ static int propose_batch(struct engine *engine, struct node_request *first)
     /* Raft would replace a second pending configuration change with an empty
      * entry, and the caller would never get a response. */
     for (struct node_request *r = first; r != NULL; r = r->next)
-        if (r->conf_change && raft_is_reconfiguring(engine->raft))
+        if (r->conf_change && raft_is_reconfiguring(engine->raft)) {
+            MARK_RARE("engine: second configuration change is held");
             return ERR_AGAIN;
+        }
     for (struct node_request *r = first; r != NULL; r = r->next)
         entries[n++] = entry_of(r);
     return give_to_raft(engine, entries, n);
@@ -383,6 +388,7 @@ static struct node_request *propose_lost(struct engine *engine,
     for (; end != NULL && n < BATCH_MAX && bytes < BATCH_BYTES; end = end->next)
         if (is_lost(engine, end)) {
             CHECK(end->term < engine->applied_term); /* invariant 4 */
+            MARK_RARE("engine: lost request is proposed again");
             bytes += end->entry->len;
             entries[n++] = entry_of(end);
         }

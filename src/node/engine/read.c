@@ -7,6 +7,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 
 /* A round without a response is retried after this long (source: etcd). */
@@ -139,8 +140,10 @@ void engine_reads_ready(struct engine *engine, const struct raft_read *reads,
         struct node_barrier *barrier = engine->reads.round;
 
         if (barrier == NULL || read->context->len != 8 ||
-            be_get_u64(read->context->data) != engine->reads.round_id)
+            be_get_u64(read->context->data) != engine->reads.round_id) {
+            MARK_RARE("engine: result of an earlier read round arrives");
             continue;
+        }
         if (clock_mono_ns() - engine->reads.round_started_ns > SLOW_ROUND_NS)
             metric_inc(engine->metrics.read_slow);
         engine->reads.round = NULL;

@@ -14,6 +14,7 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/rare.h"
 #include <stdlib.h>
 
 void leases_end_renewal(struct node_renewal *renewal, int err)
@@ -63,6 +64,7 @@ static void ask_lessor(struct node_renewal *renewal)
     int err = lessor_renew(lessor, id, clock_mono_ns(), &ttl_s);
 
     if (err == ERR_AGAIN) {
+        MARK_RARE("leases: renewal waits for a revocation");
         renewal->with_lessor = true;
         lessor_await_end(lessor, id, lease_ended, renewal);
     } else if (err == ERR_NOT_LEADER) {
@@ -160,17 +162,19 @@ static void leadership_confirmed(struct node_barrier *barrier)
         container_of(barrier, struct node_renewal, barrier);
 
     renewal->held = false;
-    if (renewal->canceled)
+    if (renewal->canceled) {
         leases_end_renewal(renewal, ERR_CANCELED);
-    else if (barrier->err == ERR_TIMEOUT)
+    } else if (barrier->err == ERR_TIMEOUT) {
         leases_end_renewal(renewal, ERR_TIMEOUT_APPLIED);
-    else if (barrier->err < 0)
+    } else if (barrier->err < 0) {
         leases_end_renewal(renewal, barrier->err);
-    else if (!lessor_is_primary(renewal->leases->domain->lessor))
+    } else if (!lessor_is_primary(renewal->leases->domain->lessor)) {
         /* The barrier asked the next leader when this one no longer was. */
+        MARK_RARE("leases: leadership is lost during a renewal");
         not_primary(renewal);
-    else
+    } else {
         renew_all(renewal);
+    }
 }
 
 void leases_renew_here(struct node_renewal *renewal)

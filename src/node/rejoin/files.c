@@ -7,6 +7,7 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/data_dir.h"
 
 #include <dirent.h>
@@ -90,10 +91,12 @@ static int move_entry(const char *dir, const char *name, struct errmsg *msg)
                 : err_errno(msg, errno, "moving %s to %s", from.text, to.text);
     if (err == 0)
         err = file_sync_dir(dir, msg);
-    if (err == 0)
+    if (err == 0) {
+        MARK_RARE("rejoin: unusable data is moved aside");
         log_warn("moved unusable data aside", LOG_STR("path", to.text),
                  LOG_STR("remedy", "delete it after the rejoin, or now if the "
                                    "disk has no space for a second copy"));
+    }
     return err;
 }
 

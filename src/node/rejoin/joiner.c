@@ -4,6 +4,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
+#include "chorad/base/rare.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -135,6 +136,7 @@ static void finish_rejoin(struct rejoin *rejoin)
     if (rejoin_remove_file(members->config, &msg) < 0)
         log_warn("failed to remove the rejoin file",
                  LOG_STR("error", msg.text));
+    MARK_RARE("rejoin: member is a voter again");
     rejoin->active = false;
     members->awaits_admission = false;
     metric_inc(rejoin->completed);

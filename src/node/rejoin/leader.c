@@ -5,6 +5,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/log_rate.h"
+#include "chorad/base/rare.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -42,6 +43,7 @@ static void end_job(struct rejoin_job *job, unsigned status, const char *text)
 
 static void note_refusal(struct rejoin *rejoin, const char *reason)
 {
+    MARK_RARE("rejoin: leader refuses a request");
     metric_inc(rejoin->refused);
     if (log_rate_is_due(&rejoin->refusal_log_ns, clock_mono_ns(),
                         REJOIN_LOG_EVERY_NS))
@@ -87,6 +89,7 @@ static void on_step_applied(struct node_change *change)
 
     cluster_list_close(&change->members);
     if (change->err < 0) {
+        MARK_RARE("rejoin: membership change fails");
         end_job(job, REJOIN_WAIT, err_text(change->err));
     } else if (job->step == CLUSTER_REJOIN_REMOVE) {
         job->rejoin->joiner_id = job->joiner.id;
@@ -154,6 +157,7 @@ static void on_confirmed(struct peers_call *call, int err, unsigned status,
         return;
     }
     if (err < 0 || status != 200 || !names_joiner(job, body)) {
+        MARK_RARE("rejoin: registered URL does not confirm");
         job->rejoin->url_cursor++;
         refuse_job(job, REJOIN_WAIT,
                    mem_printf("the registered peer URL %s did not confirm the "

@@ -4,6 +4,7 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/data_dir.h"
 #include "chorad/snapshot.h"
 
@@ -169,11 +170,13 @@ static int commit_replacement(struct replacement *r,
         err = repair_add_to_history(config, msg);
     if (err == 0)
         err = repair_mark_done(config, msg);
-    if (err == 0)
+    if (err == 0) {
+        MARK_RARE("repair: store is replaced");
         log_info("repaired the store", LOG_HEX("source", message->from),
                  LOG_U64("applied-index", r->info.index),
                  LOG_U64("bytes", r->info.bytes),
                  LOG_STR("damaged-copy", r->damaged.text));
+    }
     return err == ERR_AGAIN ? ERR_IO : err;
 }
 

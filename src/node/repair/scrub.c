@@ -5,6 +5,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 
 #include <time.h>
@@ -117,6 +118,7 @@ static int run_scrub(struct engine_thread *thread, struct errmsg *msg)
     scrub->since_ns = 0;
     store_err = scrub_store(scrub);
     if (store_err == ERR_CORRUPT) {
+        MARK_RARE("repair: scrub finds damage in the store");
         metric_inc(scrub->store_findings);
         log_error("the scrub found damage in the store");
         /* The store reports a wrong checksum itself, but not a damaged page. */
@@ -124,6 +126,7 @@ static int run_scrub(struct engine_thread *thread, struct errmsg *msg)
     }
     wal_err = wal_scrub(&wal, msg);
     if (is_finding(wal_err)) {
+        MARK_RARE("repair: scrub finds damage in the WAL");
         metric_inc(scrub->wal_findings);
         log_error("the scrub found damage in the WAL",
                   LOG_STR("error", msg->text));

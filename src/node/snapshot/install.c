@@ -22,6 +22,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
@@ -334,6 +335,7 @@ static void store_is_replaced(struct node_work *work)
         if (!engine->stopping)
             engine_fail(engine, "installing a snapshot", in->msg.text);
     } else if (engine->raft != NULL && !engine->failed) {
+        MARK_RARE("snapshot: store is replaced");
         take_over_image(snapshotter, in);
         snapshotter_release_log(snapshotter, in->snapshot->index);
         log_info("applied snapshot",

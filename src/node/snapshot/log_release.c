@@ -4,6 +4,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include <dirent.h>
 #include <errno.h>
 #include <inttypes.h>
@@ -136,6 +137,7 @@ static void snapshot_flushed(struct loop_task *task)
         snapshotter->engine->replacing || index <= snapshotter->index ||
         index < snapshotter->members->conf_index ||
         raft_term_at(snapshotter->engine->raft, index, &term) < 0) {
+        MARK_RARE("snapshot: record is postponed");
         snapshot_end(job);
         return;
     }

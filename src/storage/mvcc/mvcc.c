@@ -4,6 +4,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include "restore.h"
 #include <stdlib.h>
@@ -88,6 +89,7 @@ static void resume(struct mvcc *mvcc)
      * hashed any more. */
     compact_start(
         mvcc, &(struct compact_request){.rev = scheduled, .prev = finished});
+    MARK_RARE("mvcc: startup resumes a compaction");
     log_info("resume scheduled compaction",
              LOG_I64("scheduled-compact-revision", scheduled));
 }

@@ -5,6 +5,7 @@
 #include "checkpoint.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "compact.h"
 #include "records.h"
 
@@ -117,6 +118,7 @@ static bool try_checkpoint(struct restore *r, struct store_reader *reader)
         return false;
     err = use_checkpoint(r, reader);
     if (err == 0) {
+        MARK_RARE("mvcc: index is loaded from a checkpoint");
         log_info("loaded the index from its checkpoint", LOG_STR("path", path),
                  LOG_I64("checkpoint-revision", r->had.revision),
                  LOG_U64("records-behind-it", r->records),
@@ -124,6 +126,7 @@ static bool try_checkpoint(struct restore *r, struct store_reader *reader)
         return true;
     }
     if (err != ERR_NOTFOUND) {
+        MARK_RARE("mvcc: checkpoint is rejected");
         log_warn("ignored the index checkpoint; rebuilding the "
                  "index from all records",
                  LOG_STR("path", path), LOG_STR("reason", r->msg->text));

@@ -5,6 +5,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include <stdlib.h>
 #include <string.h>
@@ -359,6 +360,7 @@ static void flush_batch(struct store *store)
     } else {
         /* Free nothing: readers can use the applied records in memory until the member
          * has stopped, and the WAL still has all of them. */
+        MARK_RARE("store: flush fails");
         store_fail(store, err, &msg);
     }
     pthread_mutex_lock(&store->lock);
@@ -392,8 +394,10 @@ static void run_job_step(struct store *store, struct store_job *job)
     }
     /* A job's own error ends only that job. A disk error fails the store, which stops
      * the member. */
-    if (err < 0 && disk_failed)
+    if (err < 0 && disk_failed) {
+        MARK_RARE("store: disk fails during a job");
         store_fail(store, err, &msg);
+    }
     pthread_mutex_lock(&store->lock);
     if (err < 0 || pause_ns < 0)
         end_job(store, err);
