@@ -1,0 +1,209 @@
+/* Checks that a broken minority cannot stall the clients of the other members.
+ *
+ * In some runs, a last phase grants a lease, abandons it, and handicaps a minority of the
+ * voters. In rounds, one other voter must then acknowledge a write, and each of them must
+ * show it to a linearizable read and to a watcher. The rounds continue until the lease
+ * has ended. Meanwhile, leadership may keep moving among those voters. */
+#include "handicap.h"
+#include "known.h"
+#include "member.h"
+#include "node/internal.h"
+#include "part.h"
+#include "probe.h"
+#include "run.h"
+
+#include <stdlib.h>
+
+/* The limit for one round. It allows for several elections, of 1 to 2 s each. */
+#define ROUND_NS (15 * SIM_S)
+/* How long a lease may outlive its TTL: a new leader adds an election timeout, and a slow
+ * leader needs several syncs for the revocation. */
+#define LEASE_GRACE_NS (5 * SIM_S)
+#define LEASE_ID 39 /* no client uses it */
+
+KNOWN_FAULT(stalled_store_leads, "stalled-store-leads",
+            "a leader whose store stalls stays leader, and all writes stop");
+KNOWN_FAULT(lease_outlives_transfers, "lease-outlives-transfers",
+            "each leadership transfer restarts an abandoned lease's TTL");
+
+/* The first `healthy_count` voters have no handicap. */
+static struct life *voters[SIM_SLOTS];
+static unsigned voter_count;
+static unsigned healthy_count;
+
+static uint64_t transfer_every_ns; /* 0: leadership is not moved */
+static uint64_t transferred_ns;    /* when the latest transfer succeeded */
+
+static struct life *random_healthy(void)
+{
+    return voters[sim_below(healthy_count)];
+}
+
+/* ---- leadership transfers ---- */
+
+static void on_transferred(struct node_transfer *transfer)
+{
+    if (transfer->err == 0)
+        transferred_ns = sim.now_ns;
+    free(transfer);
+}
+
+static void transfer_leadership(void *arg)
+{
+    const struct life *leader = arg;
+    struct node_transfer *transfer = mem_zalloc(sizeof(*transfer));
+    const struct life *to = leader;
+
+    while (to == leader)
+        to = random_healthy();
+    transfer->to = member_at(to->slot)->id;
+    transfer->done = on_transferred;
+    node_move_leader(leader->node, transfer);
+}
+
+static void keep_transferring(void *arg)
+{
+    struct life *leader = member_leader();
+
+    if (transfer_every_ns == 0)
+        return;
+    if (leader != NULL)
+        sim_at(SIM_US, leader, transfer_leadership, leader);
+    sim_at(transfer_every_ns, NULL, keep_transferring, arg);
+}
+
+/* ---- progress ---- */
+
+/* Fails the run, unless a leader with a stalled store is the cause. Returns false. */
+static bool report_stall(const char *what, const struct life *life)
+{
+    const struct life *leader = member_leader();
+
+    SIM_RULE(leader != NULL && handicap_stalls_store(leader->slot) &&
+                 domain_unflushed_bytes(&leader->node->domain) > 0,
+             "%s at %u, although %u of %u voters are healthy", what, life->slot,
+             healthy_count, voter_count);
+    known_seen(&stalled_store_leads);
+    return false;
+}
+
+/* Returns false after an expected failure. */
+static bool check_round(void)
+{
+    uint64_t deadline_ns = sim.now_ns + ROUND_NS;
+    struct life *writer = random_healthy();
+
+    if (!probe_write(writer, deadline_ns))
+        return report_stall("no write succeeds", writer);
+    for (unsigned i = 0; i < healthy_count; i++) {
+        SIM_RULE(probe_read(voters[i], deadline_ns),
+                 "no read succeeds at %u, which is healthy", voters[i]->slot);
+        SIM_RULE(probe_watch(voters[i], deadline_ns),
+                 "the watcher at %u misses a write", voters[i]->slot);
+    }
+    return true;
+}
+
+/* Returns a healthy voter that still has the lease, or NULL. */
+static const struct life *find_lease(void)
+{
+    for (unsigned i = 0; i < healthy_count; i++)
+        if (lessor_has(voters[i]->node->domain.lessor, LEASE_ID))
+            return voters[i];
+    return NULL;
+}
+
+/* Time without a leader does not count against a lease, so its limit starts after the
+ * first round. */
+static void check_progress(uint64_t lease_limit_ns)
+{
+    const struct life *life;
+    uint64_t since_ns;
+
+    if (!check_round())
+        return;
+    since_ns = sim.now_ns;
+    while ((life = find_lease()) != NULL) {
+        if (sim.now_ns > since_ns + lease_limit_ns) {
+            if (transferred_ns <= since_ns) {
+                (void)report_stall("an abandoned lease does not end", life);
+                return;
+            }
+            known_seen(&lease_outlives_transfers);
+            transfer_every_ns = 0;
+            since_ns = transferred_ns;
+        }
+        if (!check_round())
+            return;
+        run_until(sim.now_ns + sim_below(SIM_S));
+    }
+}
+
+/* ---- the phase ---- */
+
+/* Lists the voters in random order. Returns false if one is down or has damaged files,
+ * which the phase does not allow for. */
+static bool find_voters(const struct life *leader)
+{
+    const struct raft_ids *ids = &leader->node->engine.conf.voters;
+
+    for (unsigned slot = 0; slot < SIM_SLOTS; slot++) {
+        const struct member *m = member_at(slot);
+        unsigned at;
+
+        if (member_life(slot) == NULL || !raft_ids_has(ids, m->id) ||
+            m->life->store_damaged || m->life->io_failed)
+            continue;
+        at = (unsigned)sim_below(voter_count + 1);
+        voters[voter_count++] = voters[at];
+        voters[at] = m->life;
+    }
+    return voter_count == ids->count && voter_count >= 3;
+}
+
+static void break_minority(void)
+{
+    healthy_count = (unsigned)sim_between(voter_count / 2 + 1, voter_count - 1);
+    for (unsigned i = healthy_count; i < voter_count; i++)
+        handicap_impose(voters[i]->slot);
+    if (sim_chance(400)) {
+        transfer_every_ns = sim_between(2 * SIM_S, 6 * SIM_S);
+        sim_at(transfer_every_ns, NULL, keep_transferring, NULL);
+    }
+}
+
+static void heal_minority(void)
+{
+    sim_say("the minority is healed");
+    transfer_every_ns = 0;
+    handicap_lift_all();
+    healthy_count = voter_count;
+    (void)check_round();
+    run_await_settled();
+}
+
+static void verify(void)
+{
+    struct life *leader = member_leader();
+    uint64_t ttl_s = sim_between(2, 4);
+
+    if (!sim_chance(300) || leader == NULL || !find_voters(leader))
+        return;
+    for (unsigned i = 0; i < voter_count; i++)
+        probe_subscribe(voters[i]);
+    SIM_RULE(
+        probe_grant(leader, LEASE_ID, (int64_t)ttl_s, sim.now_ns + ROUND_NS),
+        "%u grants no lease", leader->slot);
+    break_minority();
+    check_progress(ttl_s * SIM_S + LEASE_GRACE_NS);
+    heal_minority();
+}
+
+static const char *unsettled(void)
+{
+    if (probe_is_pending())
+        return "a probe has no response";
+    return find_lease() != NULL ? "an abandoned lease has not ended" : NULL;
+}
+
+SIM_PART(minority) = {.unsettled = unsettled, .verify = verify};

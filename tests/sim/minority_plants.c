@@ -1,0 +1,54 @@
+/* Defines the plants that let a broken minority stall the others; see minority.c. */
+#include "chorad/feed.h"
+#include "consensus/raft/internal.h"
+#include "node/internal.h"
+#include "plant.h"
+#include "sim.h"
+
+PLANT(commit_needs_all, "commit-needs-all",
+      "an entry commits only when every voter has it");
+PLANT(deaf_leader_stays, "deaf-leader-stays",
+      "a leader that receives no responses keeps leading");
+PLANT(stalled_leader_stays, "stalled-leader-stays",
+      "a leader whose WAL stalls keeps leading");
+PLANT(expiry_needs_all, "expiry-needs-all",
+      "leases expire only while every voter is connected");
+PLANT(events_held, "events-held",
+      "a follower's watchers get events only when a batch is full");
+
+SIM_WRAP(uint64_t, tracker_committed, const struct tracker *trk)
+{
+    uint64_t index = __real_tracker_committed(trk);
+
+    for (size_t i = 0; commit_needs_all.on && i < trk->count; i++)
+        if (!trk->progress[i].is_learner && trk->progress[i].match < index)
+            index = trk->progress[i].match;
+    return index;
+}
+
+SIM_WRAP(bool, tracker_quorum_active, const struct tracker *trk)
+{
+    return deaf_leader_stays.on || __real_tracker_quorum_active(trk);
+}
+
+SIM_WRAP(uint64_t, wal_writer_stalled_ns, const struct wal_writer *writer)
+{
+    return stalled_leader_stays.on ? 0 : __real_wal_writer_stalled_ns(writer);
+}
+
+SIM_WRAP(void, leases_check_expiry, struct leases *leases, uint64_t now_ns)
+{
+    const struct engine *engine = leases->engine;
+
+    if (!expiry_needs_all.on ||
+        engine_connected_since(engine, UINT64_MAX, true) ==
+            engine->conf.voters.count)
+        __real_leases_check_expiry(leases, now_ns);
+}
+
+SIM_WRAP(void, feed_flush, struct feed *feed)
+{
+    if (!events_held.on || !sim.life->up ||
+        sim.life->node->engine.role == RAFT_LEADER)
+        __real_feed_flush(feed);
+}
