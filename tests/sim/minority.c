@@ -152,7 +152,7 @@ static bool find_voters(const struct life *leader)
         unsigned at;
 
         if (member_life(slot) == NULL || !raft_ids_has(ids, m->id) ||
-            m->life->store_damaged || m->life->io_failed)
+            m->life->harmed || m->life->io_failed)
             continue;
         at = (unsigned)sim_below(voter_count + 1);
         voters[voter_count++] = voters[at];
