@@ -123,7 +123,9 @@ bool compaction_pinned(struct mvcc *mvcc, int64_t rev)
 struct scan {
     struct mvcc *mvcc;
     struct hasher hasher;
-    int err; /* of a bad record */
+    int64_t
+        live_at; /* a compacted record counts if it is live at this revision */
+    int err;     /* of a bad record */
 };
 
 /* The newest live revision of its key up to the hash's. The index can tell for
@@ -159,7 +161,7 @@ static int hash_record(void *arg, struct bytes key, struct bytes record)
     if (at.rev.main > scan->hasher.rev)
         return STORE_ENOUGH;
     if (hasher_asks(&scan->hasher, &at))
-        kept = is_live(scan->mvcc, scan->hasher.rev, &at, record);
+        kept = is_live(scan->mvcc, scan->live_at, &at, record);
     hasher_add(&scan->hasher, &at, kept, key, record);
     return 0;
 }
@@ -211,6 +213,7 @@ static int hash_at(struct mvcc *mvcc, struct mvcc_reader *reader,
                    struct mvcc_hash *out)
 {
     struct scan scan = {.mvcc = mvcc};
+    bool compacting = atomic_load(&mvcc->finished) < out->compact_rev;
     bool any;
     int err = any_kept(mvcc, reader, out->hash_rev, &any);
 
@@ -221,7 +224,11 @@ static int hash_at(struct mvcc *mvcc, struct mvcc_reader *reader,
         err = store_read_begin(reader->store);
     if (err < 0)
         return err;
-    hasher_init(&scan.hasher, out->compact_rev, out->hash_rev, any);
+    /* If no key is kept, etcd hashes every stored record. A running compaction has
+     * deleted a different part on each member, so hash the records that it will leave. */
+    scan.live_at = any ? out->hash_rev : out->compact_rev;
+    hasher_init(&scan.hasher, out->compact_rev, out->hash_rev,
+                any || compacting);
     err = store_scan(reader->store, STORE_KEY, bytes_of("", 0), hash_record,
                      &scan);
     store_read_end(reader->store);

@@ -219,6 +219,30 @@ static void test_same_while_compacting(void **state)
     assert_int_not_equal(before.hash, after.hash);
 }
 
+/* With no live key, the hash covers all stored records, even compacted ones. */
+static void test_same_while_compacting_without_keys(void **state)
+{
+    struct kv *kv = *state;
+    struct mvcc_hash meanwhile;
+    struct mvcc_hash after;
+    struct kv_wait wait = KV_WAIT_INIT;
+
+    kv_close(kv);
+    kv->config.compact_batch = 10;
+    kv->config.compact_pause_ns = 20000000;
+    kv_open(kv);
+    for (int i = 0; i < 200; i++)
+        kv_put(kv, "a", "value");
+    kv_delete(kv, "a");
+    assert_int_equal(mvcc_compact(kv->mvcc, 150, kv_done, &wait), 0);
+    kv_mark(kv);
+    assert_int_equal(mvcc_hash_kv(kv->mvcc, 0, &meanwhile), 0);
+    assert_int_equal(kv_await(&wait), 0);
+    assert_int_equal(mvcc_hash_kv(kv->mvcc, 0, &after), 0);
+    assert_int_equal(meanwhile.compact_rev, after.compact_rev);
+    assert_int_equal(meanwhile.hash, after.hash);
+}
+
 static void test_limits(void **state)
 {
     struct kv *kv = *state;
@@ -314,6 +338,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         KV_TEST(test_equal_to_etcd),
         KV_TEST(test_same_while_compacting),
+        KV_TEST(test_same_while_compacting_without_keys),
         KV_TEST(test_limits),
         KV_TEST(test_a_stop_is_near),
         KV_TEST(test_compaction_meanwhile),
