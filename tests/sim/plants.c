@@ -224,6 +224,9 @@ SIM_WRAP(void, engine_take_barriers, struct engine *engine)
     while (*end != NULL)
         end = &(*end)->next;
     *end = engine->reads.next;
+    /* Bypass the engine's assertion, so that the history check has to find the fault. */
+    for (struct node_barrier *b = *end; b != NULL; b = b->next)
+        b->earlier_round = 0;
     engine->reads.next = NULL;
 }
 
