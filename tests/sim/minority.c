@@ -172,6 +172,15 @@ static void break_minority(void)
     }
 }
 
+static const char *unsettled(void)
+{
+    if (probe_is_pending())
+        return "a probe has no response";
+    if (find_lease() != NULL)
+        return "an abandoned lease has not ended";
+    return run_unconverged();
+}
+
 static void heal_minority(void)
 {
     sim_say("the minority is healed");
@@ -179,7 +188,7 @@ static void heal_minority(void)
     handicap_lift_all();
     healthy_count = voter_count;
     (void)check_round();
-    run_await_settled();
+    run_await(unsettled);
 }
 
 static void verify(void)
@@ -199,11 +208,4 @@ static void verify(void)
     heal_minority();
 }
 
-static const char *unsettled(void)
-{
-    if (probe_is_pending())
-        return "a probe has no response";
-    return find_lease() != NULL ? "an abandoned lease has not ended" : NULL;
-}
-
-SIM_PART(minority) = {.unsettled = unsettled, .verify = verify};
+SIM_PART(minority) = {.verify = verify};
