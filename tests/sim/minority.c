@@ -1,9 +1,9 @@
 /* Checks that a broken minority cannot stall the clients of the other members.
  *
- * In some runs, a last phase grants a lease, abandons it, and handicaps a minority of the
- * voters. In rounds, one other voter must then acknowledge a write, and each of them must
- * show it to a linearizable read and to a watcher. The rounds continue until the lease
- * has ended. Meanwhile, leadership may keep moving among those voters. */
+ * In some runs, a last phase handicaps a minority of the voters. In rounds, one healthy
+ * voter must then acknowledge a write, and each must show it to a linearizable read and
+ * to a watcher. The rounds continue until two abandoned leases have ended. Meanwhile,
+ * leadership may keep moving among the healthy voters. */
 #include "handicap.h"
 #include "known.h"
 #include "member.h"
@@ -19,7 +19,9 @@
 /* How long a lease may outlive its TTL: a new leader adds an election timeout, and a slow
  * leader needs several syncs for the revocation. */
 #define LEASE_GRACE_NS (5 * SIM_S)
-#define LEASE_ID 39 /* no client uses it */
+
+/* Granted before and after the handicaps begin. No client uses these ids. */
+enum { EARLY_LEASE = 1, LATE_LEASE };
 
 KNOWN_FAULT(stalled_store_leads, "stalled-store-leads",
             "a leader whose store stalls stays leader, and all writes stop");
@@ -104,27 +106,37 @@ static bool check_round(void)
     return true;
 }
 
-/* Returns a healthy voter that still has the lease, or NULL. */
+/* Returns a healthy voter that still has one of the leases, or NULL. */
 static const struct life *find_lease(void)
 {
-    for (unsigned i = 0; i < healthy_count; i++)
-        if (lessor_has(voters[i]->node->domain.lessor, LEASE_ID))
+    for (unsigned i = 0; i < healthy_count; i++) {
+        const struct lessor *lessor = voters[i]->node->domain.lessor;
+
+        if (lessor_has(lessor, EARLY_LEASE) || lessor_has(lessor, LATE_LEASE))
             return voters[i];
+    }
     return NULL;
 }
 
-/* Time without a leader does not count against a lease, so its limit starts after the
- * first round. */
-static void check_progress(uint64_t lease_limit_ns)
+/* Returns false after an expected failure. */
+static bool grant_lease(int64_t id, unsigned ttl_s)
 {
-    const struct life *life;
-    uint64_t since_ns;
+    struct life *life = random_healthy();
 
-    if (!check_round())
-        return;
-    since_ns = sim.now_ns;
+    return probe_grant(life, id, ttl_s, sim.now_ns + ROUND_NS) ||
+           report_stall("no lease is granted", life);
+}
+
+/* Time without a leader does not count against a lease. Call this after a write, which
+ * shows that there is one. */
+static void check_leases_end(unsigned ttl_s)
+{
+    uint64_t limit_ns = ttl_s * SIM_S + LEASE_GRACE_NS;
+    uint64_t since_ns = sim.now_ns;
+    const struct life *life;
+
     while ((life = find_lease()) != NULL) {
-        if (sim.now_ns > since_ns + lease_limit_ns) {
+        if (sim.now_ns > since_ns + limit_ns) {
             if (transferred_ns <= since_ns) {
                 (void)report_stall("an abandoned lease does not end", life);
                 return;
@@ -161,8 +173,18 @@ static bool find_voters(const struct life *leader)
     return voter_count == ids->count && voter_count >= 3;
 }
 
-static void break_minority(void)
+static void put_last(struct life *life)
 {
+    for (unsigned i = 0; i < voter_count; i++)
+        if (voters[i] == life)
+            voters[i] = voters[voter_count - 1];
+    voters[voter_count - 1] = life;
+}
+
+static void break_minority(struct life *leader)
+{
+    if (sim_chance(500))
+        put_last(leader);
     healthy_count = (unsigned)sim_between(voter_count / 2 + 1, voter_count - 1);
     for (unsigned i = healthy_count; i < voter_count; i++)
         handicap_impose(voters[i]->slot);
@@ -194,17 +216,17 @@ static void heal_minority(void)
 static void verify(void)
 {
     struct life *leader = member_leader();
-    uint64_t ttl_s = sim_between(2, 4);
+    unsigned ttl_s = (unsigned)sim_between(2, 4);
 
     if (!sim_chance(300) || leader == NULL || !find_voters(leader))
         return;
     for (unsigned i = 0; i < voter_count; i++)
         probe_subscribe(voters[i]);
-    SIM_RULE(
-        probe_grant(leader, LEASE_ID, (int64_t)ttl_s, sim.now_ns + ROUND_NS),
-        "%u grants no lease", leader->slot);
-    break_minority();
-    check_progress(ttl_s * SIM_S + LEASE_GRACE_NS);
+    healthy_count = voter_count;
+    (void)grant_lease(EARLY_LEASE, ttl_s);
+    break_minority(leader);
+    if (check_round() && grant_lease(LATE_LEASE, ttl_s))
+        check_leases_end(ttl_s);
     heal_minority();
 }
 

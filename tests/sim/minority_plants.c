@@ -6,7 +6,7 @@
 #include "sim.h"
 
 PLANT(commit_needs_all, "commit-needs-all",
-      "an entry commits only when every voter has it");
+      "an entry commits only when every connected follower has it");
 PLANT(deaf_leader_stays, "deaf-leader-stays",
       "a leader that receives no responses keeps leading");
 PLANT(stalled_leader_stays, "stalled-leader-stays",
@@ -21,7 +21,8 @@ SIM_WRAP(uint64_t, tracker_committed, const struct tracker *trk)
     uint64_t index = __real_tracker_committed(trk);
 
     for (size_t i = 0; commit_needs_all.on && i < trk->count; i++)
-        if (!trk->progress[i].is_learner && trk->progress[i].match < index)
+        if (trk->progress[i].state == RAFT_PROGRESS_REPLICATE &&
+            trk->progress[i].match < index)
             index = trk->progress[i].match;
     return index;
 }
