@@ -42,7 +42,8 @@
  *      changes before its last slice.
  *   4. Each applied entry gets one mark, after all its operations, even if it was
  *      rejected. A crash therefore leaves all of an entry in the store or nothing.
- *   5. An entry with a fatal error gets no mark, so a restart applies it again. */
+ *   5. An entry with a fatal error gets no mark, so a restart applies it again. The
+ *      caller must apply no further entry. */
 #ifndef CHORAD_APPLY_H
 #define CHORAD_APPLY_H
 

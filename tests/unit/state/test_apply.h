@@ -19,6 +19,7 @@ struct env {
     struct cluster *cluster;
     struct alarms *alarms;
     struct auth *auth;
+    struct apply_config config;
     struct apply *apply;
     struct arena arena;
     struct bytes user; /* who the next requests come from */
@@ -41,6 +42,12 @@ static inline void env_changed(void *arg, int64_t rev,
     env->changes = n;
 }
 
+static inline void env_new_apply(struct env *env)
+{
+    env->apply = apply_new(&env->config);
+    apply_set_term(env->apply, TERM);
+}
+
 static inline void env_open(struct env *env, uint64_t quota_bytes)
 {
     struct auth_tokens *tokens;
@@ -51,7 +58,7 @@ static inline void env_open(struct env *env, uint64_t quota_bytes)
     assert_int_equal(alarms_open(env->kv->store, &env->alarms, &msg), 0);
     assert_int_equal(auth_tokens_open("simple", 0, &tokens, &msg), 0);
     assert_int_equal(auth_open(env->kv->store, tokens, 4, &env->auth, &msg), 0);
-    env->apply = apply_new(&(struct apply_config){
+    env->config = (struct apply_config){
         .store = env->kv->store,
         .mvcc = env->kv->mvcc,
         .lessor = env->lessor,
@@ -63,8 +70,8 @@ static inline void env_open(struct env *env, uint64_t quota_bytes)
         .quota_bytes = quota_bytes,
         .changed = env_changed,
         .arg = env,
-    });
-    apply_set_term(env->apply, TERM);
+    };
+    env_new_apply(env);
 }
 
 static inline void env_close(struct env *env)
@@ -132,6 +139,11 @@ static inline struct outcome apply_bytes(struct env *env, const void *bytes,
     struct outcome out = {0};
 
     out.fatal = apply_entry(env->apply, &job, &result);
+    /* Nothing may be applied after a fatal error, until a restart. */
+    if (out.fatal < 0) {
+        apply_free(env->apply);
+        env_new_apply(env);
+    }
     out.err = result.err;
     out.over_quota = result.over_quota;
     out.deferred = result.deferred;
