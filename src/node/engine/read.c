@@ -4,8 +4,10 @@
 #include "internal.h"
 
 #include "chorad/base/be.h"
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 
 /* A round without a response is retried after this long (source: etcd). */
@@ -122,6 +124,7 @@ void engine_take_barriers(struct engine *engine)
             continue;
         }
         barrier->timeout_ns = barrier->awaits ? now_ns + AWAIT_NS : timeout_ns;
+        barrier->earlier_round = engine->reads.round_id;
         barrier->next = *list;
         *list = barrier;
     }
@@ -137,13 +140,17 @@ void engine_reads_ready(struct engine *engine, const struct raft_read *reads,
         struct node_barrier *barrier = engine->reads.round;
 
         if (barrier == NULL || read->context->len != 8 ||
-            be_get_u64(read->context->data) != engine->reads.round_id)
+            be_get_u64(read->context->data) != engine->reads.round_id) {
+            MARK_RARE("engine: result of an earlier read round arrives");
             continue;
+        }
         if (clock_mono_ns() - engine->reads.round_started_ns > SLOW_ROUND_NS)
             metric_inc(engine->metrics.read_slow);
         engine->reads.round = NULL;
         while (barrier != NULL) {
             struct node_barrier *next = barrier->next;
+            /* Invariant 5: an earlier round may have missed an acknowledged write. */
+            CHECK(barrier->earlier_round != engine->reads.round_id);
             barrier->index = read->index;
             barrier->next = engine->reads.index;
             engine->reads.index = barrier;

@@ -1,0 +1,233 @@
+/* Checks that a broken minority cannot stall the clients of the other members.
+ *
+ * In some runs, a last phase handicaps a minority of the voters. In rounds, one healthy
+ * voter must then acknowledge a write, and each must show it to a linearizable read and
+ * to a watcher. The rounds continue until two abandoned leases have ended. Meanwhile,
+ * leadership may keep moving among the healthy voters. */
+#include "handicap.h"
+#include "known.h"
+#include "member.h"
+#include "node/internal.h"
+#include "part.h"
+#include "probe.h"
+#include "run.h"
+
+#include <stdlib.h>
+
+/* The limit for one round. It allows for several elections, of 1 to 2 s each. */
+#define ROUND_NS (15 * SIM_S)
+/* How long a lease may outlive its TTL: a new leader adds an election timeout, and a slow
+ * leader needs several syncs for the revocation. */
+#define LEASE_GRACE_NS (5 * SIM_S)
+
+/* Granted before and after the handicaps begin. No client uses these ids. */
+enum { EARLY_LEASE = 1, LATE_LEASE };
+
+KNOWN_FAULT(stalled_store_leads, "stalled-store-leads",
+            "a leader whose store stalls stays leader, and all writes stop");
+KNOWN_FAULT(lease_outlives_transfers, "lease-outlives-transfers",
+            "each leadership transfer restarts an abandoned lease's TTL");
+
+/* The first `healthy_count` voters have no handicap. */
+static struct life *voters[SIM_SLOTS];
+static unsigned voter_count;
+static unsigned healthy_count;
+
+static uint64_t transfer_every_ns; /* 0: leadership is not moved */
+static uint64_t transferred_ns;    /* when the latest transfer succeeded */
+
+static struct life *random_healthy(void)
+{
+    return voters[sim_below(healthy_count)];
+}
+
+/* ---- leadership transfers ---- */
+
+static void on_transferred(struct node_transfer *transfer)
+{
+    if (transfer->err == 0)
+        transferred_ns = sim.now_ns;
+    free(transfer);
+}
+
+static void transfer_leadership(void *arg)
+{
+    const struct life *leader = arg;
+    struct node_transfer *transfer = mem_zalloc(sizeof(*transfer));
+    const struct life *to = leader;
+
+    while (to == leader)
+        to = random_healthy();
+    transfer->to = member_at(to->slot)->id;
+    transfer->done = on_transferred;
+    node_move_leader(leader->node, transfer);
+}
+
+static void keep_transferring(void *arg)
+{
+    struct life *leader = member_leader();
+
+    if (transfer_every_ns == 0)
+        return;
+    if (leader != NULL)
+        sim_at(SIM_US, leader, transfer_leadership, leader);
+    sim_at(transfer_every_ns, NULL, keep_transferring, arg);
+}
+
+/* ---- progress ---- */
+
+/* Fails the run, unless a leader with a stalled store is the cause. Returns false. */
+static bool report_stall(const char *what, const struct life *life)
+{
+    const struct life *leader = member_leader();
+
+    SIM_RULE(leader != NULL && handicap_stalls_store(leader->slot) &&
+                 domain_unflushed_bytes(&leader->node->domain) > 0,
+             "%s at %u, although %u of %u voters are healthy", what, life->slot,
+             healthy_count, voter_count);
+    known_seen(&stalled_store_leads);
+    return false;
+}
+
+/* Returns false after an expected failure. */
+static bool check_round(void)
+{
+    uint64_t deadline_ns = sim.now_ns + ROUND_NS;
+    struct life *writer = random_healthy();
+
+    if (!probe_write(writer, deadline_ns))
+        return report_stall("no write succeeds", writer);
+    for (unsigned i = 0; i < healthy_count; i++) {
+        SIM_RULE(probe_read(voters[i], deadline_ns),
+                 "no read succeeds at %u, which is healthy", voters[i]->slot);
+        SIM_RULE(probe_watch(voters[i], deadline_ns),
+                 "the watcher at %u misses a write", voters[i]->slot);
+    }
+    return true;
+}
+
+/* Returns a healthy voter that still has one of the leases, or NULL. */
+static const struct life *find_lease(void)
+{
+    for (unsigned i = 0; i < healthy_count; i++) {
+        const struct lessor *lessor = voters[i]->node->domain.lessor;
+
+        if (lessor_has(lessor, EARLY_LEASE) || lessor_has(lessor, LATE_LEASE))
+            return voters[i];
+    }
+    return NULL;
+}
+
+/* Returns false after an expected failure. */
+static bool grant_lease(int64_t id, unsigned ttl_s)
+{
+    struct life *life = random_healthy();
+
+    return probe_grant(life, id, ttl_s, sim.now_ns + ROUND_NS) ||
+           report_stall("no lease is granted", life);
+}
+
+/* Time without a leader does not count against a lease. Call this after a write, which
+ * shows that there is one. */
+static void check_leases_end(unsigned ttl_s)
+{
+    uint64_t limit_ns = ttl_s * SIM_S + LEASE_GRACE_NS;
+    uint64_t since_ns = sim.now_ns;
+    const struct life *life;
+
+    while ((life = find_lease()) != NULL) {
+        if (sim.now_ns > since_ns + limit_ns) {
+            if (transferred_ns <= since_ns) {
+                (void)report_stall("an abandoned lease does not end", life);
+                return;
+            }
+            known_seen(&lease_outlives_transfers);
+            transfer_every_ns = 0;
+            since_ns = transferred_ns;
+        }
+        if (!check_round())
+            return;
+        run_until(sim.now_ns + sim_below(SIM_S));
+    }
+}
+
+/* ---- the phase ---- */
+
+/* Lists the voters in random order. Returns false if one is down or has damaged files,
+ * which the phase does not allow for. */
+static bool find_voters(const struct life *leader)
+{
+    const struct raft_ids *ids = &leader->node->engine.conf.voters;
+
+    for (unsigned slot = 0; slot < SIM_SLOTS; slot++) {
+        const struct member *m = member_at(slot);
+        unsigned at;
+
+        if (member_life(slot) == NULL || !raft_ids_has(ids, m->id) ||
+            m->life->harmed || m->life->io_failed)
+            continue;
+        at = (unsigned)sim_below(voter_count + 1);
+        voters[voter_count++] = voters[at];
+        voters[at] = m->life;
+    }
+    return voter_count == ids->count && voter_count >= 3;
+}
+
+static void put_last(struct life *life)
+{
+    for (unsigned i = 0; i < voter_count; i++)
+        if (voters[i] == life)
+            voters[i] = voters[voter_count - 1];
+    voters[voter_count - 1] = life;
+}
+
+static void break_minority(struct life *leader)
+{
+    if (sim_chance(500))
+        put_last(leader);
+    healthy_count = (unsigned)sim_between(voter_count / 2 + 1, voter_count - 1);
+    for (unsigned i = healthy_count; i < voter_count; i++)
+        handicap_impose(voters[i]->slot);
+    if (sim_chance(400)) {
+        transfer_every_ns = sim_between(2 * SIM_S, 6 * SIM_S);
+        sim_at(transfer_every_ns, NULL, keep_transferring, NULL);
+    }
+}
+
+static const char *unsettled(void)
+{
+    if (probe_is_pending())
+        return "a probe has no response";
+    if (find_lease() != NULL)
+        return "an abandoned lease has not ended";
+    return run_unconverged();
+}
+
+static void heal_minority(void)
+{
+    sim_say("the minority is healed");
+    transfer_every_ns = 0;
+    handicap_lift_all();
+    healthy_count = voter_count;
+    (void)check_round();
+    run_await(unsettled);
+}
+
+static void verify(void)
+{
+    struct life *leader = member_leader();
+    unsigned ttl_s = (unsigned)sim_between(2, 4);
+
+    if (!sim_chance(300) || leader == NULL || !find_voters(leader))
+        return;
+    for (unsigned i = 0; i < voter_count; i++)
+        probe_subscribe(voters[i]);
+    healthy_count = voter_count;
+    (void)grant_lease(EARLY_LEASE, ttl_s);
+    break_minority(leader);
+    if (check_round() && grant_lease(LATE_LEASE, ttl_s))
+        check_leases_end(ttl_s);
+    heal_minority();
+}
+
+SIM_PART(minority) = {.verify = verify};
