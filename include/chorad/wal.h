@@ -135,6 +135,10 @@ int wal_exists(const char *dir, bool *exists, struct errmsg *msg);
 int wal_read_whole(const char *dir, struct wal_contents *contents,
                    size_t *segments, struct errmsg *msg);
 
+/* Syncs what a killed process may have left only in the page cache, so that a power
+ * failure cannot change what a reader has seen. */
+int wal_sync_stopped(const char *dir, struct errmsg *msg);
+
 /* Removes all segments, if any. Keeps the directory and its other files. */
 int wal_remove(const char *dir, struct errmsg *msg);
 

@@ -133,6 +133,10 @@ int recover_inspect(struct check *c, const struct options *options,
                        "no WAL in %s; pass the member's --wal-dir. If the WAL "
                        "is lost, leave this member out",
                        c->place.wal_dir);
+    /* The plan promises to keep every entry of the report. */
+    err = wal_sync_stopped(c->place.wal_dir, msg);
+    if (err < 0)
+        return err;
     *report = (struct recovery_report){.applied = c->applied,
                                        .revision = (uint64_t)c->revision};
     if (c->place.store != NULL)

@@ -329,6 +329,38 @@ int wal_read_whole(const char *dir, struct wal_contents *contents,
 
 /* Newest first: what is left of a removal that was cut off is a shorter log,
  * not one that has a gap. */
+/* A file system that cannot be written to has nothing to sync. */
+static int sync_path(const char *path, struct errmsg *msg)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    int err = 0;
+
+    if (fd < 0)
+        return err_errno(msg, errno, "open %s", path);
+    if (fsync(fd) != 0 && errno != EROFS && errno != EINVAL)
+        err = err_errno(msg, errno, "fsync %s", path);
+    (void)close(fd);
+    return err;
+}
+
+int wal_sync_stopped(const char *dir, struct errmsg *msg)
+{
+    struct wal_name *names;
+    size_t count;
+    int err = wal_dir_list(dir, &names, &count, msg);
+
+    if (err < 0)
+        return err;
+    for (size_t i = 0; i < count && err == 0; i++) {
+        char *path = wal_segment_path(dir, names[i]);
+
+        err = sync_path(path, msg);
+        free(path);
+    }
+    free(names);
+    return err == 0 ? sync_path(dir, msg) : err;
+}
+
 int wal_remove(const char *dir, struct errmsg *msg)
 {
     struct wal_name *names;
