@@ -142,7 +142,9 @@ static void flip_store_beside(void *lagging)
     if (m != NULL && m != lagging && may_harm(m)) {
         cut_off(m, lagging);
         member_crash(m, false);
-        flip_store_now(m);
+        /* Several, so that startup meets one of them. */
+        for (int i = 0; i < 8; i++)
+            flip_store_now(m);
         member_restart_after(m, SIM_MS);
     }
     nemesis_heal_after(2 * SIM_S);
