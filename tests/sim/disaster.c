@@ -2,6 +2,7 @@
 #include "disaster.h"
 
 #include "commands.h"
+#include "disk.h"
 #include "ledger.h"
 #include "member.h"
 #include "net.h"
@@ -85,6 +86,8 @@ static void instruct_survivor(struct disaster *d)
     recovered = command_recover((unsigned)sim_below(1U << d->size) |
                                 1U << d->survivor->slot);
     d->survivor = recovered.chosen;
+    if (sim_chance(600))
+        disk_crash(d->survivor->slot);
     if (recovered.loses_nothing)
         d->kept = d->reached;
 }

@@ -31,6 +31,8 @@ bool harm_choose(void)
 {
     for (uint64_t n = sim_chance(600) ? sim_between(1, 4) : 0; n > 0; n--)
         chosen |= 1U << sim_below(HARM_KINDS);
+    if (sim_chance(100))
+        chosen = 1U << HARM_FLIP_STORE;
     /* Swapped volumes do harm only together with a loss. */
     if (harm_is_chosen(HARM_SWAP))
         chosen |= 1U << HARM_EMPTY;
@@ -152,7 +154,7 @@ static void flip_store_beside(void *lagging)
 
 static void flip_store(struct member *m)
 {
-    if (sim_chance(300)) {
+    if (sim_chance(400)) {
         sim_say("%u is cut off, to become a stale source", m->slot);
         cut_off(m, m);
         sim_at(3 * SIM_S, NULL, flip_store_beside, m);

@@ -1,4 +1,4 @@
-/* The plants in startup, repair, rejoin and recovery. Release 27240440 had these faults. */
+/* The plants in startup, repair, rejoin and recovery. Each was once a real fault. */
 #include "chorad/recovery.h"
 #include "member.h"
 #include "node/internal.h"
@@ -29,6 +29,8 @@ PLANT(replaced_stays_out, "replaced-stays-out",
       "a directory whose id a rejoin has replaced never rejoins");
 PLANT(recover_keeps_revision, "recover-keeps-revision",
       "a recovery that loses writes reuses their revisions");
+PLANT(inspects_page_cache, "inspects-page-cache",
+      "recover inspect reports entries that a power failure can lose");
 
 static const struct startup_row *row_with(enum startup_action action)
 {
@@ -125,4 +127,9 @@ SIM_WRAP(int, recovery_set_revision, struct recovery_plan *plan,
     return recover_keeps_revision.on
                ? 0
                : __real_recovery_set_revision(plan, bump, msg);
+}
+
+SIM_WRAP(int, wal_sync_stopped, const char *dir, struct errmsg *msg)
+{
+    return inspects_page_cache.on ? 0 : __real_wal_sync_stopped(dir, msg);
 }
