@@ -112,9 +112,11 @@ chorad_module(replay backup_io filter domain snapshot data_dir DIR backup/replay
 # them.
 chorad_group(node)
 chorad_module(import data_dir snapshot wal raft cluster json)
-chorad_module(node_engine request raft wal base codec PkgConfig::UV
+chorad_module(node_flow base DIR flow HEADERS chorad/write_limits.h)
+chorad_module(node_engine node_flow request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
-chorad_module(node_domain domain DIR domain HEADERS node/domain.h chorad/node_config.h)
+chorad_module(node_domain node_flow domain
+  DIR domain HEADERS node/domain.h chorad/node_config.h)
 chorad_module(node_remote node_domain node_engine peer member_status
   DIR remote HEADERS node/remote.h chorad/node_calls.h)
 chorad_module(node_members node_remote identity json
@@ -137,7 +139,7 @@ chorad_module(node node_peer_api node_startup node_backup DIR .)
 chorad_group(api)
 chorad_module(services_call grpc trace node DIR services/call
   HEADERS services/call.h services/access.h services/closed.h services/config.h
-    services/phases.h)
+    services/service_limits.h services/phases.h)
 chorad_module(services_trace services_call DIR services/trace HEADERS services/spans.h)
 chorad_module(services_changes services_call DIR services/changes
   HEADERS services/changes.h services/range_index.h)

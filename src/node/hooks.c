@@ -240,7 +240,8 @@ static bool hook_has_room(void *arg)
 {
     const struct node *node = arg;
 
-    return domain_unflushed_bytes(&node->domain) <= DOMAIN_HOLD_PROPOSALS_BYTES;
+    return domain_unflushed_bytes(&node->domain) <=
+           write_limits()->hold_proposals_bytes;
 }
 
 static void hook_authorize(void *arg, struct node_request *request)

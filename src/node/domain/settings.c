@@ -50,6 +50,7 @@ void domain_init(struct domain *domain, const struct node_config *config,
         .bcrypt_cost = config->bcrypt_cost,
     };
 
+    write_limits_check(write_limits());
     *domain = (struct domain){
         .config = settings,
         .hooks = hooks,
@@ -60,14 +61,14 @@ void domain_init(struct domain *domain, const struct node_config *config,
     };
 }
 
-/* A defragmentation suspends flushes, and writes should outlast that. */
-#define DEFRAG_EXTRA_BYTES (((uint64_t)256 << 20) - DOMAIN_HOLD_PROPOSALS_BYTES)
-
 uint64_t domain_unflushed_bytes(const struct domain *domain)
 {
+    const struct write_limits *limits = write_limits();
     uint64_t pending = store_pending_bytes(domain->store);
     uint64_t extra =
-        store_is_defragmenting(domain->store) ? DEFRAG_EXTRA_BYTES : 0;
+        store_is_defragmenting(domain->store)
+            ? limits->defrag_hold_bytes - limits->hold_proposals_bytes
+            : 0;
 
     return pending > extra ? pending - extra : 0;
 }

@@ -6,11 +6,9 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/rare.h"
+#include "chorad/write_limits.h"
 #include <stdlib.h>
 #include <string.h>
-
-/* Above what chorad members have in flight; etcd members have no such bound. */
-#define DEFERRED_BYTES_MAX ((uint64_t)128 << 20)
 
 struct deferred {
     struct deferred *next;
@@ -56,7 +54,7 @@ void engine_defer(struct engine *engine, const struct raft_message *message)
         bytes += raft_entry_size(&message->entries[i]);
     /* Above the limit, the proposal is dropped like a lost message. The sender's
      * request times out, unless a new term causes it to be proposed again. */
-    if (engine->deferred.bytes + bytes > DEFERRED_BYTES_MAX)
+    if (engine->deferred.bytes + bytes > write_limits()->deferred_bytes)
         return;
     MARK_RARE("engine: forwarded proposal is deferred");
     deferred = mem_zalloc(sizeof(*deferred));

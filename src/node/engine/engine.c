@@ -6,13 +6,11 @@
 #include "chorad/base/log.h"
 #include "chorad/base/loop_timer.h"
 #include "chorad/base/units.h"
+#include "chorad/write_limits.h"
 #include <string.h>
 
 /* The limit on the entries in one append message (source: etcd's maxSizePerMsg). */
 #define MESSAGE_BYTES ((uint64_t)1 << 20)
-/* Sent to one follower and not yet in its WAL. This bounds the leader's queue for
- * that peer and the follower's queue for its WAL. */
-#define INFLIGHT_BYTES ((uint64_t)32 << 20)
 /* The limit on the committed entries in one update. A single entry may exceed it. */
 #define APPLY_BYTES ((uint64_t)64 << 10)
 /* The time limit for tasks in one pass: a client can have hundreds queued. */
@@ -88,7 +86,7 @@ static void set_raft_config(const struct engine *engine,
         (unsigned)(engine->config.election_ms / engine->config.heartbeat_ms);
     config->pre_vote = engine->config.pre_vote;
     config->max_size_per_msg = MESSAGE_BYTES;
-    config->max_inflight_bytes = INFLIGHT_BYTES;
+    config->max_inflight_bytes = write_limits()->inflight_bytes;
     config->max_committed_size = APPLY_BYTES;
     config->seed = random_u64();
     config->log = log_raft_line;

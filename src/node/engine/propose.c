@@ -11,12 +11,8 @@
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "chorad/base/units.h"
+#include "chorad/write_limits.h"
 #include <stdlib.h>
-
-/* New requests are refused above this many committed but unapplied entries. */
-#define APPLY_BEHIND_MAX 5000
-/* The same limit for lease revocations, with `priority_requests`. */
-#define APPLY_BEHIND_PRIORITY_MAX 10000
 
 /* The limits of one batch of proposals. A follower forwards a batch as one
  * message. */
@@ -289,8 +285,8 @@ static int why_refused(const struct engine *engine,
      * may never catch up. */
     uint64_t max = engine->config.priority_requests &&
                            request->kind == REQUEST_LEASE_REVOKE
-                       ? APPLY_BEHIND_PRIORITY_MAX
-                       : APPLY_BEHIND_MAX;
+                       ? write_limits()->unapplied_priority_entries
+                       : write_limits()->unapplied_entries;
 
     if (engine_ends(engine))
         return ERR_STOPPED;

@@ -2,14 +2,11 @@
  * those that were sent. */
 #include "internal.h"
 
-/* Of entries in Raft's log that are not applied yet. */
-#define UNAPPLIED_BYTES_MAX ((uint64_t)128 << 20)
-
 /* Entries that are not committed may need the next append to become so. */
 static bool apply_lags(const struct engine *engine)
 {
     return engine->raft != NULL && raft_has_committed(engine->raft) &&
-           raft_first_within(engine->raft, UNAPPLIED_BYTES_MAX) >
+           raft_first_within(engine->raft, write_limits()->unapplied_bytes) >
                engine->applied + 1;
 }
 
@@ -19,7 +16,8 @@ static bool must_drop(const struct peer_api *api,
                       const struct raft_message *message)
 {
     return message->type == RAFT_MSG_APP && message->entry_count > 0 &&
-           (domain_unflushed_bytes(api->domain) > DOMAIN_DROP_APPENDS_BYTES ||
+           (domain_unflushed_bytes(api->domain) >
+                write_limits()->drop_appends_bytes ||
             apply_lags(api->engine));
 }
 

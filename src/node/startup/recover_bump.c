@@ -55,7 +55,7 @@ static int apply_without_raft(const struct startup *startup,
 
     buf_close(&result.body);
     if (err == 0 &&
-        domain_unflushed_bytes(domain) > DOMAIN_HOLD_PROPOSALS_BYTES)
+        domain_unflushed_bytes(domain) > write_limits()->hold_proposals_bytes)
         err = store_flush_wait(domain->store);
     return err;
 }

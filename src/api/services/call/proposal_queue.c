@@ -11,12 +11,11 @@
 #include "chorad/base/map.h"
 #include "chorad/base/units.h"
 #include "chorad/connection.h"
+#include "chorad/write_limits.h"
 #include "write_rate.h"
 
 #include <stdlib.h>
 
-/* Enough to keep the disk and the network busy during a sync. */
-#define WINDOW_BYTES ((size_t)4 << 20)
 /* The work for any entry, expressed in bytes of payload. */
 #define ENTRY_COST ((size_t)1024)
 /* Users whose names have the same hash share a flow. */
@@ -80,7 +79,7 @@ static size_t cost_of_proposal(const struct call_proposal *p)
 
 static bool may_send(const struct proposal_queue *queue, uint64_t now_ns)
 {
-    return queue->proposed_cost < WINDOW_BYTES &&
+    return queue->proposed_cost < write_limits()->window_bytes &&
            write_rate_next_ns(&queue->rate) <= now_ns;
 }
 
@@ -102,7 +101,7 @@ static void send_proposal(struct proposal_queue *queue, struct call_proposal *p,
 static void await_rate(struct proposal_queue *queue)
 {
     if (!fair_queue_is_empty(&queue->waiting) &&
-        queue->proposed_cost < WINDOW_BYTES)
+        queue->proposed_cost < write_limits()->window_bytes)
         shard_timer_set(queue->shard, &queue->rate_timer,
                         write_rate_next_ns(&queue->rate));
 }

@@ -2,9 +2,8 @@
 #include "write_rate.h"
 
 #include "chorad/base/units.h"
+#include "chorad/write_limits.h"
 
-#define FREE_BYTES ((uint64_t)24 << 20)
-#define HALVING_BYTES ((uint64_t)6 << 20)
 #define TOP_RATE ((uint64_t)1 << 30)
 /* From TOP_RATE down to 1 MiB/s, and to 8 MiB/s. */
 #define OWN_HALVINGS_MAX 10
@@ -16,9 +15,11 @@
 
 static uint64_t count_halvings(uint64_t backlog_bytes, uint64_t max)
 {
-    uint64_t n = backlog_bytes > FREE_BYTES
-                     ? (backlog_bytes - FREE_BYTES) / HALVING_BYTES
-                     : 0;
+    const struct write_limits *limits = write_limits();
+    uint64_t n =
+        backlog_bytes > limits->full_rate_bytes
+            ? (backlog_bytes - limits->full_rate_bytes) / limits->halving_bytes
+            : 0;
 
     return n < max ? n : max;
 }

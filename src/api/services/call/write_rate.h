@@ -1,6 +1,6 @@
 /* Limits the rate of a shard's writes while members have a backlog. It has no clock.
  *
- * The allowed rate halves for every 6 MiB of backlog above 24 MiB. The backlog
+ * The allowed rate halves in steps of the backlog (chorad/write_limits.h). The backlog
  * therefore settles where the rate equals that of the slowest disk, and writes
  * slow down gradually instead of stopping at a limit. */
 #ifndef CHORAD_SERVICES_WRITE_RATE_H
