@@ -9,6 +9,7 @@
 
 #include "services/closed.h"
 #include "services/config.h"
+#include "services/service_limits.h"
 
 #include "chorad/base/err.h"
 #include "chorad/base/fair_queue.h"

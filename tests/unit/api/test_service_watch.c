@@ -406,7 +406,7 @@ static void a_client_that_only_asks_is_held_back(void **state)
 
 /* One that watches from long ago, and from just now. */
 
-#define HISTORY 12000 /* more than WATCH_NEAR_REVS, by two scans */
+#define HISTORY 12000 /* more than near_revs, by two scans */
 
 static void write_history(struct loop_task *task)
 {

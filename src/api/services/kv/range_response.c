@@ -10,7 +10,6 @@
 
 /* A client that has as much to take gets no more made in advance. */
 #define BACKLOG_BYTES ((size_t)1024 * 1024)
-#define WHOLE_BYTES ((size_t)64 * 1024)
 
 struct rest {
     struct http2_source source;
@@ -25,7 +24,8 @@ void range_response_begin(struct rpc_call *call,
     size_t backlog = rpc_backlog(call);
 
     *response = (struct range_response){.out = out, .owns_out = owns_out};
-    response->rest.max = backlog < BACKLOG_BYTES ? WHOLE_BYTES : 0;
+    response->rest.max =
+        backlog < BACKLOG_BYTES ? service_limits()->whole_response_bytes : 0;
 }
 
 int range_response_read(struct rpc_call *call, struct mvcc_reader *reader,
@@ -81,7 +81,8 @@ void range_response_reply(struct rpc_call *call, const struct access *access,
     struct rest *rest;
 
     /* A range in key order holds next to nothing, so it is never refused. */
-    if ((response->rest.len == 0 || held > WHOLE_BYTES) &&
+    if ((response->rest.len == 0 ||
+         held > service_limits()->whole_response_bytes) &&
         rpc_must_refuse_unread(call)) {
         if (response->owns_out)
             buf_close(response->out);

@@ -72,20 +72,14 @@ static int read_range(struct read *read, struct mvcc_reader *reader,
 
 /* ---- long ones: a worker reads ---- */
 
-/* More than that would keep the shard's other calls waiting: half a
- * millisecond. What turns out to be more is begun anew, so that it isn't much
- * either. */
-#define WIDE_KEYS 2000
-#define WIDE_COUNT 10000
-#define WIDE_BYTES (256 * 1024)
-
 /* On the shard's own reader, which others use after this. */
 static struct mvcc_reader *bound_reader(const struct access *access,
                                         struct mvcc_budget *budget)
 {
     struct mvcc_reader *reader = access_reader(access);
 
-    *budget = (struct mvcc_budget){.keys = WIDE_COUNT, .bytes = WIDE_BYTES};
+    *budget = (struct mvcc_budget){.keys = service_limits()->wide_visited_keys,
+                                   .bytes = service_limits()->wide_bytes};
     mvcc_reader_bound(reader, budget);
     return reader;
 }
@@ -108,9 +102,9 @@ static bool is_wide_range(const struct read *read)
     const Etcdserverpb__RangeRequest *req = &read->req.range;
 
     if (req->range_end.len == 0 || req->count_only ||
-        (req->limit > 0 && req->limit <= WIDE_KEYS))
+        (req->limit > 0 && req->limit <= service_limits()->wide_keys))
         return false;
-    return has_more_keys_than(read, WIDE_KEYS);
+    return has_more_keys_than(read, service_limits()->wide_keys);
 }
 
 /* On a worker, with a reader of its own. */
@@ -143,9 +137,6 @@ static void reply_wide(struct loop_job *job)
     range_response_reply(job->call, &read->access, &read->response);
 }
 
-/* Sorting more keys takes over 4 MB, so only one call does that at a time. */
-#define SORT_ALONE_KEYS 25000
-
 static void begin_sort(struct loop_job *job)
 {
     loop_job_enter(job, &services_of(job->call)->sorts, NULL);
@@ -156,7 +147,7 @@ static void start_wide(struct read *read, bool linearizable)
     struct loop_job *job = loop_job_new(read->call);
 
     if (query_range_collects(&read->req.range) &&
-        has_more_keys_than(read, SORT_ALONE_KEYS))
+        has_more_keys_than(read, service_limits()->sort_alone_keys))
         job->begin = begin_sort;
     job->worker = read_wide;
     job->reply = reply_wide;

@@ -141,14 +141,11 @@ static int respond_query(struct loop_job *job)
     return 0;
 }
 
-/* More keys are checked, sorted and encoded on a worker. */
-#define LOOP_KEYS_MAX 1000
-
 static void queried(struct node_lease_query *node)
 {
     struct loop_job *job = container_of(node, struct query, node)->job;
 
-    if (node->key_count > LOOP_KEYS_MAX)
+    if (node->key_count > service_limits()->lease_loop_keys)
         job->worker = respond_query;
     loop_job_resume(job, job->worker != NULL ? 0 : respond_query(job));
 }
@@ -167,8 +164,9 @@ static void begin_query(struct loop_job *job)
     struct services *services = services_of(job->call);
     struct query *query = job->state;
 
-    if (query->node.keys && lessor_key_count(node_lessor(services->node),
-                                             query->node.id) > LOOP_KEYS_MAX)
+    if (query->node.keys &&
+        lessor_key_count(node_lessor(services->node), query->node.id) >
+            service_limits()->lease_loop_keys)
         loop_job_enter(job, &services->listings, send_lease_query);
     else
         send_lease_query(job);
@@ -178,7 +176,7 @@ static void reply_query(struct loop_job *job)
 {
     const struct query *query = job->state;
 
-    if (query->node.key_count > LOOP_KEYS_MAX &&
+    if (query->node.key_count > service_limits()->lease_loop_keys &&
         rpc_must_refuse_unread(job->call)) {
         buf_close(&job->body);
         rpc_fail(job->call, ERR_TOO_MANY_REQUESTS);

@@ -17,11 +17,6 @@
 #include "chorad/codec.h"
 #include "election.pb-c.h"
 
-/* A stream with that much unsent gets nothing; when it has drained it gets
- * what holds then. More than what grpc.h calls drained. */
-#define BUDGET_BYTES ((size_t)1 << 20)
-#define BUDGET_MESSAGES ((size_t)4096)
-
 /* In the call's arena. */
 struct observer {
     struct rpc_call *call;
@@ -135,8 +130,8 @@ void leader_drain(struct rpc_call *call)
 
 static bool is_over_budget(const struct rpc_call *call)
 {
-    return rpc_queued_bytes(call) > BUDGET_BYTES ||
-           rpc_queued_messages(call) > BUDGET_MESSAGES;
+    return rpc_queued_bytes(call) > service_limits()->stream_bytes ||
+           rpc_queued_messages(call) > service_limits()->stream_messages;
 }
 
 /* Whoever leads next has been created later. */

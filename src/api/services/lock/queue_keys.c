@@ -13,9 +13,6 @@
 
 #include <stdlib.h>
 
-/* More keys than that would keep the shard's other calls waiting. */
-#define FEW_KEYS 4096
-
 /* ---- the keys as they are now, sorted by their creation ---- */
 
 struct listed_key {
@@ -245,7 +242,8 @@ void wait_queue_keep_batch(struct wait_queue *queue, struct feed_batch *batch)
 
 void wait_queue_read(struct wait_queue *queue)
 {
-    struct key_list scan = {.max = FEW_KEYS, .order.seed = queue->keys.seed};
+    struct key_list scan = {.max = service_limits()->lock_shard_keys,
+                            .order.seed = queue->keys.seed};
     int err;
 
     if (queue->scan != NULL) {

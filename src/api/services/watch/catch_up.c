@@ -121,7 +121,8 @@ static int64_t choose_watchers(struct scan *scan, struct choice choice)
 static int64_t begin_scan(struct scan *scan)
 {
     struct watch_shard *shard = scan->shard;
-    struct choice near = {shard->changes->seen - WATCH_NEAR_REVS, WATCH_CROWD};
+    struct choice near = {shard->changes->seen - service_limits()->near_revs,
+                          WATCH_CROWD};
     struct choice all = {INT64_MIN, SIZE_MAX};
     int64_t from = 0;
 
@@ -165,7 +166,7 @@ static int visit_change(void *arg, const struct mvcc_change *change)
     struct watch_round *round = &scan->shard->round;
     size_t before = round->n;
 
-    if (change->rev.sub >= MVCC_LISTED_MAX) {
+    if (change->rev.sub >= service_limits()->large_changes) {
         scan->large_rev = change->rev.main;
         return MVCC_ENOUGH;
     }
@@ -229,8 +230,8 @@ static int scan_changes(struct scan *scan, int64_t from, int64_t *next)
     /* What the shard has seen is enough: the rest comes with the batches. */
     struct mvcc_past past = {.from = from,
                              .to = shard->changes->seen,
-                             .max_revs = WATCH_CATCH_UP_REVS,
-                             .max_bytes = WATCH_CATCH_UP_BYTES};
+                             .max_revs = service_limits()->catch_up_revs,
+                             .max_bytes = service_limits()->catch_up_bytes};
     int err;
 
     *next = from;

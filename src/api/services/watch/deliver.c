@@ -76,7 +76,8 @@ static void send_live(struct watch_round *round)
     for (size_t i = 0; i < round->n_touched; i++) {
         struct watcher *watcher = round->touched[i];
         const struct watch_delivery *first = &round->deliveries[watcher->first];
-        if (i >= WATCH_ROUND_MAX || watch_over_budget(watcher->stream)) {
+        if (i >= service_limits()->round_watchers ||
+            watch_over_budget(watcher->stream)) {
             watch_fall_behind(watcher, round->batch->events[first->event].rev);
             watcher->first = watcher->last = WATCH_NOBODY;
             continue;
@@ -143,7 +144,7 @@ void watch_batch(struct changes_follower *follower, struct feed_batch *batch,
                           match_live, &match);
     }
     send_live(round);
-    if (round->n_touched > WATCH_ROUND_MAX)
+    if (round->n_touched > service_limits()->round_watchers)
         watch_schedule(shard);
     watch_round_end(round);
     respond_progress(shard);

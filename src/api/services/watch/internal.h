@@ -26,28 +26,10 @@
 #include "chorad/base/metrics.h"
 #include "chorad/grpc.h"
 
-/* A stream with this much unsent data gets no new events. Its watchers fall behind
- * and read the store later. */
-#define WATCH_BUDGET_BYTES ((size_t)1 << 20)
-#define WATCH_BUDGET_MESSAGES ((size_t)4096)
-/* The same limit for all streams of a connection together. */
+/* As service_limits.stream_bytes, but for all streams of a connection together. */
 #define WATCH_BACKLOG_BYTES ((size_t)4 << 20)
-/* Distinct revisions in one response of a watcher that catches up (source:
- * etcd's watchBatchMaxRevs). */
-#define WATCH_CATCH_UP_REVS 1000
-/* Limits the bytes of changes in one catch-up scan, which blocks the shard's other
- * calls. The scan's last revision may exceed it. */
-#define WATCH_CATCH_UP_BYTES ((size_t)256 * 1024)
-/* Every other scan serves only watchers that lag by at most this many
- * revisions, if it finds any. A client that reads and then watches, or
- * reconnects quickly, thus does not wait for watchers that replay the whole
- * history. */
-#define WATCH_NEAR_REVS 10000
 /* Watchers that catch up in one scan of the store. */
 #define WATCH_CATCH_UP_MAX 512
-/* Limits the watchers that are sent events in one shard task. The others fall
- * behind, and catch up in later tasks. */
-#define WATCH_ROUND_MAX 8192
 /* If a change matches more watchers outside a scan than this, changes are compared
  * with each watcher of the scan instead of using the index. */
 #define WATCH_CROWD ((size_t)8 * WATCH_CATCH_UP_MAX)
@@ -144,7 +126,7 @@ struct watch_shard {
     struct watch_large *large; /* see large.h; NULL: none is being delivered */
     struct loop_task catch_up;
     bool catching_up;
-    /* The last scan preferred watchers within WATCH_NEAR_REVS. */
+    /* The last scan preferred watchers within service_limits.near_revs. */
     bool near_turn;
     bool crowded; /* see WATCH_CROWD; until no watcher lags */
     struct loop_task tick;

@@ -3,9 +3,6 @@
 
 #include <stdlib.h>
 
-/* A chunk ends after this many bytes. */
-#define CHUNK_BYTES ((size_t)256 * 1024)
-
 /* Consecutive sub revisions. The keys of one delete are sorted, so a watcher has at
  * most one run for each operation of the transaction. */
 struct large_run {
@@ -20,7 +17,8 @@ static int add_to_chunk(void *arg, const struct mvcc_change *change)
 
     chunk->subs[builder->n] = (uint32_t)change->rev.sub;
     feed_builder_add(builder, chunk->rev, change);
-    return builder->n == chunk->max || builder->bytes.len >= CHUNK_BYTES
+    return builder->n == chunk->max ||
+                   builder->bytes.len >= service_limits()->large_chunk_bytes
                ? MVCC_ENOUGH
                : 0;
 }

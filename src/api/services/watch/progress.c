@@ -77,7 +77,7 @@ static void run_progress_tick(struct loop_task *task)
 {
     struct watch_shard *shard = container_of(task, struct watch_shard, tick);
     uint64_t now_ns = clock_mono_ns();
-    size_t left = WATCH_ROUND_MAX;
+    size_t left = service_limits()->round_watchers;
 
     atomic_store(&shard->ticking, false);
     LIST_FOR_EACH (link, &shard->streams) {

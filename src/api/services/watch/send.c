@@ -74,8 +74,9 @@ bool watch_over_budget(const struct watch_stream *stream)
 {
     /* Where all streams of a client's wait, each may have less; but as much that
      * it hears of it when that is gone. */
-    return rpc_queued_bytes(stream->call) > WATCH_BUDGET_BYTES ||
-           rpc_queued_messages(stream->call) > WATCH_BUDGET_MESSAGES ||
+    return rpc_queued_bytes(stream->call) > service_limits()->stream_bytes ||
+           rpc_queued_messages(stream->call) >
+               service_limits()->stream_messages ||
            (call_is_full(stream->call) &&
             rpc_backlog(stream->call) > WATCH_BACKLOG_BYTES);
 }

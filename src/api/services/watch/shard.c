@@ -6,10 +6,6 @@
 
 #include <stdlib.h>
 
-/* What a response may be longer than a request before it is split (source:
- * etcd's grpcOverheadBytes). */
-#define REQUEST_OVERHEAD ((size_t)512 * 1024)
-
 /* Registers them, or gives those that are registered. */
 static void open_metrics(struct watch_metrics *m)
 {
@@ -35,7 +31,8 @@ static struct watch_shard *new_shard(const struct rpc_call *call)
     shard->node = shard->changes->node;
     shard->rpc = shard->changes->rpc;
     shard->progress_interval_ns = config->watch_progress_ns;
-    shard->max_message = config->max_request_bytes + REQUEST_OVERHEAD;
+    shard->max_message =
+        config->max_request_bytes + service_limits()->fragment_extra_bytes;
     shard->prng.state = random_u64();
     shard->seed = prng_next(&shard->prng);
     shard->index = range_index_new(prng_next(&shard->prng));
