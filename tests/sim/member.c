@@ -436,6 +436,11 @@ static void shut_down(void *arg)
 {
     struct life *life = arg;
 
+    for (const struct part *p = parts; p != NULL; p = p->next)
+        if (p->drained != NULL && !p->drained(life)) {
+            sim_at(10 * SIM_MS, life, shut_down, life);
+            return;
+        }
     node_stop(life->node);
     PARTS_CALL(stopping, life);
     watcher_life_stops(life);

@@ -18,9 +18,11 @@ struct part {
     const char *(*unsettled)(void);
     void (*verify)(void); /* may call run_until and run_task */
 
-    /* The steps of a life. The first three run on its main thread, and may block. */
+    /* The steps of a life. The first four run on its main thread, and may block. */
     void (*configure)(struct life *life, struct node_config *config);
     void (*opened)(struct life *life);
+    /* Polled when an orderly shutdown has begun. The node runs until it returns true. */
+    bool (*drained)(struct life *life);
     /* Between node_stop and node_close of an orderly shutdown. */
     void (*stopping)(struct life *life);
     /* After a crash or a shutdown, also if it was never opened. Must not call it. */
