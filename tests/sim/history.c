@@ -43,7 +43,8 @@ static const char *op_text(const struct history_op *op)
 
 /* ---- the truth ---------------------------------------------------------- */
 
-/* Revisions without gaps, and the numbers of each key as they should be. */
+/* Checks the order of the revisions, and the numbers of each key. Revisions that change
+ * only other workloads' keys are missing; rules.c checks that there is no other gap. */
 static const char *judge_events(const struct history *h)
 {
     struct history_event last[HISTORY_KEYS] = {0};
@@ -54,7 +55,7 @@ static const char *judge_events(const struct history *h)
         struct history_event *before = &last[e->key];
         bool there = before->rev != 0 && before->value != 0;
 
-        if (e->rev != rev && e->rev != rev + 1)
+        if (e->rev < rev)
             return wrong("revision %" PRId64 " follows %" PRId64, e->rev, rev);
         rev = e->rev;
         if (e->mod_rev != e->rev)

@@ -11,9 +11,14 @@ const char *keys_name(char out[KEYS_SIZE], unsigned number)
     return out;
 }
 
+bool keys_is_numbered(struct bytes key)
+{
+    return key.len == 6 && memcmp(key.data, KEYS_PREFIX, 4) == 0;
+}
+
 unsigned keys_number(struct bytes key)
 {
-    CHECK(key.len == 6 && memcmp(key.data, KEYS_PREFIX, 4) == 0);
+    CHECK(keys_is_numbered(key));
     return (unsigned)(key.data[4] - '0') * 10 + (unsigned)(key.data[5] - '0');
 }
 

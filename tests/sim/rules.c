@@ -544,6 +544,8 @@ static void keep_event(int64_t rev, struct bytes encoded)
     }
     struct bytes record = feed_event_record(encoded);
     CHECK(mvcc_decode(record, &f) == 0);
+    if (!keys_is_numbered(f.key))
+        return;
     tombstone = f.version == 0;
     events[event_count++] = (struct history_event){
         .rev = rev,

@@ -150,9 +150,8 @@ static void revisions_and_versions(void **state)
     f->events[2].mod_rev = 3;
     fails(f, "mod_revision 3");
     f->events[2] = e;
-    memmove(&f->events[1], &f->events[2], 6 * sizeof(e));
-    f->h.event_count = 7;
-    fails(f, "revision 4 follows 2");
+    f->events[2].rev = 2;
+    fails(f, "revision 2 follows 3");
 }
 
 static void an_acknowledged_write_is_lost(void **state)
