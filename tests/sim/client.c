@@ -225,9 +225,14 @@ static void written(struct node_request *request)
 static void propose_now(void *arg)
 {
     struct call *call = arg;
+    struct node *node = call->life->node;
 
-    if (call->client != NULL)
-        node_propose(call->life->node, &call->request);
+    if (call->client == NULL)
+        return;
+    /* Another workload may enable authentication at any time. */
+    call->request.user = bytes_of_string("root");
+    call->request.auth_rev = auth_revision(node_auth(node));
+    node_propose(node, &call->request);
 }
 
 static void propose(struct call *call, enum request_kind kind,

@@ -4,6 +4,8 @@
 #include "sim.h"
 
 #include <stdlib.h>
+#include <sys/eventfd.h>
+#include <unistd.h>
 
 #define HOOKS_MAX 8
 
@@ -253,6 +255,17 @@ void loop_poll_ready(uv_poll_t *poll)
 {
     if (poll->u.reserved[0] == NULL)
         set_alarm(poll, sim_between(1, 60) * SIM_US, on_readable);
+}
+
+/* Inside the C library, these two would bypass the wrappers of read and write. */
+SIM_WRAP(int, eventfd_read, int fd, eventfd_t *count)
+{
+    return read(fd, count, sizeof(*count)) < 0 ? -1 : 0;
+}
+
+SIM_WRAP(int, eventfd_write, int fd, eventfd_t count)
+{
+    return write(fd, &count, sizeof(count)) < 0 ? -1 : 0;
 }
 
 int uv_poll_init(uv_loop_t *uv, uv_poll_t *poll, int fd)

@@ -6,6 +6,7 @@
 #include "member.h"
 #include "node/internal.h"
 #include "rules.h"
+#include "services/changelog.h"
 #include <stdlib.h>
 #include <string.h>
 
@@ -28,6 +29,13 @@ static struct follower *followers[SIM_SLOTS];
 static struct mover movers[MOVERS];
 static struct mover ended; /* reads what is left when all is over */
 
+static void report_changes(const struct life *life, int64_t rev,
+                           const struct buf *events)
+{
+    rules_changes(life, rev, bytes_of(events->data, events->len));
+    changelog_add(rev, bytes_of(events->data, events->len));
+}
+
 /* ---- changes out of the store ------------------------------------------- */
 
 struct reading {
@@ -43,7 +51,7 @@ static void flush_reading(struct reading *r)
         SIM_RULE(r->rev == *r->seen + 1 || *r->seen < 0,
                  "%u shows revision %" PRId64 " behind %" PRId64, r->life->slot,
                  r->rev, *r->seen);
-        rules_changes(r->life, r->rev, bytes_of(r->events.data, r->events.len));
+        report_changes(r->life, r->rev, &r->events);
         *r->seen = r->rev;
     }
     r->events.len = 0;
@@ -114,7 +122,7 @@ static void show_batch(const struct life *life, const struct feed_batch *batch,
         SIM_RULE(rev == *seen + 1,
                  "%u hands watchers revision %" PRId64 " behind %" PRId64,
                  life->slot, rev, *seen);
-        rules_changes(life, rev, bytes_of(events.data, events.len));
+        report_changes(life, rev, &events);
         *seen = rev;
     }
     buf_close(&events);

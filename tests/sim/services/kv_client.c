@@ -1,0 +1,103 @@
+/* Sends KV requests: single ones, transactions, paged and streamed lists, and
+ * compactions. kv_check.c checks the responses. */
+#include "workloads.h"
+
+#include "changelog.h"
+#include "kv_check.h"
+#include "kv_request.h"
+
+static uint64_t think_ns;
+static unsigned compactions; /* per mille of requests */
+
+static void *send_request(struct api_client *client,
+                          Etcdserverpb__RequestOp *op)
+{
+    static const char *const methods[] = {
+        [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE] = "KV/Range",
+        [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT] = "KV/Put",
+        [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE] =
+            "KV/DeleteRange",
+        [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN] = "KV/Txn",
+    };
+    struct kv_attempt *attempt = kv_check_begin(op);
+    void *response =
+        api_client_call(client, methods[op->request_case], op->request_range);
+
+    kv_check_end(attempt, client->call, response);
+    return response;
+}
+
+/* Reads all pages at one revision, as Kubernetes does. */
+static void list_in_pages(struct api_client *client)
+{
+    Etcdserverpb__RequestOp *op = kv_request_plain_range();
+    Etcdserverpb__RangeRequest *req = op->request_range;
+    const Etcdserverpb__RangeResponse *page;
+
+    req->limit = (int64_t)sim_between(2, 8);
+    req->revision = changelog_revision();
+    req->serializable = sim_chance(500);
+    while ((page = send_request(client, op)) != NULL && page->more) {
+        ProtobufCBinaryData last = page->kvs[page->n_kvs - 1]->key;
+
+        req->key =
+            message_text("%.*s%c", (int)last.len, (char *)last.data, '\0');
+    }
+}
+
+/* The chunks together must equal the response to a Range. */
+static void list_as_stream(struct api_client *client)
+{
+    Etcdserverpb__RequestOp *op = kv_request_plain_range();
+    struct kv_attempt *attempt = kv_check_begin(op);
+    Etcdserverpb__RangeResponse whole = ETCDSERVERPB__RANGE_RESPONSE__INIT;
+    const Etcdserverpb__RangeStreamResponse *chunk;
+
+    api_call_send(api_client_open(client, "KV/RangeStream"), op->request_range);
+    while ((chunk = api_client_receive(client)) != NULL) {
+        const Etcdserverpb__RangeResponse *part = chunk->range_response;
+
+        for (size_t i = 0; i < part->n_kvs; i++)
+            MESSAGE_APPEND(&whole, kvs, part->kvs[i]);
+        whole.header = part->header;
+        whole.more = part->more;
+        whole.count = part->count;
+    }
+    kv_check_end(attempt, client->call, client->call->err == 0 ? &whole : NULL);
+}
+
+static void compact(struct api_client *client)
+{
+    Etcdserverpb__CompactionRequest req = {.revision =
+                                               kv_request_recent_revision()};
+
+    req.physical = sim_chance(300);
+    (void)api_client_call(client, "KV/Compact", &req);
+}
+
+static void kv_step(struct api_client *client)
+{
+    /* Bursts fill the queues that a steady rate would leave empty. */
+    if (sim_chance(600))
+        api_client_think(think_ns);
+    if (sim_chance(compactions))
+        compact(client);
+    else if (sim_chance(50))
+        list_in_pages(client);
+    else if (sim_chance(70))
+        list_as_stream(client);
+    else
+        (void)send_request(client, kv_request_any());
+}
+
+void kv_clients_start(void)
+{
+    unsigned clients = (unsigned)sim_between(2, 5);
+
+    kv_settings.keys = (unsigned)sim_between(4, 30);
+    kv_settings.large_value_bytes = sim_chance(850) ? 2000 : 40000;
+    think_ns = clients * 120 * SIM_MS;
+    compactions = sim_chance(500) ? 10 : 80;
+    while (clients-- > 0)
+        (void)api_client_start(&login_app, kv_step);
+}

@@ -1,0 +1,162 @@
+/* The plants in the services, and in the parts of the state machine that only their
+ * clients exercise. */
+#include "api/services/admin/snapshot_rpc.h"
+#include "api/services/lock/key_order.h"
+#include "api/services/watch/internal.h"
+#include "plant.h"
+#include "sim.h"
+#include "state/apply/txn.h"
+
+/* ---- Watch -------------------------------------------------------------- */
+
+PLANT(watch_gap_left, "watch-gap",
+      "a watcher that falls behind skips a revision");
+PLANT(watch_repeats, "watch-repeats",
+      "a watcher that falls behind repeats a revision");
+PLANT(watch_split, "watch-split",
+      "each fragment of a large revision claims to be the last");
+PLANT(watch_no_prev, "watch-no-prev", "watchers get no previous values");
+PLANT(watch_stuck, "watch-stuck", "watchers that fall behind are never served");
+PLANT(progress_early, "progress-early",
+      "a progress response ignores lagging watchers");
+PLANT(compacted_wrongly, "compacted-wrongly",
+      "a canceled watcher is told a later revision than the compacted one");
+
+SIM_WRAP(void, watch_fall_behind, struct watcher *watcher, int64_t next_rev)
+{
+    __real_watch_fall_behind(watcher, next_rev + watch_gap_left.on -
+                                          (watch_repeats.on && next_rev > 1));
+}
+
+SIM_WRAP(void, watch_response_with, const struct watcher *watcher,
+         const struct watch_response *response, struct http2_source *source)
+{
+    struct watch_response changed = *response;
+
+    changed.fragment &= !watch_split.on;
+    __real_watch_response_with(watcher, &changed, source);
+}
+
+SIM_WRAP(void, watch_send_deliveries, struct watcher *watcher,
+         struct watch_round *round, int64_t revision)
+{
+    watcher->prev_kv &= !watch_no_prev.on;
+    __real_watch_send_deliveries(watcher, round, revision);
+}
+
+SIM_WRAP(void, watch_schedule, struct watch_shard *shard)
+{
+    if (!watch_stuck.on)
+        __real_watch_schedule(shard);
+}
+
+SIM_WRAP(void, watch_response, struct watch_stream *stream,
+         const struct watch_response *response)
+{
+    struct watch_response changed = *response;
+
+    changed.compact_rev += compacted_wrongly.on && changed.compact_rev > 0;
+    __real_watch_response(stream, &changed);
+}
+
+SIM_WRAP(void, watch_respond_progress, struct watch_stream *stream)
+{
+    if (progress_early.on)
+        watch_response(stream,
+                       &(struct watch_response){
+                           .id = -1, .revision = stream->shard->changes->seen});
+    __real_watch_respond_progress(stream);
+}
+
+/* ---- KV ----------------------------------------------------------------- */
+
+PLANT(compare_first_key, "compare-first-key",
+      "a compare of a range checks only its first key");
+PLANT(range_no_barrier, "range-no-barrier",
+      "the KV service reads without a barrier");
+PLANT(stream_unpinned, "stream-unpinned",
+      "each chunk of a RangeStream reads the newest revision");
+PLANT(timeout_refused, "timeout-refused",
+      "a write that has timed out is reported as refused");
+
+SIM_WRAP(int, txn_decide, struct txn_run *run,
+         const Etcdserverpb__TxnRequest *req)
+{
+    for (size_t i = 0; compare_first_key.on && i < req->n_compare; i++)
+        req->compare[i]->range_end.len = 0;
+    return __real_txn_decide(run, req);
+}
+
+SIM_WRAP(bool, node_reads_free, const struct node *node)
+{
+    return range_no_barrier.on || __real_node_reads_free(node);
+}
+
+SIM_WRAP(int, query_range_chunk, struct mvcc_reader *reader,
+         const Etcdserverpb__RangeRequest *req, struct bytes from,
+         struct arena *arena, struct query_chunk *chunk, struct buf *out)
+{
+    if (stream_unpinned.on && req->revision == 0)
+        chunk->rev = 0;
+    return __real_query_range_chunk(reader, req, from, arena, chunk, out);
+}
+
+SIM_WRAP(void, rpc_fail, struct rpc_call *call, int err)
+{
+    bool timed_out = err == ERR_TIMEOUT || err == ERR_TIMEOUT_LEADER_FAIL ||
+                     err == ERR_TIMEOUT_CONN_LOST || err == ERR_DEADLINE;
+
+    __real_rpc_fail(
+        call, timeout_refused.on && timed_out ? ERR_TOO_MANY_REQUESTS : err);
+}
+
+/* ---- the other services ------------------------------------------------- */
+
+PLANT(lock_newest_first, "lock-newest-first",
+      "a lock's queue puts the newest key first");
+PLANT(lease_unlisted, "lease-unlisted", "LeaseTimeToLive omits a key");
+PLANT(read_unchecked, "read-unchecked", "any user may read any key");
+PLANT(alarm_ignored, "alarm-ignored", "writes succeed during a NOSPACE alarm");
+PLANT(snapshot_garbled, "snapshot-garbled",
+      "a snapshot's chunk changes after it was summed");
+
+SIM_WRAP(struct key_place *, key_order_add, struct key_order *order,
+         struct bytes key, int64_t rev)
+{
+    struct key_place *place =
+        __real_key_order_add(order, key, lock_newest_first.on ? 0 : rev);
+
+    place->rev = rev;
+    return place;
+}
+
+SIM_WRAP(int, lessor_keys, const struct lessor *lessor, int64_t id,
+         struct arena *arena, struct bytes **keys, size_t *n)
+{
+    int err = __real_lessor_keys(lessor, id, arena, keys, n);
+
+    if (lease_unlisted.on && err == 0 && *n > 0)
+        --*n;
+    return err;
+}
+
+SIM_WRAP(int, auth_may_read, struct auth *auth, const struct auth_who *who,
+         struct bytes key, struct bytes end)
+{
+    int err = __real_auth_may_read(auth, who, key, end);
+
+    return read_unchecked.on && err == ERR_PERMISSION_DENIED ? 0 : err;
+}
+
+SIM_WRAP(bool, alarms_active, const struct alarms *alarms, enum alarm_type type)
+{
+    return !(alarm_ignored.on && type == ALARM_NOSPACE) &&
+           __real_alarms_active(alarms, type);
+}
+
+SIM_WRAP(int, snapshot_stream_give, struct snapshot_stream *s,
+         struct shared *blob, uint64_t remaining)
+{
+    blob->data[0] ^= snapshot_garbled.on;
+    return __real_snapshot_stream_give(s, blob, remaining);
+}

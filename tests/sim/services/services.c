@@ -1,0 +1,133 @@
+/* Adds the real services and their clients to half of the runs.
+ *
+ *   server.c, small_limits.c   a member's services, and the limits that they run with
+ *   api_call.c, api_client.c   how a client reaches them
+ *   changelog.c, model.c       what has happened, and what a request should do
+ *   *_client.c, *_check.c      the workloads and their checks */
+#include "changelog.h"
+#include "chorad/auth.h"
+#include "chorad/base/check.h"
+#include "chorad/node_config.h"
+#include "disk.h"
+#include "kv_check.h"
+#include "part.h"
+#include "small_limits.h"
+#include "workloads.h"
+
+#include <stdio.h>
+
+static bool is_on;
+static enum { NO_AUTH, SIMPLE_TOKENS, JWT_TOKENS } auth;
+
+static void choose(void)
+{
+    is_on = sim_chance(500);
+    if (!is_on)
+        return;
+    server_settings.shards = (unsigned)sim_between(1, 2);
+    server_settings.memory_budget =
+        sim_chance(500) ? sim_between(16, 256) << 10 : 0;
+    server_settings.services = (struct services_config){
+        .warn_unary_ns = 300 * SIM_MS,
+        .warn_apply_ns = 100 * SIM_MS,
+        .bcrypt_cost = AUTH_COST_MIN,
+    };
+    server_settings.services.max_request_bytes =
+        sim_chance(400) ? sim_between(500, 4000) : 1 << 20;
+    server_settings.services.max_txn_ops =
+        sim_chance(200) ? (uint32_t)sim_between(4, 20) : 128;
+    server_settings.services.watch_progress_ns = sim_between(1, 3) * SIM_S;
+    server_settings.services.stop_on_defrag = sim_chance(500);
+    if (sim_chance(300))
+        auth = sim_chance(600) ? SIMPLE_TOKENS : JWT_TOKENS;
+    limits_shrink();
+}
+
+static void start(void)
+{
+    if (!is_on)
+        return;
+    sim_say("the services run%s",
+            auth != NO_AUTH ? ", with authentication" : "");
+    kv_clients_start();
+    watch_clients_start();
+    lease_client_start();
+    if (sim_chance(600))
+        lock_clients_start();
+    if (sim_chance(600))
+        admin_client_start();
+    if (auth != NO_AUTH)
+        auth_client_start();
+}
+
+static void end_faults(void)
+{
+    api_phase = API_CALM;
+}
+
+static void quiet(void)
+{
+    api_phase = API_QUIET;
+}
+
+static const char *unsettled(void)
+{
+    const char *what = api_client_unsettled();
+
+    return what != NULL ? what : watch_clients_lagging(changelog_revision(), 0);
+}
+
+static void verify(void)
+{
+    api_phase = API_OVER;
+    kv_check_origins();
+}
+
+/* Writes the key again for each life, because a crash may have torn it. */
+static const char *jwt_options(unsigned slot)
+{
+    static const char secret[] = "the secret of a simulated cluster";
+    static char options[96];
+    char path[32];
+    struct file *file;
+
+    (void)snprintf(path, sizeof(path), "/sim/%u/jwt.key", slot);
+    file = disk_find(path) != NULL ? disk_find(path) : disk_make(path, false);
+    disk_write_at(file, secret, sizeof(secret), 0);
+    (void)snprintf(options, sizeof(options),
+                   "jwt,sign-method=HS256,ttl=10s,priv-key=%s", path);
+    return options;
+}
+
+static void configure(struct life *life, struct node_config *config)
+{
+    const uint64_t simple_ttl_s = 5;
+    struct errmsg msg;
+
+    if (auth == NO_AUTH)
+        return;
+    auth_tokens_close(config->auth_tokens);
+    CHECK(auth_tokens_open(auth == JWT_TOKENS ? jwt_options(life->slot)
+                                              : "simple",
+                           simple_ttl_s, &config->auth_tokens, &msg) == 0);
+}
+
+static void opened(struct life *life)
+{
+    if (is_on)
+        server_open(life);
+}
+
+SIM_PART(services) = {
+    .choose = choose,
+    .start = start,
+    .end_faults = end_faults,
+    .quiet = quiet,
+    .unsettled = unsettled,
+    .verify = verify,
+    .configure = configure,
+    .opened = opened,
+    .drained = server_drain,
+    .stopping = server_close,
+    .ended = server_ended,
+};

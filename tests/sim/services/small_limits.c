@@ -1,0 +1,109 @@
+/* Replaces the limits of the write path, the services and the state machine. Each group
+ * keeps its production values in some runs, so that small limits hide nothing. */
+#include "small_limits.h"
+
+#include "api/services/service_limits.h"
+#include "chorad/base/fiber.h"
+#include "chorad/grpc.h"
+#include "chorad/write_limits.h"
+#include "member.h"
+#include "state/query/view.h"
+
+static struct write_limits *writes;     /* NULL: the production limits */
+static struct service_limits *services; /* the same */
+static size_t listed_changes = SIZE_MAX;
+static int64_t response_bytes = INT64_MAX;
+static size_t fiber_slice = SIZE_MAX;
+
+static void shrink_writes(void)
+{
+    static struct write_limits w;
+
+    w.window_bytes = sim_between(1, 4096);
+    w.unapplied_entries = sim_between(2, 50);
+    w.unapplied_priority_entries = 2 * w.unapplied_entries;
+    w.deferred_bytes = w.window_bytes + sim_below(16384);
+    w.inflight_bytes = w.window_bytes + sim_below(16384);
+    w.unapplied_bytes = w.inflight_bytes + sim_below(16384);
+    w.full_rate_bytes = sim_below(4096);
+    w.halving_bytes = sim_between(1, 1024);
+    w.hold_proposals_bytes =
+        w.full_rate_bytes + w.halving_bytes + sim_between(1, 16384);
+    w.drop_appends_bytes = w.hold_proposals_bytes + sim_between(1, 8192);
+    w.defrag_hold_bytes = w.hold_proposals_bytes + sim_below(16384);
+    writes = &w;
+    /* Raft requires that one message fits. */
+    if (member_settings.message_bytes > w.inflight_bytes)
+        member_settings.message_bytes = w.inflight_bytes;
+}
+
+static void shrink_services(void)
+{
+    static struct service_limits s;
+
+    s.wide_keys = (int64_t)sim_between(1, 20);
+    s.wide_visited_keys = (int64_t)sim_between(1, 50);
+    s.wide_bytes = (int64_t)sim_between(1, 4096);
+    s.sort_alone_keys = (int64_t)sim_between(1, 20);
+    s.whole_response_bytes = sim_below(500);
+    s.lease_loop_keys = sim_below(3);
+    s.lock_shard_keys = sim_between(1, 4);
+    s.stream_bytes = RPC_DRAIN_BYTES;
+    s.stream_messages = RPC_DRAIN_MESSAGES + sim_below(8);
+    s.catch_up_revs = (int64_t)sim_between(1, 20);
+    s.catch_up_bytes = sim_between(1, 4096);
+    s.near_revs = (int64_t)sim_between(1, 30);
+    s.round_watchers = sim_between(1, 6);
+    s.fragment_extra_bytes = 0;
+    s.large_changes = (uint32_t)sim_between(2, 12);
+    s.large_chunk_bytes = sim_between(1, 1024);
+    services = &s;
+    listed_changes = s.large_changes;
+}
+
+void limits_shrink(void)
+{
+    if (sim_chance(600))
+        shrink_writes();
+    if (sim_chance(800))
+        shrink_services();
+    if (sim_chance(200))
+        response_bytes = (int64_t)sim_between(100, 4096);
+    if (sim_chance(500))
+        fiber_slice = sim_between(1, 20);
+}
+
+SIM_WRAP(const struct write_limits *, write_limits, void)
+{
+    return writes != NULL ? writes : __real_write_limits();
+}
+
+SIM_WRAP(const struct service_limits *, service_limits, void)
+{
+    return services != NULL ? services : __real_service_limits();
+}
+
+/* In place of MVCC_LISTED_MAX, above which the feed skips a revision. */
+SIM_WRAP(const struct mvcc_change *, mvcc_txn_changes, const struct mvcc *mvcc,
+         size_t *n)
+{
+    const struct mvcc_change *changes = __real_mvcc_txn_changes(mvcc, n);
+
+    return *n <= listed_changes ? changes : NULL;
+}
+
+SIM_WRAP(struct view_response, view_response_new, struct mvcc *mvcc,
+         bool wanted)
+{
+    struct view_response response = __real_view_response_new(mvcc, wanted);
+
+    if (response.budget.bytes > response_bytes)
+        response.budget.bytes = response_bytes;
+    return response;
+}
+
+/* A long request is applied in slices, between which the shards read. */
+SIM_WRAP(bool, fiber_step, struct fiber *fiber, size_t slice)
+{
+    return __real_fiber_step(fiber, slice < fiber_slice ? slice : fiber_slice);
+}

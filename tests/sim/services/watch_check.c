@@ -1,0 +1,117 @@
+/* Compares what a watcher receives with the changelog; see watch_check.h. */
+#include "watch_check.h"
+
+#include "changelog.h"
+
+static bool is_watched(const Etcdserverpb__WatchCreateRequest *request,
+                       const Mvccpb__Event *event)
+{
+    /* NOPUT and NODELETE have the numbers of PUT and DELETE. */
+    for (size_t i = 0; i < request->n_filters; i++)
+        if ((int)request->filters[i] == (int)event->type)
+            return false;
+    return message_in_range(event->kv->key, request->key, request->range_end);
+}
+
+int64_t watch_check_first_missing(const struct watch_position *position,
+                                  int64_t rev)
+{
+    for (int64_t at = position->next_rev; at <= rev; at++) {
+        const struct revision_record *record = changelog_at(at);
+
+        for (size_t i = 0; i < record->n_events; i++)
+            if (is_watched(position->request, record->events[i]))
+                return at;
+    }
+    return 0;
+}
+
+/* As in etcd, the previous value is omitted if its revision has been compacted. */
+static void check_prev_kv(const Etcdserverpb__WatchCreateRequest *request,
+                          const struct api_call *call,
+                          const Mvccpb__Event *event)
+{
+    int64_t before = event->kv->mod_revision - 1;
+    const Mvccpb__KeyValue *prev =
+        request->prev_kv
+            ? keyspace_find(changelog_at(before)->keys, event->kv->key)
+            : NULL;
+
+    SIM_RULE(message_equal(event->prev_kv, prev) ||
+                 (event->prev_kv == NULL && before < call->compacted_rev),
+             "watcher %" PRId64 " at %u gets %s prev_kv at revision %" PRId64,
+             request->watch_id, call->server->life->slot,
+             event->prev_kv != NULL ? "a wrong" : "no", before + 1);
+}
+
+/* Checks the response's events from `at` on against one revision. Returns the index of
+ * the first event of a later revision. */
+static size_t check_revision(const Etcdserverpb__WatchCreateRequest *request,
+                             const struct api_call *call,
+                             const Etcdserverpb__WatchResponse *response,
+                             size_t at, int64_t rev)
+{
+    const struct revision_record *record = changelog_at(rev);
+
+    for (size_t i = 0; i < record->n_events; i++) {
+        const Mvccpb__Event *expected = record->events[i];
+
+        if (!is_watched(request, expected))
+            continue;
+        SIM_RULE(at < response->n_events &&
+                     response->events[at]->type == expected->type &&
+                     message_equal(response->events[at]->kv, expected->kv),
+                 "watcher %" PRId64
+                 " at %u does not get event %zu of revision %" PRId64
+                 " in its place",
+                 request->watch_id, call->server->life->slot, i, rev);
+        check_prev_kv(request, call, response->events[at++]);
+    }
+    return at;
+}
+
+void watch_check_events(struct watch_position *position,
+                        const struct api_call *call,
+                        const Etcdserverpb__WatchResponse *response)
+{
+    int64_t last = response->events[response->n_events - 1]->kv->mod_revision;
+    size_t at = 0;
+
+    for (int64_t rev = position->next_rev; rev <= last; rev++)
+        at = check_revision(position->request, call, response, at, rev);
+    SIM_RULE(at == response->n_events,
+             "watcher %" PRId64
+             " at %u gets a repeated or unwanted event of revision %" PRId64,
+             position->request->watch_id, call->server->life->slot,
+             response->events[at]->kv->mod_revision);
+    position->next_rev = last + 1;
+    position->last_event_rev = last;
+}
+
+void watch_check_progress(struct watch_position *position, int64_t rev)
+{
+    int64_t missing = watch_check_first_missing(position, rev);
+
+    SIM_RULE(missing == 0,
+             "watcher %" PRId64 " is notified of progress to revision %" PRId64
+             " before its event of revision %" PRId64,
+             position->request->watch_id, rev, missing);
+    SIM_RULE(rev >= position->last_event_rev,
+             "watcher %" PRId64 " is notified of progress to revision %" PRId64
+             " after its event of revision %" PRId64,
+             position->request->watch_id, rev, position->last_event_rev);
+    if (position->next_rev <= rev)
+        position->next_rev = rev + 1;
+}
+
+void watch_check_compacted(struct watch_position *position,
+                           const struct api_call *call, int64_t compact_rev)
+{
+    SIM_RULE(position->next_rev < compact_rev &&
+                 compact_rev <= call->compacted_rev,
+             "watcher %" PRId64 " at %u needs revision %" PRId64
+             ", but is canceled for a compaction at %" PRId64,
+             position->request->watch_id, call->server->life->slot,
+             position->next_rev, compact_rev);
+    position->next_rev = compact_rev;
+}
