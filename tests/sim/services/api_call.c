@@ -96,6 +96,8 @@ static int error_of(int code, const char *text)
     for (int err = -1; err > -ERRORS_MAX; err--)
         if (strcmp(text, err_text(err)) == 0)
             return err;
+    if (code == GRPC_RESOURCE_EXHAUSTED)
+        return ERR_REQUEST_TOO_LARGE;
     if (code == GRPC_NOT_FOUND)
         return ERR_NOTFOUND;
     return code == GRPC_UNAVAILABLE ? ERR_AGAIN : ERR_IO;
@@ -107,8 +109,8 @@ static void on_end(void *user, int code, const char *text)
     const struct life *life = call->server->life;
     int err = error_of(code, text);
 
-    SIM_RULE((err != ERR_IO && err != ERR_CORRUPT && code != GRPC_INTERNAL) ||
-                 life->store_damaged || life->io_failed,
+    SIM_RULE((err != ERR_IO && err != ERR_CORRUPT && err != ERR_MALFORMED) ||
+                 life->harmed || life->io_failed,
              "%s fails at %u: %s", call->path, life->slot, text);
     note_revisions(call);
     call->local = NULL;

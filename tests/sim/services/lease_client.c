@@ -69,19 +69,6 @@ static void query_time_to_live(struct api_client *client,
     check_exists(lease, client->call, has_key);
 }
 
-static void list_leases(struct api_client *client, const struct lease *lease)
-{
-    const Etcdserverpb__LeaseLeasesResponse *response = api_client_call(
-        client, "Lease/LeaseLeases", &(Etcdserverpb__LeaseLeasesRequest){0});
-    bool is_listed = false;
-
-    if (response == NULL)
-        return;
-    for (size_t i = 0; i < response->n_leases; i++)
-        is_listed |= response->leases[i]->id == lease->id;
-    check_exists(lease, client->call, is_listed);
-}
-
 static void revoke_lease(struct api_client *client, const struct lease *lease)
 {
     const Etcdserverpb__LeaseRevokeResponse *response =
@@ -114,7 +101,8 @@ static void lease_step(struct api_client *client)
     kv_settings.lease = lease.id;
     keep_alive(client, &lease);
     query_time_to_live(client, &lease);
-    list_leases(client, &lease);
+    /* As in etcd, the list may be stale, so it is not checked. */
+    (void)api_client_call(client, "Lease/LeaseLeases", &(Etcdserverpb__LeaseLeasesRequest){0});
     kv_settings.lease = 0;
     if (sim_chance(600))
         revoke_lease(client, &lease);

@@ -166,6 +166,5 @@ bool server_is_stranded(const struct server *server)
     const struct member *member = member_at(server->life->slot);
     const struct life *leader = member_leader();
 
-    return leader != NULL &&
-           cluster_find(leader->node->domain.cluster, member->id) == NULL;
+    return member->harmed || (leader != NULL && cluster_find(leader->node->domain.cluster, member->id) == NULL);
 }

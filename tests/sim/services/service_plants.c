@@ -115,7 +115,7 @@ SIM_WRAP(void, rpc_fail, struct rpc_call *call, int err)
 PLANT(lock_newest_first, "lock-newest-first",
       "a lock's queue puts the newest key first");
 PLANT(lease_unlisted, "lease-unlisted", "LeaseTimeToLive omits a key");
-PLANT(read_unchecked, "read-unchecked", "any user may read any key");
+PLANT(put_unchecked, "put-unchecked", "any user may put any key");
 PLANT(alarm_ignored, "alarm-ignored", "writes succeed during a NOSPACE alarm");
 PLANT(snapshot_garbled, "snapshot-garbled",
       "a snapshot's chunk changes after it was summed");
@@ -140,12 +140,11 @@ SIM_WRAP(int, lessor_keys, const struct lessor *lessor, int64_t id,
     return err;
 }
 
-SIM_WRAP(int, auth_may_read, struct auth *auth, const struct auth_who *who,
-         struct bytes key, struct bytes end)
+SIM_WRAP(int, request_permit_put, struct auth *auth, const struct lessor *lessor, const struct auth_who *who, const Etcdserverpb__PutRequest *req)
 {
-    int err = __real_auth_may_read(auth, who, key, end);
+    int err = __real_request_permit_put(auth, lessor, who, req);
 
-    return read_unchecked.on && err == ERR_PERMISSION_DENIED ? 0 : err;
+    return put_unchecked.on && err == ERR_PERMISSION_DENIED ? 0 : err;
 }
 
 SIM_WRAP(bool, alarms_active, const struct alarms *alarms, enum alarm_type type)
