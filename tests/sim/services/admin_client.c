@@ -3,6 +3,7 @@
 #include "workloads.h"
 
 #include "health.pb-c.h"
+#include "member.h"
 
 #include <openssl/sha.h>
 #include <string.h>
@@ -122,12 +123,13 @@ static const Etcdserverpb__AlarmResponse *send_alarm(
                                .alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE});
 }
 
-/* Runs at most once, so that no earlier deactivation can still be on its way. */
+/* Nothing else may deactivate the alarm meanwhile: neither an earlier request, nor
+ * --auto-defrag. */
 static void raise_alarm(struct api_client *client)
 {
     static bool was_raised;
 
-    if (was_raised || api_phase != API_FAULTS)
+    if (was_raised || api_phase != API_FAULTS || member_settings.auto_defrag)
         return;
     was_raised = true;
     if (send_alarm(client,

@@ -24,13 +24,15 @@ struct api_client *api_client_start(struct login *login,
                                     void (*step)(struct api_client *client))
 {
     struct api_client *client = mem_alloc(sizeof(*client));
+    struct life *process = run_new_process(0);
 
     *client = (struct api_client){.login = login,
                                   .is_slow = sim_chance(400),
                                   .step = step,
                                   .next = clients};
     clients = client;
-    task_start(run_new_process(0), run_client, client);
+    /* A main task is never preempted, so a member cannot end during shard_post. */
+    process->main_task = task_start(process, run_client, client);
     return client;
 }
 

@@ -104,6 +104,9 @@ static void configure(struct life *life, struct node_config *config)
     const uint64_t simple_ttl_s = 5;
     struct errmsg msg;
 
+    /* Each batch takes a sync, and these clients write many more keys. */
+    if (is_on)
+        config->compact_batch *= 10;
     if (auth == NO_AUTH)
         return;
     auth_tokens_close(config->auth_tokens);
