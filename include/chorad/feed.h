@@ -140,6 +140,7 @@ struct feed_subscriber {
     /* Set when a batch is withheld. The subscriber must test and clear it after each
      * feed_done. */
     atomic_bool missed;
+    size_t pending_max; /* feed_subscribe sets it to FEED_PENDING_MAX */
     struct feed_subscriber *next;
 };
 

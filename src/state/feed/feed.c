@@ -34,6 +34,7 @@ void feed_free(struct feed *feed)
 
 void feed_subscribe(struct feed *feed, struct feed_subscriber *subscriber)
 {
+    subscriber->pending_max = FEED_PENDING_MAX;
     subscriber->next = atomic_load(&feed->subscribers);
     while (!atomic_compare_exchange_weak(&feed->subscribers, &subscriber->next,
                                          subscriber))
@@ -92,7 +93,7 @@ void feed_add(struct feed *feed, int64_t rev, const struct mvcc_change *changes,
  * left by now, it may have looked too early, and nobody would tell it. */
 static bool leave_out(struct feed_subscriber *subscriber)
 {
-    if (atomic_load(&subscriber->pending_bytes) <= FEED_PENDING_MAX)
+    if (atomic_load(&subscriber->pending_bytes) <= subscriber->pending_max)
         return false;
     atomic_store(&subscriber->missed, true);
     return atomic_load(&subscriber->pending_bytes) > 0;
