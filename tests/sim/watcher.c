@@ -33,7 +33,8 @@ static void report_changes(const struct life *life, int64_t rev,
                            const struct buf *events)
 {
     rules_changes(life, rev, bytes_of(events->data, events->len));
-    changelog_add(rev, bytes_of(events->data, events->len));
+    if (!rules_have_ended())
+        changelog_add(rev, bytes_of(events->data, events->len));
 }
 
 /* ---- changes out of the store ------------------------------------------- */

@@ -70,12 +70,10 @@ static void on_part(void *user, struct bytes part)
 
     sim_note(part.len);
     note_revisions(call);
-    call->response_begun = true;
     buf_append(&call->parts, part.data, part.len);
-    if (call->options.stall_ns > 0) {
-        call->paused = true;
+    call->paused = call->options.stall_ns > 0;
+    if (call->paused)
         rpc_local_pause(call->local);
-    }
     task_wake(call, true);
 }
 
@@ -159,7 +157,9 @@ static void update_local(struct loop_task *task)
         (void)rpc_local_send(call->local, bytes_of(request.data, request.len));
         buf_close(&request);
     }
-    if (!call->paused)
+    if (call->paused)
+        rpc_local_pause(call->local);
+    else
         rpc_local_resume(call->local);
 }
 
@@ -206,6 +206,7 @@ struct api_call *api_call_open(struct server *server, const char *method,
 
     call->server = server;
     call->options = options;
+    call->paused = options.stall_ns > 0;
     call->first_rev = changelog_revision();
     find_method(call, method);
     call->shard =

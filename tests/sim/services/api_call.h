@@ -22,7 +22,6 @@ struct api_call {
     struct api_call_options options;
     bool ended;
     int err; /* once it has ended; ERR_CANCELED if it had no status */
-    bool response_begun; /* a message or a part of one has arrived */
     int64_t
         first_rev; /* the newest revision of any member when it was opened */
     int64_t member_rev; /* the member's revision when it last sent something */

@@ -113,8 +113,8 @@ static void check_compacted(const struct kv_attempt *attempt,
 {
     if (kv_request_oldest_revision(attempt->request) < call->compacted_rev)
         return;
-    /* The response had been read, at a revision that is now compacted. */
-    SIM_RULE(call->response_begun,
+    /* It may have begun to read a revision that was compacted during the call. */
+    SIM_RULE(call->first_rev < call->compacted_rev,
              "%s at %u reports a compaction, but needs no compacted revision",
              call->path, call->server->life->slot);
     known_seen(&range_compacted);

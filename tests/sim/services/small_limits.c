@@ -4,6 +4,7 @@
 
 #include "api/services/service_limits.h"
 #include "chorad/base/fiber.h"
+#include "chorad/feed.h"
 #include "chorad/grpc.h"
 #include "chorad/write_limits.h"
 #include "member.h"
@@ -14,6 +15,7 @@ static struct service_limits *services; /* the same */
 static size_t listed_changes = SIZE_MAX;
 static int64_t response_bytes = INT64_MAX;
 static size_t fiber_slice = SIZE_MAX;
+static size_t feed_pending_bytes = FEED_PENDING_MAX;
 
 static void shrink_writes(void)
 {
@@ -71,6 +73,8 @@ void limits_shrink(void)
         response_bytes = (int64_t)sim_between(100, 4096);
     if (sim_chance(500))
         fiber_slice = sim_between(1, 20);
+    if (sim_chance(400))
+        feed_pending_bytes = sim_below(200);
 }
 
 SIM_WRAP(const struct write_limits *, write_limits, void)
@@ -100,6 +104,13 @@ SIM_WRAP(struct view_response, view_response_new, struct mvcc *mvcc,
     if (response.budget.bytes > response_bytes)
         response.budget.bytes = response_bytes;
     return response;
+}
+
+SIM_WRAP(void, feed_subscribe, struct feed *feed,
+         struct feed_subscriber *subscriber)
+{
+    __real_feed_subscribe(feed, subscriber);
+    subscriber->pending_max = feed_pending_bytes;
 }
 
 /* A long request is applied in slices, between which the shards read. */
