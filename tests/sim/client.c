@@ -222,17 +222,19 @@ static void written(struct node_request *request)
     free_call(call);
 }
 
+void client_propose(struct node *node, struct node_request *request)
+{
+    request->user = bytes_of_string("root");
+    request->auth_rev = auth_revision(node_auth(node));
+    node_propose(node, request);
+}
+
 static void propose_now(void *arg)
 {
     struct call *call = arg;
-    struct node *node = call->life->node;
 
-    if (call->client == NULL)
-        return;
-    /* Another workload may enable authentication at any time. */
-    call->request.user = bytes_of_string("root");
-    call->request.auth_rev = auth_revision(node_auth(node));
-    node_propose(node, &call->request);
+    if (call->client != NULL)
+        client_propose(call->life->node, &call->request);
 }
 
 static void propose(struct call *call, enum request_kind kind,

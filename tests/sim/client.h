@@ -27,4 +27,9 @@ uint64_t client_answers(void);
 /* Everything they were told; events are the caller's to fill in. */
 struct history client_history(void);
 
+struct node_request;
+
+/* Calls node_propose as root, because services/ may enable authentication at any time. */
+void client_propose(struct node *node, struct node_request *request);
+
 #endif

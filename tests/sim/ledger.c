@@ -3,6 +3,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/codec.h"
+#include "client.h"
 #include "member.h"
 #include "node/internal.h"
 #include "rpc.pb-c.h"
@@ -67,7 +68,7 @@ static void write_now(void *arg)
         .kind = REQUEST_PUT,
         .payload = bytes_of(w->payload.data, w->payload.len),
         .done = on_written};
-    node_propose(node, &w->request);
+    client_propose(node, &w->request);
 }
 
 static void write_next(void *arg)
