@@ -10,6 +10,8 @@
 
 #define UNKNOWN_MEMBER 1
 
+static bool alarm_was_requested;
+
 /* ---- Cluster ------------------------------------------------------------ */
 
 static void list_members(struct api_client *client)
@@ -123,31 +125,32 @@ static const Etcdserverpb__AlarmResponse *send_alarm(
                                .alarm = ETCDSERVERPB__ALARM_TYPE__NOSPACE});
 }
 
-/* Nothing else may deactivate the alarm meanwhile: neither an earlier request, nor
- * --auto-defrag. */
-static void raise_alarm(struct api_client *client)
+static void clear_alarm(struct api_client *client)
 {
-    static bool was_raised;
-
-    if (was_raised || api_phase != API_FAULTS || member_settings.auto_defrag)
-        return;
-    was_raised = true;
-    if (send_alarm(client,
-                   ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE) !=
-        NULL) {
-        const Etcdserverpb__AlarmResponse *list =
-            send_alarm(client, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET);
-
-        SIM_RULE(list == NULL || list->n_alarms > 0,
-                 "an active alarm is not listed");
-        expect_refusal(
-            client, "KV/Put",
-            &(Etcdserverpb__PutRequest){.key = message_text("alarm")});
-    }
     while (send_alarm(client,
                       ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__DEACTIVATE) ==
            NULL)
         api_client_think(100 * SIM_MS);
+}
+
+/* Nothing else may deactivate the alarm meanwhile: neither an earlier request, nor
+ * --auto-defrag. */
+static void raise_alarm(struct api_client *client)
+{
+    const Etcdserverpb__AlarmResponse *list;
+
+    if (alarm_was_requested || api_phase != API_FAULTS ||
+        member_settings.auto_defrag)
+        return;
+    alarm_was_requested = true;
+    if (send_alarm(client,
+                   ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE) == NULL)
+        return;
+    list = send_alarm(client, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__GET);
+    SIM_RULE(list == NULL || list->n_alarms > 0,
+             "an active alarm is not listed");
+    expect_refusal(client, "KV/Put",
+                   &(Etcdserverpb__PutRequest){.key = message_text("alarm")});
 }
 
 /* ---- Health ------------------------------------------------------------- */
@@ -179,6 +182,9 @@ static void admin_step(struct api_client *client)
 
     api_client_think(2 * SIM_S);
     actions[sim_below(sizeof(actions) / sizeof(actions[0]))](client);
+    /* At every step, because an activation that has failed may be applied later. */
+    if (alarm_was_requested)
+        clear_alarm(client);
 }
 
 void admin_client_start(void)

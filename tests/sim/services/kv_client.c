@@ -8,6 +8,12 @@
 
 static uint64_t think_ns;
 static unsigned compactions; /* per mille of requests */
+static uint64_t served;
+
+uint64_t kv_clients_served(void)
+{
+    return served;
+}
 
 static void *send_request(struct api_client *client,
                           Etcdserverpb__RequestOp *op)
@@ -24,6 +30,7 @@ static void *send_request(struct api_client *client,
         api_client_call(client, methods[op->request_case], op->request_range);
 
     kv_check_end(attempt, client->call, response);
+    served += response != NULL && api_phase != API_FAULTS;
     return response;
 }
 
@@ -96,7 +103,7 @@ void kv_clients_start(void)
 
     kv_settings.keys = (unsigned)sim_between(4, 30);
     kv_settings.large_value_bytes = sim_chance(850) ? 2000 : 40000;
-    think_ns = clients * 120 * SIM_MS;
+    think_ns = clients * 150 * SIM_MS;
     compactions = sim_chance(500) ? 10 : 80;
     while (clients-- > 0)
         (void)api_client_start(&login_app, kv_step);

@@ -1,6 +1,7 @@
 /* The plants in the services, and in the parts of the state machine that only their
  * clients exercise. */
 #include "api/services/admin/snapshot_rpc.h"
+#include "api/services/call/proposal_queue.h"
 #include "api/services/lock/key_order.h"
 #include "api/services/watch/internal.h"
 #include "plant.h"
@@ -78,6 +79,14 @@ PLANT(stream_unpinned, "stream-unpinned",
       "each chunk of a RangeStream reads the newest revision");
 PLANT(timeout_refused, "timeout-refused",
       "a write that has timed out is reported as refused");
+PLANT(window_leaks, "window-leaks",
+      "a completed proposal keeps its share of the window");
+
+SIM_WRAP(void, proposal_queue_done, struct call_proposal *done)
+{
+    if (!window_leaks.on)
+        __real_proposal_queue_done(done);
+}
 
 SIM_WRAP(int, txn_decide, struct txn_run *run,
          const Etcdserverpb__TxnRequest *req)
@@ -116,6 +125,8 @@ PLANT(lock_newest_first, "lock-newest-first",
       "a lock's queue puts the newest key first");
 PLANT(lease_unlisted, "lease-unlisted", "LeaseTimeToLive omits a key");
 PLANT(put_unchecked, "put-unchecked", "any user may put any key");
+PLANT(tokens_rejected, "tokens-rejected", "no token is accepted");
+PLANT(hash_local, "hash-local", "HashKV depends on the member");
 PLANT(alarm_ignored, "alarm-ignored", "writes succeed during a NOSPACE alarm");
 PLANT(snapshot_garbled, "snapshot-garbled",
       "a snapshot's chunk changes after it was summed");
@@ -140,11 +151,31 @@ SIM_WRAP(int, lessor_keys, const struct lessor *lessor, int64_t id,
     return err;
 }
 
-SIM_WRAP(int, request_permit_put, struct auth *auth, const struct lessor *lessor, const struct auth_who *who, const Etcdserverpb__PutRequest *req)
+SIM_WRAP(int, request_permit_put, struct auth *auth,
+         const struct lessor *lessor, const struct auth_who *who,
+         const Etcdserverpb__PutRequest *req)
 {
     int err = __real_request_permit_put(auth, lessor, who, req);
 
     return put_unchecked.on && err == ERR_PERMISSION_DENIED ? 0 : err;
+}
+
+SIM_WRAP(int, auth_identify, struct auth *auth, struct bytes token,
+         uint64_t now_ns, uint64_t wall_ns, struct auth_who *who)
+{
+    return tokens_rejected.on
+               ? ERR_AUTH_TOKEN
+               : __real_auth_identify(auth, token, now_ns, wall_ns, who);
+}
+
+SIM_WRAP(int, access_hash_kv, const struct access *access, int64_t rev,
+         struct mvcc_hash *hash)
+{
+    int err = __real_access_hash_kv(access, rev, hash);
+
+    if (hash_local.on && err == 0)
+        hash->hash += sim.life->slot;
+    return err;
 }
 
 SIM_WRAP(bool, alarms_active, const struct alarms *alarms, enum alarm_type type)

@@ -81,6 +81,9 @@ static void verify(void)
 {
     api_phase = API_OVER;
     kv_check_origins();
+    /* All other checks would also pass if every request failed. */
+    SIM_RULE(!is_on || kv_clients_served() > 0,
+             "no KV request has succeeded after the faults");
 }
 
 /* Writes the key again for each life, because a crash may have torn it. */

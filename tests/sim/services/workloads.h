@@ -12,6 +12,9 @@ void admin_client_start(void);
 /* Enables authentication early in the run. */
 void auth_client_start(void);
 
+/* Returns how many KV requests have succeeded since the faults ended. */
+uint64_t kv_clients_served(void);
+
 /* Returns the id of a new lease, or 0 after an error. */
 int64_t lease_client_grant(struct api_client *client, int64_t ttl_s);
 
