@@ -15,6 +15,10 @@ struct service_limits {
     int64_t sort_alone_keys;
     /* Encoded at once. The rest of a range response is read as the client takes it. */
     size_t whole_response_bytes;
+    /* The first chunk of a RangeStream is small, so that it arrives soon. Later ones grow
+     * to about chunk_bytes: the shard's other calls wait while one is read. */
+    int64_t first_chunk_keys;
+    size_t chunk_bytes;
     /* A worker checks, sorts and encodes the keys of a lease that has more. */
     size_t lease_loop_keys;
     /* A worker reads a lock's queue if it has more keys. */

@@ -78,6 +78,9 @@ static void compact(struct api_client *client)
     Etcdserverpb__CompactionRequest req = {.revision =
                                                kv_request_recent_revision()};
 
+    /* The newest revision is the one that a response in progress needs. */
+    if (sim_chance(400))
+        req.revision = changelog_revision();
     req.physical = sim_chance(300);
     (void)api_client_call(client, "KV/Compact", &req);
 }

@@ -48,6 +48,8 @@ static void shrink_services(void)
     s.wide_bytes = (int64_t)sim_between(1, 4096);
     s.sort_alone_keys = (int64_t)sim_between(1, 20);
     s.whole_response_bytes = sim_below(500);
+    s.first_chunk_keys = (int64_t)sim_between(1, 3);
+    s.chunk_bytes = sim_between(1, 100);
     s.lease_loop_keys = sim_below(3);
     s.lock_shard_keys = sim_between(1, 4);
     s.stream_bytes = RPC_DRAIN_BYTES;

@@ -13,12 +13,6 @@
 
 #include <string.h>
 
-/* The first piece is small: the client soon has something. */
-#define FIRST_LIMIT 10
-/* About a piece's length (at most twice that, unless values are longer): the
- * shard's other calls wait as long as it is made. */
-#define PIECE_BYTES (16 * 1024)
-
 /* etcdserverpb.RangeStreamResponse and RangeResponse (proto/rpc_kv.proto). */
 enum { STREAM_RESPONSE = 1, RESPONSE_MORE = 3, RESPONSE_COUNT = 4 };
 
@@ -114,7 +108,8 @@ static int next_piece(struct range_stream *s, bool *last)
     send_range_piece(s, bytes_of(out->data, out->len), *last, more,
                      s->sent + chunk.count);
     s->sent += chunk.sent;
-    s->limit = range_stream_limit(chunk.limit, out->len, PIECE_BYTES);
+    s->limit = range_stream_limit(chunk.limit, out->len,
+                                  service_limits()->chunk_bytes);
     /* The first key behind the last one is that and a zero byte. */
     s->from.len = 0;
     buf_append(&s->from, chunk.last_key.data, chunk.last_key.len);
@@ -227,7 +222,7 @@ void range_stream_open(struct rpc_call *call)
     }
     s->rev = s->req.revision;
     s->left = s->req.limit > 0 ? s->req.limit : INT64_MAX;
-    s->limit = FIRST_LIMIT;
+    s->limit = service_limits()->first_chunk_keys;
     s->turn.run = run_stream_turn;
     s->barrier.call = call;
     s->barrier.then = begin_stream;
