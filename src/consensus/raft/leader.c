@@ -27,6 +27,10 @@ static void handle_rejection(struct raft *r, struct progress *pr,
                    .index;
     if (!progress_decrease(pr, m->index, next))
         return;
+    /* The member has lost entries that it acknowledged, and would reject the same probe
+     * again at once. The next heartbeat repeats it. */
+    if (pr->state == RAFT_PROGRESS_PROBE && pr->next - 1 == m->index)
+        return;
     char text[256];
     DEBUG(r, "%" PRIx64 " decreased progress of %" PRIx64 " to [%s]", r->id,
           m->from, progress_text(pr, text, sizeof(text)));

@@ -381,11 +381,33 @@ static void nothing_ends_a_member(void **state)
     }
 }
 
+/* A member with a rolled-back directory rejects every probe. */
+static void a_rejected_probe_of_acknowledged_entries_waits(void **state)
+{
+    struct raft_message m =
+        M(APP_RESP, .term = 4, .index = 13, .from = 2, .to = 1);
+    struct raft_update update;
+    struct rig rig;
+
+    (void)state;
+    rig_open(&rig, RIG_LEADER);
+    assert_null(rig_hear(&rig, &m));
+    raft_report_unreachable(rig.raft, 2);
+    rig_settle(&rig);
+    m.reject = true;
+    m.reject_hint = 6;
+    (void)raft_step(rig.raft, &m);
+    raft_update(rig.raft, &update);
+    assert_int_equal(update.message_count, 0);
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_impossible_is_refused),
         cmocka_unit_test(the_ordinary_is_taken),
+        cmocka_unit_test(a_rejected_probe_of_acknowledged_entries_waits),
         cmocka_unit_test(nothing_ends_a_member),
     };
     return cmocka_run_group_tests_name("raft: the door", tests, NULL, NULL);
