@@ -111,6 +111,14 @@ static void run_due(struct loop *loop)
         task_exit_process();
 }
 
+/* A shard sometimes loses the CPU, so that writes come between the steps of a read. */
+static uint64_t busy_iteration_ns(const uv_loop_t *uv)
+{
+    bool is_preempted = uv != &loop_of(uv)->life->loop && sim_chance(50);
+
+    return sim_between(1, is_preempted ? 50000 : 50) * SIM_US;
+}
+
 int uv_run(uv_loop_t *uv, uv_run_mode mode)
 {
     struct loop *loop = loop_of(uv);
@@ -121,7 +129,7 @@ int uv_run(uv_loop_t *uv, uv_run_mode mode)
         if (uv == &loop->life->loop)
             sim.last_life = loop->life;
         if (run_hooks(loop, UV_IDLE)) {
-            task_sleep(sim_between(1, 50) * SIM_US);
+            task_sleep(busy_iteration_ns(uv));
         } else if (loop->due == NULL) {
             loop->parked = task_current();
             task_park();

@@ -63,7 +63,7 @@ struct api_call *api_client_open(struct api_client *client, const char *method)
                                        .needs_leader = sim_chance(200)};
 
     if (api_phase == API_FAULTS && client->is_slow && sim_chance(400))
-        options.stall_ns = sim_chance(700) ? 20 * SIM_MS : 600 * SIM_MS;
+        options.stall_ns = sim_chance(500) ? 20 * SIM_MS : SIM_S;
     if (api_phase == API_FAULTS && sim_chance(300))
         options.deadline_ns =
             sim_between(1, sim_chance(100) ? 10 * SIM_MS : 3 * SIM_S);

@@ -82,7 +82,9 @@ static void compact(struct api_client *client)
     if (sim_chance(400))
         req.revision = changelog_revision();
     req.physical = sim_chance(300);
+    client->login = &login_root;
     (void)api_client_call(client, "KV/Compact", &req);
+    client->login = &login_app;
 }
 
 static void kv_step(struct api_client *client)
