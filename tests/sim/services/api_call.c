@@ -12,33 +12,15 @@
 #include "health.pb-c.h"
 #include "lock.pb-c.h"
 
-#include <stdlib.h>
 #include <string.h>
 
 #define ERRORS_MAX 256
 
-struct queued {
-    struct list link;
-    struct buf bytes;
-};
-
-static void enqueue(struct list *queue, struct buf bytes)
+static void enqueue(struct api_queue *queue, struct buf bytes)
 {
-    struct queued *queued = mem_alloc(sizeof(*queued));
-
-    queued->bytes = bytes;
-    list_add(queue, &queued->link);
-}
-
-static struct buf dequeue(struct list *queue)
-{
-    struct queued *queued =
-        container_of(list_first(queue), struct queued, link);
-    struct buf bytes = queued->bytes;
-
-    list_remove(&queued->link);
-    free(queued);
-    return bytes;
+    queue->items =
+        mem_grow(queue->items, &queue->capacity, queue->n + 1, sizeof(bytes));
+    queue->items[queue->n++] = bytes;
 }
 
 static void end_call(struct api_call *call, int err)
@@ -151,8 +133,8 @@ static void update_local(struct loop_task *task)
     }
     if (call->local == NULL)
         open_local(call);
-    while (!list_is_empty(&call->requests)) {
-        struct buf request = dequeue(&call->requests);
+    while (call->requests.taken < call->requests.n) {
+        struct buf request = call->requests.items[call->requests.taken++];
 
         (void)rpc_local_send(call->local, bytes_of(request.data, request.len));
         buf_close(&request);
@@ -212,8 +194,6 @@ struct api_call *api_call_open(struct server *server, const char *method,
     call->shard =
         shards_at(server->shards, (unsigned)sim_below(server_settings.shards));
     call->task.run = update_local;
-    list_init(&call->requests);
-    list_init(&call->responses);
     list_add(&server->calls, &call->link);
     post(call);
     return call;
@@ -236,12 +216,18 @@ void api_call_send(struct api_call *call, void *request)
     post(call);
 }
 
+void api_call_pause(struct api_call *call)
+{
+    call->paused = true;
+    post(call);
+}
+
 void *api_call_receive(struct api_call *call, uint64_t timeout_ns)
 {
     struct buf bytes;
     void *response;
 
-    while (list_is_empty(&call->responses)) {
+    while (call->responses.taken == call->responses.n) {
         if (call->ended)
             return NULL;
         if (call->paused) {
@@ -252,7 +238,7 @@ void *api_call_receive(struct api_call *call, uint64_t timeout_ns)
             return NULL;
         }
     }
-    bytes = dequeue(&call->responses);
+    bytes = call->responses.items[call->responses.taken++];
     response =
         message_unpack(call->method->output, bytes_of(bytes.data, bytes.len));
     buf_close(&bytes);

@@ -17,6 +17,14 @@ struct api_call_options {
     uint64_t stall_ns;
 };
 
+/* Encoded messages, first in, first out. */
+struct api_queue {
+    struct buf *items;
+    size_t n;
+    size_t capacity;
+    size_t taken;
+};
+
 struct api_call {
     struct server *server;
     struct api_call_options options;
@@ -34,8 +42,8 @@ struct api_call {
     struct rpc_local *local;
     struct loop_task task;
     struct list link;
-    struct list requests;
-    struct list responses;
+    struct api_queue requests;
+    struct api_queue responses;
     struct buf parts;
     bool posted;
     bool paused;
@@ -47,6 +55,8 @@ struct api_call *api_call_open(struct server *server, const char *method,
 /* `request` is the method's input message. This sets its descriptor, so a compound
  * literal will do. */
 void api_call_send(struct api_call *call, void *request);
+/* Leaves all responses at the server until the next api_call_receive. */
+void api_call_pause(struct api_call *call);
 /* Returns the next response, or NULL if the call has ended or the time is up. */
 void *api_call_receive(struct api_call *call, uint64_t timeout_ns);
 /* Does nothing if the call has ended. */

@@ -117,25 +117,25 @@ static void check_access(struct api_client *client, struct grant *grant,
              is_permitted ? "denied" : "permitted", grant->login.user);
 }
 
-static void guest_step(struct api_client *client)
+static void tenant_step(struct api_client *client)
 {
-    static unsigned guests;
-    struct grant guest = {.login.user =
-                              (char *)message_text("guest%u", ++guests).data,
-                          .key = message_text("guest/a"),
-                          .end = message_text("guest/b")};
+    static unsigned tenants;
+    struct grant tenant = {.login.user =
+                               (char *)message_text("tenant%u", ++tenants).data,
+                           .key = message_text("auth/a"),
+                           .end = message_text("auth/b")};
 
     api_client_think(2 * SIM_S);
-    if (!add_grant(client, &guest))
+    if (!add_grant(client, &tenant))
         return;
-    check_listed(client, guest.login.user);
+    check_listed(client, tenant.login.user);
     /* The first attempt has no token, and logs in. */
-    check_access(client, &guest, guest.end, false);
-    check_access(client, &guest, guest.key, true);
-    check_access(client, &guest, guest.end, false);
-    if (!withdraw_grant(client, &guest))
+    check_access(client, &tenant, tenant.end, false);
+    check_access(client, &tenant, tenant.key, true);
+    check_access(client, &tenant, tenant.end, false);
+    if (!withdraw_grant(client, &tenant))
         return;
-    check_access(client, &guest, guest.key, false);
+    check_access(client, &tenant, tenant.key, false);
     if (sim_chance(50)) {
         (void)manage(client, "Auth/AuthDisable",
                      &(Etcdserverpb__AuthDisableRequest){0});
@@ -153,7 +153,7 @@ static void enable_step(struct api_client *client)
     if (add_grant(client, &root) && add_grant(client, &app) &&
         manage(client, "Auth/AuthEnable",
                &(Etcdserverpb__AuthEnableRequest){0}))
-        client->step = guest_step;
+        client->step = tenant_step;
 }
 
 void auth_client_start(void)

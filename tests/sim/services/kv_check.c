@@ -1,7 +1,7 @@
 /* Compares KV responses and the changelog with the model; see kv_check.h. */
 #include "kv_check.h"
 
-#include "known.h"
+#include "../known.h"
 #include "kv_request.h"
 #include "model.h"
 

@@ -87,6 +87,24 @@ static void compact(struct api_client *client)
     client->login = &login_app;
 }
 
+/* Leaves a response unread while the cluster writes and compacts. */
+static void list_across_compaction(struct api_client *client)
+{
+    Etcdserverpb__RequestOp *op = kv_request_plain_range();
+    struct kv_attempt *attempt = kv_check_begin(op);
+    struct api_call *call = api_client_open(client, "KV/Range");
+    void *response;
+
+    api_call_pause(call);
+    api_call_send(call, op->request_range);
+    api_client_think(think_ns);
+    compact(client);
+    client->call = call;
+    response = api_client_receive(client);
+    kv_check_end(attempt, call, response);
+    api_call_cancel(call);
+}
+
 static void kv_step(struct api_client *client)
 {
     /* Bursts fill the queues that a steady rate would leave empty. */
@@ -94,6 +112,8 @@ static void kv_step(struct api_client *client)
         api_client_think(think_ns);
     if (sim_chance(compactions))
         compact(client);
+    else if (sim_chance(20))
+        list_across_compaction(client);
     else if (sim_chance(50))
         list_in_pages(client);
     else if (sim_chance(70))

@@ -102,7 +102,8 @@ static void lease_step(struct api_client *client)
     keep_alive(client, &lease);
     query_time_to_live(client, &lease);
     /* As in etcd, the list may be stale, so it is not checked. */
-    (void)api_client_call(client, "Lease/LeaseLeases", &(Etcdserverpb__LeaseLeasesRequest){0});
+    (void)api_client_call(client, "Lease/LeaseLeases",
+                          &(Etcdserverpb__LeaseLeasesRequest){0});
     kv_settings.lease = 0;
     if (sim_chance(600))
         revoke_lease(client, &lease);

@@ -1,10 +1,10 @@
 /* Starts and stops the services of each life in the order that src/cmd/app uses. */
 #include "server.h"
 
+#include "../member.h"
 #include "api_call.h"
 #include "chorad/base/check.h"
 #include "chorad/connection.h"
-#include "member.h"
 #include "node/internal.h"
 
 #define DRAIN_MS 300
@@ -166,5 +166,7 @@ bool server_is_stranded(const struct server *server)
     const struct member *member = member_at(server->life->slot);
     const struct life *leader = member_leader();
 
-    return member->harmed || (leader != NULL && cluster_find(leader->node->domain.cluster, member->id) == NULL);
+    return member->harmed ||
+           (leader != NULL &&
+            cluster_find(leader->node->domain.cluster, member->id) == NULL);
 }

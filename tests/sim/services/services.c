@@ -4,13 +4,13 @@
  *   api_call.c, api_client.c   how a client reaches them
  *   changelog.c, model.c       what has happened, and what a request should do
  *   *_client.c, *_check.c      the workloads and their checks */
+#include "../disk.h"
+#include "../part.h"
 #include "changelog.h"
 #include "chorad/auth.h"
 #include "chorad/base/check.h"
 #include "chorad/node_config.h"
-#include "disk.h"
 #include "kv_check.h"
-#include "part.h"
 #include "small_limits.h"
 #include "workloads.h"
 

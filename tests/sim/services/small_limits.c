@@ -2,12 +2,12 @@
  * keeps its production values in some runs, so that small limits hide nothing. */
 #include "small_limits.h"
 
+#include "../member.h"
 #include "api/services/service_limits.h"
 #include "chorad/base/fiber.h"
 #include "chorad/feed.h"
 #include "chorad/grpc.h"
 #include "chorad/write_limits.h"
-#include "member.h"
 #include "state/query/view.h"
 
 static struct write_limits *writes;     /* NULL: the production limits */

@@ -3,8 +3,8 @@
  * at random. watch_check.c checks the responses. */
 #include "workloads.h"
 
+#include "../known.h"
 #include "changelog.h"
-#include "known.h"
 #include "kv_request.h"
 #include "watch_check.h"
 
