@@ -81,6 +81,10 @@ static void compact(struct api_client *client)
     /* The newest revision is the one that a response in progress needs. */
     if (sim_chance(400))
         req.revision = changelog_revision();
+    /* As in etcd, HashKV of a compacted revision depends on what a member has cached, so
+     * the last revision of a run must not be one. */
+    if (api_phase != API_FAULTS && req.revision > 1)
+        req.revision--;
     req.physical = sim_chance(300);
     client->login = &login_root;
     (void)api_client_call(client, "KV/Compact", &req);
