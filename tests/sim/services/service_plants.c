@@ -77,13 +77,16 @@ PLANT(range_no_barrier, "range-no-barrier",
       "the KV service reads without a barrier");
 PLANT(stream_unpinned, "stream-unpinned",
       "each chunk of a RangeStream reads the newest revision");
-PLANT(timeout_refused, "timeout-refused",
-      "a write that has timed out is reported as refused");
+PLANT(applied_refused, "applied-refused",
+      "some applied writes are reported as refused");
 PLANT(window_leaks, "window-leaks",
       "a completed proposal keeps its share of the window");
 
 SIM_WRAP(void, proposal_queue_done, struct call_proposal *done)
 {
+    if (applied_refused.on && done->request.kind == REQUEST_TXN &&
+        sim_chance(50))
+        done->request.err = ERR_TOO_MANY_REQUESTS;
     if (!window_leaks.on)
         __real_proposal_queue_done(done);
 }
@@ -108,15 +111,6 @@ SIM_WRAP(int, query_range_chunk, struct mvcc_reader *reader,
     if (stream_unpinned.on && req->revision == 0)
         chunk->rev = 0;
     return __real_query_range_chunk(reader, req, from, arena, chunk, out);
-}
-
-SIM_WRAP(void, rpc_fail, struct rpc_call *call, int err)
-{
-    bool timed_out = err == ERR_TIMEOUT || err == ERR_TIMEOUT_LEADER_FAIL ||
-                     err == ERR_TIMEOUT_CONN_LOST || err == ERR_DEADLINE;
-
-    __real_rpc_fail(
-        call, timeout_refused.on && timed_out ? ERR_TOO_MANY_REQUESTS : err);
 }
 
 /* ---- the other services ------------------------------------------------- */
