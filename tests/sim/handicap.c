@@ -89,6 +89,6 @@ SIM_WRAP(uint64_t, store_pending_bytes, const struct store *store)
     uint64_t bytes = __real_store_pending_bytes(store);
 
     if (bytes > 0 && sim.life != NULL && handicap_stalls_store(sim.life->slot))
-        return bytes + DOMAIN_HOLD_PROPOSALS_BYTES;
+        return bytes + write_limits()->hold_proposals_bytes;
     return bytes;
 }
