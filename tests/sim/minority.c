@@ -11,6 +11,8 @@
 #include "part.h"
 #include "probe.h"
 #include "run.h"
+#include "services/changelog.h"
+#include "services/workloads.h"
 
 #include <stdlib.h>
 
@@ -203,6 +205,15 @@ static const char *unsettled(void)
     return run_unconverged();
 }
 
+static const char *lagging_watcher(void)
+{
+    unsigned broken_slots = 0;
+
+    for (unsigned i = healthy_count; i < voter_count; i++)
+        broken_slots |= 1U << voters[i]->slot;
+    return watch_clients_lagging(changelog_revision(), broken_slots);
+}
+
 static void heal_minority(void)
 {
     sim_say("the minority is healed");
@@ -225,8 +236,10 @@ static void verify(void)
     healthy_count = voter_count;
     (void)grant_lease(EARLY_LEASE, ttl_s);
     break_minority(leader);
-    if (check_round() && grant_lease(LATE_LEASE, ttl_s))
+    if (check_round() && grant_lease(LATE_LEASE, ttl_s)) {
         check_leases_end(ttl_s);
+        run_await(lagging_watcher);
+    }
     heal_minority();
 }
 
