@@ -222,12 +222,19 @@ static void written(struct node_request *request)
     free_call(call);
 }
 
+void client_propose(struct node *node, struct node_request *request)
+{
+    request->user = bytes_of_string("root");
+    request->auth_rev = auth_revision(node_auth(node));
+    node_propose(node, request);
+}
+
 static void propose_now(void *arg)
 {
     struct call *call = arg;
 
     if (call->client != NULL)
-        node_propose(call->life->node, &call->request);
+        client_propose(call->life->node, &call->request);
 }
 
 static void propose(struct call *call, enum request_kind kind,
