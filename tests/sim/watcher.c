@@ -157,10 +157,15 @@ static void on_batch(struct feed_subscriber *subscriber,
 void watcher_life_begins(struct life *life)
 {
     struct follower *f = mem_zalloc(sizeof(*f));
+    int err;
 
     f->life = life;
     f->subscriber.notify = on_batch;
-    CHECK(mvcc_reader_open(life->node->domain.mvcc, &f->reader) == 0);
+    /* A store that has just failed is about to end the process. */
+    while ((err = mvcc_reader_open(life->node->domain.mvcc, &f->reader)) < 0) {
+        rules_read_ended(life, err);
+        task_sleep(SIM_MS);
+    }
     feed_subscribe(life->node->domain.feed, &f->subscriber);
     atomic_store(&f->subscriber.wanted, true);
     f->seen = mvcc_revision(life->node->domain.mvcc);
