@@ -102,8 +102,6 @@ struct rpc_method {
     /* Returns whether a learner may serve this call; it may inspect the
      * request. NULL: a learner refuses the method. */
     bool (*on_learner)(const struct rpc_call *call);
-    /* Not used by the server. */
-    unsigned depth;
     /* Not throttled or queued under overload; see rpc_is_exempt. */
     bool exempt;
 };

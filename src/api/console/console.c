@@ -121,7 +121,7 @@ static void on_console_request(struct http_exchange *x)
 {
     struct responder *responder = http_user(x);
 
-    responder->asked(responder);
+    responder->received(responder);
 }
 
 static void on_console_drained(struct http_exchange *x)

@@ -228,7 +228,7 @@ static void new_snapshot(struct http_exchange *x, struct console *console,
     *download = (struct download){
         .responder = {.closed = on_download_closed,
                       .drained = on_download_drained,
-                      .asked = start_download},
+                      .received = start_download},
         .console = console,
         .x = x,
         .ticket = *ticket,

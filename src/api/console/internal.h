@@ -27,7 +27,7 @@ struct responder {
     void (*closed)(struct responder *responder);
     void (*drained)(struct responder *responder); /* may be NULL */
     /* The request is complete. Not called if a response has already been sent. */
-    void (*asked)(struct responder *responder);
+    void (*received)(struct responder *responder);
 };
 
 /* A ticket authorizes one file download. */

@@ -285,7 +285,7 @@ struct job *job_new(struct http_exchange *x, struct console *console,
     const char *token = http_value(x, "authorization");
 
     job->responder =
-        (struct responder){.closed = forget_job, .asked = start_job};
+        (struct responder){.closed = forget_job, .received = start_job};
     job->console = console;
     job->caller.auth = console->auth;
     job->endpoint = endpoint;

@@ -1,4 +1,4 @@
-/* Uploads a base and then its manifest. Runs on the store job's thread.
+/* Uploads a base and then its manifest. Runs on the base job's thread.
  *
  *   snapshot_write --> SHA-256 trailer --> zstd --> age --> SHA-256 --> object
  *

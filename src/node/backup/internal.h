@@ -180,14 +180,14 @@ void log_job_free_buffers(struct log_job *job);
 
 /* Adds to the catalogue the history's segments and gaps whose first index is in the
  * range, limits included. */
-int uploader_list_log(struct objstore *store, uint64_t history,
+int uploader_list_log(struct objstore *objstore, uint64_t history,
                       const uint64_t range[2], struct backup_catalog *catalog,
                       struct errmsg *msg);
 /* The same for all its bases, manifests and verification markers. */
-int uploader_list_bases(struct objstore *store, uint64_t history,
+int uploader_list_bases(struct objstore *objstore, uint64_t history,
                         struct backup_catalog *catalog, struct errmsg *msg);
 /* Finds some other history at the location; *other is 0 if there is none. */
-int uploader_find_other_history(struct objstore *store, uint64_t history,
+int uploader_find_other_history(struct objstore *objstore, uint64_t history,
                                 uint64_t *other, struct errmsg *msg);
 
 /* ---- base.c, maintain.c: the base job's thread ---- */

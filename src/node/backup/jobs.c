@@ -52,7 +52,7 @@ static void report_upload_failure(struct uploader *u, struct errmsg *error,
              LOG_U64("applied-index", u->engine->applied));
 }
 
-/* ---- the store job ---- */
+/* ---- the base job ---- */
 
 static int run_base_job(struct engine_thread *thread, struct errmsg *msg)
 {

@@ -28,7 +28,7 @@ static bool add_listed_name(void *arg, const struct objstore_entry *entry)
     return listing->err == 0;
 }
 
-int uploader_list_log(struct objstore *store, uint64_t history,
+int uploader_list_log(struct objstore *objstore, uint64_t history,
                       const uint64_t range[2], struct backup_catalog *catalog,
                       struct errmsg *msg)
 {
@@ -39,17 +39,18 @@ int uploader_list_log(struct objstore *store, uint64_t history,
 
     (void)snprintf(after, sizeof(after), "%s%016" PRIx64, prefix.text,
                    range[0]);
-    err = objstore_list(store, prefix.text, after, add_listed_name, &listing,
+    err = objstore_list(objstore, prefix.text, after, add_listed_name, &listing,
                         msg);
     return err < 0 ? err : listing.err;
 }
 
-int uploader_list_bases(struct objstore *store, uint64_t history,
+int uploader_list_bases(struct objstore *objstore, uint64_t history,
                         struct backup_catalog *catalog, struct errmsg *msg)
 {
     struct partial_listing listing = {catalog, UINT64_MAX, 0, msg};
-    int err = objstore_list(store, backup_prefix_of(history, BACKUP_BASE).text,
-                            "", add_listed_name, &listing, msg);
+    int err =
+        objstore_list(objstore, backup_prefix_of(history, BACKUP_BASE).text, "",
+                      add_listed_name, &listing, msg);
 
     return err < 0 ? err : listing.err;
 }
@@ -70,11 +71,12 @@ static bool stop_at_first_history(void *arg, const struct objstore_entry *entry)
     return false;
 }
 
-int uploader_find_other_history(struct objstore *store, uint64_t history,
+int uploader_find_other_history(struct objstore *objstore, uint64_t history,
                                 uint64_t *other, struct errmsg *msg)
 {
     struct history_search search = {0};
-    int err = objstore_list(store, "", "", stop_at_first_history, &search, msg);
+    int err =
+        objstore_list(objstore, "", "", stop_at_first_history, &search, msg);
 
     *other = search.found != history ? search.found : 0;
     return err;

@@ -1,4 +1,4 @@
-/* Runs the store job on its thread: a HashKV, a base if one is due, and pruning. */
+/* Runs the base job on its thread: a HashKV, a base if one is due, and pruning. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -101,13 +101,13 @@ static int withdraw_objects(struct base_job *job, struct errmsg *msg)
 
 int base_job_run(struct base_job *job, struct errmsg *msg)
 {
-    struct objstore *store;
+    struct objstore *objstore;
     uint64_t unused;
-    int err = uploader_open_target(job->settings->config, &store, msg);
+    int err = uploader_open_target(job->settings->config, &objstore, msg);
 
     if (err < 0)
         return err;
-    atomic_store(&job->objstore, store);
+    atomic_store(&job->objstore, objstore);
     if (atomic_load(&job->canceled))
         return ERR_CANCELED;
     if (job->step != PLANNER_BASE_INSPECT)

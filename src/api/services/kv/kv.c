@@ -9,9 +9,6 @@
 
 #include "chorad/codec.h"
 
-/* How many calls a shard keeps in waiting for what clients ask most. */
-#define DEPTH_HOT 64
-
 /* ---- writes ---- */
 
 static void open_put(struct rpc_call *call)
@@ -201,16 +198,15 @@ static const struct rpc_method methods[] = {
     {.name = "Range",
      .kind = RPC_UNARY,
      .open = read_start_range,
-     .on_learner = range_on_learner,
-     .depth = DEPTH_HOT},
+     .on_learner = range_on_learner},
     {.name = "RangeStream",
      .kind = RPC_SERVER_STREAM,
      .open = range_stream_open,
      .on_drained = range_stream_drained,
      .on_done = range_stream_done},
-    {.name = "Put", .kind = RPC_UNARY, .open = open_put, .depth = DEPTH_HOT},
+    {.name = "Put", .kind = RPC_UNARY, .open = open_put},
     {.name = "DeleteRange", .kind = RPC_UNARY, .open = open_delete_range},
-    {.name = "Txn", .kind = RPC_UNARY, .open = open_txn, .depth = DEPTH_HOT},
+    {.name = "Txn", .kind = RPC_UNARY, .open = open_txn},
     {.name = "Compact", .kind = RPC_UNARY, .open = open_compact},
 };
 

@@ -302,7 +302,7 @@ static void open_leases(struct rpc_call *call)
 }
 
 static const struct rpc_method methods[] = {
-    {.name = "LeaseGrant", .kind = RPC_UNARY, .open = open_grant, .depth = 16},
+    {.name = "LeaseGrant", .kind = RPC_UNARY, .open = open_grant},
     {.name = "LeaseRevoke", .kind = RPC_UNARY, .open = open_revoke},
     {.name = "LeaseKeepAlive",
      .kind = RPC_BIDI,
