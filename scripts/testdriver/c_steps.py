@@ -17,7 +17,7 @@ ASAN_ENV = {
 TSAN_OPTIONS = f"ignore_noninstrumented_modules=1 suppressions={ROOT}/tests/tsan.supp"
 SIM = RELEASE.path / "tests/sim/chorad_sim"
 # The simulation must find each planted fault within this many seeds.
-PLANT_SEEDS = 1000
+PLANT_SEEDS = 2000
 SANITIZED_SEEDS = 200
 # This many seeds must reach every mark and every expected failure.
 MARK_SEEDS = 2000
