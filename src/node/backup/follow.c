@@ -36,15 +36,17 @@ static void adopt_leader_status(struct uploader *u,
     u->leader_takes_none = !status->has_backup;
     u->leader_fails = backup->error != NULL;
     adopt_leader_history(u, backup);
-    if (backup->shipped_index != 0 && !u->log.thread.running)
-        u->planner.progress = (struct planner_progress){
-            .shipped = backup->shipped_index,
-            .base_index = backup->base_index,
-            .base_ms = backup->base_time,
-            .verified_ms = backup->verified_time,
-            /* A failing leader does not report whether it needs a base. */
-            .base_needed = is_ok ? 0 : backup->shipped_index,
-        };
+    if (backup->shipped_index == 0 || u->log.thread.running)
+        return;
+    u->polled_history = backup->history;
+    u->planner.progress = (struct planner_progress){
+        .shipped = backup->shipped_index,
+        .base_index = backup->base_index,
+        .base_ms = backup->base_time,
+        .verified_ms = backup->verified_time,
+        /* A failing leader does not report whether it needs a base. */
+        .base_needed = is_ok ? 0 : backup->shipped_index,
+    };
 }
 
 static void end_backup_poll(struct forward *forward, int err)

@@ -128,6 +128,7 @@ struct uploader {
     bool polling;
     uint64_t polled_ns;
     uint64_t polled_leader;
+    uint64_t polled_history; /* that the adopted progress belongs to */
     /* The leader runs etcd or an older chorad, or has no backup URL. */
     bool leader_takes_none;
     bool leader_fails;

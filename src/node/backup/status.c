@@ -83,7 +83,8 @@ static const char *backup_state_of(const struct uploader *u)
     if (leads ? backup_error_of(u)[0] != '\0' : u->leader_fails)
         return "failing";
     if (planner_needs_base(planner) ||
-        (leads && planner->history != u->members->identity.history))
+        (leads ? planner->history : u->polled_history) !=
+            u->members->identity.history)
         return "needs-base";
     return "ok";
 }
