@@ -17,6 +17,7 @@ static unsigned chosen; /* one bit for each kind */
 static bool over;
 /* Volumes that are not mounted, as a mask of enum volume. */
 static unsigned unmounted[SIM_SLOTS];
+static bool published[SIM_SLOTS]; /* the cluster has seen it run */
 static bool has_copy[SIM_SLOTS];
 static uint64_t copied_directory[SIM_SLOTS];
 static struct member *swapped[2];
@@ -86,11 +87,23 @@ static bool has_recovered(const struct member *m)
            !disk_is_damaged(volume_wal_dir(m->slot));
 }
 
+static bool has_published(const struct member *m)
+{
+    const struct life *leader = member_leader();
+    const struct cluster_member *listed =
+        leader != NULL ? cluster_find(leader->node->domain.cluster, m->id)
+                       : NULL;
+
+    return listed != NULL && listed->client_urls[0] != NULL;
+}
+
 static void note_recoveries(void *arg)
 {
-    for (unsigned i = 0; i < SIM_SLOTS; i++)
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        published[i] |= has_published(member_at(i));
         if (member_at(i)->harmed && has_recovered(member_at(i)))
             member_at(i)->harmed = false;
+    }
     sim_at(SIM_S / 5, NULL, note_recoveries, arg);
 }
 
@@ -123,7 +136,9 @@ static void flip_store_now(struct member *m)
     /* LMDB trusts the pages of an open file, so only a record is damaged then. */
     bool any_page = m->life == NULL && sim_chance(700);
 
-    if (disk_flip_store(member_store_path(m), any_page))
+    /* By design, only an operator gives up an unreadable store for a cluster that has
+     * never seen its member. */
+    if (published[m->slot] && disk_flip_store(member_store_path(m), any_page))
         mark_harmed(m, "a bit of the store flips");
 }
 
