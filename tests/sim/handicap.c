@@ -26,7 +26,7 @@ static const struct handicap kinds[] = {
     {"cannot receive", .cannot_receive = true},
 };
 
-static struct handicap handicaps[SIM_SLOTS];
+static struct handicap handicaps[SIM_OUTSIDE + 1];
 static uint64_t delays_ns[SIM_SLOTS];
 
 void handicap_impose(unsigned slot)

@@ -189,12 +189,17 @@ static void flip_wal(struct member *m)
         mark_harmed(m, "a bit of the WAL flips");
 }
 
+static void zero_wal_now(struct member *m)
+{
+    if (disk_zero_wal(volume_wal_dir(m->slot)))
+        mark_harmed(m, "a block of the WAL reads as zeros");
+}
+
 static void zero_wal(struct member *m)
 {
     if (sim_chance(500))
         take_down(m);
-    if (disk_zero_wal(volume_wal_dir(m->slot)))
-        mark_harmed(m, "a block of the WAL reads as zeros");
+    zero_wal_now(m);
     /* The store would show that the WAL once reached further. */
     if (m->life == NULL && sim_chance(500))
         flip_store_now(m);
@@ -262,7 +267,7 @@ static void roll_back(struct member *m)
     has_copy[m->slot] = true;
     copied_directory[m->slot] = m->directory;
     volume_copy(m->slot, m->slot, "copy");
-    sim_at(sim_between(SIM_S / 2, 5 * SIM_S), NULL, put_copy_back, m);
+    sim_at(sim_between(SIM_S / 2, 9 * SIM_S), NULL, put_copy_back, m);
 }
 
 static struct member *another_sound(const struct member *m)
@@ -389,8 +394,22 @@ static void start_harm(void)
         note_recoveries(NULL);
 }
 
+/* No election or restart follows the last harm, so the member has to notice it. */
+static void strike_last(void)
+{
+    struct member *m = choose_victim();
+
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (has_copy[i])
+            put_copy_back(member_at(i));
+    if (harm_is_chosen(HARM_ZERO_WAL) && may_harm(m))
+        zero_wal_now(m);
+}
+
 static void end_harm(void)
 {
+    if (chosen != 0)
+        strike_last();
     over = true;
     stop_clone(NULL);
     for (unsigned i = 0; i < SIM_SLOTS; i++)
