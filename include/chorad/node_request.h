@@ -66,8 +66,8 @@ struct node_barrier {
     struct node_barrier *next;
     uint64_t timeout_ns;
     uint64_t index;
-    uint64_t
-        earlier_round; /* the newest round that started before it arrived */
+    /* The newest round that started before it arrived. */
+    uint64_t earlier_round;
     bool awaits; /* waits for a given index and needs no ReadIndex round */
 };
 

@@ -327,8 +327,6 @@ int wal_read_whole(const char *dir, struct wal_contents *contents,
     return err;
 }
 
-/* Newest first: what is left of a removal that was cut off is a shorter log,
- * not one that has a gap. */
 /* A file system that cannot be written to has nothing to sync. */
 static int sync_path(const char *path, struct errmsg *msg)
 {
@@ -361,6 +359,8 @@ int wal_sync_stopped(const char *dir, struct errmsg *msg)
     return err == 0 ? sync_path(dir, msg) : err;
 }
 
+/* Newest first: what is left of a removal that was cut off is a shorter log,
+ * not one that has a gap. */
 int wal_remove(const char *dir, struct errmsg *msg)
 {
     struct wal_name *names;
