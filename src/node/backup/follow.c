@@ -3,11 +3,14 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 
 #include <string.h>
 
 /* With nothing to ship, it polls after this many segment intervals. */
 #define IDLE_INTERVALS 5
+/* A new leader needs a base until it has listed the location, which takes a moment. */
+#define UNSETTLED_POLL_NS (500 * NS_PER_MS)
 
 /* Identities travel only with new peer requests, and a new leader needs the history id
  * at once. */
@@ -79,16 +82,26 @@ static bool on_backup_poll_response(struct forward *forward, unsigned code,
     return true;
 }
 
+static bool is_poll_due(const struct uploader *u, uint64_t now_ns)
+{
+    bool idle = u->engine->applied <= u->planner.progress.shipped;
+    bool unsettled = planner_needs_base(&u->planner) ||
+                     u->polled_history != u->members->identity.history;
+    uint64_t waited_ns = now_ns - u->polled_ns;
+
+    return u->engine->leader != u->polled_leader ||
+           (unsettled && !u->leader_takes_none &&
+            waited_ns >= UNSETTLED_POLL_NS) ||
+           waited_ns / (idle ? IDLE_INTERVALS : 1) >=
+               u->planner.segment_interval_ns;
+}
+
 void uploader_follow(struct uploader *u, uint64_t now_ns)
 {
     uint64_t leader = u->engine->leader;
-    bool idle = u->engine->applied <= u->planner.progress.shipped;
-    uint64_t waited_ns = (now_ns - u->polled_ns) / (idle ? IDLE_INTERVALS : 1);
     struct forward *forward;
 
-    if (u->polling || leader == RAFT_NONE ||
-        (leader == u->polled_leader &&
-         waited_ns < u->planner.segment_interval_ns))
+    if (u->polling || leader == RAFT_NONE || !is_poll_due(u, now_ns))
         return;
     u->polling = true;
     u->polled_ns = now_ns;
