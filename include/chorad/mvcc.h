@@ -301,6 +301,9 @@ struct mvcc_hash {
     uint32_t hash;
     int64_t compact_rev; /* the compacted revision it was computed with */
     int64_t hash_rev;
+    /* No key is live and a compaction is running. The hash of etcd and of older releases
+     * then depends on its progress, so members must not compare theirs. */
+    bool incomparable;
 };
 
 /* Computes etcd's HashKV at `rev` (docs/reference/formats.md), or returns the hash that

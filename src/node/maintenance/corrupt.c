@@ -141,7 +141,7 @@ static void hashed_before(struct node_work *work)
 {
     struct corrupt_check *c = container_of(work, struct corrupt_check, work);
 
-    if (c->err < 0 || !check_goes_on(c))
+    if (c->err < 0 || c->before.incomparable || !check_goes_on(c))
         end_check(c);
     else
         ask_for_hashes(c);

@@ -47,13 +47,19 @@ int maintenance_check_initially(struct maintenance *maintenance,
 
     /* Exiting would repeat at every startup. A running member repairs itself. */
     if (err == ERR_CORRUPT && n > 1 &&
-        (maintenance->config->repair_limit > 0 || maintenance->config->auto_rejoin)) {
+        (maintenance->config->repair_limit > 0 ||
+         maintenance->config->auto_rejoin)) {
         log_error("the initial corruption check found damage in the store");
         maintenance->domain->hooks->corrupt(maintenance->domain->arg);
         return 0;
     }
     if (err < 0)
         return err_set(msg, err, "failed to hash the store: %s", err_text(err));
+    if (own.incomparable) {
+        log_warn("skipped the initial corruption check, because a compaction "
+                 "is running and no key is live");
+        return 0;
+    }
     log_info("starting initial corruption check",
              LOG_HEX("local-member-id", maintenance->domain->member_id));
     corrupt_put_request(&request, own.hash_rev);

@@ -56,7 +56,10 @@ static void hash_ready(struct node_work *work)
 {
     struct hashing *h = container_of(work, struct hashing, work);
 
-    if (h->err == 0) {
+    if (h->err == 0 && h->hash.incomparable) {
+        route_error(h->request, 503,
+                    "no comparable hash until the compaction has finished");
+    } else if (h->err == 0) {
         respond_hash(h);
     } else {
         log_warn("failed to get hashKV", LOG_I64("requested-revision", h->rev),

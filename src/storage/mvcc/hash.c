@@ -123,9 +123,9 @@ bool compaction_pinned(struct mvcc *mvcc, int64_t rev)
 struct scan {
     struct mvcc *mvcc;
     struct hasher hasher;
-    int64_t
-        live_at; /* a compacted record counts if it is live at this revision */
-    int err;     /* of a bad record */
+    /* A compacted record counts if it is live at this revision. */
+    int64_t live_at;
+    int err; /* of a bad record */
 };
 
 /* The newest live revision of its key up to the hash's. The index can tell for
@@ -226,6 +226,7 @@ static int hash_at(struct mvcc *mvcc, struct mvcc_reader *reader,
         return err;
     /* If no key is kept, etcd hashes every stored record. A running compaction has
      * deleted a different part on each member, so hash the records that it will leave. */
+    out->incomparable = compacting && !any;
     scan.live_at = any ? out->hash_rev : out->compact_rev;
     hasher_init(&scan.hasher, out->compact_rev, out->hash_rev,
                 any || compacting);

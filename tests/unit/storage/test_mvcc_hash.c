@@ -241,6 +241,7 @@ static void test_same_while_compacting_without_keys(void **state)
     assert_int_equal(mvcc_hash_kv(kv->mvcc, 0, &after), 0);
     assert_int_equal(meanwhile.compact_rev, after.compact_rev);
     assert_int_equal(meanwhile.hash, after.hash);
+    assert_false(after.incomparable);
 }
 
 static void test_limits(void **state)
