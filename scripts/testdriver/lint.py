@@ -108,7 +108,7 @@ def tsc(job: Job) -> str:
 def clang_tidy(job: Job) -> str:
     # Fuzz targets and interop programs have no compile command in this tree, so
     # every file gets the include paths of all tests.
-    paths: dict[str, None] = {}
+    paths: dict[str, None] = {f"-I{ROOT}/tests/sim": None}
     for entry in json.loads((C_BUILD / "compile_commands.json").read_text()):
         if entry["file"].startswith(f"{ROOT}/tests/unit/"):
             words = shlex.split(entry["command"].replace("-isystem ", "-isystem"))

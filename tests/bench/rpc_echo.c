@@ -79,8 +79,8 @@ static void *write_thread(void *arg)
 }
 
 static const struct rpc_method methods[] = {
-    {.name = "Range", .kind = RPC_UNARY, .open = reply, .depth = 64},
-    {.name = "Put", .kind = RPC_UNARY, .open = open_write, .depth = 64},
+    {.name = "Range", .kind = RPC_UNARY, .open = reply},
+    {.name = "Put", .kind = RPC_UNARY, .open = open_write},
 };
 static const struct rpc_service kv = {
     .name = "etcdserverpb.KV", .methods = methods, .n = 2};
