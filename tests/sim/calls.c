@@ -628,7 +628,6 @@ SIM_WRAP(int, rmdir, const char *path)
 
 struct listing {
     char *path;
-    size_t next;
     int fd;
     struct dirent entry;
 };
@@ -653,11 +652,15 @@ SIM_WRAP(DIR *, opendir, const char *path)
 SIM_WRAP(struct dirent *, readdir, DIR *dir)
 {
     struct listing *listing = (struct listing *)dir;
-    const char *name = disk_list(listing->path, listing->next);
+    const char *name;
+    size_t i = 0;
 
+    /* By name, because the caller may have removed the entries that it has seen. */
+    do
+        name = disk_list(listing->path, i++);
+    while (name != NULL && strcmp(name, listing->entry.d_name) <= 0);
     if (name == NULL)
         return NULL;
-    listing->next++;
     CHECK(strlen(name) < sizeof(listing->entry.d_name));
     strcpy(listing->entry.d_name, name);
     return &listing->entry;

@@ -349,7 +349,6 @@ static void read_now(struct call *call)
 {
     struct history_op *op = finish(call);
     Etcdserverpb__RangeRequest req = ETCDSERVERPB__RANGE_REQUEST__INIT;
-    struct arena arena = {0};
     struct buf out = {0};
 
     if (op != NULL) {
@@ -364,7 +363,6 @@ static void read_now(struct call *call)
             take_kvs(&ops[call->op], &out);
         }
     }
-    arena_close(&arena);
     buf_close(&out);
     free_call(call);
 }
@@ -425,7 +423,6 @@ static void granted(struct node_request *request)
         c->ttl_s = call->ttl_s;
         c->lease_used = false;
         c->keep_alives = (unsigned)sim_below(sim_chance(300) ? 40 : 8);
-        c->lease_at = lease_count - 1;
         for (size_t i = 0; i < lease_count; i++)
             if (leases[i].id == call->lease) {
                 leases[i].granted_ns = call->start_ns;

@@ -51,7 +51,7 @@ static int64_t revision_of(const struct member *m)
 }
 
 /* The survivor may have missed the last writes. */
-static void stop_all(struct disaster *d)
+static void isolate_survivor(struct disaster *d)
 {
     unsigned slot = d->survivor->slot;
 
@@ -62,6 +62,10 @@ static void stop_all(struct disaster *d)
         net_cut(i, slot, true);
     }
     pass(0, 3000);
+}
+
+static void stop_all(struct disaster *d)
+{
     if (d->remedy != REMEDY_RESTORE)
         d->kept = revision_of(d->survivor);
     for (unsigned i = 0; i < d->size; i++) {
@@ -196,6 +200,16 @@ static void verify(const struct disaster *d)
              lost);
 }
 
+/* A conflict in the backup location gives the cluster a new history id. */
+static bool all_have_history(const struct disaster *d)
+{
+    for (unsigned i = 0; i < d->size; i++)
+        if (member_at(i)->life->node->members.identity.history !=
+            d->old_history)
+            return false;
+    return true;
+}
+
 void disaster_run(void)
 {
     struct disaster d = {
@@ -211,6 +225,9 @@ void disaster_run(void)
     rules_end();
     ledger_start();
     pass(500, 1000);
+    isolate_survivor(&d);
+    if (!all_have_history(&d))
+        return;
     stop_all(&d);
     member_settings.auto_rejoin = true;
     if (d.remedy == REMEDY_RESTORE)

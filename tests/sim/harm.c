@@ -102,18 +102,24 @@ static void note_recoveries(void *arg)
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         published[i] |= has_published(member_at(i));
         if (member_at(i)->harmed && has_recovered(member_at(i)))
-            member_at(i)->harmed = false;
+            member_at(i)->harmed = member_at(i)->needs_operator = false;
     }
     sim_at(SIM_S / 5, NULL, note_recoveries, arg);
 }
 
-static void mark_harmed(struct member *m, const char *how)
+static void mark_damaged(struct member *m, const char *how)
 {
     sim_say("%u: %s", m->slot, how);
     m->harmed = m->was_harmed = true;
     m->repaired = false;
     if (m->life != NULL)
         m->life->harmed = true;
+}
+
+static void mark_harmed(struct member *m, const char *how)
+{
+    mark_damaged(m, how);
+    m->needs_operator = true;
 }
 
 /* The member starts again a little later. */
@@ -139,7 +145,7 @@ static void flip_store_now(struct member *m)
     /* By design, only an operator gives up an unreadable store for a cluster that has
      * never seen its member. */
     if (published[m->slot] && disk_flip_store(member_store_path(m), any_page))
-        mark_harmed(m, "a bit of the store flips");
+        mark_damaged(m, "a bit of the store flips");
 }
 
 static void cut_off(const struct member *m, const struct member *except)
@@ -250,14 +256,16 @@ static void unmount(struct member *m)
 static void put_copy_back(void *arg)
 {
     struct member *m = arg;
+    unsigned volumes = random_volumes();
 
     has_copy[m->slot] = false;
     if (!may_harm(m) || !is_in_order(m))
         return;
     take_down(m);
     mark_harmed(m, "an older copy is put back");
-    volume_put_back(m->slot, random_volumes(), "copy");
-    promises_may_forget(copied_directory[m->slot]);
+    volume_put_back(m->slot, volumes, "copy");
+    if (volumes & VOLUME_WAL)
+        promises_may_forget(copied_directory[m->slot]);
 }
 
 static void roll_back(struct member *m)
@@ -294,6 +302,8 @@ static void exchange_volumes(struct member *a, struct member *b)
     b->directory = before.directory;
     a->harmed = b->harmed;
     b->harmed = before.harmed;
+    a->needs_operator = b->needs_operator;
+    b->needs_operator = before.needs_operator;
     a->wal_start = b->wal_start = 0;
     a->was_harmed = b->was_harmed = true;
 }
@@ -330,6 +340,7 @@ static void stop_clone(void *arg)
     if (clone_host == NULL)
         return;
     take_down(clone_host);
+    promises_clone_ended();
     mark_harmed(clone_host, "the operator removes the clone");
     volume_empty(clone_host->slot, VOLUME_BOTH);
     clone_host = NULL;

@@ -136,8 +136,8 @@ int64_t ledger_verify(struct life *life, uint64_t old_history, int64_t kept)
 
         if (w->history == 0 || w->found)
             continue;
-        SIM_RULE(w->history != history &&
-                     (w->history != old_history || w->revision > kept),
+        SIM_RULE(w->history == old_history && history != old_history &&
+                     w->revision > kept,
                  "%u lacks the write that %u acknowledged at revision %" PRId64,
                  life->slot, w->life->slot, w->revision);
         if (lost < w->revision)

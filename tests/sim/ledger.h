@@ -10,9 +10,8 @@ void ledger_stop(void);
 /* Returns the number of acknowledged writes. */
 unsigned ledger_acknowledged(void);
 
-/* Fails the run if the member lacks a write that its own history acknowledged, or a write
- * up to revision `kept` of `old_history`. Returns the highest revision of the other
- * acknowledged writes that it lacks, or 0. */
+/* Fails the run if the member lacks an acknowledged write. If it has a new history, it may
+ * lack those of `old_history` after revision `kept`: returns the highest of these, or 0. */
 int64_t ledger_verify(struct life *life, uint64_t old_history, int64_t kept);
 
 #endif

@@ -46,6 +46,7 @@ struct child {
 struct totals {
     uint64_t runs;
     uint64_t faults;
+    uint64_t unavoidable;
     uint64_t steps;
     uint64_t answers;
     uint64_t elections;
@@ -96,8 +97,7 @@ static void start(const struct options *o, struct child *child, uint64_t seed)
 }
 
 /* True: it has shown no fault. */
-static bool finish(const struct options *o, struct child *child, int status,
-                   struct totals *totals)
+static bool finish(struct child *child, int status, struct totals *totals)
 {
     struct run_result r = {0};
     bool ok = WIFEXITED(status) && WEXITSTATUS(status) == SIM_OK &&
@@ -119,12 +119,12 @@ static bool finish(const struct options *o, struct child *child, int status,
                child->seed, plant_name() != NULL ? " --plant " : "",
                plant_name() != NULL ? plant_name() : "");
     }
+    totals->unavoidable += r.unavoidable;
     totals->steps += r.steps;
     totals->answers += r.answers;
     totals->elections += r.elections;
     totals->entries += r.entries;
     child->trace = r.trace;
-    (void)o;
     return ok;
 }
 
@@ -151,11 +151,18 @@ static int report(const struct options *o, const struct totals *totals,
     unsigned unreached = o->marks ? marks_report() : 0;
 
     unreached += known_report();
+    printf("unavoidable loss, without a verdict: %" PRIu64 " runs\n",
+           totals->unavoidable);
     printf("%" PRIu64 " runs, %" PRIu64 " failed; %.1f s; %" PRIu64
            " steps, %" PRIu64 " answers, %" PRIu64 " elections, %" PRIu64
            " entries\n",
            totals->runs, totals->faults, (double)took_ms / 1000, totals->steps,
            totals->answers, totals->elections, totals->entries);
+    if (o->marks && totals->unavoidable > totals->runs / 20) {
+        printf("error: more than 5 %% of the runs have no verdict; narrow the "
+               "causes in promises.c\n");
+        return 1;
+    }
     if (o->marks && unreached > 0) {
         printf(
             "error: %u of the marks and expected failures above have 0 runs; "
@@ -189,7 +196,7 @@ static int run_many(const struct options *o)
         struct child *child = find_child(children, o->jobs, pid);
         if (child == NULL)
             return 2;
-        bool ok = finish(o, child, status, &totals);
+        bool ok = finish(child, status, &totals);
         running--;
         if ((!ok && (o->until_found || totals.faults == 20)) ||
             (o->seconds > 0 && (now_ms() - began) / 1000 >= o->seconds))

@@ -25,7 +25,6 @@ static struct member members[SIM_SLOTS];
 static char names[SIM_SLOTS][8];
 static char urls[SIM_SLOTS][32];
 static const char *url_lists[SIM_SLOTS][2];
-static unsigned lives;
 
 struct member *member_at(unsigned slot)
 {
@@ -397,7 +396,6 @@ void member_start(struct member *m)
 
     CHECK(m->life == NULL);
     life->slot = m->slot;
-    life->number = ++lives;
     life->starts_alone =
         !m->restarts_itself &&
         (refound_has_emptied(m->slot) ||

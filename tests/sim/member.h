@@ -7,12 +7,14 @@
 
 struct member {
     unsigned slot;
-    struct life *life;    /* NULL: down */
-    uint64_t id;          /* 0: none in this slot */
-    bool started;         /* has booted once */
-    bool harmed;          /* its data may be unusable under its id (harm.h) */
-    bool was_harmed;      /* at any time of the run */
-    bool forces;          /* its settings have --force-new-cluster */
+    struct life *life; /* NULL: down */
+    uint64_t id;       /* 0: none in this slot */
+    bool started;      /* has booted once */
+    bool harmed;       /* its data may be unusable under its id (harm.h) */
+    bool
+        needs_operator; /* without --auto-rejoin: a repair cannot cure the harm */
+    bool was_harmed;    /* at any time of the run */
+    bool forces;        /* its settings have --force-new-cluster */
     uint64_t directory;   /* of its last life that opened */
     bool restarts_itself; /* its next life is a restart in place */
     bool removed;

@@ -61,11 +61,6 @@ void net_heal(void)
     memset(refusals, 0, sizeof(refusals));
 }
 
-bool net_is_cut(unsigned from, unsigned to)
-{
-    return cuts[from][to];
-}
-
 void net_refuse(unsigned from, unsigned to)
 {
     refusals[from][to] = true;
@@ -598,7 +593,6 @@ struct peers *peers_open(const struct peers_config *config)
 
     peers->config = *config;
     peers->life = sim.life;
-    peers->life->peers = peers;
     up[peers->life->slot] = peers;
     sim_at(10 * SIM_MS, peers->life, look, peers);
     return peers;

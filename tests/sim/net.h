@@ -18,7 +18,6 @@ extern struct net_faults net_faults;
 /* Nothing goes from one slot to the other, in this direction. */
 void net_cut(unsigned from, unsigned to, bool cut);
 void net_heal(void);
-bool net_is_cut(unsigned from, unsigned to);
 
 /* All connections between the two members have ended, because one of them has
  * or because of something between: who still runs looks whether the other one's

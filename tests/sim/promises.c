@@ -20,14 +20,15 @@ struct directory {
     uint64_t
         committed_before; /* the cluster's commit index when it was created */
     struct promise promise;
-    bool may_forget;
-    bool cloned;
+    bool may_forget; /* at its next startup */
+    bool has_forgotten;
     uint64_t forgotten_term;  /* it may have voted in terms up to this one */
     uint64_t forgotten_index; /* 0 once it has acknowledged this index again */
 };
 
 static struct directory directories[DIRECTORIES_MAX];
 static size_t directory_count;
+static struct directory *cloned; /* while the clone exists */
 
 static struct directory *find_directory(uint64_t id)
 {
@@ -51,25 +52,38 @@ static struct directory *directory_of(const struct life *life)
     return find_directory(promises_directory(life));
 }
 
+static uint64_t larger(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 void promises_may_forget(uint64_t directory)
 {
-    find_directory(directory)->may_forget = true;
+    struct directory *d = find_directory(directory);
+
+    d->may_forget = d->has_forgotten = true;
 }
 
 void promises_cloned(uint64_t directory)
 {
     promises_may_forget(directory);
-    find_directory(directory)->cloned = true;
+    cloned = find_directory(directory);
+}
+
+/* The original may lack whatever the clone has promised. */
+void promises_clone_ended(void)
+{
+    cloned->forgotten_term =
+        larger(cloned->forgotten_term, cloned->promise.term);
+    cloned->forgotten_index =
+        larger(cloned->forgotten_index, cloned->promise.log_index);
+    cloned->promise = (struct promise){0};
+    cloned = NULL;
 }
 
 bool promises_were_forgotten(const struct life *life)
 {
-    return directory_of(life)->may_forget;
-}
-
-static uint64_t larger(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
+    return directory_of(life)->has_forgotten;
 }
 
 void promises_logged(const struct life *life, uint64_t term, uint64_t index)
@@ -91,7 +105,7 @@ static void promise_vote(const struct life *life, uint64_t term, uint64_t vote)
 
     if (term <= d->forgotten_term)
         sim_unavoidable("a member may vote twice in a term that it forgot");
-    if (d->cloned && term <= p->vote_term && p->vote != vote)
+    if (d == cloned && term <= p->vote_term && p->vote != vote)
         sim_unavoidable("a member and its clone vote in the same term");
     SIM_RULE(p->vote_term != term || p->vote == vote,
              "%u votes twice in term %" PRIu64, life->slot, term);
@@ -136,8 +150,9 @@ void promises_booted(const struct life *life)
     struct raft_status st;
 
     raft_status(life->node->engine.raft, &st);
-    if (d->may_forget)
+    if (d->may_forget || d == cloned)
         forget(d, &st, last_index);
+    d->may_forget = false;
     SIM_RULE(st.term >= p->term,
              "%u has been in term %" PRIu64 ", now knows of %" PRIu64,
              life->slot, p->term, st.term);
@@ -163,6 +178,7 @@ void promises_step(const struct life *life)
 void promises_excuse_lost_entry(uint64_t index)
 {
     for (size_t i = 0; i < directory_count; i++)
-        if (directories[i].forgotten_index >= index || directories[i].cloned)
+        if (directories[i].forgotten_index >= index ||
+            &directories[i] == cloned)
             sim_unavoidable("a forgotten entry was needed for a majority");
 }

@@ -11,10 +11,12 @@
 
 struct raft_message;
 
-/* The directory suffers a loss that its member cannot be expected to notice. */
+/* The directory suffers a loss that its member cannot be expected to notice. The
+ * next startup on it may know less than was promised. */
 void promises_may_forget(uint64_t directory);
 /* Two processes run on copies of it. Neither knows what the other promises. */
 void promises_cloned(uint64_t directory);
+void promises_clone_ended(void);
 /* Returns the id of the directory that an open life runs on. */
 uint64_t promises_directory(const struct life *life);
 bool promises_were_forgotten(const struct life *life);

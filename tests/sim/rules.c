@@ -350,11 +350,6 @@ static struct {
     uint64_t led_commit;
 } seen[SIM_SLOTS];
 
-void rules_init(void)
-{
-    memset(seen, 0, sizeof(seen));
-}
-
 uint64_t rules_elections(void)
 {
     return elections;

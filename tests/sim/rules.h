@@ -13,7 +13,6 @@
 
 struct raft_message;
 
-void rules_init(void);
 /* A second history begins, so logs and terms are no longer compared across members. */
 void rules_end(void);
 

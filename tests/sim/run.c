@@ -210,10 +210,11 @@ static bool takes_part(const struct member *m)
     return m->life != NULL && m->life->up && !m->removed;
 }
 
-/* Without --auto-rejoin, a harmed member may need an operator. */
+/* Without --auto-rejoin, only a damaged store is cured without an operator. */
 static bool must_converge(const struct member *m, const struct life *leader)
 {
-    if (m->removed || m->id == 0 || (m->harmed && !member_settings.auto_rejoin))
+    if (m->removed || m->id == 0 ||
+        (m->needs_operator && !member_settings.auto_rejoin))
         return false;
     /* The outcome of its addition or removal may be unknown. */
     return member_settings.auto_rejoin ||
@@ -331,7 +332,6 @@ static void judge(void)
 
 static void run_steps(void)
 {
-    rules_init();
     choose_settings();
     sim_say("%u members", member_settings.first_members);
     make_roots();
@@ -361,6 +361,7 @@ struct run_result run(uint64_t seed, bool verbose)
     if (setjmp(sim.end) == 0)
         run_steps();
     return (struct run_result){
+        .unavoidable = sim.over,
         .trace = sim.trace,
         .steps = sim.steps,
         .answers = client_answers(),

@@ -51,7 +51,6 @@ struct node;
  * behind by a crash is never freed, as nobody runs who could. */
 struct life {
     unsigned slot;
-    unsigned number;
     bool dead;
     bool up; /* node_open has returned */
     bool stopping;
@@ -63,7 +62,6 @@ struct life {
     bool told_removed;
     uint64_t paused_until;
     struct node *node;
-    struct peers *peers;
     struct task *main_task;
     uv_loop_t loop; /* the main loop */
 };

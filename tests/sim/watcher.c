@@ -49,7 +49,7 @@ struct reading {
 static void flush_reading(struct reading *r)
 {
     if (r->events.len > 0) {
-        SIM_RULE(r->rev == *r->seen + 1 || *r->seen < 0,
+        SIM_RULE(r->rev == *r->seen + 1,
                  "%u shows revision %" PRId64 " behind %" PRId64, r->life->slot,
                  r->rev, *r->seen);
         report_changes(r->life, r->rev, &r->events);

@@ -6,6 +6,7 @@
 #include "member.h"
 #include "node/internal.h"
 #include "part.h"
+#include "rules.h"
 #include "run.h"
 
 #define CREDENTIALS_FILE OUTSIDE_DIR "/credentials"
@@ -58,7 +59,9 @@ static void choose_backup(void)
 static void configure_backup(struct life *life, struct node_config *config)
 {
     (void)life;
-    config->backup = backup_config;
+    /* A clone in the location would change the history ids that disaster.c compares. */
+    if (!rules_have_ended())
+        config->backup = backup_config;
 }
 
 struct objstore *location_open(void)
