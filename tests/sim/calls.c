@@ -393,7 +393,7 @@ SIM_WRAP(int, fdatasync, int fd)
         return fail(EIO);
     }
     disk_sync(file);
-    file->acknowledged |= rules_has_caught_up(sim.life);
+    file->acknowledged |= file->end > 0 && rules_has_caught_up(sim.life);
     disk_unref(file);
     return 0;
 }

@@ -245,6 +245,7 @@ void disk_set_size(struct file *file, uint64_t size)
             memset(dirty_page(file, i) + in, 0, DISK_PAGE - in);
     }
     file->size = size;
+    file->acknowledged &= size > 0;
     mirror_size(file);
 }
 
@@ -578,6 +579,7 @@ static void copy_file(const struct file *from, const char *path)
 {
     struct file *to = new_file(path, from->is_dir);
 
+    to->forgetful = from->forgetful;
     if (from->is_dir)
         return;
     disk_set_size(to, from->size);

@@ -31,6 +31,8 @@ struct file {
     int mirror; /* a real file with the same contents, for mmap; 0: none */
     bool damaged;
     bool
+        forgetful; /* a WAL directory that has lost something without a trace */
+    bool
         acknowledged; /* a WAL segment, synced by a member that had caught up */
     /* The end of the bytes that are not zero: now, at the last sync that moved it, and
      * at the one before. */

@@ -19,7 +19,6 @@ static bool over;
 static unsigned unmounted[SIM_SLOTS];
 static bool published[SIM_SLOTS]; /* the cluster has seen it run */
 static bool has_copy[SIM_SLOTS];
-static uint64_t copied_directory[SIM_SLOTS];
 static struct member *swapped[2];
 static struct member *clone_host;
 
@@ -218,7 +217,7 @@ static void cut_wal(struct member *m)
     if (!disk_cut_wal(volume_wal_dir(m->slot)))
         return;
     mark_harmed(m, "the WAL loses its tail");
-    promises_may_forget(m->directory);
+    promises_may_forget(m->slot);
 }
 
 /* ---- mistakes ----------------------------------------------------------- */
@@ -265,7 +264,7 @@ static void put_copy_back(void *arg)
     mark_harmed(m, "an older copy is put back");
     volume_put_back(m->slot, volumes, "copy");
     if (volumes & VOLUME_WAL)
-        promises_may_forget(copied_directory[m->slot]);
+        promises_may_forget(m->slot);
 }
 
 static void roll_back(struct member *m)
@@ -273,7 +272,6 @@ static void roll_back(struct member *m)
     if (has_copy[m->slot] || member_life(m->slot) == NULL || !is_in_order(m))
         return;
     has_copy[m->slot] = true;
-    copied_directory[m->slot] = m->directory;
     volume_copy(m->slot, m->slot, "copy");
     sim_at(sim_between(SIM_S / 2, 9 * SIM_S), NULL, put_copy_back, m);
 }

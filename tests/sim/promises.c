@@ -2,8 +2,10 @@
 #include "promises.h"
 
 #include "chorad/base/check.h"
+#include "disk.h"
 #include "node/internal.h"
 #include "rules.h"
+#include "volume.h"
 
 #define DIRECTORIES_MAX 256
 
@@ -20,7 +22,6 @@ struct directory {
     uint64_t
         committed_before; /* the cluster's commit index when it was created */
     struct promise promise;
-    bool may_forget; /* at its next startup */
     bool has_forgotten;
     uint64_t forgotten_term;  /* it may have voted in terms up to this one */
     uint64_t forgotten_index; /* 0 once it has acknowledged this index again */
@@ -57,17 +58,19 @@ static uint64_t larger(uint64_t a, uint64_t b)
     return a > b ? a : b;
 }
 
-void promises_may_forget(uint64_t directory)
+/* The mark is on the volume, because that may be unmounted before the next startup. */
+void promises_may_forget(unsigned slot)
 {
-    struct directory *d = find_directory(directory);
+    struct file *wal_dir = disk_find(volume_wal_dir(slot));
 
-    d->may_forget = d->has_forgotten = true;
+    if (wal_dir != NULL)
+        wal_dir->forgetful = true;
 }
 
 void promises_cloned(uint64_t directory)
 {
-    promises_may_forget(directory);
     cloned = find_directory(directory);
+    cloned->has_forgotten = true;
 }
 
 /* The original may lack whatever the clone has promised. */
@@ -140,19 +143,21 @@ static void forget(struct directory *d, const struct raft_status *st,
     if (st->term < p->log_term || last_index < p->log_index)
         d->forgotten_index = larger(d->forgotten_index, p->log_index);
     *p = (struct promise){0};
+    d->has_forgotten = true;
 }
 
 void promises_booted(const struct life *life)
 {
     struct directory *d = directory_of(life);
+    struct file *wal_dir = disk_find(volume_wal_dir(life->slot));
     const struct promise *p = &d->promise;
     uint64_t last_index = raft_last_index(life->node->engine.raft);
     struct raft_status st;
 
     raft_status(life->node->engine.raft, &st);
-    if (d->may_forget || d == cloned)
+    if (wal_dir->forgetful || d == cloned)
         forget(d, &st, last_index);
-    d->may_forget = false;
+    wal_dir->forgetful = false;
     SIM_RULE(st.term >= p->term,
              "%u has been in term %" PRIu64 ", now knows of %" PRIu64,
              life->slot, p->term, st.term);

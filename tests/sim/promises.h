@@ -11,9 +11,9 @@
 
 struct raft_message;
 
-/* The directory suffers a loss that its member cannot be expected to notice. The
+/* The WAL in this slot suffers a loss that its member cannot be expected to notice. The
  * next startup on it may know less than was promised. */
-void promises_may_forget(uint64_t directory);
+void promises_may_forget(unsigned slot);
 /* Two processes run on copies of it. Neither knows what the other promises. */
 void promises_cloned(uint64_t directory);
 void promises_clone_ended(void);
