@@ -144,7 +144,7 @@ int backup_encode(const struct backup_envelope *envelope, struct buf *out,
                   struct errmsg *msg);
 
 /* Checks the object, and that it is the one that `expected` names. `out` borrows from
- * `data`. ERR_CORRUPT, also for another version: a newer format has another name. The
+ * `data`. ERR_CORRUPT, or ERR_UNSUPPORTED for a newer format with a valid checksum. The
  * caller adds the name to the message. */
 int backup_decode(struct bytes data, const struct backup_object *expected,
                   struct backup_envelope *out, struct errmsg *msg);

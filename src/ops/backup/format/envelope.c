@@ -198,6 +198,7 @@ int backup_encode(const struct backup_envelope *envelope, struct buf *out,
 static int check_frame(struct bytes data, struct errmsg *msg)
 {
     uint8_t sum[BACKUP_SHA256_SIZE];
+    uint64_t version;
 
     if (data.len < AT_KIND || memcmp(data.data, MAGIC, AT_VERSION) != 0)
         return err_set(msg, ERR_CORRUPT,
@@ -209,6 +210,13 @@ static int check_frame(struct bytes data, struct errmsg *msg)
         return err_set(
             msg, ERR_CORRUPT,
             "its SHA-256 does not match: it is truncated or altered");
+    /* After the checksum, so that a flipped bit is not taken for a newer format. */
+    version = be_get_u64(data.data + AT_VERSION);
+    if (version > BACKUP_VERSION)
+        return err_set(msg, ERR_UNSUPPORTED,
+                       "it has format %" PRIu64
+                       ", and this chorad reads format %d: use a newer chorad",
+                       version, BACKUP_VERSION);
     return 0;
 }
 
