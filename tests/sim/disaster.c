@@ -62,6 +62,12 @@ static void isolate_survivor(struct disaster *d)
         net_cut(i, slot, true);
     }
     pass(0, 3000);
+    /* The last entries are then only in the page cache. */
+    if (sim_chance(500)) {
+        for (unsigned i = 0; i < d->size; i++)
+            disk_faults(i)->stall_until = sim.now_ns + 500 * SIM_MS;
+        pass(400, 400);
+    }
 }
 
 static void stop_all(struct disaster *d)
