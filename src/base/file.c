@@ -208,6 +208,21 @@ int file_sync_dir(const char *path, struct errmsg *msg)
     return err;
 }
 
+int file_sync_if_possible(const char *path, struct errmsg *msg)
+{
+    int fd = open_retrying(path, O_RDONLY, 0);
+    int err = 0;
+
+    if (fd < 0)
+        return errno == ENOENT || errno == ENOTDIR || errno == EACCES
+                   ? 0
+                   : err_errno(msg, errno, "open %s", path);
+    if (fsync(fd) != 0 && errno != EROFS && errno != EINVAL)
+        err = err_errno(msg, errno, "fsync %s", path);
+    (void)close(fd);
+    return err;
+}
+
 /* 0700: keys and passwords' hashes lie below. */
 static int make_dir(const char *path, struct errmsg *msg)
 {
@@ -292,6 +307,14 @@ bool file_exists(const char *path)
     struct stat st;
 
     return lstat(path, &st) == 0;
+}
+
+int file_check_exists(const char *path, bool *exists, struct errmsg *msg)
+{
+    *exists = file_exists(path);
+    return *exists || errno == ENOENT || errno == ENOTDIR
+               ? 0
+               : err_errno(msg, errno, "%s", path);
 }
 
 uint64_t file_free_bytes(int fd)

@@ -41,6 +41,9 @@ int file_make_dirs(const char *path, struct errmsg *msg);
 /* Syncs the directory, which makes creations, renames and removals in it
  * durable. */
 int file_sync_dir(const char *path, struct errmsg *msg);
+/* Syncs a file or a directory that another process may have left unsynced. It is no error
+ * if the path is missing or unreadable, or if its file system cannot sync it. */
+int file_sync_if_possible(const char *path, struct errmsg *msg);
 
 /* Renames `from`, then syncs the directory that contains `to`. Both names must be in
  * that directory. */
@@ -81,5 +84,7 @@ void file_check_key_mode(const char *path);
 
 /* True if lstat succeeds on `path`. */
 bool file_exists(const char *path);
+/* The same, for decisions that must not take an I/O error for a missing file. */
+int file_check_exists(const char *path, bool *exists, struct errmsg *msg);
 
 #endif

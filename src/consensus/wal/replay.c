@@ -34,6 +34,10 @@ static int open_segment(const struct wal_replay *replay,
             return err;
         }
     }
+    /* After a failed sync, Linux keeps the unwritten pages in its cache and calls them
+     * clean. Entries that are only there must not be acknowledged. */
+    if (segment == &replay->segments[replay->count - 1])
+        (void)posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED);
     segment->fd = fd;
     return 0;
 }
@@ -327,20 +331,6 @@ int wal_read_whole(const char *dir, struct wal_contents *contents,
     return err;
 }
 
-/* A file system that cannot be written to has nothing to sync. */
-static int sync_path(const char *path, struct errmsg *msg)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    int err = 0;
-
-    if (fd < 0)
-        return err_errno(msg, errno, "open %s", path);
-    if (fsync(fd) != 0 && errno != EROFS && errno != EINVAL)
-        err = err_errno(msg, errno, "fsync %s", path);
-    (void)close(fd);
-    return err;
-}
-
 int wal_sync_stopped(const char *dir, struct errmsg *msg)
 {
     struct wal_name *names;
@@ -352,11 +342,11 @@ int wal_sync_stopped(const char *dir, struct errmsg *msg)
     for (size_t i = 0; i < count && err == 0; i++) {
         char *path = wal_segment_path(dir, names[i]);
 
-        err = sync_path(path, msg);
+        err = file_sync_if_possible(path, msg);
         free(path);
     }
     free(names);
-    return err == 0 ? sync_path(dir, msg) : err;
+    return err == 0 ? file_sync_if_possible(dir, msg) : err;
 }
 
 /* Newest first: what is left of a removal that was cut off is a shorter log,

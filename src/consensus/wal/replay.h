@@ -55,6 +55,10 @@ void wal_replay_close(struct wal_replay *replay);
 /* "<dir>/<name>", malloc'ed. */
 char *wal_segment_path(const char *dir, struct wal_name name);
 
+/* ERR_CORRUPT if the record's data does not fit its type, which no checksum covers. */
+int wal_check_record_type(const struct wal_reader *r,
+                          const struct wal_record *record, struct errmsg *msg);
+
 /* Replays records from sources that need not be files. The caller passes each segment
  * in order to wal_replay_run_segment. Replay starts at contents->snapshot, and fills
  * `contents` and the end state in `replay`. */

@@ -40,18 +40,60 @@ static void truncate_entries(struct wal_contents *c, size_t count)
     }
 }
 
+/* The record's type is not under the checksum, so a hard state must not pass for an
+ * entry. Its vote, a member's id, is in the field of the entry's term. */
+static int decode_entry_record(const struct wal_reader *r, struct bytes data,
+                               struct raft_entry *entry, struct errmsg *msg)
+{
+    if (raftpb_entry_get(entry, data, NULL) < 0 || entry->term == 0 ||
+        entry->term > TERM_MAX ||
+        (entry->type == RAFT_ENTRY_CONF_CHANGE && entry->len == 0))
+        return wal_reader_damaged(r, msg, "malformed entry record");
+    return 0;
+}
+
+/* An entry has more fields, or none for the term of a hard state. */
+static int decode_state_record(const struct wal_reader *r, struct bytes data,
+                               struct raft_hard_state *hs, struct errmsg *msg)
+{
+    uint8_t canonical[RAFTPB_HARD_STATE_MAX];
+
+    if (raftpb_hard_state_get(hs, data) < 0 || hs->term == 0 ||
+        data.len > (size_t)(raftpb_hard_state_put(canonical, hs) - canonical))
+        return wal_reader_damaged(r, msg, "malformed hard state record");
+    return 0;
+}
+
+int wal_check_record_type(const struct wal_reader *r,
+                          const struct wal_record *record, struct errmsg *msg)
+{
+    struct raft_hard_state hs;
+    struct raft_entry entry;
+
+    switch (record->type) {
+    case WAL_ENTRY:
+        return decode_entry_record(r, record->data, &entry, msg);
+    case WAL_STATE:
+        return decode_state_record(r, record->data, &hs, msg);
+    case WAL_METADATA:
+    case WAL_SNAPSHOT:
+    case WAL_CRC:
+        return 0;
+    default:
+        return wal_reader_damaged(r, msg, "record of unknown type %" PRIu64,
+                                  record->type);
+    }
+}
+
 static int take_entry(struct wal_replay_run *run, struct bytes data,
                       struct errmsg *msg)
 {
     struct wal_contents *c = run->contents;
     struct raft_entry entry;
+    int err = decode_entry_record(&run->reader, data, &entry, msg);
 
-    /* The record's type isn't under the checksum: a hard state must not pass
-     * for an entry. Its vote, a member's id, stands where the term does. */
-    if (raftpb_entry_get(&entry, data, NULL) < 0 || entry.term == 0 ||
-        entry.term > TERM_MAX ||
-        (entry.type == RAFT_ENTRY_CONF_CHANGE && entry.len == 0))
-        return wal_reader_damaged(&run->reader, msg, "malformed entry record");
+    if (err < 0)
+        return err;
     uint64_t base = c->snapshot.index;
     uint64_t next = base + c->entry_count + 1;
     /* Only what isn't committed is ever written again. */
@@ -84,17 +126,12 @@ static int take_entry(struct wal_replay_run *run, struct bytes data,
 static int take_state(struct wal_replay_run *run, struct bytes data,
                       struct errmsg *msg)
 {
-    uint8_t canonical[RAFTPB_HARD_STATE_MAX];
     struct raft_hard_state hs;
+    int err = decode_state_record(&run->reader, data, &hs, msg);
 
-    /* As above. An entry has more fields, or none where the term of a hard
-     * state stands. */
-    if (raftpb_hard_state_get(&hs, data) < 0 || hs.term == 0 ||
-        data.len > (size_t)(raftpb_hard_state_put(canonical, &hs) - canonical))
-        return wal_reader_damaged(&run->reader, msg,
-                                  "malformed hard state record");
-    run->contents->hard_state = hs;
-    return 0;
+    if (err == 0)
+        run->contents->hard_state = hs;
+    return err;
 }
 
 static int take_metadata(struct wal_replay_run *run, struct bytes data,
@@ -174,11 +211,8 @@ static int replay_record(struct wal_replay_run *run,
         return take_metadata(run, record->data, msg);
     case WAL_SNAPSHOT:
         return take_snapshot(run, record->data, msg);
-    case WAL_CRC:
-        return 0;
     default:
-        return wal_reader_damaged(
-            &run->reader, msg, "record of unknown type %" PRIu64, record->type);
+        return wal_check_record_type(&run->reader, record, msg);
     }
 }
 

@@ -36,16 +36,23 @@ static int scrub_records(struct wal_source *source, uint64_t synced,
 {
     struct wal_reader reader;
     struct wal_record record;
+    size_t metadata_n = 0;
     int err = 0;
 
     if (source->size > synced)
         source->size = synced;
     /* Not `last`: nothing that was synced can be torn. */
     wal_reader_init(&reader, source, false);
-    while (err == 0 && !reader.ended)
-        err = wal_reader_next(&reader, &record, msg);
+    while (err == 0 && (err = wal_reader_next(&reader, &record, msg)) == 0 &&
+           !reader.ended) {
+        metadata_n += record.type == WAL_METADATA;
+        err = wal_check_record_type(&reader, &record, msg);
+    }
     if (err == 0 && reader.offset < synced)
         err = wal_reader_lost(&reader, synced, msg);
+    if (err == 0 && metadata_n != 1)
+        err = wal_reader_damaged(
+            &reader, msg, "segment has %zu metadata records", metadata_n);
     wal_reader_close(&reader);
     return err;
 }

@@ -79,6 +79,35 @@ static void zeroed_or_truncated_segment(void **state)
     }
 }
 
+/* The type follows the frame and a protobuf tag. */
+static void flipped_record_type(void **state)
+{
+    struct wal_fixture *f = *state;
+    const char *path = wal_fixture_path(f, 0);
+    struct bytes whole = wal_fixture_read(path);
+    int fd = open(path, O_WRONLY);
+    size_t refused = 0;
+
+    for (size_t at = 0; at < wal_fixture_end(whole);
+         at = wal_fixture_next(whole, at))
+        for (unsigned bit = 0; bit < 8; bit++) {
+            uint8_t type = (uint8_t)(whole.data[at + 9] ^ 1U << bit);
+            struct wal_contents log;
+
+            assert_int_equal(pwrite(fd, &type, 1, (off_t)at + 9), 1);
+            if (wal_read(f->dir, NULL, &log, &f->msg) == 0) {
+                wal_contents_close(&log);
+            } else {
+                refused++;
+                assert_int_equal(scrub_from(f, 0), ERR_CORRUPT);
+            }
+            assert_int_equal(pwrite(fd, whole.data, whole.len, 0), whole.len);
+        }
+    assert_true(refused > 100);
+    assert_int_equal(close(fd), 0);
+    free((void *)(uintptr_t)whole.data);
+}
+
 static void missing_segment(void **state)
 {
     struct wal_fixture *f = *state;
@@ -166,6 +195,7 @@ int main(void)
 #define TEST(name) cmocka_unit_test_setup_teardown(name, setup, teardown)
     const struct CMUnitTest tests[] = {
         TEST(zeroed_or_truncated_segment),
+        TEST(flipped_record_type),
         TEST(missing_segment),
         TEST(unsynced_bytes_are_not_checked),
         TEST(segment_purged_while_it_is_read),
