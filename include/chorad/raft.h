@@ -365,6 +365,9 @@ struct raft_config {
     /* Sends each proposal at once, and responds to appends that only advance the
      * commit index. For comparing with etcd, which does it. */
     bool eager_messages;
+    /* Takes a heartbeat's commit index even if the log ends in an earlier term. Unsafe
+     * for a directory that was rolled back. For comparison with etcd, which does this. */
+    bool unchecked_commits;
     enum raft_read_option read_option;
     uint64_t seed;
     /* Lines below log_level are not formatted. `log` may be NULL. */

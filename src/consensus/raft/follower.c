@@ -21,6 +21,7 @@ void core_handle_append(struct raft *r, const struct raft_message *m)
     struct entry_id prev = {m->log_term, m->index};
     uint64_t committed = r->log.committed;
     if (rlog_try_append(&r->log, prev, m->entries, m->entry_count, m->commit)) {
+        r->rejected_in_term = 0;
         /* A response to a new commit index would repeat an earlier one. If that
          * was lost, the leader probes after each heartbeat, and a probe that
          * commits nothing gets a response. */
@@ -29,6 +30,8 @@ void core_handle_append(struct raft *r, const struct raft_message *m)
             send_append_response(r, m->from, m->index + m->entry_count);
         return;
     }
+    r->rejected = prev;
+    r->rejected_in_term = r->term;
     DEBUG(r,
           "%" PRIx64 " [logterm: %" PRIu64 ", index: %" PRIu64
           "] rejected MsgApp [logterm: %" PRIu64 ", index: %" PRIu64
@@ -51,9 +54,11 @@ void core_handle_append(struct raft *r, const struct raft_message *m)
 
 void core_handle_heartbeat(struct raft *r, const struct raft_message *m)
 {
-    /* The leader names no more than this member has acknowledged, so it is in
-     * the log. */
-    rlog_commit_to(&r->log, m->commit);
+    /* The leader names no more than this member has acknowledged. But a directory that
+     * was rolled back can hold replaced entries there. Only a log that ends in the
+     * leader's term is known to match; otherwise the next append brings the commit. */
+    if (rlog_last_id(&r->log).term == r->term || r->config.unchecked_commits)
+        rlog_commit_to(&r->log, m->commit);
     core_send(r, (struct raft_message){.type = RAFT_MSG_HEARTBEAT_RESP,
                                        .to = m->from,
                                        .context = m->context != NULL

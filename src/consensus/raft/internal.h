@@ -26,6 +26,10 @@ struct raft {
     uint64_t pending_conf_index;
     /* Leader only: payload bytes that were proposed and are not yet applied. */
     uint64_t uncommitted_size;
+    /* If the last append was rejected: the leader's entry that it had to follow, and that
+     * leader's term. Otherwise the term is 0. */
+    struct entry_id rejected;
+    uint64_t rejected_in_term;
 
     struct rlog log;
     struct tracker trk;

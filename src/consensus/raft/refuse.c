@@ -192,6 +192,18 @@ static const char *wrong_restore(const struct raft *r,
     return conf_can_be(r, s) ? NULL : "no-configuration";
 }
 
+/* A leader commits no further than this member has acknowledged in the leader's term.
+ * Those entries and that term are on its disk, unless it has lost them. */
+static bool commits_missing_entry(const struct raft *r,
+                                  const struct raft_message *m)
+{
+    if (m->commit > (m->term > r->term ? 0 : rlog_last(&r->log)))
+        return true;
+    return m->term == r->rejected_in_term && m->commit >= r->rejected.index &&
+           r->rejected.index > r->log.committed &&
+           !rlog_matches(&r->log, r->rejected);
+}
+
 static const char *wrong_in_term(const struct raft *r,
                                  const struct raft_message *m)
 {
@@ -203,11 +215,7 @@ static const char *wrong_in_term(const struct raft *r,
     case RAFT_MSG_SNAP:
         return wrong_restore(r, m->snapshot);
     case RAFT_MSG_HEARTBEAT:
-        /* A leader commits no further than this member has acknowledged in the
-         * leader's term. Those entries and that term are on its disk. */
-        return m->commit > (m->term > r->term ? 0 : rlog_last(&r->log))
-                   ? RAFT_COMMIT_BEYOND_LOG
-                   : NULL;
+        return commits_missing_entry(r, m) ? RAFT_COMMIT_BEYOND_LOG : NULL;
     case RAFT_MSG_APP_RESP:
         /* A leader's log only grows, and who answers has had it from there. */
         return r->role == RAFT_LEADER && m->term == r->term &&

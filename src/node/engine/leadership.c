@@ -98,23 +98,40 @@ size_t engine_connected_since(const struct engine *engine, uint64_t since_ns,
                : voters + count_since(engine, &engine->conf.learners, since_ns);
 }
 
-/* Returns the other voter that has been connected longest, or RAFT_NONE. */
-static uint64_t longest_connected(const struct engine *engine)
+/* Returns a negative, zero or positive number if `a` is a worse, equal or better
+ * transferee. A transfer to a member that lags or hangs times out, and blocks proposals. */
+static int compare_transferees(const struct raft_progress_status *a,
+                               const struct raft_progress_status *b)
 {
-    uint64_t longest = RAFT_NONE;
-    uint64_t oldest_ns = UINT64_MAX;
+    if (a->match != b->match)
+        return a->match > b->match ? 1 : -1;
+    return a->recent_active - b->recent_active;
+}
 
-    for (size_t i = 0; i < engine->conf.voters.count; i++) {
-        uint64_t id = engine->conf.voters.ids[i];
-        uint64_t since_ns = id == engine->config.member_id
-                                ? 0
-                                : engine->hooks->active_since(engine->arg, id);
-        if (since_ns != 0 && since_ns < oldest_ns) {
-            oldest_ns = since_ns;
-            longest = id;
+/* Returns the best connected voter, or RAFT_NONE. Of equal ones, as in etcd, it is the one
+ * that has been connected longest. */
+static uint64_t choose_transferee(const struct engine *engine)
+{
+    struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
+    size_t n = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
+    const struct raft_progress_status *best = NULL;
+    uint64_t best_since_ns = 0;
+
+    for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++) {
+        const struct raft_progress_status *p = &progress[i];
+        uint64_t since_ns =
+            p->is_learner || p->id == engine->config.member_id
+                ? 0
+                : engine->hooks->active_since(engine->arg, p->id);
+        int order = best != NULL ? compare_transferees(p, best) : 1;
+
+        if (since_ns != 0 &&
+            (order > 0 || (order == 0 && since_ns < best_since_ns))) {
+            best = p;
+            best_since_ns = since_ns;
         }
     }
-    return longest;
+    return best != NULL ? best->id : RAFT_NONE;
 }
 
 static void finish_transfer(struct node_transfer *transfer, int err)
@@ -155,8 +172,10 @@ void engine_move_leader(struct engine *engine, struct node_transfer *transfer)
 
 void engine_hand_over(struct engine *engine, struct node_transfer *transfer)
 {
-    transfer->to = longest_connected(engine);
-    if (engine_ends(engine) || engine->role != RAFT_LEADER)
+    bool leads = !engine_ends(engine) && engine->role == RAFT_LEADER;
+
+    transfer->to = leads ? choose_transferee(engine) : RAFT_NONE;
+    if (!leads)
         finish_transfer(transfer, ERR_NOT_LEADER);
     else if (transfer->to == RAFT_NONE)
         finish_transfer(transfer, ERR_UNHEALTHY);

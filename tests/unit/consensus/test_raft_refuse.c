@@ -402,12 +402,39 @@ static void a_rejected_probe_of_acknowledged_entries_waits(void **state)
     rig_close(&rig);
 }
 
+/* The leader of term 4 has replaced entry 11, and has seen this member acknowledge that. */
+static void a_rolled_back_member_commits_no_replaced_entry(void **state)
+{
+    struct raft_message heartbeat = M(HEARTBEAT, .term = 4, .from = 2, .to = 1);
+    struct raft_message append =
+        M(APP, .term = 4, .from = 2, .to = 1, .index = 11, .log_term = 4);
+    struct rig rig;
+
+    (void)state;
+    rig_open(&rig, RIG_FOLLOWER);
+    assert_null(rig_hear(&rig, &heartbeat));
+    heartbeat.commit = 11;
+    assert_null(rig_hear(&rig, &heartbeat));
+    assert_int_equal(rig.commit, 8);
+
+    assert_null(rig_hear(&rig, &append));
+    assert_non_null(rig_hear(&rig, &heartbeat));
+    assert_string_equal(rig_hear(&rig, &heartbeat), RAFT_COMMIT_BEYOND_LOG);
+
+    /* An accepted append shows that the rejected one was invalid. */
+    append.log_term = 3;
+    assert_null(rig_hear(&rig, &append));
+    assert_null(rig_hear(&rig, &heartbeat));
+    rig_close(&rig);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(the_impossible_is_refused),
         cmocka_unit_test(the_ordinary_is_taken),
         cmocka_unit_test(a_rejected_probe_of_acknowledged_entries_waits),
+        cmocka_unit_test(a_rolled_back_member_commits_no_replaced_entry),
         cmocka_unit_test(nothing_ends_a_member),
     };
     return cmocka_run_group_tests_name("raft: the door", tests, NULL, NULL);
