@@ -225,9 +225,9 @@ enum cluster_seat {
     CLUSTER_SEAT_USED,
 };
 /* Returns whether a member or a vacancy has one of the peer URLs, and if it was
- * used. */
+ * used. `has_data`: the host at these URLs has data of this cluster. */
 enum cluster_seat cluster_seat_at(const struct cluster *cluster,
-                                  char *const *urls);
+                                  char *const *urls, bool has_data);
 
 enum cluster_rejoin_step {
     CLUSTER_REJOIN_REMOVE,  /* `member` has the joiner's URLs and another id */
@@ -277,6 +277,9 @@ const struct cluster_member *cluster_members(const struct cluster *cluster,
 /* Returns the member with that id, or NULL. */
 const struct cluster_member *cluster_find(const struct cluster *cluster,
                                           uint64_t id);
+/* Like cluster_find, for the first member that has one of the peer URLs. */
+const struct cluster_member *cluster_find_at(const struct cluster *cluster,
+                                             char *const *urls);
 bool cluster_is_removed(const struct cluster *cluster, uint64_t id);
 /* Returns Raft's configuration as sorted id arrays, which the caller frees. It can be
  * derived from the members because both change with the same entry, one member at a

@@ -29,6 +29,8 @@
 #ifndef CHORAD_DATA_DIR_H
 #define CHORAD_DATA_DIR_H
 
+#include "chorad/base/err.h"
+
 #include <limits.h>
 
 /* Names that occur in more than one directory. */
@@ -39,6 +41,7 @@
 /* Paths relative to the data directory. snapshotter_install_dir builds kv.new. */
 #define DATA_MEMBER "member"
 #define DATA_STORE "member/" DATA_NAME_STORE
+#define DATA_STORE_FILE DATA_STORE "/data.mdb"
 #define DATA_STORE_DAMAGED DATA_STORE ".damaged"
 #define DATA_STORE_TMP DATA_STORE ".tmp"
 #define DATA_STORE_OLD DATA_STORE ".old"
@@ -77,5 +80,10 @@ struct data_path data_path(const char *dir, const char *name);
 
 /* The WAL's directory: `wal_dir`, or DATA_WAL if that is NULL or empty. */
 struct data_path data_wal_path(const char *data_dir, const char *wal_dir);
+
+/* Syncs the store's file and the directories. A process that is killed before a sync
+ * leaves changes that a power failure can still undo, so the next one calls this before it
+ * relies on any. Opening the WAL syncs the WAL. */
+int data_dir_sync(const char *data_dir, struct errmsg *msg);
 
 #endif

@@ -76,10 +76,10 @@ bool maintenance_check_own_hash(struct maintenance *maintenance, bool suspected,
 
 /* ---- corrupt_initial.c ---- */
 
-/* Compares this member's hash with those of the others at startup. Blocks.
- * ERR_CORRUPT if another member's hash differs, or if the store is damaged and
- * neither a repair nor a rejoin may replace it. */
+/* Compares this member's hash `own` with those of the others at startup. Blocks.
+ * ERR_CORRUPT if another member's hash differs. */
 int maintenance_check_initially(struct maintenance *maintenance,
+                                const struct mvcc_hash *own,
                                 struct errmsg *msg);
 
 #endif

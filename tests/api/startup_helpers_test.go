@@ -138,17 +138,23 @@ func keepsFiles(t *testing.T, paths ...string) (check func()) {
 	}
 }
 
-// crashAtRename runs a stopped member, and kills it before its first rename to a path that
-// begins with `target` in its data directory. `env` has further settings of libfaultio.
-func crashAtRename(t *testing.T, s *harness.Server, target string, env ...string) {
+// crashAtCall runs a stopped member, and kills it before its first call `op` on a path that
+// contains `match`. `env` has further settings of libfaultio.
+func crashAtCall(t *testing.T, s *harness.Server, op, match string, env ...string) {
 	t.Helper()
-	s.SetEnv(append(env, "LD_PRELOAD="+faultLibrary(t), "FAULTIO_OP=rename", "FAULTIO_NTH=1",
-		"FAULTIO_KILL=1", "FAULTIO_MATCH="+filepath.Join(s.DataDir, target))...)
+	s.SetEnv(append(env, "LD_PRELOAD="+faultLibrary(t), "FAULTIO_OP="+op, "FAULTIO_NTH=1",
+		"FAULTIO_KILL=1", "FAULTIO_MATCH="+match)...)
 	launchMembers(t, s)
 	s.SetEnv()
 	if status := awaitExitStatus(t, s); status != -1 {
-		t.Fatalf("%s exited with status %d before the rename\n%s", s.Name, status, s.LogTail(10))
+		t.Fatalf("%s exited with status %d before the %s\n%s", s.Name, status, op, s.LogTail(10))
 	}
+}
+
+// crashAtRename is crashAtCall for a rename to `target` in the data directory.
+func crashAtRename(t *testing.T, s *harness.Server, target string, env ...string) {
+	t.Helper()
+	crashAtCall(t, s, "rename", filepath.Join(s.DataDir, target), env...)
 }
 
 func awaitCondition(t *testing.T, s *harness.Server, what string, holds func() bool) {

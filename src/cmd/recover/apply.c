@@ -67,8 +67,9 @@ static int check_plan_fits(const struct recovery_report *chosen,
     return 0;
 }
 
-/* An interrupted startup may have removed the other members but not yet increased the
- * revision. The member then looks as if it could lose nothing. */
+/* An interrupted startup may have removed the other members. The member then looks as if
+ * it could lose nothing or, while its WAL is marked as lost, as if it needed a second
+ * increase. */
 static void keep_pending_revision(const char *data_dir,
                                   struct recovery_plan *plan)
 {
@@ -146,7 +147,7 @@ static int apply_plan(const struct options *options, const uint64_t *bump,
         err = recovery_set_revision(plan, bump, msg);
     if (err < 0)
         return err;
-    if (bump == NULL && plan->new_revision == 0)
+    if (bump == NULL && (plan->new_revision == 0 || plan->count == 1))
         keep_pending_revision(options->data_dir, plan);
     recover_print_outcome(stdout, plan);
     recover_print_revision(stdout, plan);

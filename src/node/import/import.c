@@ -157,11 +157,13 @@ static int inspect_directory(const struct import *t, const char *own,
 {
     const struct import_config *config = t->config;
     bool anew = false;
-    int err = 0;
+    int err = file_check_exists(t->kv.text, &found->store, msg);
 
-    found->store = file_exists(t->kv.text);
+    if (err == 0)
+        err = file_check_exists(own, &found->own, msg);
+    if (err < 0)
+        return err;
     found->received = import_db_received(config);
-    found->own = file_exists(own);
     if (found->store && (found->own || found->received)) {
         err = store_index(t->kv.text, &found->store_index, msg);
         found->own = found->own && import_db_index(own) > found->store_index;

@@ -152,6 +152,7 @@ static void hashed_after(struct node_work *work)
     struct corrupt_check *c = container_of(work, struct corrupt_check, work);
     struct maintenance *maintenance = c->maintenance;
     struct corrupt_view own;
+    size_t responded = 0;
     uint64_t id;
 
     if (c->err < 0 || !check_goes_on(c)) {
@@ -169,8 +170,10 @@ static void hashed_after(struct node_work *work)
         metric_inc(maintenance->mismatches);
         raise_corrupt_alarm(maintenance, id);
     }
+    for (size_t i = 0; i < c->n; i++)
+        responded += c->responses[i].known;
     log_info("finished peer corruption check",
-             LOG_U64("number-of-peers-checked", c->n));
+             LOG_U64("number-of-peers-checked", responded));
     end_check(c);
 }
 

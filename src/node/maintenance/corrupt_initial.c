@@ -35,34 +35,23 @@ static void ask_peer(const struct maintenance *maintenance,
 }
 
 int maintenance_check_initially(struct maintenance *maintenance,
-                                struct errmsg *msg)
+                                const struct mvcc_hash *own, struct errmsg *msg)
 {
-    struct mvcc_hash own;
     struct buf request = {0};
+    size_t compared = 0;
     size_t differing = 0;
     size_t n;
     const struct cluster_member *m =
         cluster_members(maintenance->domain->cluster, &n);
-    int err = mvcc_hash_kv(maintenance->domain->mvcc, 0, &own);
 
-    /* Exiting would repeat at every startup. A running member repairs itself. */
-    if (err == ERR_CORRUPT && n > 1 &&
-        (maintenance->config->repair_limit > 0 ||
-         maintenance->config->auto_rejoin)) {
-        log_error("the initial corruption check found damage in the store");
-        maintenance->domain->hooks->corrupt(maintenance->domain->arg);
-        return 0;
-    }
-    if (err < 0)
-        return err_set(msg, err, "failed to hash the store: %s", err_text(err));
-    if (own.incomparable) {
+    if (own->incomparable) {
         log_warn("skipped the initial corruption check, because a compaction "
                  "is running and no key is live");
         return 0;
     }
     log_info("starting initial corruption check",
              LOG_HEX("local-member-id", maintenance->domain->member_id));
-    corrupt_put_request(&request, own.hash_rev);
+    corrupt_put_request(&request, own->hash_rev);
     for (size_t i = 0; i < n; i++) {
         struct corrupt_response response = {.id = m[i].id};
 
@@ -70,12 +59,14 @@ int maintenance_check_initially(struct maintenance *maintenance,
             continue;
         ask_peer(maintenance, &m[i], bytes_of(request.data, request.len),
                  &response);
-        if (!corrupt_differs(&own, &response))
+        compared +=
+            response.known && response.hash.compact_rev == own->compact_rev;
+        if (!corrupt_differs(own, &response))
             continue;
         log_warn("found different hash values from remote peer",
                  LOG_HEX("remote-peer-id", m[i].id),
-                 LOG_I64("revision", own.hash_rev),
-                 LOG_U64("local-member-hash", own.hash),
+                 LOG_I64("revision", own->hash_rev),
+                 LOG_U64("local-member-hash", own->hash),
                  LOG_U64("remote-peer-hash", response.hash.hash));
         differing++;
     }
@@ -84,7 +75,12 @@ int maintenance_check_initially(struct maintenance *maintenance,
         return err_set(msg, ERR_CORRUPT,
                        "%" PRIx64 " found data inconsistency with peers",
                        maintenance->domain->member_id);
-    log_info("initial corruption checking passed; no corruption",
-             LOG_HEX("local-member-id", maintenance->domain->member_id));
+    if (compared == 0)
+        log_warn("skipped the initial corruption check, because no peer "
+                 "returned a comparable hash");
+    else
+        log_info("initial corruption checking passed; no corruption",
+                 LOG_HEX("local-member-id", maintenance->domain->member_id),
+                 LOG_U64("number-of-peers-checked", compared));
     return 0;
 }

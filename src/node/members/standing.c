@@ -182,11 +182,8 @@ static void check_peer_url(struct members *members)
     const struct cluster *cluster = members->domain->cluster;
     const struct cluster_member *self =
         cluster_find(cluster, members->domain->member_id);
-    size_t n;
-    const struct cluster_member *all = cluster_members(cluster, &n);
-    const struct cluster_member *holder =
-        cluster_member_at((struct cluster_member *)(uintptr_t)all, n,
-                          (char *const *)(uintptr_t)members->config->peer_urls);
+    const struct cluster_member *holder = cluster_find_at(
+        cluster, (char *const *)(uintptr_t)members->config->peer_urls);
     bool differs = self != NULL && holder != self;
 
     if (differs && !members->url_unregistered)

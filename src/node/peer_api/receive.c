@@ -15,10 +15,13 @@ static bool apply_lags(const struct engine *engine)
 static bool must_drop(const struct peer_api *api,
                       const struct raft_message *message)
 {
-    return message->type == RAFT_MSG_APP && message->entry_count > 0 &&
-           (domain_unflushed_bytes(api->domain) >
-                write_limits()->drop_appends_bytes ||
-            apply_lags(api->engine));
+    struct write_load load = {0};
+
+    if (message->type != RAFT_MSG_APP || message->entry_count == 0)
+        return false;
+    load.unflushed_bytes = domain_unflushed_bytes(api->domain);
+    load.exceeds_unapplied_bytes = apply_lags(api->engine);
+    return write_decide(WRITE_APPEND, load) == WRITE_REFUSE;
 }
 
 static const char *on_received(void *arg, const struct raft_message *message)

@@ -109,10 +109,12 @@ static int move_wal_files(const char *path, struct errmsg *msg)
 
     if (dir == NULL)
         return err_errno(msg, errno, "reading %s", path);
-    while (err == 0 && (entry = readdir(dir)) != NULL)
+    for (errno = 0; err == 0 && (entry = readdir(dir)) != NULL; errno = 0)
         if (strstr(entry->d_name, ".wal") != NULL ||
             strcmp(entry->d_name, DATA_NAME_IDENTITY) == 0)
             err = move_entry(path, entry->d_name, msg);
+    if (err == 0 && errno != 0)
+        err = err_errno(msg, errno, "reading %s", path);
     (void)closedir(dir);
     return err;
 }

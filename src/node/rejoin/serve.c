@@ -74,23 +74,14 @@ static struct identity caller_identity(struct bytes request)
     return caller;
 }
 
-static const struct cluster_member *member_at_urls(
-    const struct members *members, char *const *urls)
-{
-    size_t n;
-    const struct cluster_member *all =
-        cluster_members(members->domain->cluster, &n);
-
-    return cluster_member_at((struct cluster_member *)(uintptr_t)all, n, urls);
-}
-
 /* Data from before a recovery, a restore or a second founding may hold writes that exist
  * nowhere else. The caller's own directory id may differ, because it may have lost it. */
 static bool has_other_history(const struct members *members, char *const *urls,
                               struct identity caller)
 {
     const struct identity *own = &members->identity;
-    const struct cluster_member *listed = member_at_urls(members, urls);
+    const struct cluster_member *listed =
+        cluster_find_at(members->domain->cluster, urls);
     uint64_t differing;
 
     if (listed != NULL)
@@ -100,18 +91,15 @@ static bool has_other_history(const struct members *members, char *const *urls,
             caller.history != own->history);
 }
 
-/* A voter with a name and no client URLs is a founder that has yet to start, or a joiner
- * that stopped just after its promotion. If the caller has data, it is the second. */
 static unsigned offer_status(const struct members *members, char *const *urls,
                              const struct identity *caller)
 {
-    enum cluster_seat seat = cluster_seat_at(members->domain->cluster, urls);
+    enum cluster_seat seat =
+        cluster_seat_at(members->domain->cluster, urls, caller->history != 0);
 
     if (seat == CLUSTER_SEAT_NONE)
         return CLUSTER_OFFER_NONE;
-    if (seat == CLUSTER_SEAT_UNUSED &&
-        (caller->history == 0 ||
-         member_at_urls(members, urls)->name[0] == '\0'))
+    if (seat == CLUSTER_SEAT_UNUSED)
         return CLUSTER_OFFER_UNUSED;
     return members->engine->leader != RAFT_NONE && !members->damaged
                ? CLUSTER_OFFER_READY

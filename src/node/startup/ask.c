@@ -65,7 +65,8 @@ static bool take_members(struct peer_fetch *f, struct cluster_list *list)
 }
 
 /* Data of an unknown history is not given up for a cluster that has never seen this
- * member, unless a rejoin has created it. A cluster with another id can list the same member id. */
+ * member, unless a rejoin has created it. A cluster with another id can list the same
+ * member id. */
 static uint64_t usable_id(const struct boot *boot, uint64_t cluster_id)
 {
     if (boot_has_data(boot) && !boot->store_has_no_keys &&

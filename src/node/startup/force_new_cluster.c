@@ -177,20 +177,21 @@ static int remove_others(struct startup *startup, struct wal_contents *log,
     return err;
 }
 
-/* The WAL is marked as lost while it changes. If a crash interrupts this and the
- * instruction is then withdrawn, the member cannot run with the appended removals. */
 int startup_force_alone(struct startup *startup, struct wal_contents *log,
                         uint64_t applied, struct errmsg *msg)
 {
-    struct identity *identity = &startup->members->identity;
     int err;
 
-    identity->wal_lost = true;
+    startup->members->identity.wal_lost = true;
     err = members_save_identity(startup->members, msg);
-    if (err == 0)
-        err = remove_others(startup, log, applied, msg);
-    if (err < 0)
-        return err;
+    return err < 0 ? err : remove_others(startup, log, applied, msg);
+}
+
+int startup_end_forcing(struct startup *startup, const struct wal_contents *log,
+                        struct errmsg *msg)
+{
+    struct identity *identity = &startup->members->identity;
+
     identity->wal_lost = false;
     identity->removed = false;
     identity->forced = startup->config->force_new_cluster;

@@ -83,37 +83,41 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
 
 /* ---- a restored store beside another WAL ---- */
 
-/* The cluster id of a WAL that a restore has written and no leader has used, or 0. */
-static uint64_t restored_cluster(const char *wal_dir)
+/* Sets *id to the cluster id of a WAL that a restore has written and no leader has used,
+ * or to 0. ERR_IO. */
+static int read_restored_cluster(const char *wal_dir, uint64_t *id,
+                                 struct errmsg *msg)
 {
     struct wal_contents log = {0};
-    uint64_t id = 0;
+    int err = wal_read(wal_dir, NULL, &log, msg);
 
-    if (wal_read(wal_dir, NULL, &log, NULL) < 0)
-        return 0;
+    *id = 0;
+    if (err < 0)
+        return err == ERR_IO ? err : 0;
     if (log.hard_state.term == 1 && log.snapshot.index > 0)
-        id = log.metadata.cluster_id;
+        *id = log.metadata.cluster_id;
     wal_contents_close(&log);
-    return id;
+    return 0;
 }
 
 /* `marked`: chorad has marked the store as restored. The restores of etcd and of older
  * releases can be recognized only by the WAL that they left in the data directory. */
-static bool note_foreign_wal(struct boot *boot, bool marked)
+static int inspect_restore(struct boot *boot, bool marked, struct errmsg *msg)
 {
     const struct startup *startup = boot->startup;
     uint64_t inner_id;
     uint64_t outer_id;
+    int err;
 
     if (startup->config->wal_dir == NULL)
-        return false;
-    inner_id =
-        restored_cluster(data_path(startup->config->data_dir, DATA_WAL).text);
-    if (!marked && inner_id == 0)
-        return false;
-    outer_id = restored_cluster(startup->wal_dir);
-    if (outer_id != 0 && (inner_id == 0 || inner_id == outer_id))
-        return false;
+        return 0;
+    err = read_restored_cluster(
+        data_path(startup->config->data_dir, DATA_WAL).text, &inner_id, msg);
+    if (err < 0 || (!marked && inner_id == 0))
+        return err;
+    err = read_restored_cluster(startup->wal_dir, &outer_id, msg);
+    if (err < 0 || (outer_id != 0 && (inner_id == 0 || inner_id == outer_id)))
+        return err;
     startup_set(&boot->facts, WAL_FOREIGN);
     (void)err_set(
         &boot->cause, ERR_INVALID,
@@ -121,7 +125,7 @@ static bool note_foreign_wal(struct boot *boot, bool marked)
         "of that restore: correct --wal-dir, or empty both "
         "directories and restore again with it",
         startup->config->data_dir, startup->wal_dir);
-    return true;
+    return 0;
 }
 
 /* ---- the WAL ---- */
@@ -174,7 +178,10 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
 
     if (err < 0)
         return err == ERR_NOTFOUND ? 0 : err;
-    boot->identity = identity;
+    /* If this WAL has met no peer, the data that a rejoin would give up is the store's. */
+    if (identity.history != 0 || identity.n >= 2 ||
+        boot->store_copy.history == 0)
+        boot->identity = identity;
     if (boot->store_copy.n > 0 &&
         !identity_is_related(&identity, &boot->store_copy)) {
         startup_set(&boot->facts, STORE_UNUSABLE);
@@ -268,10 +275,14 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
 static int inspect_requests(struct boot *boot, struct errmsg *msg)
 {
     const struct node_config *config = boot->startup->config;
-    int err = rejoin_read_pending(config, &boot->saved, &boot->moving, msg);
+    bool recovers;
+    int err = startup_find_recovery(boot->startup, &recovers, msg);
 
+    if (err < 0)
+        return err;
+    err = rejoin_read_pending(config, &boot->saved, &boot->moving, msg);
     startup_set(&boot->facts, config->auto_rejoin ? AUTO_ON : AUTO_OFF);
-    if (startup_recovery_is_pending(boot->startup))
+    if (recovers)
         startup_set(&boot->facts, INSTRUCTION_RECOVER);
     else if (config->force_new_cluster)
         startup_set(&boot->facts, INSTRUCTION_FORCE);
@@ -283,24 +294,41 @@ static int inspect_requests(struct boot *boot, struct errmsg *msg)
     return err == ERR_CORRUPT ? 0 : err;
 }
 
+/* A missing or damaged copy is replaced later. One that the disk failed to return may be
+ * the only evidence that the store and the WAL do not belong together. */
+static int read_store_copy(struct boot *boot, const char *kv_dir, bool *marked,
+                           struct errmsg *msg)
+{
+    int err = identity_read_file(kv_dir, 0, &boot->store_copy, msg);
+
+    boot->identity = boot->store_copy;
+    *marked = err == 0 && boot->store_copy.n == 0;
+    if (err != ERR_IO)
+        return 0;
+    return err_wrap(
+        msg, err,
+        "cannot check that the store belongs to the WAL; if the error persists "
+        "and the right volumes are mounted, delete this file");
+}
+
 int boot_inspect(struct boot *boot, struct errmsg *msg)
 {
     struct data_path kv_dir =
         data_path(boot->startup->config->data_dir, DATA_STORE);
     int err = inspect_requests(boot, msg);
-    bool marked =
-        identity_read_file(kv_dir.text, 0, &boot->store_copy, NULL) == 0 &&
-        boot->store_copy.n == 0;
-    /* The import must not read the members from a foreign WAL. */
-    bool foreign =
-        err == 0 && !file_exists(kv_dir.text) && note_foreign_wal(boot, false);
+    bool marked = false;
 
-    boot->identity = boot->store_copy;
-    if (err == 0 && !foreign)
+    if (err == 0)
+        err = read_store_copy(boot, kv_dir.text, &marked, msg);
+    /* The import must not read the members from a foreign WAL. */
+    if (err == 0 && !file_exists(kv_dir.text))
+        err = inspect_restore(boot, false, msg);
+    if (err == 0 && !startup_is(&boot->facts, WAL_FOREIGN))
         err = inspect_store(boot, kv_dir.text, msg);
     /* A restore writes term 1, and the first leader has term 2. */
-    if (err < 0 || foreign ||
-        (boot->applied_term == 1 && note_foreign_wal(boot, marked)))
+    if (err == 0 && boot->applied_term == 1)
+        err = inspect_restore(boot, marked, msg);
+    if (err < 0 || startup_is(&boot->facts, WAL_FOREIGN))
         return err;
     err = note_damage(boot, WAL_DAMAGED, inspect_wal(boot, msg), msg);
     if (err == 0 && startup_is(&boot->facts, WAL_SOUND) &&

@@ -90,7 +90,8 @@ void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
 
 /* ---- recover.c ---- */
 
-bool startup_recovery_is_pending(const struct startup *startup);
+int startup_find_recovery(const struct startup *startup, bool *is_pending,
+                          struct errmsg *msg);
 /* Renames the pending plan, so that it is never carried out. */
 int boot_cancel_recovery(struct boot *boot, struct errmsg *msg);
 /* Carries out the pending plan, before Raft is opened. */
@@ -107,9 +108,13 @@ int startup_bump_revision(struct startup *startup,
 
 /* ---- force_new_cluster.c ---- */
 
-/* Appends the removal of all other members to the WAL and to `log`, and begins a new
- * history. Raft must not be open yet. */
+/* Marks the WAL as lost, and appends the removal of all other members to it and to `log`.
+ * If a crash follows and the instruction is then withdrawn, the mark keeps the member from
+ * running with those removals. Raft must not be open yet. */
 int startup_force_alone(struct startup *startup, struct wal_contents *log,
                         uint64_t applied, struct errmsg *msg);
+/* Removes that mark, and begins a new history. */
+int startup_end_forcing(struct startup *startup, const struct wal_contents *log,
+                        struct errmsg *msg);
 
 #endif

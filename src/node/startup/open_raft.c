@@ -134,6 +134,23 @@ static void log_member_start(const struct boot *boot)
              LOG_I64("revision", mvcc_revision(domain->mvcc)));
 }
 
+/* With an index checkpoint, the hash is the first to read most records. The domain's hook
+ * ignores damage during startup, so it is reported here, and the table decides on a tick. */
+static int run_initial_check(struct startup *startup, struct errmsg *msg)
+{
+    struct mvcc_hash own;
+    int err = mvcc_hash_kv(startup->domain->mvcc, 0, &own);
+
+    if (err == ERR_CORRUPT) {
+        log_error("the initial corruption check found damage in the store");
+        (void)damage_report(startup->damage, false);
+        return 0;
+    }
+    if (err < 0)
+        return err_set(msg, err, "failed to hash the store: %s", err_text(err));
+    return maintenance_check_initially(startup->maintenance, &own, msg);
+}
+
 int boot_open_raft(struct boot *boot, enum startup_action action,
                    struct errmsg *msg)
 {
@@ -147,6 +164,8 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
     /* Raft sees the appended removals as ordinary committed entries. */
     if (err == 0 && action == ACTION_FORCE)
         err = startup_force_alone(startup, &boot->log, boot->applied, msg);
+    if (err == 0 && action == ACTION_FORCE)
+        err = startup_end_forcing(startup, &boot->log, msg);
     if (err == 0 && action == ACTION_RECOVER)
         err = startup_recover(startup, &boot->log, boot->applied, msg);
     if (err < 0)
@@ -161,6 +180,6 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
         log_member_start(boot);
     if (err == 0 && action == ACTION_RUN && startup->config->initial_check &&
         !startup->config->force_new_cluster && !boot_log_is_empty(boot))
-        err = maintenance_check_initially(startup->maintenance, msg);
+        err = run_initial_check(startup, msg);
     return err;
 }

@@ -7,7 +7,7 @@
  *      b. Append a snapshot record. The new revision is in no entry, so no member may
  *         build its store from the earlier ones; new members get a snapshot.
  *      c. Write the new revision to the store. It is absolute, so it acts only once.
- *   3. Rename the plan.
+ *   3. Begin a new history, and rename the plan.
  *   4. After step 2, restart, so that the index is built from the changed store.
  *
  * Each step is durable before the next begins, and can be repeated. Raft starts only
@@ -70,33 +70,38 @@ static int retire_plan(const struct startup *startup, const char *name,
                                msg);
 }
 
-bool startup_recovery_is_pending(const struct startup *startup)
+int startup_find_recovery(const struct startup *startup, bool *is_pending,
+                          struct errmsg *msg)
 {
-    return file_exists(pending_path(startup).text);
+    return file_check_exists(pending_path(startup).text, is_pending, msg);
 }
 
-/* Whether an interrupted attempt has appended its removals. */
+/* Whether an interrupted attempt may have appended its removals. `plan` is NULL if it
+ * is damaged. */
 static bool plan_has_begun(const struct recovery_plan *plan,
                            const struct wal_contents *log)
 {
-    const struct recovery_report *chosen = &plan->reports[plan->chosen];
-    const struct raft_entry *last =
-        log->entry_count > 0 ? &log->entries[log->entry_count - 1] : NULL;
+    const struct recovery_report *chosen;
 
+    if (log->entry_count > 0 &&
+        log->entries[log->entry_count - 1].type == RAFT_ENTRY_NORMAL)
+        return false;
+    if (plan == NULL)
+        return true;
+    chosen = &plan->reports[plan->chosen];
     return chosen->member_id == log->metadata.node_id &&
-           log->snapshot.index + log->entry_count > chosen->last_index &&
-           (last == NULL || last->type != RAFT_ENTRY_NORMAL);
+           log->snapshot.index + log->entry_count > chosen->last_index;
 }
 
 int boot_cancel_recovery(struct boot *boot, struct errmsg *msg)
 {
     const struct startup *startup = boot->startup;
     struct recovery_plan *plan;
-    int err = 0;
+    int read_err = read_plan(pending_path(startup).text, &plan, msg);
+    int err = read_err == ERR_IO ? read_err : 0;
 
-    if (read_plan(pending_path(startup).text, &plan, NULL) == 0 &&
-        startup_is(&boot->facts, WAL_SOUND) &&
-        plan_has_begun(plan, &boot->log)) {
+    if (err == 0 && startup_is(&boot->facts, WAL_SOUND) &&
+        plan_has_begun(read_err == 0 ? plan : NULL, &boot->log)) {
         err = members_mark_wal_lost(startup->wal_dir,
                                     boot->log.metadata.node_id, msg);
         boot_note_wal_behind(boot);
@@ -131,6 +136,8 @@ int startup_recover(struct startup *startup, struct wal_contents *log,
         err = startup_force_alone(startup, log, applied, msg);
     if (err == 0 && new_revision != 0)
         err = startup_bump_revision(startup, log, applied, new_revision, msg);
+    if (err == 0)
+        err = startup_end_forcing(startup, log, msg);
     if (err == 0)
         err = retire_plan(startup, DATA_RECOVERY_DONE, msg);
     if (err < 0 || new_revision == 0)

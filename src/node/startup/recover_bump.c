@@ -52,10 +52,11 @@ static int apply_without_raft(const struct startup *startup,
     int err = entry->type == RAFT_ENTRY_NORMAL
                   ? apply_entry(domain->apply, &job, &result)
                   : apply_change_without_raft(startup, entry);
+    struct write_load load = {.unflushed_bytes =
+                                  domain_unflushed_bytes(domain)};
 
     buf_close(&result.body);
-    if (err == 0 &&
-        domain_unflushed_bytes(domain) > write_limits()->hold_proposals_bytes)
+    if (err == 0 && write_decide(WRITE_PROPOSAL, load) == WRITE_WAIT)
         err = store_flush_wait(domain->store);
     return err;
 }

@@ -5,6 +5,7 @@
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/data_dir.h"
 
 #include <inttypes.h>
@@ -64,6 +65,7 @@ static int cancel_instruction(struct boot *boot, const struct startup_row *row,
 {
     bool recover = startup_is(&boot->facts, INSTRUCTION_RECOVER);
 
+    MARK_RARE("startup: instruction is canceled");
     log_error(recover ? "canceled the pending recovery"
                       : "ignoring --force-new-cluster",
               LOG_STR("reason", row->reason));
@@ -74,6 +76,7 @@ static int cancel_instruction(struct boot *boot, const struct startup_row *row,
 static int cancel_rejoin(struct boot *boot, const struct startup_row *row,
                          struct errmsg *msg)
 {
+    MARK_RARE("startup: pending rejoin is canceled");
     log_warn("canceled the pending rejoin", LOG_STR("reason", row->reason));
     startup_set(&boot->facts, REJOIN_NONE);
     return rejoin_remove_pending(boot->startup->config, msg);
@@ -237,6 +240,8 @@ int startup_run(struct startup *startup, struct cluster_start *start,
     startup->snapshotter->dir =
         mem_strdup(data_path(config->data_dir, DATA_SNAP).text);
     err = file_make_dirs(startup->snapshotter->dir, msg);
+    if (err == 0)
+        err = data_dir_sync(config->data_dir, msg);
     if (err == 0)
         err = boot_inspect(&boot, msg);
     boot.fingerprint = disk_fingerprint(startup);

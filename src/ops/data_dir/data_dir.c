@@ -1,5 +1,7 @@
-/* Builds the paths in a data directory. */
+/* Builds the paths in a data directory, and makes its names durable. */
 #include "chorad/data_dir.h"
+
+#include "chorad/base/file.h"
 
 #include <stdio.h>
 
@@ -19,4 +21,16 @@ struct data_path data_wal_path(const char *data_dir, const char *wal_dir)
         return data_path(data_dir, DATA_WAL);
     (void)snprintf(path.text, sizeof(path.text), "%s", wal_dir);
     return path;
+}
+
+int data_dir_sync(const char *data_dir, struct errmsg *msg)
+{
+    static const char *const paths[] = {
+        DATA_STORE_FILE, DATA_STORE,     DATA_SNAP, DATA_REPAIR,
+        DATA_MEMBER,     DATA_NAME_LOST, ""};
+    int err = 0;
+
+    for (size_t i = 0; i < sizeof(paths) / sizeof(paths[0]) && err == 0; i++)
+        err = file_sync_if_possible(data_path(data_dir, paths[i]).text, msg);
+    return err;
 }

@@ -22,6 +22,12 @@ struct cluster_member *cluster_member_at(struct cluster_member *members,
     return NULL;
 }
 
+const struct cluster_member *cluster_find_at(const struct cluster *cluster,
+                                             char *const *urls)
+{
+    return cluster_member_at(cluster->members, cluster->len, urls);
+}
+
 static struct cluster_member *vacancy_at(const struct cluster *cluster,
                                          char *const *urls)
 {
@@ -90,16 +96,18 @@ void vacancy_fill(struct cluster *cluster, const struct cluster_member *member)
         vacancy_close(cluster, member->peer_urls);
 }
 
+/* A voter with a name and no client URLs is a founder that has yet to start, or a joiner
+ * that stopped just after its promotion. If its host has data, it is the second. */
 enum cluster_seat cluster_seat_at(const struct cluster *cluster,
-                                  char *const *urls)
+                                  char *const *urls, bool has_data)
 {
-    const struct cluster_member *holder =
-        cluster_member_at(cluster->members, cluster->len, urls);
+    const struct cluster_member *holder = cluster_find_at(cluster, urls);
 
     if (holder == NULL)
         return vacancy_at(cluster, urls) != NULL ? CLUSTER_SEAT_USED
                                                  : CLUSTER_SEAT_NONE;
-    return holder->client_urls[0] != NULL || is_rejoin_learner(holder)
+    return holder->client_urls[0] != NULL || is_rejoin_learner(holder) ||
+                   (has_data && holder->name[0] != '\0')
                ? CLUSTER_SEAT_USED
                : CLUSTER_SEAT_UNUSED;
 }
@@ -137,9 +145,8 @@ struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
             next.step = CLUSTER_REJOIN_PROMOTE;
         return next;
     }
-    next = (struct cluster_rejoin){
-        CLUSTER_REJOIN_REMOVE,
-        cluster_member_at(cluster->members, cluster->len, joiner->peer_urls)};
+    next = (struct cluster_rejoin){CLUSTER_REJOIN_REMOVE,
+                                   cluster_find_at(cluster, joiner->peer_urls)};
     if (next.member == NULL)
         next = (struct cluster_rejoin){CLUSTER_REJOIN_ADD,
                                        vacancy_at(cluster, joiner->peer_urls)};

@@ -101,7 +101,7 @@ static void test_operator_removal_is_final(void **state)
     c = reopened(*state, c);
     assert_int_equal(step_for(c, 8, url_b), CLUSTER_REJOIN_REFUSE);
     assert_int_equal(step_for(c, 8, url_c), CLUSTER_REJOIN_REFUSE);
-    assert_int_equal(cluster_seat_at(c, url_b), CLUSTER_SEAT_NONE);
+    assert_int_equal(cluster_seat_at(c, url_b, false), CLUSTER_SEAT_NONE);
     cluster_close(c);
 }
 
@@ -111,7 +111,7 @@ static void test_voter_lost_twice_becomes_voter(void **state)
 
     apply_change(c, CLUSTER_REMOVE, 2, CLUSTER_VACATE);
     add_at(c, 7, url_b, true, "b");
-    assert_int_equal(cluster_seat_at(c, url_b), CLUSTER_SEAT_USED);
+    assert_int_equal(cluster_seat_at(c, url_b, false), CLUSTER_SEAT_USED);
     assert_int_equal(step_for(c, 8, url_b), CLUSTER_REJOIN_REMOVE);
     apply_change(c, CLUSTER_REMOVE, 7, CLUSTER_VACATE);
     add_at(c, 8, url_b, true, "b");
@@ -125,13 +125,29 @@ static void test_operator_learner_stays_learner(void **state)
 
     apply_change(c, CLUSTER_REMOVE, 2, CLUSTER_VACATE);
     add_at(c, 7, url_b, true, "");
-    assert_int_equal(cluster_seat_at(c, url_b), CLUSTER_SEAT_UNUSED);
+    assert_int_equal(cluster_seat_at(c, url_b, false), CLUSTER_SEAT_UNUSED);
     assert_int_equal(step_for(c, 7, url_b), CLUSTER_REJOIN_DONE);
     /* A voter is not removed while there is no room for its successor. */
     assert_int_equal(step_for(c, 9, url_c), CLUSTER_REJOIN_FULL);
     apply_change(c, CLUSTER_REMOVE, 7, CLUSTER_VACATE);
     add_at(c, 8, url_b, true, "b");
     assert_int_equal(step_for(c, 8, url_b), CLUSTER_REJOIN_DONE);
+    cluster_close(c);
+}
+
+static void test_unpublished_voter_is_used_if_host_has_data(void **state)
+{
+    struct cluster *c = three_voters(*state);
+
+    apply_change(c, CLUSTER_REMOVE, 2, CLUSTER_VACATE);
+    add_at(c, 7, url_b, true, "b");
+    promote(c, 7);
+    assert_int_equal(cluster_seat_at(c, url_b, true), CLUSTER_SEAT_USED);
+    assert_int_equal(cluster_seat_at(c, url_b, false), CLUSTER_SEAT_UNUSED);
+    /* Old data must not displace a voter that an operator has added. */
+    apply_change(c, CLUSTER_REMOVE, 7, "");
+    add_at(c, 8, url_b, false, "");
+    assert_int_equal(cluster_seat_at(c, url_b, true), CLUSTER_SEAT_UNUSED);
     cluster_close(c);
 }
 
@@ -144,6 +160,7 @@ int main(void)
         WITH_STORE(test_operator_removal_is_final),
         WITH_STORE(test_voter_lost_twice_becomes_voter),
         WITH_STORE(test_operator_learner_stays_learner),
+        WITH_STORE(test_unpublished_voter_is_used_if_host_has_data),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

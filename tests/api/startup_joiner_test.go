@@ -1,0 +1,80 @@
+package api
+
+// A member loses data or is damaged in the middle of its rejoin.
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"chorad.tests/api/harness"
+)
+
+// The rejoin file is lost with the data directory, and the learner's WAL survives.
+func TestStartupPromotesLearnerWithoutRejoinFile(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithHistory(t, true, autoRejoin)
+	s := follower(t, cluster)
+	emptyVolume(t, s)
+	// A learner that has acknowledged no entry cannot be promoted.
+	crashAtCall(t, s, "fsync", firstSegmentOf(s), "FAULTIO_ARM="+filepath.Join(walDirOf(s), "identity"))
+	s.AddArgs(autoRejoin + "=false")
+	launchMembers(t, s)
+	awaitLogs(t, "ready to serve client requests", s)
+	learner, err := memberStatus(s)
+	if err != nil || !learner.IsLearner {
+		t.Fatalf("want a learner: %v, %v", learner, err)
+	}
+
+	emptyMembers(t, s)
+	s.AddArgs(autoRejoin)
+	launchMembers(t, s)
+	requireVoters(t, cluster, "before")
+	requireMember(t, s, learner.Header.MemberId, true)
+}
+
+// Only the joiner's empty WAL survives. Its IDs differ from those that the settings give.
+func TestStartupReplacesEmptyWALOfRejoin(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithHistory(t, true, autoRejoin)
+	s := follower(t, cluster)
+	id := memberID(t, s)
+	emptyVolume(t, s)
+	crashAtRename(t, s, "member/rejoin")
+	emptyMembers(t, s)
+	// A reachable peer would offer another rejoin, which removes the WAL.
+	cluster.Kill()
+
+	s.AddArgs(autoRejoin + "=false")
+	launchMembers(t, s)
+	requireStartupFailure(t, s, separateWALOf(s)+" holds an interrupted first startup")
+
+	s.AddArgs(autoRejoin)
+	launchMembers(t, s)
+	awaitLogs(t, "starting local member", s)
+	launchMembers(t, cluster.Others(s)...)
+	requireNewID(t, cluster, s, id, "before")
+}
+
+// The joiner has no history ID yet, and the founder that it replaces has never run.
+func TestStartupDamagedJoinerRejoinsAgain(t *testing.T) {
+	t.Parallel()
+	cluster := harness.NewCluster(t, harness.Options{Args: []string{autoRejoin}}, three...)
+	s := cluster.Members[2]
+	others := &harness.Cluster{Members: cluster.Others(s)}
+	for _, other := range others.Members {
+		mustCall(t)(nil, other.Launch())
+	}
+	putOnce(t, others.Members[0], "before")
+	awaitHistory(t, others)
+
+	// With another token, the member cannot take the founder's ID, so it rejoins.
+	s.AddArgs("--initial-cluster-token=other")
+	mustCall(t)(nil, os.WriteFile(s.LogPath, nil, 0o600))
+	crashAtRename(t, s, "member/wal/identity")
+	zeroBytes(t, storeFileOf(s), 0, 8192)
+	launchMembers(t, s)
+	requireVoters(t, cluster, "before")
+	awaitLogs(t, rejoinedLog, s)
+	requireDataInLost(t, s)
+}

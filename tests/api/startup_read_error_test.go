@@ -1,0 +1,51 @@
+package api
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"chorad.tests/api/harness"
+)
+
+// The WAL already has the removals of the others, and the plan no longer shows that.
+func TestStartupCancelsInterruptedRecoveryWithDamagedPlan(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithHistory(t, false, autoRejoin)
+	s := cluster.Members[0]
+	id := memberID(t, s)
+	cluster.Kill()
+	confirmRecovery(t, s)
+	crashAtRename(t, s, "member/recovery.done")
+	zeroBytes(t, filepath.Join(s.DataDir, "member/recovery.pending"), 20, 4)
+	launchMembers(t, cluster.Others(s)...)
+	putOnce(t, cluster.Others(s)[0], "after")
+
+	launchMembers(t, s)
+	requireNewID(t, cluster, s, id, "after")
+}
+
+// The store's copy of the identity is the only evidence against a foreign WAL.
+func TestStartupFailsOnUnreadableStoreIdentity(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	s.Kill()
+	s.SetEnv("LD_PRELOAD="+faultLibrary(t), "FAULTIO_OP=open", "FAULTIO_NTH=1",
+		"FAULTIO_ERRNO=EIO", "FAULTIO_MATCH=member/kv/identity")
+	launchMembers(t, s)
+	requireStartupFailure(t, s, "member/kv/identity")
+	s.SetEnv()
+	s.Restart(t)
+	putOnce(t, s, "after")
+}
+
+func TestStartupSkipsDirectoryThatCannotBeSynced(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	s.Kill()
+	repair := filepath.Join(s.DataDir, "member/repair")
+	mustCall(t)(nil, os.RemoveAll(repair))
+	mustCall(t)(nil, os.Symlink("unmounted", repair))
+	s.Restart(t)
+	putOnce(t, s, "after")
+}
