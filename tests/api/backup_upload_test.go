@@ -145,6 +145,25 @@ func TestUploadOverlappingLeaders(t *testing.T) {
 	}
 }
 
+// A follower's regular poll of the leader is an hour away.
+func TestUploadFollowersNoticeFirstBase(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	stall := filepath.Join(harness.TempDir(t), "stall")
+	succeeds(0, os.WriteFile(stall, nil, 0o600))
+	opts := a.options("--backup-segment-interval", "1h")
+	opts.Env = []string{"LD_PRELOAD=" + faultLibrary(t), "FAULTIO_OP=write", "FAULTIO_MATCH=" + string(a),
+		"FAULTIO_NTH=1", "FAULTIO_DELAY_MS=600000", "FAULTIO_ARM=" + stall}
+	cluster := awaitHistory(t, harness.StartCluster(t, opts, three...))
+	for _, s := range cluster.Members {
+		awaitUpload(t, s, func(status uploadStatus) bool { return status.State == "needs-base" })
+	}
+	succeeds(0, os.Remove(stall))
+	for _, s := range cluster.Members {
+		awaitUpload(t, s, func(status uploadStatus) bool { return status.State == "ok" })
+	}
+}
+
 // leaderAmong waits until one of these members leads.
 func leaderAmong(t *testing.T, members []*harness.Server) (found *harness.Server) {
 	t.Helper()

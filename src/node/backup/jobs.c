@@ -216,6 +216,8 @@ static void on_log_job_ended(struct engine_thread *thread)
     if (job->gap)
         uploader_count_gap(u, "the entries are not in this member's WAL");
     planner_log_done(&u->planner, &job->result, now_ns);
+    /* On a former leader, the result has overwritten a part of the polled progress. */
+    u->polled_history = 0;
     if (job->result.joined)
         log_info("shipping the WAL to the backup",
                  LOG_STR("url", objstore_url(job->objstore)),

@@ -50,7 +50,7 @@ static int compare_with_wal(struct log_job *job,
     if (err == ERR_CORRUPT) {
         log_error("the newest backup segment is damaged; taking a new base",
                   LOG_STR("error", msg->text));
-        job->result.progress.base_needed = segment->last;
+        job->result.damaged = segment->last;
     }
     if (err == 0)
         err = hash_wal_entries(job, segment, sum, msg);

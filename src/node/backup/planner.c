@@ -120,6 +120,8 @@ void planner_log_done(struct planner *p,
     p->log_running = false;
     if (result->progress.shipped != p->progress.shipped)
         p->shipped_ns = now_ns;
+    if (result->damaged > p->damaged)
+        p->damaged = result->damaged;
     if (result->joined) {
         p->joined = true;
         p->progress = result->progress;
@@ -129,6 +131,8 @@ void planner_log_done(struct planner *p,
         p->log_bytes += result->log_bytes;
         if (result->progress.base_needed > p->progress.base_needed)
             p->progress.base_needed = result->progress.base_needed;
+        if (p->damaged > p->progress.base_needed)
+            p->progress.base_needed = p->damaged;
     }
     if (result->failed) {
         p->log_due_ns =

@@ -48,6 +48,7 @@ struct planner_log_result {
     bool has_backlog; /* it stopped before the last entry that it was given */
     /* Unless it joined, only `shipped` and `base_needed` are set. */
     struct planner_progress progress;
+    uint64_t damaged;   /* the last index of a damaged segment; or 0 */
     uint64_t log_bytes; /* by which the log after the newest base is longer */
 };
 
@@ -64,6 +65,8 @@ struct planner {
     uint64_t owed;
     bool led; /* at the latest call of planner_next_log_step */
     bool joined;
+    /* Outlasts a failed join, because the next one may read a later segment. */
+    uint64_t damaged;
 
     bool log_running;
     bool unchecked; /* the latest log step had no check */

@@ -82,7 +82,8 @@ static int pack_entries(const struct log_job *job, const struct buf *entries,
 }
 
 /* An existing name has the same range, revision and millisecond. It was written by an
- * attempt whose response was lost, or by a previous leader with the same mark. */
+ * attempt whose response was lost, by a previous leader with the same mark, or by a clone.
+ * It does not count as this member's, so the next check compares it with the WAL. */
 static int put_log_object(struct log_job *job, struct backup_envelope *envelope,
                           struct errmsg *msg)
 {
@@ -108,7 +109,8 @@ static int put_log_object(struct log_job *job, struct backup_envelope *envelope,
                (double)(envelope->marks.len + envelope->body.len));
     if (envelope->hash.revision != 0)
         job->hash = (struct backup_hash){0};
-    job->unchecked[job->unchecked_count++] = envelope->object;
+    if (err == 0)
+        job->unchecked[job->unchecked_count++] = envelope->object;
     job->shipped = envelope->object.last;
     job->shipped_term = envelope->term;
     job->time_ms = envelope->object.time_ms;
@@ -188,7 +190,7 @@ int log_job_run(struct log_job *job, struct errmsg *msg)
         err = log_job_check(job, msg);
     if (err == 0 && job->shipped < job->commit.index)
         err = ship_segment(job, msg);
-    if (err == 0 && checks && job->unchecked_count > 0)
+    if (err == 0 && checks && job->checked < job->shipped)
         err = log_job_check(job, msg);
     job->result.progress.shipped = job->shipped;
     job->result.failed = err < 0;

@@ -174,6 +174,27 @@ static void a_new_leader_needs_a_base_until_it_has_joined(void **state)
     assert_false(planner_needs_base(&s.planner));
 }
 
+static void damage_that_a_failed_join_found_needs_a_base(void **state)
+{
+    struct scene s = leading();
+
+    (void)state;
+    s.view.term++;
+    s.view.applied = 30;
+    assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
+    log_done(&s, (struct planner_log_result){.failed = true, .damaged = 20});
+    pass(&s, 2 * NS_PER_S);
+    assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
+    log_done(&s,
+             (struct planner_log_result){.joined = true,
+                                         .progress.shipped = 30,
+                                         .progress.base_index = 10,
+                                         .progress.base_ms = s.view.now_ms});
+    assert_true(planner_needs_base(&s.planner));
+    take_base(&s);
+    assert_false(planner_needs_base(&s.planner));
+}
+
 static void a_large_log_brings_a_base_forward(void **state)
 {
     struct scene s = leading();
@@ -269,6 +290,7 @@ int main(void)
         cmocka_unit_test(checks_after_a_failure_and_takes_no_base_meanwhile),
         cmocka_unit_test(a_base_from_before_a_gap_does_not_close_it),
         cmocka_unit_test(a_new_leader_needs_a_base_until_it_has_joined),
+        cmocka_unit_test(damage_that_a_failed_join_found_needs_a_base),
         cmocka_unit_test(a_large_log_brings_a_base_forward),
         cmocka_unit_test(a_former_leader_ships_once_more),
         cmocka_unit_test(a_new_history_is_joined),
