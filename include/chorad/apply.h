@@ -27,17 +27,16 @@
  *   the loop can serve heartbeats in between.
  *
  *   Stored records are encoded KeyValue messages, and are copied into responses as
- *   they are. Records that only the response needs are read only if it is wanted,
- *   and for a delete or a Txn only within a budget (query/view.h).
+ *   they are. Records that only the response needs are read only if it is wanted.
+ *   Those that do not fit are only measured, and left in a remainder (query.h).
  *
  * Invariants
  *
  *   1. Entries are applied one at a time, on the loop thread. The caller supplies
  *      them in log order.
  *   2. Members that apply the same entries have the same keys, revisions, leases,
- *      alarms and permissions. The quota, `wanted` and the response budget affect
- *      only the result: a write is executed even if it is over the quota or its
- *      response is too long. The quota acts through the replicated NOSPACE alarm.
+ *      alarms and permissions. The quota and `wanted` affect only the result: a write is
+ *      executed even if it is over the quota, which acts through the NOSPACE alarm.
  *   3. An entry creates at most one revision. Readers of mvcc see none of its
  *      changes before its last slice.
  *   4. Each applied entry gets one mark, after all its operations, even if it was
@@ -120,13 +119,18 @@ struct apply_job {
     void (*compacted)(void *arg, int err);
     void *arg;
     size_t slice; /* approximate number of keys per call; 0: no limit */
+    /* Leave the records beyond whole_bytes of the response to the result's `rest`. */
+    bool streamed;
+    size_t whole_bytes;
 };
 
-/* The outcome of one entry. */
+/* The outcome of one entry. The caller zeroes it. */
 struct apply_result {
     int err;
     /* The encoded response, valid only if wanted. The caller must close it. */
     struct buf body;
+    /* Follows the body. The caller must close it. */
+    struct query_remainder rest;
     /* The store is over its quota, which did not prevent the write. The caller
      * should raise NOSPACE. */
     bool over_quota;

@@ -11,6 +11,8 @@
  *   index       A B+tree in memory that maps each key to its revisions.
  *   tail        The records that are queued in the store but not yet flushed.
  *   compaction  Removes the records that no read at or after a given revision needs.
+ *   pruned      The revision of the newest compaction that has begun to remove records.
+ *   pin         Delays the pruning of a revision that a response in progress reads.
  *   checkpoint  A copy of the index in a file, which shortens startup.
  *
  * Algorithm
@@ -21,8 +23,9 @@
  *   or before the requested one. It then reads the records without the lock: from the
  *   tail if they are there, otherwise from the store. Long ranges do this in chunks.
  *
- *   A compaction rejects older reads at once. A job on the flush thread then prunes the
- *   index and deletes the records. If a crash interrupts it, startup resumes it.
+ *   A compaction rejects new reads of older revisions at once. A job on the flush thread
+ *   waits for the pins below its revision, then prunes the index and deletes the records.
+ *   If a crash interrupts it, startup resumes it.
  *
  *   Startup loads the checkpoint and reads the newer records. Without a checkpoint that
  *   matches the store, it reads all records.
@@ -33,7 +36,7 @@
  *      or in the store: a record leaves the tail only after it is flushed, and its
  *      memory is freed only after the readers that could see it have left.
  *   3. A range returns the state at exactly one revision, or fails: ERR_COMPACTED if a
- *      compaction overtakes it.
+ *      compaction overtakes it. This does not depend on pins, which only delay that.
  *   4. The index can be rebuilt from the store, so losing a checkpoint loses no data.
  *   5. Members that applied the same entries have the same records and the same
  *      mvcc_hash_kv, which equals etcd's. */
@@ -56,7 +59,11 @@ struct mvcc_rev {
 struct mvcc_config {
     uint32_t compact_batch;    /* records per step; 0: 1000 */
     uint64_t compact_pause_ns; /* between steps; 0: 10 ms */
-    bool only_reads;           /* do not resume an interrupted compaction */
+    /* Bounds on pins; see mvcc_pin. */
+    uint64_t pin_stall_ns; /* 0: 30 s */
+    uint64_t pin_wait_ns;  /* 0: 10 min */
+    uint64_t quota_bytes;  /* 0: none */
+    bool only_reads;       /* do not resume an interrupted compaction */
     bool aside; /* opened for mvcc_swap: no metrics, no resumed compaction */
 
     /* The directory for index checkpoints, which is the store's; NULL: no
@@ -115,6 +122,30 @@ int64_t mvcc_revision(const struct mvcc *mvcc);
 /* Returns the compacted revision, -1 before the first compaction. Any thread. */
 int64_t mvcc_compacted(const struct mvcc *mvcc);
 
+/* Returns the pruned revision, which is at most the compacted one. Any thread. */
+int64_t mvcc_pruned(const struct mvcc *mvcc);
+
+/* ---- pins: any thread ------------------------------------------------- */
+
+struct mvcc_pin;
+
+enum mvcc_pin_holder {
+    MVCC_PIN_CLIENT, /* its progress depends on a client */
+    MVCC_PIN_MEMBER,
+};
+
+/* Delays the pruning of `rev`, unless mvcc_pruned is above it when this returns. Reads
+ * with `pinned` succeed until then. A compaction stops waiting for pins after pin_wait_ns,
+ * or when the store has grown by 1 GiB or by half of its distance to 90 % of the quota. It
+ * does not wait for a client's pin without progress for pin_stall_ns, or for 2 s if a caller
+ * or a defragmentation awaits it. mvcc_swap ignores pins. */
+struct mvcc_pin *mvcc_pin(struct mvcc *mvcc, int64_t rev,
+                          enum mvcc_pin_holder holder);
+void mvcc_pin_move(struct mvcc_pin *pin, int64_t rev);
+void mvcc_pin_progress(struct mvcc_pin *pin);
+/* Frees the pin, which may be NULL. Call it before mvcc_close. */
+void mvcc_unpin(struct mvcc_pin *pin);
+
 /* ---- reading ---------------------------------------------------------- */
 
 /* A handle for reading. Each thread needs its own. */
@@ -122,6 +153,7 @@ struct mvcc_reader;
 
 int mvcc_reader_open(struct mvcc *mvcc, struct mvcc_reader **out);
 void mvcc_reader_close(struct mvcc_reader *reader);
+struct mvcc *mvcc_of_reader(const struct mvcc_reader *reader);
 
 /* The work that a reader may still do, to bound how long it occupies its thread. */
 struct mvcc_budget {
@@ -156,6 +188,11 @@ struct mvcc_range {
     int64_t enough;
     enum mvcc_want want;
     size_t bytes; /* with MVCC_MEASURE */
+    /* It continues a response, so `rev` may be compacted as long as it is not pruned. */
+    bool pinned;
+    /* It also sees this many changes of revision rev + 1, as a read in the middle of that
+     * transaction did. The result's count is then undefined. */
+    uint32_t changes;
 };
 
 struct mvcc_kv {
@@ -226,6 +263,7 @@ struct mvcc_past {
      * first revision is always visited completely. */
     size_t max_bytes;
     int64_t from_sub; /* the changes of `from` before this one are skipped */
+    bool pinned;      /* as in struct mvcc_range */
 };
 
 /* Visits the selected changes in revision order, for watchers that start in the past.
@@ -248,9 +286,6 @@ void mvcc_txn_begin(struct mvcc *mvcc);
 int mvcc_txn_range(struct mvcc *mvcc, const struct mvcc_range *range,
                    mvcc_visit_cb visit, void *arg,
                    struct mvcc_range_result *result);
-
-/* As mvcc_reader_bound, for the ranges that the transaction reads. */
-void mvcc_txn_bound(struct mvcc *mvcc, struct mvcc_budget *budget);
 
 void mvcc_txn_put(struct mvcc *mvcc, struct bytes key, struct bytes value,
                   int64_t lease);

@@ -43,21 +43,23 @@ struct query_remainder {
     struct buf end;  /* of the range */
     struct buf tail; /* the encoded fields that follow the kvs */
     int64_t rev;
-    int64_t keys; /* kvs left, including a partly encoded one */
-    size_t skip;  /* bytes of that kv that are already encoded */
+    uint32_t changes; /* as in struct mvcc_range */
+    uint32_t field;   /* the kvs' field number */
+    int64_t keys;     /* kvs left, including a partly encoded one */
+    size_t skip;      /* bytes of that kv that are already encoded */
     enum mvcc_want want;
+    struct mvcc_pin *pin; /* for the whole chain; only in its first remainder */
 };
 
 /* As query_range, but only measures the kvs that do not fit into rest->max bytes, and
- * leaves them in `rest`. Two kinds of range are always encoded completely, so rest->len
- * stays 0: keys_only sorted by value, and any other sorted or filtered range with a
- * limit of at most 64, unless it is sorted by value. */
+ * leaves them in `rest`, which pins its revision. A keys_only range that is sorted by
+ * value is always encoded completely. */
 int query_range_begin(struct mvcc_reader *reader,
                       const Etcdserverpb__RangeRequest *req,
                       struct apply_header header, struct buf *out,
                       struct query_remainder *rest);
 /* Appends up to about `max` bytes of the remainder, and subtracts them from rest->len.
- * ERR_COMPACTED: its revision has been compacted; ERR_CORRUPT. */
+ * ERR_COMPACTED: a compaction has overtaken its pin; ERR_CORRUPT. */
 int query_range_continue(struct mvcc_reader *reader,
                          struct query_remainder *rest, size_t max,
                          struct buf *out);

@@ -203,6 +203,8 @@ int store_txn_put(struct store_txn *txn, enum store_bucket bucket,
 
 struct store_reader;
 
+/* ERR_BUSY if LMDB's reader table is full, or ERR_NOMEM. A disk error never fails this
+ * call: after one, the reader opens and store_read_begin reports it. */
 int store_reader_open(struct store *store, struct store_reader **out);
 void store_reader_close(struct store_reader *reader);
 

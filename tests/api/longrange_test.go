@@ -13,9 +13,7 @@ import (
 	"chorad.tests/api/harness"
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -205,42 +203,5 @@ func readInParts(t *testing.T, kv pb.KVClient, shut *atomic.Bool,
 			time.Sleep(10 * time.Millisecond)
 			shut.Store(false)
 		}
-	}
-}
-
-// TestLongRangeCompacted takes its revision from an answer that is on its way:
-// the stream ends in an error, and the connection goes on.
-func TestLongRangeCompacted(t *testing.T) {
-	s := harness.Start(t, harness.Options{})
-	if !s.IsChorad() {
-		t.Skip("etcd makes answers whole")
-	}
-	kv, shut := gatedClient(t, s)
-	fillLong(t, kv)
-	shut.Store(true)
-	done := make(chan error, 1)
-	go func() {
-		_, err := kv.Range(timeout(t), &pb.RangeRequest{Key: []byte("long/"),
-			RangeEnd: []byte("long0"), Serializable: true})
-		done <- err
-	}()
-	// The socket is full, and the rest has yet to be read.
-	time.Sleep(300 * time.Millisecond)
-	other := newScript(t, s).kv
-	answer, err := other.Put(timeout(t), &pb.PutRequest{Key: []byte("many/1")})
-	if err == nil {
-		_, err = other.Compact(timeout(t), &pb.CompactionRequest{
-			Revision: answer.Header.Revision, Physical: true})
-	}
-	shut.Store(false)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := <-done; status.Code(err) != codes.Internal {
-		t.Errorf("the answer of a revision that is gone: %v", err)
-	}
-	if _, err := kv.Range(timeout(t), &pb.RangeRequest{Key: []byte("long/"),
-		RangeEnd: []byte("long0")}); err != nil {
-		t.Errorf("on the same connection: %v", err)
 	}
 }

@@ -130,10 +130,7 @@
     XX(PASSWORD_ZERO, -220, 3,                                                 \
        "chorad: a password cannot contain a zero byte")                        \
     XX(NAME_TOO_LONG, -221, 3,                                                 \
-       "chorad: the name of a user or role is longer than 511 bytes")          \
-    XX(RESPONSE_TOO_LONG, -222, 8,                                             \
-       "chorad: the writes were applied, but the response exceeds the limit "  \
-       "of 32 MB or 1000000 keys; read the data with separate requests")
+       "chorad: the name of a user or role is longer than 511 bytes")
 
 enum chorad_err {
 #define XX(name, value, grpc, text) ERR_##name = (value),

@@ -80,6 +80,11 @@ struct mvcc_reader *access_reader(const struct access *access);
  * with mvcc_reader_close. */
 int access_open_reader(const struct access *access, struct mvcc_reader **out);
 
+/* Responds with `out` and then `rest`, and consumes both. `access` is NULL for a write,
+ * whose permissions were checked when it was applied. Shard thread only. */
+void access_reply_remainder(struct rpc_call *call, const struct access *access,
+                            struct buf *out, struct query_remainder *rest);
+
 /* These require access_all, and run on worker threads; see mvcc.h and store.h. */
 int access_hash(const struct access *access, uint32_t *hash, int64_t *rev);
 int access_hash_kv(const struct access *access, int64_t rev,

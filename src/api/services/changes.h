@@ -32,6 +32,8 @@ struct changes {
     struct feed_subscriber subscriber;
     bool subscribed;
     int64_t seen; /* valid only while there are followers */
+    /* At `seen`, so that no compaction overtakes the batches that are under way. */
+    struct mvcc_pin *pin;
     struct list followers;
 };
 

@@ -52,10 +52,8 @@ void apply_observe(struct apply *apply, const struct request_type *type,
 
 /* ---- kv.c ---- */
 
-/* Checks that the put's lease exists, and its key too if ignore_value or ignore_lease
- * is set. A NULL `lessor` skips the lease check. If `prev` is not NULL, it gets a copy
- * of the previous record in the arena. The copy is empty if the record is not needed,
- * does not exist, or exceeds the view's budget. */
+/* Checks that the put's lease exists, unless `lessor` is NULL. With ignore_value or
+ * ignore_lease, the key must exist too, and `prev` gets a copy of its record in the arena. */
 int put_check(const struct lessor *lessor, const struct view *view,
               const Etcdserverpb__PutRequest *req, struct arena *arena,
               struct bytes *prev);
@@ -63,10 +61,10 @@ int put_check(const struct lessor *lessor, const struct view *view,
 /* Execute one operation in the open transaction, and append its response's fields. */
 struct txn_run;
 int put_execute(struct txn_run *run, const Etcdserverpb__PutRequest *req,
-                struct buf *out);
-int delete_execute(struct apply *apply, const struct view *responses,
+                struct apply_header header, struct buf *out);
+int delete_execute(struct txn_run *run,
                    const Etcdserverpb__DeleteRangeRequest *req,
-                   const struct apply_header *header, struct buf *out);
+                   struct apply_header header, struct buf *out);
 
 /* Returns the revision that will be current when the open transaction ends. */
 int64_t apply_txn_revision(const struct apply *apply);

@@ -1,9 +1,9 @@
 /* Applies puts, deletes, transactions and compactions. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "state/query/encode.h"
 #include "txn.h"
-#include <string.h>
 
 /* etcdserverpb.PutResponse and DeleteRangeResponse (proto/rpc_kv.proto). */
 enum { PUT_PREV_KV = 2, DELETE_DELETED = 2, DELETE_PREV_KVS = 3 };
@@ -12,23 +12,14 @@ int put_check(const struct lessor *lessor, const struct view *view,
               const Etcdserverpb__PutRequest *req, struct arena *arena,
               struct bytes *prev)
 {
-    struct bytes record = {NULL, 0};
-    bool needs_key = req->ignore_value || req->ignore_lease;
     int err;
 
     if (req->lease != 0 && lessor != NULL && !lessor_has(lessor, req->lease))
         return ERR_LEASE_NOT_FOUND;
-    /* Most puts need no look at what was there. */
-    if (needs_key || (req->prev_kv && prev != NULL)) {
-        err = view_get(view, request_bytes(req->key), 0, arena, &record);
-        if (err == ERR_NOTFOUND && needs_key)
-            return ERR_KEY_NOT_FOUND;
-        if (err < 0 && err != ERR_NOTFOUND && err != ERR_TOOBIG)
-            return err;
-    }
-    if (prev != NULL)
-        *prev = record;
-    return 0;
+    if (!req->ignore_value && !req->ignore_lease)
+        return 0;
+    err = view_get(view, request_bytes(req->key), 0, arena, prev);
+    return err == ERR_NOTFOUND ? ERR_KEY_NOT_FOUND : err;
 }
 
 int64_t apply_txn_revision(const struct apply *apply)
@@ -39,66 +30,88 @@ int64_t apply_txn_revision(const struct apply *apply)
     return mvcc_revision(apply->config.mvcc) + (changes > 0);
 }
 
-/* Writes and keeps the lessor in step. A key belongs to the lease of its newest
- * put; one without takes it from the lease it had. */
-static void put_attached(struct apply *apply, struct bytes key,
-                         struct bytes value, int64_t lease)
+/* The response of a put or a delete. Its previous records are read before the write, and
+ * the fields in front of them are known only after it. */
+struct write_response {
+    struct buf *out;
+    size_t start;
+    size_t changes; /* of the transaction, before the write */
+    struct query_remainder rest;
+};
+
+static int read_previous(struct txn_run *run, struct mvcc_range range,
+                         uint32_t field, struct write_response *response)
 {
-    mvcc_txn_put(apply->config.mvcc, key, value, lease);
-    lessor_attach(apply->config.lessor, lease, key);
+    int err;
+
+    if (!run->wanted)
+        return 0;
+    response->changes = txn_changes(run);
+    response->rest.max = run->rests.max;
+    err = range_put_records(run->view, range, field, response->out,
+                            run->streamed ? &response->rest : NULL);
+    if (err < 0)
+        query_remainder_close(&response->rest);
+    return err;
 }
 
-static int put_with_prev(struct apply *apply,
-                         const Etcdserverpb__PutRequest *req, struct bytes prev,
-                         const struct apply_header *header, struct buf *out)
+static void end_write_response(struct txn_run *run, struct apply_header header,
+                               int64_t deleted, struct write_response *response)
 {
-    struct bytes value = request_bytes(req->value);
-    struct apply_header full = *header;
-    int64_t lease = req->lease;
+    struct buf *out = response->out;
+    struct buf previous = {0};
 
-    if (req->ignore_value || req->ignore_lease) {
-        struct mvcc_fields fields;
-        int err = mvcc_decode(prev, &fields);
-        if (err < 0)
-            return err;
-        if (req->ignore_value)
-            value = fields.value;
-        if (req->ignore_lease)
-            lease = fields.lease;
-    }
-    put_attached(apply, request_bytes(req->key), value, lease);
-    full.revision = apply_txn_revision(apply);
-    apply_put_header(out, &full);
-    if (req->prev_kv && prev.data != NULL)
-        encode_bytes(out, PUT_PREV_KV, prev);
+    if (out->len > response->start)
+        buf_append(&previous, out->data + response->start,
+                   out->len - response->start);
+    out->len = response->start;
+    header.revision = apply_txn_revision(run->apply);
+    apply_put_header(out, &header);
+    encode_u64(out, DELETE_DELETED, (uint64_t)deleted);
+    if (previous.len > 0)
+        buf_append(out, previous.data, previous.len);
+    buf_close(&previous);
+    if (response->rest.len > 0)
+        txn_keep_remainder(run, &response->rest, response->changes, out);
+}
+
+/* A key belongs to the lease of its newest put, or to none. */
+static int put_key(struct txn_run *run, const Etcdserverpb__PutRequest *req)
+{
+    const struct apply_config *config = &run->apply->config;
+    struct bytes key = request_bytes(req->key);
+    struct mvcc_fields fields = {0};
+    struct bytes prev = {0};
+    int64_t lease;
+    int err = put_check(NULL, run->view, req, run->arena, &prev);
+
+    if (err == 0 && prev.data != NULL)
+        err = mvcc_decode(prev, &fields);
+    if (err < 0)
+        return err;
+    lease = req->ignore_lease ? fields.lease : req->lease;
+    mvcc_txn_put(config->mvcc, key,
+                 req->ignore_value ? fields.value : request_bytes(req->value),
+                 lease);
+    lessor_attach(config->lessor, lease, key);
     return 0;
-}
-
-/* Where a put finds the record before it: whoever waits for the answer, what is
- * put may depend on it. */
-static const struct view *view_of_put(const Etcdserverpb__PutRequest *req,
-                                      const struct view *view,
-                                      const struct view *responses)
-{
-    return req->ignore_value || req->ignore_lease ? view : responses;
 }
 
 int put_execute(struct txn_run *run, const Etcdserverpb__PutRequest *req,
-                struct buf *out)
+                struct apply_header header, struct buf *out)
 {
-    const struct apply_header bare = {0};
-    struct bytes prev;
-    /* Its lease has been looked for before the first write. */
-    int err = put_check(NULL, view_of_put(req, run->view, run->responses), req,
-                        run->arena, &prev);
+    struct write_response response = {.out = out, .start = out->len};
+    struct mvcc_range range = {.key = request_bytes(req->key)};
+    int err =
+        req->prev_kv ? read_previous(run, range, PUT_PREV_KV, &response) : 0;
 
-    return err < 0 ? err : put_with_prev(run->apply, req, prev, &bare, out);
-}
-
-static int visit_prev(void *arg, const struct mvcc_kv *kv)
-{
-    encode_bytes(arg, DELETE_PREV_KVS, kv->record);
-    return 0;
+    if (err == 0)
+        err = put_key(run, req);
+    if (err < 0)
+        query_remainder_close(&response.rest);
+    else
+        end_write_response(run, header, 0, &response);
+    return err;
 }
 
 static void detach_key(void *lessor, struct bytes key)
@@ -106,37 +119,25 @@ static void detach_key(void *lessor, struct bytes key)
     lessor_attach(lessor, 0, key);
 }
 
-int delete_execute(struct apply *apply, const struct view *responses,
+int delete_execute(struct txn_run *run,
                    const Etcdserverpb__DeleteRangeRequest *req,
-                   const struct apply_header *header, struct buf *out)
+                   struct apply_header header, struct buf *out)
 {
-    struct mvcc *mvcc = apply->config.mvcc;
-    struct apply_header full = *header;
+    const struct apply_config *config = &run->apply->config;
+    struct write_response response = {.out = out, .start = out->len};
     struct mvcc_range range = {.key = request_bytes(req->key),
-                               .end = request_bytes(req->range_end),
-                               .want = MVCC_RECORDS};
-    struct mvcc_range_result result;
-    size_t start = out->len;
+                               .end = request_bytes(req->range_end)};
+    int err = req->prev_kv
+                  ? read_previous(run, range, DELETE_PREV_KVS, &response)
+                  : 0;
 
-    /* Before they are gone. */
-    if (req->prev_kv) {
-        int err = responses->range(responses->source, &range, visit_prev, out,
-                                   &result);
-        if (err < 0 && err != ERR_TOOBIG)
-            return err;
-    }
-    int64_t deleted = mvcc_txn_delete_each(mvcc, range.key, range.end,
-                                           detach_key, apply->config.lessor);
-
-    struct buf head = {0};
-    full.revision = apply_txn_revision(apply);
-    apply_put_header(&head, &full);
-    encode_u64(&head, DELETE_DELETED, (uint64_t)deleted);
-    /* The header goes in front of the previous records: how many keys were
-     * deleted is known only now. */
-    memcpy(encode_insert(out, start, head.len), head.data, head.len);
-    buf_close(&head);
-    return 0;
+    if (err == 0)
+        end_write_response(run, header,
+                           mvcc_txn_delete_each(config->mvcc, range.key,
+                                                range.end, detach_key,
+                                                config->lessor),
+                           &response);
+    return err;
 }
 
 int64_t apply_commit(struct apply *apply)
@@ -164,93 +165,80 @@ static int after_write(struct apply_context *ctx, uint64_t cost)
     return ERR_NO_SPACE;
 }
 
-/* The same where more was to be read for the answer than others can wait for. */
-static int after_response(struct apply_context *ctx,
-                          const struct view_response *response)
+/* Opens the entry's transaction. */
+static struct txn_run begin_write(struct apply_context *ctx,
+                                  const struct view *view)
 {
-    if (!ctx->job->wanted || !view_response_spent(response))
-        return 0;
-    buf_close(&ctx->result->body);
-    return ERR_RESPONSE_TOO_LONG;
+    struct mvcc *mvcc = ctx->apply->config.mvcc;
+
+    mvcc_txn_begin(mvcc);
+    return (struct txn_run){.view = view,
+                            .wanted = ctx->job->wanted,
+                            .apply = ctx->apply,
+                            .rev = mvcc_revision(mvcc),
+                            .compacted = mvcc_compacted(mvcc),
+                            .arena = &ctx->apply->arena,
+                            .streamed = ctx->job->streamed,
+                            .rests.max = ctx->job->whole_bytes};
+}
+
+/* Publishes the transaction, which is empty after a rejection. */
+static int end_write(struct apply_context *ctx, struct txn_run *run, int err)
+{
+    struct query_remainder *rest = &ctx->result->rest;
+
+    txn_remainders_finish(&run->rests, &ctx->result->body, rest);
+    if (err < 0)
+        query_remainder_close(rest);
+    /* Damage may have interrupted the writes. The transaction stays open, so that no
+     * reader sees a part of it; the member applies nothing further. */
+    if (err == ERR_CORRUPT)
+        return err;
+    apply_commit(ctx->apply);
+    /* Only a later entry can compact these revisions. */
+    CHECK(query_remainder_pin(ctx->apply->config.mvcc, rest) == 0);
+    return err;
 }
 
 int apply_put_request(struct apply_context *ctx,
                       const Etcdserverpb__PutRequest *req)
 {
     struct apply *apply = ctx->apply;
-    struct mvcc *mvcc = apply->config.mvcc;
-    struct view_response unwanted = view_response_new(mvcc, false);
-    struct view nothing = view_of_response(&unwanted);
-    struct view view = view_of_txn(mvcc);
-    /* One record isn't too much to read, whatever its length. */
-    const struct view *responses = ctx->job->wanted ? &view : &nothing;
-    struct bytes prev;
-    int quota;
-    int err;
+    struct view view = view_of_txn(apply->config.mvcc);
+    /* Measured before the write, as in etcd. */
+    int quota = after_write(ctx, request_put_cost(req));
+    struct txn_run run = begin_write(ctx, &view);
+    int err = req->lease == 0 || lessor_has(apply->config.lessor, req->lease)
+                  ? put_execute(&run, req, apply->header, &ctx->result->body)
+                  : ERR_LEASE_NOT_FOUND;
 
-    /* Measured before the write, as by etcd: the answer is to be the same. */
-    quota = after_write(ctx, request_put_cost(req));
-    mvcc_txn_begin(mvcc);
-    /* The transaction ends in any case, and is an empty one after an error. */
-    err = put_check(apply->config.lessor, view_of_put(req, &view, responses),
-                    req, &apply->arena, &prev);
-    if (err == 0)
-        err =
-            put_with_prev(apply, req, prev, &apply->header, &ctx->result->body);
-    apply_commit(apply);
-    return err < 0 ? err : quota;
+    return end_write(ctx, &run, err < 0 ? err : quota);
 }
 
 int apply_delete_request(struct apply_context *ctx,
                          const Etcdserverpb__DeleteRangeRequest *req)
 {
-    struct apply *apply = ctx->apply;
-    struct mvcc *mvcc = apply->config.mvcc;
-    struct view_response response = view_response_new(mvcc, ctx->job->wanted);
-    struct view responses = view_of_response(&response);
-    int err;
+    struct view view = view_of_txn(ctx->apply->config.mvcc);
+    struct txn_run run = begin_write(ctx, &view);
 
-    mvcc_txn_begin(mvcc);
-    err = delete_execute(apply, &responses, req, &apply->header,
-                         &ctx->result->body);
-    apply_commit(apply);
-    return err < 0 ? err : after_response(ctx, &response);
+    return end_write(
+        ctx, &run,
+        delete_execute(&run, req, ctx->apply->header, &ctx->result->body));
 }
 
 int apply_txn_request(struct apply_context *ctx,
                       const Etcdserverpb__TxnRequest *req)
 {
-    struct apply *apply = ctx->apply;
-    struct mvcc *mvcc = apply->config.mvcc;
-    struct view_response response = view_response_new(mvcc, ctx->job->wanted);
-    struct view responses = view_of_response(&response);
-    struct view view = view_of_txn(mvcc);
-    struct txn_run run = {.view = &view,
-                          .responses = &responses,
-                          .apply = apply,
-                          .rev = mvcc_revision(mvcc),
-                          .compacted = mvcc_compacted(mvcc),
-                          .arena = &apply->arena};
-    int quota;
-    int err;
+    struct view view = view_of_txn(ctx->apply->config.mvcc);
+    int quota = after_write(ctx, request_txn_cost(req));
+    struct txn_run run = begin_write(ctx, &view);
+    int err = txn_decide(&run, req);
 
-    quota = after_write(ctx, request_txn_cost(req));
-    mvcc_txn_begin(mvcc);
-    /* Up to the execution nothing is written, so that an error leaves an empty
-     * transaction behind. */
-    err = txn_decide(&run, req);
     if (err == 0)
         err = txn_precheck(&run, req);
     if (err == 0)
-        err = txn_execute(&run, req, apply->header, &ctx->result->body);
-    /* Damage may have interrupted the writes. The transaction stays open, so that no
-     * reader sees a part of it; the member applies nothing further. */
-    if (err == ERR_CORRUPT)
-        return err;
-    apply_commit(apply);
-    if (err == 0)
-        err = after_response(ctx, &response);
-    return err < 0 ? err : quota;
+        err = txn_execute(&run, req, ctx->apply->header, &ctx->result->body);
+    return end_write(ctx, &run, err < 0 ? err : quota);
 }
 
 int apply_compaction(struct apply_context *ctx,

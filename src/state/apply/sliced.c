@@ -66,4 +66,5 @@ void apply_finish(struct apply *apply)
         return;
     CHECK(fiber_step(apply->sliced.fiber, SIZE_MAX));
     buf_close(&apply->sliced.result.body);
+    query_remainder_close(&apply->sliced.result.rest);
 }

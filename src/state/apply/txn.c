@@ -202,7 +202,8 @@ static int precheck_put(const struct txn_run *run,
 {
     const struct lessor *lessor =
         run->apply != NULL ? run->apply->config.lessor : NULL;
-    int err = put_check(lessor, run->view, req, run->arena, NULL);
+    struct bytes prev;
+    int err = put_check(lessor, run->view, req, run->arena, &prev);
 
     if (err == 0 && (req->ignore_value || req->ignore_lease) &&
         run->gone_from.data != NULL &&
@@ -258,18 +259,41 @@ enum { OP_RANGE = 1, OP_PUT = 2, OP_DELETE = 3, OP_TXN = 4 };
 static int execute_branch(struct txn_run *run,
                           const Etcdserverpb__TxnRequest *req, struct buf *out);
 
+size_t txn_changes(const struct txn_run *run)
+{
+    size_t n = 0;
+
+    if (run->apply != NULL)
+        (void)mvcc_txn_changes(run->apply->config.mvcc, &n);
+    return n;
+}
+
+void txn_keep_remainder(struct txn_run *run, struct query_remainder *rest,
+                        size_t changes, const struct buf *out)
+{
+    if (rest->len == 0) {
+        query_remainder_close(rest);
+        return;
+    }
+    /* The transaction's own revision will also have its later changes. */
+    if (rest->rev > run->rev) {
+        rest->rev = run->rev;
+        rest->changes = (uint32_t)changes;
+    }
+    txn_remainders_add(&run->rests, out, rest);
+}
+
 static int execute_range(struct txn_run *run,
                          const Etcdserverpb__RangeRequest *req, struct buf *out)
 {
     const struct apply_header bare = {0};
     struct query_remainder rest = {.max = run->rests.max};
-    int err = range_respond(run->responses, req, bare, out,
-                            run->streamed ? &rest : NULL);
+    int err = 0;
 
-    if (err == 0 && rest.len > 0)
-        txn_remainders_add(&run->rests, out, &rest);
-    else
-        query_remainder_close(&rest);
+    if (run->wanted)
+        err = range_respond(run->view, req, bare, out,
+                            run->streamed ? &rest : NULL);
+    txn_keep_remainder(run, &rest, txn_changes(run), out);
     return err;
 }
 
@@ -286,18 +310,14 @@ static int execute_op(struct txn_run *run, const Etcdserverpb__RequestOp *op,
         /* It sees what the operations before it have written. */
         mark = encode_begin(out, OP_RANGE);
         err = execute_range(run, op->request_range, out);
-        /* The writes behind it are to be done, whatever can be answered. */
-        if (err == ERR_TOOBIG && run->apply != NULL)
-            err = 0;
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT:
         mark = encode_begin(out, OP_PUT);
-        err = put_execute(run, op->request_put, out);
+        err = put_execute(run, op->request_put, bare, out);
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_DELETE_RANGE:
         mark = encode_begin(out, OP_DELETE);
-        err = delete_execute(run->apply, run->responses,
-                             op->request_delete_range, &bare, out);
+        err = delete_execute(run, op->request_delete_range, bare, out);
         break;
     case ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN:
         mark = encode_begin(out, OP_TXN);
@@ -352,9 +372,9 @@ int txn_execute(struct txn_run *run, const Etcdserverpb__TxnRequest *req,
     return 0;
 }
 
-static int read_pinned(struct mvcc *mvcc, struct txn_run *run,
-                       const Etcdserverpb__TxnRequest *req,
-                       struct apply_header header, struct buf *out)
+static int read_fixed(struct mvcc *mvcc, struct txn_run *run,
+                      const Etcdserverpb__TxnRequest *req,
+                      struct apply_header header, struct buf *out)
 {
     int err = txn_decide(run, req);
 
@@ -372,8 +392,8 @@ int apply_txn_begin(const struct apply_txn_reader *from,
                     struct apply_header header, struct buf *out,
                     struct query_remainder *rest)
 {
-    struct view_pinned pinned = {.reader = from->reader};
-    struct view view = view_of_pinned(&pinned);
+    struct view_fixed fixed = {.reader = from->reader};
+    struct view view = view_of_fixed(&fixed);
     size_t before = out->len;
     uint64_t until_ns = 0;
     int err;
@@ -383,20 +403,22 @@ int apply_txn_begin(const struct apply_txn_reader *from,
      * too. */
     do {
         struct txn_run run = {.view = &view,
-                              .responses = &view,
+                              .wanted = true,
                               .rev = mvcc_revision(from->mvcc),
                               .arena = from->arena,
                               .streamed = rest != NULL,
                               .rests.max = rest != NULL ? rest->max : 0};
 
         out->len = before;
-        pinned.rev = run.rev;
-        err = read_pinned(from->mvcc, &run, req, header, out);
+        fixed.rev = run.rev;
+        err = read_fixed(from->mvcc, &run, req, header, out);
         if (rest != NULL)
             txn_remainders_finish(&run.rests, out, rest);
+        if (err == 0)
+            err = query_remainder_pin(from->mvcc, rest);
         if (rest != NULL && err < 0)
             query_remainder_reset(rest);
-    } while (err == ERR_COMPACTED && pinned.rev < mvcc_compacted(from->mvcc) &&
+    } while (err == ERR_COMPACTED && fixed.rev < mvcc_compacted(from->mvcc) &&
              range_may_begin_anew(&until_ns));
     return err;
 }

@@ -15,13 +15,12 @@
  * others. Each step traverses the tree in the same order, and so can index `taken`. */
 struct txn_run {
     const struct view *view;
-    /* The view for reads that only the response needs. */
-    const struct view *responses;
+    bool wanted; /* otherwise nothing is read that only the response needs */
     struct apply *apply; /* NULL for a read-only transaction */
     int64_t rev;         /* the current revision at the start */
     int64_t compacted;
     struct arena *arena;
-    bool streamed; /* long ranges are left to `rests` */
+    bool streamed; /* what does not fit is left to `rests` */
     struct txn_remainders rests;
 
     bool *taken; /* per (nested) transaction: true if its compares succeeded */
@@ -33,6 +32,13 @@ struct txn_run {
      * data: no such delete so far. */
     struct bytes gone_from;
 };
+
+/* Ends the response so far with a hole for `rest`, unless that is empty, and consumes it.
+ * `changes` is the number of changes that the transaction had made when it was read. */
+void txn_keep_remainder(struct txn_run *run, struct query_remainder *rest,
+                        size_t changes, const struct buf *out);
+/* Returns the number of changes that the transaction has made. */
+size_t txn_changes(const struct txn_run *run);
 
 /* Evaluates the compares and selects the branches. ERR_CORRUPT, ERR_COMPACTED. */
 int txn_decide(struct txn_run *run, const Etcdserverpb__TxnRequest *req);

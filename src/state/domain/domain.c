@@ -138,6 +138,7 @@ static int open_domain_parts(struct domain *domain, bool aside,
         lessor_open(domain->store, config->min_ttl_s, &domain->lessor, msg);
 
     mvcc.aside = aside;
+    mvcc.quota_bytes = domain->quota_bytes;
     mvcc.checkpoint_dir = !aside && mvcc.checkpoint_ns > 0 ? domain->dir : NULL;
     mvcc.ends_process = mvcc.ends_process && !aside;
     if (err == 0)

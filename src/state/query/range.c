@@ -78,6 +78,18 @@ void range_put_tail(struct buf *out, bool more, int64_t count)
     encode_u64(out, RANGE_COUNT, (uint64_t)count);
 }
 
+/* The remainder is read at the same revision, whatever is written meanwhile. */
+static void fix_remainder(struct query_remainder *rest,
+                          const struct mvcc_range *range,
+                          const struct mvcc_range_result *result,
+                          uint32_t field)
+{
+    rest->rev = range->rev > 0 ? range->rev : result->rev;
+    rest->want = range->want;
+    rest->field = field;
+    buf_append(&rest->end, range->end.data, range->end.len);
+}
+
 void range_end_response(const struct mvcc_range *range,
                         const struct mvcc_range_result *result, bool more,
                         struct buf *out, struct query_remainder *rest)
@@ -89,11 +101,7 @@ void range_end_response(const struct mvcc_range *range,
     }
     range_put_tail(&rest->tail, more, result->count);
     rest->len += rest->tail.len;
-    /* What is made later is made of the same revision, whatever is written
-     * meanwhile. */
-    rest->rev = range->rev > 0 ? range->rev : result->rev;
-    rest->want = range->want;
-    buf_append(&rest->end, range->end.data, range->end.len);
+    fix_remainder(rest, range, result, RANGE_KVS);
 }
 
 /* ---- in key order ---- */
@@ -103,6 +111,7 @@ struct emit {
     struct apply_header header;
     struct mvcc_range_result result;
     bool started;
+    uint32_t field; /* of range_put_records */
     struct query_remainder
         *rest; /* what doesn't fit; NULL: everything goes out */
 };
@@ -142,23 +151,51 @@ static int visit_emit(void *arg, const struct mvcc_kv *kv)
     return 0;
 }
 
+/* Reads the records that fit, and only measures the others. */
+static int emit_range(const struct view *view, struct mvcc_range range,
+                      mvcc_visit_cb visit, struct emit *emit)
+{
+    const struct query_remainder *rest = emit->rest;
+
+    if (rest != NULL && range.want == MVCC_RECORDS) {
+        range.want = MVCC_MEASURE;
+        range.bytes =
+            rest->max > emit->out->len ? rest->max - emit->out->len : 0;
+    }
+    return view->range(view->source, &range, visit, emit, &emit->result);
+}
+
+/* Field numbers below 16 have tags of equal size, so range_kv_size applies. */
+static int visit_record(void *arg, const struct mvcc_kv *kv)
+{
+    struct emit *emit = arg;
+
+    if (!leave_to_rest(emit, kv))
+        encode_bytes(emit->out, emit->field, kv->record);
+    return 0;
+}
+
+int range_put_records(const struct view *view, struct mvcc_range range,
+                      uint32_t field, struct buf *out,
+                      struct query_remainder *rest)
+{
+    struct emit emit = {.out = out, .field = field, .rest = rest};
+    int err;
+
+    range.want = MVCC_RECORDS;
+    err = emit_range(view, range, visit_record, &emit);
+    if (err == 0 && rest != NULL && rest->keys > 0)
+        fix_remainder(rest, &range, &emit.result, field);
+    return err;
+}
+
 static int respond_in_order(const struct view *view,
                             const Etcdserverpb__RangeRequest *req,
                             const struct mvcc_range *range, struct emit *emit)
 {
-    struct query_remainder *rest = emit->rest;
-    struct mvcc_range asked = *range;
+    int err = emit_range(view, *range, visit_emit, emit);
     bool more;
-    int err;
 
-    /* What is left to the rest is read when that is made. Here it has to be
-     * known only how long it is. */
-    if (rest != NULL && range->want == MVCC_RECORDS) {
-        asked.want = MVCC_MEASURE;
-        asked.bytes =
-            rest->max > emit->out->len ? rest->max - emit->out->len : 0;
-    }
-    err = view->range(view->source, &asked, visit_emit, emit, &emit->result);
     if (err < 0)
         return err;
     /* No key came, but the answer has a header in any case. */
@@ -166,7 +203,7 @@ static int respond_in_order(const struct view *view,
         begin_kvs(emit);
     more =
         !req->count_only && req->limit > 0 && emit->result.count > req->limit;
-    range_end_response(range, &emit->result, more, emit->out, rest);
+    range_end_response(range, &emit->result, more, emit->out, emit->rest);
     return 0;
 }
 
@@ -263,6 +300,8 @@ int query_range_begin(struct mvcc_reader *reader,
 
     for (;;) {
         err = range_respond(&view, req, header, out, rest);
+        if (err == 0)
+            err = query_remainder_pin(mvcc_of_reader(reader), rest);
         /* Nobody has asked for the revision that was current as a long range
          * began, and has been compacted since: there is a newer one. */
         if (err != ERR_COMPACTED || req->revision > 0 ||

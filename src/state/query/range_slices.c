@@ -44,7 +44,7 @@ static int visit_slice(void *arg, const struct mvcc_kv *kv)
     rest->skip = whole ? 0 : rest->skip + slice->room;
     if (kv->record.data != NULL) {
         uint8_t head[16];
-        uint8_t *end = pb_put_len(head, RANGE_KVS, kv->record.len);
+        uint8_t *end = pb_put_len(head, rest->field, kv->record.len);
 
         put_slice_part(slice, bytes_of(head, (size_t)(end - head)));
         put_slice_part(slice, kv->record);
@@ -96,6 +96,8 @@ static int slice_in_key_order(struct mvcc_reader *reader, struct slice *slice)
         .limit = keys,
         .enough = keys,
         .want = rest->want,
+        .pinned = true,
+        .changes = rest->changes,
     };
     struct mvcc_range_result result;
     int err;
@@ -120,7 +122,10 @@ static int slice_in_listed_order(struct mvcc_reader *reader,
                                  struct slice *slice)
 {
     struct query_remainder *rest = slice->rest;
-    struct mvcc_range range = {.rev = rest->rev, .want = rest->want};
+    struct mvcc_range range = {.rev = rest->rev,
+                               .want = rest->want,
+                               .pinned = true,
+                               .changes = rest->changes};
     struct mvcc_range_result result;
     int err = 0;
 
@@ -153,6 +158,7 @@ static void advance_chain(struct query_remainder *rest)
     struct query_remainder *next = rest->next;
 
     close_link(rest);
+    next->pin = rest->pin;
     *rest = *next;
     free(next);
 }
@@ -167,6 +173,7 @@ int query_range_continue(struct mvcc_reader *reader,
     size_t made;
     int err;
 
+    mvcc_pin_progress(rest->pin);
     /* Reserve the exact size: growth by doubling would waste up to half. */
     (void)buf_reserve(out, max < measured ? max : measured + rest->tail.len);
     err = rest->order.len > 0 ? slice_in_listed_order(reader, &slice)
@@ -184,6 +191,18 @@ int query_range_continue(struct mvcc_reader *reader,
     if (rest->keys == 0 && rest->next != NULL)
         advance_chain(rest);
     return 0;
+}
+
+int query_remainder_pin(struct mvcc *mvcc, struct query_remainder *rest)
+{
+    int64_t rev = INT64_MAX;
+
+    if (rest == NULL || rest->len == 0)
+        return 0;
+    for (const struct query_remainder *r = rest; r != NULL; r = r->next)
+        rev = r->rev < rev ? r->rev : rev;
+    rest->pin = mvcc_pin(mvcc, rev, MVCC_PIN_CLIENT);
+    return mvcc_pruned(mvcc) > rev ? ERR_COMPACTED : 0;
 }
 
 size_t query_remainder_bytes(const struct query_remainder *rest)
@@ -209,5 +228,6 @@ void query_remainder_close(struct query_remainder *rest)
     while (rest->next != NULL)
         advance_chain(rest);
     close_link(rest);
+    mvcc_unpin(rest->pin);
     *rest = (struct query_remainder){0};
 }

@@ -162,39 +162,6 @@ static int add_to_few(void *arg, const struct mvcc_kv *kv)
     return 0;
 }
 
-static int read_few(const struct view *view, const struct sorted_kvs *kvs,
-                    int64_t rev)
-{
-    int err = 0;
-
-    for (size_t i = 0; i < kvs->len && err == 0; i++) {
-        struct mvcc_kv *kv = &kvs->items[i].kv;
-        err = view_get(view, kv->key, rev, kvs->arena, &kv->record);
-    }
-    return err;
-}
-
-static int collect_few(const struct view *view, struct mvcc_range range,
-                       struct sorted_kvs *kvs, struct mvcc_range_result *result)
-{
-    bool records = range.want == MVCC_RECORDS;
-    int err;
-
-    kvs->items = mem_alloc(FEW * sizeof(*kvs->items));
-    range.want = MVCC_KEYS;
-    do {
-        kvs->len = 0;
-        kvs->seen = 0;
-        err = view->range(view->source, &range, add_to_few, kvs, result);
-        if (err < 0 || !records)
-            return err;
-        err = read_few(view, kvs, range.rev > 0 ? range.rev : result->rev);
-        /* The newest revision isn't that any more, and a compaction was faster:
-         * there is a newer one. */
-    } while (err == ERR_COMPACTED && range.rev <= 0);
-    return err;
-}
-
 /* ---- records that are read after sorting ---- */
 
 static int visit_sorted_record(void *out, const struct mvcc_kv *kv)
@@ -224,7 +191,8 @@ static int put_measured(const struct view *view, struct sorted_kvs *kvs,
         /* These keys have their leases, which a rest does not encode. */
         if (by_value && kvs->req->keys_only)
             range_put_bare(out, kv, kvs->items[i].lease);
-        else if (rest->keys > 0 || out->len + range_kv_size(kv) > rest->max)
+        else if (rest != NULL &&
+                 (rest->keys > 0 || out->len + range_kv_size(kv) > rest->max))
             query_remainder_add(rest, kv);
         else if (one.want == MVCC_KEYS)
             range_put_kv(out, kv);
@@ -240,7 +208,7 @@ int range_respond_sorted(const struct view *view, struct mvcc_range range,
                          struct buf *out)
 {
     const Etcdserverpb__RangeRequest *req = kvs->req;
-    bool measured = kvs->rest != NULL && !wants_few(req);
+    bool measured = kvs->rest != NULL || wants_few(req);
     struct mvcc_range asked = range;
     struct mvcc_range_result result;
     size_t n;
@@ -250,9 +218,11 @@ int range_respond_sorted(const struct view *view, struct mvcc_range range,
     asked.limit = sorted_limit(req);
     if (measured && range.want == MVCC_RECORDS)
         asked.want = MVCC_MEASURE;
-    err = wants_few(req)
-              ? collect_few(view, asked, kvs, &result)
-              : view->range(view->source, &asked, sorted_kvs_add, kvs, &result);
+    if (wants_few(req))
+        kvs->items = mem_alloc(FEW * sizeof(*kvs->items));
+    err =
+        view->range(view->source, &asked,
+                    wants_few(req) ? add_to_few : sorted_kvs_add, kvs, &result);
     if (err < 0)
         return err;
     more = req->limit > 0 && (uint64_t)req->limit < kvs->seen;

@@ -1,6 +1,6 @@
-/* Collects the remainders of a read-only transaction's long ranges. The response is
- * encoded with a hole for each remainder, and the length of every message includes its
- * holes. */
+/* Collects the remainders of a transaction's long ranges and previous values. The
+ * response is encoded with a hole for each remainder, and the length of every message
+ * includes its holes. */
 #ifndef CHORAD_QUERY_TXN_REMAINDERS_H
 #define CHORAD_QUERY_TXN_REMAINDERS_H
 

@@ -25,64 +25,27 @@ struct view view_of_txn(struct mvcc *mvcc)
     return (struct view){range_txn, mvcc};
 }
 
-/* A tenth of a second or two: heartbeats can wait as long. */
-#define RESPONSE_KEYS 1000000
-#define RESPONSE_BYTES (32 * 1024 * 1024)
-
-struct view_response view_response_new(struct mvcc *mvcc, bool wanted)
+static int range_fixed(void *source, const struct mvcc_range *range,
+                       mvcc_visit_cb visit, void *arg,
+                       struct mvcc_range_result *result)
 {
-    struct mvcc_budget all = {.keys = RESPONSE_KEYS, .bytes = RESPONSE_BYTES};
-    struct mvcc_budget none = {.keys = -1, .bytes = -1};
-
-    return (struct view_response){mvcc, wanted ? all : none};
-}
-
-bool view_response_spent(const struct view_response *response)
-{
-    return response->budget.keys < 0 || response->budget.bytes < 0;
-}
-
-static int range_for_response(void *source, const struct mvcc_range *range,
-                              mvcc_visit_cb visit, void *arg,
-                              struct mvcc_range_result *result)
-{
-    struct view_response *response = source;
-    int err;
-
-    if (view_response_spent(response))
-        return ERR_TOOBIG;
-    mvcc_txn_bound(response->mvcc, &response->budget);
-    err = mvcc_txn_range(response->mvcc, range, visit, arg, result);
-    mvcc_txn_bound(response->mvcc, NULL);
-    return err;
-}
-
-struct view view_of_response(struct view_response *response)
-{
-    return (struct view){range_for_response, response};
-}
-
-static int range_pinned(void *source, const struct mvcc_range *range,
-                        mvcc_visit_cb visit, void *arg,
-                        struct mvcc_range_result *result)
-{
-    struct view_pinned *pinned = source;
+    struct view_fixed *fixed = source;
     struct mvcc_range at = *range;
     int err;
 
-    if (at.rev > pinned->rev)
+    if (at.rev > fixed->rev)
         return ERR_FUTURE_REV;
     /* The newest revision moves while a transaction of ranges is answered. */
     if (at.rev <= 0)
-        at.rev = pinned->rev;
-    err = mvcc_range(pinned->reader, &at, visit, arg, result);
-    result->rev = pinned->rev;
+        at.rev = fixed->rev;
+    err = mvcc_range(fixed->reader, &at, visit, arg, result);
+    result->rev = fixed->rev;
     return err;
 }
 
-struct view view_of_pinned(struct view_pinned *pinned)
+struct view view_of_fixed(struct view_fixed *fixed)
 {
-    return (struct view){range_pinned, pinned};
+    return (struct view){range_fixed, fixed};
 }
 
 struct get {

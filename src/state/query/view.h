@@ -19,30 +19,27 @@ struct view view_of_reader(struct mvcc_reader *reader);
 /* Returns a view of the open write transaction. */
 struct view view_of_txn(struct mvcc *mvcc);
 
-/* A view of the open write transaction for reads that only the response needs. A range
- * that exceeds the budget fails with ERR_TOOBIG, as do all later ones. These reads
- * block the loop, and would do so on every member and again after a restart, so a
- * response that is not wanted gets no budget. */
-struct view_response {
-    struct mvcc *mvcc;
-    struct mvcc_budget budget;
-};
-struct view_response view_response_new(struct mvcc *mvcc, bool wanted);
-bool view_response_spent(const struct view_response *response);
-struct view view_of_response(struct view_response *response);
-
 /* A reader that is fixed at one revision. */
-struct view_pinned {
+struct view_fixed {
     struct mvcc_reader *reader;
     int64_t rev;
 };
-struct view view_of_pinned(struct view_pinned *pinned);
+struct view view_of_fixed(struct view_fixed *fixed);
 
 /* Appends a RangeResponse's content. `rest` is NULL, or as for query_range_begin. */
 int range_respond(const struct view *view,
                   const Etcdserverpb__RangeRequest *req,
                   struct apply_header header, struct buf *out,
                   struct query_remainder *rest);
+
+/* Appends the records of a range as elements of `field`. `rest` is as above. */
+int range_put_records(const struct view *view, struct mvcc_range range,
+                      uint32_t field, struct buf *out,
+                      struct query_remainder *rest);
+
+/* Pins the oldest revision of a complete chain. Does nothing if `rest` is NULL or empty.
+ * ERR_COMPACTED: it is pruned already. */
+int query_remainder_pin(struct mvcc *mvcc, struct query_remainder *rest);
 
 /* Returns whether to retry a read of the current revision that a compaction has
  * overtaken. Retries end after 5 s. *until_ns must be 0 on the first call. */

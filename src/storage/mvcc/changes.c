@@ -16,9 +16,10 @@ struct changes {
     size_t room;  /* and bytes of records before the last of them does */
     int64_t last; /* the main revision visited last */
     int64_t next; /* the first one that was not */
-    bool full;    /* no more revisions are wanted */
-    bool done;    /* there are no more */
-    int err;      /* of visit, or of a bad record */
+    bool pinned;
+    bool full; /* no more revisions are wanted */
+    bool done; /* there are no more */
+    int err;   /* of visit, or of a bad record */
 };
 
 /* Passes one change on; false to stop. A revision is passed as a whole or not
@@ -126,7 +127,7 @@ static int pass_some(struct changes *c, struct mvcc_rev *from)
      * taking them out of the tail. */
     reader_enter(c->reader);
     pthread_rwlock_rdlock(&mvcc->lock);
-    if (begin < atomic_load(&mvcc->compacted)) {
+    if (begin < oldest_readable(mvcc, c->pinned)) {
         pthread_rwlock_unlock(&mvcc->lock);
         reader_exit(c->reader);
         return ERR_COMPACTED;
@@ -148,7 +149,7 @@ static int pass_some(struct changes *c, struct mvcc_rev *from)
     *from = (struct mvcc_rev){tail_main, 0};
     c->done = tail_main > c->to;
     /* What a compaction took meanwhile may be missing from the scan. */
-    if (err >= 0 && begin < atomic_load(&mvcc->compacted))
+    if (err >= 0 && begin < oldest_readable(mvcc, c->pinned))
         err = ERR_COMPACTED;
     return err;
 }
@@ -166,10 +167,11 @@ int mvcc_changes(struct mvcc_reader *reader, const struct mvcc_past *past,
                         .left = past->max_revs,
                         .room =
                             past->max_bytes > 0 ? past->max_bytes : SIZE_MAX,
-                        .last = -1};
+                        .last = -1,
+                        .pinned = past->pinned};
     int err = 0;
 
-    if (past->from < mvcc_compacted(reader->mvcc))
+    if (past->from < oldest_readable(reader->mvcc, past->pinned))
         return ERR_COMPACTED;
     /* Only readers of watchers need it. */
     if (reader->entries == NULL)

@@ -5,6 +5,7 @@
  * the revisions up to that are taken, and only a compaction could take one of
  * those away meanwhile: none begins before the walk has ended. */
 #include "checkpoint.h"
+#include "pin.h"
 
 #include "chorad/base/be.h"
 #include "chorad/base/clock.h"
@@ -274,21 +275,21 @@ static int put_in_place(struct writing *w, const char *path)
 static int write_index(struct writing *w, const char *path)
 {
     struct mvcc *mvcc = w->mvcc;
-    struct pin held;
+    struct mvcc_pin held;
     int err;
 
-    pin_compactions(mvcc, &held);
+    pin_add_strict(mvcc, &held);
     /* With the lock, under which both are swapped. */
     pthread_rwlock_rdlock(&mvcc->lock);
     w->generation = store_generation(mvcc->store);
     w->records = atomic_load(&mvcc->counters.records);
-    w->head = (struct checkpoint_head){mvcc_revision(mvcc), held.compacted};
+    w->head = (struct checkpoint_head){mvcc_revision(mvcc), held.rev};
     pthread_rwlock_unlock(&mvcc->lock);
     /* One that is at work takes revisions away until it has ended. */
-    err = atomic_load(&mvcc->finished) == held.compacted
+    err = atomic_load(&mvcc->finished) == held.rev
               ? write_file(w, path)
               : err_set(w->msg, ERR_BUSY, "a compaction is in progress");
-    unpin_compactions(mvcc, &held);
+    pin_remove(&held);
     return err;
 }
 

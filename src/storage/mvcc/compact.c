@@ -2,9 +2,9 @@
  * cleaned in the background.
  *
  *   mvcc_compact --> INDEX ----------------> RECORDS --------------> finished
- *   (the loop)       pieces of the tree,     batches of the key      hash,
- *                    waits for hash_kv       bucket up to `rev`,     log, done
- *                    below `rev`             hashed, then deleted
+ *   (the loop)       waits for the pins      batches of the key      hash,
+ *                    below `rev`, then       bucket up to `rev`,     log, done
+ *                    pieces of the tree      hashed, then deleted
  *                    `----------- flush thread -----------'
  *
  * What the index lets go of is noted, so that no record has to be looked for in
@@ -20,6 +20,7 @@
 #include "chorad/base/metrics.h"
 #include "chorad/base/size.h"
 #include "chorad/base/units.h"
+#include "pin.h"
 #include "record.h"
 #include <stdlib.h>
 
@@ -31,12 +32,14 @@
 #define STEP_CHUNKS 128
 /* Whatever a step frees, the loop's next malloc has to sort. */
 #define STEP_REVS 512
+#define PIN_POLL_NS (50 * NS_PER_MS)
 
 enum phase { PHASE_INDEX, PHASE_RECORDS };
 
 struct compaction {
     struct mvcc *mvcc;
     struct compact_request request;
+    struct pin_wait wait;
 
     enum phase phase;
     uint64_t began_ns; /* the phase */
@@ -160,10 +163,8 @@ static int64_t step_index(struct mvcc *mvcc, struct compaction *c)
             c->err = ERR_CORRUPT;
             return -1;
         }
-        /* A hash or a checkpoint under way needs what this would take; the flush
-         * goes on meanwhile. */
-        if (compaction_pinned(mvcc, c->request.rev))
-            return (int64_t)mvcc->config.compact_pause_ns;
+        if (!pin_try_prune(mvcc, &c->wait))
+            return (int64_t)PIN_POLL_NS;
         log_info("compact tree index", LOG_I64("revision", c->request.rev));
         c->began_ns = clock_mono_ns();
         /* Before the empty key, which a restored snapshot may have. */
@@ -326,6 +327,7 @@ void compact_start(struct mvcc *mvcc, const struct compact_request *request)
 
     c->mvcc = mvcc;
     c->request = *request;
+    c->wait = pin_begin_wait(mvcc, request->rev, request->done != NULL);
     store_job(mvcc->store, compact_step, compaction_finished, c);
 }
 

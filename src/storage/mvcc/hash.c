@@ -1,6 +1,6 @@
 /* Computes HashKV over the key bucket. Members that have applied the same operations
  * and the same compaction get the same hash. */
-#include "internal.h"
+#include "pin.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/crc32c.h"
@@ -83,39 +83,6 @@ size_t mvcc_hashes(struct mvcc *mvcc, struct mvcc_hash *out, size_t max)
     memcpy(out, mvcc->hashes + mvcc->n_hashes - n, n * sizeof(*out));
     pthread_mutex_unlock(&mvcc->hash_lock);
     return n;
-}
-
-/* ---- pins ------------------------------------------------------------- */
-
-/* A compaction that has been asked for by now is seen; each later one waits. */
-void pin_compactions(struct mvcc *mvcc, struct pin *pin)
-{
-    pthread_mutex_lock(&mvcc->hash_lock);
-    *pin = (struct pin){mvcc_compacted(mvcc), mvcc->pins};
-    mvcc->pins = pin;
-    pthread_mutex_unlock(&mvcc->hash_lock);
-}
-
-void unpin_compactions(struct mvcc *mvcc, struct pin *pin)
-{
-    struct pin **at = &mvcc->pins;
-
-    pthread_mutex_lock(&mvcc->hash_lock);
-    while (*at != pin)
-        at = &(*at)->next;
-    *at = pin->next;
-    pthread_mutex_unlock(&mvcc->hash_lock);
-}
-
-bool compaction_pinned(struct mvcc *mvcc, int64_t rev)
-{
-    bool pinned = false;
-
-    pthread_mutex_lock(&mvcc->hash_lock);
-    for (const struct pin *p = mvcc->pins; p != NULL; p = p->next)
-        pinned = pinned || p->compacted < rev;
-    pthread_mutex_unlock(&mvcc->hash_lock);
-    return pinned;
 }
 
 /* ---- hashing on demand ------------------------------------------------ */
@@ -254,7 +221,7 @@ static int hash_once(struct mvcc *mvcc, int64_t rev, struct mvcc_hash *out)
 {
     uint64_t begin = clock_mono_ns();
     struct mvcc_reader *reader;
-    struct pin held;
+    struct mvcc_pin held;
     int64_t current;
     int err;
 
@@ -273,11 +240,11 @@ static int hash_once(struct mvcc *mvcc, int64_t rev, struct mvcc_hash *out)
         return err;
     /* No compaction behind this one takes anything away until the hash is
      * made. */
-    pin_compactions(mvcc, &held);
-    out->compact_rev = held.compacted;
+    pin_add_strict(mvcc, &held);
+    out->compact_rev = held.rev;
     err = out->hash_rev < out->compact_rev ? ERR_COMPACTED
                                            : hash_at(mvcc, reader, out);
-    unpin_compactions(mvcc, &held);
+    pin_remove(&held);
     mvcc_reader_close(reader);
     metric_observe(metrics_hash_rev_seconds(),
                    (double)(clock_mono_ns() - begin) / NS_PER_S);

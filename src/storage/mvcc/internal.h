@@ -11,13 +11,6 @@
 
 #define HASHES_MAX 10
 
-/* Held by a running mvcc_hash_kv or checkpoint write. Compactions after `compacted`
- * wait, because they would remove revisions that the holder needs. */
-struct pin {
-    int64_t compacted;
-    struct pin *next;
-};
-
 /* Written only by the loop thread. Any thread may read them for the metrics. */
 struct counters {
     _Atomic uint64_t puts;
@@ -72,6 +65,7 @@ struct mvcc {
 
     _Atomic int64_t revision;
     _Atomic int64_t compacted;
+    _Atomic int64_t pruned; /* increases before anything is removed */
     /* The last compaction that is complete on disk; -1: none. */
     _Atomic int64_t finished;
     int64_t scheduled; /* the last scheduled compaction, at open; -1: none */
@@ -91,7 +85,9 @@ struct mvcc {
     pthread_mutex_t hash_lock;
     struct mvcc_hash hashes[HASHES_MAX]; /* by hash_rev, ascending */
     size_t n_hashes;
-    struct pin *pins;
+
+    pthread_mutex_t pin_lock;
+    struct list pins;
 
     struct checkpoint checkpoint;
 };
@@ -133,6 +129,12 @@ static inline void reader_exit(struct mvcc_reader *reader)
     atomic_store_explicit(&reader->epoch, 0, memory_order_release);
 }
 
+/* Returns the oldest revision that a read may ask for. */
+static inline int64_t oldest_readable(const struct mvcc *mvcc, bool pinned)
+{
+    return atomic_load(pinned ? &mvcc->pruned : &mvcc->compacted);
+}
+
 /* Waits until no reader can still hold a record that was removed from the tail. */
 void readers_wait(struct mvcc *mvcc);
 /* Returns the number of ranges served by all readers, open and closed. */
@@ -168,13 +170,6 @@ void hasher_add(struct hasher *hasher, const struct rev_key *at, bool kept,
                 struct bytes key, struct bytes record);
 /* Stores a compaction's hash, dropping the oldest if there are HASHES_MAX. */
 void hash_remember(struct mvcc *mvcc, const struct mvcc_hash *hash);
-/* Compactions that are requested after pin_compactions do not start before
- * unpin_compactions. An earlier one, at most at pin->compacted, may still be
- * running. */
-void pin_compactions(struct mvcc *mvcc, struct pin *pin);
-void unpin_compactions(struct mvcc *mvcc, struct pin *pin);
-/* Returns whether a pin blocks a compaction at `rev`. */
-bool compaction_pinned(struct mvcc *mvcc, int64_t rev);
 
 /* metrics.c */
 void metrics_open(struct mvcc *mvcc);

@@ -304,6 +304,19 @@ bool item_at(const struct item *item, int64_t rev, struct item_rev *out)
     return true;
 }
 
+bool item_live_within(const struct item *item, int64_t rev, uint32_t changes,
+                      struct item_rev *out)
+{
+    if (changes == 0)
+        return item_live_at(item, rev, out);
+    for (uint32_t n = item_count(item, rev + 1); n > 0; n--) {
+        item_get(item, n - 1, out);
+        if (out->main <= rev || out->sub < changes)
+            return !out->tombstone;
+    }
+    return false;
+}
+
 bool item_reborn_at(const struct item *item, int64_t rev)
 {
     const struct history *h = item->older;

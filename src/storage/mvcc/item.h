@@ -158,6 +158,10 @@ static inline bool item_live_at(const struct item *item, int64_t rev,
     return item_at(item, rev, out) && !out->tombstone;
 }
 
+/* As item_live_at, after the first `changes` changes of revision rev + 1. */
+bool item_live_within(const struct item *item, int64_t rev, uint32_t changes,
+                      struct item_rev *out);
+
 /* Returns whether the key exists at `rev` because the transaction of that
  * revision deleted it and then put it again. */
 bool item_reborn_at(const struct item *item, int64_t rev);

@@ -12,6 +12,8 @@
 /* etcd's defaults: a compaction takes its time, so that others get the disk. */
 #define COMPACT_BATCH 1000
 #define COMPACT_PAUSE_NS (10 * NS_PER_MS)
+#define PIN_STALL_NS (30 * NS_PER_S)
+#define PIN_WAIT_NS (600 * NS_PER_S)
 
 static struct mvcc *new_mvcc(struct store *store,
                              const struct mvcc_config *config)
@@ -26,6 +28,10 @@ static struct mvcc *new_mvcc(struct store *store,
         mvcc->config.compact_batch = COMPACT_BATCH;
     if (mvcc->config.compact_pause_ns == 0)
         mvcc->config.compact_pause_ns = COMPACT_PAUSE_NS;
+    if (mvcc->config.pin_stall_ns == 0)
+        mvcc->config.pin_stall_ns = PIN_STALL_NS;
+    if (mvcc->config.pin_wait_ns == 0)
+        mvcc->config.pin_wait_ns = PIN_WAIT_NS;
     atomic_init(&mvcc->revision, 1);
     atomic_init(&mvcc->compacted, -1);
     atomic_init(&mvcc->finished, -1);
@@ -46,6 +52,8 @@ static struct mvcc *new_mvcc(struct store *store,
     pthread_mutex_init(&mvcc->readers_lock, NULL);
     list_init(&mvcc->readers);
     pthread_mutex_init(&mvcc->hash_lock, NULL);
+    pthread_mutex_init(&mvcc->pin_lock, NULL);
+    list_init(&mvcc->pins);
     index_init(&mvcc->index);
     return mvcc;
 }
@@ -61,6 +69,8 @@ static void free_mvcc(struct mvcc *mvcc)
     free(mvcc->txn.changes);
     free(mvcc->checkpoint.dir);
     free(mvcc->checkpoint.path);
+    CHECK(list_is_empty(&mvcc->pins));
+    pthread_mutex_destroy(&mvcc->pin_lock);
     pthread_mutex_destroy(&mvcc->hash_lock);
     pthread_mutex_destroy(&mvcc->readers_lock);
     pthread_rwlock_destroy(&mvcc->lock);
@@ -108,6 +118,10 @@ int mvcc_open(struct store *store, const struct mvcc_config *config,
     err = restore_index(mvcc, lease, arg, &mvcc->scheduled, msg);
     if (err < 0)
         goto err_after_new;
+    /* An interrupted compaction may have removed records. */
+    atomic_store(&mvcc->pruned, mvcc->scheduled > mvcc_compacted(mvcc)
+                                    ? mvcc->scheduled
+                                    : mvcc_compacted(mvcc));
     if (!mvcc->config.aside) {
         resume(mvcc);
         metrics_open(mvcc);
@@ -146,6 +160,7 @@ void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store)
     mvcc->index = with->index;
     with->index = index;
     copy_i64(&mvcc->compacted, &with->compacted);
+    copy_i64(&mvcc->pruned, &with->pruned);
     copy_i64(&mvcc->finished, &with->finished);
     copy_i64(&mvcc->revision, &with->revision);
     copy_i64(&mvcc->counters.keys, &with->counters.keys);
@@ -183,6 +198,11 @@ int64_t mvcc_revision(const struct mvcc *mvcc)
 int64_t mvcc_compacted(const struct mvcc *mvcc)
 {
     return atomic_load(&mvcc->compacted);
+}
+
+int64_t mvcc_pruned(const struct mvcc *mvcc)
+{
+    return atomic_load(&mvcc->pruned);
 }
 
 struct mvcc_stats mvcc_stats(struct mvcc *mvcc)

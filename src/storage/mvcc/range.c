@@ -32,7 +32,7 @@ bool range_bounds(struct bytes end_asked, struct bytes *end)
  * lost. */
 static int missing(const struct mvcc *mvcc, int64_t rev)
 {
-    return atomic_load(&mvcc->compacted) > rev ? ERR_COMPACTED : ERR_CORRUPT;
+    return mvcc_pruned(mvcc) > rev ? ERR_COMPACTED : ERR_CORRUPT;
 }
 
 static struct bytes from_tail(const struct mvcc *mvcc,
@@ -153,7 +153,7 @@ static int range_one(struct mvcc_reader *reader, const struct mvcc_range *range,
     reader_enter(reader);
     pthread_rwlock_rdlock(&mvcc->lock);
     /* Under the lock, with which the index is compacted. */
-    if (rev < atomic_load(&mvcc->compacted)) {
+    if (rev < oldest_readable(mvcc, range->pinned)) {
         pthread_rwlock_unlock(&mvcc->lock);
         reader_exit(reader);
         return ERR_COMPACTED;
@@ -161,7 +161,7 @@ static int range_one(struct mvcc_reader *reader, const struct mvcc_range *range,
     /* Without the cursor and the copies that a range needs: most reads are of
      * one key. */
     item = index_find(&mvcc->index, range->key, &room);
-    live = item != NULL && item_live_at(item, rev, &found);
+    live = item != NULL && item_live_within(item, rev, range->changes, &found);
     /* Under the same hold of the lock as the index: later the record may be on
      * disk only. */
     if (live && wants_records(range->want))
@@ -172,6 +172,8 @@ static int range_one(struct mvcc_reader *reader, const struct mvcc_range *range,
         err = visit_found(reader, range, rev, &found, record, visitor);
     reader_exit(reader);
     *count = live;
+    fiber_spend(
+        1 + (live && wants_records(range->want) ? found.bytes / KEY_BYTES : 0));
     return err;
 }
 
@@ -183,6 +185,8 @@ struct walk {
     struct bytes key;
     struct bytes end;
     int64_t rev;
+    uint32_t changes;
+    bool pinned;
     int64_t left;   /* how many may still be visited */
     int64_t enough; /* how many are counted */
     int64_t count;
@@ -311,7 +315,7 @@ static void collect(struct walk *walk)
             return;
         }
         dead++;
-        if (!item_live_at(item, walk->rev, &rev))
+        if (!item_live_within(item, walk->rev, walk->changes, &rev))
             continue;
         dead = 0;
         walk->count += !walk->counted;
@@ -387,7 +391,7 @@ static int walk_chunk(struct walk *walk, struct visitor visitor)
     pthread_rwlock_rdlock(&mvcc->lock);
     /* At each chunk: a compaction may have passed between two, and have taken
      * keys that belong to the range. */
-    if (walk->rev < atomic_load(&mvcc->compacted)) {
+    if (walk->rev < oldest_readable(mvcc, walk->pinned)) {
         pthread_rwlock_unlock(&mvcc->lock);
         reader_exit(reader);
         return ERR_COMPACTED;
@@ -410,6 +414,8 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
     struct walk walk = {.reader = reader,
                         .key = range->key,
                         .rev = rev,
+                        .changes = range->changes,
+                        .pinned = range->pinned,
                         .left = range->limit > 0 ? range->limit : INT64_MAX,
                         .enough = range->enough > 0 ? range->enough : INT64_MAX,
                         .whole = whole_bytes(range),

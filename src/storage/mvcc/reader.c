@@ -53,6 +53,11 @@ void mvcc_reader_close(struct mvcc_reader *reader)
     free(reader);
 }
 
+struct mvcc *mvcc_of_reader(const struct mvcc_reader *reader)
+{
+    return reader->mvcc;
+}
+
 void mvcc_reader_bound(struct mvcc_reader *reader, struct mvcc_budget *budget)
 {
     reader->budget = budget;

@@ -64,11 +64,6 @@ int mvcc_txn_range(struct mvcc *mvcc, const struct mvcc_range *range,
                     &result->count);
 }
 
-void mvcc_txn_bound(struct mvcc *mvcc, struct mvcc_budget *budget)
-{
-    mvcc_reader_bound(mvcc->own, budget);
-}
-
 static void list_change(struct txn *txn, struct rev_key at, struct bytes record)
 {
     txn->changes =

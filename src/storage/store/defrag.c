@@ -5,6 +5,7 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include <errno.h>
 #include <stdio.h>
@@ -150,6 +151,7 @@ static int swap_in_copy(struct defrag *d, struct errmsg *msg)
     err = file_sync_dir(store->dir, msg);
     /* For tools that look at the running store; LMDB itself has it open. */
     (void)rename(d->path_tmp_lock, d->path_lock);
+    MARK_RARE("store: defragmented copy is swapped in");
     old = store_swap_env(store, d->env);
     d->env = NULL;
     /* Its blocks are given back only when its name is gone for good. Else a
@@ -197,8 +199,10 @@ static int run_defrag(struct defrag *d, struct errmsg *msg)
         err = swap_in_copy(d, msg);
     if (d->env != NULL)
         store_env_unref(d->env);
-    if (err < 0)
+    if (err < 0) {
+        MARK_RARE("store: defragmentation fails");
         remove_copy(d);
+    }
     store_unpark(d->store);
     return err;
 }

@@ -96,11 +96,12 @@ int store_reader_open(struct store *store, struct store_reader **out)
     pthread_mutex_unlock(&store->readers_lock);
     /* Takes the slot in LMDB's table now, so that a full table shows here. */
     err = store_read_begin(reader);
-    if (err < 0) {
+    if (err == ERR_BUSY) {
         store_reader_close(reader);
         return err;
     }
-    store_read_end(reader);
+    if (err == 0)
+        store_read_end(reader);
     *out = reader;
     return 0;
 }

@@ -521,7 +521,7 @@ static void test_nothing_is_read_for_nobody(void **state)
     assert_int_equal(refused(env, &ops), ERR_FUTURE_REV);
 }
 
-static void test_too_much_to_answer(void **state)
+static void test_long_response(void **state)
 {
     struct env *env = *state;
     struct ops ranges;
@@ -540,8 +540,8 @@ static void test_too_much_to_answer(void **state)
     outer.deletes[6].prev_kv = true;
     out = apply_message(env, REQUEST_TXN, &outer.txn);
     assert_int_equal(out.fatal, 0);
-    assert_int_equal(out.err, ERR_RESPONSE_TOO_LONG);
-    assert_int_equal(out.body.len, 0);
+    assert_int_equal(out.err, 0);
+    assert_true(out.body.len > 32 << 20);
     assert_store(env, "k=v");
 }
 
@@ -559,7 +559,7 @@ int main(void)
         ENV_TEST(test_other_branch_is_not_checked),
         ENV_TEST(test_leases_follow),
         ENV_TEST(test_nothing_is_read_for_nobody),
-        ENV_TEST(test_too_much_to_answer),
+        ENV_TEST(test_long_response),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -60,6 +60,8 @@ static void run_batch_task(struct loop_task *task)
         changes->seen = mvcc_revision(node_mvcc(changes->node));
         notify_gap(changes, from, NULL);
     }
+    if (changes->pin != NULL)
+        mvcc_pin_move(changes->pin, changes->seen);
 }
 
 /* The loop. */
@@ -107,6 +109,7 @@ void changes_close_all(struct services *services)
         struct changes *next = changes->next;
 
         atomic_store(&changes->subscriber.wanted, false);
+        mvcc_unpin(changes->pin);
         free(changes);
         changes = next;
     }
@@ -123,6 +126,8 @@ void changes_follow(struct changes *changes, struct changes_follower *follower)
     if (list_is_empty(&changes->followers)) {
         (void)atomic_exchange(&changes->subscriber.wanted, true);
         changes->seen = mvcc_revision(node_mvcc(changes->node));
+        changes->pin =
+            mvcc_pin(node_mvcc(changes->node), changes->seen, MVCC_PIN_MEMBER);
     }
     list_add_first(&changes->followers, &follower->link);
 }
@@ -131,6 +136,9 @@ void changes_unfollow(struct changes *changes,
                       struct changes_follower *follower)
 {
     list_remove(&follower->link);
-    if (list_is_empty(&changes->followers))
-        atomic_store(&changes->subscriber.wanted, false);
+    if (!list_is_empty(&changes->followers))
+        return;
+    atomic_store(&changes->subscriber.wanted, false);
+    mvcc_unpin(changes->pin);
+    changes->pin = NULL;
 }

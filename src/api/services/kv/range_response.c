@@ -1,21 +1,8 @@
-/* Sends the remainder of a large response without holding the store or
- * the call. It is read at a fixed revision; if that revision is compacted
- * before a slow client has finished, the stream is reset. Permissions are
- * checked only when the response begins, as for bytes that wait in a socket. */
+/* Implements range_response.h. */
 #include "range_response.h"
-
-#include "chorad/http2.h"
-
-#include <stdlib.h>
 
 /* A client that has as much to take gets no more made in advance. */
 #define BACKLOG_BYTES ((size_t)1024 * 1024)
-
-struct rest {
-    struct http2_source source;
-    struct access access;
-    struct query_remainder rest;
-};
 
 void range_response_begin(struct rpc_call *call,
                           struct range_response *response, struct buf *out,
@@ -46,26 +33,6 @@ size_t range_response_len(const struct range_response *response)
     return response->out->len + response->rest.len;
 }
 
-/* The shard's own reader will do: it is between two slices that others use
- * it. */
-static int read_slice(struct http2_source *source, size_t max, struct buf *out)
-{
-    struct rest *rest = container_of(source, struct rest, source);
-    int err = query_range_continue(access_reader(&rest->access), &rest->rest,
-                                   max, out);
-
-    source->left = rest->rest.len;
-    return err;
-}
-
-static void release(struct http2_source *source)
-{
-    struct rest *rest = container_of(source, struct rest, source);
-
-    query_remainder_close(&rest->rest);
-    free(rest);
-}
-
 static void reply_whole(struct rpc_call *call, struct range_response *response)
 {
     if (response->owns_out)
@@ -78,7 +45,6 @@ void range_response_reply(struct rpc_call *call, const struct access *access,
                           struct range_response *response)
 {
     size_t held = query_remainder_bytes(&response->rest);
-    struct rest *rest;
 
     /* A range in key order holds next to nothing, so it is never refused. */
     if ((response->rest.len == 0 ||
@@ -90,15 +56,8 @@ void range_response_reply(struct rpc_call *call, const struct access *access,
         rpc_fail(call, ERR_TOO_MANY_REQUESTS);
         return;
     }
-    if (response->rest.len == 0) {
+    if (response->rest.len == 0)
         reply_whole(call, response);
-        return;
-    }
-    rest = mem_alloc(sizeof(*rest));
-    *rest = (struct rest){
-        .source = {read_slice, release, response->rest.len, held},
-        .access = *access,
-        .rest = response->rest,
-    };
-    rpc_reply_source(call, response->out, &rest->source);
+    else
+        access_reply_remainder(call, access, response->out, &response->rest);
 }
