@@ -16,9 +16,7 @@ import (
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"google.golang.org/grpc"
-	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/credentials/insecure"
-	"google.golang.org/grpc/status"
 	"google.golang.org/protobuf/proto"
 )
 
@@ -198,8 +196,8 @@ func TestLargeRevisionProgress(t *testing.T) {
 	}
 }
 
-// TestLargeRevisionCompacted compacts the previous values while a response that has them
-// waits behind another. The stream must fail rather than deliver a part of the revision.
+// TestLargeRevisionCompacted compacts past a large revision and the next one, while a
+// response waits behind another. Only a new watcher is affected.
 func TestLargeRevisionCompacted(t *testing.T) {
 	t.Parallel()
 	s := startLarge(t, harness.Options{})
@@ -208,19 +206,18 @@ func TestLargeRevisionCompacted(t *testing.T) {
 	}
 	stream := s.watch(t, largeWatchers(0)[1], largeWatchers(0)[1])
 	revision := s.txn(t, largeDelete("a", "c"))
-	response, err := stream.Recv()
-	if n := len(requireOK(t, response, err).Events); n != 2*largeKeys {
-		t.Fatalf("%d events", n)
+	last := s.txn(t, largePut("a/next", "", 0))
+	compactAll(t, s.kv, false)
+	if response, err := s.watch(t, largeWatchers(revision)[1]).Recv(); err != nil || !response.Canceled {
+		t.Errorf("a new watcher: %d events, %v", len(response.GetEvents()), err)
 	}
-	_, err = s.kv.Compact(timeout(t), &pb.CompactionRequest{Revision: revision, Physical: true})
-	requireOK(t, 0, err)
-	if response, err := stream.Recv(); status.Code(err) != codes.Internal {
-		t.Fatalf("%d events, %v", len(response.GetEvents()), err)
+	events, _ := eventsUntil(t, stream, 2, last)
+	for id, got := range events {
+		if len(got) != 2*largeKeys+1 || got[2*largeKeys-1].PrevKv == nil {
+			t.Errorf("watcher %d: %d events, or no previous values", id, len(got))
+		}
 	}
-	events, _ := eventsUntil(t, s.watch(t, largeWatchers(revision)[1]), 1, revision)
-	if len(events[0]) != 2*largeKeys || events[0][0].PrevKv != nil {
-		t.Errorf("after resuming: %d events, the first is %v", len(events[0]), events[0][0])
-	}
+	compactAll(t, s.kv, true)
 }
 
 // TestLargeRevisionGateway reads a large revision, and the next one, as JSON.

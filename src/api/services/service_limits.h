@@ -13,7 +13,7 @@ struct service_limits {
     int64_t wide_bytes;
     /* Only one call at a time sorts more keys. */
     int64_t sort_alone_keys;
-    /* Encoded at once. The rest of a range response is read as the client takes it. */
+    /* Encoded at once. The other records of a KV response are read as the client takes it. */
     size_t whole_response_bytes;
     /* The first chunk of a RangeStream is small, so that it arrives soon. Later ones grow
      * to about chunk_bytes: the shard's other calls wait while one is read. */
@@ -44,6 +44,9 @@ struct service_limits {
     /* A revision with more changes is streamed (watch/large.h), in chunks of this size. */
     uint32_t large_changes;
     size_t large_chunk_bytes;
+    /* Previous values that are read for one batch or scan. A revision that needs more
+     * by itself is streamed too. */
+    size_t prev_bytes;
 };
 
 /* Returns the limits, which never change. Any thread. */

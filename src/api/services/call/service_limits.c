@@ -22,6 +22,7 @@ static const struct service_limits defaults = {
     .fragment_extra_bytes = 512 << 10, /* source: etcd's grpcOverheadBytes */
     .large_changes = MVCC_LISTED_MAX,
     .large_chunk_bytes = 256 << 10,
+    .prev_bytes = 2 << 20,
 };
 
 const struct service_limits *service_limits(void)

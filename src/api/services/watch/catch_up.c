@@ -9,13 +9,16 @@ void watch_fall_behind(struct watcher *watcher, int64_t next_rev)
 {
     struct watch_stream *stream = watcher->stream;
 
-    if (list_is_empty(&stream->behind))
+    if (list_is_empty(&stream->behind)) {
         list_add_first(&stream->shard->behind, &stream->behind_link);
+        stream->turn_revs = 0;
+    }
     watcher->state = WATCHER_BEHIND;
     watcher->next_rev = next_rev;
     list_detach(&watcher->waiting);
     list_add_first(&stream->behind, &watcher->waiting);
     metric_add(stream->shard->metrics.slow, 1);
+    watch_pin_watcher(watcher);
 }
 
 void watch_leave_behind(struct watcher *watcher)
@@ -27,6 +30,7 @@ void watch_leave_behind(struct watcher *watcher)
     if (!list_is_empty(&stream->behind))
         return;
     stream->in_gap = false;
+    watch_pin_advance(stream);
     list_remove(&stream->behind_link);
     if (list_is_empty(&stream->shard->behind))
         stream->shard->crowded = false;
@@ -42,95 +46,14 @@ void watch_schedule(struct watch_shard *shard)
     rpc_post(shard->rpc, &shard->catch_up);
 }
 
-/* It stays in its stream's table, so that its id isn't given to another while
- * the client may still cancel it. */
-static void end_watcher(struct watcher *watcher, int64_t compacted)
-{
-    struct watch_response response = {
-        .id = watcher->id, .canceled = true, .compact_rev = compacted};
-
-    watch_leave_behind(watcher);
-    watcher->state = WATCHER_DEAD;
-    list_add_first(&watcher->stream->unsynced, &watcher->waiting);
-    watch_response(watcher->stream, &response);
-}
-
 struct scan {
     struct watch_shard *shard;
     struct feed_builder builder;
     const struct mvcc_change *change;
-    struct watcher *members[WATCH_CATCH_UP_MAX];
-    size_t n_members;
+    struct watch_group group;
     size_t others;     /* that a change concerns, but not this scan */
     int64_t large_rev; /* the scan has run into this large revision; 0: none */
 };
-
-/* Who may take part in a scan. */
-struct choice {
-    int64_t after;  /* only watchers that have to go on behind it */
-    size_t visited; /* at how many watchers */
-};
-
-static bool goes_on(const struct scan *scan, const struct choice *choice)
-{
-    return scan->n_members < WATCH_CATCH_UP_MAX && choice->visited > 0;
-}
-
-static void choose_of_stream(struct scan *scan, struct watch_stream *stream,
-                             int64_t compacted, struct choice *choice)
-{
-    LIST_FOR_EACH (link, &stream->behind) {
-        struct watcher *w = watcher_of_waiting(link);
-
-        if (!goes_on(scan, choice) || watch_over_budget(stream))
-            break;
-        choice->visited--;
-        if (w->next_rev < compacted) {
-            end_watcher(w, compacted);
-            continue;
-        }
-        if (w->next_rev <= choice->after)
-            continue;
-        w->in_round = true;
-        scan->members[scan->n_members++] = w;
-    }
-}
-
-/* Chooses who takes part, from the oldest revision on; those whose past is gone
- * are told so. Returns where the scan begins, 0 for nobody. */
-static int64_t choose_watchers(struct scan *scan, struct choice choice)
-{
-    struct watch_shard *shard = scan->shard;
-    int64_t compacted = mvcc_compacted(node_mvcc(shard->node));
-    int64_t from = 0;
-
-    LIST_FOR_EACH (link, &shard->behind) {
-        if (!goes_on(scan, &choice))
-            break;
-        choose_of_stream(scan, stream_of_behind(link), compacted, &choice);
-    }
-    for (size_t i = 0; i < scan->n_members; i++)
-        if (from == 0 || scan->members[i]->next_rev < from)
-            from = scan->members[i]->next_rev;
-    return from;
-}
-
-/* A scan begins where the last of its members is, and the others wait for that
- * one; so every other scan leaves out those who are far behind. Only so many are
- * looked at for it: else a crowd would be gone through for each few of them. */
-static int64_t begin_scan(struct scan *scan)
-{
-    struct watch_shard *shard = scan->shard;
-    struct choice near = {shard->changes->seen - service_limits()->near_revs,
-                          WATCH_CROWD};
-    struct choice all = {INT64_MIN, SIZE_MAX};
-    int64_t from = 0;
-
-    shard->near_turn = !shard->near_turn;
-    if (shard->near_turn)
-        from = choose_watchers(scan, near);
-    return from != 0 ? from : choose_watchers(scan, all);
-}
 
 static void match_behind(void *arg, struct range_link *link)
 {
@@ -155,9 +78,9 @@ static void match_change(struct scan *scan, struct bytes key)
         shard->crowded = scan->others > WATCH_CROWD;
         return;
     }
-    for (size_t i = 0; i < scan->n_members; i++)
-        if (range_link_holds(&scan->members[i]->link, key))
-            match_behind(scan, &scan->members[i]->link);
+    for (size_t i = 0; i < scan->group.n; i++)
+        if (range_link_holds(&scan->group.members[i]->link, key))
+            match_behind(scan, &scan->group.members[i]->link);
 }
 
 static int visit_change(void *arg, const struct mvcc_change *change)
@@ -178,8 +101,23 @@ static int visit_change(void *arg, const struct mvcc_change *change)
     return 0;
 }
 
-/* Sends what the scan found, and lets those go who have caught up. */
-static void finish_catch_up(struct scan *scan, int64_t current, int64_t next)
+static void send_scanned(struct scan *scan, struct watcher *watcher,
+                         int64_t from, int64_t current)
+{
+    int64_t stopped_rev =
+        watch_send_deliveries(watcher, &scan->shard->round, current);
+
+    if (stopped_rev != 0) {
+        watcher->next_rev = stopped_rev;
+        watcher->in_round = false;
+    }
+    if (stopped_rev == from)
+        scan->large_rev = from;
+}
+
+/* Sends what the scan found, and makes the watchers live that have caught up. */
+static void finish_catch_up(struct scan *scan, int64_t from, int64_t current,
+                            int64_t next)
 {
     struct watch_shard *shard = scan->shard;
     struct watch_round *round = &shard->round;
@@ -187,19 +125,25 @@ static void finish_catch_up(struct scan *scan, int64_t current, int64_t next)
 
     round->batch = batch;
     for (size_t i = 0; i < round->n_touched; i++)
-        watch_send_deliveries(round->touched[i], round, current);
+        send_scanned(scan, round->touched[i], from, current);
+    for (size_t i = 0; i < round->n_touched; i++)
+        watch_note_served(round->touched[i]);
     watch_round_end(round);
     feed_batch_unref(batch);
-    for (size_t i = 0; i < scan->n_members; i++) {
-        struct watcher *w = scan->members[i];
-        w->in_round = false;
-        /* One that starts behind the scan's end stays where it is. */
-        if (next > w->next_rev)
+    for (size_t i = 0; i < scan->group.n; i++) {
+        struct watcher *w = scan->group.members[i];
+
+        /* One that starts after the scan's end stays where it is. */
+        if (w->in_round && next > w->next_rev)
             w->next_rev = next;
+        w->in_round = false;
+        watch_pin_progress(w->stream->pin);
         if (w->next_rev > shard->changes->seen) {
             watch_leave_behind(w);
             w->state = WATCHER_LIVE;
         }
+        if (w->state == WATCHER_BEHIND)
+            watch_pin_advance(w->stream);
         if (w->stream->progress_rev != 0)
             watch_respond_progress(w->stream);
     }
@@ -219,8 +163,8 @@ static void discard_deliveries(struct scan *scan)
 static void abandon_catch_up(struct scan *scan)
 {
     discard_deliveries(scan);
-    for (size_t i = 0; i < scan->n_members; i++)
-        scan->members[i]->in_round = false;
+    for (size_t i = 0; i < scan->group.n; i++)
+        scan->group.members[i]->in_round = false;
 }
 
 /* Ends before a large revision. MVCC_ENOUGH: `from` is one. */
@@ -231,7 +175,8 @@ static int scan_changes(struct scan *scan, int64_t from, int64_t *next)
     struct mvcc_past past = {.from = from,
                              .to = shard->changes->seen,
                              .max_revs = service_limits()->catch_up_revs,
-                             .max_bytes = service_limits()->catch_up_bytes};
+                             .max_bytes = service_limits()->catch_up_bytes,
+                             .pinned = true};
     int err;
 
     *next = from;
@@ -250,21 +195,24 @@ static bool run_scan(struct watch_shard *shard)
 {
     struct scan scan = {.shard = shard};
     int64_t current = mvcc_revision(node_mvcc(shard->node));
-    int64_t from = begin_scan(&scan);
+    int64_t from;
     int64_t next;
     int err;
 
+    watch_choose_group(shard, &scan.group);
+    from = scan.group.from;
     if (from == 0)
         return false;
     err = scan_changes(&scan, from, &next);
     if (err == 0)
-        finish_catch_up(&scan, current, next);
+        finish_catch_up(&scan, from, current, next);
     else
         abandon_catch_up(&scan);
     feed_builder_close(&scan.builder);
-    if (err == MVCC_ENOUGH)
+    watch_end_group(&scan.group, err == 0 ? next : from);
+    if (scan.large_rev == from)
         watch_large_begin(shard, from);
-    /* Compacted meanwhile: choose_watchers finds that out. */
+    /* Compacted meanwhile: the next choice finds that out. */
     return err >= 0 || err == ERR_COMPACTED;
 }
 

@@ -40,6 +40,7 @@ void watch_round_end(struct watch_round *round)
         shared_unref(round->with_prev[i]);
     free(round->with_prev);
     round->with_prev = NULL;
+    round->prev_bytes = 0;
     round->batch = NULL;
     round->n = 0;
     round->n_touched = 0;
@@ -76,13 +77,22 @@ static void send_live(struct watch_round *round)
     for (size_t i = 0; i < round->n_touched; i++) {
         struct watcher *watcher = round->touched[i];
         const struct watch_delivery *first = &round->deliveries[watcher->first];
+        int64_t stopped_rev;
+
         if (i >= service_limits()->round_watchers ||
             watch_over_budget(watcher->stream)) {
             watch_fall_behind(watcher, round->batch->events[first->event].rev);
             watcher->first = watcher->last = WATCH_NOBODY;
             continue;
         }
-        watch_send_deliveries(watcher, round, 0);
+        stopped_rev = watch_send_deliveries(watcher, round, 0);
+        if (stopped_rev != 0) {
+            watch_fall_behind(watcher, stopped_rev);
+            watcher->stream->in_gap = true;
+        }
+        /* Live events can keep the stream from ever draining. */
+        if (!list_is_empty(&watcher->stream->behind))
+            watch_schedule(watcher->stream->shard);
     }
 }
 

@@ -5,7 +5,7 @@
  *   live      events after `seen` reach it by the batches;
  *   behind    lagging, and must read the store from next_rev: it starts in the
  *             past, or its stream was too slow;
- *   dead      its next revision was compacted; the id stays reserved until the
+ *   dead      its next revision is no longer available; the id stays reserved until the
  *             client cancels.
  *
  *      create --> behind <--- stream over its budget --- live
@@ -50,7 +50,10 @@ struct watcher {
     int64_t id;
     int64_t start_rev; /* as asked for; 0: from now on */
     int64_t next_rev;  /* nothing older is sent */
-    uint32_t first;    /* its first delivery in the round, or WATCH_NOBODY */
+    /* The compacted revision at its creation. It never gets older records, although a
+     * pin may keep them. */
+    int64_t compacted;
+    uint32_t first; /* its first delivery in the round, or WATCH_NOBODY */
     uint32_t last;
     uint8_t state; /* enum watcher_state */
     bool in_round; /* catches up in this scan */
@@ -65,8 +68,14 @@ struct watcher {
 struct watch_stream {
     struct rpc_call *call;
     struct watch_shard *shard;
-    struct list link; /* in the shard's `streams` */
-    struct list behind;
+    struct list link;   /* in the shard's `streams` */
+    struct list behind; /* newest first */
+    /* Its turn to lead scans (schedule.c): the revisions that are left of it, and the
+     * oldest at which its next scan may begin. */
+    int64_t turn_revs;
+    int64_t turn_from;
+    bool was_full; /* since its longest-waiting watcher was last served */
+    struct watch_pin *pin;
     /* Other watchers that may hold back a progress response: dead ones, and those that
      * were created with a future start revision. */
     struct list unsynced;
@@ -95,6 +104,7 @@ struct watch_delivery {
 struct watch_round {
     const struct feed_batch *batch;
     struct shared **with_prev; /* per event, made on demand */
+    size_t prev_bytes;         /* of those */
     struct watch_delivery *deliveries;
     size_t n;
     size_t cap;
@@ -121,13 +131,14 @@ struct watch_shard {
     struct mvcc_reader *reader;       /* made with the first watcher */
     struct range_index *index;
     struct list streams;
-    struct list behind; /* streams with lagging watchers */
+    struct list
+        behind; /* streams with lagging watchers; the last has the turn */
     struct watch_round round;
     struct watch_large *large; /* see large.h; NULL: none is being delivered */
     struct loop_task catch_up;
     bool catching_up;
-    /* The last scan preferred watchers within service_limits.near_revs. */
-    bool near_turn;
+    /* The last scan was for the watchers within service_limits.near_revs. */
+    bool was_near;
     bool crowded; /* see WATCH_CROWD; until no watcher lags */
     struct loop_task tick;
     atomic_bool ticking;
@@ -151,6 +162,12 @@ static inline struct watcher *watcher_of_waiting(const struct list *link)
 static inline struct watch_stream *stream_of_behind(const struct list *link)
 {
     return container_of(link, struct watch_stream, behind_link);
+}
+
+static inline bool watcher_wants_prev(const struct watcher *watcher,
+                                      int64_t rev)
+{
+    return watcher->prev_kv && rev > watcher->compacted;
 }
 
 /* ---- a shard's part (shard.c) ---- */
@@ -181,19 +198,22 @@ void watch_response_with(const struct watcher *watcher,
                          const struct watch_response *response,
                          struct http2_source *source);
 
-/* Appends the event with the key's previous value, if that can still be read. */
-void watch_put_with_prev(struct watch_shard *shard,
-                         const struct feed_batch *batch,
-                         const struct feed_event *event, struct buf *out);
+/* Appends the event with the key's previous value, unless that is compacted. After an
+ * error, the appended bytes must not be sent. */
+int watch_put_with_prev(struct watch_shard *shard,
+                        const struct feed_batch *batch,
+                        const struct feed_event *event, struct buf *out);
 /* Returns how many bytes watch_put_with_prev appends. Reads only the index. */
 size_t watch_size_with_prev(struct watch_shard *shard,
                             const struct feed_batch *batch,
                             const struct feed_event *event);
 
 /* Sends the watcher's deliveries of the round, in order. `revision` is for the
- * header; 0: the revision of each response's last event. */
-void watch_send_deliveries(struct watcher *watcher, struct watch_round *round,
-                           int64_t revision);
+ * header; 0: the revision of each response's last event. Returns 0, or the revision at
+ * which it has stopped because the round has read service_limits.prev_bytes, or because
+ * a previous value is damaged. */
+int64_t watch_send_deliveries(struct watcher *watcher,
+                              struct watch_round *round, int64_t revision);
 
 /* ---- rounds (deliver.c) ---- */
 
@@ -217,6 +237,46 @@ void watch_gap(struct changes_follower *follower, int64_t from,
 void watch_respond_progress(struct watch_stream *stream);
 /* Sends the progress notifications that are due. Any thread. */
 void watch_tick(struct watch_shard *shard);
+
+/* ---- a stream's pin (pin.c) ---- */
+
+struct watch_pin *watch_pin_new(struct mvcc *mvcc);
+/* Frees the pin once its responses have ended. No watcher of the stream may lag. */
+void watch_pin_close(struct watch_pin *pin);
+/* Extends the pin to a watcher that has fallen behind. */
+void watch_pin_watcher(const struct watcher *watcher);
+/* Releases what no lagging watcher needs any more, at most ten times a second while
+ * there are some. */
+void watch_pin_advance(const struct watch_stream *stream);
+/* A large response's share of the pin. */
+struct watch_pin_share {
+    struct watch_pin *pin;
+    struct list link;
+    int64_t rev;
+};
+/* Extends the pin to a large response for `rev`, until watch_pin_end_response. */
+void watch_pin_response(struct watch_pin_share *share,
+                        const struct watcher *watcher, int64_t rev);
+void watch_pin_end_response(struct watch_pin_share *share);
+void watch_pin_progress(struct watch_pin *pin);
+
+/* ---- the order of lagging watchers (schedule.c) ---- */
+
+/* The watchers that one scan serves. They have `in_round` set. */
+struct watch_group {
+    struct watcher *members[WATCH_CATCH_UP_MAX];
+    size_t n;
+    bool is_led;  /* by the first member */
+    int64_t from; /* their oldest next revision; 0: there is no member */
+};
+
+/* Chooses the members of the next scan into a zeroed group. Cancels the watchers that it
+ * meets whose next revision is gone. */
+void watch_choose_group(struct watch_shard *shard, struct watch_group *group);
+/* Records that the scan has covered the revisions before `next`. */
+void watch_end_group(const struct watch_group *group, int64_t next);
+/* Records that a scan has sent events to the watcher, which still lags. */
+void watch_note_served(struct watcher *watcher);
 
 /* ---- lagging watchers (catch_up.c) ---- */
 

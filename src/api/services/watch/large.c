@@ -17,7 +17,7 @@ struct large_target {
 struct watch_large {
     struct watch_shard *shard;
     int64_t rev;
-    bool has_prev; /* the revision before is not compacted */
+    bool has_prev; /* the revision before is not pruned */
     bool measured;
     uint32_t next_sub;
     struct large_target *targets;
@@ -32,7 +32,7 @@ void watch_large_begin(struct watch_shard *shard, int64_t rev)
 
     large->shard = shard;
     large->rev = rev;
-    large->has_prev = mvcc_compacted(node_mvcc(shard->node)) < rev;
+    large->has_prev = mvcc_pruned(node_mvcc(shard->node)) < rev;
     shard->large = large;
     LIST_FOR_EACH (at, &shard->behind) {
         struct watch_stream *s = stream_of_behind(at);
@@ -42,7 +42,7 @@ void watch_large_begin(struct watch_shard *shard, int64_t rev)
         LIST_FOR_EACH (link, &s->behind) {
             struct watcher *w = watcher_of_waiting(link);
 
-            w->in_round = w->next_rev == rev;
+            w->in_round = w->next_rev == rev && rev >= w->compacted;
         }
     }
 }
@@ -102,6 +102,12 @@ struct large_match {
     size_t matches;
 };
 
+static bool gets_prev(const struct watch_large *large,
+                      const struct watcher *watcher)
+{
+    return large->has_prev && watcher_wants_prev(watcher, large->rev);
+}
+
 static struct large_target *target_of(struct watch_large *large,
                                       struct watcher *watcher)
 {
@@ -124,8 +130,8 @@ static struct large_response *response_for(struct watch_large *large,
     if (last != NULL && (!watcher->fragment ||
                          last->source.left + size <= large->shard->max_message))
         return last;
-    target->last = large_response_new(large->shard, large->rev,
-                                      watcher->prev_kv && large->has_prev);
+    target->last =
+        large_response_new(watcher, large->rev, gets_prev(large, watcher));
     if (last != NULL)
         last->next = target->last;
     else
@@ -144,7 +150,7 @@ static void match_large(void *arg, struct range_link *link)
     if (!watcher->in_round ||
         (match->event->tombstone ? watcher->no_delete : watcher->no_put))
         return;
-    if (watcher->prev_kv && large->has_prev) {
+    if (gets_prev(large, watcher)) {
         if (match->size_with_prev == 0)
             match->size_with_prev =
                 watch_size_with_prev(large->shard, match->batch, match->event);
@@ -178,7 +184,7 @@ static int measure_chunk(struct watch_large *large)
     large->measured = chunk.batch->n == 0;
     feed_batch_unref(chunk.batch);
     /* Measure again: the previous values are gone. */
-    if (large->has_prev && mvcc_compacted(node_mvcc(shard->node)) >= large->rev)
+    if (large->has_prev && mvcc_pruned(node_mvcc(shard->node)) >= large->rev)
         return ERR_COMPACTED;
     return 0;
 }

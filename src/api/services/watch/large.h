@@ -1,8 +1,8 @@
-/* Delivers a large revision, one with more than MVCC_LISTED_MAX changes, without holding
- * its events in memory.
+/* Delivers a large revision, one with many changes or long previous values, without
+ * holding its events in memory.
  *
- * The feed skips such a revision, so its watchers fall behind. When their catch-up scan
- * reaches it, the shard first measures it in steps (large.c): gRPC needs the length of a
+ * Its watchers fall behind, because the feed skips it or their round stops at it. When their
+ * scan reaches it, the shard first measures it in steps (large.c): gRPC needs the length of a
  * message before its first byte. Each watcher then gets a response whose events are read
  * from the store as the client consumes them (large_response.c). */
 #ifndef CHORAD_SERVICES_WATCH_LARGE_H
@@ -46,14 +46,16 @@ struct large_response {
     struct http2_source source;
     struct large_response *next; /* fragment */
     struct watch_shard *shard;
+    struct watch_pin_share share;
     int64_t rev;
     bool with_prev;
     size_t events;   /* that are left */
     struct buf runs; /* of struct large_run */
     size_t run_at;
+    size_t skip; /* bytes of the next event that have been read */
 };
 
-struct large_response *large_response_new(struct watch_shard *shard,
+struct large_response *large_response_new(const struct watcher *watcher,
                                           int64_t rev, bool with_prev);
 void large_response_add(struct large_response *response, uint32_t sub,
                         size_t size);

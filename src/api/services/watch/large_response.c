@@ -3,6 +3,9 @@
 
 #include <stdlib.h>
 
+/* A longer event is read again for each part, so the parts are larger than a slice. */
+#define PART_BYTES ((size_t)128 << 10)
+
 /* Consecutive sub revisions. The keys of one delete are sorted, so a watcher has at
  * most one run for each operation of the transaction. */
 struct large_run {
@@ -28,7 +31,8 @@ int large_chunk_read(struct watch_shard *shard, struct large_chunk *chunk)
     struct mvcc_past past = {.from = chunk->rev,
                              .to = chunk->rev,
                              .max_revs = 1,
-                             .from_sub = chunk->from_sub};
+                             .from_sub = chunk->from_sub,
+                             .pinned = true};
     int64_t next;
     int err = mvcc_changes(shard->reader, &past, add_to_chunk, chunk, &next);
 
@@ -45,24 +49,37 @@ static struct large_run *run_at(const struct large_response *response,
     return (struct large_run *)(void *)(response->runs.data + at);
 }
 
-/* Appends events until `out` has `until` bytes. Returns how many. */
-static uint32_t put_chunk(const struct large_response *response,
-                          const struct large_chunk *chunk, size_t until,
-                          struct buf *out)
+/* Appends about `max` bytes of the chunk's events. Returns how many events it has
+ * completed, or an error. */
+static int put_chunk(struct large_response *response,
+                     const struct large_chunk *chunk, size_t max,
+                     struct buf *out)
 {
     const struct feed_batch *batch = chunk->batch;
+    size_t from = response->skip;
+    size_t end = from + (max > PART_BYTES ? max : PART_BYTES);
+    struct buf events = {0};
+    size_t last_at = 0;
     uint32_t n = 0;
+    int err = 0;
 
-    while (n < batch->n && chunk->subs[n] == chunk->from_sub + n &&
-           out->len < until) {
+    while (err == 0 && n < batch->n && chunk->subs[n] == chunk->from_sub + n &&
+           events.len < from + max) {
         const struct feed_event *event = &batch->events[n++];
 
+        last_at = events.len;
         if (response->with_prev)
-            watch_put_with_prev(response->shard, batch, event, out);
+            err = watch_put_with_prev(response->shard, batch, event, &events);
         else
-            buf_append(out, feed_event_bytes(batch, event).data, event->len);
+            buf_append(&events, feed_event_bytes(batch, event).data,
+                       event->len);
     }
-    return n;
+    response->skip = events.len > end ? end - last_at : 0;
+    if (err == 0 && events.len > from)
+        buf_append(out, events.data + from,
+                   (events.len < end ? events.len : end) - from);
+    buf_close(&events);
+    return err < 0 ? err : (int)n - (response->skip > 0);
 }
 
 static int read_large_slice(struct http2_source *source, size_t max,
@@ -76,9 +93,10 @@ static int read_large_slice(struct http2_source *source, size_t max,
     uint32_t n;
     int err;
 
+    watch_pin_progress(response->share.pin);
     /* The previous values belong to the revision before. */
     if (response->with_prev &&
-        mvcc_compacted(node_mvcc(response->shard->node)) >= response->rev)
+        mvcc_pruned(node_mvcc(response->shard->node)) >= response->rev)
         return ERR_COMPACTED;
     chunk.max = max / (source->left / response->events + 1) + 1;
     chunk.max = chunk.max < run->count ? chunk.max : run->count;
@@ -86,15 +104,18 @@ static int read_large_slice(struct http2_source *source, size_t max,
     err = large_chunk_read(response->shard, &chunk);
     if (err < 0)
         return err;
-    n = put_chunk(response, &chunk, before + max, out);
+    err = put_chunk(response, &chunk, max, out);
     feed_batch_unref(chunk.batch);
+    if (err < 0)
+        return err;
+    n = (uint32_t)err;
     run->first += n;
     run->count -= n;
     response->events -= n;
     if (run->count == 0)
         response->run_at += sizeof(*run);
     /* The length has been sent. A compaction may have removed what was measured. */
-    if (n == 0 || out->len - before > source->left ||
+    if (out->len == before || out->len - before > source->left ||
         (response->events == 0) != (out->len - before == source->left))
         return ERR_COMPACTED;
     source->left -= out->len - before;
@@ -106,20 +127,23 @@ static void release_large(struct http2_source *source)
     struct large_response *response =
         container_of(source, struct large_response, source);
 
+    watch_pin_end_response(&response->share);
     buf_close(&response->runs);
     free(response);
 }
 
-struct large_response *large_response_new(struct watch_shard *shard,
+struct large_response *large_response_new(const struct watcher *watcher,
                                           int64_t rev, bool with_prev)
 {
     struct large_response *response = mem_alloc(sizeof(*response));
 
-    *response = (struct large_response){
-        .source = {.read = read_large_slice, .release = release_large},
-        .shard = shard,
-        .rev = rev,
-        .with_prev = with_prev};
+    *response = (struct large_response){.source = {.read = read_large_slice,
+                                                   .release = release_large,
+                                                   .may_repeat = true},
+                                        .shard = watcher->stream->shard,
+                                        .rev = rev,
+                                        .with_prev = with_prev};
+    watch_pin_response(&response->share, watcher, rev);
     return response;
 }
 

@@ -93,16 +93,17 @@ static bool is_create(struct bytes event)
            kv.create_rev == kv.mod_rev;
 }
 
-/* Visits the key's record before the event, if there is one. A read that fails, since a
- * compaction was faster, leaves the event without it, as in etcd. */
-static void visit_prev_record(struct watch_shard *shard,
-                              struct mvcc_range range, struct bytes event,
-                              mvcc_visit_cb visit, void *arg)
+/* Visits the key's record before the event, if there is one. If a compaction has overtaken
+ * the pin, the event is sent without it, as in etcd. */
+static int visit_prev_record(struct watch_shard *shard, struct mvcc_range range,
+                             struct bytes event, mvcc_visit_cb visit, void *arg)
 {
     struct mvcc_range_result result;
+    int err = 0;
 
     if (range.rev > 0 && !is_create(event))
-        (void)mvcc_range(shard->reader, &range, visit, arg, &result);
+        err = mvcc_range(shard->reader, &range, visit, arg, &result);
+    return err < 0 && err != ERR_COMPACTED ? err : 0;
 }
 
 static struct mvcc_range prev_range(const struct feed_batch *batch,
@@ -111,7 +112,8 @@ static struct mvcc_range prev_range(const struct feed_batch *batch,
 {
     return (struct mvcc_range){.key = feed_event_key(batch, event),
                                .rev = event->rev - 1,
-                               .want = want};
+                               .want = want,
+                               .pinned = true};
 }
 
 struct with_prev {
@@ -127,17 +129,18 @@ static int put_event_and_prev(void *arg, const struct mvcc_kv *kv)
     return 0;
 }
 
-void watch_put_with_prev(struct watch_shard *shard,
-                         const struct feed_batch *batch,
-                         const struct feed_event *event, struct buf *out)
+int watch_put_with_prev(struct watch_shard *shard,
+                        const struct feed_batch *batch,
+                        const struct feed_event *event, struct buf *out)
 {
     struct with_prev with = {feed_event_bytes(batch, event), out};
     size_t before = out->len;
+    int err = visit_prev_record(shard, prev_range(batch, event, MVCC_RECORDS),
+                                with.event, put_event_and_prev, &with);
 
-    visit_prev_record(shard, prev_range(batch, event, MVCC_RECORDS), with.event,
-                      put_event_and_prev, &with);
     if (out->len == before)
         buf_append(out, with.event.data, with.event.len);
+    return err;
 }
 
 static int note_record_len(void *len, const struct mvcc_kv *kv)
@@ -153,41 +156,73 @@ size_t watch_size_with_prev(struct watch_shard *shard,
     struct bytes bytes = feed_event_bytes(batch, event);
     size_t len = 0;
 
-    visit_prev_record(shard, prev_range(batch, event, MVCC_MEASURE), bytes,
-                      note_record_len, &len);
+    (void)visit_prev_record(shard, prev_range(batch, event, MVCC_MEASURE),
+                            bytes, note_record_len, &len);
     return feed_event_size_with_prev(bytes, len);
 }
 
-static struct shared *encode_with_prev(struct watch_shard *shard,
-                                       const struct feed_batch *batch,
-                                       const struct feed_event *event)
+/* Encodes the event with its previous value, once for all watchers that want that. Returns
+ * false if the round has read enough, or if the read fails. The large path then repeats
+ * the read, and ends the stream if it fails again. */
+static bool encode_with_prev(struct watch_shard *shard,
+                             struct watch_round *round, uint32_t index)
 {
+    const struct feed_batch *batch = round->batch;
     struct buf out = {0};
-    struct shared *shared;
 
-    watch_put_with_prev(shard, batch, event, &out);
-    shared = shared_new(out.len);
-    memcpy(shared->data, out.data, out.len);
+    if (round->with_prev == NULL)
+        round->with_prev = mem_zalloc(batch->n * sizeof(struct shared *));
+    if (round->with_prev[index] != NULL)
+        return true;
+    if (round->prev_bytes >= service_limits()->prev_bytes)
+        return false;
+    if (watch_put_with_prev(shard, batch, &batch->events[index], &out) < 0) {
+        buf_close(&out);
+        return false;
+    }
+    round->with_prev[index] = shared_new(out.len);
+    memcpy(round->with_prev[index]->data, out.data, out.len);
+    round->prev_bytes += out.len;
     buf_close(&out);
-    return shared;
+    return true;
 }
 
-/* Made once for all watchers that want the value before it, and only if one
- * does. */
-static struct rpc_piece piece_of(struct watcher *watcher,
-                                 struct watch_round *round, uint32_t index)
+/* Drops the watcher's deliveries from the first revision whose previous values do not fit
+ * into the round. Returns that revision, or 0. */
+static int64_t read_previous_values(struct watcher *watcher,
+                                    struct watch_round *round)
+{
+    uint32_t *revision_start = &watcher->first;
+    int64_t last_rev = 0;
+
+    for (uint32_t *at = &watcher->first; *at != WATCH_NOBODY;
+         at = &round->deliveries[*at].next) {
+        uint32_t index = round->deliveries[*at].event;
+        int64_t rev = round->batch->events[index].rev;
+
+        if (rev != last_rev)
+            revision_start = at;
+        last_rev = rev;
+        if (watcher_wants_prev(watcher, rev) &&
+            !encode_with_prev(watcher->stream->shard, round, index)) {
+            *revision_start = WATCH_NOBODY;
+            return rev;
+        }
+    }
+    return 0;
+}
+
+static struct rpc_piece piece_of(const struct watcher *watcher,
+                                 const struct watch_round *round,
+                                 uint32_t index)
 {
     const struct feed_batch *batch = round->batch;
     const struct feed_event *event = &batch->events[index];
+    struct shared *shared;
 
-    if (!watcher->prev_kv)
+    if (!watcher_wants_prev(watcher, event->rev))
         return (struct rpc_piece){feed_event_bytes(batch, event), batch->bytes};
-    if (round->with_prev == NULL)
-        round->with_prev = mem_zalloc(batch->n * sizeof(struct shared *));
-    if (round->with_prev[index] == NULL)
-        round->with_prev[index] =
-            encode_with_prev(watcher->stream->shard, batch, event);
-    struct shared *shared = round->with_prev[index];
+    shared = round->with_prev[index];
     return (struct rpc_piece){bytes_of(shared->data, shared->len), shared};
 }
 
@@ -276,9 +311,11 @@ static void send_response(struct watcher *watcher, struct watch_round *round,
         free(pieces);
 }
 
-void watch_send_deliveries(struct watcher *watcher, struct watch_round *round,
-                           int64_t revision)
+int64_t watch_send_deliveries(struct watcher *watcher,
+                              struct watch_round *round, int64_t revision)
 {
+    int64_t stopped_rev =
+        watcher->prev_kv ? read_previous_values(watcher, round) : 0;
     uint32_t at = watcher->first;
 
     while (at != WATCH_NOBODY) {
@@ -291,4 +328,5 @@ void watch_send_deliveries(struct watcher *watcher, struct watch_round *round,
     watcher->first = WATCH_NOBODY;
     watcher->last = WATCH_NOBODY;
     watcher->quiet = false;
+    return stopped_rev;
 }

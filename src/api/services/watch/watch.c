@@ -150,6 +150,7 @@ static struct watcher *new_watcher(struct watch_stream *stream,
     list_init(&watcher->waiting);
     watcher->id = req->watch_id ? req->watch_id : free_id(stream);
     watcher->start_rev = req->start_revision;
+    watcher->compacted = mvcc_compacted(node_mvcc(stream->shard->node));
     watcher->first = watcher->last = WATCH_NOBODY;
     watcher->prev_kv = req->prev_kv;
     watcher->fragment = req->fragment;
@@ -278,6 +279,7 @@ static void open_stream(struct rpc_call *call)
         changes_follow(shard->changes, &shard->follower);
     stream->call = call;
     stream->shard = shard;
+    stream->pin = watch_pin_new(node_mvcc(shard->node));
     list_init(&stream->behind);
     list_init(&stream->unsynced);
     list_add_first(&shard->streams, &stream->link);
@@ -290,6 +292,8 @@ static void stream_drained(struct rpc_call *call)
 {
     struct watch_stream *stream = call->state;
 
+    stream->was_full = !list_is_empty(&stream->behind);
+    watch_pin_progress(stream->pin);
     watch_schedule(stream->shard);
     if (!stream->paused)
         return;
@@ -306,6 +310,7 @@ static void free_stream(struct watch_stream *stream)
         changes_unfollow(shard->changes, &shard->follower);
     metric_add(shard->metrics.streams, -1);
     rpc_release(stream->call);
+    watch_pin_close(stream->pin);
     map_close(&stream->watchers);
     free(stream);
 }
