@@ -14,7 +14,8 @@
  * Flow control. Received data goes to the handler at once and the window is
  * replenished, so up to HTTP2_STREAM_WINDOW bytes can be in flight. A handler
  * that must buffer a longer message reserves memory with http2_expect, and the
- * stream's window stays closed until that is granted. In addition, a connection
+ * stream's window stays closed until that is granted. While memory is free, a
+ * connection that sends long messages gets larger windows (window.c). In addition, a connection
  * is not read while the memory budget throttles it (base/budget.h). */
 #ifndef CHORAD_HTTP2_H
 #define CHORAD_HTTP2_H
@@ -116,8 +117,8 @@ void http2_go_on(struct http2_stream *stream);
 /* ---- flow control of the request ------------------------------------- */
 
 /* Reserves memory for buffering a message of `len` bytes, replacing the
- * previous reservation; 0 only releases it. Until the memory is granted, the
- * client can send at most one window. */
+ * previous reservation; 0 only releases it. While the reservation waits, the
+ * window is not replenished. */
 void http2_expect(struct http2_stream *stream, size_t len);
 /* While `hold` is true, the window is not replenished, so the client can send
  * at most one more window. */
@@ -162,6 +163,9 @@ struct http2_source {
     void (*release)(struct http2_source *source);
     size_t left; /* bytes still to produce; `read` decreases it */
     size_t held; /* bytes of memory, counted in http2_backlog; constant */
+    /* The request has changed nothing, so the reset is REFUSED_STREAM, which gRPC
+     * clients report as Unavailable and retry. */
+    bool may_repeat;
 };
 
 /* Queues the source and takes ownership of it. Data queued later is sent after

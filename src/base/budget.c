@@ -25,7 +25,13 @@ void budget_init(struct budget *budget, size_t limit, unsigned parts_n)
     for (unsigned i = 0; i < parts_n; i++) {
         budget->parts[i].budget = budget;
         budget->parts[i].limit = limit / parts_n;
+        list_init(&budget->parts[i].waiters);
         list_init(&budget->parts[i].overdraft_queue);
+        list_init(&budget->parts[i].windows);
+        list_init(&budget->parts[i].queued);
+        list_init(&budget->parts[i].untried);
+        list_init(&budget->parts[i].prompt);
+        list_init(&budget->parts[i].slow);
     }
 }
 
@@ -77,7 +83,7 @@ void budget_account_unref(struct budget_account *account)
         return;
     for (int kind = 0; kind < BUDGET_KINDS; kind++)
         CHECK(account->bytes[kind] == 0);
-    CHECK(account->queued_n == 0);
+    CHECK(account->queued_n + account->arriving_n == 0);
     budget_stop_reading(account);
     free(account);
 }

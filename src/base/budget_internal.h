@@ -28,7 +28,10 @@ void budget_count(struct budget_account *account, enum budget_kind kind,
 void budget_resume_readers(struct budget_account *account);
 /* Grants the queued reservations that fit. */
 void budget_grant(struct budget_part *part);
-/* Reservations are queued, mainly because of other reservations. */
-bool budget_lacks_reservations(const struct budget_part *part);
+/* Takes the unused memory back from prompt messages that arrive too slowly. */
+void budget_check_pace(struct budget_part *part);
+/* Returns the bytes per second below which an arriving message has stalled; 0 if no
+ * other message waits for it. */
+size_t budget_required_rate(const struct budget_part *part);
 
 #endif

@@ -54,7 +54,7 @@ static enum budget_wait reason_to_wait(const struct budget_account *account)
     if (executing > 0)
         return BUDGET_AWAITS_OWN;
     /* Other accounts may wait for its reservation. */
-    if (account->bytes[BUDGET_RESERVED] > 0 || !needs_overdraft(account))
+    if (account->arriving_n > 0 || !needs_overdraft(account))
         return BUDGET_READS;
     return BUDGET_AWAITS_OVERDRAFT;
 }
@@ -64,7 +64,8 @@ static void end_wait(struct budget_account *account)
     if (account->wait == BUDGET_READS)
         return;
     if (account->wait == BUDGET_AWAITS_OVERDRAFT)
-        list_remove(&account->link);
+        list_remove(&account->in_overdraft_queue);
+    list_remove(&account->in_waiters);
     account->wait = BUDGET_READS;
     account->was_throttled = true;
     part_add(&account->part->throttled_n, SIZE_MAX);
@@ -76,6 +77,13 @@ static void resume_account(struct budget_account *account)
     account->resume(account->resume_arg);
 }
 
+static void review_wait(struct budget_account *account)
+{
+    if (account->wait != BUDGET_READS &&
+        reason_to_wait(account) != account->wait)
+        resume_account(account);
+}
+
 /* The overdraft adds to the executing requests, so it waits for them. */
 static void pass_overdraft(struct budget_part *part)
 {
@@ -84,7 +92,8 @@ static void pass_overdraft(struct budget_part *part)
     if (first == NULL || part->overdraft != NULL ||
         part_bytes(part, BUDGET_EXECUTING) > part->limit / 4)
         return;
-    part->overdraft = container_of(first, struct budget_account, link);
+    part->overdraft =
+        container_of(first, struct budget_account, in_overdraft_queue);
     part->overdraft_ticks = 0;
     resume_account(part->overdraft);
 }
@@ -97,9 +106,7 @@ void budget_resume_readers(struct budget_account *account)
         (!needs_overdraft(account) ||
          account->bytes[BUDGET_EXECUTING] > part->limit / 4))
         part->overdraft = NULL;
-    if (account->wait != BUDGET_READS &&
-        reason_to_wait(account) != account->wait)
-        resume_account(account);
+    review_wait(account);
     pass_overdraft(part);
 }
 
@@ -115,12 +122,13 @@ bool budget_may_read(struct budget_account *account)
     if (account->wait == BUDGET_READS)
         return true;
     part_add(&part->throttled_n, 1);
+    list_add(&part->waiters, &account->in_waiters);
     if (account->wait == BUDGET_AWAITS_OWN)
         return false;
     if (account->urgent_n > 0)
-        list_add_first(&part->overdraft_queue, &account->link);
+        list_add_first(&part->overdraft_queue, &account->in_overdraft_queue);
     else
-        list_add(&part->overdraft_queue, &account->link);
+        list_add(&part->overdraft_queue, &account->in_overdraft_queue);
     pass_overdraft(part);
     return false;
 }
@@ -137,7 +145,10 @@ void budget_stop_reading(struct budget_account *account)
 bool budget_needs_ticks(const struct budget_part *part)
 {
     return part->overdraft != NULL || budget_is_tight(part) ||
-           !fair_queue_is_empty(&part->reservations) ||
+           !list_is_empty(&part->waiters) ||
+           part->lengths[BUDGET_QUEUED] + part->lengths[BUDGET_PROMPT] +
+                   part->lengths[BUDGET_STOPPED] >
+               0 ||
            part_bytes(part, BUDGET_SENDING) > part->limit / 4;
 }
 
@@ -147,16 +158,18 @@ void budget_tick(struct budget_part *part)
     CHECK(part->overdraft == NULL || part->overdraft->wait == BUDGET_READS);
     if (part->overdraft != NULL && ++part->overdraft_ticks >= OVERDRAFT_TICKS)
         part->overdraft = NULL;
+    budget_check_pace(part);
+    LIST_FOR_EACH (link, &part->waiters)
+        review_wait(container_of(link, struct budget_account, in_waiters));
     pass_overdraft(part);
 }
 
 static bool blocks_others(const struct budget_account *account, size_t moved)
 {
-    if (moved < BUDGET_STALL_SEND_BYTES &&
+    if (moved < BUDGET_STALL_LOW_BYTES &&
         budget_is_exceeded(account, BUDGET_SENDING))
         return true;
-    if (account->bytes[BUDGET_RESERVED] > 0 &&
-        budget_lacks_reservations(account->part))
+    if (account->arriving_n > 0 && moved < budget_required_rate(account->part))
         return true;
     /* A client cannot complete a message whose reservation is queued. */
     return account->queued_n == 0 &&
@@ -167,7 +180,7 @@ bool budget_is_stalled(struct budget_account *account, size_t moved)
 {
     bool throttled = account->was_throttled || account->wait != BUDGET_READS;
 
-    /* Only the end of one of its own requests would resume such an account. */
+    /* Otherwise it could wait for as long as other clients keep the part tight. */
     CHECK(account->wait != BUDGET_AWAITS_OWN ||
           account->bytes[BUDGET_EXECUTING] > 0);
     account->was_throttled = false;

@@ -8,13 +8,16 @@ void fair_queue_add(struct fair_queue *queue, struct fair_flow *flow,
                     struct fair_item *item, uint64_t cost)
 {
     CHECK(cost > 0);
-    if (flow->tag < queue->taken_tag)
-        flow->tag = queue->taken_tag;
+    if (flow->tag < queue->virtual_time)
+        flow->tag = queue->virtual_time;
     flow->tag += cost;
     if (queue->highest_tag < flow->tag)
         queue->highest_tag = flow->tag;
+    item->cost = cost;
     heap_node_init(&item->node);
     heap_set(&queue->items, &item->node, flow->tag);
+    if (queue->items.len == 1 || queue->peak_n < queue->items.len)
+        queue->peak_n = queue->items.len;
 }
 
 bool fair_queue_is_empty(const struct fair_queue *queue)
@@ -27,7 +30,7 @@ void fair_queue_remove(struct fair_queue *queue, struct fair_item *item)
     heap_remove(&queue->items, &item->node);
     /* Otherwise a flow would pay in the next backlog for canceled items. */
     if (fair_queue_is_empty(queue))
-        queue->taken_tag = queue->highest_tag;
+        queue->virtual_time = queue->highest_tag;
 }
 
 struct fair_item *fair_queue_take(struct fair_queue *queue)
@@ -38,7 +41,9 @@ struct fair_item *fair_queue_take(struct fair_queue *queue)
     if (node == NULL)
         return NULL;
     item = container_of(node, struct fair_item, node);
-    queue->taken_tag = node->key;
+    queue->virtual_time += (item->cost + queue->peak_n - 1) / queue->peak_n;
+    if (queue->virtual_time < node->key - item->cost)
+        queue->virtual_time = node->key - item->cost;
     fair_queue_remove(queue, item);
     return item;
 }

@@ -197,7 +197,7 @@ func TestOverloadStalledClients(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer conn.Close()
-			fmt.Fprintf(conn, "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 2000000\r\n\r\n%40000s", "")
+			go fmt.Fprintf(conn, "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: 1000000\r\n\r\n%990000s", "")
 		}
 		overloadAwait(t, s, `chorad_memory_budget_used_bytes{state="reserved`, func(v float64) bool { return v > 0 })
 		ctx, cancel := context.WithTimeout(t.Context(), 4*harness.Patience())
@@ -257,8 +257,10 @@ func TestOverloadStalledClients(t *testing.T) {
 		overloadAwait(t, s, "chorad_overload_refused_total", func(v float64) bool { return v > before })
 	})
 	t.Run("unread responses", func(t *testing.T) {
+		overloadAwaitEmpty(t, s)
+		succeeds(client.Put(timeout(t), "large", value[:60000]))
 		h := harness.DialH2(t, s.Endpoint)
-		// The response to a transaction that writes is built whole.
+		// Up to 64 KiB, the response to a transaction that writes is built whole.
 		request, err := proto.Marshal(&pb.TxnRequest{Success: []*pb.RequestOp{largePut("small", "", 0),
 			{Request: &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte("large")}}}}})
 		if err != nil {

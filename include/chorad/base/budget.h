@@ -14,6 +14,9 @@
  * requests, which finish without the client, or for the *overdraft*: the right
  * of one account at a time to read on until its partial requests are complete.
  *
+ * An account resumes at once if its own charges end its wait, and otherwise at
+ * the next tick, which checks every waiting account.
+ *
  * Callbacks run inside these functions and must not call them. */
 #ifndef CHORAD_BASE_BUDGET_H
 #define CHORAD_BASE_BUDGET_H
@@ -29,11 +32,22 @@
 
 enum budget_kind {
     BUDGET_RECEIVING, /* headers and first bytes of incomplete requests */
-    BUDGET_RESERVED,  /* the announced length of large incomplete messages */
+    BUDGET_RESERVED,  /* large incomplete messages; see budget_reserve.c */
     BUDGET_EXECUTING, /* requests that finish without the client */
     BUDGET_WAITING,   /* held by streams, lock waiters and exempt calls */
     BUDGET_SENDING,   /* responses that the client has not read */
     BUDGET_KINDS
+};
+
+/* The states of a large message; budget_reserve.c has the transitions. */
+enum budget_state {
+    BUDGET_IDLE,
+    BUDGET_QUEUED,   /* waits for memory for its whole length */
+    BUDGET_PROMPT,   /* holds that memory while it arrives quickly */
+    BUDGET_SLOW,     /* holds only what has arrived */
+    BUDGET_STOPPED,  /* slow, and waits for other slow messages */
+    BUDGET_ADMITTED, /* slow, and may arrive to its end */
+    BUDGET_STATES
 };
 
 /* A longer message needs a reservation. */
@@ -54,12 +68,22 @@ struct budget_part {
     _Atomic size_t bytes[BUDGET_KINDS];
     _Atomic size_t throttled_n;
     size_t holders_n[BUDGET_KINDS]; /* accounts with bytes of that kind */
+    struct list waiters;            /* throttled accounts */
     struct budget_account *overdraft;
     unsigned overdraft_ticks;
     struct list overdraft_queue;
-    struct fair_queue reservations;
-    struct map buffers; /* of struct budget_buffer */
-    char padding[64];   /* parts do not share a cache line */
+    struct fair_queue reservations; /* BUDGET_QUEUED */
+    struct list queued;             /* the same messages, oldest first */
+    struct list prompt;             /* BUDGET_PROMPT */
+    struct list slow;               /* BUDGET_SLOW and BUDGET_STOPPED; FIFO */
+    struct list untried; /* BUDGET_STOPPED, and never prompt; oldest first */
+    size_t charged[BUDGET_STATES]; /* for the messages in each state */
+    size_t lengths[BUDGET_STATES]; /* of the messages in each state */
+    struct list
+        windows; /* of struct budget_window, least recently used first */
+    size_t window_bytes; /* their sum */
+    struct map buffers;  /* of struct budget_buffer */
+    char padding[64];    /* parts do not share a cache line */
 };
 
 enum budget_wait { BUDGET_READS, BUDGET_AWAITS_OWN, BUDGET_AWAITS_OVERDRAFT };
@@ -76,9 +100,13 @@ struct budget_account {
     struct fair_flow proposals;
 
     struct fair_flow reservations;
-    unsigned queued_n; /* reservations */
+    unsigned queued_n;   /* reservations that wait */
+    unsigned arriving_n; /* the other reservations */
+    /* Set by a protocol whose sender waits for credit; otherwise 0. */
+    uint64_t round_trip_ns;
     enum budget_wait wait;
-    struct list link; /* in overdraft_queue */
+    struct list in_waiters;
+    struct list in_overdraft_queue;
     bool was_throttled;
     unsigned slow_checks;
     unsigned refs;
@@ -144,9 +172,9 @@ void budget_tick(struct budget_part *part);
  * since the previous call, was below BUDGET_STALL_BYTES. */
 #define BUDGET_STALL_CHECKS 3
 #define BUDGET_STALL_BYTES ((size_t)64 * 1024)
-/* The same for responses. It is lower because thousands of healthy watchers can
- * share one link. */
-#define BUDGET_STALL_SEND_BYTES ((size_t)4 * 1024)
+/* The same for responses, and for slow messages that delay only other slow ones. It
+ * is lower because thousands of healthy clients can share one link. */
+#define BUDGET_STALL_LOW_BYTES ((size_t)4 * 1024)
 bool budget_is_stalled(struct budget_account *account, size_t moved);
 
 /* ---- budget_reserve.c: large messages ---- */
@@ -155,22 +183,43 @@ bool budget_is_stalled(struct budget_account *account, size_t moved);
 struct budget_reservation {
     struct budget_account *account;
     void (*granted)(struct budget_reservation *reservation);
+    enum budget_state state;
     struct fair_item item;
-    size_t wanted; /* not 0 while it is queued */
+    struct list link;
+    size_t length;
+    size_t received;
     size_t charged;
+    unsigned ticks; /* spent in BUDGET_QUEUED or BUDGET_PROMPT */
 };
 
-/* Reserves memory for a whole message, so that it can always be completed.
- * False: it is queued, and `granted` is called later. */
+/* Announces a message of at most `length` bytes. False: it is queued. `granted` is
+ * called whenever the message may continue, or may continue faster. */
 bool budget_reserve(struct budget_account *account,
-                    struct budget_reservation *reservation, size_t bytes,
+                    struct budget_reservation *reservation, size_t length,
                     void (*granted)(struct budget_reservation *reservation));
-/* Ends a granted or queued reservation. Does nothing if there is none. */
+/* Records how many bytes of the message have arrived, also before budget_reserve. The
+ * message may be queued afterwards. Bytes that arrive while it is queued are not
+ * charged: the caller stops reading, or charges them as BUDGET_RECEIVING. */
+void budget_progress(struct budget_reservation *reservation, size_t received);
+/* Returns how many more bytes a sender with flow control may be invited to send. */
+size_t budget_credit(const struct budget_reservation *reservation);
+/* Ends a reservation in any state. */
 void budget_release(struct budget_reservation *reservation);
 
 static inline bool budget_is_queued(const struct budget_reservation *r)
 {
-    return r->wanted > 0;
+    return r->state == BUDGET_QUEUED || r->state == BUDGET_STOPPED;
 }
+
+/* Allows a client to send messages of `bytes` without waiting for a reservation. */
+struct budget_window {
+    struct list link; /* in the part's `windows`, unless `bytes` is 0 */
+    size_t bytes;
+};
+
+/* Sets the window's size, and marks it as the most recently used. 0 ends it. False: memory
+ * is scarce, and nothing has changed. */
+bool budget_set_window(struct budget_part *part, struct budget_window *window,
+                       size_t bytes);
 
 #endif

@@ -1,10 +1,10 @@
 /* Orders the items of several flows so that each flow gets an equal share of
- * the cost (self-clocked fair queuing; Golestani, 1994).
+ * the cost (weighted fair queuing, with an estimated virtual time).
  *
- * An item's tag is its cost plus the later of two tags: that of its flow's
- * previous item, and that of the item taken last. The smallest tag is next. So
- * a flow's items keep their order, and a cheap item of an idle flow overtakes
- * the backlog of all others. Not thread-safe. */
+ * An item's tag is its cost plus the later of its flow's previous tag and the virtual time.
+ * The smallest tag is next. The virtual time is the cost that each flow would have been
+ * served if all were served at once. So a flow's items keep their order, and a cheap item of
+ * an idle flow overtakes the backlog of all others. Not thread-safe. */
 #ifndef CHORAD_BASE_FAIR_QUEUE_H
 #define CHORAD_BASE_FAIR_QUEUE_H
 
@@ -22,12 +22,14 @@ struct fair_flow {
 /* Embedded in the queued object. */
 struct fair_item {
     struct heap_node node;
+    uint64_t cost;
 };
 
 /* Zeroed memory is an empty queue. */
 struct fair_queue {
     struct heap items;
-    uint64_t taken_tag;
+    uint64_t virtual_time;
+    size_t peak_n; /* the most items since the queue was empty */
     uint64_t highest_tag;
 };
 

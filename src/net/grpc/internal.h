@@ -68,6 +68,7 @@ struct incoming {
     size_t len;         /* of the current message */
     struct buf body;    /* its bytes so far, if it arrives in pieces */
     struct buf backlog; /* bytes received while the handler is not reading */
+    size_t backlog_at;  /* its first bytes have been read */
 };
 
 /* Unsent responses: of the call, and of its whole connection. */

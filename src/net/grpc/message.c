@@ -250,23 +250,24 @@ static void end_without_request(struct call *call)
  * it, which belong behind the old ones. */
 static void read_backlog(struct call *call)
 {
-    struct buf *backlog = &call->in.backlog;
-    struct buf taken = *backlog;
-    size_t n;
+    struct incoming *in = &call->in;
+    struct buf taken = in->backlog;
+    size_t at = in->backlog_at;
 
     /* Bytes may come one by one while it waits. */
     if (taken.len == 0 || (stream_is_open(call) && !is_reading(call)))
         return;
-    *backlog = (struct buf){0};
-    n = take_bytes(call, bytes_of(taken.data, taken.len));
-    if (n < taken.len && stream_is_open(call)) {
-        struct buf later = *backlog;
+    in->backlog = (struct buf){0};
+    in->backlog_at = 0;
+    at += take_bytes(call, bytes_of(taken.data + at, taken.len - at));
+    if (at < taken.len && stream_is_open(call)) {
+        struct buf later = in->backlog;
 
-        *backlog = (struct buf){0};
-        buf_append(backlog, taken.data + n, taken.len - n);
         if (later.len > 0)
-            buf_append(backlog, later.data, later.len);
-        buf_close(&later);
+            buf_append(&taken, later.data, later.len);
+        in->backlog = taken;
+        in->backlog_at = at;
+        taken = later;
     }
     buf_close(&taken);
 }

@@ -61,14 +61,16 @@ static void charge_body(struct talk *t)
     struct budget_account *account = connection_account(t->connection);
     const struct http_exchange *x = &t->x;
 
-    if (x->done || t->reservation.charged > 0 ||
-        budget_is_queued(&t->reservation))
+    if (x->done)
         return;
+    budget_progress(&t->reservation, x->body_len);
     if (x->body_len <= BUDGET_MESSAGE_BYTES)
         budget_charge(account, BUDGET_RECEIVING, &t->charged, x->body_len);
-    else if (!budget_reserve(account, &t->reservation,
+    else if (t->reservation.state == BUDGET_IDLE)
+        (void)budget_reserve(account, &t->reservation,
                              x->length < x->body_max ? x->length : x->body_max,
-                             body_granted))
+                             body_granted);
+    if (budget_is_queued(&t->reservation))
         talk_wait_for_body(t);
 }
 

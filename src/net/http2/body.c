@@ -229,6 +229,8 @@ static int read_source(struct http2_stream *s, size_t len)
     s->unread -= left - source->left;
     if (err < 0) {
         buf_close(&slice);
+        if (source->may_repeat)
+            http2_reset(s, NGHTTP2_REFUSED_STREAM);
         return err;
     }
     CHECK(slice.len > 0);

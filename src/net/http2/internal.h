@@ -167,7 +167,8 @@ struct http2_stream {
     size_t trailers_n;
 
     /* The request's flow control. */
-    size_t unconsumed; /* received bytes not yet returned to the window */
+    size_t unconsumed; /* bytes received since the window was checked */
+    size_t buffered;   /* bytes of the message that the handler collects */
     size_t expected;   /* bytes requested with http2_expect */
     bool held;
     bool waiting; /* for the `expected` bytes */
@@ -202,9 +203,12 @@ struct http2_session {
     struct shard_timer resume_timer;
     size_t streams_n;
     size_t room_taken;
-    size_t backlog;        /* unsent body bytes of all streams */
-    size_t shared_backlog; /* in addition, those in shared buffers */
-    struct list waiting;   /* streams waiting in http2_expect; FIFO */
+    size_t backlog;            /* unsent body bytes of all streams */
+    size_t shared_backlog;     /* in addition, those in shared buffers */
+    struct list waiting;       /* streams waiting in http2_expect; FIFO */
+    uint64_t waited_ns;        /* when data last arrived for a waiting stream */
+    struct budget_window wide; /* see window.c */
+    uint64_t large_ns;         /* when a large message was last complete */
     uint64_t opened_ns;
     uint64_t block_ns;    /* start of the current header block; 0: none */
     uint64_t ping_ns;     /* the client's last ping */
@@ -244,9 +248,17 @@ static inline struct http2_stream *stream_oldest(
 void stream_settled(struct http2_stream *stream);
 /* Restarts the stream's idle time. */
 void stream_touch(struct http2_stream *stream);
-/* Makes the stream unsettled again, because its response is complete but its
- * request is not. */
+/* Makes the stream unsettled, if it is not: it awaits more of its request. */
 void stream_unsettled(struct http2_stream *stream);
+
+/* ---- window.c: flow control of requests ------------------------------ */
+
+/* The handler has received `len` more bytes. */
+void window_consumed(struct http2_stream *stream, size_t len);
+/* The client has acknowledged our SETTINGS. */
+void window_acknowledged(struct http2_session *session);
+/* Narrows a wide connection that has sent no large message for a long time. */
+void window_expire(struct http2_session *session, uint64_t now_ns);
 
 /* ---- body.c: responses ----------------------------------------------- */
 

@@ -241,6 +241,8 @@ static int on_frame_read(nghttp2_session *ng, const nghttp2_frame *frame,
         break;
     case NGHTTP2_SETTINGS:
         session->greeted = true;
+        if ((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0)
+            window_acknowledged(session);
         break;
     case NGHTTP2_PING:
         if ((frame->hd.flags & NGHTTP2_FLAG_ACK) != 0)
@@ -326,6 +328,7 @@ static int on_frame_sent(nghttp2_session *ng, const nghttp2_frame *frame,
     stream->local_ended = true;
     if (stream->remote_ended)
         return 0;
+    stream->long_lived = false;
     if (http2_length(stream) <= HTTP2_STREAM_WINDOW)
         stream_unsettled(stream);
     else
@@ -516,6 +519,7 @@ static void session_closed(void *state)
     input_close(session);
     while ((first = list_first(&session->all)) != NULL)
         stream_close(container_of(first, struct http2_stream, in_all), false);
+    (void)budget_set_window(session->account->part, &session->wide, 0);
     shard_timer_clear(connection_shard(session->connection), &session->timer);
     nghttp2_session_del(session->ng);
     free(session);

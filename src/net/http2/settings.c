@@ -3,9 +3,9 @@
 
 #include "chorad/base/check.h"
 
-/* The connection's window: the streams' windows and the room for messages are
- * the bound, this one is only for how much is on its way. */
-#define CONNECTION_WINDOW (16 * 1024 * 1024)
+/* The stream windows and the reservations bound the memory. This window bounds only the
+ * bytes in flight, such as those of a wide connection that has just become narrow. */
+#define CONNECTION_WINDOW (4 * 1024 * 1024)
 /* CONTINUATION, 9, is the last that RFC 9113 knows. */
 #define FIRST_UNKNOWN_TYPE 10
 

@@ -1,4 +1,4 @@
-/* Manages HTTP/2 streams: request headers, flow control and memory limits. */
+/* Manages HTTP/2 streams: their life cycle, request headers and memory limits. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -10,18 +10,18 @@
 #define HEADER_BYTES_MAX ((uint32_t)64 * 1024)
 /* A stream with its handler's and nghttp2's state. */
 #define STREAM_BYTES ((size_t)2048)
-/* A connection's part of the budget's reservations. A longer message gets it
- * when there is no other. */
-#define ROOM_BYTES ((size_t)8 * 1024 * 1024)
 
 /* ---- life ------------------------------------------------------------ */
 
-/* Body bytes beyond one window have a reservation instead. */
+/* A reservation covers the body beyond one window. The client can exceed it with a
+ * window that it was given before the stream had to wait. */
 static void charge_request(struct http2_stream *s)
 {
     size_t body = s->received < HTTP2_STREAM_WINDOW ? (size_t)s->received
                                                     : HTTP2_STREAM_WINDOW;
 
+    if (s->buffered > body + s->reservation.charged)
+        body = s->buffered - s->reservation.charged;
     budget_charge(s->session->account, BUDGET_RECEIVING, &s->charged,
                   s->unsettled ? STREAM_BYTES + s->header_bytes + body : 0);
 }
@@ -61,19 +61,14 @@ static void limit_unsettled(struct http2_session *session)
     }
 }
 
-static void make_unsettled(struct http2_stream *s)
+void stream_unsettled(struct http2_stream *s)
 {
+    if (s->unsettled)
+        return;
     s->unsettled = true;
     s->since_ns = shard_now_ns(http2_shard(s));
     list_add(&s->session->unsettled, &s->in_unsettled);
     charge_request(s);
-}
-
-void stream_unsettled(struct http2_stream *s)
-{
-    s->long_lived = false;
-    if (!s->unsettled)
-        make_unsettled(s);
 }
 
 struct http2_stream *stream_new(struct http2_session *session, int32_t id)
@@ -94,7 +89,7 @@ struct http2_stream *stream_new(struct http2_session *session, int32_t id)
     s->tail = &s->head;
     list_add_first(&session->all, &s->in_all);
     session->streams_n++;
-    make_unsettled(s);
+    stream_unsettled(s);
     limit_unsettled(session);
     return s;
 }
@@ -190,16 +185,6 @@ bool stream_add_field(struct http2_stream *s, nghttp2_rcbuf *name,
     return true;
 }
 
-static void open_window(struct http2_stream *s)
-{
-    if (s->held || s->waiting || budget_is_queued(&s->reservation) ||
-        s->unconsumed == 0)
-        return;
-    (void)nghttp2_session_consume_stream(s->session->ng, s->id, s->unconsumed);
-    s->unconsumed = 0;
-    connection_want_output(s->session->connection);
-}
-
 void stream_announce(struct http2_stream *s)
 {
     charge_request(s);
@@ -211,17 +196,16 @@ void stream_announce(struct http2_stream *s)
 void stream_data(struct http2_stream *s, struct bytes data)
 {
     stream_touch(s);
-    s->unconsumed += data.len;
     s->received += data.len;
+    s->buffered += data.len;
+    budget_progress(&s->reservation, s->buffered);
     charge_request(s);
     limit_unsettled(s->session);
     if (s->received > s->length)
         http2_reset(s, NGHTTP2_PROTOCOL_ERROR);
     if (!s->reset)
         s->handler->on_data(s, data);
-    /* A WINDOW_UPDATE for each DATA frame would double the number of frames. */
-    if (!s->remote_ended && s->unconsumed >= HTTP2_STREAM_WINDOW / 4)
-        open_window(s);
+    window_consumed(s, data.len);
 }
 
 void stream_end(struct http2_stream *s)
@@ -234,92 +218,6 @@ void stream_end(struct http2_stream *s)
         http2_reset(s, NGHTTP2_PROTOCOL_ERROR);
     if (!s->reset)
         s->handler->on_end(s);
-}
-
-/* ---- room ------------------------------------------------------------ */
-
-static void widen_window(struct budget_reservation *reservation)
-{
-    struct http2_stream *s =
-        container_of(reservation, struct http2_stream, reservation);
-    struct http2_session *session = s->session;
-
-    /* Until now it was we who kept the client waiting. */
-    stream_touch(s);
-    /* A window stays as large as it once was. A long-lived stream goes on behind
-     * this message, where nobody may be reading: it gets through by the
-     * ordinary window. Never shrink a window: it is 64 KiB until the client has
-     * acknowledged our SETTINGS, and shrinking it twice stalls the stream. */
-    if (!s->long_lived &&
-        (int64_t)s->expected >
-            nghttp2_session_get_stream_effective_local_window_size(session->ng,
-                                                                   s->id))
-        (void)nghttp2_session_set_local_window_size(
-            session->ng, NGHTTP2_FLAG_NONE, s->id,
-            (int32_t)(s->expected < INT32_MAX / 2 ? s->expected
-                                                  : INT32_MAX / 2));
-    open_window(s);
-    connection_want_output(session->connection);
-}
-
-/* A short message arrives within the window, granted or not. */
-static void give_room(struct http2_stream *s)
-{
-    s->session->room_taken += s->expected;
-    if (s->expected <= BUDGET_MESSAGE_BYTES ||
-        budget_reserve(s->session->account, &s->reservation, s->expected,
-                       widen_window))
-        widen_window(&s->reservation);
-}
-
-static bool has_message_room(const struct http2_session *session, size_t len)
-{
-    /* A message longer than all the room still gets through, alone. */
-    return session->room_taken == 0 || session->room_taken + len <= ROOM_BYTES;
-}
-
-static void give_waiting_room(struct http2_session *session)
-{
-    struct list *first;
-
-    while ((first = list_first(&session->waiting)) != NULL) {
-        struct http2_stream *s =
-            container_of(first, struct http2_stream, in_waiting);
-
-        if (!has_message_room(session, s->expected))
-            return;
-        list_remove(first);
-        s->waiting = false;
-        give_room(s);
-    }
-}
-
-void http2_expect(struct http2_stream *s, size_t len)
-{
-    struct http2_session *session = s->session;
-
-    if (s->waiting)
-        list_remove(&s->in_waiting);
-    else if (s->expected > 0)
-        session->room_taken -= s->expected;
-    budget_release(&s->reservation);
-    s->waiting = false;
-    s->expected = len;
-    if (len > 0 && list_is_empty(&session->waiting) &&
-        has_message_room(session, len)) {
-        give_room(s);
-    } else if (len > 0) {
-        s->waiting = true;
-        list_add(&session->waiting, &s->in_waiting);
-    }
-    give_waiting_room(session);
-}
-
-void http2_hold(struct http2_stream *s, bool hold)
-{
-    s->held = hold;
-    if (!hold && !s->remote_ended)
-        open_window(s);
 }
 
 void http2_settle(struct http2_stream *s)

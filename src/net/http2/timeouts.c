@@ -100,6 +100,7 @@ static void check_session(struct shard_timer *timer)
     if (!check_silence(session, now_ns))
         return;
     end_idle_streams(session, now_ns);
+    window_expire(session, now_ns);
     shard_timer_set(shard, timer, next_check(session, now_ns));
 }
 

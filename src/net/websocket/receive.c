@@ -50,7 +50,7 @@ static void message_granted(struct budget_reservation *reservation)
 /* The length of a fragmented message is not known in advance. */
 static void reserve_message(struct websocket *ws, size_t len, bool is_last)
 {
-    if (len <= BUDGET_MESSAGE_BYTES || ws->reservation.charged > 0)
+    if (len <= BUDGET_MESSAGE_BYTES || ws->reservation.state != BUDGET_IDLE)
         return;
     (void)budget_reserve(connection_account(ws->connection), &ws->reservation,
                          is_last ? len : ws->config->message_max,
@@ -86,6 +86,7 @@ static void on_frame_chunk(
     if (!ws->in_control && ws->state == WS_OPEN &&
         wslay_event_want_read(library))
         buf_append(&ws->message, chunk->data, chunk->data_length);
+    budget_progress(&ws->reservation, ws->message.len);
 }
 
 static void forget_ws_message(struct websocket *ws)

@@ -41,6 +41,11 @@ static void on_granted(struct budget_reservation *reservation)
     container_of(reservation, struct client, reservation)->granted++;
 }
 
+static void on_crowd_granted(struct budget_reservation *reservation)
+{
+    (void)reservation;
+}
+
 static void hold(struct client *c, enum budget_kind kind, size_t bytes)
 {
     budget_charge(c->account, kind, &c->charged[kind], bytes);
@@ -156,6 +161,26 @@ static void test_stalled_client_loses_the_overdraft(void **state)
     assert_int_equal(a->resumed, 2);
 }
 
+static void test_all_resume_when_the_pressure_ends(void **state)
+{
+    (void)state;
+    hold(a, BUDGET_RECEIVING, PART);
+    hold(b, BUDGET_RECEIVING, PART / 5);
+    hold(light, BUDGET_EXECUTING, 20 * KB);
+    assert_false(budget_may_read(a->account));
+    assert_false(budget_may_read(b->account));
+    assert_false(budget_may_read(light->account));
+    budget_tick(&budget.parts[0]);
+    assert_int_equal(light->resumed, 0);
+
+    hold(a, BUDGET_RECEIVING, 0);
+    assert_true(budget_needs_ticks(&budget.parts[0]));
+    budget_tick(&budget.parts[0]);
+    assert_int_equal(b->resumed, 1);
+    assert_int_equal(light->resumed, 1);
+    assert_int_equal(budget_throttled(&budget), 0);
+}
+
 static void test_refusal_needs_a_full_budget(void **state)
 {
     (void)state;
@@ -221,20 +246,128 @@ static void test_reservations_wait_in_fair_order(void **state)
     assert_false(reserve(a, MB));
 }
 
+static void tick_for(unsigned ms)
+{
+    for (unsigned i = 0; i < ms / BUDGET_TICK_MS; i++)
+        budget_tick(&budget.parts[0]);
+}
+
+static void test_slow_sender_holds_what_it_has_sent(void **state)
+{
+    (void)state;
+    assert_true(reserve(a, PART));
+    budget_progress(&a->reservation, 40 * KB);
+    assert_int_equal(budget_credit(&a->reservation), 640 * KB);
+    assert_false(reserve(light, MB));
+    assert_int_equal(budget_credit(&a->reservation), 160 * KB);
+    tick_for(500);
+    assert_int_equal(light->granted, 1);
+    assert_int_equal(a->account->bytes[BUDGET_RESERVED], 40 * KB);
+    budget_progress(&a->reservation, 50 * KB);
+    assert_int_equal(a->account->bytes[BUDGET_RESERVED], 50 * KB);
+}
+
+static void test_prompt_sender_keeps_its_reservation(void **state)
+{
+    (void)state;
+    assert_true(reserve(a, PART));
+    for (size_t sent = MB; sent < PART; sent += MB) {
+        budget_progress(&a->reservation, sent);
+        tick_for(100);
+        assert_int_equal(a->account->bytes[BUDGET_RESERVED], PART);
+    }
+}
+
+static void test_distant_sender_gets_more_time(void **state)
+{
+    (void)state;
+    a->account->round_trip_ns = 300000000;
+    assert_true(reserve(a, MB));
+    tick_for(1200);
+    assert_int_equal(a->account->bytes[BUDGET_RESERVED], MB);
+    tick_for(100);
+    assert_int_equal(a->account->bytes[BUDGET_RESERVED], 0);
+}
+
+/* Leaves a's message admitted, and b's stopped behind it. */
+static void fill_with_slow_messages(void)
+{
+    assert_true(reserve(a, PART - MB));
+    tick_for(500);
+    assert_true(reserve(b, PART - MB));
+    tick_for(500);
+    budget_progress(&b->reservation, PART / 4);
+    assert_false(budget_is_queued(&b->reservation));
+    budget_progress(&a->reservation, PART / 2);
+    budget_progress(&b->reservation, PART / 4 + 1);
+    assert_false(budget_is_queued(&a->reservation));
+    assert_true(budget_is_queued(&b->reservation));
+}
+
+static void test_slow_messages_complete_in_turn(void **state)
+{
+    (void)state;
+    fill_with_slow_messages();
+    assert_true(reserve(light, MB));
+    assert_int_equal(b->granted, 0);
+    budget_release(&a->reservation);
+    assert_int_equal(b->granted, 1);
+    assert_int_equal(budget_credit(&b->reservation), PART - MB - PART / 4 - 1);
+}
+
 static void test_stall_needs_a_victim(void **state)
 {
     (void)state;
     assert_true(reserve(a, PART));
     for (int i = 0; i < 2 * BUDGET_STALL_CHECKS; i++)
         assert_false(budget_is_stalled(a->account, 0));
-    assert_false(reserve(b, MB));
+    budget_release(&a->reservation);
+    fill_with_slow_messages();
     for (int i = 0; i < 2 * BUDGET_STALL_CHECKS; i++)
-        assert_false(budget_is_stalled(a->account, BUDGET_STALL_BYTES));
+        assert_false(budget_is_stalled(a->account, BUDGET_STALL_LOW_BYTES));
     for (int i = 1; i <= BUDGET_STALL_CHECKS; i++) {
         assert_int_equal(budget_is_stalled(a->account, 100),
                          i == BUDGET_STALL_CHECKS);
         assert_false(budget_is_stalled(b->account, 0));
     }
+}
+
+static void test_crowd_of_slow_messages_leaves_the_queue(void **state)
+{
+    struct budget_reservation crowd[40] = {0};
+
+    (void)state;
+    for (int i = 0; i < 40; i++)
+        (void)budget_reserve(a->account, &crowd[i], PART / 6, on_crowd_granted);
+    (void)reserve(b, PART / 6);
+    tick_for(1500);
+    assert_int_equal(budget.parts[0].lengths[BUDGET_QUEUED], 0);
+    /* A client that arrived with the crowd, and one that arrives later. */
+    (void)reserve(light, PART / 6);
+    tick_for(1000);
+    assert_false(budget_is_queued(&b->reservation));
+    assert_false(budget_is_queued(&light->reservation));
+    for (int i = 0; i < 40; i++)
+        budget_release(&crowd[i]);
+}
+
+static void test_wide_windows_need_free_memory(void **state)
+{
+    struct budget_part *part = &budget.parts[0];
+    struct budget_window windows[2] = {0};
+
+    (void)state;
+    assert_true(budget_set_window(part, &windows[0], PART / 8));
+    assert_false(budget_set_window(part, &windows[1], KB));
+    assert_true(budget_set_window(part, &windows[0], KB));
+    hold(a, BUDGET_EXECUTING, PART / 2);
+    assert_false(budget_set_window(part, &windows[1], KB));
+    hold(a, BUDGET_EXECUTING, 0);
+    assert_true(budget_set_window(part, &windows[1], KB));
+    assert_true(budget_set_window(part, &windows[0], KB));
+    assert_ptr_equal(list_first(&part->windows), &windows[1].link);
+    for (int i = 0; i < 2; i++)
+        assert_true(budget_set_window(part, &windows[i], 0));
 }
 
 static void test_slow_reader_is_not_stalled(void **state)
@@ -269,11 +402,18 @@ int main(void)
         TEST(test_lease_renewals_delay_throttling),
         TEST(test_partial_requests_complete_in_turn),
         TEST(test_stalled_client_loses_the_overdraft),
+        TEST(test_all_resume_when_the_pressure_ends),
         TEST(test_refusal_needs_a_full_budget),
         TEST(test_unread_responses_fail_no_requests),
         TEST(test_shared_buffer_counts_once),
         TEST(test_reservations_wait_in_fair_order),
+        TEST(test_slow_sender_holds_what_it_has_sent),
+        TEST(test_prompt_sender_keeps_its_reservation),
+        TEST(test_distant_sender_gets_more_time),
+        TEST(test_slow_messages_complete_in_turn),
         TEST(test_stall_needs_a_victim),
+        TEST(test_crowd_of_slow_messages_leaves_the_queue),
+        TEST(test_wide_windows_need_free_memory),
         TEST(test_slow_reader_is_not_stalled),
         TEST(test_throttled_account_is_not_stalled),
     };

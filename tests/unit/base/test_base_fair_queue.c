@@ -52,6 +52,23 @@ static void test_light_flow_overtakes_a_backlog(void **state)
     fair_queue_close(&queue);
 }
 
+static void test_light_flow_overtakes_many_equal_flows(void **state)
+{
+    static struct client crowd[ITEMS];
+    struct fair_queue queue = {0};
+    struct client light = {0};
+
+    (void)state;
+    for (size_t i = 0; i < ITEMS; i++)
+        add(&queue, &crowd[i], 1, 1000000);
+    for (size_t i = 0; i < ITEMS / 2; i++) {
+        assert_non_null(fair_queue_take(&queue));
+        add(&queue, &light, 1, 1000);
+        assert_ptr_equal(fair_queue_take(&queue), &light.items[i]);
+    }
+    fair_queue_close(&queue);
+}
+
 static void test_flows_share_the_cost(void **state)
 {
     struct fair_queue queue = {0};
@@ -106,6 +123,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_light_flow_overtakes_a_backlog),
+        cmocka_unit_test(test_light_flow_overtakes_many_equal_flows),
         cmocka_unit_test(test_flows_share_the_cost),
         cmocka_unit_test(test_idle_flow_saves_no_credit),
         cmocka_unit_test(test_canceled_items_are_forgotten),

@@ -64,7 +64,8 @@ static void test_window_after_a_message(void **state)
     http2_hold(last, true);
     for (size_t sent = 0; sent < 4 * PART; sent += PART)
         http_post_part(f, bytes_of(part, PART));
-    assert_true(f->outgoing.len >= 4 * PART - HTTP2_STREAM_WINDOW);
+    /* One more frame is allowed when the connection becomes narrow. */
+    assert_true(f->outgoing.len >= 4 * PART - HTTP2_STREAM_WINDOW - 16384);
 }
 
 /* A minute is for what a client does, not for what it waits for. */

@@ -1,0 +1,230 @@
+/* Controls how much of their requests HTTP/2 clients may send.
+ *
+ * A stream starts with a window of HTTP2_STREAM_WINDOW. For a longer message, it gets the
+ * credit that its reservation allows, which costs round trips. A connection that has
+ * completed such a message without waiting becomes *wide*: a SETTINGS frame raises the
+ * initial window of its streams to that size. It becomes narrow again as soon as one of
+ * its streams has to wait, or if it is idle and another connection needs its allowance. */
+#include "internal.h"
+
+#include "chorad/base/units.h"
+
+/* A connection's part of the budget's reservations. A longer message gets it
+ * when there is no other. */
+#define ROOM_BYTES ((size_t)8 * 1024 * 1024)
+/* After a stream has waited, its connection stays narrow for this long. */
+#define NARROW_NS (10 * NS_PER_S)
+/* An unused wide window can be taken for another connection, and later expires. */
+#define WIDE_KEPT_NS NS_PER_S
+#define WIDE_IDLE_NS (600 * NS_PER_S)
+#define FRAME_BYTES 16384
+
+/* ---- a stream's window ----------------------------------------------- */
+
+static bool must_wait(const struct http2_stream *s)
+{
+    return s->held || s->waiting || budget_is_queued(&s->reservation);
+}
+
+/* It is negative if SETTINGS have taken back more than the client had left. */
+static int32_t window_left(const struct http2_stream *s)
+{
+    nghttp2_session *ng = s->session->ng;
+
+    return nghttp2_session_get_stream_effective_local_window_size(ng, s->id) -
+           nghttp2_session_get_stream_effective_recv_data_length(ng, s->id);
+}
+
+static void raise_window(struct http2_stream *s, int32_t bytes)
+{
+    (void)nghttp2_submit_window_update(s->session->ng, NGHTTP2_FLAG_NONE, s->id,
+                                       bytes - window_left(s));
+    connection_want_output(s->session->connection);
+}
+
+static void open_window(struct http2_stream *s)
+{
+    size_t credit = budget_credit(&s->reservation);
+    int32_t wanted = (int32_t)(credit < ROOM_BYTES ? credit : ROOM_BYTES);
+    int32_t window;
+
+    if (must_wait(s) || s->remote_ended || s->reset)
+        return;
+    s->unconsumed = 0;
+    window = window_left(s);
+    if (window < wanted || window <= (int32_t)HTTP2_STREAM_WINDOW / 2)
+        raise_window(s, wanted + (int32_t)HTTP2_STREAM_WINDOW);
+}
+
+void http2_hold(struct http2_stream *s, bool hold)
+{
+    if (s->held == hold)
+        return;
+    s->held = hold;
+    if (!hold && s->expected == 0)
+        s->buffered = 0;
+    open_window(s);
+}
+
+/* ---- the initial window ---------------------------------------------- */
+
+/* 0 makes the connection narrow. False: memory is scarce. */
+static bool set_initial_window(struct http2_session *session, size_t bytes)
+{
+    const nghttp2_settings_entry entry = {NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE,
+                                          bytes > 0 ? (uint32_t)bytes
+                                                    : HTTP2_STREAM_WINDOW};
+    bool changes = bytes != session->wide.bytes;
+
+    if (!budget_set_window(session->account->part, &session->wide, bytes))
+        return false;
+    if (changes) {
+        (void)nghttp2_submit_settings(session->ng, NGHTTP2_FLAG_NONE, &entry,
+                                      1);
+        connection_want_output(session->connection);
+    }
+    return true;
+}
+
+static bool narrow_idlest(struct budget_part *part, uint64_t now_ns)
+{
+    struct list *first = list_first(&part->windows);
+    struct http2_session *idlest;
+
+    if (first == NULL)
+        return false;
+    idlest = container_of(first, struct http2_session, wide.link);
+    return now_ns - idlest->large_ns >= WIDE_KEPT_NS &&
+           set_initial_window(idlest, 0);
+}
+
+static void widen_connection(struct http2_session *session, size_t len)
+{
+    size_t wanted = len + len / 4 < ROOM_BYTES ? len + len / 4 : ROOM_BYTES;
+    uint64_t now_ns = shard_now_ns(connection_shard(session->connection));
+
+    session->large_ns = now_ns;
+    (void)set_initial_window(session, session->wide.bytes);
+    if (len + len / 8 <= session->wide.bytes ||
+        (session->waited_ns != 0 && now_ns - session->waited_ns < NARROW_NS))
+        return;
+    while (!set_initial_window(session, wanted))
+        if (!narrow_idlest(session->account->part, now_ns))
+            return;
+}
+
+void window_expire(struct http2_session *session, uint64_t now_ns)
+{
+    if (now_ns - session->large_ns >= WIDE_IDLE_NS)
+        (void)set_initial_window(session, 0);
+}
+
+/* Go's net/http can send one more frame on each stream after it has acknowledged a smaller
+ * window, so even a waiting stream gets that much. */
+void window_acknowledged(struct http2_session *session)
+{
+    if (session->account->round_trip_ns == 0)
+        session->account->round_trip_ns =
+            shard_now_ns(connection_shard(session->connection)) -
+            session->opened_ns + 1;
+    LIST_FOR_EACH (link, &session->all) {
+        struct http2_stream *s =
+            container_of(link, struct http2_stream, in_all);
+
+        open_window(s);
+        if (session->large_ns != 0 && !s->remote_ended && !s->reset &&
+            window_left(s) < FRAME_BYTES)
+            raise_window(s, FRAME_BYTES);
+    }
+}
+
+void window_consumed(struct http2_stream *s, size_t len)
+{
+    s->unconsumed += len;
+    if (must_wait(s)) {
+        s->session->waited_ns = shard_now_ns(http2_shard(s));
+        (void)set_initial_window(s->session, 0);
+        return;
+    }
+    if (s->expected == 0)
+        s->buffered = 0;
+    /* Most requests are shorter, and need no update. */
+    if (s->unconsumed >= HTTP2_STREAM_WINDOW / 4)
+        open_window(s);
+}
+
+/* ---- large messages -------------------------------------------------- */
+
+static void on_message_granted(struct budget_reservation *reservation)
+{
+    struct http2_stream *s =
+        container_of(reservation, struct http2_stream, reservation);
+
+    /* The time in the queue does not count as idle. */
+    stream_touch(s);
+    open_window(s);
+}
+
+/* A short message arrives within the window, granted or not. */
+static void give_room(struct http2_stream *s)
+{
+    s->session->room_taken += s->expected;
+    if (s->expected <= BUDGET_MESSAGE_BYTES ||
+        budget_reserve(s->session->account, &s->reservation, s->expected,
+                       on_message_granted))
+        on_message_granted(&s->reservation);
+}
+
+static bool has_message_room(const struct http2_session *session, size_t len)
+{
+    /* A message longer than all the room still gets through, alone. */
+    return session->room_taken == 0 || session->room_taken + len <= ROOM_BYTES;
+}
+
+static void give_waiting_room(struct http2_session *session)
+{
+    struct list *first;
+
+    while ((first = list_first(&session->waiting)) != NULL) {
+        struct http2_stream *s =
+            container_of(first, struct http2_stream, in_waiting);
+
+        if (!has_message_room(session, s->expected))
+            return;
+        list_remove(first);
+        s->waiting = false;
+        give_room(s);
+    }
+}
+
+static void end_message(struct http2_stream *s)
+{
+    if (s->reservation.state != BUDGET_IDLE && s->buffered >= s->expected)
+        widen_connection(s->session, s->expected);
+    if (s->waiting)
+        list_remove(&s->in_waiting);
+    else
+        s->session->room_taken -= s->expected;
+    budget_release(&s->reservation);
+    s->waiting = false;
+    s->buffered = 0;
+}
+
+void http2_expect(struct http2_stream *s, size_t len)
+{
+    struct http2_session *session = s->session;
+
+    if (s->expected > 0)
+        end_message(s);
+    s->expected = len;
+    if (len > BUDGET_MESSAGE_BYTES)
+        stream_unsettled(s);
+    if (len > 0 && list_is_empty(&session->waiting) &&
+        has_message_room(session, len)) {
+        give_room(s);
+    } else if (len > 0) {
+        s->waiting = true;
+        list_add(&session->waiting, &s->in_waiting);
+    }
+    give_waiting_room(session);
+}

@@ -1,0 +1,109 @@
+package api
+
+// Large requests that arrive slowly, or many at once.
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"golang.org/x/net/http2"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"chorad.tests/api/harness"
+)
+
+func TestOverloadSlowUploads(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Args: []string{"--memory-budget-megabytes=32"}})
+	body := fmt.Sprintf(`{"key":"YQ==","value":%q}`, strings.Repeat("dnZ2", 300_000))
+	const first = 40_000
+	conns := make([]net.Conn, 40)
+	for i := range conns {
+		conns[i] = succeeds(net.Dial("tcp", overloadAddress(s)))
+		defer conns[i].Close()
+		fmt.Fprintf(conns[i], "POST /v3/kv/put HTTP/1.1\r\nHost: a\r\nContent-Length: %d\r\n\r\n%s", len(body), body[:first])
+	}
+	overloadAwait(t, s, `chorad_memory_budget_used_bytes{state="reserved`, func(v float64) bool {
+		return v > 0 && v <= float64(len(conns)*first)
+	})
+	if err := <-overloadPuts(timeout(t), []*grpc.ClientConn{overloadDial(t, s)}, 1, 1<<20); err != nil {
+		t.Fatal(err)
+	}
+
+	// Together they exceed the budget, and each must still complete.
+	for _, conn := range conns {
+		succeeds(0, conn.SetDeadline(time.Now().Add(4*harness.Patience())))
+		go func() { _, _ = io.WriteString(conn, body[first:]) }()
+	}
+	for _, conn := range conns {
+		response := succeeds(http.ReadResponse(bufio.NewReader(conn), nil))
+		response.Body.Close()
+		if response.StatusCode != http.StatusOK {
+			t.Fatal(response.Status)
+		}
+	}
+	overloadAwaitEmpty(t, s)
+}
+
+// windowConn records the initial stream window that the server has announced last.
+type windowConn struct {
+	net.Conn
+	input io.Reader
+}
+
+func (c windowConn) Read(p []byte) (int, error) { return c.input.Read(p) }
+
+func dialRecordingWindow(t *testing.T, s *harness.Server, window *atomic.Uint32) *grpc.ClientConn {
+	t.Helper()
+	frames, copied := io.Pipe()
+	go func() {
+		framer := http2.NewFramer(nil, frames)
+		for frame, err := framer.ReadFrame(); err == nil; frame, err = framer.ReadFrame() {
+			if settings, ok := frame.(*http2.SettingsFrame); ok {
+				if size, ok := settings.Value(http2.SettingInitialWindowSize); ok {
+					window.Store(size)
+				}
+			}
+		}
+	}()
+	conn := succeeds(grpc.NewClient(overloadAddress(s), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithContextDialer(func(_ context.Context, address string) (net.Conn, error) {
+			conn, err := net.Dial("tcp", address)
+			return windowConn{conn, io.TeeReader(conn, copied)}, err
+		})))
+	t.Cleanup(func() { conn.Close(); copied.Close() })
+	return conn
+}
+
+// A put within the initial window takes one round trip.
+func TestOverloadWindowFollowsFreeMemory(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	var window atomic.Uint32
+	conn := dialRecordingWindow(t, s, &window)
+	const size = 1_500_000
+	succeeds(pb.NewKVClient(conn).Put(timeout(t), &pb.PutRequest{Key: []byte("a"), Value: make([]byte, size)}))
+	if !harness.Eventually(harness.Patience(), func() bool { return window.Load() > size }) {
+		t.Fatal("the initial window after a large put is", window.Load())
+	}
+
+	ctx, cancel := context.WithTimeout(t.Context(), 4*harness.Patience())
+	defer cancel()
+	for err := range overloadPuts(ctx, []*grpc.ClientConn{conn}, 60, size) {
+		t.Fatal(err)
+	}
+	if window.Load() > 64<<10 {
+		t.Fatal("the initial window after a burst is", window.Load())
+	}
+	overloadAwaitEmpty(t, s)
+}
