@@ -13,6 +13,8 @@
 #include <stdint.h>
 #include <uv.h>
 
+struct query_remainder;
+
 /* A request that goes through the Raft log. `done` is called exactly once, on
  * the loop. */
 struct node_request {
@@ -24,6 +26,9 @@ struct node_request {
     /* Monotonic; 0 for none. Once it has passed, a request that still waits for
      * a leader or for the disk ends with ERR_DEADLINE and is not proposed. */
     uint64_t deadline_ns;
+    /* NULL, or an empty remainder (query.h) with its `max`. It gets the part of the
+     * response that does not fit, and `done` must take or close it. */
+    struct query_remainder *rest;
     void (*done)(struct node_request *request);
 
     /* Set when `done` is called. */

@@ -1,8 +1,9 @@
 /* Declares the limits that can delay or refuse a write, in the order in which a write
- * meets them. */
+ * meets them, and the function that applies them. chorad/write_rate.h has the rate. */
 #ifndef CHORAD_WRITE_LIMITS_H
 #define CHORAD_WRITE_LIMITS_H
 
+#include <stdbool.h>
 #include <stdint.h>
 
 struct write_limits {
@@ -38,5 +39,30 @@ const struct write_limits *write_limits(void);
 
 /* Asserts the order that the limits rely on. */
 void write_limits_check(const struct write_limits *limits);
+
+enum write_stage {
+    WRITE_QUEUED,   /* a client's write in its shard's proposal queue */
+    WRITE_PROPOSAL, /* this member's request, before Raft */
+    WRITE_PRIORITY_PROPOSAL, /* the same for a lease revocation */
+    WRITE_FORWARDED,         /* another member's proposal, at the leader */
+    WRITE_APPEND             /* the leader's entries, at a follower */
+};
+
+/* The amounts that the limits of the same names bound. An amount that the caller leaves
+ * at zero reaches no limit. */
+struct write_load {
+    uint64_t window_bytes;
+    uint64_t unapplied_entries;
+    uint64_t deferred_bytes;
+    uint64_t unflushed_bytes;
+    /* Raft can compare its log with a size, but cannot measure a part of it cheaply. */
+    bool exceeds_unapplied_bytes;
+};
+
+/* A refused message from a peer is dropped, as if the network had lost it. */
+enum write_action { WRITE_PROCEED, WRITE_WAIT, WRITE_REFUSE };
+
+/* A pure function of its arguments and the limits. */
+enum write_action write_decide(enum write_stage stage, struct write_load load);
 
 #endif

@@ -95,8 +95,8 @@ struct engine_hooks {
     uint64_t (*active_since)(void *arg, uint64_t id);
     /* Returns whether the member was removed, or is leaving (members.h). */
     bool (*is_removed)(void *arg, uint64_t id);
-    /* Returns whether the store's unflushed backlog permits more proposals. */
-    bool (*has_room)(void *arg);
+    /* Returns the store's backlog, for chorad/write_limits.h. */
+    uint64_t (*unflushed_bytes)(void *arg);
     /* Gives an internal request root's permissions. */
     void (*authorize)(void *arg, struct node_request *request);
     /* Before each attempt to propose the request: may replace its entry with one that
@@ -128,7 +128,10 @@ struct waiting {
 
 /* propose.c */
 struct proposals {
-    struct queue queue;        /* node_request.node; from any thread */
+    struct queue queue; /* node_request.node; from any thread */
+    /* Taken from `queue`, but not yet admitted, because entries wait to be applied. */
+    struct node_request *taken;
+    struct node_request **taken_tail;
     struct node_request *held; /* not yet accepted by Raft */
     struct node_request **held_tail;
     struct waiting waiting; /* proposed, not applied yet */

@@ -61,9 +61,12 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
     struct engine *engine = &node->engine;
     struct node_request *request = engine_waiting(engine, entry);
     struct compacted *c = await_compaction(node, request);
+    struct query_remainder *rest = request != NULL ? request->rest : NULL;
     struct apply_job job = {.entry = entry,
                             .now_ns = now_ns,
                             .wanted = request != NULL,
+                            .streamed = rest != NULL,
+                            .whole_bytes = rest != NULL ? rest->max : 0,
                             .compacted = c != NULL ? on_compacted : NULL,
                             .arg = c,
                             .slice = engine->stopping ? 0 : APPLY_SLICE_KEYS};
@@ -92,6 +95,10 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
         maintenance_raise_alarm(&node->maintenance, ALARM_NOSPACE);
     if (result.membership)
         members_changed(&node->members);
+    if (rest != NULL)
+        *rest = result.rest;
+    else
+        query_remainder_close(&result.rest);
     if (request != NULL && result.deferred)
         engine_respond_later(engine, request, &result.body);
     else if (request != NULL)
@@ -236,12 +243,11 @@ static bool hook_is_removed(void *arg, uint64_t id)
 
 /* ---- the store and the process ---- */
 
-static bool hook_has_room(void *arg)
+static uint64_t hook_unflushed_bytes(void *arg)
 {
     const struct node *node = arg;
 
-    return domain_unflushed_bytes(&node->domain) <=
-           write_limits()->hold_proposals_bytes;
+    return domain_unflushed_bytes(&node->domain);
 }
 
 static void hook_authorize(void *arg, struct node_request *request)
@@ -280,7 +286,7 @@ const struct engine_hooks node_engine_hooks = {
     .tick = hook_tick,
     .active_since = hook_active_since,
     .is_removed = hook_is_removed,
-    .has_room = hook_has_room,
+    .unflushed_bytes = hook_unflushed_bytes,
     .authorize = hook_authorize,
     .adapt = hook_adapt,
     .fatal = hook_fatal,

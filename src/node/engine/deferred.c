@@ -22,9 +22,12 @@ struct deferred {
 bool engine_must_defer(const struct engine *engine,
                        const struct raft_message *message)
 {
+    struct write_load load = {0};
+
     if (message->type != RAFT_MSG_PROP)
         return false;
-    if (!engine->hooks->has_room(engine->arg))
+    load.unflushed_bytes = engine->hooks->unflushed_bytes(engine->arg);
+    if (write_decide(WRITE_FORWARDED, load) == WRITE_WAIT)
         return true;
     if (!raft_is_reconfiguring(engine->raft))
         return false;
@@ -48,13 +51,15 @@ void engine_defer(struct engine *engine, const struct raft_message *message)
 {
     struct deferred **at = &engine->deferred.first;
     struct deferred *deferred;
+    struct write_load load = {0};
     uint64_t bytes = 0;
 
     for (size_t i = 0; i < message->entry_count; i++)
         bytes += raft_entry_size(&message->entries[i]);
+    load.deferred_bytes = engine->deferred.bytes + bytes;
     /* Above the limit, the proposal is dropped like a lost message. The sender's
      * request times out, unless a new term causes it to be proposed again. */
-    if (engine->deferred.bytes + bytes > write_limits()->deferred_bytes)
+    if (write_decide(WRITE_FORWARDED, load) == WRITE_REFUSE)
         return;
     MARK_RARE("engine: forwarded proposal is deferred");
     deferred = mem_zalloc(sizeof(*deferred));

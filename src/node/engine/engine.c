@@ -50,6 +50,7 @@ int engine_init(struct engine *engine, uv_loop_t *loop,
     engine->loop = loop;
     engine->hooks = hooks;
     engine->arg = arg;
+    engine->proposals.taken_tail = &engine->proposals.taken;
     engine->proposals.held_tail = &engine->proposals.held;
     for (int i = 0; i < NODE_QUEUES; i++)
         list_init(&engine->work_queues[i].waiting);
@@ -158,7 +159,7 @@ static void engine_tick(uv_timer_t *timer)
         raft_tick(engine->raft);
     now_ns = clock_mono_ns();
     engine->freshness.last_tick_ns = now_ns;
-    /* Drain the queues, so that requests that wait for a slow sync time out too. */
+    /* Drain the queues, which are otherwise left until the end of a slow sync. */
     engine_turn(engine);
     check_by_clock(engine, now_ns);
     engine->hooks->tick(engine->arg, now_ns);

@@ -272,8 +272,12 @@ static void propose_list(struct engine *engine, struct node_request *request)
  * store's unflushed backlog is within its limit. */
 static bool may_propose(const struct engine *engine)
 {
-    return engine->leader != RAFT_NONE && engine_is_fresh(engine) &&
-           engine->hooks->has_room(engine->arg);
+    struct write_load load = {0};
+
+    if (engine->leader == RAFT_NONE || !engine_is_fresh(engine))
+        return false;
+    load.unflushed_bytes = engine->hooks->unflushed_bytes(engine->arg);
+    return write_decide(WRITE_PROPOSAL, load) == WRITE_PROCEED;
 }
 
 /* Returns the error with which to refuse a new request, or 0. `behind` is the
@@ -283,14 +287,15 @@ static int why_refused(const struct engine *engine,
 {
     /* Lease revocations free memory. A lagging member must accept them, or it
      * may never catch up. */
-    uint64_t max = engine->config.priority_requests &&
-                           request->kind == REQUEST_LEASE_REVOKE
-                       ? write_limits()->unapplied_priority_entries
-                       : write_limits()->unapplied_entries;
+    bool has_priority = engine->config.priority_requests &&
+                        request->kind == REQUEST_LEASE_REVOKE;
+    enum write_action action =
+        write_decide(has_priority ? WRITE_PRIORITY_PROPOSAL : WRITE_PROPOSAL,
+                     (struct write_load){.unapplied_entries = behind});
 
     if (engine_ends(engine))
         return ERR_STOPPED;
-    return behind > max ? ERR_TOO_MANY_REQUESTS : 0;
+    return action == WRITE_REFUSE ? ERR_TOO_MANY_REQUESTS : 0;
 }
 
 static uint64_t apply_behind(const struct engine *engine)
@@ -305,26 +310,44 @@ static uint64_t apply_behind(const struct engine *engine)
                                            : 0;
 }
 
-static struct node_request *request_of(struct queue_node *queued)
+static void drain_queue(struct proposals *proposals)
 {
-    return container_of(queued, struct node_request, node);
+    for (struct queue_node *queued = queue_take_all(&proposals->queue);
+         queued != NULL; queued = queued->next) {
+        struct node_request *request =
+            container_of(queued, struct node_request, node);
+
+        request->next = NULL;
+        *proposals->taken_tail = request;
+        proposals->taken_tail = &request->next;
+    }
+}
+
+static struct node_request *pop_taken(struct proposals *proposals)
+{
+    struct node_request *request = proposals->taken;
+
+    proposals->taken = request->next;
+    if (proposals->taken == NULL)
+        proposals->taken_tail = &proposals->taken;
+    return request;
 }
 
 void engine_take_requests(struct engine *engine)
 {
-    struct queue_node *queued = queue_take_all(&engine->proposals.queue);
     struct node_request *first = NULL;
     struct node_request **last = &first;
     uint64_t behind;
 
-    if (queued == NULL)
+    drain_queue(&engine->proposals);
+    if (engine->proposals.taken == NULL)
         return;
     /* One measurement of the backlog serves the whole queue. */
     behind = engine->raft != NULL ? apply_behind(engine) : 0;
-    while (queued != NULL) {
-        struct node_request *request = request_of(queued);
+    while (engine->proposals.taken != NULL) {
+        struct node_request *request = pop_taken(&engine->proposals);
         int refuse = why_refused(engine, request, behind);
-        queued = queued->next;
+
         if (refuse) {
             respond_to_request(request, refuse);
             continue;
@@ -456,6 +479,21 @@ static void expire_held(struct engine *engine, uint64_t now_ns)
     }
 }
 
+/* While entries wait to be applied, engine_take_requests is not called. */
+static void expire_queued(struct engine *engine, uint64_t now_ns)
+{
+    struct proposals *proposals = &engine->proposals;
+
+    if (!raft_has_committed(engine->raft))
+        return;
+    drain_queue(proposals);
+    while (proposals->taken != NULL &&
+           proposals->taken->queued_ns + engine_timeout_ns(engine) <= now_ns) {
+        metric_inc(engine->metrics.failed);
+        respond_to_request(pop_taken(proposals), ERR_TIMEOUT);
+    }
+}
+
 /* An expired request may be in the log and may still be applied. Its error
  * therefore reports a timeout, not that it had no effect. */
 void engine_expire_requests(struct engine *engine, uint64_t now_ns)
@@ -468,6 +506,7 @@ void engine_expire_requests(struct engine *engine, uint64_t now_ns)
         respond_to_request(request, timeout_error(engine, request));
     }
     expire_held(engine, now_ns);
+    expire_queued(engine, now_ns);
 }
 
 void engine_fail_requests(struct engine *engine, int err)

@@ -27,8 +27,9 @@ struct bench {
     char dir[64];
     struct engine engine;
 
-    bool full;       /* has no room */
-    bool unfinished; /* entries need more slices */
+    bool full;            /* has no room */
+    bool third_connected; /* for longer than OTHER */
+    bool unfinished;      /* entries need more slices */
     unsigned apply_us;
     size_t applied;
     size_t batches;
@@ -115,8 +116,9 @@ static void on_tick(void *arg, uint64_t now_ns)
 
 static uint64_t on_active_since(void *arg, uint64_t id)
 {
-    (void)arg;
-    return id == OTHER ? 1 : 0;
+    const struct bench *b = arg;
+
+    return id == OTHER ? 2 : b->third_connected;
 }
 
 static bool on_is_removed(void *arg, uint64_t id)
@@ -125,11 +127,11 @@ static bool on_is_removed(void *arg, uint64_t id)
     return id == 99;
 }
 
-static bool on_has_room(void *arg)
+static uint64_t on_unflushed_bytes(void *arg)
 {
     const struct bench *b = arg;
 
-    return !b->full;
+    return b->full ? UINT64_MAX : 0;
 }
 
 static void on_authorize(void *arg, struct node_request *request)
@@ -166,7 +168,7 @@ static const struct engine_hooks hooks = {
     .tick = on_tick,
     .active_since = on_active_since,
     .is_removed = on_is_removed,
-    .has_room = on_has_room,
+    .unflushed_bytes = on_unflushed_bytes,
     .authorize = on_authorize,
     .adapt = on_adapt,
     .fatal = on_fatal,
@@ -507,6 +509,31 @@ static void says_why_it_took_too_long(void **state)
     assert_int_equal(held.request.err, ERR_DEADLINE);
 }
 
+static void a_queued_request_times_out_during_apply(void **state)
+{
+    struct bench *b = *state;
+    struct call calls[3] = {put(), put(), put()};
+    uint64_t second_ns;
+
+    b->unfinished = true;
+    engine_propose(&b->engine, &calls[0].request);
+    until(b, b->engine.applying);
+    engine_propose(&b->engine, &calls[1].request);
+    second_ns = calls[1].request.queued_ns;
+    run_for(b, 30);
+    engine_propose(&b->engine, &calls[2].request);
+    assert_int_equal(calls[1].answers, 0);
+    engine_expire_requests(&b->engine,
+                           second_ns + engine_timeout_ns(&b->engine));
+    assert_int_equal(calls[1].answers, 1);
+    assert_int_equal(calls[1].request.err, ERR_TIMEOUT);
+
+    b->unfinished = false;
+    until(b, calls[2].answers == 1);
+    assert_int_equal(calls[2].request.err, 0);
+    buf_close(&calls[2].request.body);
+}
+
 static void a_stop_answers_all(void **state)
 {
     struct bench *b = *state;
@@ -719,6 +746,17 @@ static void hands_leadership_on(void **state)
     assert_int_equal(transfer.err, 0);
     assert_false(b->leads);
     assert_false(engine_is_fresh(&b->engine)); /* of a leader it hardly knows */
+}
+
+static void hands_over_to_the_longest_log(void **state)
+{
+    struct bench *b = *state;
+    static struct node_transfer transfer = {.done = on_transferred};
+
+    lead(b);
+    b->third_connected = true;
+    engine_hand_over(&b->engine, &transfer);
+    assert_int_equal(transfer.to, OTHER);
 }
 
 /* All that comes behind it waits, and goes on where it ends. */
@@ -1080,6 +1118,7 @@ int main(void)
         ALONE(very_many_at_once_are_not_too_many),
         ALONE(waits_while_there_is_no_room),
         ALONE(what_another_term_decided_is_dropped),
+        ALONE(a_queued_request_times_out_during_apply),
         ALONE(a_stop_answers_all),
         ALONE(fails_once_and_takes_nothing_more),
         ALONE(reads_are_free_for_one_alone),
@@ -1094,6 +1133,7 @@ int main(void)
         OF_THREE(ignores_who_was_removed),
         OF_THREE(keeps_what_it_can_not_take_yet),
         OF_THREE(hands_leadership_on),
+        OF_THREE(hands_over_to_the_longest_log),
         OF_THREE(asks_at_once_where_the_leader_died),
         OF_THREE(a_leader_that_is_heard_again_stays),
         OF_THREE(what_was_lost_with_a_leader_is_proposed_again),

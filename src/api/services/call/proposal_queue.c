@@ -12,7 +12,7 @@
 #include "chorad/base/units.h"
 #include "chorad/connection.h"
 #include "chorad/write_limits.h"
-#include "write_rate.h"
+#include "chorad/write_rate.h"
 
 #include <stdlib.h>
 
@@ -77,10 +77,16 @@ static size_t cost_of_proposal(const struct call_proposal *p)
     return p->request.payload.len + ENTRY_COST;
 }
 
+static bool window_is_open(const struct proposal_queue *queue)
+{
+    struct write_load load = {.window_bytes = queue->proposed_cost};
+
+    return write_decide(WRITE_QUEUED, load) == WRITE_PROCEED;
+}
+
 static bool may_send(const struct proposal_queue *queue, uint64_t now_ns)
 {
-    return queue->proposed_cost < write_limits()->window_bytes &&
-           write_rate_next_ns(&queue->rate) <= now_ns;
+    return window_is_open(queue) && write_rate_next_ns(&queue->rate) <= now_ns;
 }
 
 static void send_proposal(struct proposal_queue *queue, struct call_proposal *p,
@@ -100,8 +106,7 @@ static void send_proposal(struct proposal_queue *queue, struct call_proposal *p,
 /* With a full window, the next proposal that ends continues the queue instead. */
 static void await_rate(struct proposal_queue *queue)
 {
-    if (!fair_queue_is_empty(&queue->waiting) &&
-        queue->proposed_cost < write_limits()->window_bytes)
+    if (!fair_queue_is_empty(&queue->waiting) && window_is_open(queue))
         shard_timer_set(queue->shard, &queue->rate_timer,
                         write_rate_next_ns(&queue->rate));
 }

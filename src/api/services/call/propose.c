@@ -6,6 +6,8 @@
  * members alike; so the identity goes along, and nothing is asked about it
  * here. */
 #include "services/call.h"
+
+#include "services/access.h"
 #include "services/phases.h"
 
 #include "proposal_queue.h"
@@ -58,7 +60,8 @@ void call_proposal_refuse(struct call_proposal *p, int err)
 }
 
 static void start_proposal(struct call_proposal *p, enum request_kind kind,
-                           struct bytes payload, uint64_t deadline_ns)
+                           struct bytes payload, uint64_t deadline_ns,
+                           struct query_remainder *rest)
 {
     struct services *services = services_of(p->call);
     struct auth_who who;
@@ -85,28 +88,45 @@ static void start_proposal(struct call_proposal *p, enum request_kind kind,
     p->request.user = auth_name(&who);
     p->request.auth_rev = who.rev;
     p->request.deadline_ns = deadline_ns;
+    p->request.rest = rest;
     proposal_queue_add(p);
 }
 
 void call_proposal_start(struct call_proposal *p, enum request_kind kind,
                          struct bytes payload)
 {
-    start_proposal(p, kind, payload, 0);
+    start_proposal(p, kind, payload, 0, NULL);
 }
 
 static void respond_proposal(struct call_proposal *p)
 {
     struct node_request *request = &p->request;
     struct rpc_call *call = p->call;
+    size_t rest_len = request->rest != NULL ? request->rest->len : 0;
 
     call_record_write(call, request);
-    call_log_slow(call, p->took_ns, request, request->body.len);
-    if (request->err == 0) {
+    call_log_slow(call, p->took_ns, request, request->body.len + rest_len);
+    if (rest_len > 0) {
+        access_reply_remainder(call, NULL, &request->body, request->rest);
+    } else if (request->err == 0) {
         rpc_reply(call, &request->body);
-        return;
+    } else {
+        buf_close(&request->body);
+        rpc_fail(call, request->err);
     }
-    buf_close(&request->body);
-    rpc_fail(call, request->err);
+}
+
+/* These responses can have any number of records. */
+static struct query_remainder *remainder_for(struct rpc_call *call,
+                                             enum request_kind kind)
+{
+    struct query_remainder *rest;
+
+    if (kind != REQUEST_DELETE_RANGE && kind != REQUEST_TXN)
+        return NULL;
+    rest = arena_zalloc(&call->arena, sizeof(*rest));
+    rest->max = service_limits()->whole_response_bytes;
+    return rest;
 }
 
 void call_propose(struct rpc_call *call, enum service_type type,
@@ -118,7 +138,8 @@ void call_propose(struct rpc_call *call, enum service_type type,
     p->type = type;
     p->start_ns = call->start_ns;
     p->done = respond_proposal;
-    start_proposal(p, kind, payload, call->deadline_ns);
+    start_proposal(p, kind, payload, call->deadline_ns,
+                   remainder_for(call, kind));
 }
 
 int64_t call_lease_id(const struct rpc_call *call)

@@ -1,5 +1,6 @@
-/* Tests the write rate against a simulated disk. */
-#include "api/services/call/write_rate.h"
+/* Tests the write limits, and the write rate against a simulated disk. */
+#include "chorad/write_limits.h"
+#include "chorad/write_rate.h"
 
 #include "chorad/base/units.h"
 
@@ -10,6 +11,29 @@
 #include <cmocka.h>
 
 #define MIB(n) ((uint64_t)(n) << 20)
+
+static void each_limit_acts_at_its_stage(void **state)
+{
+    static const struct {
+        struct write_load load;
+        const char *actions; /* by stage: proceed, wait or refuse */
+    } cases[] = {
+        {{MIB(4) - 1, 5000, MIB(128), MIB(80), false}, "ppppp"},
+        {{.window_bytes = MIB(4)}, "wpppp"},
+        {{.unapplied_entries = 5001}, "prppp"},
+        {{.unapplied_entries = 10001, .unflushed_bytes = MIB(81)}, "prrwp"},
+        {{.deferred_bytes = MIB(128) + 1}, "ppprp"},
+        {{.unflushed_bytes = MIB(96)}, "pwwwp"},
+        {{.unflushed_bytes = MIB(96) + 1}, "pwwwr"},
+        {{.exceeds_unapplied_bytes = true}, "ppppr"},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++)
+        for (enum write_stage s = WRITE_QUEUED; s <= WRITE_APPEND; s++)
+            assert_int_equal("pwr"[write_decide(s, cases[i].load)],
+                             cases[i].actions[s]);
+}
 
 static void a_small_backlog_has_no_limit(void **state)
 {
@@ -84,6 +108,7 @@ static void writes_settle_at_the_rate_of_the_disk(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test(each_limit_acts_at_its_stage),
         cmocka_unit_test(a_small_backlog_has_no_limit),
         cmocka_unit_test(a_stalled_peer_leaves_a_minimum_rate),
         cmocka_unit_test(idle_time_is_not_saved_up),

@@ -3,8 +3,8 @@
  * The allowed rate halves in steps of the backlog (chorad/write_limits.h). The backlog
  * therefore settles where the rate equals that of the slowest disk, and writes
  * slow down gradually instead of stopping at a limit. */
-#ifndef CHORAD_SERVICES_WRITE_RATE_H
-#define CHORAD_SERVICES_WRITE_RATE_H
+#ifndef CHORAD_WRITE_RATE_H
+#define CHORAD_WRITE_RATE_H
 
 #include <stdint.h>
 

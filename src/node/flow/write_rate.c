@@ -1,5 +1,5 @@
 /* Computes the write rate for a backlog, and spaces writes at that rate. */
-#include "write_rate.h"
+#include "chorad/write_rate.h"
 
 #include "chorad/base/units.h"
 #include "chorad/write_limits.h"
