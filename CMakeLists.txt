@@ -96,7 +96,7 @@ chorad_module(domain apply feed)
 
 # The formats and rules that both a member and the commands use to protect a cluster.
 chorad_group(ops)
-chorad_module(data_dir)
+chorad_module(data_dir base)
 chorad_module(identity data_dir base)
 chorad_module(recovery identity json)
 chorad_module(doctor json base m)
@@ -112,7 +112,7 @@ chorad_module(replay backup_io filter domain snapshot data_dir DIR backup/replay
 # them.
 chorad_group(node)
 chorad_module(import data_dir snapshot wal raft cluster json)
-chorad_module(node_flow base DIR flow HEADERS chorad/write_limits.h)
+chorad_module(node_flow base DIR flow HEADERS chorad/write_limits.h chorad/write_rate.h)
 chorad_module(node_engine node_flow request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
 chorad_module(node_domain node_flow domain

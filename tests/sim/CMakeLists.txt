@@ -14,5 +14,5 @@ target_link_options(chorad_sim PRIVATE -Wl,@${sim_wraps})
 
 # LMDB is linked statically, so that its system calls and locks are wrapped too.
 find_library(LMDB_ARCHIVE liblmdb.a REQUIRED)
-target_link_libraries(chorad_sim PRIVATE services replay cmd_recover cmd_snapshot node
+target_link_libraries(chorad_sim PRIVATE services cmd_backup cmd_recover cmd_snapshot node
   -Wl,--whole-archive ${LMDB_ARCHIVE} -Wl,--no-whole-archive chorad_warnings)

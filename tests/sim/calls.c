@@ -1,6 +1,8 @@
 /* The system calls of the members' code, on the simulated disks. */
 #include "chorad/base/check.h"
 #include "disk.h"
+#include "nemesis.h"
+#include "plant.h"
 #include "rules.h"
 #include <dirent.h>
 #include <errno.h>
@@ -15,6 +17,10 @@
 #include <sys/uio.h>
 #include <sys/vfs.h>
 #include <unistd.h>
+
+PLANT(
+    cache_trusted, "cache-trusted",
+    "startup reads entries that a failed sync has left only in the page cache");
 
 /* Descriptors from here on are simulated. */
 #define FD_BASE 100000
@@ -103,7 +109,7 @@ static int open_path(const char *path, int flags)
 
     if (!disk_is_path(path))
         return fail(ENOENT);
-    if (file == NULL && !(flags & O_CREAT))
+    if (file == NULL && (!(flags & O_CREAT) || !disk_has_parent(path)))
         return fail(ENOENT);
     if (file != NULL && (flags & O_CREAT) && (flags & O_EXCL))
         return fail(EEXIST);
@@ -248,6 +254,12 @@ SIM_WRAP(ssize_t, pread, int fd, void *out, size_t len, off_t offset)
     const struct handle *h = handle_of(fd);
     size_t n = within(h->file, len, (uint64_t)offset);
 
+    if (strstr(h->path, ".key") == NULL &&
+        sim_chance(faults_of(h->file)->fail_read)) {
+        sim_say("%u: a read of %s fails", h->file->slot, h->path);
+        sim.life->io_failed = true;
+        return fail(EIO);
+    }
     disk_read_at(h->file, out, n, (uint64_t)offset);
     return (ssize_t)n;
 }
@@ -330,7 +342,8 @@ SIM_WRAP(ssize_t, read, int fd, void *out, size_t len)
         return sizeof(h->count);
     }
     n = __wrap_pread(fd, out, len, (off_t)h->offset);
-    h->offset += (uint64_t)n;
+    if (n > 0)
+        h->offset += (uint64_t)n;
     return n;
 }
 
@@ -378,17 +391,26 @@ SIM_WRAP(ssize_t, writev, int fd, const struct iovec *pieces, int count)
 
 /* ---- syncing ------------------------------------------------------------ */
 
+/* A failure leaves most behind if the write has crossed a page boundary. */
+static unsigned sync_failures(const struct file *file)
+{
+    bool crosses = file->end / DISK_PAGE > file->end_at_last_sync / DISK_PAGE;
+
+    return faults_of(file)->fail_sync * (crosses ? 9 : 1);
+}
+
 SIM_WRAP(int, fdatasync, int fd)
 {
     struct file *file = handle_of(fd)->file;
+    bool direct = handle_of(fd)->direct;
 
     /* Another thread may close it meanwhile. */
     file->refs++;
     wait_for_disk(file);
-    if (sim_chance(faults_of(file)->fail_sync) && !file->is_dir) {
+    if (sim_chance(sync_failures(file)) && !file->is_dir) {
         sim_say("%u: a sync fails", file->slot);
         sim.life->io_failed = true;
-        disk_lose(file);
+        disk_fail_sync(file, direct);
         disk_unref(file);
         return fail(EIO);
     }
@@ -473,10 +495,9 @@ SIM_WRAP(int, fstatfs, int fd, struct statfs *fs)
 
 SIM_WRAP(int, posix_fadvise, int fd, off_t offset, off_t len, int advice)
 {
-    (void)fd;
-    (void)offset;
-    (void)len;
-    (void)advice;
+    if (!cache_trusted.on && advice == POSIX_FADV_DONTNEED && offset == 0 &&
+        len == 0)
+        disk_evict(handle_of(fd)->file);
     return 0;
 }
 
@@ -575,6 +596,8 @@ SIM_WRAP(int, mkdir, const char *path, mode_t mode)
     /* What lies above the members' directories is always there. */
     if (strlen(path) <= strlen("/sim/0") || disk_find(path) != NULL)
         return fail(EEXIST);
+    if (!disk_has_parent(path))
+        return fail(ENOENT);
     if (no_space_for_name(path))
         return -1;
     disk_make(path, true);
@@ -585,7 +608,12 @@ SIM_WRAP(int, rename, const char *from, const char *to)
 {
     int errnum = disk_rename(from, to);
 
-    return errnum ? fail(errnum) : 0;
+    if (errnum != 0)
+        return fail(errnum);
+    /* Directories are renamed rarely, and in sequences that a crash can interrupt. */
+    if (disk_find(to)->is_dir || sim_chance(10))
+        nemesis_step();
+    return 0;
 }
 
 SIM_WRAP(int, renameat, int from_dir, const char *from, int to_dir,

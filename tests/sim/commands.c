@@ -1,9 +1,12 @@
 /* Implements commands.h. */
 #include "commands.h"
 
+#include "backup/backup.h"
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
+#include "chorad/base/log.h"
 #include "chorad/snapshot.h"
+#include "cmd/backup.h"
 #include "cmd/recover/internal.h"
 #include "cmd/snapshot.h"
 #include "node/internal.h"
@@ -36,7 +39,9 @@ struct invocation {
     int (*run)(const struct options *options);
     struct options options;
     int exit_code;
-    char *output;
+    struct life *process;
+    struct buf output; /* of both streams */
+    FILE *real_out;
 };
 
 static void call_command(void *arg)
@@ -46,20 +51,44 @@ static void call_command(void *arg)
     command->exit_code = command->run(&command->options);
 }
 
-/* The C library allows assignments to its standard streams. */
-static void run_command(struct invocation *command, unsigned slot)
+/* Members continue while a command runs, and may fail the run. */
+static ssize_t route_output(void *arg, const char *data, size_t len)
 {
-    FILE *real_out = stdout;
-    FILE *real_err = stderr;
-    size_t len;
+    struct invocation *command = arg;
 
-    stdout = stderr = open_memstream(&command->output, &len);
+    if (sim.life == command->process)
+        buf_append(&command->output, data, len);
+    else if (fwrite(data, 1, len, command->real_out) == len)
+        (void)fflush(command->real_out);
+    return (ssize_t)len;
+}
+
+/* The C library allows assignments to its standard streams. Returns the output, which the
+ * caller frees. */
+static char *run_command(struct invocation *command, unsigned slot)
+{
+    FILE *real_err = stderr;
+
+    command->process = run_new_process(slot);
+    command->real_out = stdout;
+    stdout = stderr = fopencookie(
+        command, "w", (cookie_io_functions_t){.write = route_output});
     CHECK(stdout != NULL);
-    (void)run_task(run_new_process(slot), call_command, command);
+    CHECK(setvbuf(stdout, NULL, _IONBF, 0) == 0);
+    (void)run_task(command->process, call_command, command);
     CHECK(fclose(stdout) == 0);
-    stdout = real_out;
+    stdout = command->real_out;
     stderr = real_err;
-    sim_say("a command at %u prints:\n%s", slot, command->output);
+    buf_append(&command->output, "", 1);
+    sim_say("a command at %u prints:\n%s", slot, command->output.data);
+    return (char *)command->output.data;
+}
+
+/* All simulated processes share the log level, so a command must not change it. */
+SIM_WRAP(void, log_set_level, enum log_level level)
+{
+    if (sim.life == NULL)
+        __real_log_set_level(level);
 }
 
 /* ---- recover ------------------------------------------------------------ */
@@ -103,15 +132,16 @@ struct recovered command_recover(unsigned slots)
     struct planning planning = {.slots = slots};
     struct invocation apply = {.run = recover_apply_run};
     char *args[] = {plan_path};
+    char *output;
 
     (void)run_task(run_new_process(OPERATOR_SLOT), make_plan, &planning);
     apply.options = options_for(planning.result.chosen);
     apply.options.confirm = apply.options.backup.mark_compacted = true;
     apply.options.args = args;
     apply.options.n_args = 1;
-    run_command(&apply, planning.result.chosen->slot);
-    SIM_RULE(apply.exit_code == 0, "recover apply fails: %s", apply.output);
-    free(apply.output);
+    output = run_command(&apply, planning.result.chosen->slot);
+    SIM_RULE(apply.exit_code == 0, "recover apply fails: %s", output);
+    free(output);
     return planning.result;
 }
 
@@ -149,25 +179,84 @@ int64_t command_save_snapshot(struct life *life)
     return revision;
 }
 
-bool command_restore(const struct member *m)
+/* ---- restores ----------------------------------------------------------- */
+
+static void use_snapshot(struct invocation *restore)
 {
-    struct invocation restore = {.run = restore_run, .options = options_for(m)};
-    char *args[] = {snapshot_path};
+    static char *args[] = {snapshot_path};
+
+    restore->run = restore_run;
+    restore->options.skip_hash_check = true;
+    restore->options.args = args;
+    restore->options.n_args = 1;
+}
+
+static void use_backup(struct invocation *restore,
+                       const struct restored_point *point)
+{
+    bool repeats = point->index != 0;
+
+    restore->run = backup_restore_run;
+    restore->options.write_out = "simple";
+    restore->options.backup = (struct backup_options){
+        .url = backup_config.url,
+        .s3_endpoint = backup_config.s3_endpoint,
+        .s3_region = backup_config.s3_region,
+        .s3_ca_file = backup_config.s3_ca_file,
+        .s3_credentials_file = backup_config.s3_credentials_file,
+        .identity_file = IDENTITY_FILE,
+        .history = repeats ? point->history : NULL,
+        .to_index = point->index,
+        .bump_revision = repeats ? point->bump : NULL,
+        .mark_compacted = true,
+    };
+}
+
+static const char *text_after(const char *output, const char *label)
+{
+    const char *at = strstr(output, label);
+
+    SIM_RULE(at != NULL, "a restore does not print \"%s\": %s", label, output);
+    return at + strlen(label);
+}
+
+static void read_point(const char *output, struct restored_point *point)
+{
+    point->revision =
+        strtoull(text_after(output, "restored revision "), NULL, 10);
+    point->new_revision =
+        strtoull(text_after(output, "starts at revision "), NULL, 10);
+    point->index = strtoull(text_after(output, " --to-index "), NULL, 10);
+    CHECK(sscanf(text_after(output, "with: "),
+                 "--history %16s --to-index %*s --bump-revision %20s",
+                 point->history, point->bump) == 2);
+}
+
+bool command_restore(const struct member *m, struct restored_point *point,
+                     bool names_wal_dir)
+{
+    struct invocation restore = {.options = options_for(m)};
     struct buf cluster = {0};
+    char *output;
 
     for (unsigned i = 0; i < member_settings.first_members; i++)
         buf_printf(&cluster, "%s%s=%s", i > 0 ? "," : "", member_name(i),
                    member_urls(i)[0]);
     buf_append(&cluster, "", 1);
+    if (!names_wal_dir)
+        restore.options.wal_dir = NULL;
     restore.options.name = member_name(m->slot);
     restore.options.initial_cluster = (const char *)cluster.data;
     restore.options.initial_cluster_token = "restored";
     restore.options.initial_advertise_peer_urls = member_urls(m->slot)[0];
-    restore.options.skip_hash_check = true;
-    restore.options.args = args;
-    restore.options.n_args = 1;
-    run_command(&restore, m->slot);
+    if (point != NULL)
+        use_backup(&restore, point);
+    else
+        use_snapshot(&restore);
+    output = run_command(&restore, m->slot);
+    if (point != NULL && point->index == 0 && restore.exit_code == 0)
+        read_point(output, point);
     buf_close(&cluster);
-    free(restore.output);
+    free(output);
     return restore.exit_code == 0;
 }

@@ -15,7 +15,22 @@ struct recovered command_recover(unsigned slots);
 
 /* Saves a snapshot of a running member. Returns a revision that it includes. */
 int64_t command_save_snapshot(struct life *life);
-/* `chorad snapshot restore` with a new token. Returns false if the command refuses. */
-bool command_restore(const struct member *m);
+
+/* What `chorad backup restore` has printed. */
+struct restored_point {
+    uint64_t revision;
+    uint64_t new_revision;
+    /* The flags that repeat the restore. */
+    char history[17];
+    uint64_t index;
+    char bump[21];
+};
+
+/* Restores a member with a new token, and with its --wal-dir if `names_wal_dir`. Returns
+ * false if the command refuses. Without a `point`, this is `chorad snapshot restore`.
+ * Otherwise it is `chorad backup restore`: a zeroed point is set to the latest one, and any
+ * other is repeated. */
+bool command_restore(const struct member *m, struct restored_point *point,
+                     bool names_wal_dir);
 
 #endif

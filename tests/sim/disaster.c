@@ -1,17 +1,19 @@
 /* Implements disaster.h. */
 #include "disaster.h"
 
+#include "backup/backup.h"
 #include "commands.h"
 #include "disk.h"
 #include "ledger.h"
 #include "member.h"
 #include "net.h"
 #include "node/internal.h"
+#include "part.h"
 #include "rules.h"
 #include "run.h"
 #include "volume.h"
 
-enum remedy { REMEDY_RECOVER, REMEDY_FORCE, REMEDY_RESTORE, REMEDIES };
+enum remedy { REMEDY_RECOVER, REMEDY_FORCE, REMEDY_SNAPSHOT, REMEDY_BACKUP };
 
 struct disaster {
     enum remedy remedy;
@@ -55,7 +57,7 @@ static void isolate_survivor(struct disaster *d)
 {
     unsigned slot = d->survivor->slot;
 
-    if (d->remedy == REMEDY_RESTORE)
+    if (d->remedy == REMEDY_SNAPSHOT)
         d->kept = command_save_snapshot(d->survivor->life);
     for (unsigned i = 0; i < d->size && sim_chance(900); i++) {
         net_cut(slot, i, true);
@@ -72,7 +74,7 @@ static void isolate_survivor(struct disaster *d)
 
 static void stop_all(struct disaster *d)
 {
-    if (d->remedy != REMEDY_RESTORE)
+    if (d->remedy == REMEDY_RECOVER || d->remedy == REMEDY_FORCE)
         d->kept = revision_of(d->survivor);
     for (unsigned i = 0; i < d->size; i++) {
         if (d->reached < revision_of(member_at(i)))
@@ -81,6 +83,7 @@ static void stop_all(struct disaster *d)
         member_at(i)->was_harmed = true;
     }
     net_heal();
+    member_settings.auto_rejoin = true;
 }
 
 /* ---- recover and --force-new-cluster ------------------------------------ */
@@ -163,22 +166,109 @@ static void rebuild_from_survivor(struct disaster *d)
 
 /* ---- restore ------------------------------------------------------------ */
 
-static void restore_all(const struct disaster *d)
+static void expect_refusal(struct member *m)
+{
+    uint64_t end_ns = sim.now_ns + 5 * SIM_S;
+    const struct life *life;
+
+    member_start(m);
+    for (life = m->life; !life->dead; pass(10, 10))
+        SIM_RULE(!life->up && !life->repairing && sim.now_ns < end_ns,
+                 "%u does not refuse its old WAL after a restore", m->slot);
+    SIM_RULE(m->life == NULL, "%u restarts on its old WAL after a restore",
+             m->slot);
+    hold_down(m);
+}
+
+/* The command can refuse the old WAL only if it is given --wal-dir. */
+static void restore_beside_old_wal(struct member *m,
+                                   struct restored_point *point)
+{
+    sim_say("%u keeps its old WAL volume", m->slot);
+    volume_empty(m->slot, VOLUME_DATA);
+    if (sim_chance(500)) {
+        SIM_RULE(!command_restore(m, point, true),
+                 "%u is restored beside its old WAL", m->slot);
+        return;
+    }
+    SIM_RULE(command_restore(m, point, false), "%u cannot be restored",
+             m->slot);
+    expect_refusal(m);
+}
+
+static void restore_all(const struct disaster *d, struct restored_point *point)
 {
     for (unsigned i = 0; i < d->size; i++) {
         struct member *m = member_at(i);
 
-        volume_empty(i, VOLUME_DATA);
-        SIM_RULE(!member_settings.wal_volume || sim_chance(700) ||
-                     !command_restore(m),
-                 "%u is restored beside its old WAL", i);
+        if (member_settings.wal_volume && sim_chance(400))
+            restore_beside_old_wal(m, point);
         volume_empty(i, VOLUME_BOTH);
-        SIM_RULE(command_restore(m), "%u cannot be restored", i);
+        SIM_RULE(command_restore(m, point, true), "%u cannot be restored", i);
         member_start(m);
     }
 }
 
+/* ---- restore from the continuous backup --------------------------------- */
+
+static struct restored_point backup_point;
+/* A mask of the members that have yet to start on the restored data. */
+static unsigned unchecked_slots;
+
+/* Runs before the member applies an entry of the new cluster. */
+static void check_restored_member(struct life *life)
+{
+    const struct restored_point *point = &backup_point;
+    struct mvcc *mvcc = life->node->domain.mvcc;
+
+    if ((unchecked_slots >> life->slot & 1) == 0)
+        return;
+    unchecked_slots &= ~(1U << life->slot);
+    SIM_RULE(mvcc_revision(mvcc) == (int64_t)point->new_revision &&
+                 mvcc_compacted(mvcc) == (int64_t)point->new_revision,
+             "%u does not start at the compacted revision %" PRIu64, life->slot,
+             point->new_revision);
+    state_compare(state_read(mvcc, 0), state_recorded(point->revision),
+                  point->revision);
+}
+
+SIM_PART(disaster_part) = {.opened = check_restored_member};
+
+/* The rules apply until the members stop, so every restorable revision is recorded. */
+static void rebuild_from_backup(struct disaster *d)
+{
+    uint64_t promised;
+
+    pass(0, 3000);
+    promised = backup_promised_index();
+    rules_end();
+    stop_all(d);
+    share_lose_power();
+    backup_keep_settings();
+    unchecked_slots = (1U << d->size) - 1;
+    restore_all(d, &backup_point);
+    SIM_RULE(backup_point.index >= promised,
+             "the backup was ok up to index %" PRIu64
+             ", but a restore ends at %" PRIu64,
+             promised, backup_point.index);
+    SIM_RULE((int64_t)backup_point.new_revision > d->reached,
+             "the restored cluster reuses revision %" PRId64, d->reached);
+    d->kept = (int64_t)backup_point.revision;
+}
+
 /* ---- afterwards --------------------------------------------------------- */
+
+static void await_write(void)
+{
+    unsigned acknowledged = ledger_acknowledged();
+    uint64_t end_ns = sim.now_ns + 20 * SIM_S;
+
+    while (ledger_acknowledged() == acknowledged) {
+        SIM_RULE(sim.now_ns < end_ns,
+                 "the cluster serves no write after its remedy");
+        pass(100, 100);
+    }
+}
 
 /* The survivor's settings still have the flag, or the old token. */
 static void lose_survivor_too(const struct disaster *d)
@@ -216,10 +306,31 @@ static bool all_have_history(const struct disaster *d)
     return true;
 }
 
+static enum remedy choose_remedy(void)
+{
+    return backup_is_restorable() && sim_chance(500)
+               ? REMEDY_BACKUP
+               : (enum remedy)sim_below(REMEDY_BACKUP);
+}
+
+/* Returns false if the history has changed before the quorum was lost. */
+static bool rebuild_from_member(struct disaster *d)
+{
+    isolate_survivor(d);
+    if (!all_have_history(d))
+        return false;
+    stop_all(d);
+    if (d->remedy == REMEDY_SNAPSHOT)
+        restore_all(d, NULL);
+    else
+        rebuild_from_survivor(d);
+    return true;
+}
+
 void disaster_run(void)
 {
     struct disaster d = {
-        .remedy = (enum remedy)sim_below(REMEDIES),
+        .remedy = choose_remedy(),
         .size = member_settings.first_members,
         .survivor =
             member_at((unsigned)sim_below(member_settings.first_members)),
@@ -228,23 +339,22 @@ void disaster_run(void)
 
     sim_say("the quorum is lost; remedy %d with %u", d.remedy,
             d.survivor->slot);
-    rules_end();
+    if (d.remedy != REMEDY_BACKUP)
+        rules_end();
     ledger_start();
     pass(500, 1000);
-    isolate_survivor(&d);
-    if (!all_have_history(&d))
+    if (d.remedy == REMEDY_BACKUP)
+        rebuild_from_backup(&d);
+    else if (!rebuild_from_member(&d))
         return;
-    stop_all(&d);
-    member_settings.auto_rejoin = true;
-    if (d.remedy == REMEDY_RESTORE)
-        restore_all(&d);
-    else
-        rebuild_from_survivor(&d);
     run_await(run_unconverged);
-    pass(500, 1000);
+    await_write();
+    pass(300, 800);
     lose_survivor_too(&d);
     ledger_stop();
     pass(1000, 1000);
     run_await(run_unconverged);
     verify(&d);
+    if (d.remedy == REMEDY_BACKUP)
+        backup_verify_new_history(d.old_history);
 }

@@ -1,6 +1,7 @@
 /* Ends a run with the loss of the quorum, and with one of the manual's remedies: `chorad
- * recover`, --force-new-cluster or a restore. Members that were given up may return with
- * their old data, and the settings of the remedy stay in place. */
+ * recover`, --force-new-cluster or a restore from a snapshot or a continuous backup.
+ * Members that were given up may return with their old data, and the settings of the
+ * remedy stay in place. */
 #ifndef SIM_DISASTER_H
 #define SIM_DISASTER_H
 

@@ -131,8 +131,11 @@ static void grow(struct file *file, uint64_t size)
         return;
     file->pages = mem_realloc(file->pages, need * sizeof(*file->pages));
     file->stable = mem_realloc(file->stable, need * sizeof(*file->stable));
-    for (size_t i = file->page_count; i < need; i++)
+    file->abandoned = mem_realloc(file->abandoned, need);
+    for (size_t i = file->page_count; i < need; i++) {
         file->pages[i] = file->stable[i] = NULL;
+        file->abandoned[i] = false;
+    }
     file->page_count = need;
 }
 
@@ -153,6 +156,7 @@ static void free_file(struct file *file)
         CHECK(close(file->mirror) == 0);
     free(file->pages);
     free(file->stable);
+    free(file->abandoned);
     free(file);
 }
 
@@ -206,6 +210,7 @@ static uint8_t *dirty_page(struct file *file, size_t i)
             memcpy(page, file->stable[i], DISK_PAGE);
         file->pages[i] = page;
     }
+    file->abandoned[i] = false;
     return file->pages[i];
 }
 
@@ -245,6 +250,8 @@ void disk_set_size(struct file *file, uint64_t size)
             memset(dirty_page(file, i) + in, 0, DISK_PAGE - in);
     }
     file->size = size;
+    if (file->end > size)
+        file->end = file->end_at_last_sync = file->end_before_last_sync = 0;
     file->acknowledged &= size > 0;
     mirror_size(file);
 }
@@ -268,7 +275,7 @@ static void forget_undos(unsigned journal)
 
 static void sync_page(struct file *file, size_t i)
 {
-    if (file->pages[i] == file->stable[i])
+    if (file->pages[i] == file->stable[i] || file->abandoned[i])
         return;
     free(file->stable[i]);
     file->stable[i] = file->pages[i];
@@ -297,10 +304,25 @@ void disk_sync(struct file *file)
     }
 }
 
-void disk_lose(struct file *file)
+void disk_evict(struct file *file)
+{
+    for (size_t i = 0; i < file->page_count; i++) {
+        if (!file->abandoned[i])
+            continue;
+        if (file->stable[i] != NULL)
+            memcpy(dirty_page(file, i), file->stable[i], DISK_PAGE);
+        else
+            memset(dirty_page(file, i), 0, DISK_PAGE);
+        sync_page(file, i);
+        mirror_page(file, i);
+    }
+}
+
+static void lose_unsynced(struct file *file)
 {
     bool sizes_differ = file->size != file->stable_size;
 
+    disk_evict(file);
     for (size_t i = 0; i < file->page_count; i++) {
         uint8_t *page = file->pages[i];
         const uint8_t *old = file->stable[i];
@@ -322,6 +344,17 @@ void disk_lose(struct file *file)
         disk_set_size(file, file->stable_size);
     file->end = file->end_at_last_sync;
     disk_sync(file);
+}
+
+void disk_fail_sync(struct file *file, bool direct)
+{
+    if (direct || sim_chance(300)) {
+        lose_unsynced(file);
+        return;
+    }
+    for (size_t i = 0; i < file->page_count; i++)
+        file->abandoned[i] = file->pages[i] != file->stable[i];
+    file->end = file->end_at_last_sync;
 }
 
 /* ---- names -------------------------------------------------------------- */
@@ -354,6 +387,15 @@ struct file *disk_find(const char *path)
     struct name *name = find_name(path);
 
     return name != NULL ? name->file : NULL;
+}
+
+bool disk_has_parent(const char *path)
+{
+    char *parent = mem_printf("%.*s", (int)(strrchr(path, '/') - path), path);
+    bool exists = disk_find(parent) != NULL;
+
+    free(parent);
+    return exists;
 }
 
 /* Takes the path; adds a reference. */
@@ -448,11 +490,16 @@ static void move_below(const char *from, const char *to)
 
 int disk_rename(const char *from, const char *to)
 {
-    struct file *file = take_name(from);
+    struct file *file;
     struct file *before;
 
-    if (file == NULL)
+    if (disk_find(from) == NULL || !disk_has_parent(to))
         return ENOENT;
+    if (journal_at(from) != journal_at(to))
+        return EXDEV;
+    if (disk_list(to, 0) != NULL)
+        return ENOTEMPTY;
+    file = take_name(from);
     before = take_name(to);
     add_name(mem_strdup(to), file);
     file->refs--;
@@ -465,8 +512,11 @@ int disk_rename(const char *from, const char *to)
 
 int disk_unlink(const char *path)
 {
-    struct file *file = take_name(path);
+    struct file *file;
 
+    if (disk_list(path, 0) != NULL)
+        return ENOTEMPTY;
+    file = take_name(path);
     if (file == NULL)
         return ENOENT;
     note_undo((struct undo){UNDO_UNLINK, journal_at(path), mem_strdup(path),
@@ -545,7 +595,7 @@ void disk_crash(unsigned slot)
     lose_names(journal_of(slot, VOLUME_WAL));
     for (size_t i = 0; i < name_count; i++)
         if (names[i].file->slot == slot && !names[i].file->is_dir)
-            disk_lose(names[i].file);
+            lose_unsynced(names[i].file);
 }
 
 /* ---- whole trees -------------------------------------------------------- */

@@ -25,6 +25,8 @@ struct file {
      * is unsynced; NULL: zeros. */
     uint8_t **pages;
     uint8_t **stable;
+    /* A failed sync has marked the page clean: it is read, but never written. */
+    bool *abandoned;
     size_t page_count;
     uint64_t inode;
     unsigned links;
@@ -45,10 +47,11 @@ struct file {
 bool disk_is_path(const char *path);
 
 struct file *disk_find(const char *path);
+/* Returns whether the directory that would hold this path exists. */
+bool disk_has_parent(const char *path);
 /* A new file or directory of that name. */
 struct file *disk_make(const char *path, bool is_dir);
-/* 0, or ENOENT. What is there by the name goes; a directory moves with all in
- * it. */
+/* Both return 0 or an errno. A rename replaces its target, and moves a whole directory. */
 int disk_rename(const char *from, const char *to);
 int disk_unlink(const char *path);
 /* The name of the nth thing in the directory, or NULL. */
@@ -65,8 +68,11 @@ void disk_sync_range(struct file *file, uint64_t offset, size_t len);
 /* Returns a real descriptor to map the file with. Writes through the mapping, as to LMDB's
  * lock file, are not seen by read. */
 int disk_mirror(struct file *file);
-/* A sync that failed: what was unsynced is as after a crash. */
-void disk_lose(struct file *file);
+/* Leaves the unsynced pages as after a crash, or abandons them as ext4 and XFS do.
+ * `direct` writes have bypassed the page cache. */
+void disk_fail_sync(struct file *file, bool direct);
+/* Evicts the clean pages from the page cache. */
+void disk_evict(struct file *file);
 void disk_unref(struct file *file);
 
 /* Both are durable at once. The copy replaces `to`, and has the unsynced data too. */

@@ -117,6 +117,7 @@ bool disk_cut_wal(const char *dir)
     if (end <= lost)
         return false;
     zero(file, (end - lost) / DISK_SECTOR * DISK_SECTOR, end);
+    file->end = file->end_at_last_sync = file->end_before_last_sync = 0;
     return true;
 }
 

@@ -1,8 +1,11 @@
 /* Varies the sizes that are fixed in production, so that small runs reach them. */
+#include "chorad/base/metrics.h"
 #include "chorad/raft.h"
 #include "chorad/store.h"
 #include "chorad/wal.h"
 #include "member.h"
+
+#include <string.h>
 
 SIM_WRAP(int, raft_new, struct raft **out, const struct raft_config *config,
          const struct raft_init *init, struct errmsg *msg)
@@ -46,4 +49,14 @@ SIM_WRAP(int, store_open, const struct store_config *config, struct store **out,
     if (small.check_later > 0 && member_settings.checks_pages_later)
         small.check_later = 1;
     return __real_store_open(&small, out, msg);
+}
+
+/* No run reads the 900 series of the gRPC server, and registering them at every startup
+ * would take a tenth of the time. */
+SIM_WRAP(void, metric_read, enum metric_type type, const char *name,
+         const char *help, const struct metric_label *labels, size_t n,
+         struct metric_source source)
+{
+    if (strncmp(name, "grpc_server_", strlen("grpc_server_")) != 0)
+        __real_metric_read(type, name, help, labels, n, source);
 }

@@ -2,6 +2,7 @@
 #include "handicap.h"
 
 #include "chorad/base/pacing.h"
+#include "member.h"
 #include "net.h"
 #include "node/internal.h"
 #include "sim.h"
@@ -34,6 +35,9 @@ void handicap_impose(unsigned slot)
     const struct handicap *h =
         &kinds[sim_below(sizeof(kinds) / sizeof(kinds[0]))];
 
+    /* Without pre-vote, a member that only sends can disturb every election, as in etcd. */
+    while (h->cannot_receive && !h->cannot_send && !member_settings.pre_vote)
+        h = &kinds[sim_below(sizeof(kinds) / sizeof(kinds[0]))];
     sim_say("%u %s", slot, h->name);
     handicaps[slot] = *h;
     /* Both below and above the election timeout. */
@@ -51,6 +55,21 @@ bool handicap_stalls_store(unsigned slot)
     return handicaps[slot].store_stalls;
 }
 
+void handicap_resume_store(unsigned slot)
+{
+    sim_say("the store of %u continues", slot);
+    handicaps[slot].store_stalls = false;
+    task_wake(&handicaps[slot], true);
+}
+
+bool handicap_stops_member(unsigned slot)
+{
+    const struct handicap *h = &handicaps[slot];
+
+    return h->wal_stalls || h->store_stalls || h->cannot_send ||
+           h->cannot_receive;
+}
+
 void handicap_lift_all(void)
 {
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
@@ -60,25 +79,25 @@ void handicap_lift_all(void)
     net_heal();
 }
 
-static void wait_for_disk(unsigned slot, bool stalls)
+static void wait_for_disk(unsigned slot, const bool *stalls)
 {
-    if (stalls)
+    while (*stalls)
         (void)task_wait(&handicaps[slot], SIM_NEVER);
-    else if (handicaps[slot].slow)
+    if (handicaps[slot].slow)
         task_sleep(delays_ns[slot]);
 }
 
 /* The WAL writer calls this after each sync, and before it completes the jobs. */
 SIM_WRAP(void, pacing_record_sync, uint64_t took_ns, uint64_t now_ns)
 {
-    wait_for_disk(sim.life->slot, handicaps[sim.life->slot].wal_stalls);
+    wait_for_disk(sim.life->slot, &handicaps[sim.life->slot].wal_stalls);
     __real_pacing_record_sync(took_ns, now_ns);
 }
 
 SIM_WRAP(int, store_batch_run, struct store *store, const struct batch_end *end,
          struct ops_place *place, struct op_mark *mark, struct errmsg *msg)
 {
-    wait_for_disk(sim.life->slot, handicaps[sim.life->slot].store_stalls);
+    wait_for_disk(sim.life->slot, &handicaps[sim.life->slot].store_stalls);
     return __real_store_batch_run(store, end, place, mark, msg);
 }
 

@@ -8,6 +8,10 @@
  * or a network that is cut in one or both directions. */
 void handicap_impose(unsigned slot);
 bool handicap_stalls_store(unsigned slot);
+/* Ends the stall of the store, and keeps that of the WAL. */
+void handicap_resume_store(unsigned slot);
+/* Returns whether the member is stalled or cut off, and not only slow. */
+bool handicap_stops_member(unsigned slot);
 void handicap_lift_all(void);
 
 #endif

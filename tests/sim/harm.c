@@ -27,6 +27,11 @@ bool harm_is_chosen(enum harm_kind kind)
     return chosen >> kind & 1;
 }
 
+bool harm_is_repairable(void)
+{
+    return chosen == 1U << HARM_FLIP_STORE;
+}
+
 bool harm_choose(void)
 {
     for (uint64_t n = sim_chance(600) ? sim_between(1, 4) : 0; n > 0; n--)
@@ -80,6 +85,7 @@ static bool has_recovered(const struct member *m)
 
     return life != NULL && leader != NULL && is_in_order(m) &&
            node_has_caught_up(life->node) && node_refusal(life->node) == NULL &&
+           life->node->members.loss_claim.term == 0 &&
            life->node->engine.applied ==
                raft_last_index(leader->node->engine.raft) &&
            raft_ids_has(&leader->node->engine.conf.voters, m->id) &&
@@ -119,6 +125,7 @@ static void mark_harmed(struct member *m, const char *how)
 {
     mark_damaged(m, how);
     m->needs_operator = true;
+    m->wal_start = 0;
 }
 
 /* The member starts again a little later. */
@@ -274,6 +281,25 @@ static void roll_back(struct member *m)
     has_copy[m->slot] = true;
     volume_copy(m->slot, m->slot, "copy");
     sim_at(sim_between(SIM_S / 2, 9 * SIM_S), NULL, put_copy_back, m);
+}
+
+static void move_lost_back(void *arg)
+{
+    struct member *m = arg;
+
+    if (!may_harm(m) || !is_in_order(m) || !volume_has_lost(m->slot))
+        return;
+    take_down(m);
+    mark_harmed(m, "the operator moves its data back from lost/");
+    volume_move_lost_back(m->slot);
+    promises_may_forget(m->slot);
+}
+
+void harm_data_was_moved_aside(unsigned slot)
+{
+    if (sim_chance(200))
+        sim_at(sim_below(sim_chance(500) ? SIM_MS : SIM_S), NULL,
+               move_lost_back, member_at(slot));
 }
 
 static struct member *another_sound(const struct member *m)

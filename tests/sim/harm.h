@@ -22,7 +22,11 @@ enum harm_kind {
 /* Draws the kinds of this run. Returns false if it has none. */
 bool harm_choose(void);
 bool harm_is_chosen(enum harm_kind kind);
+/* Returns whether this run damages only stores. */
+bool harm_is_repairable(void);
 /* Inflicts one, if the cluster can bear it now. */
 void harm_strike(void);
+/* A rejoin has moved this member's data to lost/. The operator may move it back. */
+void harm_data_was_moved_aside(unsigned slot);
 
 #endif

@@ -128,16 +128,13 @@ static bool is_write(const struct history_op *op)
 static const struct history_event *key_at(const struct history *h, unsigned key,
                                           int64_t rev)
 {
-    const struct history_event *found = NULL;
     size_t n;
-    const struct history_event *end = at_rev(h, rev + 1, &n);
+    const struct history_event *e = at_rev(h, rev + 1, &n);
 
-    for (const struct history_event *e = end; e-- > h->events;)
-        if (e->key == key) {
-            found = e;
-            break;
-        }
-    return found;
+    while (e != h->events)
+        if ((--e)->key == key)
+            return e;
+    return NULL;
 }
 
 static bool matches(const struct history_event *e,

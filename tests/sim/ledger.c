@@ -8,6 +8,7 @@
 #include "node/internal.h"
 #include "rpc.pb-c.h"
 #include "run.h"
+#include "services/message.h"
 #include "watcher.h"
 
 #include <stdio.h>
@@ -31,11 +32,6 @@ static unsigned write_count;
 static unsigned acknowledged;
 static bool stopped;
 
-static ProtobufCBinaryData binary_of(const char *text)
-{
-    return (ProtobufCBinaryData){strlen(text), (uint8_t *)(uintptr_t)text};
-}
-
 static void on_written(struct node_request *request)
 {
     struct write *w = container_of(request, struct write, request);
@@ -56,13 +52,11 @@ static void write_now(void *arg)
     struct write *w = arg;
     struct node *node = w->life->node;
     Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
-    char key[32];
 
     if (w->life->stopping || !node_has_caught_up(node) ||
         node_refusal(node) != NULL)
         return;
-    (void)snprintf(key, sizeof(key), PREFIX "%td", w - writes);
-    put.key = binary_of(key);
+    put.key = message_text(PREFIX "%td", w - writes);
     codec_pack(&w->payload, &put.base);
     w->request = (struct node_request){
         .kind = REQUEST_PUT,
@@ -106,8 +100,8 @@ static void read_keys(void *arg)
     Etcdserverpb__RangeResponse *response;
     struct buf out = {0};
 
-    range.key = binary_of(PREFIX);
-    range.range_end = binary_of(PREFIX_END);
+    range.key = message_text(PREFIX);
+    range.range_end = message_text(PREFIX_END);
     CHECK(query_range(watcher_reader(life), &range, node_header(life->node),
                       &out) == 0);
     response = etcdserverpb__range_response__unpack(NULL, out.len, out.data);

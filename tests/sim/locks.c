@@ -1,5 +1,6 @@
 /* Replaces the C library's locks. All tasks share one thread, so a real lock would
- * deadlock. The state of a lock is the first word of its real structure. */
+ * deadlock. The state of a lock is the first word of its real structure. Every read-write
+ * lock prefers writers, so that a recursive read lock can deadlock. */
 #include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include "sim.h"
@@ -14,7 +15,8 @@
 #include <sys/syscall.h>
 
 struct __attribute__((may_alias)) lock {
-    uint16_t readers;
+    uint8_t readers;
+    uint8_t waiting_writers;
     bool writer;
     bool contended;
 };
@@ -24,9 +26,12 @@ static int take(void *real, bool exclusive)
     struct lock *lock = real;
 
     task_before_lock();
-    while (lock->writer || (exclusive && lock->readers > 0)) {
+    while (lock->writer ||
+           (exclusive ? lock->readers : lock->waiting_writers) > 0) {
         lock->contended = true;
+        lock->waiting_writers += exclusive;
         (void)task_wait(lock, SIM_NEVER);
+        lock->waiting_writers -= exclusive;
     }
     if (exclusive)
         lock->writer = true;

@@ -13,10 +13,13 @@
 #include "plant.h"
 #include "run.h"
 #include <errno.h>
+#include <limits.h>
+#include <malloc.h>
 #include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
 #include <time.h>
@@ -61,10 +64,27 @@ static void limit_time(void)
     (void)setrlimit(RLIMIT_CPU, &limit);
 }
 
+/* Each run begins with a new heap, whose page faults would take a fifth of its time. */
+static void use_huge_pages(void)
+{
+    const uintptr_t huge = 2 << 20;
+    uintptr_t from = ((uintptr_t)sbrk(0) + huge - 1) & ~(huge - 1);
+    void *volatile grown;
+
+    (void)mallopt(M_TOP_PAD, 256 << 20);
+    (void)mallopt(M_TRIM_THRESHOLD, INT_MAX);
+    (void)mallopt(M_MMAP_THRESHOLD, 16 << 20);
+    grown = mem_alloc(huge);
+    free(grown);
+    if ((uintptr_t)sbrk(0) > from)
+        (void)madvise((void *)from, (uintptr_t)sbrk(0) - from, MADV_HUGEPAGE);
+}
+
 static int run_one(const struct options *o, uint64_t seed, int result_fd)
 {
     log_set_level(o->logs ? LOG_DEBUG : LOG_FATAL);
     limit_time();
+    use_huge_pages();
     struct run_result r = run(seed, o->verbose);
     marks_count_run();
     if (result_fd >= 0)
@@ -75,6 +95,16 @@ static int run_one(const struct options *o, uint64_t seed, int result_fd)
            seed, r.steps, r.answers, r.elections, r.entries, r.revision,
            r.trace);
     return SIM_OK;
+}
+
+/* Forked processes have equal addresses, which would hide a dependence on them. */
+static void shift_heap(void)
+{
+    static void *volatile leaked;
+
+    for (size_t size = 16; size < 1 << 20; size += size / 4)
+        leaked = mem_alloc(size);
+    (void)leaked;
 }
 
 static void start(const struct options *o, struct child *child, uint64_t seed)
@@ -90,6 +120,8 @@ static void start(const struct options *o, struct child *child, uint64_t seed)
         exit(2);
     if (child->pid == 0) {
         close(fds[0]);
+        if (child->again)
+            shift_heap();
         _exit(run_one(o, seed, fds[1]));
     }
     close(fds[1]);

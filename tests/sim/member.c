@@ -2,6 +2,7 @@
  * member, whose disk the next one finds as the end of the last one left it. */
 #include "member.h"
 #include "chorad/base/check.h"
+#include "chorad/data_dir.h"
 #include "chorad/wal.h"
 #include "client.h"
 #include "disk.h"
@@ -299,9 +300,11 @@ static void start_failed(struct life *life, const struct errmsg *msg)
     struct member *m = &members[life->slot];
 
     sim_say("%u doesn't start: %s", m->slot, msg->text);
-    SIM_RULE(!m->repaired || life->io_failed ||
-                 disk_is_damaged(volume_wal_dir(m->slot)),
-             "%u does not start after its repair: %s", m->slot, msg->text);
+    SIM_RULE(
+        !m->repaired || life->io_failed || m->needs_operator ||
+            disk_find(data_path(volume_data_dir(m->slot), DATA_REJOIN_PENDING)
+                          .text) != NULL,
+        "%u does not start after its repair: %s", m->slot, msg->text);
     if (life->restarts)
         return;
     SIM_RULE(life->harmed || life->io_failed || m->removed ||
@@ -335,6 +338,7 @@ static bool starts_repair(struct life *life, struct node_config *config)
     m->repair_failed = false;
     if (config->repair_failed || !repair_is_pending(config))
         return false;
+    SIM_RULE(m->was_harmed, "%u repairs a sound store", m->slot);
     kept = mem_alloc(sizeof(*kept));
     *kept = *config;
     config->repair_failed =
@@ -492,7 +496,10 @@ static bool knows(const struct member *m, const struct member *other)
 {
     return member_life(m->slot) != NULL && other->directory != 0 &&
            identity_directory(&m->life->node->members.saved_identity,
-                              other->id) == other->directory;
+                              other->id) == other->directory &&
+           (other->life == NULL || !other->life->up ||
+            m->life->node->members.saved_identity.history ==
+                other->life->node->members.saved_identity.history);
 }
 
 bool member_is_known_to_all(const struct member *m)

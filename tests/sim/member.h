@@ -77,7 +77,7 @@ struct member *member_newest(void);
 /* Belongs to the cluster as far as we know, and could run. */
 bool member_counts(const struct member *m);
 unsigned member_count(void);
-/* It and the sound members run, and have saved each other's directory id. */
+/* It and the sound members run, and have saved each other's directory id and history. */
 bool member_is_known_to_all(const struct member *m);
 
 /* A slot for a new one; NULL: all are used. */

@@ -2,8 +2,9 @@
  *
  * In some runs, a last phase handicaps a minority of the voters. In rounds, one healthy
  * voter must then acknowledge a write, and each must show it to a linearizable read and
- * to a watcher. The rounds continue until two abandoned leases have ended. Meanwhile,
- * leadership may keep moving among the healthy voters. */
+ * to a watcher. With the services, one of them must also renew a lease. The rounds
+ * continue until two abandoned leases have ended. Meanwhile, leadership may keep moving
+ * among the healthy voters. */
 #include "handicap.h"
 #include "known.h"
 #include "member.h"
@@ -22,13 +23,17 @@
  * leader needs several syncs for the revocation. */
 #define LEASE_GRACE_NS (5 * SIM_S)
 
-/* Granted before and after the handicaps begin. No client uses these ids. */
-enum { EARLY_LEASE = 1, LATE_LEASE };
+/* The first two are granted before and after the handicaps begin, and abandoned. The
+ * third is renewed in each round. No client uses these ids. */
+enum { EARLY_LEASE = 1, LATE_LEASE, KEPT_LEASE };
+#define KEPT_TTL_S 3600
 
-KNOWN_FAULT(stalled_store_leads, "stalled-store-leads",
-            "a leader whose store stalls stays leader, and all writes stop");
-KNOWN_FAULT(lease_outlives_transfers, "lease-outlives-transfers",
-            "each leadership transfer restarts an abandoned lease's TTL");
+KNOWN_FAULT(
+    stalled_store_leads, "stalled-store-leads",
+    "a leader whose store stalls stays leader, and all writes stop (issue 41)");
+KNOWN_FAULT(
+    lease_outlives_transfers, "lease-outlives-transfers",
+    "each leadership transfer restarts an abandoned lease's TTL (issue 41)");
 
 /* The first `healthy_count` voters have no handicap. */
 static struct life *voters[SIM_SLOTS];
@@ -36,7 +41,11 @@ static unsigned voter_count;
 static unsigned healthy_count;
 
 static uint64_t transfer_every_ns; /* 0: leadership is not moved */
-static uint64_t transferred_ns;    /* when the latest transfer succeeded */
+/* The abandoned leases must end within `lease_limit_ns` of `lease_start_ns`. */
+static uint64_t lease_limit_ns;
+static uint64_t lease_start_ns;
+static uint64_t
+    transferred_ns; /* the latest transfer that restarted their TTL */
 
 static struct life *random_healthy(void)
 {
@@ -47,7 +56,11 @@ static struct life *random_healthy(void)
 
 static void on_transferred(struct node_transfer *transfer)
 {
-    if (transfer->err == 0)
+    uint64_t start_ns =
+        transferred_ns > lease_start_ns ? transferred_ns : lease_start_ns;
+
+    /* A transfer does not excuse a lease that was overdue before it. */
+    if (transfer->err == 0 && sim.now_ns <= start_ns + lease_limit_ns)
         transferred_ns = sim.now_ns;
     free(transfer);
 }
@@ -78,34 +91,51 @@ static void keep_transferring(void *arg)
 
 /* ---- progress ---- */
 
-/* Fails the run, unless a leader with a stalled store is the cause. Returns false. */
-static bool report_stall(const char *what, const struct life *life)
+/* Fails the run, unless the leader's stalled store is full, as handicap.c counts it. In
+ * that case it lets that store continue and keeps all other handicaps. The caller must then
+ * repeat its check, so a stall with any other cause still fails. */
+static void excuse_stall(const char *what, const struct life *life, bool writes)
 {
     const struct life *leader = member_leader();
 
-    SIM_RULE(leader != NULL && handicap_stalls_store(leader->slot) &&
+    SIM_RULE(writes && leader != NULL && handicap_stalls_store(leader->slot) &&
                  domain_unflushed_bytes(&leader->node->domain) > 0,
              "%s at %u, although %u of %u voters are healthy", what, life->slot,
              healthy_count, voter_count);
     known_seen(&stalled_store_leads);
-    return false;
+    handicap_resume_store(leader->slot);
+    lease_start_ns = sim.now_ns;
 }
 
-/* Returns false after an expected failure. */
-static bool check_round(void)
+/* Returns false after an expected failure. A login is a write, so it may stall a read. */
+static bool try_round(void)
 {
     uint64_t deadline_ns = sim.now_ns + ROUND_NS;
-    struct life *writer = random_healthy();
+    struct life *life = random_healthy();
+    const char *what = NULL;
 
-    if (!probe_write(writer, deadline_ns))
-        return report_stall("no write succeeds", writer);
-    for (unsigned i = 0; i < healthy_count; i++) {
-        SIM_RULE(probe_read(voters[i], deadline_ns),
-                 "no read succeeds at %u, which is healthy", voters[i]->slot);
-        SIM_RULE(probe_watch(voters[i], deadline_ns),
-                 "the watcher at %u misses a write", voters[i]->slot);
+    if (!probe_write(life, deadline_ns)) {
+        excuse_stall("no write succeeds", life, true);
+        return false;
     }
-    return true;
+    if (!probe_renew(life, KEPT_LEASE, deadline_ns))
+        what = "no lease is renewed";
+    for (unsigned i = 0; i < healthy_count && what == NULL; i++) {
+        life = voters[i];
+        if (!probe_read(life, deadline_ns))
+            what = "no read succeeds";
+        else if (!probe_watch(life, deadline_ns))
+            what = "the watcher misses a write";
+    }
+    if (what != NULL)
+        excuse_stall(what, life, login_app.needs_token);
+    return what == NULL;
+}
+
+static void check_round(void)
+{
+    while (!try_round())
+        continue;
 }
 
 /* Returns a healthy voter that still has one of the leases, or NULL. */
@@ -120,36 +150,34 @@ static const struct life *find_lease(void)
     return NULL;
 }
 
-/* Returns false after an expected failure. */
-static bool grant_lease(int64_t id, unsigned ttl_s)
+static void grant_lease(int64_t id, unsigned ttl_s)
 {
     struct life *life = random_healthy();
 
-    return probe_grant(life, id, ttl_s, sim.now_ns + ROUND_NS) ||
-           report_stall("no lease is granted", life);
+    while (!probe_grant(life, id, ttl_s, sim.now_ns + ROUND_NS))
+        excuse_stall("no lease is granted", life, true);
 }
 
 /* Time without a leader does not count against a lease. Call this after a write, which
  * shows that there is one. */
 static void check_leases_end(unsigned ttl_s)
 {
-    uint64_t limit_ns = ttl_s * SIM_S + LEASE_GRACE_NS;
-    uint64_t since_ns = sim.now_ns;
     const struct life *life;
 
+    lease_limit_ns = ttl_s * SIM_S + LEASE_GRACE_NS;
+    lease_start_ns = sim.now_ns;
     while ((life = find_lease()) != NULL) {
-        if (sim.now_ns > since_ns + limit_ns) {
-            if (transferred_ns <= since_ns) {
-                (void)report_stall("an abandoned lease does not end", life);
-                return;
-            }
+        if (sim.now_ns <= lease_start_ns + lease_limit_ns) {
+            check_round();
+            run_until(sim.now_ns + sim_below(SIM_S));
+        } else if (transferred_ns > lease_start_ns) {
+            /* Without further transfers, the lease must end on time. */
             known_seen(&lease_outlives_transfers);
             transfer_every_ns = 0;
-            since_ns = transferred_ns;
+            lease_start_ns = transferred_ns;
+        } else {
+            excuse_stall("an abandoned lease does not end", life, true);
         }
-        if (!check_round())
-            return;
-        run_until(sim.now_ns + sim_below(SIM_S));
     }
 }
 
@@ -207,11 +235,7 @@ static const char *unsettled(void)
 
 static const char *lagging_watcher(void)
 {
-    unsigned broken_slots = 0;
-
-    for (unsigned i = healthy_count; i < voter_count; i++)
-        broken_slots |= 1U << voters[i]->slot;
-    return watch_clients_lagging(changelog_revision(), broken_slots);
+    return watch_clients_lagging(changelog_revision());
 }
 
 static void heal_minority(void)
@@ -220,7 +244,7 @@ static void heal_minority(void)
     transfer_every_ns = 0;
     handicap_lift_all();
     healthy_count = voter_count;
-    (void)check_round();
+    check_round();
     run_await(unsettled);
 }
 
@@ -234,12 +258,13 @@ static void verify(void)
     for (unsigned i = 0; i < voter_count; i++)
         probe_subscribe(voters[i]);
     healthy_count = voter_count;
-    (void)grant_lease(EARLY_LEASE, ttl_s);
+    grant_lease(KEPT_LEASE, KEPT_TTL_S);
+    grant_lease(EARLY_LEASE, ttl_s);
     break_minority(leader);
-    if (check_round() && grant_lease(LATE_LEASE, ttl_s)) {
-        check_leases_end(ttl_s);
-        run_await(lagging_watcher);
-    }
+    check_round();
+    grant_lease(LATE_LEASE, ttl_s);
+    check_leases_end(ttl_s);
+    run_await(lagging_watcher);
     heal_minority();
 }
 

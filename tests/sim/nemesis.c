@@ -53,7 +53,7 @@ static void crash_now(void *arg)
 
     if (over || m->life != life)
         return;
-    member_crash(m, true);
+    member_crash(m, sim_chance(800));
     sim_at(sim_between(SIM_MS, SIM_S), NULL, restart, m);
 }
 
@@ -62,6 +62,15 @@ void nemesis_moment(const struct life *life)
     if (!over && sim_chance(nemesis_settings.moment))
         sim_at(sim_below((sim_chance(500) ? 4 : 40) * SIM_MS), NULL, crash_now,
                (void *)(uintptr_t)life);
+}
+
+void nemesis_step(void)
+{
+    if (over || sim.life->slot == SIM_OUTSIDE ||
+        !sim_chance(100 + nemesis_settings.moment))
+        return;
+    sim_at(0, NULL, crash_now, sim.life);
+    task_sleep(SIM_US);
 }
 
 /* All at once: what wasn't on disk is nowhere. */
@@ -176,18 +185,58 @@ static void repair_disk(void *arg)
     struct disk_faults *faults = arg;
 
     sim_say("a disk works again");
-    faults->fail_sync = faults->fail_write = 0;
+    faults->fail_sync = faults->fail_write = faults->fail_read = 0;
     faults->full = false;
+}
+
+struct defragmentation {
+    struct node_work work;
+    struct store *store;
+};
+
+static void defragment(struct node_work *work)
+{
+    (void)store_defrag(container_of(work, struct defragmentation, work)->store,
+                       NULL);
+}
+
+static void defragmented(struct node_work *work)
+{
+    free(container_of(work, struct defragmentation, work));
+}
+
+static void begin_defragmentation(void *arg)
+{
+    const struct life *life = arg;
+    struct defragmentation *d;
+
+    if (life->stopping)
+        return;
+    d = mem_alloc(sizeof(*d));
+    *d = (struct defragmentation){
+        {.run = defragment, .done = defragmented, .queue = NODE_QUEUE_STORE},
+        life->node->domain.store};
+    engine_work(&life->node->engine, &d->work);
 }
 
 static void bad_disk(void)
 {
     unsigned slot = (unsigned)sim_below(SIM_SLOTS);
     struct disk_faults *faults = disk_faults(slot);
+    struct life *life = member_life(slot);
 
+    if (life != NULL && sim_chance(300))
+        sim_at(SIM_US, life, begin_defragmentation, life);
     faults->spared =
         member_settings.wal_volume ? (unsigned)sim_below(VOLUME_BOTH) : 0;
-    switch (sim_below(4)) {
+    switch (sim_below(5)) {
+    case 4:
+        faults->fail_read = 100;
+        sim_at(4 * SIM_S, NULL, repair_disk, faults);
+        /* A member reads most of its files at startup. */
+        if (sim_chance(500))
+            member_stop(member_at(slot));
+        break;
     case 3:
         sim_say("%u: the disk is full", slot);
         faults->full = true;
@@ -441,11 +490,12 @@ void nemesis_end(void)
     over = true;
     member_settings.peers_reachable = true;
     net_heal();
-    net_faults.lose = 0;
+    net_faults.lose = net_faults.duplicate = 0;
+    net_faults.reorder = false;
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         struct member *m = member_at(i);
         struct disk_faults *faults = disk_faults(i);
-        faults->fail_sync = faults->fail_write = 0;
+        faults->fail_sync = faults->fail_write = faults->fail_read = 0;
         faults->stall_until = 0;
         faults->full = faults->low_space = false;
         faults->spared = 0;

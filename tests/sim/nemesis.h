@@ -26,6 +26,8 @@ void nemesis_start(void);
 void nemesis_heal_after(uint64_t delay_ns);
 /* Something is under way that a crash may break. */
 void nemesis_moment(const struct life *life);
+/* May end the calling member's process before its next system call. */
+void nemesis_step(void);
 /* No more faults; all that was broken is repaired, who is down comes up. */
 void nemesis_end(void);
 

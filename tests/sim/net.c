@@ -814,8 +814,15 @@ void peers_respond(struct peers_request *request, unsigned status,
 void peers_call(struct peers *peers, struct peers_call *call)
 {
     struct peers_request *r = mem_zalloc(sizeof(*r));
-    struct peers *to = call->to != 0 ? find_at_url_of(peers, call->to)
-                                     : peers_at(member_slot_at(call->url));
+    const struct known *known = find_known(peers, call->to);
+    bool has_url = call->to == 0 || (known != NULL && !known->remote);
+    unsigned slot = call->to == 0 ? member_slot_at(call->url)
+                    : has_url     ? known->slot
+                                  : SIM_SLOTS;
+    struct peers *to = peers_at(slot);
+    /* Across a partition, not even a refusal arrives. */
+    bool is_cut = slot < SIM_SLOTS && peers->life->slot < SIM_SLOTS &&
+                  cuts[peers->life->slot][slot];
 
     r->from = peers;
     r->to = to;
@@ -828,9 +835,7 @@ void peers_call(struct peers *peers, struct peers_call *call)
     strncpy(r->path, call->path, sizeof(r->path) - 1);
     if (call->body.len > 0)
         buf_append(&r->body, call->body.data, call->body.len);
-    const struct known *known = find_known(peers, call->to);
-    bool has_url = call->to == 0 || (known != NULL && !known->remote);
-    if (!has_url || to == NULL || !to->life->up) {
+    if (!is_cut && (to == NULL || !to->life->up)) {
         r->err = has_url ? ERR_IO : ERR_NOTFOUND;
         at_caller(r, SIM_MS, call_ends);
         return;

@@ -10,7 +10,7 @@
 PLANT(commit_any_term, "commit-any-term",
       "a leader commits entries of older terms by counting");
 PLANT(vote_unsynced, "vote-unsynced", "term and vote don't reach the disk");
-PLANT(vote_twice, "vote-twice", "a member votes for whoever asks");
+PLANT(vote_twice, "vote-twice", "a member grants its vote to every candidate");
 PLANT(vote_asked_early, "vote-asked-early",
       "a candidate asks before its term is on disk");
 PLANT(ack_before_disk, "ack-before-disk",
@@ -23,9 +23,9 @@ PLANT(hole_is_torn, "hole-is-torn",
       "zeros inside the WAL are taken for a torn write");
 PLANT(read_unasked, "read-unasked", "a read passes without a barrier");
 PLANT(read_by_lease, "read-by-lease",
-      "a leader doesn't ask whether it leads still");
+      "a leader serves reads without confirming its leadership");
 PLANT(read_vouched, "read-vouched",
-      "who asks for a read vouches for the next one, too");
+      "a follower's read request also confirms the next round");
 PLANT(read_joined, "read-joined", "reads join a round that is under way");
 PLANT(read_early, "read-early",
       "a leader answers before an entry of its term is committed");
@@ -37,15 +37,15 @@ PLANT(conf_state_lost, "conf-state-lost",
 PLANT(conf_change_early, "conf-change-early",
       "a change of the membership counts as soon as it is proposed");
 PLANT(lease_deposed, "lease-deposed",
-      "a leader renews leases without asking whether it leads still");
+      "a leader renews leases without confirming its leadership");
 PLANT(term_unasked, "term-unasked",
-      "who sees the leader's process end enters a new term without asking");
+      "a member that sees the leader's process end skips the pre-vote");
 PLANT(leader_left, "leader-left",
       "members that hear their leader give others their pre-votes");
 PLANT(event_skipped, "event-skipped", "watchers miss a change");
 PLANT(ids_reused, "ids-reused", "requests get the same ids after a restart");
 PLANT(commit_unwritten, "commit-unwritten",
-      "the log isn't told what was committed before an entry");
+      "the WAL lacks the commit index that precedes an entry");
 PLANT(emptied_counted, "emptied-counted",
       "the votes and acknowledgements of an emptied member count");
 PLANT(repair_stale, "repair-stale",
@@ -53,7 +53,7 @@ PLANT(repair_stale, "repair-stale",
 PLANT(histories_merged, "histories-merged",
       "a member accepts a peer that has founded another history");
 PLANT(proposed_twice, "proposed-twice",
-      "what goes to a leader may get into its successor's log, too");
+      "a forwarded proposal can also enter the next leader's log");
 
 /* ---- raft ---------------------------------------------------------------- */
 

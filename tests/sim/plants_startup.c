@@ -1,7 +1,11 @@
 /* The plants in startup, repair, rejoin and recovery. Each was once a real fault. */
+#include "chorad/base/file.h"
+#include "chorad/data_dir.h"
 #include "chorad/recovery.h"
+#include "harm.h"
 #include "member.h"
 #include "node/internal.h"
+#include "node/repair/internal.h"
 #include "node/startup/internal.h"
 #include "plant.h"
 
@@ -10,7 +14,7 @@ PLANT(force_acts_again, "force-acts-again",
 PLANT(instruction_not_canceled, "instruction-not-canceled",
       "a pending recovery or the force flag acts beside a serving quorum");
 PLANT(removed_keeps_voting, "removed-keeps-voting",
-      "a member that was told of its removal stays in Raft until it exits");
+      "a member that has learned of its removal stays in Raft until it exits");
 PLANT(rollback_ignored, "rollback-ignored",
       "a member ignores the proof that it has lost acknowledged entries");
 PLANT(live_member_replaced, "live-member-replaced",
@@ -19,6 +23,12 @@ PLANT(damage_stops_all, "damage-stops-all",
       "a member that cannot repair a record raises CORRUPT");
 PLANT(rejoin_deletes_wal, "rejoin-deletes-wal",
       "a rejoin deletes the old WAL instead of moving it");
+PLANT(pending_deletes_data, "pending-deletes-data",
+      "a pending rejoin deletes data that was moved back from lost/");
+PLANT(repair_deletes_copy, "repair-deletes-copy",
+      "a resumed repair deletes kv.damaged before a newer copy replaces it");
+PLANT(rename_trusted, "rename-trusted",
+      "startup relies on a rename that a killed process has not synced");
 PLANT(empty_member_serves, "empty-member-serves",
       "a member serves clients before it has caught up");
 PLANT(scrub_stops_at_zeros, "scrub-stops-at-zeros",
@@ -92,9 +102,27 @@ SIM_WRAP(int, rejoin_move_aside, const struct node_config *config,
          const struct cluster_start *start, struct rejoin_move move,
          struct errmsg *msg)
 {
-    return rejoin_deletes_wal.on && move.empty_store
-               ? rejoin_remove_unused(config, start, msg)
-               : __real_rejoin_move_aside(config, start, move, msg);
+    bool was_pending =
+        file_exists(data_path(config->data_dir, DATA_REJOIN_PENDING).text);
+    int err;
+
+    if ((rejoin_deletes_wal.on && move.empty_store) ||
+        (pending_deletes_data.on && was_pending && !move.resumes))
+        return rejoin_remove_unused(config, start, msg);
+    err = __real_rejoin_move_aside(config, start, move, msg);
+    if (err == 0)
+        harm_data_was_moved_aside(sim.life->slot);
+    return err;
+}
+
+SIM_WRAP(int, repair_replace_store, struct repair_target *target,
+         const struct raft_message *message, const char *path,
+         struct errmsg *msg)
+{
+    if (repair_deletes_copy.on)
+        (void)file_remove_tree(
+            data_path(target->config->data_dir, DATA_STORE_DAMAGED).text, NULL);
+    return __real_repair_replace_store(target, message, path, msg);
 }
 
 SIM_WRAP(bool, node_has_caught_up, const struct node *node)
@@ -132,4 +160,9 @@ SIM_WRAP(int, recovery_set_revision, struct recovery_plan *plan,
 SIM_WRAP(int, wal_sync_stopped, const char *dir, struct errmsg *msg)
 {
     return inspects_page_cache.on ? 0 : __real_wal_sync_stopped(dir, msg);
+}
+
+SIM_WRAP(int, data_dir_sync, const char *data_dir, struct errmsg *msg)
+{
+    return rename_trusted.on ? 0 : __real_data_dir_sync(data_dir, msg);
 }

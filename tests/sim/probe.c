@@ -1,4 +1,5 @@
-/* Implements the probes with proposals, read barriers and feed subscribers. */
+/* Implements the probes with calls to the services. In a run without services, they are
+ * proposals, read barriers and feed subscribers. */
 #include "probe.h"
 
 #include "chorad/feed.h"
@@ -6,6 +7,9 @@
 #include "node/internal.h"
 #include "rpc.pb-c.h"
 #include "run.h"
+#include "services/changelog.h"
+#include "services/kv_request.h"
+#include "services/workloads.h"
 
 #include <stdlib.h>
 #include <string.h>
@@ -21,6 +25,10 @@ struct attempt {
     uint64_t probe;
     enum request_kind kind;
     const ProtobufCMessage *message; /* NULL for a read */
+    /* With the services: makes the call, and returns whether it has succeeded. */
+    bool (*call)(struct api_client *client, const struct attempt *attempt);
+    int64_t lease;
+    int64_t ttl_s;
 };
 
 struct watcher {
@@ -33,6 +41,8 @@ static bool succeeded; /* an attempt of the current probe */
 static unsigned pending;
 static int64_t written_revision; /* includes all successful probe_writes */
 static struct watcher watchers[SIM_SLOTS];
+
+/* ---- without the services ---- */
 
 static void end_attempt(struct attempt *attempt, bool success)
 {
@@ -84,6 +94,77 @@ static void start_attempt(void *arg)
     }
 }
 
+/* ---- with the services ---- */
+
+static bool call_put(struct api_client *client, const struct attempt *attempt)
+{
+    if (kv_client_send(client, kv_request_plain_put(0)) == NULL)
+        return false;
+    if (attempt->probe == current_probe)
+        written_revision = changelog_revision();
+    return true;
+}
+
+static bool call_range(struct api_client *client, const struct attempt *attempt)
+{
+    Etcdserverpb__RequestOp *op = kv_request_plain_range();
+
+    (void)attempt;
+    op->request_range->revision = 0;
+    return kv_client_send(client, op) != NULL;
+}
+
+static bool call_grant(struct api_client *client, const struct attempt *attempt)
+{
+    return api_client_call(client, "Lease/LeaseGrant",
+                           &(Etcdserverpb__LeaseGrantRequest){
+                               .id = attempt->lease, .ttl = attempt->ttl_s}) !=
+               NULL ||
+           client->call->err == ERR_LEASE_EXISTS;
+}
+
+static bool call_renew(struct api_client *client, const struct attempt *attempt)
+{
+    struct api_call *call = api_client_open(client, "Lease/LeaseKeepAlive");
+    const Etcdserverpb__LeaseKeepAliveResponse *response;
+
+    api_call_send(call,
+                  &(Etcdserverpb__LeaseKeepAliveRequest){.id = attempt->lease});
+    response = api_client_receive(client);
+    api_call_cancel(call);
+    if (call->err == ERR_USER_EMPTY || call->err == ERR_AUTH_TOKEN ||
+        call->err == ERR_AUTH_OLD_REVISION)
+        (void)api_client_log_in(client);
+    return response != NULL && response->ttl > 0;
+}
+
+static void call_step(struct api_client *client)
+{
+    struct attempt *attempt = client->state;
+
+    if (attempt->call(client, attempt) && attempt->probe == current_probe)
+        succeeded = true;
+    client->has_stopped = true;
+    pending--;
+    free(attempt);
+}
+
+/* ---- probes ---- */
+
+static void send_attempt(struct life *life, struct attempt *attempt)
+{
+    struct api_client *client;
+
+    pending++;
+    if (server_at(life->slot) == NULL) {
+        sim_at(SIM_US, life, start_attempt, attempt);
+        return;
+    }
+    client = api_client_start(&login_app, call_step);
+    client->server = server_at(life->slot);
+    client->state = attempt;
+}
+
 static bool retry(struct life *life, struct attempt model, uint64_t deadline_ns)
 {
     uint64_t retry_ns = sim.now_ns;
@@ -96,8 +177,7 @@ static bool retry(struct life *life, struct attempt model, uint64_t deadline_ns)
             struct attempt *attempt = mem_alloc(sizeof(*attempt));
 
             *attempt = model;
-            pending++;
-            sim_at(SIM_US, life, start_attempt, attempt);
+            send_attempt(life, attempt);
             retry_ns = sim.now_ns + RETRY_NS;
         }
         run_until(sim.now_ns + POLL_NS);
@@ -116,7 +196,9 @@ bool probe_write(struct life *life, uint64_t deadline_ns)
     req.key.data = (uint8_t *)key;
     req.value = (ProtobufCBinaryData){1, &value};
     return retry(life,
-                 (struct attempt){.kind = REQUEST_PUT, .message = &req.base},
+                 (struct attempt){.kind = REQUEST_PUT,
+                                  .message = &req.base,
+                                  .call = call_put},
                  deadline_ns);
 }
 
@@ -128,15 +210,25 @@ bool probe_grant(struct life *life, int64_t id, int64_t ttl_s,
 
     req.id = id;
     req.ttl = ttl_s;
-    return retry(
-        life,
-        (struct attempt){.kind = REQUEST_LEASE_GRANT, .message = &req.base},
-        deadline_ns);
+    return retry(life,
+                 (struct attempt){.kind = REQUEST_LEASE_GRANT,
+                                  .message = &req.base,
+                                  .call = call_grant,
+                                  .lease = id,
+                                  .ttl_s = ttl_s},
+                 deadline_ns);
 }
 
 bool probe_read(struct life *life, uint64_t deadline_ns)
 {
-    return retry(life, (struct attempt){0}, deadline_ns);
+    return retry(life, (struct attempt){.call = call_range}, deadline_ns);
+}
+
+bool probe_renew(struct life *life, int64_t id, uint64_t deadline_ns)
+{
+    return server_at(life->slot) == NULL ||
+           retry(life, (struct attempt){.call = call_renew, .lease = id},
+                 deadline_ns);
 }
 
 bool probe_is_pending(void)
@@ -167,14 +259,23 @@ static void subscribe(void *arg)
 
 void probe_subscribe(struct life *life)
 {
-    sim_at(SIM_US, life, subscribe, life);
+    if (server_at(life->slot) != NULL)
+        watch_client_pin(server_at(life->slot));
+    else
+        sim_at(SIM_US, life, subscribe, life);
+}
+
+static bool has_seen_writes(const struct life *life)
+{
+    const struct server *server = server_at(life->slot);
+
+    return server != NULL ? watch_client_has_reached(server, written_revision)
+                          : watchers[life->slot].revision >= written_revision;
 }
 
 bool probe_watch(struct life *life, uint64_t deadline_ns)
 {
-    const struct watcher *watcher = &watchers[life->slot];
-
-    while (watcher->revision < written_revision && sim.now_ns < deadline_ns)
+    while (!has_seen_writes(life) && sim.now_ns < deadline_ns)
         run_until(sim.now_ns + POLL_NS);
-    return watcher->revision >= written_revision;
+    return has_seen_writes(life);
 }

@@ -1,6 +1,7 @@
 /* Sends single requests to a running member, and handles events until they succeed. Call
  * these functions in the scheduler. Like a client, they retry every second. They return
- * false if the simulation reaches `deadline_ns` first. */
+ * false if the simulation reaches `deadline_ns` first. They use the KV, Watch and Lease
+ * services if the run has them. */
 #ifndef SIM_PROBE_H
 #define SIM_PROBE_H
 
@@ -13,6 +14,8 @@ bool probe_read(struct life *life, uint64_t deadline_ns);
 bool probe_watch(struct life *life, uint64_t deadline_ns);
 bool probe_grant(struct life *life, int64_t id, int64_t ttl_s,
                  uint64_t deadline_ns);
+/* Does nothing in a run without services. */
+bool probe_renew(struct life *life, int64_t id, uint64_t deadline_ns);
 
 /* Starts the life's watcher. Call it once per life, before the writes. */
 void probe_subscribe(struct life *life);

@@ -5,6 +5,7 @@
 #include "member.h"
 #include "node/internal.h"
 #include "rules.h"
+#include "run.h"
 #include "volume.h"
 
 #define REFOUND_NS (8 * SIM_S)
@@ -44,6 +45,15 @@ static void empty_majority(unsigned n)
     }
 }
 
+/* Its initial corruption check waits for each member of the other history in turn. */
+static const char *survivor_starting(void)
+{
+    for (unsigned i = 0; i < member_settings.first_members; i++)
+        if (!refounded[i] && member_life(i) == NULL)
+            return "a survivor does not run beside the other history";
+    return NULL;
+}
+
 static void check_apart(unsigned slot)
 {
     const struct life *life = member_life(slot);
@@ -75,6 +85,7 @@ void refound_run(void)
            member_at((unsigned)sim_below(n)));
     while (sim.now_ns < end_ns && sim_step())
         continue;
+    run_await(survivor_starting);
     for (unsigned i = 0; i < n; i++)
         check_apart(i);
 }

@@ -317,8 +317,17 @@ bool rules_has_caught_up(const struct life *life)
     return life->up && node_has_caught_up(life->node);
 }
 
+/* Only a newer copy replaces the store that a repair has set aside. */
+static void check_damaged_copy(const char *path)
+{
+    SIM_RULE(strstr(path, "/d/member/kv.damaged/data.mdb") == NULL ||
+                 disk_find(member_store_path(member_at(sim.life->slot))) !=
+                     NULL,
+             "%s is deleted while the member has no other store", path);
+}
+
 /* A rejoin moves an old WAL to lost/, where only a newer copy replaces it. */
-void rules_unlinks(const char *path)
+static void check_last_segment(const char *path)
 {
     const struct file *file = disk_find(path);
     unsigned segments = 0;
@@ -335,6 +344,12 @@ void rules_unlinks(const char *path)
     SIM_RULE(segments > 1, "%s is deleted, the last segment of a used WAL",
              path);
     free(dir);
+}
+
+void rules_unlinks(const char *path)
+{
+    check_damaged_copy(path);
+    check_last_segment(path);
 }
 
 /* ---- every step --------------------------------------------------------- */
@@ -429,6 +444,10 @@ static void check_committed(const struct life *life,
         if (e == NULL)
             return;
         struct committed *c = committed_at(e->index);
+        /* A heartbeat commits by index alone what the leader saw acknowledged. */
+        if (c->term != 0 && c->term != e->term && promises_were_forgotten(life))
+            sim_unavoidable(
+                "a member commits an entry that it or its clone had replaced");
         SIM_RULE(c->term == 0 || (c->term == e->term && c->crc == crc_of(e)),
                  "%u has committed another entry at %" PRIu64
                  ": of term %" PRIu64 " instead of %" PRIu64,

@@ -78,12 +78,13 @@ static void choose_extremes(void)
         client_settings.faithful = 950;
         client_settings.think_ns = 100 * SIM_MS;
     }
-    /* With an unknown membership, harm.c could not tell how much is too much. */
     if (harm_choose()) {
         nemesis_settings.harm = (unsigned)sim_between(10, 60);
-        nemesis_settings.change = 0;
         nemesis_settings.moment = sim_chance(400) ? 200 : 0;
         member_settings.auto_rejoin = sim_chance(700);
+        /* With an unknown membership, harm.c cannot count the sound WALs. */
+        if (member_settings.auto_rejoin || !harm_is_repairable())
+            nemesis_settings.change = 0;
     }
     /* A leader resends what a member has forgotten as fast as that member rejects it.
      * Duplicates, which TCP does not have, would multiply that exchange. */
@@ -207,7 +208,7 @@ struct life *run_new_process(unsigned slot)
 
 static bool takes_part(const struct member *m)
 {
-    return m->life != NULL && m->life->up && !m->removed;
+    return m->life != NULL && m->life->up && !m->life->stopping && !m->removed;
 }
 
 /* Without --auto-rejoin, only a damaged store is cured without an operator. */
@@ -265,8 +266,14 @@ void run_await(const char *(*missing)(void))
     }
 }
 
+static const char *leaderless(void)
+{
+    return member_leader() == NULL ? "there is no leader" : NULL;
+}
+
 static void settle(void)
 {
+    run_await(leaderless);
     run_until(sim.now_ns + 12 * SIM_S);
     client_quiet();
     PARTS_CALL(quiet);

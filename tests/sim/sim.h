@@ -57,7 +57,7 @@ struct life {
     bool repairing;    /* only the transport runs */
     bool starts_alone; /* its startup reaches no peer */
     bool restarts;     /* at once, when it has stopped */
-    bool io_failed;    /* the disk has failed one of its writes or syncs */
+    bool io_failed;    /* the disk has failed one of its calls */
     bool harmed; /* its data may be damaged, now or earlier in this life */
     bool told_removed;
     uint64_t paused_until;
@@ -167,6 +167,7 @@ struct disk_faults {
     uint64_t stall_until; /* and none ends before */
     unsigned fail_sync;   /* permille */
     unsigned fail_write;  /* permille */
+    unsigned fail_read;   /* permille; not through a mapping */
     bool low_space;       /* too little for a second store */
     bool full;            /* no file can be created or grow */
     bool direct;          /* knows O_DIRECT */

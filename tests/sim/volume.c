@@ -77,3 +77,21 @@ void volume_swap(unsigned a, unsigned b)
     volume_put_back(a, VOLUME_BOTH, "swap");
     volume_put_back(b, VOLUME_BOTH, "swap");
 }
+
+bool volume_has_lost(unsigned slot)
+{
+    return disk_find(path_of(slot, VOLUME_DATA, "/lost/member").text) != NULL;
+}
+
+void volume_move_lost_back(unsigned slot)
+{
+    struct volume_path member = path_of(slot, VOLUME_DATA, "/lost/member");
+    struct volume_path wal = path_of(slot, VOLUME_WAL, "/lost");
+
+    disk_copy_tree(member.text, path_of(slot, VOLUME_DATA, "/member").text);
+    disk_remove_tree(member.text);
+    if (disk_find(wal.text) == NULL)
+        return;
+    disk_copy_tree(wal.text, path_of(slot, VOLUME_WAL, "lost").text);
+    volume_put_back(slot, VOLUME_WAL, "lost");
+}

@@ -4,6 +4,8 @@
 #ifndef SIM_VOLUME_H
 #define SIM_VOLUME_H
 
+#include <stdbool.h>
+
 enum volume { VOLUME_DATA = 1, VOLUME_WAL = 2, VOLUME_BOTH = 3 };
 
 /* These paths stay valid. */
@@ -19,5 +21,9 @@ void volume_put_back(unsigned slot, unsigned volumes, const char *label);
 /* Takes an atomic snapshot of both volumes. */
 void volume_copy(unsigned from, unsigned to, const char *label);
 void volume_swap(unsigned a, unsigned b);
+/* Returns whether a rejoin has left data in lost/. */
+bool volume_has_lost(unsigned slot);
+/* Puts that data in the place of whatever the member has now. */
+void volume_move_lost_back(unsigned slot);
 
 #endif

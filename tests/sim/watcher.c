@@ -169,6 +169,11 @@ void watcher_life_begins(struct life *life)
     feed_subscribe(life->node->domain.feed, &f->subscriber);
     atomic_store(&f->subscriber.wanted, true);
     f->seen = mvcc_revision(life->node->domain.mvcc);
+    /* A revision may have been applied only while the members were shutting down. */
+    if (!rules_have_ended() && f->seen > rules_revision()) {
+        f->seen = rules_revision();
+        catch_up(f, &f->seen);
+    }
     followers[life->slot] = f;
 }
 

@@ -6,9 +6,11 @@
  *   share.c             the system calls of a directory on a network share
  *   curl.c, s3.c        libcurl and an S3 server
  *   age.c               the age program
- *   operator.c          restores, verifies and prunes; loses and damages objects
+ *   operator.c          restores, verifies and prunes
+ *   losses.c            loses and damages objects
  *   claims.c            checks that whatever the status `ok` claims can be restored
  *   restore.c, judge.c  replays a backup; compares the result with the cluster's past
+ *   state.c             reads and compares whole key spaces
  *   clone.c             a second cluster that writes to the same history
  *   timeline.c          relates wall times to Raft indexes
  *
@@ -23,7 +25,7 @@
 
 #include "chorad/node_config.h"
 #include "chorad/replay.h"
-#include "history.h"
+#include "services/changelog.h"
 #include "sim.h"
 
 /* ---- setup.c ---- */
@@ -36,7 +38,18 @@ extern struct node_backup_config backup_config;
 extern struct life *auditor;
 
 /* Opens the backup location for a process of the outside machine. */
-struct objstore *location_open(void);
+struct objstore *backup_store_open(void);
+
+/* For disaster.c. These run in the scheduler, after the step `verify`. */
+
+/* Returns whether the location has one history, whose end must be restorable. */
+bool backup_is_restorable(void);
+/* Returns the index up to which a leader has last reported the backup ok. */
+uint64_t backup_promised_index(void);
+/* Members that start after rules_end then take backups too. */
+void backup_keep_settings(void);
+/* Checks that a restored cluster backs up to a new history, and restores its end. */
+void backup_verify_new_history(uint64_t old_history);
 
 /* ---- faults.c ---- */
 
@@ -55,6 +68,8 @@ struct request_fate {
 void faults_start(void);
 void faults_end(void);
 bool faults_are_active(void);
+/* The requests of this process meet no faults until the next call. Accepts NULL. */
+void faults_spare(const struct life *life);
 /* Decides what happens to the running process's next request. */
 struct request_fate faults_draw(void);
 
@@ -75,6 +90,22 @@ uint64_t timeline_latest_ms(void);
 uint64_t timeline_index_min(uint64_t time_ms);
 uint64_t timeline_index_max(uint64_t time_ms);
 
+/* ---- losses.c ---- */
+
+/* Only one task may call these two. They leave an object alone that is damaged. */
+void losses_remove(struct objstore *store, const struct backup_object *object);
+void losses_damage(struct objstore *store, const struct backup_object *object);
+bool losses_is_damaged(const struct backup_object *object);
+/* Adds the lost objects, except those that were gone before this member became the leader
+ * and listed the location. Adds all if `life` is NULL. */
+void losses_add_unnoticed(struct backup_catalog *catalog,
+                          const struct life *life);
+/* Must be called when the running process has found an envelope damaged. */
+void losses_note_read(const struct backup_object *object);
+/* Returns whether the member leads, and has found this object damaged in its term. */
+bool losses_has_read_damage(const struct backup_object *object,
+                            const struct life *life);
+
 /* ---- claims.c ---- */
 
 struct backup_status;
@@ -83,29 +114,46 @@ struct backup_status;
 bool claims_ok(const struct life *life, struct backup_status *status);
 /* Records the members' claims and checks all claims so far. Runs in the auditor. */
 void claims_audit(void);
-/* Must be called before an object is removed by a fault. */
-void claims_note_loss(const struct backup_object *object);
+/* Returns the index of the latest claim that an audit has seen a leader make, or 0 if the
+ * expected failure made that claim false. */
+uint64_t claims_restorable_index(void);
 /* Returns whether retention allowed pruning this index, as of the latest audit. */
 bool claims_expired(uint64_t history, uint64_t index);
 void claims_judge(void);
+
+/* ---- state.c ---- */
+
+/* Revision 0 is the current one. The result is in message_arena. */
+struct keyspace state_read(struct mvcc *mvcc, uint64_t revision);
+/* Returns the keys that the cluster had at a revision before rules_end. */
+struct keyspace state_recorded(uint64_t revision);
+/* Fails the run if the keys of a restore to this revision are not the expected ones. */
+void state_compare(struct keyspace got, struct keyspace want,
+                   uint64_t revision);
 
 /* ---- restore.c ---- */
 
 struct restore {
     struct backup_target target;
     struct backup_object base;
-    uint64_t end_index; /* of the base's range */
+    struct backup_object next_base; /* whose manifest a verification compares */
+    uint64_t end_index;             /* of the base's range */
     bool may_meet_faults;
     bool has_all_entries; /* the backup had, when the restore began */
 
     int err;
     struct errmsg msg;
     struct backup_mark reached;
-    struct history_event
-        keys[HISTORY_KEYS]; /* zeroed if absent; without `rev` */
+    bool needs_damaged; /* an object that it needed up to there is damaged */
+    bool names_damaged; /* `msg` has the name of such an object */
+    struct keyspace keys;
     struct mvcc_hash hash;
 };
 
+/* Returns whether a restore from this base to this index must read the object. That
+ * includes every segment that overlaps an applied entry, because it is compared. */
+bool restore_needs(const struct backup_object *base, uint64_t index,
+                   const struct backup_object *object);
 /* Restores the target, unless the listing shows that this is impossible. Returns the
  * result of backup_plan. */
 int restore_target(struct objstore *store, const struct backup_history *history,
@@ -118,7 +166,7 @@ void restore_verify(struct objstore *store,
 /* ---- judge.c ---- */
 
 void judge_add(const struct restore *restore);
-void judge_note_damage(const struct backup_object *object);
+/* Judges the restores that were added since the last call. */
 void judge_restores(void);
 
 /* ---- clone.c ---- */
@@ -134,5 +182,7 @@ bool operator_is_busy(void);
 /* Restores each kind of target, verifies and prunes. Runs in the auditor, once the
  * backup has all entries. */
 void operator_final_drill(uint64_t history);
+/* The last step of that drill. */
+void operator_restore_end(uint64_t history);
 
 #endif

@@ -1,6 +1,9 @@
 /* Checks the backup status. A member whose status is `ok` claims that the later of its
  * shipped index and its base can be restored. That must be true at once, and stay true
- * until retention allows pruning it or a fault removes an object. */
+ * until retention allows pruning it or a fault removes or damages an object.
+ *
+ * A new claim that is false is the expected failure only if it would be true without the
+ * losses and the damage that its member has not seen. */
 #include "backup.h"
 
 #include "chorad/base/check.h"
@@ -9,13 +12,13 @@
 #include "node/internal.h"
 
 KNOWN_FAULT(loss_unnoticed, "backup-loss-unnoticed",
-            "the status stays ok although the location has lost an object that "
-            "a restore needs (issue 42, fault 1)");
+            "the status stays ok although a restore needs an object that is "
+            "lost or damaged (issue 42, fault 1)");
 
 struct backup_claim {
     uint64_t history;
     uint64_t index;
-    unsigned slot;
+    const struct life *life;
     uint64_t made_ns;
 };
 
@@ -23,7 +26,7 @@ static struct backup_claim *claims;
 static size_t claim_count;
 static size_t claim_cap;
 
-static struct buf losses; /* of struct backup_name */
+static uint64_t restorable_index;
 /* The latest listing, together with the lost objects. */
 static struct backup_catalog unharmed;
 static uint64_t cutoff_ms; /* the latest that any pruning can have used */
@@ -37,11 +40,9 @@ bool claims_ok(const struct life *life, struct backup_status *status)
     return strcmp(status->state, "ok") == 0;
 }
 
-void claims_note_loss(const struct backup_object *object)
+uint64_t claims_restorable_index(void)
 {
-    struct backup_name name = backup_name_of(object);
-
-    buf_append(&losses, &name, sizeof(name));
+    return restorable_index;
 }
 
 bool claims_expired(uint64_t history, uint64_t index)
@@ -66,26 +67,42 @@ static bool add_to_catalogs(void *actual, const struct objstore_entry *entry)
 
 static void list_location(struct backup_catalog *actual)
 {
-    const struct backup_name *lost = (const void *)losses.data;
-    struct objstore *store = location_open();
+    struct objstore *store = backup_store_open();
     struct errmsg msg;
 
     backup_catalog_close(&unharmed);
     SIM_RULE(objstore_list(store, "", "", add_to_catalogs, actual, &msg) == 0,
              "cannot list the backup location: %s", msg.text);
     objstore_close(store);
-    for (size_t i = 0; i < losses.len / sizeof(*lost); i++)
-        CHECK(backup_catalog_add(&unharmed, lost[i].text, 0, NULL) == 0);
+    losses_add_unnoticed(&unharmed, NULL);
     backup_catalog_finish(actual);
     backup_catalog_finish(&unharmed);
     if (backup_config.retention_ns > 0)
         cutoff_ms = timeline_latest_ms() - backup_config.retention_ns / SIM_MS;
 }
 
+/* Builds a catalogue of the listed objects, and of the lost ones that `life` has not
+ * noticed. */
+static void add_losses(const struct backup_catalog *actual,
+                       const struct life *life, struct backup_catalog *out)
+{
+    const struct backup_object *objects = (const void *)actual->objects.data;
+
+    for (size_t i = 0; i < actual->objects.len / sizeof(*objects); i++)
+        CHECK(backup_catalog_add(out, backup_name_of(&objects[i]).text, 0,
+                                 NULL) == 0);
+    losses_add_unnoticed(out, life);
+    backup_catalog_finish(out);
+}
+
 /* ---- claims ---- */
 
+/* Which damaged objects make a claim false. */
+enum damage_scope { DAMAGE_IGNORED, DAMAGE_READ_BY_MEMBER, DAMAGE_ANY };
+
 static bool holds(const struct backup_claim *claim,
-                  const struct backup_catalog *catalog, struct errmsg *msg)
+                  const struct backup_catalog *catalog,
+                  enum damage_scope damage, struct errmsg *msg)
 {
     const struct backup_history *history =
         backup_catalog_find(catalog, claim->history);
@@ -96,7 +113,45 @@ static bool holds(const struct backup_claim *claim,
         return true;
     if (history == NULL)
         return err_set(msg, ERR_NOTFOUND, "the history has no objects") == 0;
-    return backup_plan(history, target, &chain, msg) == 0;
+    if (backup_plan(history, target, &chain, msg) < 0)
+        return false;
+    for (size_t i = 0; damage != DAMAGE_IGNORED && i < history->object_count;
+         i++) {
+        const struct backup_object *object = &history->objects[i];
+
+        if (restore_needs(&chain->base, claim->index, object) &&
+            (damage == DAMAGE_ANY
+                 ? losses_is_damaged(object)
+                 : losses_has_read_damage(object, claim->life)))
+            return err_set(msg, ERR_CORRUPT, "%s is damaged",
+                           backup_name_of(object).text) == 0;
+    }
+    return true;
+}
+
+static void note_violation(const struct backup_claim *claim,
+                           const struct errmsg *msg)
+{
+    if (violation == NULL)
+        violation =
+            mem_printf("%u reported the backup ok up to index %" PRIu64
+                       ", but %" PRIu64 " ms later: %s",
+                       claim->life->slot, claim->index,
+                       (sim.now_ns - claim->made_ns) / SIM_MS, msg->text);
+}
+
+static void judge_false_claim(const struct backup_claim *claim,
+                              const struct backup_catalog *actual)
+{
+    struct backup_catalog believed = {0};
+    struct errmsg msg;
+
+    add_losses(actual, claim->life, &believed);
+    if (holds(claim, &believed, DAMAGE_READ_BY_MEMBER, &msg))
+        known_seen(&loss_unnoticed);
+    else
+        note_violation(claim, &msg);
+    backup_catalog_close(&believed);
 }
 
 static void record_claim(unsigned slot, const struct backup_catalog *actual)
@@ -105,46 +160,40 @@ static void record_claim(unsigned slot, const struct backup_catalog *actual)
     struct backup_status status;
     struct backup_claim claim;
     struct errmsg msg;
+    bool is_true;
 
     if (life == NULL || !claims_ok(life, &status))
         return;
-    claim = (struct backup_claim){status.history, status.shipped_index, slot,
+    claim = (struct backup_claim){status.history, status.shipped_index, life,
                                   sim.now_ns};
     if (status.base_index > claim.index)
         claim.index = status.base_index;
-    if (!holds(&claim, actual, &msg) && holds(&claim, &unharmed, &msg))
-        known_seen(&loss_unnoticed);
+    is_true = holds(&claim, actual, DAMAGE_ANY, &msg);
+    if (!is_true)
+        judge_false_claim(&claim, actual);
+    if (life == member_leader())
+        restorable_index = is_true ? claim.index : 0;
     claims = mem_grow(claims, &claim_cap, claim_count + 1, sizeof(claim));
     claims[claim_count++] = claim;
-}
-
-/* Returns an allocated description, or NULL. */
-static char *find_violation(void)
-{
-    struct errmsg msg;
-
-    if (backup_catalog_find_conflict(&unharmed) != NULL)
-        return mem_strdup("the backup has a conflict marker, but no clone");
-    for (const struct backup_claim *c = claims; c < claims + claim_count; c++)
-        if (!holds(c, &unharmed, &msg))
-            return mem_printf("%u reported the backup ok up to index %" PRIu64
-                              ", but %" PRIu64 " ms later: %s",
-                              c->slot, c->index,
-                              (sim.now_ns - c->made_ns) / SIM_MS, msg.text);
-    return NULL;
 }
 
 void claims_audit(void)
 {
     struct backup_catalog actual = {0};
+    struct errmsg msg;
 
     if (violation != NULL)
         return;
     list_location(&actual);
+    if (backup_catalog_find_conflict(&unharmed) != NULL)
+        violation =
+            mem_strdup("the backup has a conflict marker, but no clone");
     for (unsigned slot = 0; slot < SIM_SLOTS; slot++)
         record_claim(slot, &actual);
     backup_catalog_close(&actual);
-    violation = find_violation();
+    for (const struct backup_claim *c = claims; c < claims + claim_count; c++)
+        if (!holds(c, &unharmed, DAMAGE_IGNORED, &msg))
+            note_violation(c, &msg);
     if (violation != NULL)
         sim_say("%s", violation);
 }

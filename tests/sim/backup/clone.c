@@ -29,7 +29,7 @@ static void put_segment(void *arg)
 {
     struct backup_envelope *segment = arg;
     const struct backup_object *object = &segment->object;
-    struct objstore *store = location_open();
+    struct objstore *store = backup_store_open();
     struct buf entries = {0};
     struct buf marks = {0};
     struct buf body = {0};
@@ -98,7 +98,7 @@ static bool has_left(uint64_t history)
 
 static void check_no_default(void *arg)
 {
-    struct objstore *store = location_open();
+    struct objstore *store = backup_store_open();
     struct backup_catalog catalog = {0};
 
     (void)arg;

@@ -7,6 +7,7 @@
 
 static struct {
     bool active;
+    const struct life *spared;
     uint64_t latency_ns;
     unsigned failures; /* these two per mille of the requests */
     unsigned stalls;
@@ -54,11 +55,16 @@ bool faults_are_active(void)
     return faults.active;
 }
 
+void faults_spare(const struct life *life)
+{
+    faults.spared = life;
+}
+
 struct request_fate faults_draw(void)
 {
     struct request_fate fate = {REQUEST_SERVED, 0};
 
-    if (sim.life == auditor)
+    if (sim.life == auditor || sim.life == faults.spared)
         return fate;
     fate.delay_ns = sim_between(1, faults.latency_ns);
     if (!faults.active)

@@ -1,5 +1,5 @@
 /* Runs commands against the backup location while the cluster writes to it, and a final
- * drill. Some runs also lose or damage objects, through the same interface. */
+ * drill. Some runs also lose or damage objects. */
 #include "backup.h"
 
 #include "run.h"
@@ -7,7 +7,6 @@
 typedef void command_fn(struct objstore *store, const struct backup_history *h);
 
 static bool busy;
-static bool has_lost;
 
 /* ---- commands ---- */
 
@@ -58,51 +57,25 @@ static void prune(struct objstore *store, const struct backup_history *h)
 
 /* ---- faults ---- */
 
-static int lose(struct objstore *store, const struct backup_object *object)
-{
-    struct errmsg msg;
-
-    sim_say("the backup loses %s", backup_name_of(object).text);
-    has_lost = true;
-    claims_note_loss(object);
-    return objstore_delete(store, backup_name_of(object).text, &msg);
-}
-
 static void lose_object(struct objstore *store, const struct backup_history *h)
 {
-    (void)lose(store, &h->objects[sim_below(h->object_count)]);
+    losses_remove(store, &h->objects[sim_below(h->object_count)]);
 }
 
 static void lose_all(struct objstore *store, const struct backup_history *h)
 {
     for (size_t i = 0; i < h->object_count; i++)
-        (void)lose(store, &h->objects[i]);
+        losses_remove(store, &h->objects[i]);
 }
 
-/* Prefers the newest object, which the next leader reads, and its first bytes. */
+/* Prefers the newest object, which the next leader reads. */
 static void damage_object(struct objstore *store,
                           const struct backup_history *h)
 {
     size_t count = h->object_count;
-    const struct backup_object *object =
-        &h->objects[sim_chance(500) ? count - 1 : sim_below(count)];
-    struct backup_name name = backup_name_of(object);
-    struct buf data = {0};
-    struct errmsg msg;
 
-    if (objstore_get(store, name.text, SIZE_MAX, &data, &msg) == 0 &&
-        data.len > 0 && lose(store, object) == 0) {
-        size_t at = sim_below(data.len) % (sim_chance(300) ? 32 : SIZE_MAX);
-
-        if (sim_chance(300))
-            data.len = at;
-        data.data[at] ^= (uint8_t)(1U << sim_below(8));
-        sim_say("the backup gets a damaged %s", name.text);
-        judge_note_damage(object);
-        (void)objstore_put(store, name.text, bytes_of(data.data, data.len),
-                           &msg);
-    }
-    buf_close(&data);
+    losses_damage(store,
+                  &h->objects[sim_chance(500) ? count - 1 : sim_below(count)]);
 }
 
 /* ---- running them ---- */
@@ -110,7 +83,7 @@ static void damage_object(struct objstore *store,
 /* Uses the default history if the id is 0. Does nothing if the history has no base. */
 static void run_command(command_fn *command, uint64_t history_id)
 {
-    struct objstore *store = location_open();
+    struct objstore *store = backup_store_open();
     struct backup_catalog catalog = {0};
     const struct backup_history *history = NULL;
     struct errmsg msg;
@@ -133,10 +106,13 @@ static void *run_operator(void *arg)
 
     (void)arg;
     for (;;) {
+        bool harms_next = sim_chance(harmful);
+
         task_sleep(sim_between(SIM_S, 6 * SIM_S));
         if (!faults_are_active())
             break;
-        run_command((sim_chance(harmful) ? harms : commands)[sim_below(5)], 0);
+        faults_spare(harms_next ? sim.life : NULL);
+        run_command((harms_next ? harms : commands)[sim_below(5)], 0);
     }
     busy = false;
     return NULL;
@@ -159,7 +135,14 @@ static void restore_end(struct objstore *store, const struct backup_history *h)
     int err =
         restore_target(store, h, (struct backup_target){BACKUP_TO_LATEST});
 
-    SIM_RULE(err == 0 || has_lost, "the end of the backup cannot be restored");
+    SIM_RULE(err == 0 || claims_restorable_index() == 0,
+             "the end of the backup cannot be restored");
+}
+
+void operator_restore_end(uint64_t history)
+{
+    claims_audit();
+    run_command(restore_end, history);
 }
 
 void operator_final_drill(uint64_t history)
@@ -168,5 +151,5 @@ void operator_final_drill(uint64_t history)
     run_command(restore_time, history);
     run_command(verify_chain, history);
     run_command(prune, history);
-    run_command(restore_end, history);
+    operator_restore_end(history);
 }

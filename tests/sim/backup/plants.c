@@ -1,9 +1,13 @@
-/* Defines the plants in the uploader, in retention and in the replay. */
+/* Defines the plants in the uploader, in retention and in restores. */
 #include "backup.h"
 
+#include "chorad/data_dir.h"
+#include "chorad/wal.h"
+#include "disk.h"
 #include "node/backup/internal.h"
 #include "ops/backup/replay/internal.h"
 #include "plant.h"
+#include "volume.h"
 
 PLANT(error_ignored, "backup-error-ignored",
       "an upload that failed counts as stored");
@@ -34,6 +38,8 @@ PLANT(lease_dropped, "restore-lease-dropped",
       "a replay detaches keys from their leases");
 PLANT(past_altered, "restore-past-altered",
       "a replay stores a wrong value, which the next write hides");
+PLANT(old_wal_replayed, "restore-replays-old-wal",
+      "a restored store starts on the WAL that was left in --wal-dir");
 
 /* ---- the uploader ---- */
 
@@ -73,6 +79,8 @@ SIM_WRAP(int, backup_get, struct objstore *store,
 {
     int err = __real_backup_get(store, object, data, out, msg);
 
+    if (err == ERR_CORRUPT)
+        losses_note_read(object);
     if (clone_imagined.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
         out->sha256[0] ^= 1;
     return err;
@@ -153,4 +161,22 @@ SIM_WRAP(void, mvcc_txn_put, struct mvcc *mvcc, struct bytes key,
     if (replays && past_altered.on && sim_chance(10))
         value.len = 0;
     __real_mvcc_txn_put(mvcc, key, value, lease);
+}
+
+/* ---- the first startup after a restore ---- */
+
+/* Startup compares --wal-dir with the WAL that a restore has left in the data directory.
+ * With the plant it reads the latter twice. */
+SIM_WRAP(int, wal_read, const char *dir, const struct wal_options *options,
+         struct wal_contents *contents, struct errmsg *msg)
+{
+    if (old_wal_replayed.on && sim.life->slot != SIM_OUTSIDE) {
+        struct data_path inner =
+            data_path(volume_data_dir(sim.life->slot), DATA_WAL);
+
+        if (strcmp(dir, volume_wal_dir(sim.life->slot)) == 0 &&
+            disk_find(inner.text) != NULL)
+            return __real_wal_read(inner.text, options, contents, msg);
+    }
+    return __real_wal_read(dir, options, contents, msg);
 }

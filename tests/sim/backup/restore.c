@@ -4,38 +4,54 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/file.h"
-#include "keys.h"
-
-static int record_key(void *arg, const struct mvcc_kv *kv)
-{
-    struct restore *r = arg;
-    unsigned key = keys_number(kv->key);
-    struct mvcc_fields fields;
-
-    CHECK(key < HISTORY_KEYS);
-    CHECK(mvcc_decode(kv->record, &fields) == 0);
-    r->keys[key] = (struct history_event){
-        .value = keys_value(fields.value),
-        .create_rev = fields.create_rev,
-        .mod_rev = fields.mod_rev,
-        .version = fields.version,
-        .lease = fields.lease,
-    };
-    return 0;
-}
 
 static void record_state(struct restore *r, struct mvcc *mvcc)
 {
-    const struct mvcc_range range = {.key = bytes_of_string(KEYS_PREFIX "0"),
-                                     .end = bytes_of_string(KEYS_PREFIX ":"),
-                                     .want = MVCC_RECORDS};
-    struct mvcc_range_result result;
-    struct mvcc_reader *reader;
-
-    CHECK(mvcc_reader_open(mvcc, &reader) == 0);
-    CHECK(mvcc_range(reader, &range, record_key, r, &result) == 0);
-    mvcc_reader_close(reader);
+    r->keys = state_read(mvcc, 0);
     CHECK(mvcc_hash_kv(mvcc, 0, &r->hash) == 0);
+}
+
+static bool is_of_base(const struct backup_object *base,
+                       const struct backup_object *object)
+{
+    return object->first == base->first && object->revision == base->revision &&
+           object->time_ms == base->time_ms;
+}
+
+bool restore_needs(const struct backup_object *base, uint64_t index,
+                   const struct backup_object *object)
+{
+    if (object->kind == BACKUP_SEGMENT)
+        return object->last > base->first && object->first <= index;
+    return (object->kind == BACKUP_BASE || object->kind == BACKUP_MANIFEST) &&
+           is_of_base(base, object);
+}
+
+/* A restore that fails before its target also needed the next entry. */
+static uint64_t last_needed_index(const struct restore *r)
+{
+    bool is_at_target = r->err == 0 ||
+                        (r->target.kind == BACKUP_TO_INDEX &&
+                         r->reached.index >= r->target.value) ||
+                        (r->target.kind == BACKUP_TO_REVISION &&
+                         r->reached.revision >= r->target.value);
+
+    return r->reached.index + !is_at_target;
+}
+
+static void record_damage(struct restore *r, const struct backup_history *h)
+{
+    for (const struct backup_object *o = h->objects;
+         o < h->objects + h->object_count; o++) {
+        bool is_needed =
+            restore_needs(&r->base, last_needed_index(r), o) ||
+            (o->kind == BACKUP_MANIFEST && is_of_base(&r->next_base, o));
+
+        if (!is_needed || !losses_is_damaged(o))
+            continue;
+        r->needs_damaged = true;
+        r->names_damaged |= strstr(r->msg.text, backup_name_of(o).text) != NULL;
+    }
 }
 
 static struct restore new_restore(const struct backup_chain *chain,
@@ -70,6 +86,7 @@ static void finish_restore(struct restore *r, struct replay *replay,
                            const struct replay_config *config)
 {
     r->reached = replay_status(replay).at;
+    record_damage(r, config->history);
     if (r->err == 0)
         record_state(r, replay_mvcc(replay));
     replay_close(replay);
@@ -126,6 +143,8 @@ void restore_verify(struct objstore *store,
     struct replay *replay;
 
     config.check_hashes = true;
+    if (reaches_next)
+        r.next_base = chain[1].base;
     r.err = replay_open(&config, chain, &replay, &r.msg);
     if (r.err == 0)
         r.err = reaches_next ? replay_to_base(replay, chain + 1, &r.msg)

@@ -19,6 +19,8 @@ struct node_backup_config backup_config;
 struct life *auditor;
 
 static bool auditing;
+static bool has_clone;
+static bool keeps_settings;
 
 /* An outage of a few seconds then causes a gap. */
 static void choose_short_wal(void)
@@ -60,11 +62,11 @@ static void configure_backup(struct life *life, struct node_config *config)
 {
     (void)life;
     /* A clone in the location would change the history ids that disaster.c compares. */
-    if (!rules_have_ended())
+    if (!rules_have_ended() || keeps_settings)
         config->backup = backup_config;
 }
 
-struct objstore *location_open(void)
+struct objstore *backup_store_open(void)
 {
     const struct objstore_options options = {
         .endpoint = backup_config.s3_endpoint,
@@ -137,7 +139,6 @@ static void run_final_drill(void *history)
 {
     claims_audit();
     operator_final_drill(*(uint64_t *)history);
-    claims_audit();
 }
 
 static void verify_backup(void)
@@ -152,7 +153,8 @@ static void verify_backup(void)
     CHECK(run_task(auditor, run_final_drill, &history));
     claims_judge();
     judge_restores();
-    if (sim_chance(200))
+    has_clone = sim_chance(200);
+    if (has_clone)
         clone_run();
 }
 
@@ -164,3 +166,46 @@ SIM_PART(backup_part) = {
     .verify = verify_backup,
     .configure = configure_backup,
 };
+
+/* ---- a cluster that is restored from the backup ---- */
+
+bool backup_is_restorable(void)
+{
+    return !has_clone && claims_restorable_index() > 0;
+}
+
+static void run_audit(void *arg)
+{
+    (void)arg;
+    claims_audit();
+}
+
+uint64_t backup_promised_index(void)
+{
+    CHECK(run_task(auditor, run_audit, NULL));
+    claims_judge();
+    return claims_restorable_index();
+}
+
+void backup_keep_settings(void)
+{
+    keeps_settings = true;
+}
+
+static void run_restore_end(void *history)
+{
+    operator_restore_end(*(uint64_t *)history);
+}
+
+void backup_verify_new_history(uint64_t old_history)
+{
+    uint64_t history;
+
+    run_await(backup_unsettled);
+    history = member_leader()->node->members.identity.history;
+    SIM_RULE(history != old_history,
+             "a restored cluster continues the old history");
+    CHECK(run_task(auditor, run_restore_end, &history));
+    claims_judge();
+    judge_restores();
+}

@@ -11,6 +11,7 @@
 #include "election.pb-c.h"
 #include "health.pb-c.h"
 #include "lock.pb-c.h"
+#include "net/grpc/local.h"
 
 #include <string.h>
 
@@ -97,6 +98,26 @@ static void on_end(void *user, int code, const char *text)
     end_call(call, err);
 }
 
+/* Only a failed read of a response's next part gets here with ERR_COMPACTED. Such
+ * responses begin with their header: a tag, a length of one byte, and the message. */
+SIM_WRAP(void, local_fail, struct rpc_local *local, int err)
+{
+    struct api_call *call = local->user;
+
+    if (err == ERR_COMPACTED) {
+        const struct local_message *message = container_of(
+            list_first(&local->messages), struct local_message, link);
+        const Etcdserverpb__ResponseHeader *header;
+
+        buf_append(&call->parts, message->body.data, message->body.len);
+        header =
+            message_unpack(&etcdserverpb__response_header__descriptor,
+                           bytes_of(call->parts.data + 2, call->parts.data[1]));
+        call->cut_rev = header->revision;
+    }
+    __real_local_fail(local, err);
+}
+
 /* Each call has its own account in the memory budget, as if it had its own connection. */
 static void open_local(struct api_call *call)
 {
@@ -112,6 +133,9 @@ static void open_local(struct api_call *call)
         metadata.token = bytes_of_string(options->token);
     if (options->deadline_ns > 0)
         metadata.deadline_ns = clock_mono_ns() + options->deadline_ns;
+    note_revisions(call);
+    call->opened_rev = call->member_rev;
+    call->opened_compacted_rev = call->compacted_rev;
     call->local = rpc_local_open(call->server->rpc, call->shard, call->path,
                                  &metadata, &handler, call);
     CHECK(call->local != NULL);

@@ -27,6 +27,8 @@ struct api_queue {
 
 struct api_call {
     struct server *server;
+    const ProtobufCMethodDescriptor *method;
+    char *path;
     struct api_call_options options;
     bool ended;
     int err; /* once it has ended; ERR_CANCELED if it had no status */
@@ -34,10 +36,13 @@ struct api_call {
         first_rev; /* the newest revision of any member when it was opened */
     int64_t member_rev; /* the member's revision when it last sent something */
     int64_t compacted_rev; /* the same for its compacted revision */
+    int64_t opened_rev;    /* the same two when the call arrived */
+    int64_t opened_compacted_rev;
+    /* The revision in the header of a response that had begun, and that the server could
+     * not complete because of a compaction. 0: none. */
+    int64_t cut_rev;
 
     /* Private to api_call.c. */
-    const ProtobufCMethodDescriptor *method;
-    char *path;
     struct shard *shard;
     struct rpc_local *local;
     struct loop_task task;

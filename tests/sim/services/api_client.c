@@ -43,14 +43,17 @@ void api_client_think(uint64_t mean_ns)
 
 static struct server *await_server(struct api_client *client)
 {
+    if (client->server != NULL && !client->watches)
+        return client->server;
     for (;;) {
-        struct server *server = server_random();
+        struct server *server =
+            client->server != NULL ? client->server : server_random();
 
         if (api_phase >= (client->watches ? API_OVER : API_QUIET)) {
             client->has_stopped = true;
             task_park();
         }
-        if (server != NULL && !server_is_stranded(server))
+        if (server != NULL)
             return server;
         task_sleep(100 * SIM_MS);
     }
@@ -103,13 +106,16 @@ static void *call_once(struct api_client *client, const char *method,
 int api_client_log_in(struct api_client *client)
 {
     struct login *login = client->login;
-    const Etcdserverpb__AuthenticateResponse *response =
-        call_once(client, "Auth/Authenticate",
-                  &(Etcdserverpb__AuthenticateRequest){
-                      .name = login->user, .password = login->user});
+    const Etcdserverpb__AuthenticateResponse *response;
 
-    if (response != NULL)
+    login->needs_token = true;
+    response = call_once(client, "Auth/Authenticate",
+                         &(Etcdserverpb__AuthenticateRequest){
+                             .name = login->user, .password = login->user});
+    if (response != NULL) {
         login->token = response->token;
+        login->needs_token = false;
+    }
     return client->call->err;
 }
 
@@ -132,7 +138,8 @@ const char *api_client_unsettled(void)
     static char text[128];
 
     for (const struct api_client *c = clients; c != NULL; c = c->next) {
-        if (c->has_stopped || c->watches || c->call == NULL)
+        if (c->has_stopped || (c->watches && api_phase != API_OVER) ||
+            c->call == NULL)
             continue;
         (void)snprintf(text, sizeof(text), "a client still waits for %s at %u",
                        c->call->path, c->call->server->life->slot);

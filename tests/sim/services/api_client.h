@@ -9,12 +9,14 @@
 struct login {
     char *user;
     const char *token;
+    bool needs_token; /* a login has begun, and none has succeeded since */
 };
 extern struct login login_root;
 extern struct login login_app; /* may use all keys from "k" on */
 
 struct api_client {
     struct login *login;
+    struct server *server; /* for all its calls; NULL: a random one for each */
     struct api_call *call; /* the latest */
     bool is_slow;          /* stalls some calls while faults are injected */
     bool watches;          /* continues in API_QUIET */
@@ -38,7 +40,8 @@ struct api_client *api_client_start(struct login *login,
 /* Sleeps for a random time with this mean. */
 void api_client_think(uint64_t mean_ns);
 
-/* Opens client->call at a random member. Never returns if the phase forbids the call. */
+/* Opens client->call. Never returns if the phase forbids the call. The phases do not
+ * restrict a client that has its own server, unless it watches. */
 struct api_call *api_client_open(struct api_client *client, const char *method);
 /* Returns the next response of client->call, or NULL once that has ended. */
 void *api_client_receive(struct api_client *client);

@@ -1,16 +1,13 @@
 /* Compares KV responses and the changelog with the model; see kv_check.h. */
 #include "kv_check.h"
 
-#include "../known.h"
+#include "chorad/grpc.h"
 #include "kv_request.h"
 #include "model.h"
+#include "small_limits.h"
 
-KNOWN_FAULT(
-    range_compacted, "range-compacted",
-    "a compaction ends a range response that is in progress (issue 40)");
-KNOWN_FAULT(write_fails_applied, "write-fails-applied",
-            "a write is applied, but fails because its response is too long "
-            "(issue 40)");
+/* More than the header that a member adds to a request before it checks the size. */
+#define REQUEST_HEADER_BYTES 64
 
 struct kv_attempt {
     const Etcdserverpb__RequestOp *request;
@@ -104,51 +101,108 @@ static void check_response(struct kv_attempt *attempt,
              "%s at %u is ordered before revision %" PRId64
              ", which existed when it began",
              call->path, slot, call->first_rev);
+    SIM_RULE(model_execute(request, rev - wrote).oldest_rev >=
+                 call->opened_compacted_rev,
+             "%s at %u reads a compacted revision", call->path, slot);
+    SIM_RULE(
+        !model_has_too_many_ops(request, server_settings.services.max_txn_ops),
+        "%s at %u accepts too many operations", call->path, slot);
     attempt->outcome = wrote ? APPLIED : NO_EFFECT;
     attempt->rev = rev;
 }
 
-static void check_compacted(const struct kv_attempt *attempt,
-                            const struct api_call *call)
+/* Returns whether the request, executed at `rev`, can end with the call's error. */
+static bool fails_at(const Etcdserverpb__RequestOp *request,
+                     const struct api_call *call, int64_t rev)
 {
-    if (kv_request_oldest_revision(attempt->request) < call->compacted_rev)
-        return;
-    /* It may have begun to read a revision that was compacted during the call. */
-    SIM_RULE(call->first_rev < call->compacted_rev,
-             "%s at %u reports a compaction, but needs no compacted revision",
-             call->path, call->server->life->slot);
-    known_seen(&range_compacted);
+    struct model_result result = model_execute(request, rev);
+
+    switch (call->err) {
+    case ERR_COMPACTED:
+        return result.oldest_rev < call->compacted_rev;
+    case ERR_FUTURE_REV:
+        return result.reads_future;
+    case ERR_KEY_NOT_FOUND:
+        return result.lacks_key;
+    default:
+        return result.lacks_lease;
+    }
+}
+
+static bool fails_in_model(const Etcdserverpb__RequestOp *request,
+                           const struct api_call *call)
+{
+    int64_t rev = call->opened_rev;
+
+    if (rev < call->first_rev && !may_be_stale(request))
+        rev = call->first_rev;
+    while (rev <= call->member_rev && !fails_at(request, call, rev))
+        rev++;
+    return rev <= call->member_rev;
+}
+
+/* As in etcd, a RangeStream ends if its revision is compacted. It reports that revision
+ * only in the last chunk, so the oldest that it can have read takes its place. */
+static bool stream_was_overtaken(const struct api_call *call)
+{
+    return call->method->output ==
+               &etcdserverpb__range_stream_response__descriptor &&
+           call->first_rev < call->compacted_rev &&
+           call->opened_rev < call->compacted_rev;
 }
 
 static void check_error(struct kv_attempt *attempt, const struct api_call *call)
 {
+    const Etcdserverpb__RequestOp *request = attempt->request;
+    const struct services_config *config = &server_settings.services;
+    bool has_no_effect = true;
+    bool is_valid;
+
     switch (call->err) {
-    case ERR_RESPONSE_TOO_LONG:
-        known_seen(&write_fails_applied);
-        return;
     case ERR_COMPACTED:
-        check_compacted(attempt, call);
+        has_no_effect = call->cut_rev == 0;
+        is_valid = call->cut_rev > 0 ? limits_may_break_pins(call->server->life)
+                                     : fails_in_model(request, call) ||
+                                           stream_was_overtaken(call);
         break;
     case ERR_FUTURE_REV:
-        SIM_RULE(may_be_stale(attempt->request),
-                 "%s at %u takes a past revision for a future one", call->path,
-                 call->server->life->slot);
-        break;
-    case ERR_DUPLICATE_KEY:
     case ERR_KEY_NOT_FOUND:
     case ERR_LEASE_NOT_FOUND:
-    case ERR_REQUEST_TOO_LARGE:
+        is_valid = fails_in_model(request, call);
+        break;
+    case ERR_DUPLICATE_KEY:
+        is_valid = model_writes_twice(request);
+        break;
     case ERR_TOO_MANY_OPS:
-    case ERR_TOO_MANY_REQUESTS:
+        is_valid = model_has_too_many_ops(request, config->max_txn_ops);
+        break;
+    case ERR_REQUEST_TOO_LARGE:
+        is_valid =
+            protobuf_c_message_get_packed_size(&request->request_range->base) +
+                REQUEST_HEADER_BYTES >
+            config->max_request_bytes;
+        break;
+    case ERR_NO_SPACE:
+        /* As in etcd, the write that crosses the quota is applied. */
+        has_no_effect = false;
+        is_valid = model_puts(request);
+        break;
     case ERR_USER_EMPTY:
     case ERR_AUTH_TOKEN:
     case ERR_AUTH_OLD_REVISION:
-    case ERR_PERMISSION_DENIED:
+    case ERR_TOO_MANY_REQUESTS:
+        is_valid = true;
         break;
     default:
-        return;
+        /* The requests are well formed, and their user may access all of their keys. */
+        has_no_effect = false;
+        is_valid = err_grpc_status(call->err) != GRPC_INVALID_ARGUMENT &&
+                   call->err != ERR_PERMISSION_DENIED;
     }
-    attempt->outcome = NO_EFFECT;
+    SIM_RULE(is_valid, "%s at %u fails without a reason in the model: %s",
+             call->path, call->server->life->slot, err_text(call->err));
+    if (has_no_effect)
+        attempt->outcome = NO_EFFECT;
 }
 
 void kv_check_end(struct kv_attempt *attempt, const struct api_call *call,

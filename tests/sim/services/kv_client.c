@@ -15,8 +15,7 @@ uint64_t kv_clients_served(void)
     return served;
 }
 
-static void *send_request(struct api_client *client,
-                          Etcdserverpb__RequestOp *op)
+static const char *method_of(const Etcdserverpb__RequestOp *op)
 {
     static const char *const methods[] = {
         [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE] = "KV/Range",
@@ -25,12 +24,18 @@ static void *send_request(struct api_client *client,
             "KV/DeleteRange",
         [ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN] = "KV/Txn",
     };
+
+    return methods[op->request_case];
+}
+
+void *kv_client_send(struct api_client *client, Etcdserverpb__RequestOp *op)
+{
     struct kv_attempt *attempt = kv_check_begin(op);
-    void *response =
-        api_client_call(client, methods[op->request_case], op->request_range);
+    void *response = api_client_call(client, method_of(op), op->request_range);
 
     kv_check_end(attempt, client->call, response);
-    served += response != NULL && api_phase != API_FAULTS;
+    served +=
+        response != NULL && api_phase != API_FAULTS && client->server == NULL;
     return response;
 }
 
@@ -44,7 +49,7 @@ static void list_in_pages(struct api_client *client)
     req->limit = (int64_t)sim_between(2, 8);
     req->revision = changelog_revision();
     req->serializable = sim_chance(500);
-    while ((page = send_request(client, op)) != NULL && page->more) {
+    while ((page = kv_client_send(client, op)) != NULL && page->more) {
         ProtobufCBinaryData last = page->kvs[page->n_kvs - 1]->key;
 
         req->key =
@@ -73,7 +78,7 @@ static void list_as_stream(struct api_client *client)
     kv_check_end(attempt, client->call, client->call->err == 0 ? &whole : NULL);
 }
 
-static void compact(struct api_client *client)
+static void compact(struct api_client *client, bool physical)
 {
     Etcdserverpb__CompactionRequest req = {.revision =
                                                kv_request_recent_revision()};
@@ -85,24 +90,32 @@ static void compact(struct api_client *client)
      * the last revision of a run must not be one. */
     if (api_phase != API_FAULTS && req.revision > 1)
         req.revision--;
-    req.physical = sim_chance(300);
+    req.physical = physical;
     client->login = &login_root;
     (void)api_client_call(client, "KV/Compact", &req);
     client->login = &login_app;
+    SIM_RULE(client->call->err != ERR_FUTURE_REV &&
+                 (client->call->err != ERR_COMPACTED ||
+                  req.revision <= client->call->compacted_rev),
+             "%u refuses a compaction at revision %" PRId64 ": %s",
+             client->call->server->life->slot, req.revision,
+             err_text(client->call->err));
 }
 
 /* Leaves a response unread while the cluster writes and compacts. */
-static void list_across_compaction(struct api_client *client)
+static void read_across_compaction(struct api_client *client)
 {
-    Etcdserverpb__RequestOp *op = kv_request_plain_range();
+    Etcdserverpb__RequestOp *op =
+        sim_chance(500) ? kv_request_plain_range() : kv_request_any();
     struct kv_attempt *attempt = kv_check_begin(op);
-    struct api_call *call = api_client_open(client, "KV/Range");
+    struct api_call *call = api_client_open(client, method_of(op));
     void *response;
 
     api_call_pause(call);
     api_call_send(call, op->request_range);
     api_client_think(think_ns);
-    compact(client);
+    /* A physical compaction would wait for this response. */
+    compact(client, false);
     client->call = call;
     response = api_client_receive(client);
     kv_check_end(attempt, call, response);
@@ -115,15 +128,15 @@ static void kv_step(struct api_client *client)
     if (sim_chance(600))
         api_client_think(think_ns);
     if (sim_chance(compactions))
-        compact(client);
+        compact(client, sim_chance(300));
     else if (sim_chance(20))
-        list_across_compaction(client);
+        read_across_compaction(client);
     else if (sim_chance(50))
         list_in_pages(client);
     else if (sim_chance(70))
         list_as_stream(client);
     else
-        (void)send_request(client, kv_request_any());
+        (void)kv_client_send(client, kv_request_any());
 }
 
 void kv_clients_start(void)

@@ -24,14 +24,19 @@ static ProtobufCBinaryData key_at(uint64_t number)
     return message_text(PREFIX "%02u", (unsigned)number);
 }
 
+void kv_request_all_keys(ProtobufCBinaryData *key, ProtobufCBinaryData *end)
+{
+    *key = message_text(PREFIX);
+    *end = message_text(PREFIX_END);
+}
+
 void kv_request_choose_keys(ProtobufCBinaryData *key, ProtobufCBinaryData *end)
 {
     uint64_t first = sim_below(kv_settings.keys);
 
     *key = key_at(first);
     if (sim_chance(250)) {
-        *key = message_text(PREFIX);
-        *end = message_text(PREFIX_END);
+        kv_request_all_keys(key, end);
     } else if (sim_chance(600)) {
         *end = key_at(sim_between(first + 1, kv_settings.keys));
     }
@@ -46,11 +51,9 @@ int64_t kv_request_recent_revision(void)
 }
 
 /* The common prefix makes a sort by value read deep into large values. */
-static ProtobufCBinaryData new_value(void)
+static ProtobufCBinaryData new_value(size_t width)
 {
     static unsigned values;
-    size_t width =
-        sim_chance(100) ? sim_below(kv_settings.large_value_bytes) : 0;
 
     return message_text("%0*u", (int)width, ++values);
 }
@@ -74,6 +77,8 @@ Etcdserverpb__RequestOp *kv_request_plain_range(void)
     kv_request_choose_keys(&req->key, &req->range_end);
     req->limit = sim_chance(400) ? (int64_t)sim_between(1, 12) : 0;
     req->revision = sim_chance(200) ? kv_request_recent_revision() : 0;
+    if (sim_chance(20))
+        req->revision = changelog_revision() + 1;
     req->keys_only = sim_chance(150);
     req->count_only = sim_chance(50);
     return new_op(ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE, req);
@@ -96,6 +101,16 @@ static Etcdserverpb__RequestOp *new_range(void)
     return op;
 }
 
+Etcdserverpb__RequestOp *kv_request_plain_put(size_t value_bytes)
+{
+    Etcdserverpb__PutRequest *req =
+        message_new(&etcdserverpb__put_request__descriptor);
+
+    req->key = key_at(sim_below(kv_settings.keys));
+    req->value = new_value(value_bytes);
+    return new_op(ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT, req);
+}
+
 static Etcdserverpb__RequestOp *new_put(uint64_t key)
 {
     Etcdserverpb__PutRequest *req =
@@ -106,7 +121,8 @@ static Etcdserverpb__RequestOp *new_put(uint64_t key)
     req->ignore_value = sim_chance(20);
     req->ignore_lease = sim_chance(20);
     if (!req->ignore_value)
-        req->value = new_value();
+        req->value = new_value(
+            sim_chance(100) ? sim_below(kv_settings.large_value_bytes) : 0);
     if (!req->ignore_lease && sim_chance(100))
         req->lease = kv_settings.lease;
     return new_op(ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT, req);
@@ -186,24 +202,4 @@ static Etcdserverpb__RequestOp *new_bulk_put(void)
 Etcdserverpb__RequestOp *kv_request_any(void)
 {
     return sim_chance(70) ? new_bulk_put() : new_request(0, sim_chance(250));
-}
-
-int64_t kv_request_oldest_revision(const Etcdserverpb__RequestOp *op)
-{
-    const Etcdserverpb__TxnRequest *txn = op->request_txn;
-    int64_t oldest = INT64_MAX;
-
-    if (op->request_case == ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_RANGE &&
-        op->request_range->revision > 0)
-        return op->request_range->revision;
-    if (op->request_case != ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_TXN)
-        return INT64_MAX;
-    for (size_t i = 0; i < txn->n_success + txn->n_failure; i++) {
-        int64_t rev = kv_request_oldest_revision(
-            i < txn->n_success ? txn->success[i]
-                               : txn->failure[i - txn->n_success]);
-
-        oldest = rev < oldest ? rev : oldest;
-    }
-    return oldest;
 }

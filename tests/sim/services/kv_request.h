@@ -13,8 +13,11 @@ extern struct kv_settings kv_settings;
 
 /* Returns a range, put, delete or transaction. Each put that has a value has a new one. */
 Etcdserverpb__RequestOp *kv_request_any(void);
+/* Returns a put of a new value, without a lease or other options. */
+Etcdserverpb__RequestOp *kv_request_plain_put(size_t value_bytes);
 /* Returns a range in key order, without filters. */
 Etcdserverpb__RequestOp *kv_request_plain_range(void);
+void kv_request_all_keys(ProtobufCBinaryData *key, ProtobufCBinaryData *end);
 /* Chooses one key, an interval or all keys. */
 void kv_request_choose_keys(ProtobufCBinaryData *key, ProtobufCBinaryData *end);
 /* Returns one of the newest revisions. */
@@ -22,7 +25,5 @@ int64_t kv_request_recent_revision(void);
 
 /* Returns whether the key is one that these requests write. */
 bool kv_request_owns(ProtobufCBinaryData key);
-/* Returns the oldest revision that a range in the request names, or INT64_MAX. */
-int64_t kv_request_oldest_revision(const Etcdserverpb__RequestOp *op);
 
 #endif

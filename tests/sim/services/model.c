@@ -3,9 +3,17 @@
 
 struct execution {
     int64_t rev; /* before the request */
-    struct revision_record changes;
-    bool is_impossible;
+    struct model_result result;
 };
+
+/* A lease that these requests use has a key of lease_client.c for as long as it exists. */
+static bool has_lease(struct keyspace keys, int64_t lease)
+{
+    for (size_t i = 0; i < keys.n; i++)
+        if (keys.kvs[i]->lease == lease)
+            return true;
+    return false;
+}
 
 static void add_event(struct execution *x, Mvccpb__Event__EventType type,
                       Mvccpb__KeyValue *kv)
@@ -15,8 +23,8 @@ static void add_event(struct execution *x, Mvccpb__Event__EventType type,
     event->type = type;
     event->kv = kv;
     kv->mod_revision = x->rev + 1;
-    MESSAGE_APPEND(&x->changes, events, event);
-    x->changes.keys = keyspace_apply(x->changes.keys, event);
+    MESSAGE_APPEND(&x->result.changes, events, event);
+    x->result.changes.keys = keyspace_apply(x->result.changes.keys, event);
 }
 
 static Etcdserverpb__PutResponse *execute_put(
@@ -25,10 +33,12 @@ static Etcdserverpb__PutResponse *execute_put(
     Etcdserverpb__PutResponse *out =
         message_new(&etcdserverpb__put_response__descriptor);
     Mvccpb__KeyValue *kv = message_new(&mvccpb__key_value__descriptor);
-    Mvccpb__KeyValue *prev = keyspace_find(x->changes.keys, req->key);
+    Mvccpb__KeyValue *prev = keyspace_find(x->result.changes.keys, req->key);
 
+    if (req->lease != 0 && !has_lease(changelog_at(x->rev)->keys, req->lease))
+        x->result.lacks_lease = true;
     if (prev == NULL && (req->ignore_value || req->ignore_lease)) {
-        x->is_impossible = true;
+        x->result.lacks_key = true;
         return out;
     }
     kv->key = req->key;
@@ -46,7 +56,7 @@ static Etcdserverpb__DeleteRangeResponse *execute_delete(
 {
     Etcdserverpb__DeleteRangeResponse *out =
         message_new(&etcdserverpb__delete_range_response__descriptor);
-    struct keyspace keys = x->changes.keys;
+    struct keyspace keys = x->result.changes.keys;
 
     for (size_t i = 0; i < keys.n; i++) {
         Mvccpb__KeyValue *tombstone;
@@ -66,10 +76,16 @@ static Etcdserverpb__DeleteRangeResponse *execute_delete(
 static Etcdserverpb__RangeResponse *execute_range(
     struct execution *x, const Etcdserverpb__RangeRequest *req)
 {
-    x->is_impossible |= req->revision > x->rev;
-    return model_range(req, req->revision > 0
-                                ? changelog_at(req->revision)->keys
-                                : x->changes.keys);
+    struct keyspace keys = x->result.changes.keys;
+
+    if (req->revision > x->rev) {
+        x->result.reads_future = true;
+    } else if (req->revision > 0) {
+        keys = changelog_at(req->revision)->keys;
+        if (req->revision < x->result.oldest_rev)
+            x->result.oldest_rev = req->revision;
+    }
+    return model_range(req, keys);
 }
 
 /* ---- transactions ------------------------------------------------------- */
@@ -172,8 +188,12 @@ static Etcdserverpb__ResponseOp *execute(struct execution *x,
 struct model_result model_execute(const Etcdserverpb__RequestOp *request,
                                   int64_t rev)
 {
-    struct execution x = {.rev = rev, .changes.keys = changelog_at(rev)->keys};
+    struct execution x = {.rev = rev,
+                          .result = {.changes.keys = changelog_at(rev)->keys,
+                                     .oldest_rev = INT64_MAX}};
     Etcdserverpb__ResponseOp *response = execute(&x, request);
 
-    return (struct model_result){x.is_impossible ? NULL : response, x.changes};
+    if (!x.result.lacks_key && !x.result.lacks_lease && !x.result.reads_future)
+        x.result.response = response;
+    return x.result;
 }

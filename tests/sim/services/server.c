@@ -3,9 +3,13 @@
 
 #include "../member.h"
 #include "api_call.h"
+#include "chorad/base/budget.h"
 #include "chorad/base/check.h"
 #include "chorad/connection.h"
 #include "node/internal.h"
+#include "senders.h"
+
+#include <stdio.h>
 
 #define DRAIN_MS 300
 #define ELECTION_MS 1000
@@ -78,6 +82,8 @@ void server_open(struct life *life)
         .memory_budget = server_settings.memory_budget});
     server->rpc = open_rpc(server);
     shards_start(server->shards);
+    if (server_settings.has_senders)
+        server->senders = senders_start(shards_at(server->shards, 0));
     start_timer(server, &server->watch_tick, on_watch_tick,
                 config.watch_progress_ns / SIM_MS / 10);
     start_timer(server, &server->leader_tick, on_leader_tick, ELECTION_MS);
@@ -109,6 +115,8 @@ static void begin_drain(struct server *server)
     server->drain_end_ns = sim.now_ns + DRAIN_MS * SIM_MS;
     uv_close((uv_handle_t *)&server->watch_tick, NULL);
     uv_close((uv_handle_t *)&server->leader_tick, NULL);
+    if (server->senders != NULL)
+        senders_stop(server->senders);
     rpc_drain(server->rpc);
     store_end_jobs(node_store(life->node));
     services_stop(server->services);
@@ -154,11 +162,43 @@ void server_ended(struct life *life)
 
 /* ---- for clients -------------------------------------------------------- */
 
+struct server *server_at(unsigned slot)
+{
+    return servers[slot];
+}
+
 struct server *server_random(void)
 {
-    const struct life *life = member_random_life();
+    struct server *open[SIM_SLOTS];
+    unsigned n = 0;
 
-    return life != NULL ? servers[life->slot] : NULL;
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (servers[i] != NULL && servers[i]->state == SERVER_SERVING)
+            open[n++] = servers[i];
+    return n > 0 ? open[sim_below(n)] : NULL;
+}
+
+const char *server_holding_memory(void)
+{
+    static char text[96];
+
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        const struct budget *budget;
+        size_t bytes = 0;
+
+        if (servers[i] == NULL || servers[i]->state != SERVER_SERVING)
+            continue;
+        budget = shard_account(shards_at(servers[i]->shards, 0))->part->budget;
+        for (enum budget_kind kind = 0; kind < BUDGET_KINDS; kind++)
+            bytes += budget_used(budget, kind);
+        if (bytes == 0)
+            continue;
+        (void)snprintf(text, sizeof(text),
+                       "%u still uses %zu bytes of its memory budget", i,
+                       bytes);
+        return text;
+    }
+    return NULL;
 }
 
 bool server_is_stranded(const struct server *server)

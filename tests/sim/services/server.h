@@ -10,6 +10,7 @@
 struct server_settings {
     unsigned shards;
     size_t memory_budget;
+    bool has_senders;                /* see senders.h */
     struct services_config services; /* without the node */
 };
 extern struct server_settings server_settings;
@@ -19,7 +20,8 @@ struct server {
     struct shards *shards;
     struct rpc_server *rpc;
     struct services *services;
-    struct list calls; /* of struct api_call, until they end */
+    struct senders *senders; /* may be NULL */
+    struct list calls;       /* of struct api_call, until they end */
     enum {
         SERVER_SERVING,
         SERVER_DRAINING, /* opens no more calls */
@@ -39,9 +41,15 @@ bool server_drain(struct life *life);
 void server_close(struct life *life);
 void server_ended(struct life *life);
 
-/* Returns NULL if no member serves clients. */
+/* Returns NULL if the member is down, or if the run has no services. */
+struct server *server_at(unsigned slot);
+/* Returns any server that accepts calls, or NULL. Its member may be paused, harmed,
+ * emptied or removed. */
 struct server *server_random(void);
-/* Returns whether the cluster continues without this member, which may never notice. */
+/* Returns NULL, or describes a server whose memory budget is in use. */
+const char *server_holding_memory(void);
+/* Returns whether the cluster continues without this member, which may never notice.
+ * A client uses this only to leave a member that does not respond. */
 bool server_is_stranded(const struct server *server);
 
 #endif

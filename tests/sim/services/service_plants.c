@@ -6,7 +6,10 @@
 #include "api/services/call/proposal_queue.h"
 #include "api/services/lock/key_order.h"
 #include "api/services/watch/internal.h"
+#include "net/grpc/local.h"
+#include "state/apply/internal.h"
 #include "state/apply/txn.h"
+#include "storage/mvcc/item.h"
 
 /* ---- Watch -------------------------------------------------------------- */
 
@@ -38,11 +41,11 @@ SIM_WRAP(void, watch_response_with, const struct watcher *watcher,
     __real_watch_response_with(watcher, &changed, source);
 }
 
-SIM_WRAP(void, watch_send_deliveries, struct watcher *watcher,
+SIM_WRAP(int64_t, watch_send_deliveries, struct watcher *watcher,
          struct watch_round *round, int64_t revision)
 {
     watcher->prev_kv &= !watch_no_prev.on;
-    __real_watch_send_deliveries(watcher, round, revision);
+    return __real_watch_send_deliveries(watcher, round, revision);
 }
 
 SIM_WRAP(void, watch_schedule, struct watch_shard *shard)
@@ -79,16 +82,42 @@ PLANT(stream_unpinned, "stream-unpinned",
       "each chunk of a RangeStream reads the newest revision");
 PLANT(applied_refused, "applied-refused",
       "some applied writes are reported as refused");
+PLANT(put_lease_lost, "put-lease-lost",
+      "a put in a transaction does not find its lease");
+PLANT(put_key_lost, "put-key-lost",
+      "a put with ignore_lease in a transaction does not find its key");
+PLANT(txn_ops_short, "txn-ops-short",
+      "a transaction with exactly --max-txn-ops is refused");
+PLANT(stream_compacted_early, "stream-compacted-early",
+      "a RangeStream cannot read the revision of the latest compaction");
+PLANT(window_byte_leaks, "window-byte-leaks",
+      "a proposal that fails as compacted keeps one byte of the window");
+PLANT(unread_leaks, "unread-leaks",
+      "the unread responses of a canceled call stay in the memory budget");
 PLANT(window_leaks, "window-leaks",
       "a completed proposal keeps its share of the window");
 
 SIM_WRAP(void, proposal_queue_done, struct call_proposal *done)
 {
+    size_t kept = window_byte_leaks.on && done->request.err == ERR_COMPACTED;
+
     if (applied_refused.on && done->request.kind == REQUEST_TXN &&
         sim_chance(50))
         done->request.err = ERR_TOO_MANY_REQUESTS;
+    done->request.payload.len -= kept;
     if (!window_leaks.on)
         __real_proposal_queue_done(done);
+    done->request.payload.len += kept;
+}
+
+/* The plant also keeps the account, whose last reference would assert that it is empty. */
+SIM_WRAP(void, local_drop, struct rpc_local *local)
+{
+    if (unread_leaks.on && local->charged > 0) {
+        (void)budget_account_ref(local->account);
+        return;
+    }
+    __real_local_drop(local);
 }
 
 SIM_WRAP(int, txn_decide, struct txn_run *run,
@@ -97,6 +126,23 @@ SIM_WRAP(int, txn_decide, struct txn_run *run,
     for (size_t i = 0; compare_first_key.on && i < req->n_compare; i++)
         req->compare[i]->range_end.len = 0;
     return __real_txn_decide(run, req);
+}
+
+SIM_WRAP(int, put_check, const struct lessor *lessor, const struct view *view,
+         const Etcdserverpb__PutRequest *req, struct arena *arena,
+         struct bytes *prev)
+{
+    if (put_lease_lost.on && req->lease != 0)
+        return ERR_LEASE_NOT_FOUND;
+    if (put_key_lost.on && req->ignore_lease)
+        return ERR_KEY_NOT_FOUND;
+    return __real_put_check(lessor, view, req, arena, prev);
+}
+
+SIM_WRAP(int, request_check_txn, const Etcdserverpb__TxnRequest *req,
+         uint32_t max_ops, struct arena *arena)
+{
+    return __real_request_check_txn(req, max_ops - txn_ops_short.on, arena);
 }
 
 SIM_WRAP(bool, node_reads_free, const struct node *node)
@@ -110,7 +156,43 @@ SIM_WRAP(int, query_range_chunk, struct mvcc_reader *reader,
 {
     if (stream_unpinned.on && req->revision == 0)
         chunk->rev = 0;
+    if (stream_compacted_early.on && chunk->rev > 0 &&
+        chunk->rev == mvcc_compacted(node_mvcc(sim.life->node)))
+        return ERR_COMPACTED;
     return __real_query_range_chunk(reader, req, from, arena, chunk, out);
+}
+
+/* ---- pins --------------------------------------------------------------- */
+
+PLANT(response_unpinned, "response-unpinned",
+      "a KV response in progress does not delay a compaction");
+PLANT(watcher_unpinned, "watcher-unpinned",
+      "a lagging watcher does not delay a compaction");
+PLANT(remainder_sees_all, "remainder-sees-all",
+      "the remainder of a read in a transaction sees its later writes");
+
+SIM_WRAP(int, query_remainder_pin, struct mvcc *mvcc,
+         struct query_remainder *rest)
+{
+    int err = __real_query_remainder_pin(mvcc, rest);
+
+    if (response_unpinned.on && rest != NULL && rest->pin != NULL)
+        mvcc_pin_move(rest->pin, INT64_MAX);
+    return err;
+}
+
+SIM_WRAP(void, watch_pin_watcher, const struct watcher *watcher)
+{
+    if (!watcher_unpinned.on)
+        __real_watch_pin_watcher(watcher);
+}
+
+SIM_WRAP(bool, item_live_within, const struct item *item, int64_t rev,
+         uint32_t changes, struct item_rev *out)
+{
+    return __real_item_live_within(
+        item, rev, remainder_sees_all.on && changes > 0 ? UINT32_MAX : changes,
+        out);
 }
 
 /* ---- the other services ------------------------------------------------- */
@@ -122,6 +204,11 @@ PLANT(put_unchecked, "put-unchecked", "any user may put any key");
 PLANT(tokens_rejected, "tokens-rejected", "no token is accepted");
 PLANT(hash_local, "hash-local", "HashKV depends on the member");
 PLANT(alarm_ignored, "alarm-ignored", "writes succeed during a NOSPACE alarm");
+PLANT(quota_ignored, "quota-ignored", "the store may grow beyond its quota");
+PLANT(txn_always_costs, "txn-always-costs",
+      "NOSPACE refuses transactions that only delete");
+PLANT(defrag_skipped, "defrag-skipped",
+      "a defragmentation leaves the file as it is");
 PLANT(snapshot_garbled, "snapshot-garbled",
       "a snapshot's chunk changes after it was summed");
 
@@ -176,6 +263,26 @@ SIM_WRAP(bool, alarms_active, const struct alarms *alarms, enum alarm_type type)
 {
     return !(alarm_ignored.on && type == ALARM_NOSPACE) &&
            __real_alarms_active(alarms, type);
+}
+
+SIM_WRAP(bool, node_within_quota, const struct node *node, uint64_t cost)
+{
+    return quota_ignored.on || __real_node_within_quota(node, cost);
+}
+
+SIM_WRAP(bool, apply_within_quota, const struct apply *apply, uint64_t cost)
+{
+    return quota_ignored.on || __real_apply_within_quota(apply, cost);
+}
+
+SIM_WRAP(uint64_t, request_txn_cost, const Etcdserverpb__TxnRequest *req)
+{
+    return __real_request_txn_cost(req) + txn_always_costs.on;
+}
+
+SIM_WRAP(int, store_defrag, struct store *store, struct errmsg *msg)
+{
+    return defrag_skipped.on ? 0 : __real_store_defrag(store, msg);
 }
 
 SIM_WRAP(int, snapshot_stream_give, struct snapshot_stream *s,

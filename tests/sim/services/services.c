@@ -2,19 +2,27 @@
  *
  *   server.c, small_limits.c   a member's services, and the limits that they run with
  *   api_call.c, api_client.c   how a client reaches them
+ *   senders.c                  half-received requests in the memory budget
  *   changelog.c, model.c       what has happened, and what a request should do
- *   *_client.c, *_check.c      the workloads and their checks */
+ *   *_client.c, *_check.c      the workloads and their checks
+ *   quota.c                    a last phase that reaches NOSPACE */
 #include "../disk.h"
+#include "../member.h"
 #include "../part.h"
+#include "../probe.h"
+#include "../run.h"
 #include "changelog.h"
 #include "chorad/auth.h"
 #include "chorad/base/check.h"
+#include "chorad/node.h"
 #include "chorad/node_config.h"
 #include "kv_check.h"
 #include "small_limits.h"
 #include "workloads.h"
 
 #include <stdio.h>
+
+#define IDLE_WRITE_NS (15 * SIM_S)
 
 static bool is_on;
 static enum { NO_AUTH, SIMPLE_TOKENS, JWT_TOKENS } auth;
@@ -41,6 +49,8 @@ static void choose(void)
     if (sim_chance(300))
         auth = sim_chance(600) ? SIMPLE_TOKENS : JWT_TOKENS;
     limits_shrink();
+    server_settings.has_senders =
+        server_settings.memory_budget > 0 && sim_chance(400);
 }
 
 static void start(void)
@@ -74,16 +84,65 @@ static const char *unsettled(void)
 {
     const char *what = api_client_unsettled();
 
-    return what != NULL ? what : watch_clients_lagging(changelog_revision(), 0);
+    return what != NULL ? what : watch_clients_lagging(changelog_revision());
+}
+
+static const char *busy(void)
+{
+    const char *what = api_client_unsettled();
+
+    return what != NULL ? what : server_holding_memory();
+}
+
+/* A client may have stopped with a response that it had not read yet. */
+static void disconnect(struct api_client *client)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (server_at(i) != NULL)
+            api_call_cancel_all(server_at(i));
+    client->has_stopped = true;
+}
+
+/* Without clients, the memory budgets and the proposal queues must be empty. A queue's
+ * state is private, but with a window of one byte only an empty one lets a write pass. */
+static void check_idle(void)
+{
+    struct life *life;
+
+    (void)api_client_start(&login_app, disconnect);
+    run_until(sim.now_ns + SIM_MS);
+    run_await(busy);
+    life = member_random_life();
+    if (life == NULL || life->harmed || life->io_failed ||
+        server_is_stranded(server_at(life->slot)) || !node_is_voter(life->node))
+        return;
+    limits_narrow_window(true);
+    SIM_RULE(
+        probe_write(life, sim.now_ns + IDLE_WRITE_NS),
+        "no write passes the proposal queue of %u, which has no other clients",
+        life->slot);
+    run_await(busy);
+    limits_narrow_window(false);
+    if (sim_chance(300) && server_at(life->slot) != NULL) {
+        watch_crowd_start(server_at(life->slot));
+        run_until(sim.now_ns + SIM_MS);
+        run_await(busy);
+    }
 }
 
 static void verify(void)
 {
     api_phase = API_OVER;
-    kv_check_origins();
+    if (!is_on)
+        return;
     /* All other checks would also pass if every request failed. */
-    SIM_RULE(!is_on || kv_clients_served() > 0,
+    SIM_RULE(kv_clients_served() > 0,
              "no KV request has succeeded after the faults");
+    check_idle();
+    if (!member_settings.auto_defrag && member_all_are_sound() &&
+        sim_chance(250))
+        quota_check();
+    kv_check_origins();
 }
 
 /* Writes the key again for each life, because a crash may have torn it. */
@@ -107,6 +166,7 @@ static void configure(struct life *life, struct node_config *config)
     const uint64_t simple_ttl_s = 5;
     struct errmsg msg;
 
+    config->quota_bytes = server_settings.services.quota_bytes;
     /* Each batch takes a sync, and these clients write many more keys. */
     if (is_on)
         config->compact_batch *= 10;

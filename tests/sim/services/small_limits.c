@@ -8,12 +8,14 @@
 #include "chorad/feed.h"
 #include "chorad/grpc.h"
 #include "chorad/write_limits.h"
-#include "state/query/view.h"
+#include "server.h"
+#include "storage/mvcc/pin.h"
 
 static struct write_limits *writes;     /* NULL: the production limits */
 static struct service_limits *services; /* the same */
 static size_t listed_changes = SIZE_MAX;
-static int64_t response_bytes = INT64_MAX;
+static uint64_t pin_stall_ns; /* 0: the production bounds */
+static const struct life *overtaken[SIM_SLOTS];
 static size_t fiber_slice = SIZE_MAX;
 static size_t feed_pending_bytes = FEED_PENDING_MAX;
 
@@ -61,6 +63,7 @@ static void shrink_services(void)
     s.fragment_extra_bytes = 0;
     s.large_changes = (uint32_t)sim_between(2, 12);
     s.large_chunk_bytes = sim_between(1, 1024);
+    s.prev_bytes = sim_between(1, 4096);
     services = &s;
     listed_changes = s.large_changes;
 }
@@ -72,16 +75,40 @@ void limits_shrink(void)
     if (sim_chance(800))
         shrink_services();
     if (sim_chance(200))
-        response_bytes = (int64_t)sim_between(100, 4096);
+        pin_stall_ns = sim_between(1, 500) * SIM_MS;
     if (sim_chance(500))
         fiber_slice = sim_between(1, 20);
     if (sim_chance(400))
         feed_pending_bytes = sim_below(200);
 }
 
+void limits_restore_writes(void)
+{
+    writes = NULL;
+}
+
+bool limits_may_break_pins(const struct life *life)
+{
+    return pin_stall_ns != 0 || server_settings.services.quota_bytes != 0 ||
+           overtaken[life->slot] == life;
+}
+
 SIM_WRAP(const struct write_limits *, write_limits, void)
 {
     return writes != NULL ? writes : __real_write_limits();
+}
+
+void limits_narrow_window(bool on)
+{
+    static struct write_limits narrow;
+    static struct write_limits *before;
+
+    if (on) {
+        before = writes;
+        narrow = *__wrap_write_limits();
+        narrow.window_bytes = 1;
+    }
+    writes = on ? &narrow : before;
 }
 
 SIM_WRAP(const struct service_limits *, service_limits, void)
@@ -98,14 +125,37 @@ SIM_WRAP(const struct mvcc_change *, mvcc_txn_changes, const struct mvcc *mvcc,
     return *n <= listed_changes ? changes : NULL;
 }
 
-SIM_WRAP(struct view_response, view_response_new, struct mvcc *mvcc,
-         bool wanted)
+SIM_WRAP(int, mvcc_open, struct store *store, const struct mvcc_config *config,
+         mvcc_lease_cb lease, void *arg, struct mvcc **out, struct errmsg *msg)
 {
-    struct view_response response = __real_view_response_new(mvcc, wanted);
+    struct mvcc_config small = *config;
 
-    if (response.budget.bytes > response_bytes)
-        response.budget.bytes = response_bytes;
-    return response;
+    small.pin_stall_ns = pin_stall_ns;
+    small.pin_wait_ns = 4 * pin_stall_ns;
+    return __real_mvcc_open(store, &small, lease, arg, out, msg);
+}
+
+SIM_WRAP(void, mvcc_swap, struct mvcc *mvcc, struct mvcc *with,
+         struct store *with_store)
+{
+    overtaken[sim.life->slot] = sim.life;
+    __real_mvcc_swap(mvcc, with, with_store);
+}
+
+/* A compaction that a caller awaits gives up on a client after 2 s. */
+SIM_WRAP(bool, pin_try_prune, struct mvcc *mvcc, struct pin_wait *wait)
+{
+    bool is_urgent = wait->is_urgent || store_is_defragmenting(mvcc->store);
+    bool prunes = __real_pin_try_prune(mvcc, wait);
+
+    LIST_FOR_EACH (link, &mvcc->pins) {
+        const struct mvcc_pin *pin = container_of(link, struct mvcc_pin, link);
+
+        if (prunes && is_urgent && pin->rev < wait->rev &&
+            pin->progress_ns + 2 * SIM_S < clock_mono_ns())
+            overtaken[sim.life->slot] = sim.life;
+    }
+    return prunes;
 }
 
 SIM_WRAP(void, feed_subscribe, struct feed *feed,

@@ -2,6 +2,7 @@
 #include "watch_check.h"
 
 #include "changelog.h"
+#include "small_limits.h"
 
 static bool is_watched(const Etcdserverpb__WatchCreateRequest *request,
                        const Mvccpb__Event *event)
@@ -26,31 +27,42 @@ int64_t watch_check_first_missing(const struct watch_position *position,
     return 0;
 }
 
-/* As in etcd, the previous value is omitted if its revision has been compacted. */
-static void check_prev_kv(const Etcdserverpb__WatchCreateRequest *request,
+/* Returns the oldest revision that the member must still be able to read for the watcher. */
+static int64_t oldest_kept(const struct watch_position *position,
+                           const struct api_call *call)
+{
+    return limits_may_break_pins(call->server->life) ? call->compacted_rev
+                                                     : position->compacted_rev;
+}
+
+/* As in etcd, the previous value is omitted if its revision is gone. */
+static void check_prev_kv(const struct watch_position *position,
                           const struct api_call *call,
                           const Mvccpb__Event *event)
 {
+    const Etcdserverpb__WatchCreateRequest *request = position->request;
     int64_t before = event->kv->mod_revision - 1;
     const Mvccpb__KeyValue *prev =
         request->prev_kv
             ? keyspace_find(changelog_at(before)->keys, event->kv->key)
             : NULL;
 
-    SIM_RULE(message_equal(event->prev_kv, prev) ||
-                 (event->prev_kv == NULL && before < call->compacted_rev),
-             "watcher %" PRId64 " at %u gets %s prev_kv at revision %" PRId64,
-             request->watch_id, call->server->life->slot,
-             event->prev_kv != NULL ? "a wrong" : "no", before + 1);
+    SIM_RULE(
+        message_equal(event->prev_kv, prev) ||
+            (event->prev_kv == NULL && before < oldest_kept(position, call)),
+        "watcher %" PRId64 " at %u gets %s prev_kv at revision %" PRId64,
+        request->watch_id, call->server->life->slot,
+        event->prev_kv != NULL ? "a wrong" : "no", before + 1);
 }
 
 /* Checks the response's events from `at` on against one revision. Returns the index of
  * the first event of a later revision. */
-static size_t check_revision(const Etcdserverpb__WatchCreateRequest *request,
+static size_t check_revision(const struct watch_position *position,
                              const struct api_call *call,
                              const Etcdserverpb__WatchResponse *response,
                              size_t at, int64_t rev)
 {
+    const Etcdserverpb__WatchCreateRequest *request = position->request;
     const struct revision_record *record = changelog_at(rev);
 
     for (size_t i = 0; i < record->n_events; i++) {
@@ -65,7 +77,7 @@ static size_t check_revision(const Etcdserverpb__WatchCreateRequest *request,
                  " at %u does not get event %zu of revision %" PRId64
                  " in its place",
                  request->watch_id, call->server->life->slot, i, rev);
-        check_prev_kv(request, call, response->events[at++]);
+        check_prev_kv(position, call, response->events[at++]);
     }
     return at;
 }
@@ -78,7 +90,7 @@ void watch_check_events(struct watch_position *position,
     size_t at = 0;
 
     for (int64_t rev = position->next_rev; rev <= last; rev++)
-        at = check_revision(position->request, call, response, at, rev);
+        at = check_revision(position, call, response, at, rev);
     SIM_RULE(at == response->n_events,
              "watcher %" PRId64
              " at %u gets a repeated or unwanted event of revision %" PRId64,
@@ -108,6 +120,7 @@ void watch_check_compacted(struct watch_position *position,
                            const struct api_call *call, int64_t compact_rev)
 {
     SIM_RULE(position->next_rev < compact_rev &&
+                 position->next_rev < oldest_kept(position, call) &&
                  compact_rev <= call->compacted_rev,
              "watcher %" PRId64 " at %u needs revision %" PRId64
              ", but is canceled for a compaction at %" PRId64,

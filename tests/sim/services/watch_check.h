@@ -11,6 +11,8 @@ struct watch_position {
     const Etcdserverpb__WatchCreateRequest *request;
     int64_t next_rev;       /* everything before it has been received */
     int64_t last_event_rev; /* 0: none yet */
+    int64_t
+        compacted_rev; /* at least the member's when it created the watcher */
 };
 
 /* Checks the events of one response, or of all its fragments, and advances. */

@@ -3,9 +3,12 @@
  * at random. watch_check.c checks the responses. */
 #include "workloads.h"
 
+#include "../handicap.h"
 #include "../known.h"
 #include "changelog.h"
+#include "chorad/node.h"
 #include "kv_request.h"
+#include "small_limits.h"
 #include "watch_check.h"
 
 #include <stdio.h>
@@ -13,9 +16,6 @@
 #define CLIENTS_MAX 3
 #define WATCHERS 3
 
-KNOWN_FAULT(stream_compacted, "watch-stream-compacted",
-            "a compaction ends a whole watch stream during a large response "
-            "(issue 40)");
 KNOWN_FAULT(watch_silent, "watch-silent",
             "a watcher at a cut-off or stalled member gets no events and no "
             "error (issue 41)");
@@ -31,7 +31,7 @@ struct watcher {
 static struct watch_client {
     struct api_client *api;
     struct watcher watchers[WATCHERS];
-} clients[CLIENTS_MAX];
+} clients[CLIENTS_MAX], pinned[SIM_SLOTS];
 static unsigned client_count;
 
 /* ---- requests ----------------------------------------------------------- */
@@ -136,6 +136,7 @@ static void take_own_response(struct watcher *w, struct api_call *call,
              response->watch_id);
     w->is_created = true;
     if (response->created) {
+        w->position.compacted_rev = call->compacted_rev;
         if (w->position.next_rev == 0)
             w->position.next_rev = response->header->revision + 1;
     } else if (response->canceled) {
@@ -183,31 +184,51 @@ static void watch_step(struct api_client *api)
             is_refused = response->created && response->canceled;
             take_response(client, call, response);
         }
-        if (api_phase == API_FAULTS)
+        if (api_phase == API_FAULTS) {
             act_at_random(client, call);
-        else
-            call->options.stall_ns = 0;
-        if (server_is_stranded(call->server))
+            continue;
+        }
+        call->options.stall_ns = 0;
+        if (response == NULL && server_is_stranded(call->server))
             api_call_cancel(call);
     }
     api_call_cancel(call);
-    if (call->err == ERR_COMPACTED)
-        known_seen(&stream_compacted);
+    SIM_RULE(call->err != ERR_COMPACTED ||
+                 (limits_may_break_pins(call->server->life) &&
+                  call->cut_rev > 0 && call->cut_rev <= call->compacted_rev),
+             "a compaction ends a watch stream at %u",
+             call->server->life->slot);
     if (is_refused)
         (void)api_client_log_in(api);
     api_client_think(100 * SIM_MS);
 }
 
+static void start_client(struct watch_client *c)
+{
+    for (size_t i = 0; i < WATCHERS; i++)
+        choose_watcher(&c->watchers[i]);
+    c->api = api_client_start(&login_app, watch_step);
+    c->api->state = c;
+    c->api->watches = true;
+}
+
 void watch_clients_start(void)
 {
     client_count = (unsigned)sim_between(1, CLIENTS_MAX);
-    for (struct watch_client *c = clients; c < clients + client_count; c++) {
-        for (size_t i = 0; i < WATCHERS; i++)
-            choose_watcher(&c->watchers[i]);
-        c->api = api_client_start(&login_app, watch_step);
-        c->api->state = c;
-        c->api->watches = true;
-    }
+    for (unsigned i = 0; i < client_count; i++)
+        start_client(&clients[i]);
+}
+
+void watch_client_pin(struct server *server)
+{
+    struct watch_client *c = &pinned[server->life->slot];
+    struct watcher *w = &c->watchers[0];
+
+    start_client(c);
+    c->api->server = server;
+    kv_request_all_keys(&w->request.key, &w->request.range_end);
+    w->request.n_filters = 0;
+    w->position.next_rev = changelog_revision() + 1;
 }
 
 /* ---- progress ----------------------------------------------------------- */
@@ -223,19 +244,37 @@ static const struct watcher *find_lagging(const struct watch_client *client,
     return NULL;
 }
 
-const char *watch_clients_lagging(int64_t rev, unsigned broken_slots)
+bool watch_client_has_reached(const struct server *server, int64_t rev)
+{
+    return find_lagging(&pinned[server->life->slot], rev) == NULL;
+}
+
+/* Returns whether the client waits only for revisions that its member cannot apply. A
+ * stream that requires a leader must still end once the member has none. */
+static bool waits_for_stopped_member(const struct watch_client *client)
+{
+    const struct api_call *call = client->api->call;
+    const struct life *life;
+
+    if (call == NULL || call->ended)
+        return false;
+    life = call->server->life;
+    return handicap_stops_member(life->slot) &&
+           (!call->options.needs_leader || node_has_leader(life->node)) &&
+           find_lagging(client, mvcc_revision(node_mvcc(life->node))) == NULL;
+}
+
+const char *watch_clients_lagging(int64_t rev)
 {
     static char text[128];
 
     for (const struct watch_client *c = clients; c < clients + client_count;
          c++) {
         const struct watcher *w = find_lagging(c, rev);
-        const struct api_call *call = c->api->call;
 
         if (w == NULL)
             continue;
-        if (call != NULL && !call->ended &&
-            (broken_slots >> call->server->life->slot & 1) != 0) {
+        if (waits_for_stopped_member(c)) {
             known_seen(&watch_silent);
             continue;
         }
