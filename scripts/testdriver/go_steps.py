@@ -19,7 +19,8 @@ QUICK = ["TestAuth", "TestAuthEtcdctl", "TestCluster", "TestDifferential", "Test
 # Regular expressions for the tests that also run against a sanitized server.
 BACKGROUND_JOBS = ["TestUploadBasesUnderLoad", "TestRestoreReplaysEveryKindOfEntry",
                    "TestRepairUnderLoad", "TestRejoinLostDirectory", "TestTracingPhases",
-                   "TestOverloadDropsAndReleases"]
+                   "TestOverloadDropsAndReleases", "TestPinYieldsToQuota",
+                   "TestLargeRevisionCompacted"]
 UNDER_ASAN = ["TestDifferential$", "TestBadInput", "TestHTTP", "TestRecipes$", "TestWaitingStop",
               "TestWidePrefix", "TestAuthMatrix", "TestAuthOwnKey",
               "TestStartupRolledBackMemberRejoins", "TestStartupEmptyMemberServesNothing",

@@ -68,11 +68,12 @@ func (g *generator) password() string {
 	}
 }
 
+// userAdd never creates root without a password: no one could log in as root again.
 func (g *generator) userAdd() *pb.AuthUserAddRequest {
 	r := &pb.AuthUserAddRequest{Name: g.user(), Password: g.password()}
 	switch n := g.rng.IntN(10); n {
 	case 0:
-		r.Options = &authpb.UserAddOptions{NoPassword: true}
+		r.Options = &authpb.UserAddOptions{NoPassword: r.Name != "root"}
 	case 1:
 		r.Options = &authpb.UserAddOptions{}
 	case 2:

@@ -352,13 +352,12 @@ static void answers_that_are_not_read_end_it(void **state)
     a->peers->limits.write_ms = 0;
     a->peers->limits.idle_ms = 0;
     a->peers->limits.head_ms = 60000;
-    /* Sockets that are full soon; the listener's size is that of its own. */
+    /* Accepted sockets inherit this small send buffer. The client keeps its receive
+     * buffer: one smaller than the announced window makes TCP drop segments and stall. */
     assert_int_equal(
         setsockopt(a->listen_fd, SOL_SOCKET, SO_SNDBUF, &size, sizeof(size)),
         0);
     client_open(&c, bed);
-    assert_int_equal(
-        setsockopt(c.fd, SOL_SOCKET, SO_RCVBUF, &size, sizeof(size)), 0);
     assert_int_equal(pthread_create(&thread, NULL, ask_for_keys, &c), 0);
     bed_until(bed, a->peers->inbound_count > 0);
     bed_until(bed, a->peers->inbound_count == 0);
