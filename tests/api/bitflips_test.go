@@ -1,7 +1,9 @@
 package api
 
 import (
+	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -76,8 +78,10 @@ func testFlipLater(t *testing.T) {
 	if _, err = os.Stat(index); err != nil {
 		t.Fatal(err)
 	}
-	// Its own number stands at the beginning of a page.
-	flip(t, path, int64(strings.Index(string(data), "damaged7")/4096*4096))
+	// A page begins with its own number.
+	for _, page := range leavesWith(t, data, "damaged7") {
+		flip(t, path, page)
+	}
 	if err = s.Launch(); err != nil {
 		t.Fatal(err)
 	}
@@ -104,6 +108,27 @@ func testFlipLater(t *testing.T) {
 	if !strings.Contains(s.LogTail(1), "failed to start") {
 		t.Errorf("it starts again:\n%s", s.LogTail(5))
 	}
+}
+
+// leavesWith returns the offsets of the LMDB leaf pages that have text in a record. Only
+// one of them is live; the others are free. The unused middle of any page can hold old
+// bytes, so a match there does not count.
+func leavesWith(t *testing.T, data []byte, text string) []int64 {
+	t.Helper()
+	const pageSize, flagsAt, upperAt, leafFlag = 4096, 10, 14, 2
+	var pages []int64
+	for at := 0; at+pageSize <= len(data); at += pageSize {
+		page := data[at : at+pageSize]
+		upper := int(binary.LittleEndian.Uint16(page[upperAt:]))
+		if binary.LittleEndian.Uint16(page[flagsAt:]) == leafFlag && upper < pageSize &&
+			bytes.Contains(page[upper:], []byte(text)) {
+			pages = append(pages, int64(at))
+		}
+	}
+	if len(pages) == 0 {
+		t.Fatalf("no leaf page has %q", text)
+	}
+	return pages
 }
 
 // testFlipRunning flips a bit of a value below a running member: nobody is
