@@ -136,9 +136,9 @@ enum mvcc_pin_holder {
 
 /* Delays the pruning of `rev`, unless mvcc_pruned is above it when this returns. Reads
  * with `pinned` succeed until then. A compaction stops waiting for pins after pin_wait_ns,
- * or when the store has grown by 1 GiB or by half of its distance to 90 % of the quota. It
- * does not wait for a client's pin without progress for pin_stall_ns, or for 2 s if a caller
- * or a defragmentation awaits it. mvcc_swap ignores pins. */
+ * or when the size in use has grown by 1 GiB or by half of its distance to 90 % of the quota.
+ * It does not wait for a client's pin without progress for pin_stall_ns, or for 2 s if a
+ * caller or a defragmentation awaits it. mvcc_swap ignores pins. */
 struct mvcc_pin *mvcc_pin(struct mvcc *mvcc, int64_t rev,
                           enum mvcc_pin_holder holder);
 void mvcc_pin_move(struct mvcc_pin *pin, int64_t rev);

@@ -72,11 +72,11 @@ void pin_remove(struct mvcc_pin *pin)
 }
 
 /* The last tenth of the quota stays free, because NOSPACE stops all growth there. Half of
- * the rest stays for the writes during the compaction. */
+ * the rest stays for the writes during the compaction. Free pages count as space. */
 struct pin_wait pin_begin_wait(const struct mvcc *mvcc, int64_t rev,
                                bool is_urgent)
 {
-    uint64_t size = store_size(mvcc->store).total;
+    uint64_t size = store_size(mvcc->store).in_use;
     uint64_t usable = mvcc->config.quota_bytes - mvcc->config.quota_bytes / 10;
     uint64_t growth = usable > size ? (usable - size) / 2 : 0;
 
@@ -92,7 +92,7 @@ struct pin_wait pin_begin_wait(const struct mvcc *mvcc, int64_t rev,
 static const char *reached_bound(const struct mvcc *mvcc,
                                  const struct pin_wait *wait, uint64_t now_ns)
 {
-    if (store_size(mvcc->store).total >= wait->size_bytes)
+    if (store_size(mvcc->store).in_use >= wait->size_bytes)
         return "the database needs the space";
     return now_ns - wait->began_ns >= mvcc->config.pin_wait_ns
                ? "the clients took too long"

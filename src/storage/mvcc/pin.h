@@ -22,7 +22,7 @@ void pin_remove(struct mvcc_pin *pin);
 struct pin_wait {
     int64_t rev;
     uint64_t began_ns;
-    uint64_t size_bytes; /* it ends when the store is this large */
+    uint64_t size_bytes; /* it ends when this much is in use */
     bool is_urgent;      /* a caller waits for the compaction */
     bool is_logged;
 };

@@ -123,6 +123,34 @@ static void test_no_wait_near_the_quota(void **state)
     assert_overtaken(kv, compact_pinned(kv, MVCC_PIN_MEMBER, &wait), &wait);
 }
 
+static void test_free_pages_are_space(void **state)
+{
+    struct kv *kv = *state;
+    struct kv_wait emptied = KV_WAIT_INIT;
+    struct kv_wait wait = KV_WAIT_INIT;
+    char value[100000] = {0};
+    struct mvcc_pin *pin;
+
+    memset(value, 'v', sizeof(value) - 1);
+    for (int i = 0; i < 20; i++)
+        kv_put(kv, "other", value);
+    assert_int_equal(
+        mvcc_compact(kv->mvcc, kv_put(kv, "other", ""), kv_done, &emptied), 0);
+    kv_mark(kv);
+    assert_int_equal(kv_await(&emptied), 0);
+    kv->config.quota_bytes = store_size(kv->store).total;
+    kv_reopen(kv);
+
+    pin = compact_pinned(kv, MVCC_PIN_MEMBER, &wait);
+    for (int i = 0; i < 3; i++) {
+        kv_put(kv, "other", "");
+        kv_flush(kv);
+    }
+    assert_true(mvcc_pruned(kv->mvcc) < mvcc_compacted(kv->mvcc));
+    mvcc_unpin(pin);
+    assert_int_equal(kv_await(&wait), 0);
+}
+
 static void test_read_within_a_revision(void **state)
 {
     static const int counts[] = {1, 1, 0, 1, 0};
@@ -149,6 +177,7 @@ int main(void)
         KV_TEST(test_wait_is_bounded),
         KV_TEST(test_growth_is_bounded),
         KV_TEST(test_no_wait_near_the_quota),
+        KV_TEST(test_free_pages_are_space),
         KV_TEST(test_read_within_a_revision),
     };
 
