@@ -1,4 +1,4 @@
-/* Grants memory for large messages, so that slow senders cannot delay prompt ones.
+/* Grants memory for large messages, and lets prompt senders overtake slow ones.
  *
  *   QUEUED --fair order--> PROMPT --too slow--> SLOW ----FIFO----> ADMITTED
  *      |                                         |                     ^

@@ -5,6 +5,8 @@ package api
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -50,6 +52,53 @@ func TestOverloadSlowUploads(t *testing.T) {
 		response.Body.Close()
 		if response.StatusCode != http.StatusOK {
 			t.Fatal(response.Status)
+		}
+	}
+	overloadAwaitEmpty(t, s)
+}
+
+// A proxy carries the uploads of several clients on one connection.
+func TestOverloadSlowUploadsShareAConnection(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{})
+	transport := &http2.Transport{AllowHTTP: true,
+		DialTLSContext: func(_ context.Context, network, address string, _ *tls.Config) (net.Conn, error) {
+			return net.Dial(network, address)
+		}}
+	defer transport.CloseIdleConnections()
+	body := fmt.Sprintf(`{"key":"YQ==","value":%q}`, strings.Repeat("dnZ2", 300_000))
+	put := func(r io.Reader) error {
+		request := succeeds(http.NewRequestWithContext(timeout(t), "POST", "http://"+overloadAddress(s)+"/v3/kv/put", r))
+		request.ContentLength = int64(len(body))
+		response, err := transport.RoundTrip(request)
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		if response.StatusCode != http.StatusOK {
+			return errors.New(response.Status)
+		}
+		return nil
+	}
+
+	const first = 20_000
+	uploads := make([]*io.PipeWriter, 20)
+	results := make(chan error, len(uploads))
+	for i := range uploads {
+		var r io.Reader
+		r, uploads[i] = io.Pipe()
+		go func() { results <- put(r) }()
+		succeeds(io.WriteString(uploads[i], body[:first]))
+	}
+	if err := put(strings.NewReader(body)); err != nil {
+		t.Fatal(err)
+	}
+	for _, upload := range uploads {
+		go func() { _, _ = io.WriteString(upload, body[first:]); upload.Close() }()
+	}
+	for range uploads {
+		if err := <-results; err != nil {
+			t.Fatal(err)
 		}
 	}
 	overloadAwaitEmpty(t, s)

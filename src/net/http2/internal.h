@@ -171,8 +171,6 @@ struct http2_stream {
     size_t buffered;   /* bytes of the message that the handler collects */
     size_t expected;   /* bytes requested with http2_expect */
     bool held;
-    bool waiting; /* for the `expected` bytes */
-    struct list in_waiting;
     struct budget_reservation reservation;
 
     struct list in_all;
@@ -202,10 +200,8 @@ struct http2_session {
     size_t unparsed_at;
     struct shard_timer resume_timer;
     size_t streams_n;
-    size_t room_taken;
     size_t backlog;            /* unsent body bytes of all streams */
     size_t shared_backlog;     /* in addition, those in shared buffers */
-    struct list waiting;       /* streams waiting in http2_expect; FIFO */
     uint64_t waited_ns;        /* when data last arrived for a waiting stream */
     struct budget_window wide; /* see window.c */
     uint64_t large_ns;         /* when a large message was last complete */

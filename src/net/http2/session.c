@@ -396,7 +396,6 @@ static void *session_open(struct connection *connection, void *arg)
     input_open(session);
     list_init(&session->all);
     list_init(&session->unsettled);
-    list_init(&session->waiting);
     session->opened_ns = shard_now_ns(connection_shard(connection));
     guard_open(&session->guard, session->opened_ns);
     order_open(&session->order);

@@ -51,9 +51,8 @@ static void end_idle_streams(struct http2_session *session, uint64_t now_ns)
 
     while ((s = stream_oldest(session)) != NULL &&
            now_ns - s->since_ns >= IDLE_NS) {
-        /* One that waits for room can't send. */
-        if (!s->long_lived && !s->waiting &&
-            !budget_is_queued(&s->reservation)) {
+        /* A client cannot send while its reservation waits. */
+        if (!s->long_lived && !budget_is_queued(&s->reservation)) {
             http2_reset(s, NGHTTP2_CANCEL);
             continue;
         }

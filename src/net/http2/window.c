@@ -9,9 +9,8 @@
 
 #include "chorad/base/units.h"
 
-/* A connection's part of the budget's reservations. A longer message gets it
- * when there is no other. */
-#define ROOM_BYTES ((size_t)8 * 1024 * 1024)
+/* No stream gets more credit at once. */
+#define CREDIT_MAX ((size_t)8 * 1024 * 1024)
 /* After a stream has waited, its connection stays narrow for this long. */
 #define NARROW_NS (10 * NS_PER_S)
 /* An unused wide window can be taken for another connection, and later expires. */
@@ -23,7 +22,7 @@
 
 static bool must_wait(const struct http2_stream *s)
 {
-    return s->held || s->waiting || budget_is_queued(&s->reservation);
+    return s->held || budget_is_queued(&s->reservation);
 }
 
 /* It is negative if SETTINGS have taken back more than the client had left. */
@@ -45,7 +44,7 @@ static void raise_window(struct http2_stream *s, int32_t bytes)
 static void open_window(struct http2_stream *s)
 {
     size_t credit = budget_credit(&s->reservation);
-    int32_t wanted = (int32_t)(credit < ROOM_BYTES ? credit : ROOM_BYTES);
+    int32_t wanted = (int32_t)(credit < CREDIT_MAX ? credit : CREDIT_MAX);
     int32_t window;
 
     if (must_wait(s) || s->remote_ended || s->reset)
@@ -100,7 +99,7 @@ static bool narrow_idlest(struct budget_part *part, uint64_t now_ns)
 
 static void widen_connection(struct http2_session *session, size_t len)
 {
-    size_t wanted = len + len / 4 < ROOM_BYTES ? len + len / 4 : ROOM_BYTES;
+    size_t wanted = len + len / 4 < CREDIT_MAX ? len + len / 4 : CREDIT_MAX;
     uint64_t now_ns = shard_now_ns(connection_shard(session->connection));
 
     session->large_ns = now_ns;
@@ -165,66 +164,26 @@ static void on_message_granted(struct budget_reservation *reservation)
     open_window(s);
 }
 
-/* A short message arrives within the window, granted or not. */
-static void give_room(struct http2_stream *s)
-{
-    s->session->room_taken += s->expected;
-    if (s->expected <= BUDGET_MESSAGE_BYTES ||
-        budget_reserve(s->session->account, &s->reservation, s->expected,
-                       on_message_granted))
-        on_message_granted(&s->reservation);
-}
-
-static bool has_message_room(const struct http2_session *session, size_t len)
-{
-    /* A message longer than all the room still gets through, alone. */
-    return session->room_taken == 0 || session->room_taken + len <= ROOM_BYTES;
-}
-
-static void give_waiting_room(struct http2_session *session)
-{
-    struct list *first;
-
-    while ((first = list_first(&session->waiting)) != NULL) {
-        struct http2_stream *s =
-            container_of(first, struct http2_stream, in_waiting);
-
-        if (!has_message_room(session, s->expected))
-            return;
-        list_remove(first);
-        s->waiting = false;
-        give_room(s);
-    }
-}
-
 static void end_message(struct http2_stream *s)
 {
     if (s->reservation.state != BUDGET_IDLE && s->buffered >= s->expected)
         widen_connection(s->session, s->expected);
-    if (s->waiting)
-        list_remove(&s->in_waiting);
-    else
-        s->session->room_taken -= s->expected;
     budget_release(&s->reservation);
-    s->waiting = false;
     s->buffered = 0;
 }
 
 void http2_expect(struct http2_stream *s, size_t len)
 {
-    struct http2_session *session = s->session;
-
     if (s->expected > 0)
         end_message(s);
     s->expected = len;
+    if (len == 0)
+        return;
     if (len > BUDGET_MESSAGE_BYTES)
         stream_unsettled(s);
-    if (len > 0 && list_is_empty(&session->waiting) &&
-        has_message_room(session, len)) {
-        give_room(s);
-    } else if (len > 0) {
-        s->waiting = true;
-        list_add(&session->waiting, &s->in_waiting);
-    }
-    give_waiting_room(session);
+    /* A short message arrives within the window, so it needs no reservation. */
+    if (len <= BUDGET_MESSAGE_BYTES ||
+        budget_reserve(s->session->account, &s->reservation, len,
+                       on_message_granted))
+        on_message_granted(&s->reservation);
 }

@@ -11,8 +11,8 @@
 #define MESSAGE ((size_t)1 << 20)
 /* Less than a socket takes at once. */
 #define PART ((size_t)32 * 1024)
-/* More than a connection has: the next one waits. */
-#define LONG ((size_t)8 << 20)
+/* More than the budget admits at once: the next one waits. */
+#define LONG BUDGET_DEFAULT_MAX
 
 static struct http2_stream *last;
 static unsigned open_n;
