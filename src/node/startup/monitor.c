@@ -59,13 +59,11 @@ static enum startup_fact running_wal(const struct startup *startup)
 
     if (members->lost_entries)
         return WAL_BEHIND;
-    if (atomic_load(&startup->scrub->wal_damaged))
-        return WAL_DAMAGED;
-    if (startup->rejoin->active && !members->refused_as_replaced)
-        return WAL_SOUND;
-    return members->identity.history == 0 && rejoin_log_is_new(members)
-               ? WAL_UNUSED
-               : WAL_SOUND;
+    /* Damage to an unused WAL must not delay the rejoin that discards it. */
+    if ((!startup->rejoin->active || members->refused_as_replaced) &&
+        members->identity.history == 0 && rejoin_log_is_new(members))
+        return WAL_UNUSED;
+    return atomic_load(&startup->scrub->wal_damaged) ? WAL_DAMAGED : WAL_SOUND;
 }
 
 static bool is_only_voter(const struct members *members)
@@ -147,6 +145,23 @@ static bool record_standing(struct members *members)
 
 /* ---- the peers ---- */
 
+static const struct cluster_member *find_listed(const struct cluster_list *list,
+                                                uint64_t id)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (list->members[i].id == id)
+            return &list->members[i];
+    return NULL;
+}
+
+static const struct cluster_member *listed_at_own_url(
+    const struct members *members, const struct cluster_list *list)
+{
+    return cluster_member_at(
+        list->members, list->n,
+        (char *const *)(uintptr_t)members->config->peer_urls);
+}
+
 /* A removed member comes back only to the place that a rejoin has opened or taken. */
 static enum startup_fact classify_for_removed(const struct monitor *monitor,
                                               unsigned status,
@@ -157,13 +172,11 @@ static enum startup_fact classify_for_removed(const struct monitor *monitor,
     enum startup_fact fact = report_classify(status, list, urls, REPORT_ANY_ID);
 
     /* This peer has not applied the removal, so it cannot tell who asked for it. */
-    for (size_t i = 0; i < list->n; i++)
-        if (list->members[i].id == members->domain->member_id)
-            return PEERS_SILENT;
+    if (find_listed(list, members->domain->member_id) != NULL)
+        return PEERS_SILENT;
     /* Without a history id, a recovery's vacancy looks the same as a rejoin's. */
     if (fact == PEERS_OFFERING && members->identity.history == 0 &&
-        cluster_member_at(list->members, list->n,
-                          (char *const *)(uintptr_t)urls) == NULL)
+        listed_at_own_url(members, list) == NULL)
         return PEERS_OTHER_HISTORY;
     return fact;
 }
@@ -175,9 +188,15 @@ static enum startup_fact classify_offer(const struct monitor *monitor,
     const struct members *members = monitor->startup->members;
     bool unused = startup_is(&monitor->asked_with, WAL_UNUSED);
     bool valid = startup_is(&monitor->asked_with, ID_VALID);
+    const struct cluster_member *self =
+        find_listed(list, members->domain->member_id);
 
     if (members->removed && !unused)
         return classify_for_removed(monitor, status, list);
+    /* This directory is on another member's host. The quorum may need its vote. */
+    if (unused && valid && self != NULL &&
+        self != listed_at_own_url(members, list))
+        return PEERS_UNLISTED;
     return report_classify(status, list, members->config->peer_urls,
                            unused && valid ? members->domain->member_id
                                            : REPORT_NO_ID);
