@@ -115,6 +115,9 @@ static int adopt_listed_log(struct log_job *job,
                        "%s/%s does not match this member's WAL",
                        objstore_url(job->objstore), backup_name_of(tip).text);
     }
+    /* A writer that found the location empty has begun a new log, without a gap marker. */
+    if (job->shipped > 0 && first > job->shipped + 1 && first - 1 > gap_end)
+        gap_end = first - 1;
     /* The gap's writer may have failed or lost the leadership before its base. */
     if (gap_end > job->result.progress.base_needed)
         job->result.progress.base_needed = gap_end;
