@@ -102,16 +102,6 @@ static bool has_published(const struct member *m)
     return listed != NULL && listed->client_urls[0] != NULL;
 }
 
-static void note_recoveries(void *arg)
-{
-    for (unsigned i = 0; i < SIM_SLOTS; i++) {
-        published[i] |= has_published(member_at(i));
-        if (member_at(i)->harmed && has_recovered(member_at(i)))
-            member_at(i)->harmed = member_at(i)->needs_operator = false;
-    }
-    sim_at(SIM_S / 5, NULL, note_recoveries, arg);
-}
-
 static void mark_damaged(struct member *m, const char *how)
 {
     sim_say("%u: %s", m->slot, how);
@@ -126,6 +116,40 @@ static void mark_harmed(struct member *m, const char *how)
     mark_damaged(m, how);
     m->needs_operator = true;
     m->wal_start = 0;
+}
+
+static void empty_as_operator(struct member *m)
+{
+    mark_harmed(m, "the operator empties its volumes");
+    volume_empty(m->slot, VOLUME_BOTH);
+}
+
+/* Only an operator gives up an unreadable store whose place in the cluster is held by a
+ * voter that has never published. */
+static bool awaits_operator(const struct member *m)
+{
+    const struct life *leader = member_leader();
+    const struct cluster_member *listed =
+        leader != NULL
+            ? cluster_find_at(leader->node->domain.cluster,
+                              (char *const *)(uintptr_t)member_urls(m->slot))
+            : NULL;
+
+    return over && member_settings.auto_rejoin && m->life == NULL &&
+           member_is_damaged(m) && listed != NULL && !listed->is_learner &&
+           listed->client_urls[0] == NULL;
+}
+
+static void note_recoveries(void *arg)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        if (awaits_operator(member_at(i)))
+            empty_as_operator(member_at(i));
+        published[i] |= has_published(member_at(i));
+        if (member_at(i)->harmed && has_recovered(member_at(i)))
+            member_at(i)->harmed = member_at(i)->needs_operator = false;
+    }
+    sim_at(SIM_S / 5, NULL, note_recoveries, arg);
 }
 
 /* The member starts again a little later. */
@@ -297,9 +321,14 @@ static void move_lost_back(void *arg)
 
 void harm_data_was_moved_aside(unsigned slot)
 {
+    struct member *m = member_at(slot);
+
+    m->repaired = false;
+    /* The new directory belongs to this host's URL, so it must not be exchanged back. */
+    m->harmed |= m == swapped[0] || m == swapped[1];
     if (sim_chance(200))
         sim_at(sim_below(sim_chance(500) ? SIM_MS : SIM_S), NULL,
-               move_lost_back, member_at(slot));
+               move_lost_back, m);
 }
 
 static struct member *another_sound(const struct member *m)
@@ -351,10 +380,8 @@ static void undo_swap(void)
         struct member *m = swapped[i];
 
         swapped[i] = NULL;
-        if (!m->harmed)
-            continue;
-        mark_harmed(m, "the operator empties its volumes");
-        volume_empty(m->slot, VOLUME_BOTH);
+        if (m->harmed)
+            empty_as_operator(m);
     }
 }
 

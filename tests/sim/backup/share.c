@@ -51,7 +51,7 @@ static int publish(const char *from, const char *to)
     if (outcome == REQUEST_UNREACHABLE)
         return EIO;
     errnum = disk_find(to) != NULL ? EEXIST : disk_rename(from, to);
-    if (outcome == REQUEST_SERVED)
+    if (outcome == REQUEST_SERVED || (errnum != 0 && errnum != EEXIST))
         return errnum;
     /* The NFS client gives up, or repeats the request and finds its own result. */
     return sim_chance(500) ? EIO : EEXIST;
