@@ -140,6 +140,9 @@ void watch_end_group(const struct watch_group *group, int64_t next)
         return;
     if (stream->turn_revs <= 0)
         stream->turn_revs = stream->shard->changes->seen - group->from + 1;
+    /* Earlier watchers may have used up the scan's bytes for previous values. */
+    if (leader->next_rev < next)
+        next = leader->next_rev;
     /* A scan stops at a large revision, which is then sent separately. If the turn stayed
      * there, later arrivals would hold it at that revision. */
     stream->turn_from = next > group->from ? next : group->from + 1;
