@@ -7,7 +7,6 @@
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "chorad/base/units.h"
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -18,9 +17,7 @@
 
 struct defrag {
     struct store *store;
-    char *path; /* data.mdb */
     char *path_tmp;
-    char *path_lock;
     char *path_tmp_lock;
     struct store_env *env; /* the new one */
     uint64_t in_use;
@@ -144,13 +141,11 @@ static int swap_in_copy(struct defrag *d, struct errmsg *msg)
     struct store *store = d->store;
     uint64_t file = store_env_file_size(d->env);
     struct store_env *old;
-    int err;
+    int err = store_rename_tmp(store, msg);
 
-    if (rename(d->path_tmp, d->path) != 0)
-        return err_errno(msg, errno, "rename %s", d->path_tmp);
+    if (err < 0)
+        return err;
     err = file_sync_dir(store->dir, msg);
-    /* For tools that look at the running store; LMDB itself has it open. */
-    (void)rename(d->path_tmp_lock, d->path_lock);
     MARK_RARE("store: defragmented copy is swapped in");
     old = store_swap_env(store, d->env);
     d->env = NULL;
@@ -211,17 +206,13 @@ static int run_with_paths(struct store *store, struct errmsg *msg)
 {
     struct defrag d = {
         .store = store,
-        .path = mem_printf("%s/" STORE_FILE, store->dir),
         .path_tmp = mem_printf("%s/" STORE_FILE_TMP, store->dir),
-        .path_lock = mem_printf("%s/" STORE_FILE STORE_LOCK_SUFFIX, store->dir),
         .path_tmp_lock =
             mem_printf("%s/" STORE_FILE_TMP STORE_LOCK_SUFFIX, store->dir),
     };
     int err = run_defrag(&d, msg);
 
-    free(d.path);
     free(d.path_tmp);
-    free(d.path_lock);
     free(d.path_tmp_lock);
     return err;
 }

@@ -370,6 +370,10 @@ void store_cancel_jobs(struct store *store);
 int store_claim_file(struct store *store, bool replaces, struct errmsg *msg);
 void store_release_file(struct store *store);
 
+/* store.c: gives STORE_FILE_TMP and its lock file the store's names. The caller syncs the
+ * directory. */
+int store_rename_tmp(const struct store *store, struct errmsg *msg);
+
 /* stamp.c: writes the pending stamps if they are due, and returns true if it did. Flush
  * thread only; needs the lock, and releases it while writing. */
 bool store_serve_stamping(struct store *store);

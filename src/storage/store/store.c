@@ -8,6 +8,7 @@
 #include "chorad/base/units.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 #include <sys/file.h>
@@ -114,6 +115,47 @@ static int read_state(struct store *store, struct errmsg *msg)
     return store_err(msg, err, store->dir);
 }
 
+static int rename_in_store(const struct store *store, const char *from,
+                           const char *to, struct errmsg *msg)
+{
+    char *from_path = mem_printf("%s/%s", store->dir, from);
+    char *to_path = mem_printf("%s/%s", store->dir, to);
+    int err = rename(from_path, to_path) == 0
+                  ? 0
+                  : err_errno(msg, errno, "rename %s", from_path);
+
+    free(from_path);
+    free(to_path);
+    return err;
+}
+
+int store_rename_tmp(const struct store *store, struct errmsg *msg)
+{
+    int err = rename_in_store(store, STORE_FILE_TMP, STORE_FILE, msg);
+
+    /* For tools that look at the running store; LMDB itself has it open. */
+    if (err == 0)
+        (void)rename_in_store(store, STORE_FILE_TMP STORE_LOCK_SUFFIX,
+                              STORE_FILE STORE_LOCK_SUFFIX, NULL);
+    return err;
+}
+
+/* LMDB does not sync a new file's first pages, so the file gets its name only after the
+ * first commit. A power failure could otherwise leave a store that counts as damaged. */
+static int create_store_file(struct store *store, struct errmsg *msg)
+{
+    char *path = mem_printf("%s/" STORE_FILE_TMP, store->dir);
+    int err = store_env_open(path, &store->env_config, &store->env, msg);
+
+    free(path);
+    if (err < 0)
+        return err;
+    err = store_rename_tmp(store, msg);
+    if (err < 0)
+        store_env_unref(store->env);
+    return err;
+}
+
 static int open_store_file(struct store *store, struct errmsg *msg)
 {
     char *path = mem_printf("%s/" STORE_FILE, store->dir);
@@ -130,7 +172,9 @@ static int open_store_file(struct store *store, struct errmsg *msg)
     if (!is_new)
         err = store_verify(store->dir, &pages, msg);
     if (err == 0)
-        err = store_env_open(path, &store->env_config, &store->env, msg);
+        err = is_new
+                  ? create_store_file(store, msg)
+                  : store_env_open(path, &store->env_config, &store->env, msg);
     free(path);
     if (err < 0)
         return err;

@@ -6,6 +6,7 @@
 #include <sched.h>
 #include <signal.h>
 #include <stdio.h>
+#include <sys/inotify.h>
 #include <sys/mount.h>
 #include <sys/resource.h>
 #include <sys/wait.h>
@@ -261,6 +262,33 @@ static void test_defrag_fails(void **state)
     assert_int_equal(check_units(f), 2);
 }
 
+/* A power failure can tear a file that is created under its final name. */
+static void test_new_file_is_renamed_into_place(void **state)
+{
+    struct fixture *f = *state;
+    _Alignas(struct inotify_event) char events[4096];
+    int watch = inotify_init1(IN_NONBLOCK);
+    const struct inotify_event *event;
+    uint32_t seen = 0;
+    char path[128];
+    ssize_t len;
+
+    close_store(f);
+    snprintf(path, sizeof(path), "%s/data.mdb", f->dir);
+    assert_int_equal(unlink(path), 0);
+    assert_true(inotify_add_watch(watch, f->dir, IN_CREATE | IN_MOVED_TO) >= 0);
+    open_store(f);
+    len = read(watch, events, sizeof(events));
+    for (ssize_t at = 0; at < len;
+         at += (ssize_t)(sizeof(*event) + event->len)) {
+        event = (const void *)(events + at);
+        if (strcmp(event->name, "data.mdb") == 0)
+            seen |= event->mask;
+    }
+    assert_int_equal(seen, IN_MOVED_TO);
+    close(watch);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -268,6 +296,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_write_fails, setup, teardown),
         cmocka_unit_test_setup_teardown(test_disk_full, setup, teardown),
         cmocka_unit_test_setup_teardown(test_defrag_fails, setup, teardown),
+        cmocka_unit_test_setup_teardown(test_new_file_is_renamed_into_place,
+                                        setup, teardown),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
