@@ -113,11 +113,12 @@ def clang_tidy(job: Job) -> str:
         if entry["file"].startswith(f"{ROOT}/tests/unit/"):
             words = shlex.split(entry["command"].replace("-isystem ", "-isystem"))
             paths |= {word: None for word in words if word.startswith(("-I", "-isystem"))}
-    done = job.run([clang_tool("clang-tidy"), "--quiet", f"--config-file={ROOT}/.clang-tidy",
-                    *job.files, "--", "-std=gnu11", "-D_GNU_SOURCE", *paths])
-    if done.status == 0:
-        return ""
-    return re.sub(r"(?m)^\d+ warnings? generated\.\n", "", done.output) or "failed"
+    # One process per file. Version 14 keeps the va_list checker's state from one
+    # file to the next. It then misses faults, and at random reports other calls.
+    runs = [job.run([clang_tool("clang-tidy"), "--quiet", f"--config-file={ROOT}/.clang-tidy",
+                     file, "--", "-std=gnu11", "-D_GNU_SOURCE", *paths]) for file in job.files]
+    return "".join(re.sub(r"(?m)^\d+ warnings? generated\.\n", "", done.output) or "failed\n"
+                   for done in runs if done.status != 0)
 
 
 Linter = Callable[[Job], str]

@@ -60,13 +60,11 @@ def dialect(ctx: Context) -> None:
 def tidy(ctx: Context) -> None:
     if not (_has_version_14(ctx, "tidy", "clang-tidy") and ctx.build(TIDY, "proto")):
         return
-    folders: dict[str, list[str]] = {}
-    for file in project_files():
-        if file.startswith("src/") and file.endswith(".c"):
-            folders.setdefault(str(Path(file).parent), []).append(file)
+    # One process per file: see lint.clang_tidy().
+    files = [file for file in project_files() if file.startswith("src/") and file.endswith(".c")]
     with ThreadPoolExecutor(JOBS) as pool:
-        list(pool.map(lambda folder: ctx.check(f"tidy {folder}", [
-            "clang-tidy-14", "--quiet", "-p", TIDY.path, *folders[folder]]), folders))
+        list(pool.map(lambda file: ctx.check(f"tidy {file}", [
+            "clang-tidy-14", "--quiet", "-p", TIDY.path, file]), files))
 
 
 def _fresh_folder(ctx: Context, name: str) -> Path:
