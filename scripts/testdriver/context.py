@@ -115,7 +115,12 @@ class Context:
             return False
         return True
 
+    def quick_tools(self) -> bool:
+        """Builds the real etcd, etcdctl and etcdutl."""
+        return self.once.run("quick tools", TOOLS, lambda: self.check(
+            "etcd build", [ROOT / "tests/tools/build", "--quick", TOOLS]))
+
     def tools(self) -> bool:
-        """Builds the real etcd and its command-line tools."""
+        """Also builds older etcd versions and the other servers that tests need."""
         return self.once.run("tools", TOOLS, lambda: self.check(
             "etcd tools build", [ROOT / "tests/tools/build", TOOLS]))

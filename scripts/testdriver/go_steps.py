@@ -50,7 +50,7 @@ def select(ctx: Context, package: Package, patterns: Sequence[str]) -> list[str]
 
 
 def api_quick(ctx: Context) -> None:
-    if _ready(ctx, "api-quick"):
+    if ctx.go("api-quick") and ctx.server() and ctx.quick_tools():
         gotest.run_tests(ctx, API, select(ctx, API, [f"{test}$" for test in QUICK]))
 
 

@@ -82,7 +82,6 @@ func TestEtcdctl(t *testing.T) {
 	t.Run("maintenance", testCtlMaintenance)
 	t.Run("mirror", testCtlMirror)
 	t.Run("quota", testCtlQuota)
-	t.Run("perf", testCtlPerf)
 }
 
 func testCtlKeys(t *testing.T) {
@@ -334,8 +333,9 @@ func testCtlMirror(t *testing.T) {
 	}
 }
 
-// testCtlPerf takes a minute: there is no smaller load than "s".
-func testCtlPerf(t *testing.T) {
+// TestEtcdctlPerf takes a minute: there is no smaller load than "s".
+func TestEtcdctlPerf(t *testing.T) {
+	t.Parallel()
 	if os.Getenv("CHORAD_SANITIZED") != "" {
 		t.Skip("a load says nothing about a sanitized server")
 	}
