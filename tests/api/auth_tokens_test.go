@@ -354,8 +354,9 @@ func TestAuthSigned(t *testing.T) {
 // testVerifyOnly: a member with the public key takes tokens and gives none.
 func testVerifyOnly(t *testing.T) {
 	key := ecKey(t, elliptic.P256())
+	// The parallel subtests may wait longer for their turn than the default TTL.
 	signer := guard(t, harness.Tool(t, "etcd"), "--auth-token",
-		"jwt,sign-method=ES256,priv-key="+pkcs8(t, key))
+		"jwt,sign-method=ES256,ttl=2h,priv-key="+pkcs8(t, key))
 	token := signer.login()
 	eachServer(t, func(t *testing.T, binary string) {
 		g := guard(t, binary, "--auth-token",

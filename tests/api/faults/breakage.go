@@ -79,7 +79,7 @@ func fillDisk(r *round) (struck, error) {
 	left := append(r.rest([]*member{victim}), r.members)
 	calm := make(chan struct{})
 	revived := make(chan error, 1)
-	return struck{left: left, lift: func() error {
+	return struck{left: left, began: time.Now(), lift: func() error {
 		err := os.Remove(ballast)
 		// What failed may be on its way out for a while.
 		go func() {

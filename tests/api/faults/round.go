@@ -38,7 +38,9 @@ func (f *fault) limit() time.Duration {
 type struck struct {
 	// left are groups of members one of which has to have a leader meanwhile.
 	left [][]*member
-	lift func() error
+	// began is set if the fault took a while to prepare.
+	began time.Time
+	lift  func() error
 	// after looks, some time after the end, whether it was what it should be.
 	after func() error
 }
@@ -122,6 +124,9 @@ func (r *round) live(ctx context.Context) (err error) {
 	s, err := r.fault.strike(r)
 	if err != nil {
 		return err
+	}
+	if !s.began.IsZero() {
+		begin = s.began
 	}
 	r.result.without = -1
 	if s.left != nil {

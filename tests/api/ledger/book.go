@@ -140,7 +140,8 @@ func (b *Book) compact(ctx context.Context, c *clients, seed uint64) {
 		time.Sleep(time.Duration(20+rng.IntN(100)) * time.Millisecond)
 		b.mu.Lock()
 		revision := b.newest - 100 - rng.Int64N(400)
-		if revision <= b.tried {
+		// A compaction at revision 1 removes nothing, so no watch can confirm it.
+		if revision <= max(b.tried, 1) {
 			b.mu.Unlock()
 			continue
 		}
