@@ -151,40 +151,46 @@ static int create_store_file(struct store *store, struct errmsg *msg)
     if (err < 0)
         return err;
     err = store_rename_tmp(store, msg);
+    if (err == 0 && !store->config.no_sync)
+        err = file_sync_dir(store->dir, msg);
+    if (err == 0)
+        err = store_check_lmdb_output(store->dir, msg);
     if (err < 0)
         store_env_unref(store->env);
     return err;
+}
+
+/* LMDB trusts its pages, and a damaged one could crash the process. The CRCs of records
+ * are checked as they are read. */
+static int open_existing_file(struct store *store, const char *path,
+                              struct errmsg *msg)
+{
+    struct store_verify pages = {.later = store->config.check_later > 0};
+    int err = store_verify(store->dir, &pages, msg);
+
+    return err != 0
+               ? err
+               : store_env_open(path, &store->env_config, &store->env, msg);
 }
 
 static int open_store_file(struct store *store, struct errmsg *msg)
 {
     char *path = mem_printf("%s/" STORE_FILE, store->dir);
     struct stat file = {0};
-    bool is_new = stat(path, &file) != 0 || file.st_size == 0;
-    struct store_verify pages = {0};
-    int err = 0;
+    /* A new file would replace one that only could not be examined. */
+    int err = stat(path, &file) == 0 || errno == ENOENT
+                  ? 0
+                  : err_errno(msg, errno, "stat %s", path);
 
     if ((uint64_t)file.st_size < store->config.check_later)
         store->config.check_later = 0;
-    /* LMDB trusts its pages, and a damaged one could end the process. The CRCs
-     * of records are checked as they are read. */
-    pages.later = store->config.check_later > 0;
-    if (!is_new)
-        err = store_verify(store->dir, &pages, msg);
     if (err == 0)
-        err = is_new
-                  ? create_store_file(store, msg)
-                  : store_env_open(path, &store->env_config, &store->env, msg);
+        err = file.st_size == 0 ? create_store_file(store, msg)
+                                : open_existing_file(store, path, msg);
     free(path);
     if (err < 0)
         return err;
-    /* Its contents are synced by each commit, its name only by this. */
-    if (is_new && !store->config.no_sync)
-        err = file_sync_dir(store->dir, msg);
-    if (err == 0)
-        err = read_state(store, msg);
-    if (err == 0 && is_new)
-        err = store_check_lmdb_output(store->dir, msg);
+    err = read_state(store, msg);
     if (err < 0)
         store_env_unref(store->env);
     return err;

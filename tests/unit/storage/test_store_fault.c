@@ -9,6 +9,7 @@
 #include <sys/inotify.h>
 #include <sys/mount.h>
 #include <sys/resource.h>
+#include <sys/stat.h>
 #include <sys/wait.h>
 
 #define UNIT_KEYS 5
@@ -289,6 +290,25 @@ static void test_new_file_is_renamed_into_place(void **state)
     close(watch);
 }
 
+/* A link to itself makes stat fail, as an I/O error would. */
+static void test_unreadable_file_is_not_replaced(void **state)
+{
+    struct fixture *f = *state;
+    struct store *store;
+    struct stat file;
+    char path[128];
+
+    close_store(f);
+    snprintf(path, sizeof(path), "%s/data.mdb", f->dir);
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(symlink("data.mdb", path), 0);
+    assert_true(store_open(&f->config, &store, NULL) < 0);
+    assert_int_equal(lstat(path, &file), 0);
+    assert_true(S_ISLNK(file.st_mode));
+    assert_int_equal(unlink(path), 0);
+    open_store(f);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -297,6 +317,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_disk_full, setup, teardown),
         cmocka_unit_test_setup_teardown(test_defrag_fails, setup, teardown),
         cmocka_unit_test_setup_teardown(test_new_file_is_renamed_into_place,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_unreadable_file_is_not_replaced,
                                         setup, teardown),
     };
 
