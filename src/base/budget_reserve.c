@@ -156,6 +156,13 @@ static void announce_grant(struct budget_reservation *r, bool has_waited)
     budget_resume_readers(r->account);
 }
 
+static void grant_prompt(struct budget_reservation *r)
+{
+    list_remove(&r->link);
+    make_prompt(r);
+    announce_grant(r, true);
+}
+
 static bool can_try(const struct budget_part *part)
 {
     return fair_queue_is_empty(&part->reservations) && can_reserve(part) &&
@@ -181,23 +188,12 @@ void budget_grant(struct budget_part *part)
         set_message_state(r, BUDGET_ADMITTED);
         announce_grant(r, has_waited);
     }
-    while (!fair_queue_is_empty(&part->reservations) && can_reserve(part)) {
-        struct budget_reservation *r =
-            container_of(fair_queue_take(&part->reservations),
-                         struct budget_reservation, item);
-
-        list_remove(&r->link);
-        make_prompt(r);
-        announce_grant(r, true);
-    }
-    while (!list_is_empty(&part->untried) && can_try(part)) {
-        struct budget_reservation *r =
-            container_of(part->untried.prev, struct budget_reservation, link);
-
-        list_remove(&r->link);
-        make_prompt(r);
-        announce_grant(r, true);
-    }
+    while (!fair_queue_is_empty(&part->reservations) && can_reserve(part))
+        grant_prompt(container_of(fair_queue_take(&part->reservations),
+                                  struct budget_reservation, item));
+    while (!list_is_empty(&part->untried) && can_try(part))
+        grant_prompt(
+            container_of(part->untried.prev, struct budget_reservation, link));
 }
 
 /* A queue that waits for executing requests says nothing about its senders. */

@@ -11,7 +11,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* A longer message asks for room. */
+/* A longer message is announced with http2_expect. */
 #define EXPECT_BYTES (HTTP2_STREAM_WINDOW / 4)
 
 /* ---- one message ----------------------------------------------------- */

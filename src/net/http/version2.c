@@ -227,8 +227,8 @@ static const struct http_version version2 = {
 
 /* ---- the stream ------------------------------------------------------ */
 
-/* Handlers keep a body until it is whole: there is room for so many at a time.
- * A stream may take its time. */
+/* A handler collects the whole body, so a long one needs a reservation. A streamed
+ * body has no idle timeout. */
 static void wait_for_stream_body(struct http2_exchange *t)
 {
     size_t len = t->x.length < t->x.body_max ? t->x.length : t->x.body_max;

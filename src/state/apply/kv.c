@@ -5,6 +5,8 @@
 #include "state/query/encode.h"
 #include "txn.h"
 
+#include <string.h>
+
 /* etcdserverpb.PutResponse and DeleteRangeResponse (proto/rpc_kv.proto). */
 enum { PUT_PREV_KV = 2, DELETE_DELETED = 2, DELETE_PREV_KVS = 3 };
 
@@ -59,18 +61,17 @@ static void end_write_response(struct txn_run *run, struct apply_header header,
                                int64_t deleted, struct write_response *response)
 {
     struct buf *out = response->out;
-    struct buf previous = {0};
+    struct buf head = {0};
+    /* Without previous records, the fields need no buffer of their own. */
+    struct buf *fields = out->len > response->start ? &head : out;
 
-    if (out->len > response->start)
-        buf_append(&previous, out->data + response->start,
-                   out->len - response->start);
-    out->len = response->start;
     header.revision = apply_txn_revision(run->apply);
-    apply_put_header(out, &header);
-    encode_u64(out, DELETE_DELETED, (uint64_t)deleted);
-    if (previous.len > 0)
-        buf_append(out, previous.data, previous.len);
-    buf_close(&previous);
+    apply_put_header(fields, &header);
+    encode_u64(fields, DELETE_DELETED, (uint64_t)deleted);
+    if (fields == &head)
+        memcpy(encode_insert(out, response->start, head.len), head.data,
+               head.len);
+    buf_close(&head);
     if (response->rest.len > 0)
         txn_keep_remainder(run, &response->rest, response->changes, out);
 }

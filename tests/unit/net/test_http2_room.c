@@ -1,5 +1,4 @@
-/* How much clients of HTTP/2 may send, and for how long they may take: streams
- * that have room for a message, and streams that wait for it. */
+/* Tests the HTTP/2 windows and idle timeouts of streams that hold or await a reservation. */
 #include "http_fixture.h"
 
 #include <setjmp.h>
@@ -79,7 +78,7 @@ static void test_idle_while_waiting(void **state)
     http2_expect(last, LONG);
     http_wait(f, 61);
     assert_int_equal(open_n, 1);
-    /* Now it has the room. */
+    /* The second stream now has its reservation. */
     http_wait(f, 125);
     assert_int_equal(open_n, 0);
 }
