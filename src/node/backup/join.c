@@ -87,13 +87,22 @@ static int adopt_listed_log(struct log_job *job,
     const struct backup_object *tip = NULL;
     uint64_t first = 0;
     uint64_t gap_end = 0;
+    uint64_t end = job->shipped;
     bool equal = true;
     int err = 0;
 
     for (size_t i = 0; history != NULL && i < history->object_count; i++) {
         const struct backup_object *object = &history->objects[i];
 
-        if (object->kind < BACKUP_SEGMENT || is_own_object(job, object))
+        if (object->kind < BACKUP_SEGMENT)
+            continue;
+        /* A writer that finds the location empty begins a new log without a gap marker. */
+        if (job->shipped > 0 && object->first > end + 1 &&
+            object->first - 1 > gap_end)
+            gap_end = object->first - 1;
+        if (object->last > end)
+            end = object->last;
+        if (is_own_object(job, object))
             continue;
         if (tip == NULL)
             first = object->first;
@@ -115,9 +124,6 @@ static int adopt_listed_log(struct log_job *job,
                        "%s/%s does not match this member's WAL",
                        objstore_url(job->objstore), backup_name_of(tip).text);
     }
-    /* A writer that found the location empty has begun a new log, without a gap marker. */
-    if (job->shipped > 0 && first > job->shipped + 1 && first - 1 > gap_end)
-        gap_end = first - 1;
     /* The gap's writer may have failed or lost the leadership before its base. */
     if (gap_end > job->result.progress.base_needed)
         job->result.progress.base_needed = gap_end;

@@ -108,6 +108,8 @@ void uploader_check(struct uploader *u, uint64_t now_ns)
 
     if (u == NULL || engine_ends(u->engine))
         return;
+    /* Dates the entries that a restart or a snapshot has brought. */
+    uploader_note_applied(u);
     shipped = u->planner.progress.shipped;
     if (u->engine->role != RAFT_LEADER)
         uploader_follow(u, now_ns);

@@ -1,0 +1,108 @@
+/* Tests how a log job continues after the segments of other writers. */
+#include "node/backup/internal.h"
+
+#include "chorad/base/file.h"
+
+#include <setjmp.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#include <cmocka.h>
+
+#define HISTORY 7
+#define SHIPPED 10
+
+static char dir[64];
+static struct objstore *store;
+
+static int set_up(void **state)
+{
+    char url[128];
+
+    (void)state;
+    (void)snprintf(dir, sizeof(dir), "/tmp/chorad-backup-join-XXXXXX");
+    if (mkdtemp(dir) == NULL)
+        return -1;
+    (void)snprintf(url, sizeof(url), "file://%s", dir);
+    return objstore_open(&store, url, NULL, NULL);
+}
+
+static int tear_down(void **state)
+{
+    (void)state;
+    objstore_close(store);
+    return file_remove_tree(dir, NULL);
+}
+
+static void put_segment(uint64_t first, uint64_t last)
+{
+    struct backup_envelope segment = {
+        .object = {BACKUP_SEGMENT, .history = HISTORY, .first = first,
+                   .last = last, .revision = 1, .time_ms = 1},
+        .term = 1,
+        .plain_size = 1024,
+        .body = bytes_of_string("never read"),
+    };
+    struct buf marks = {0};
+
+    backup_put_mark(&marks, (struct backup_mark){last, 1, 1});
+    segment.marks = bytes_of(marks.data, marks.len);
+    assert_int_equal(backup_put(store, &segment, NULL), 0);
+    buf_close(&marks);
+}
+
+/* Returns the index from which the job needs a base. The job has no WAL, so it accepts
+ * the segments, which must end at `last`. */
+static uint64_t check_log(uint64_t last)
+{
+    const struct upload_settings settings = {.wal_dir = dir};
+    struct log_job job = {.settings = &settings,
+                          .objstore = store,
+                          .history = HISTORY,
+                          .commit = {last, 1},
+                          .shipped = SHIPPED,
+                          .checked = SHIPPED};
+    struct errmsg msg = {""};
+
+    assert_int_equal(log_job_check(&job, &msg), 0);
+    assert_int_equal(job.shipped, last);
+    assert_int_equal(job.result.damaged, 0);
+    return job.result.progress.base_needed;
+}
+
+static void adjacent_segment_needs_no_base(void **state)
+{
+    (void)state;
+    put_segment(SHIPPED + 1, 20);
+    assert_int_equal(check_log(20), 0);
+}
+
+static void gap_without_a_marker_needs_a_base(void **state)
+{
+    (void)state;
+    put_segment(SHIPPED + 2, 20);
+    assert_int_equal(check_log(20), SHIPPED + 1);
+}
+
+static void gap_between_segments_needs_a_base(void **state)
+{
+    (void)state;
+    put_segment(SHIPPED + 1, 15);
+    put_segment(18, 20);
+    assert_int_equal(check_log(20), 17);
+}
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(adjacent_segment_needs_no_base, set_up,
+                                        tear_down),
+        cmocka_unit_test_setup_teardown(gap_without_a_marker_needs_a_base,
+                                        set_up, tear_down),
+        cmocka_unit_test_setup_teardown(gap_between_segments_needs_a_base,
+                                        set_up, tear_down),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
