@@ -125,6 +125,13 @@ struct wal_contents {
  * that entry. */
 void wal_contents_close(struct wal_contents *contents);
 
+/* Checks that the log has, or begins right after, the entry that a store has applied last.
+ * The term matters: a WAL that lost its tail can end in entries that a later leader had
+ * replaced. ERR_CORRUPT. */
+int wal_contents_check_applied(const struct wal_contents *contents,
+                               uint64_t index, uint64_t term,
+                               struct errmsg *msg);
+
 /* Sets *exists to whether the directory contains a segment. A missing directory gives
  * false. An unreadable one is an error, because it may contain a WAL. */
 int wal_exists(const char *dir, bool *exists, struct errmsg *msg);
@@ -281,9 +288,12 @@ int wal_writer_start(struct wal_writer **out, struct wal *wal,
 void wal_writer_submit(struct wal_writer *writer, struct wal_job *job);
 
 /* Returns how long the current write or sync has been running, or 0 if the writer is
- * idle. Callable from any thread. A leader uses it to step down when its disk
- * stalls. */
+ * idle. Callable from any thread. */
 uint64_t wal_writer_stalled_ns(const struct wal_writer *writer);
+/* Returns how long the last completed sync took, with its writes. Any thread. */
+uint64_t wal_writer_last_sync_ns(const struct wal_writer *writer);
+/* Returns the shorter of the last two syncs, so a single hang does not count. Any thread. */
+uint64_t wal_writer_usual_sync_ns(const struct wal_writer *writer);
 
 /* Completes the submitted jobs, joins the thread and frees the writer. The WAL stays
  * open. */

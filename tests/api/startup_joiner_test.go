@@ -3,8 +3,10 @@ package api
 // A member loses data or is damaged in the middle of its rejoin.
 
 import (
+	"bytes"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -56,6 +58,28 @@ func TestStartupReplacesEmptyWALOfRejoin(t *testing.T) {
 	requireNewID(t, cluster, s, id, "before")
 }
 
+// The joiner had received a snapshot, which is all that is left beside its empty store and WAL.
+func TestStartupRejoinDiscardsReceivedSnapshot(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithHistory(t, true, autoRejoin)
+	s := follower(t, cluster)
+	id := memberID(t, s)
+	emptyVolume(t, s)
+	crashAtRename(t, s, "member/rejoin")
+	snapshot := filepath.Join(s.DataDir, "member/snap/0000000000000064.snap.db")
+	mustCall(t)(nil, os.MkdirAll(filepath.Dir(snapshot), 0o700))
+	mustCall(t)(nil, os.WriteFile(snapshot, []byte("never read"), 0o600))
+
+	launchMembers(t, s)
+	requireNewID(t, cluster, s, id, "before")
+	if _, err := os.Stat(snapshot); !os.IsNotExist(err) {
+		t.Fatalf("want the snapshot removed, got %v", err)
+	}
+	if _, err := os.Stat(filepath.Join(s.DataDir, "lost")); !os.IsNotExist(err) {
+		t.Fatalf("want nothing in lost/, got %v", err)
+	}
+}
+
 // The joiner has no history ID yet, and the founder that it replaces has never run.
 func TestStartupDamagedJoinerRejoinsAgain(t *testing.T) {
 	t.Parallel()
@@ -77,4 +101,27 @@ func TestStartupDamagedJoinerRejoinsAgain(t *testing.T) {
 	requireVoters(t, cluster, "before")
 	awaitLogs(t, rejoinedLog, s)
 	requireDataInLost(t, s)
+}
+
+// Alone, an emptied member founds the cluster again. The scrub then finds damage in its new WAL.
+func TestStartupRejoinsWithDamagedUnusedWAL(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithHistory(t, false, autoRejoin)
+	s := cluster.Members[0]
+	id := memberID(t, s)
+	cluster.Kill()
+	emptyVolume(t, s)
+	// With another token, as after a restore, no peer reports that the member's ID was replaced.
+	s.AddArgs("--initial-cluster-token=other", fastScrubFlag)
+	launchMembers(t, s)
+	// The member's first writes can rewrite the damaged block, so the flip is repeated.
+	awaitCondition(t, s, "the scrub finds the damage", func() bool {
+		if wal, _ := os.ReadFile(firstSegmentOf(s)); bytes.Contains(wal, []byte(s.PeerURL)) {
+			flipText(t, firstSegmentOf(s), s.PeerURL)
+		}
+		return strings.Contains(s.Log(), "the scrub found damage in the WAL")
+	})
+
+	launchMembers(t, cluster.Others(s)...)
+	requireNewID(t, cluster, s, id, "before")
 }

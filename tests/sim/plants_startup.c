@@ -1,4 +1,5 @@
 /* The plants in startup, repair, rejoin and recovery. Each was once a real fault. */
+#include "api/services/call.h"
 #include "chorad/base/file.h"
 #include "chorad/data_dir.h"
 #include "chorad/recovery.h"
@@ -27,8 +28,8 @@ PLANT(pending_deletes_data, "pending-deletes-data",
       "a pending rejoin deletes data that was moved back from lost/");
 PLANT(repair_deletes_copy, "repair-deletes-copy",
       "a resumed repair deletes kv.damaged before a newer copy replaces it");
-PLANT(rename_trusted, "rename-trusted",
-      "startup relies on a rename that a killed process has not synced");
+PLANT(unsynced_trusted, "unsynced-trusted",
+      "startup relies on data that a killed process has not synced");
 PLANT(empty_member_serves, "empty-member-serves",
       "a member serves clients before it has caught up");
 PLANT(scrub_stops_at_zeros, "scrub-stops-at-zeros",
@@ -125,9 +126,10 @@ SIM_WRAP(int, repair_replace_store, struct repair_target *target,
     return __real_repair_replace_store(target, message, path, msg);
 }
 
-SIM_WRAP(bool, node_has_caught_up, const struct node *node)
+SIM_WRAP(bool, call_admit, struct rpc_call *call)
 {
-    return empty_member_serves.on || __real_node_has_caught_up(node);
+    return (empty_member_serves.on && !node_has_caught_up(sim.life->node)) ||
+           __real_call_admit(call);
 }
 
 SIM_WRAP(int, wal_scrub, const struct wal_scrub *scrub, struct errmsg *msg)
@@ -164,5 +166,5 @@ SIM_WRAP(int, wal_sync_stopped, const char *dir, struct errmsg *msg)
 
 SIM_WRAP(int, data_dir_sync, const char *data_dir, struct errmsg *msg)
 {
-    return rename_trusted.on ? 0 : __real_data_dir_sync(data_dir, msg);
+    return unsynced_trusted.on ? 0 : __real_data_dir_sync(data_dir, msg);
 }

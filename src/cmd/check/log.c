@@ -80,32 +80,13 @@ static void check_store_fits(struct check *c)
 {
     struct errmsg msg = {""};
     struct wal_contents log;
-    uint64_t first;
-    uint64_t last;
-    uint64_t term;
 
     if (wal_read(c->place.wal_dir, NULL, &log, &msg) < 0) {
         check_found(c, "%s", msg.text);
         return;
     }
-    first = log.snapshot.index;
-    last = first + log.entry_count;
-    if (c->applied < first || c->applied > last) {
-        check_found(c,
-                    "the store ends at entry %" PRIu64
-                    ", but the WAL has entries %" PRIu64 " to %" PRIu64,
-                    c->applied, first + 1, last);
-    } else {
-        /* The entry that the log begins behind is known by its snapshot record
-         * alone. */
-        term = c->applied == first ? log.snapshot.term
-                                   : log.entries[c->applied - first - 1].term;
-        if (term != c->applied_term)
-            check_found(c,
-                        "entry %" PRIu64 " has term %" PRIu64
-                        " in the WAL, but term %" PRIu64 " in the store",
-                        c->applied, term, c->applied_term);
-    }
+    if (wal_contents_check_applied(&log, c->applied, c->applied_term, &msg) < 0)
+        check_found(c, "%s", msg.text);
     wal_contents_close(&log);
 }
 

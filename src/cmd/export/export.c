@@ -119,20 +119,6 @@ static int write_database(struct export *e)
 
 /* ---- the log ---- */
 
-/* The store's newest entry has to be in the log, or where it begins. */
-static int check_log_has_applied(const struct export *e, uint64_t applied)
-{
-    uint64_t first = e->log.snapshot.index;
-    uint64_t last = first + e->log.entry_count;
-
-    if (applied >= first && applied <= last)
-        return 0;
-    return err_set(e->msg, ERR_CORRUPT,
-                   "the store in %s ends at entry %" PRIu64
-                   ", but the WAL in %s has entries %" PRIu64 " to %" PRIu64,
-                   e->place.kv_dir, applied, e->place.wal_dir, first + 1, last);
-}
-
 /* What was applied was committed, also if the log doesn't say so yet. */
 static int write_exported_log(struct export *e, uint64_t applied)
 {
@@ -190,9 +176,12 @@ static int export_all(struct export *e)
     store_consistent_index(e->place.store, &applied, &term);
     /* Before anything is made: entries between log and store would be lost, and
      * etcd would start all the same. */
-    err = check_log_has_applied(e, applied);
-    if (err == 0)
-        err = place_prepare(e->options->to, e->msg);
+    err = wal_contents_check_applied(&e->log, applied, term, e->msg);
+    if (err < 0)
+        return err_wrap(e->msg, err,
+                        "the WAL in %s does not match the store in %s",
+                        e->place.wal_dir, e->place.kv_dir);
+    err = place_prepare(e->options->to, e->msg);
     if (err == 0)
         err = file_make_dirs(snap.text, e->msg);
     if (err == 0)

@@ -21,6 +21,29 @@ void wal_contents_close(struct wal_contents *contents)
     *contents = (struct wal_contents){0};
 }
 
+int wal_contents_check_applied(const struct wal_contents *contents,
+                               uint64_t index, uint64_t term,
+                               struct errmsg *msg)
+{
+    uint64_t first = contents->snapshot.index;
+    uint64_t last = first + contents->entry_count;
+    uint64_t logged;
+
+    if (index < first || index > last)
+        return err_set(msg, ERR_CORRUPT,
+                       "the store ends at entry %" PRIu64
+                       ", but the WAL has entries %" PRIu64 " to %" PRIu64,
+                       index, first + 1, last);
+    logged = index == first ? contents->snapshot.term
+                            : contents->entries[index - first - 1].term;
+    if (logged == term)
+        return 0;
+    return err_set(msg, ERR_CORRUPT,
+                   "entry %" PRIu64 " has term %" PRIu64
+                   " in the WAL, but term %" PRIu64 " in the store",
+                   index, logged, term);
+}
+
 void wal_replay_run_init(struct wal_replay_run *run, struct wal_replay *replay,
                          struct wal_contents *contents)
 {

@@ -21,6 +21,7 @@ struct wal_writer {
     atomic_bool stopping;
     /* When the writing now under way began; 0: none. */
     atomic_uint_least64_t busy_since_ns;
+    atomic_uint_least64_t sync_ns[2]; /* the last one first */
 };
 
 static void futex(atomic_uint *word, int op, unsigned value)
@@ -75,6 +76,8 @@ static int write_jobs(struct wal_writer *w, const struct queue_node *jobs,
     err = wal_sync(w->wal, msg);
     uint64_t now_ns = clock_mono_ns();
     pacing_record_sync(now_ns - atomic_load(&w->busy_since_ns), now_ns);
+    atomic_store(&w->sync_ns[1],
+                 atomic_exchange(&w->sync_ns[0], wal_writer_stalled_ns(w)));
     return err;
 }
 
@@ -129,6 +132,19 @@ uint64_t wal_writer_stalled_ns(const struct wal_writer *writer)
         return 0;
     uint64_t now = clock_mono_ns();
     return now > since ? now - since : 0;
+}
+
+uint64_t wal_writer_last_sync_ns(const struct wal_writer *writer)
+{
+    return atomic_load(&writer->sync_ns[0]);
+}
+
+uint64_t wal_writer_usual_sync_ns(const struct wal_writer *writer)
+{
+    uint64_t last_ns = atomic_load(&writer->sync_ns[0]);
+    uint64_t earlier_ns = atomic_load(&writer->sync_ns[1]);
+
+    return last_ns < earlier_ns ? last_ns : earlier_ns;
 }
 
 void wal_writer_stop(struct wal_writer *writer)

@@ -55,7 +55,9 @@ static int read_log(struct import *t, struct errmsg *msg)
                        "set --wal-dir to the WAL's location, or restore the "
                        "database with chorad snapshot restore",
                        t->config->data_dir, t->config->wal_dir);
-    return wal_read(t->config->wal_dir, NULL, &t->log, msg);
+    /* A killed process may have left the record that the import relies on unsynced. */
+    err = wal_sync_stopped(t->config->wal_dir, msg);
+    return err < 0 ? err : wal_read(t->config->wal_dir, NULL, &t->log, msg);
 }
 
 /* ---- doing it ---- */

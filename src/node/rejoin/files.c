@@ -127,6 +127,10 @@ static int clear_member_dir(const struct node_config *config, bool keep,
     int lock = -1;
     int err = file_exists(kv.text) ? store_lock(kv.text, &lock, msg) : 0;
 
+    /* A snapshot that was received but never installed would count as data without a WAL. */
+    if (err == 0 && !keep)
+        err = file_remove_durably(data_path(config->data_dir, DATA_SNAP).text,
+                                  msg);
     if (err == 0)
         err = keep ? move_entry(config->data_dir, DATA_MEMBER, msg)
                    : file_remove_durably(kv.text, msg);

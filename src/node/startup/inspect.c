@@ -143,19 +143,21 @@ bool boot_has_data(const struct boot *boot)
 }
 
 /* The entries that name the founders have term 1, and the first leader has term 2. */
+static bool names_only_founders(const struct wal_contents *log)
+{
+    return log->snapshot.index == 0 && log->entry_count > 0 &&
+           log->entries[log->entry_count - 1].term <= 1;
+}
+
 static enum startup_fact classify_log(const struct boot *boot)
 {
-    const struct wal_contents *log = &boot->log;
     bool rejoins = boot->startup->rejoin->active;
 
     if (!startup_is(&boot->facts, STORE_SOUND))
         return WAL_SOUND;
     if (boot_log_is_empty(boot))
         return rejoins ? WAL_UNUSED : WAL_NONE;
-    return log->snapshot.index == 0 && log->entry_count > 0 &&
-                   log->entries[log->entry_count - 1].term <= 1
-               ? WAL_UNUSED
-               : WAL_SOUND;
+    return names_only_founders(&boot->log) ? WAL_UNUSED : WAL_SOUND;
 }
 
 void boot_note_wal_behind(struct boot *boot)
@@ -178,9 +180,11 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
 
     if (err < 0)
         return err == ERR_NOTFOUND ? 0 : err;
-    /* If this WAL has met no peer, the data that a rejoin would give up is the store's. */
-    if (identity.history != 0 || identity.n >= 2 ||
-        boot->store_copy.history == 0)
+    /* If this WAL has met no peer or no leader, the data that a rejoin would give up is
+     * the store's. */
+    if (boot->store_copy.history == 0 ||
+        ((identity.history != 0 || identity.n >= 2) &&
+         !names_only_founders(&boot->log)))
         boot->identity = identity;
     if (boot->store_copy.n > 0 &&
         !identity_is_related(&identity, &boot->store_copy)) {
@@ -206,21 +210,22 @@ static int check_log_fits(struct boot *boot, struct errmsg *msg)
 {
     const struct startup *startup = boot->startup;
     uint64_t first = boot->log.snapshot.index;
-    uint64_t last = first + boot->log.entry_count;
+    struct errmsg cause;
 
     if (boot->moving && boot->empty_store)
         return err_set(msg, ERR_CORRUPT,
                        "a rejoin has moved part of the WAL in %s to lost/: "
                        "start the member with --auto-rejoin",
                        startup->wal_dir);
-    if (boot->applied > last)
-        return err_set(msg, ERR_CORRUPT,
-                       "the store in %s has applied index %" PRIu64
-                       ", but the WAL in %s ends at %" PRIu64
-                       ": the WAL has lost entries; restore the member from a "
-                       "backup or remove it and add it again",
-                       startup->domain->dir, boot->applied, startup->wal_dir,
-                       last);
+    if (boot->applied > first &&
+        wal_contents_check_applied(&boot->log, boot->applied,
+                                   boot->applied_term, &cause) < 0)
+        return err_set(
+            msg, ERR_CORRUPT,
+            "the WAL in %s has lost entries that the store in %s has applied: "
+            "%s; restore the member from a backup or remove it and add it "
+            "again",
+            startup->wal_dir, startup->domain->dir, cause.text);
     if (boot->applied < first && startup_is(&boot->facts, STORE_SOUND) &&
         !startup_is(&boot->facts, WAL_BEHIND))
         (void)err_set(&boot->cause, ERR_CORRUPT,
@@ -246,6 +251,9 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
 
     if (err < 0 || (!exists && boot->empty_store))
         return err;
+    /* Such a store may be left from a second founding, and has nothing to keep. */
+    if (!exists && boot->store_has_no_keys)
+        boot->identity.n = 0;
     if (!exists)
         return err_set(msg, ERR_CORRUPT,
                        "found a database in %s but no WAL in %s: set --wal-dir "

@@ -27,6 +27,24 @@ struct peer_report {
 enum startup_fact report_classify(unsigned status,
                                   const struct cluster_list *members,
                                   const char *const *own_urls, uint64_t own_id);
+
+/* What a running member knows about itself. */
+struct report_self {
+    uint64_t id;
+    const char *const *urls;
+    bool has_history;
+    bool is_removed;
+    bool has_valid_id;
+    bool has_unused_wal;
+};
+
+/* Pure. The same as report_classify, for a member that is already in Raft. */
+enum startup_fact report_classify_running(unsigned status,
+                                          const struct cluster_list *list,
+                                          const struct report_self *self);
+/* Returns the member that has one of the peer URLs, or NULL. */
+const struct cluster_member *report_listed_at(const struct cluster_list *list,
+                                              const char *const *urls);
 /* Keeps the more significant of the two in `report`, and closes the other. */
 void report_merge(struct peer_report *report, struct peer_report *response);
 void report_to_facts(const struct peer_report *report,

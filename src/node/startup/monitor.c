@@ -145,61 +145,21 @@ static bool record_standing(struct members *members)
 
 /* ---- the peers ---- */
 
-static const struct cluster_member *find_listed(const struct cluster_list *list,
-                                                uint64_t id)
-{
-    for (size_t i = 0; i < list->n; i++)
-        if (list->members[i].id == id)
-            return &list->members[i];
-    return NULL;
-}
-
-static const struct cluster_member *listed_at_own_url(
-    const struct members *members, const struct cluster_list *list)
-{
-    return cluster_member_at(
-        list->members, list->n,
-        (char *const *)(uintptr_t)members->config->peer_urls);
-}
-
-/* A removed member comes back only to the place that a rejoin has opened or taken. */
-static enum startup_fact classify_for_removed(const struct monitor *monitor,
-                                              unsigned status,
-                                              const struct cluster_list *list)
-{
-    const struct members *members = monitor->startup->members;
-    const char *const *urls = members->config->peer_urls;
-    enum startup_fact fact = report_classify(status, list, urls, REPORT_ANY_ID);
-
-    /* This peer has not applied the removal, so it cannot tell who asked for it. */
-    if (find_listed(list, members->domain->member_id) != NULL)
-        return PEERS_SILENT;
-    /* Without a history id, a recovery's vacancy looks the same as a rejoin's. */
-    if (fact == PEERS_OFFERING && members->identity.history == 0 &&
-        listed_at_own_url(members, list) == NULL)
-        return PEERS_OTHER_HISTORY;
-    return fact;
-}
-
 static enum startup_fact classify_offer(const struct monitor *monitor,
                                         unsigned status,
                                         const struct cluster_list *list)
 {
     const struct members *members = monitor->startup->members;
-    bool unused = startup_is(&monitor->asked_with, WAL_UNUSED);
-    bool valid = startup_is(&monitor->asked_with, ID_VALID);
-    const struct cluster_member *self =
-        find_listed(list, members->domain->member_id);
+    const struct report_self self = {
+        .id = members->domain->member_id,
+        .urls = members->config->peer_urls,
+        .has_history = members->identity.history != 0,
+        .is_removed = members->removed,
+        .has_valid_id = startup_is(&monitor->asked_with, ID_VALID),
+        .has_unused_wal = startup_is(&monitor->asked_with, WAL_UNUSED),
+    };
 
-    if (members->removed && !unused)
-        return classify_for_removed(monitor, status, list);
-    /* This directory is on another member's host. The quorum may need its vote. */
-    if (unused && valid && self != NULL &&
-        self != listed_at_own_url(members, list))
-        return PEERS_UNLISTED;
-    return report_classify(status, list, members->config->peer_urls,
-                           unused && valid ? members->domain->member_id
-                                           : REPORT_NO_ID);
+    return report_classify_running(status, list, &self);
 }
 
 static void on_offer(struct ask_all *ask, uint64_t id, int err, unsigned status,

@@ -3,12 +3,28 @@
 
 #include "chorad/base/clock.h"
 
+const struct cluster_member *report_listed_at(const struct cluster_list *list,
+                                              const char *const *urls)
+{
+    return cluster_member_at(list->members, list->n,
+                             (char *const *)(uintptr_t)urls);
+}
+
+static const struct cluster_member *listed_as(const struct cluster_list *list,
+                                              uint64_t id)
+{
+    for (size_t i = 0; i < list->n; i++)
+        if (list->members[i].id == id)
+            return &list->members[i];
+    return NULL;
+}
+
 enum startup_fact report_classify(unsigned status,
                                   const struct cluster_list *members,
                                   const char *const *own_urls, uint64_t own_id)
 {
-    const struct cluster_member *listed = cluster_member_at(
-        members->members, members->n, (char *const *)(uintptr_t)own_urls);
+    const struct cluster_member *listed = report_listed_at(members, own_urls);
+    const struct cluster_member *self = listed_as(members, own_id);
     bool other_id =
         listed != NULL && own_id != REPORT_ANY_ID && listed->id != own_id;
     bool used = other_id || (listed != NULL && listed->client_urls[0] != NULL);
@@ -25,11 +41,42 @@ enum startup_fact report_classify(unsigned status,
     if (listed != NULL)
         return used ? PEERS_REFUSING : PEERS_EXPECTING;
     /* The operator may have changed the founder's peer URL since. */
-    for (size_t i = 0; i < members->n; i++)
-        if (members->members[i].id == own_id &&
-            members->members[i].client_urls[0] != NULL)
-            return PEERS_REFUSING;
-    return PEERS_UNLISTED;
+    return self != NULL && self->client_urls[0] != NULL ? PEERS_REFUSING
+                                                        : PEERS_UNLISTED;
+}
+
+/* A removed member comes back only to the place that a rejoin has opened or taken. */
+static enum startup_fact classify_for_removed(unsigned status,
+                                              const struct cluster_list *list,
+                                              const struct report_self *self)
+{
+    enum startup_fact fact =
+        report_classify(status, list, self->urls, REPORT_ANY_ID);
+
+    /* This peer has not applied the removal, so it cannot tell who asked for it. */
+    if (listed_as(list, self->id) != NULL)
+        return PEERS_SILENT;
+    /* Without a history id, a recovery's vacancy looks the same as a rejoin's. */
+    if (fact == PEERS_OFFERING && !self->has_history &&
+        report_listed_at(list, self->urls) == NULL)
+        return PEERS_OTHER_HISTORY;
+    return fact;
+}
+
+enum startup_fact report_classify_running(unsigned status,
+                                          const struct cluster_list *list,
+                                          const struct report_self *self)
+{
+    const struct cluster_member *listed = listed_as(list, self->id);
+
+    if (self->is_removed && !self->has_unused_wal)
+        return classify_for_removed(status, list, self);
+    if (!self->has_unused_wal || !self->has_valid_id)
+        return report_classify(status, list, self->urls, REPORT_NO_ID);
+    /* This directory is on another member's host. The quorum may need its vote. */
+    if (listed != NULL && listed != report_listed_at(list, self->urls))
+        return PEERS_UNLISTED;
+    return report_classify(status, list, self->urls, self->id);
 }
 
 /* A peer in a serving quorum has the current membership. */

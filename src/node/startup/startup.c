@@ -145,9 +145,8 @@ static int begin_rejoin(struct boot *boot, const struct startup_row *row,
 static int refuse_startup(const struct boot *boot,
                           const struct startup_row *row, struct errmsg *msg)
 {
-    const struct cluster_member *listed = cluster_member_at(
-        boot->report.members.members, boot->report.members.n,
-        (char *const *)(uintptr_t)boot->startup->config->peer_urls);
+    const struct cluster_member *listed = report_listed_at(
+        &boot->report.members, boot->startup->config->peer_urls);
     uint64_t id = listed != NULL ? listed->id : boot->start->self;
 
     log_error("this member cannot start", LOG_STR("reason", row->reason));

@@ -122,7 +122,7 @@ static void a_store_that_is_ahead_of_its_log_is_found(void **state)
                  "the store ends at entry 9, but the WAL has entries 1 to 7");
     assert_int_equal(tool_run(f, "export --data-dir %/m --to %/etcd"),
                      EXIT_FAILED);
-    assert_non_null(strstr(f->err, "ends at entry 9, but the WAL in"));
+    assert_non_null(strstr(f->err, "ends at entry 9, but the WAL has"));
 }
 
 static void terms_have_to_agree(void **state)
@@ -132,6 +132,9 @@ static void terms_have_to_agree(void **state)
     tool_member(f, "m");
     close_kv(open_kv(f), TOOL_ENTRIES, 3);
     assert_found(f, "entry 7 has term 1 in the WAL, but term 3 in the store");
+    assert_int_equal(tool_run(f, "export --data-dir %/m --to %/etcd"),
+                     EXIT_FAILED);
+    assert_non_null(strstr(f->err, "but term 3 in the store"));
 }
 
 static void a_log_that_is_gone_is_found(void **state)

@@ -9,6 +9,7 @@
 #include <string.h>
 /* After the standard ones it needs. */
 #include "chorad/base/file.h"
+#include "chorad/store.h"
 #include <cmocka.h>
 
 static int set_up(void **state)
@@ -294,6 +295,29 @@ static void a_log_that_misses_entries_is_no_start(void **state)
     assert_false(file_exists(wal));
 }
 
+/* A WAL that lost its tail can end in the entries that a later leader had replaced. */
+static void a_log_of_another_term_is_no_start(void **state)
+{
+    struct test_node *n = started(*state);
+    struct errmsg msg = {""};
+    char kv[128];
+    struct store *store;
+    uint64_t index;
+    uint64_t term;
+
+    assert_int_equal(nodes_put(n, "key", "value"), 0);
+    nodes_stop(n);
+    (void)snprintf(kv, sizeof(kv), "%s/member/kv", n->dir);
+    assert_int_equal(
+        store_open(&(struct store_config){.dir = kv}, &store, &msg), 0);
+    store_consistent_index(store, &index, &term);
+    store_mark(store, index, term + 1);
+    assert_int_equal(store_flush_wait(store), 0);
+    store_close(store);
+    assert_int_equal(nodes_try_start(n, &msg), ERR_CORRUPT);
+    assert_non_null(strstr(msg.text, "in the WAL, but term"));
+}
+
 static void a_directory_serves_one_process(void **state)
 {
     struct nodes *nodes = *state;
@@ -327,6 +351,7 @@ int main(void)
         TEST(goes_back_a_version_and_forth),
         TEST(a_stop_answers_what_waits_and_refuses_the_rest),
         TEST(a_log_that_misses_entries_is_no_start),
+        TEST(a_log_of_another_term_is_no_start),
         TEST(a_directory_serves_one_process),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
