@@ -368,6 +368,9 @@ struct raft_config {
     /* Takes a heartbeat's commit index even if the log ends in an earlier term. Unsafe
      * for a directory that was rolled back. For comparison with etcd, which does this. */
     bool unchecked_commits;
+    /* Ignores votes that arrive after the candidate's timeout, so that no election
+     * completes on disks that slow. For comparison with etcd, which does this. */
+    bool ignores_late_votes;
     enum raft_read_option read_option;
     uint64_t seed;
     /* Lines below log_level are not formatted. `log` may be NULL. */

@@ -98,6 +98,7 @@ void env_add_node(struct env *env, const struct raft_config *config,
     mine.termless_proposals = true;
     mine.eager_messages = true;
     mine.unchecked_commits = true;
+    mine.ignores_late_votes = true;
     struct raft_init init = {
         .base_index = image->index,
         .base_term = image->term,

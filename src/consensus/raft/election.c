@@ -181,8 +181,22 @@ static void handle_vote_response(struct raft *r, const struct raft_message *m)
     }
 }
 
+/* A vote waits for the voter's sync, which may take longer than the election timeout.
+ * Counting a late vote is as safe as a longer timeout, because a pre-vote changes neither
+ * the term, the vote nor the log. */
+static bool is_late_vote(const struct raft *r, const struct raft_message *m)
+{
+    return r->was_candidate && m->type == RAFT_MSG_VOTE_RESP && !m->reject &&
+           votes_of(&r->earlier_votes, m->from) < 0;
+}
+
 int core_step_candidate(struct raft *r, const struct raft_message *m)
 {
+    if (is_late_vote(r, m)) {
+        MARK_RARE("raft: vote arrives after the candidate's timeout");
+        core_resume_candidacy(r);
+    }
+
     enum raft_message_type mine = r->role == RAFT_PRE_CANDIDATE
                                       ? RAFT_MSG_PRE_VOTE_RESP
                                       : RAFT_MSG_VOTE_RESP;

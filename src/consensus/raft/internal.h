@@ -31,6 +31,10 @@ struct raft {
     struct entry_id rejected;
     uint64_t rejected_in_term;
 
+    /* A pre-candidate that has timed out as this term's candidate keeps its votes. */
+    bool was_candidate;
+    struct votes earlier_votes;
+
     struct rlog log;
     struct tracker trk;
     struct readonly reads;
@@ -89,6 +93,7 @@ void core_send(struct raft *r, struct raft_message m);
 void core_become_follower(struct raft *r, uint64_t term, uint64_t leader);
 void core_become_candidate(struct raft *r);
 void core_become_pre_candidate(struct raft *r);
+void core_resume_candidacy(struct raft *r);
 void core_become_leader(struct raft *r);
 /* Returns true if this member may campaign: a voter with no snapshot pending. */
 bool core_promotable(const struct raft *r);

@@ -184,6 +184,7 @@ void raft_free(struct raft *r)
         return;
     rlog_close(&r->log);
     tracker_close(&r->trk);
+    votes_close(&r->earlier_votes);
     readonly_close(&r->reads);
     messages_close(&r->msgs);
     messages_close(&r->msgs_after_append);

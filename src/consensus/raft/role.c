@@ -44,6 +44,7 @@ static void reset(struct raft *r, uint64_t term)
         (unsigned)prng_below(&r->random, r->config.election_tick);
     r->lead_transferee = RAFT_NONE;
     votes_clear(&r->trk.votes);
+    r->was_candidate = false;
     reset_progress(r);
     r->pending_conf_index = 0;
     r->uncommitted_size = 0;
@@ -67,9 +68,32 @@ void core_become_candidate(struct raft *r)
     INFO(r, "%" PRIx64 " became candidate at term %" PRIu64, r->id, r->term);
 }
 
+static void swap_votes(struct raft *r)
+{
+    struct votes votes = r->trk.votes;
+
+    r->trk.votes = r->earlier_votes;
+    r->earlier_votes = votes;
+}
+
+void core_resume_candidacy(struct raft *r)
+{
+    CHECK(r->was_candidate);
+    swap_votes(r);
+    r->was_candidate = false;
+    r->election_elapsed = 0;
+    r->role = RAFT_CANDIDATE;
+    INFO(r, "%" PRIx64 " resumed its candidacy at term %" PRIu64, r->id,
+         r->term);
+}
+
 void core_become_pre_candidate(struct raft *r)
 {
     CHECK(r->role != RAFT_LEADER);
+    if (r->role == RAFT_CANDIDATE && !r->config.ignores_late_votes) {
+        swap_votes(r);
+        r->was_candidate = true;
+    }
     /* Term and vote stay: only asking whether an election could be won. */
     votes_clear(&r->trk.votes);
     r->leader = RAFT_NONE;

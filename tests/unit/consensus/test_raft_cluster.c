@@ -598,6 +598,56 @@ static void pre_vote_keeps_the_term(void **state)
     assert_int_equal(status_of(c, 1).term, 1);
 }
 
+static void time_out(struct cluster *c, uint64_t id)
+{
+    for (int i = 0; i < 20; i++)
+        raft_tick(c->members[id].raft);
+    settle(c);
+    assert_int_equal(status_of(c, id).role, RAFT_PRE_CANDIDATE);
+}
+
+static void votes_count_after_the_timeout(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    open_cluster(c, 5, small_config());
+    cut_off(c, 4, true);
+    cut_off(c, 5, true);
+    raft_campaign(c->members[1].raft);
+    while (status_of(c, 1).role != RAFT_CANDIDATE) {
+        deliver_all(c);
+        for (size_t id = 1; id <= 3; id++)
+            run_member(c, &c->members[id]);
+    }
+    c->members[2].disk_stalls = c->members[3].disk_stalls = true;
+    settle(c);
+    for (size_t id = 2; id <= 3; id++) {
+        time_out(c, 1);
+        c->members[id].disk_stalls = false;
+        settle(c);
+    }
+    assert_int_equal(status_of(c, 1).role, RAFT_LEADER);
+    assert_int_equal(status_of(c, 1).term, 1);
+}
+
+/* It might have lost entries of that term in a crash, and then write other ones. */
+static void late_votes_elect_no_leader_twice(void **state)
+{
+    (void)state;
+    struct cluster *c = &cluster;
+    open_cluster(c, 3, small_config());
+    lead(c, 1);
+    cut_off(c, 1, true);
+    raft_step_down(c->members[1].raft);
+    time_out(c, 1);
+    for (uint64_t from = 2; from <= 3; from++) {
+        struct raft_message vote = {
+            .type = RAFT_MSG_VOTE_RESP, .from = from, .to = 1, .term = 1};
+        assert_int_equal(raft_step(c->members[1].raft, &vote), 0);
+    }
+    assert_int_equal(status_of(c, 1).role, RAFT_PRE_CANDIDATE);
+}
+
 static void leases_ignore_candidates(void **state)
 {
     (void)state;
@@ -827,6 +877,8 @@ int main(void)
         TEST(leadership_is_handed_over),
         TEST(leaders_without_quorum_step_down),
         TEST(pre_vote_keeps_the_term),
+        TEST(votes_count_after_the_timeout),
+        TEST(late_votes_elect_no_leader_twice),
         TEST(leases_ignore_candidates),
         TEST(a_stalled_disk_does_not_stop_the_cluster),
         TEST(learners_do_not_count),
