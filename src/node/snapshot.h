@@ -19,6 +19,7 @@ struct snapshotter {
     struct snapshot_send *sends;
     /* Keep the entries after a sent snapshot until then. */
     uint64_t hold_until_ns;
+    uint64_t recipient;      /* of the last snapshot, until it has caught up */
     struct install *install; /* from its arrival to the end of its cleanup */
 };
 

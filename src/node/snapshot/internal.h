@@ -4,8 +4,8 @@
 
 #include "node/snapshot.h"
 
-/* send.c: returns whether entries must stay in memory for the receiver of a
- * current or recent snapshot. */
-bool snapshotter_hold(const struct snapshotter *snapshotter);
+/* send.c: lowers `first`, the first entry to keep in memory, for the recipient of a current
+ * or recent snapshot. */
+uint64_t snapshotter_hold(struct snapshotter *snapshotter, uint64_t first);
 
 #endif

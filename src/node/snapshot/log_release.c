@@ -252,10 +252,9 @@ static void compact_memory(struct snapshotter *snapshotter)
         first = by_count;
     if (first > upto + 1)
         first = upto + 1;
-    /* A member that is being sent a snapshot needs the entries behind it
-     * next. */
-    if (first <= raft_first_index(engine->raft) ||
-        snapshotter_hold(snapshotter))
+    if (first > raft_first_index(engine->raft))
+        first = snapshotter_hold(snapshotter, first);
+    if (first <= raft_first_index(engine->raft))
         return;
     set_snapshot(snapshotter);
     (void)raft_compact(engine->raft, first - 1);

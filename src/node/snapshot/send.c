@@ -30,8 +30,9 @@
  * releaseDelayAfterSnapshot). */
 #define HOLD_NS (30 * NS_PER_S)
 /* But not at any price. */
-#define HOLD_ENTRIES UINT64_C(100000)
 #define HOLD_BYTES ((uint64_t)1 << 30)
+/* The memory that an entry takes beyond its encoded size, rounded up. */
+#define ENTRY_OVERHEAD_BYTES 128
 
 struct snapshot_send {
     struct snapshotter *snapshotter;
@@ -310,6 +311,7 @@ void snapshotter_sent(struct snapshotter *snapshotter, uint64_t id, bool ok)
         return;
     if (ok) {
         snapshotter->hold_until_ns = clock_mono_ns() + HOLD_NS;
+        snapshotter->recipient = id;
         s->owed = false;
     }
     s->with_peers = false;
@@ -327,16 +329,42 @@ void snapshotter_forget_sends(struct snapshotter *snapshotter)
     }
 }
 
-bool snapshotter_hold(const struct snapshotter *snapshotter)
+/* Returns the first entry that the last recipient lacks while entries stream to it, and
+ * UINT64_MAX otherwise. */
+static uint64_t first_for_recipient(const struct snapshotter *snapshotter)
+{
+    struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
+    size_t n = raft_progress(snapshotter->engine->raft, progress,
+                             RAFT_CONF_CHANGES_MAX);
+
+    for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++)
+        if (progress[i].id == snapshotter->recipient &&
+            progress[i].state == RAFT_PROGRESS_REPLICATE)
+            return progress[i].match + 1;
+    return UINT64_MAX;
+}
+
+uint64_t snapshotter_hold(struct snapshotter *snapshotter, uint64_t first)
 {
     const struct raft *raft = snapshotter->engine->raft;
-    uint64_t kept = snapshotter->engine->applied - raft_first_index(raft);
+    uint64_t overhead =
+        (raft_last_index(raft) - raft_first_index(raft)) * ENTRY_OVERHEAD_BYTES;
+    uint64_t lacking;
 
-    /* But no further than the bound: a member that never catches up mustn't
-     * fill this one's memory. */
-    return (snapshotter->sends != NULL ||
-            snapshotter->hold_until_ns >
-                snapshotter->engine->freshness.last_tick_ns) &&
-           kept < HOLD_ENTRIES + snapshotter->config->catchup_entries &&
-           raft_first_within(raft, HOLD_BYTES) == raft_first_index(raft);
+    /* A member that never catches up must not fill this one's memory. */
+    if (overhead >= HOLD_BYTES ||
+        raft_first_within(raft, HOLD_BYTES - overhead) !=
+            raft_first_index(raft)) {
+        snapshotter->recipient = RAFT_NONE;
+        return first;
+    }
+    if (snapshotter->sends != NULL ||
+        snapshotter->hold_until_ns >
+            snapshotter->engine->freshness.last_tick_ns)
+        return raft_first_index(raft);
+    lacking = first_for_recipient(snapshotter);
+    if (lacking < first)
+        return lacking;
+    snapshotter->recipient = RAFT_NONE;
+    return first;
 }
