@@ -122,7 +122,8 @@ chorad_module(node_remote node_domain node_engine peer member_status
 chorad_module(node_members node_remote identity json
   DIR members HEADERS node/members.h)
 chorad_module(node_rejoin node_members DIR rejoin HEADERS node/rejoin.h)
-chorad_module(node_leases node_members codec DIR leases HEADERS node/leases.h)
+chorad_module(node_leases node_members codec DIR leases
+  HEADERS node/leases.h node/leases/horizon.h)
 chorad_module(node_snapshot node_members snapshot DIR snapshot HEADERS node/snapshot.h)
 chorad_module(node_maintenance node_members json
   DIR maintenance HEADERS node/maintenance.h)

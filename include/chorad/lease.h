@@ -2,7 +2,8 @@
  * thread may use it. The caller passes the time, in monotonic nanoseconds.
  *
  * Only the leader's lessor is primary, and only a primary expires leases. On other
- * members a lease lasts until its revocation arrives through the Raft log.
+ * members a lease lasts until its revocation arrives through the Raft log. A lease has
+ * expired once the *horizon*, which the caller advances, has reached its end.
  *
  * Invariants
  *
@@ -84,11 +85,8 @@ void lessor_attach(struct lessor *lessor, int64_t id, struct bytes key);
 /* ---- expiry: the primary only ---- */
 
 /* Makes the lessor primary. Every lease gets its full or checkpointed TTL plus
- * `extend_ns`. Expiries are spread out so that at most 750 fall in one second. */
+ * `extend_ns`. */
 void lessor_promote(struct lessor *lessor, uint64_t now_ns, uint64_t extend_ns);
-/* Extends every lease by `delay_ns`, up to its full TTL from `now_ns`. A lease that
- * expired before now_ns - delay_ns stays expired. */
-void lessor_postpone(struct lessor *lessor, uint64_t now_ns, uint64_t delay_ns);
 /* Ends the primary role: leases stop expiring, and waiting renewals get
  * ERR_NOT_LEADER. */
 void lessor_demote(struct lessor *lessor);
@@ -100,6 +98,11 @@ bool lessor_is_primary(const struct lessor *lessor);
 int lessor_renew(struct lessor *lessor, int64_t id, uint64_t now_ns,
                  int64_t *ttl_s);
 
+/* Gives the lease its full TTL but keeps its checkpoint, for a renewal that is not
+ * acknowledged yet. If the lease has expired and is not reported yet, lessor_expired
+ * reports it first: the renewals of a stream wait until it is revoked. */
+void lessor_extend(struct lessor *lessor, int64_t id, uint64_t now_ns);
+
 /* Reports the outcome for an expired lease: ERR_LEASE_NOT_FOUND once it is revoked, or
  * ERR_NOT_LEADER if the lessor is demoted first. */
 typedef void (*lessor_end_cb)(void *arg, int err);
@@ -110,10 +113,11 @@ void lessor_await_end(struct lessor *lessor, int64_t id, lessor_end_cb done,
 /* Cancels the lessor_await_end calls with this `arg`, without calling `done`. */
 void lessor_await_cancel(struct lessor *lessor, int64_t id, void *arg);
 
+/* Advances the horizon. An earlier time than before has no effect. */
+void lessor_expire_until(struct lessor *lessor, uint64_t horizon_ns);
 /* Copies at most `max` ids of expired leases, and returns their number. A lease that is
  * not revoked is reported again after 3 s. */
-size_t lessor_expired(struct lessor *lessor, uint64_t now_ns, int64_t *ids,
-                      size_t max);
+size_t lessor_expired(struct lessor *lessor, int64_t *ids, size_t max);
 /* Returns the time at which lessor_expired next reports a lease; UINT64_MAX if none is
  * scheduled. */
 uint64_t lessor_next_expiry(const struct lessor *lessor);

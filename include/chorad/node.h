@@ -216,7 +216,11 @@ bool node_repairs_damage(const struct node *node);
 /* Returns whether this member is rejoining after it lost its data. Its store
  * may then be empty or incomplete, and it counts as a learner. Any thread. */
 bool node_is_rejoining(const struct node *node);
-/* Returns whether this member knows of a leader. Any thread. */
+/* Returns whether, for half the request timeout, this member's WAL or store has blocked
+ * writes or no waiting entry was committed. Any thread. */
+bool node_writes_are_stalled(const struct node *node);
+/* Returns whether calls that require a leader may be served: this member leads, or it knows
+ * of a leader and its own disk is not stalled. Any thread. */
 bool node_has_leader(const struct node *node);
 
 /* The node owns these five. The pointers stay valid until node_close. */

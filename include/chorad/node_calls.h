@@ -121,7 +121,9 @@ struct node_renewal {
     bool with_lessor;
     bool held; /* its barrier or proposal is pending and cannot be canceled */
     bool canceled;
-    struct list link; /* in a list of renewals for the leader, if `queued` */
+    /* In a list of renewals for the leader, if `queued`; or in leases.confirming. */
+    struct list link;
+    uint64_t arrived_ns; /* in leases.confirming */
     bool queued;
     size_t place; /* offset of its first pending lease in the message */
     uint64_t timeout_ns;

@@ -199,10 +199,20 @@ bool node_is_rejoining(const struct node *node)
     return atomic_load(&node->rejoin.active);
 }
 
+bool node_writes_are_stalled(const struct node *node)
+{
+    return atomic_load(&node->engine.status.disk_is_stalled) ||
+           atomic_load(&node->engine.status.commit_is_stalled);
+}
+
 bool node_has_leader(const struct node *node)
 {
-    return atomic_load_explicit(&node->engine.status.leader,
-                                memory_order_relaxed) != RAFT_NONE;
+    const struct engine_status *status = &node->engine.status;
+    uint64_t leader =
+        atomic_load_explicit(&status->leader, memory_order_relaxed);
+
+    return leader != RAFT_NONE && (leader == node->engine.config.member_id ||
+                                   !atomic_load(&status->disk_is_stalled));
 }
 
 bool node_within_quota(const struct node *node, uint64_t cost)

@@ -181,11 +181,30 @@ struct freshness {
 struct leadership {
     uint64_t since_ns; /* when this member last became leader */
     struct node_transfer *transfers;
-    bool gives_up;   /* step down at the next tick if still stalled */
     bool campaigned; /* the only voter has campaigned at startup */
     /* The first election timeout is not shortened any more. */
     bool ticks_settled;
     uint64_t opened_ns;
+};
+
+/* stall.c: a follower's latest report. That file defines stall and delay. */
+struct delay_report {
+    uint64_t id;
+    uint64_t at_ns; /* the last tick before it arrived */
+    uint64_t delay_ns;
+    uint64_t unflushed_bytes;
+};
+
+/* stall.c: the state at the last tick. */
+struct stall {
+    uint64_t full_since_ns; /* 0: the store's backlog blocks no proposals */
+    uint64_t stall_ns;
+    uint64_t delay_ns;
+    uint64_t commit;
+    uint64_t commit_ns;     /* when `commit` last advanced or covered the log */
+    uint64_t handover_term; /* of the transfer that this stall began, or 0 */
+    unsigned held_ticks;    /* since Raft's last tick */
+    struct delay_report reports[RAFT_CONF_CHANGES_MAX];
 };
 
 /* work.c: jobs that wait for a thread of the queue. */
@@ -222,6 +241,9 @@ struct engine_status {
     _Atomic uint64_t commit;
     _Atomic uint64_t applied;
     atomic_bool is_leader;
+    /* For half the request timeout. See stall.c. */
+    atomic_bool disk_is_stalled;
+    atomic_bool commit_is_stalled;
 };
 
 struct engine_metrics {
@@ -284,6 +306,7 @@ struct engine {
     struct reads reads;
     struct freshness freshness;
     struct leadership leadership;
+    struct stall stall;
     struct fast_failover fast_failover;
     struct engine_status status;
     struct engine_metrics metrics;
@@ -419,6 +442,7 @@ void engine_propose_internal(struct engine *engine, enum request_kind kind,
 struct internal_request {
     struct node_request request;
     struct buf payload;
+    uint64_t only_term; /* as for engine_propose_internal */
 };
 void engine_propose_awaited(struct engine *engine,
                             struct internal_request *internal,
@@ -446,6 +470,12 @@ void engine_await_index(struct engine *engine, struct node_barrier *barrier,
 
 /* Returns false if this member may be stale after a pause or a leader change. */
 bool engine_is_fresh(const struct engine *engine);
+
+/* ---- stall.c ---- */
+
+/* Returns whether the follower's delay is half the request timeout or more. Only a leader
+ * knows this. */
+bool engine_follower_is_stalled(const struct engine *engine, uint64_t id);
 
 /* ---- fast_failover.c ---- */
 

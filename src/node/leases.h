@@ -3,6 +3,7 @@
 #ifndef CHORAD_NODE_LEASES_H
 #define CHORAD_NODE_LEASES_H
 
+#include "node/leases/horizon.h"
 #include "node/members.h"
 
 struct leases {
@@ -18,8 +19,19 @@ struct leases {
     /* The term whose leader accepts only one lease per message. */
     uint64_t one_by_one;
 
-    uint64_t last_expiry_ns;
-    uint64_t last_commit; /* the commit index at that time */
+    /* Renewals that wait for their barrier, oldest first. */
+    struct list confirming;
+    struct horizon horizon;
+    /* The entry that was half applied at the latest tick, or 0, and since when. */
+    uint64_t applying_index;
+    uint64_t applying_ns;
+    /* The revocations of expired leases that are in flight, and their term. */
+    size_t revoking;
+    uint64_t revoking_term;
+    int revoke_err;       /* of any of them */
+    uint64_t revoking_ns; /* when they were proposed */
+    uint64_t batch_ns;    /* how long the previous batch took */
+
     uint64_t last_checkpoint_ns;
     struct metric *expired;
 };

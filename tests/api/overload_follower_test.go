@@ -9,9 +9,10 @@ import (
 	"chorad.tests/api/harness"
 )
 
-// A follower that lags limits the write rate of all members, until it goes down.
+// A follower that lags limits the write rate of all members, until it has stalled for
+// half the request timeout.
 func TestOverloadFollowsSlowestMember(t *testing.T) {
-	cluster, slow := slowCluster(t, time.Hour)
+	cluster, slow := startWithDelay(t, "wal", time.Hour, "--election-timeout=10000")
 	others := cluster.Others(leader(t, cluster))
 	healthy, stalled := others[0], others[1]
 	conn := overloadDial(t, healthy)
@@ -48,8 +49,7 @@ func TestOverloadFollowsSlowestMember(t *testing.T) {
 		t.Fatal("the rate is not limited although a follower lacks 40 MiB")
 	}
 
-	stalled.Kill()
 	if !harness.Eventually(harness.Patience(), func() bool { return !isLimited() }) {
-		t.Fatal("a member that is down still limits the rate")
+		t.Fatal("a stalled member still limits the rate")
 	}
 }

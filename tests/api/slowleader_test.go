@@ -3,53 +3,17 @@ package api
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
-
-	"chorad.tests/api/harness"
 )
-
-// slowCluster starts three members of which each can be made slow: then each
-// sync of its log takes so long.
-func slowCluster(t *testing.T, delay time.Duration) (
-	cluster *harness.Cluster, slow func(s *harness.Server, on bool)) {
-	t.Helper()
-	library := faultLibrary(t)
-	dir := harness.TempDir(t)
-	cluster = harness.NewCluster(t, harness.Options{}, three...)
-	for _, s := range cluster.Members {
-		s.SetEnv("LD_PRELOAD="+library,
-			"FAULTIO_MATCH="+s.DataDir+"/member/wal", "FAULTIO_OP=fsync",
-			"FAULTIO_NTH=1", "FAULTIO_STICKY=1",
-			fmt.Sprint("FAULTIO_DELAY_MS=", delay.Milliseconds()),
-			"FAULTIO_ARM="+filepath.Join(dir, s.Name))
-	}
-	if err := cluster.Run(); err != nil {
-		t.Fatal(err)
-	}
-	return cluster, func(s *harness.Server, on bool) {
-		t.Helper()
-		var err error
-		if on {
-			err = os.WriteFile(filepath.Join(dir, s.Name), nil, 0o600)
-		} else {
-			err = os.Remove(filepath.Join(dir, s.Name))
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-}
 
 // TestSlowLeader gives the leader of three a slow disk: the others commit and
 // acknowledge what it hasn't applied itself yet. Yet it knows all leases when it
 // is asked about them.
 func TestSlowLeader(t *testing.T) {
-	cluster, slow := slowCluster(t, 300*time.Millisecond)
+	cluster, slow := startWithDelay(t, "wal", 300*time.Millisecond)
 	lead := leader(t, cluster)
 	slow(lead, true)
 	client := httpClient(t, cluster.Others(lead)[0])
@@ -82,7 +46,7 @@ func TestSlowLeader(t *testing.T) {
 // election takes: it gives up leadership, the others go on without it, and
 // the leases that they renew are not revoked by it.
 func TestStalledLeader(t *testing.T) {
-	cluster, slow := slowCluster(t, 4*time.Second)
+	cluster, slow := startWithDelay(t, "wal", 4*time.Second)
 	stalled := leader(t, cluster)
 	others := cluster.Others(stalled)
 	client, err := clientv3.New(clientv3.Config{Logger: quiet,

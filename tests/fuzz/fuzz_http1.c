@@ -78,6 +78,12 @@ struct auth *node_auth(struct node *n)
     return NULL;
 }
 
+bool node_writes_are_stalled(const struct node *n)
+{
+    (void)n;
+    return false;
+}
+
 bool node_is_voter(const struct node *n)
 {
     (void)n;

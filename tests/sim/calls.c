@@ -276,6 +276,9 @@ static void wait_for_disk(const struct file *file)
 /* For O_DSYNC, which LMDB uses for its meta page: only the written range is synced. */
 static void sync_range(struct file *file, uint64_t offset, size_t len)
 {
+    /* Like a rename, this write commits a change before the change is durable. */
+    if (sim_chance(30))
+        nemesis_step();
     file->refs++;
     wait_for_disk(file);
     disk_sync_range(file, offset, len);
@@ -300,6 +303,7 @@ static ssize_t write_file(struct handle *h, const void *data, size_t len,
     if (len > DISK_PAGE && strstr(h->path, ".mdb") == NULL && sim_chance(20))
         len = DISK_PAGE;
     disk_write_at(h->file, data, len, offset);
+    h->file->writer = sim.life;
     if (h->dsync)
         sync_range(h->file, offset, len);
     return (ssize_t)len;

@@ -22,7 +22,8 @@ struct disaster {
     uint64_t old_history;
     int64_t
         kept; /* the old history's writes up to this revision must survive */
-    int64_t reached; /* the old history's revision when it stopped */
+    int64_t reached;          /* the old history's revision when it stopped */
+    struct keyspace old_keys; /* of lasting_keys, before the quorum was lost */
     bool
         must_cancel; /* the old members were serving when the survivor started */
 };
@@ -50,6 +51,29 @@ static void start_emptied(struct member *m)
 static int64_t revision_of(const struct member *m)
 {
     return mvcc_revision(m->life->node->domain.mvcc);
+}
+
+/* Selects the keys that neither the ledger nor an expiring lease changes. */
+static void read_lasting_keys(void *arg)
+{
+    struct keyspace all = state_read(sim.life->node->domain.mvcc, 0);
+    struct keyspace *keys = arg;
+
+    *keys = (struct keyspace){.kvs = all.kvs};
+    for (size_t i = 0; i < all.n; i++)
+        if (all.kvs[i]->lease == 0 &&
+            !ledger_has_key(
+                bytes_of(all.kvs[i]->key.data, all.kvs[i]->key.len)))
+            keys->kvs[keys->n++] = all.kvs[i];
+}
+
+static struct keyspace lasting_keys(void)
+{
+    struct keyspace keys;
+
+    SIM_RULE(run_task(member_leader(), read_lasting_keys, &keys),
+             "the leader exits without a fault");
+    return keys;
 }
 
 /* The survivor may have missed the last writes. */
@@ -294,6 +318,10 @@ static void verify(const struct disaster *d)
                  mvcc_compacted(leader->node->domain.mvcc) > lost,
              "revision %" PRId64 " was lost, and a watcher can resume after it",
              lost);
+    /* check_restored_member compares the keys of a backup, which may be older. */
+    if (d->remedy != REMEDY_BACKUP)
+        state_compare(lasting_keys(), d->old_keys, (uint64_t)d->kept);
+    run_compare_members();
 }
 
 /* A conflict in the backup location gives the cluster a new history id. */
@@ -337,6 +365,8 @@ void disaster_run(void)
         .old_history = member_leader()->node->members.identity.history,
     };
 
+    run_await(run_unconverged);
+    d.old_keys = lasting_keys();
     sim_say("the quorum is lost; remedy %d with %u", d.remedy,
             d.survivor->slot);
     if (d.remedy != REMEDY_BACKUP)

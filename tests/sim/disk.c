@@ -304,6 +304,14 @@ void disk_sync(struct file *file)
     }
 }
 
+bool disk_has_inherited_pages(const struct file *file)
+{
+    for (size_t i = 0; i < file->page_count && file->writer != sim.life; i++)
+        if (file->pages[i] != file->stable[i] && !file->abandoned[i])
+            return true;
+    return false;
+}
+
 void disk_evict(struct file *file)
 {
     for (size_t i = 0; i < file->page_count; i++) {

@@ -31,6 +31,7 @@ struct file {
     uint64_t inode;
     unsigned links;
     int mirror; /* a real file with the same contents, for mmap; 0: none */
+    const struct life *writer; /* of the latest write call */
     bool damaged;
     bool
         forgetful; /* a WAL directory that has lost something without a trace */
@@ -65,6 +66,8 @@ void disk_set_size(struct file *file, uint64_t size);
 /* All of it, or the names of the directory's slot. */
 void disk_sync(struct file *file);
 void disk_sync_range(struct file *file, uint64_t offset, size_t len);
+/* Returns whether the file has unsynced pages that an earlier process wrote. */
+bool disk_has_inherited_pages(const struct file *file);
 /* Returns a real descriptor to map the file with. Writes through the mapping, as to LMDB's
  * lock file, are not seen by read. */
 int disk_mirror(struct file *file);
@@ -88,7 +91,8 @@ void disk_note_damage(struct file *file, uint64_t offset);
 
 /* ---- disk_damage.c: each returns false if it found nothing to damage ---- */
 
-bool disk_flip_wal(const char *dir);
+/* Sets *in_last_mark if the bit belongs to the segment's last sync mark. */
+bool disk_flip_wal(const char *dir, bool *in_last_mark);
 bool disk_zero_wal(const char *dir);
 bool disk_cut_wal(const char *dir);
 /* Flips a bit of any page, or only of a record, which has a checksum. */

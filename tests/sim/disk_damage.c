@@ -1,4 +1,5 @@
 /* Damages the synced contents of WAL segments and stores. */
+#include "consensus/wal/mark.h"
 #include "disk.h"
 #include "keys.h"
 
@@ -64,15 +65,19 @@ static bool flip(struct file *file, uint64_t offset)
     return true;
 }
 
-bool disk_flip_wal(const char *dir)
+bool disk_flip_wal(const char *dir, bool *in_last_mark)
 {
     struct file *file = pick_segment(dir, true);
     uint64_t end = file != NULL ? end_of_data(file) : 0;
     uint64_t from = sim_chance(500) && end > 300 ? end - 300 : 0;
 
-    for (unsigned i = 0; i < TRIES && end > 0; i++)
-        if (flip(file, sim_between(from, end - 1)))
+    for (unsigned i = 0; i < TRIES && end > 0; i++) {
+        uint64_t offset = sim_between(from, end - 1);
+
+        *in_last_mark = end - offset <= WAL_MARK_BYTES;
+        if (flip(file, offset))
             return true;
+    }
     return false;
 }
 

@@ -8,6 +8,8 @@
 #include "sim.h"
 #include "storage/store/internal.h"
 
+#include <inttypes.h>
+
 struct handicap {
     const char *name;
     bool slow;
@@ -50,16 +52,16 @@ void handicap_impose(unsigned slot)
     }
 }
 
-bool handicap_stalls_store(unsigned slot)
+void handicap_slow_down(unsigned slot, uint64_t delay_ns)
 {
-    return handicaps[slot].store_stalls;
+    sim_say("%u takes %" PRIu64 " ms per sync", slot, delay_ns / SIM_MS);
+    handicaps[slot].slow = true;
+    delays_ns[slot] = delay_ns;
 }
 
-void handicap_resume_store(unsigned slot)
+bool handicap_stalls_disk(unsigned slot)
 {
-    sim_say("the store of %u continues", slot);
-    handicaps[slot].store_stalls = false;
-    task_wake(&handicaps[slot], true);
+    return handicaps[slot].wal_stalls || handicaps[slot].store_stalls;
 }
 
 bool handicap_stops_member(unsigned slot)
@@ -107,7 +109,7 @@ SIM_WRAP(uint64_t, store_pending_bytes, const struct store *store)
 {
     uint64_t bytes = __real_store_pending_bytes(store);
 
-    if (bytes > 0 && sim.life != NULL && handicap_stalls_store(sim.life->slot))
+    if (bytes > 0 && sim.life != NULL && handicaps[sim.life->slot].store_stalls)
         return bytes + write_limits()->hold_proposals_bytes;
     return bytes;
 }

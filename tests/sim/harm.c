@@ -8,6 +8,7 @@
 #include "node/internal.h"
 #include "part.h"
 #include "promises.h"
+#include "rules.h"
 #include "run.h"
 #include "volume.h"
 
@@ -140,9 +141,30 @@ static bool awaits_operator(const struct member *m)
            listed->client_urls[0] == NULL;
 }
 
+/* A directory without a history id cannot tell a rejoin's vacancy from a recovery's. It
+ * exits as removed, and the log tells the operator to empty it. */
+static bool faces_vacancy(const struct member *m)
+{
+    const struct life *leader = member_leader();
+    const struct life *life = m->life;
+
+    return over && member_settings.auto_rejoin && !rules_have_ended() &&
+           member_counts(m) && m->harmed && leader != NULL && life != NULL &&
+           life->up && !life->stopping && life->node->members.removed &&
+           life->node->members.identity.history == 0 &&
+           cluster_find_at(leader->node->domain.cluster,
+                           (char *const *)(uintptr_t)member_urls(m->slot)) ==
+               NULL;
+}
+
 static void note_recoveries(void *arg)
 {
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        if (faces_vacancy(member_at(i))) {
+            member_crash(member_at(i), false);
+            empty_as_operator(member_at(i));
+            member_restart_after(member_at(i), SIM_MS);
+        }
         if (awaits_operator(member_at(i)))
             empty_as_operator(member_at(i));
         published[i] |= has_published(member_at(i));
@@ -219,10 +241,16 @@ static void flip_store(struct member *m)
 
 static void flip_wal(struct member *m)
 {
+    bool in_last_mark;
+
     if (sim_chance(700))
         take_down(m);
-    if (disk_flip_wal(volume_wal_dir(m->slot)))
-        mark_harmed(m, "a bit of the WAL flips");
+    if (!disk_flip_wal(volume_wal_dir(m->slot), &in_last_mark))
+        return;
+    mark_harmed(m, "a bit of the WAL flips");
+    /* That mark may be the only evidence that a zeroed block was synced. */
+    if (in_last_mark && harm_is_chosen(HARM_ZERO_WAL))
+        promises_may_forget(m->slot);
 }
 
 static void zero_wal_now(struct member *m)

@@ -93,6 +93,12 @@ unsigned ledger_acknowledged(void)
     return acknowledged;
 }
 
+bool ledger_has_key(struct bytes key)
+{
+    return key.len >= strlen(PREFIX) &&
+           memcmp(key.data, PREFIX, strlen(PREFIX)) == 0;
+}
+
 static void read_keys(void *arg)
 {
     const struct life *life = arg;

@@ -9,6 +9,7 @@ void ledger_start(void);
 void ledger_stop(void);
 /* Returns the number of acknowledged writes. */
 unsigned ledger_acknowledged(void);
+bool ledger_has_key(struct bytes key);
 
 /* Fails the run if the member lacks an acknowledged write. If it has a new history, it may
  * lack those of `old_history` after revision `kept`: returns the highest of these, or 0. */

@@ -190,7 +190,8 @@ static int report(const struct options *o, const struct totals *totals,
            " entries\n",
            totals->runs, totals->faults, (double)took_ms / 1000, totals->steps,
            totals->answers, totals->elections, totals->entries);
-    if (o->marks && totals->unavoidable > totals->runs / 20) {
+    if ((o->marks || totals->runs >= 1000) &&
+        totals->unavoidable > totals->runs / 20) {
         printf("error: more than 5 %% of the runs have no verdict; narrow the "
                "causes in promises.c\n");
         return 1;

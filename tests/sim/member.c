@@ -369,6 +369,9 @@ static void boot(struct life *life)
              "%u was repaired to index %" PRIu64
              ", but had released its WAL up to %" PRIu64,
              m->slot, node->engine.applied, m->wal_start);
+    SIM_RULE(!disk_has_inherited_pages(disk_find(member_store_path(m))),
+             "%u relies on store pages that a killed process has not synced",
+             m->slot);
     sim_rejoin_booted(m, node);
     m->repaired = false;
     m->id = node->domain.member_id;

@@ -4,13 +4,17 @@
  * voter must then acknowledge a write, and each must show it to a linearizable read and
  * to a watcher. With the services, one of them must also renew a lease. The rounds
  * continue until two abandoned leases have ended. Meanwhile, leadership may keep moving
- * among the healthy voters. */
+ * among the healthy voters.
+ *
+ * Some runs first make all disks slower than the election timeout. The leader must stay,
+ * and an election must complete. */
 #include "handicap.h"
 #include "known.h"
 #include "member.h"
 #include "node/internal.h"
 #include "part.h"
 #include "probe.h"
+#include "rules.h"
 #include "run.h"
 #include "services/changelog.h"
 #include "services/workloads.h"
@@ -19,6 +23,8 @@
 
 /* The limit for one round. It allows for several elections, of 1 to 2 s each. */
 #define ROUND_NS (15 * SIM_S)
+/* The same where each sync takes seconds. */
+#define SLOW_ROUND_NS (180 * SIM_S)
 /* How long a lease may outlive its TTL: a new leader adds an election timeout, and a slow
  * leader needs several syncs for the revocation. */
 #define LEASE_GRACE_NS (5 * SIM_S)
@@ -28,9 +34,6 @@
 enum { EARLY_LEASE = 1, LATE_LEASE, KEPT_LEASE };
 #define KEPT_TTL_S 3600
 
-KNOWN_FAULT(
-    stalled_store_leads, "stalled-store-leads",
-    "a leader whose store stalls stays leader, and all writes stop (issue 41)");
 KNOWN_FAULT(
     lease_outlives_transfers, "lease-outlives-transfers",
     "each leadership transfer restarts an abandoned lease's TTL (issue 41)");
@@ -91,51 +94,26 @@ static void keep_transferring(void *arg)
 
 /* ---- progress ---- */
 
-/* Fails the run, unless the leader's stalled store is full, as handicap.c counts it. In
- * that case it lets that store continue and keeps all other handicaps. The caller must then
- * repeat its check, so a stall with any other cause still fails. */
-static void excuse_stall(const char *what, const struct life *life, bool writes)
+static void require(bool ok, const char *failure, const struct life *life)
 {
-    const struct life *leader = member_leader();
-
-    SIM_RULE(writes && leader != NULL && handicap_stalls_store(leader->slot) &&
-                 domain_unflushed_bytes(&leader->node->domain) > 0,
-             "%s at %u, although %u of %u voters are healthy", what, life->slot,
-             healthy_count, voter_count);
-    known_seen(&stalled_store_leads);
-    handicap_resume_store(leader->slot);
-    lease_start_ns = sim.now_ns;
-}
-
-/* Returns false after an expected failure. A login is a write, so it may stall a read. */
-static bool try_round(void)
-{
-    uint64_t deadline_ns = sim.now_ns + ROUND_NS;
-    struct life *life = random_healthy();
-    const char *what = NULL;
-
-    if (!probe_write(life, deadline_ns)) {
-        excuse_stall("no write succeeds", life, true);
-        return false;
-    }
-    if (!probe_renew(life, KEPT_LEASE, deadline_ns))
-        what = "no lease is renewed";
-    for (unsigned i = 0; i < healthy_count && what == NULL; i++) {
-        life = voters[i];
-        if (!probe_read(life, deadline_ns))
-            what = "no read succeeds";
-        else if (!probe_watch(life, deadline_ns))
-            what = "the watcher misses a write";
-    }
-    if (what != NULL)
-        excuse_stall(what, life, login_app.needs_token);
-    return what == NULL;
+    SIM_RULE(ok, "%s at %u, although %u of %u voters are healthy", failure,
+             life->slot, healthy_count, voter_count);
 }
 
 static void check_round(void)
 {
-    while (!try_round())
-        continue;
+    uint64_t deadline_ns = sim.now_ns + ROUND_NS;
+    struct life *life = random_healthy();
+
+    require(probe_write(life, deadline_ns), "no write succeeds", life);
+    require(probe_renew(life, KEPT_LEASE, deadline_ns), "no lease is renewed",
+            life);
+    for (unsigned i = 0; i < healthy_count; i++) {
+        life = voters[i];
+        require(probe_read(life, deadline_ns), "no read succeeds", life);
+        require(probe_watch(life, deadline_ns), "the watcher misses a write",
+                life);
+    }
 }
 
 /* Returns a healthy voter that still has one of the leases, or NULL. */
@@ -154,8 +132,8 @@ static void grant_lease(int64_t id, unsigned ttl_s)
 {
     struct life *life = random_healthy();
 
-    while (!probe_grant(life, id, ttl_s, sim.now_ns + ROUND_NS))
-        excuse_stall("no lease is granted", life, true);
+    require(probe_grant(life, id, ttl_s, sim.now_ns + ROUND_NS),
+            "no lease is granted", life);
 }
 
 /* Time without a leader does not count against a lease. Call this after a write, which
@@ -167,6 +145,10 @@ static void check_leases_end(unsigned ttl_s)
     lease_limit_ns = ttl_s * SIM_S + LEASE_GRACE_NS;
     lease_start_ns = sim.now_ns;
     while ((life = find_lease()) != NULL) {
+        /* A leader whose disk stalls hands over by itself. */
+        if (rules_elected_ns() <= lease_start_ns + lease_limit_ns &&
+            rules_elected_ns() > transferred_ns)
+            transferred_ns = rules_elected_ns();
         if (sim.now_ns <= lease_start_ns + lease_limit_ns) {
             check_round();
             run_until(sim.now_ns + sim_below(SIM_S));
@@ -176,7 +158,7 @@ static void check_leases_end(unsigned ttl_s)
             transfer_every_ns = 0;
             lease_start_ns = transferred_ns;
         } else {
-            excuse_stall("an abandoned lease does not end", life, true);
+            require(false, "an abandoned lease does not end", life);
         }
     }
 }
@@ -213,7 +195,7 @@ static void put_last(struct life *life)
 
 static void break_minority(struct life *leader)
 {
-    if (sim_chance(500))
+    if (leader != NULL && sim_chance(500))
         put_last(leader);
     healthy_count = (unsigned)sim_between(voter_count / 2 + 1, voter_count - 1);
     for (unsigned i = healthy_count; i < voter_count; i++)
@@ -222,6 +204,48 @@ static void break_minority(struct life *leader)
         transfer_every_ns = sim_between(2 * SIM_S, 6 * SIM_S);
         sim_at(transfer_every_ns, NULL, keep_transferring, NULL);
     }
+}
+
+static void write_slowly(void)
+{
+    struct life *life = random_healthy();
+
+    require(probe_write(life, sim.now_ns + SLOW_ROUND_NS),
+            "no write succeeds on slow disks", life);
+}
+
+static void step_down(void *arg)
+{
+    const struct life *leader = arg;
+
+    raft_step_down(leader->node->engine.raft);
+    engine_pump(&leader->node->engine);
+}
+
+static void check_slow_cluster(void)
+{
+    uint64_t delay_ns = sim_between(1100, 2600) * SIM_MS;
+    uint64_t elections = rules_elections();
+    struct life *leader;
+
+    for (unsigned slot = 0; slot < SIM_SLOTS; slot++)
+        handicap_slow_down(slot, delay_ns);
+    probe_limit_attempts(true);
+    write_slowly();
+    write_slowly();
+    leader = member_leader();
+    SIM_RULE(leader != NULL && rules_elections() == elections,
+             "the leader gives up, although all disks are equally slow");
+    /* A fast candidate times out before its votes arrive. Without pre-vote, that ends its
+     * term, as in etcd. */
+    if (member_settings.pre_vote && sim_chance(500))
+        handicap_slow_down(random_healthy()->slot, 0);
+    sim_at(SIM_US, leader, step_down, leader);
+    run_until(sim.now_ns + SIM_MS);
+    write_slowly();
+    probe_limit_attempts(false);
+    handicap_lift_all();
+    check_round();
 }
 
 static const char *unsettled(void)
@@ -250,7 +274,7 @@ static void heal_minority(void)
 
 static void verify(void)
 {
-    struct life *leader = member_leader();
+    const struct life *leader = member_leader();
     unsigned ttl_s = (unsigned)sim_between(2, 4);
 
     if (!sim_chance(300) || leader == NULL || !find_voters(leader))
@@ -259,8 +283,10 @@ static void verify(void)
         probe_subscribe(voters[i]);
     healthy_count = voter_count;
     grant_lease(KEPT_LEASE, KEPT_TTL_S);
+    if (sim_chance(200))
+        check_slow_cluster();
     grant_lease(EARLY_LEASE, ttl_s);
-    break_minority(leader);
+    break_minority(member_leader());
     check_round();
     grant_lease(LATE_LEASE, ttl_s);
     check_leases_end(ttl_s);

@@ -5,12 +5,23 @@
 #include "plant.h"
 #include "sim.h"
 
+#include <limits.h>
+
 PLANT(commit_needs_all, "commit-needs-all",
       "an entry commits only when every connected follower has it");
 PLANT(deaf_leader_stays, "deaf-leader-stays",
       "a leader that receives no responses keeps leading");
 PLANT(stalled_leader_stays, "stalled-leader-stays",
       "a leader whose WAL stalls keeps leading");
+PLANT(full_leader_stays, "full-leader-stays",
+      "a leader whose store stalls keeps leading");
+PLANT(delay_unreported, "delay-unreported",
+      "a slow leader hands over to a follower that is as slow");
+PLANT(late_votes_ignored, "late-votes-ignored",
+      "a candidate ignores the votes that arrive after its timeout");
+PLANT(
+    timeout_unstretched, "timeout-unstretched",
+    "members with slow disks keep their election timeout, and split the vote");
 PLANT(expiry_needs_all, "expiry-needs-all",
       "leases expire only while every voter is connected");
 PLANT(events_held, "events-held",
@@ -35,6 +46,31 @@ SIM_WRAP(bool, tracker_quorum_active, const struct tracker *trk)
 SIM_WRAP(uint64_t, wal_writer_stalled_ns, const struct wal_writer *writer)
 {
     return stalled_leader_stays.on ? 0 : __real_wal_writer_stalled_ns(writer);
+}
+
+SIM_WRAP(void, engine_tick_raft, struct engine *engine)
+{
+    if (timeout_unstretched.on)
+        engine->stall.held_ticks = INT_MAX;
+    __real_engine_tick_raft(engine);
+}
+
+SIM_WRAP(bool, engine_store_is_full, const struct engine *engine)
+{
+    return !full_leader_stays.on && __real_engine_store_is_full(engine);
+}
+
+SIM_WRAP(void, engine_write_delay, const struct engine *engine,
+         struct raft_message *message)
+{
+    if (!delay_unreported.on)
+        __real_engine_write_delay(engine, message);
+}
+
+SIM_WRAP(void, core_become_pre_candidate, struct raft *r)
+{
+    __real_core_become_pre_candidate(r);
+    r->was_candidate &= !late_votes_ignored.on;
 }
 
 SIM_WRAP(void, leases_check_expiry, struct leases *leases, uint64_t now_ns)

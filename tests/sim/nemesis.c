@@ -33,6 +33,26 @@ static struct member *random_member(void)
     return member_counts(m) ? m : NULL;
 }
 
+static void power_failure(void *arg);
+
+/* A killed process leaves unsynced writes in the page cache, where its successor reads them.
+ * That shows only if the power fails before the successor syncs them. */
+static void crash_and_restart(struct member *m, bool power, uint64_t delay_ns)
+{
+    member_crash(m, power);
+    sim_at(delay_ns, NULL, restart, m);
+    if (!power && sim_chance(300))
+        sim_at(delay_ns + sim_below(SIM_S / 2), NULL, power_failure, m);
+}
+
+static void power_failure(void *arg)
+{
+    struct member *m = arg;
+
+    if (!over && m->life != NULL)
+        crash_and_restart(m, true, sim_between(SIM_MS, SIM_S));
+}
+
 static void crash(void)
 {
     struct life *leader = member_leader();
@@ -42,8 +62,8 @@ static void crash(void)
 
     if (m == NULL)
         return;
-    member_crash(m, sim_chance(600));
-    sim_at(sim_between(SIM_MS, 3 * SIM_S), NULL, restart, m);
+    bool power = sim_chance(600);
+    crash_and_restart(m, power, sim_between(SIM_MS, 3 * SIM_S));
 }
 
 static void crash_now(void *arg)
@@ -53,8 +73,8 @@ static void crash_now(void *arg)
 
     if (over || m->life != life)
         return;
-    member_crash(m, sim_chance(800));
-    sim_at(sim_between(SIM_MS, SIM_S), NULL, restart, m);
+    bool power = sim_chance(700);
+    crash_and_restart(m, power, sim_between(SIM_MS, SIM_S));
 }
 
 void nemesis_moment(const struct life *life)
@@ -80,10 +100,8 @@ static void crash_all(void)
 
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         struct member *m = member_at(i);
-        if (m->life == NULL)
-            continue;
-        member_crash(m, power);
-        sim_at(sim_between(SIM_MS, SIM_S), NULL, restart, m);
+        if (m->life != NULL)
+            crash_and_restart(m, power, sim_between(SIM_MS, SIM_S));
     }
 }
 

@@ -39,6 +39,7 @@ struct watcher {
 static uint64_t current_probe;
 static bool succeeded; /* an attempt of the current probe */
 static unsigned pending;
+static bool one_at_a_time;
 static int64_t written_revision; /* includes all successful probe_writes */
 static struct watcher watchers[SIM_SLOTS];
 
@@ -173,7 +174,7 @@ static bool retry(struct life *life, struct attempt model, uint64_t deadline_ns)
     model.probe = current_probe;
     succeeded = false;
     while (!succeeded && sim.now_ns < deadline_ns) {
-        if (sim.now_ns >= retry_ns) {
+        if (sim.now_ns >= retry_ns && (pending == 0 || !one_at_a_time)) {
             struct attempt *attempt = mem_alloc(sizeof(*attempt));
 
             *attempt = model;
@@ -229,6 +230,11 @@ bool probe_renew(struct life *life, int64_t id, uint64_t deadline_ns)
     return server_at(life->slot) == NULL ||
            retry(life, (struct attempt){.call = call_renew, .lease = id},
                  deadline_ns);
+}
+
+void probe_limit_attempts(bool on)
+{
+    one_at_a_time = on;
 }
 
 bool probe_is_pending(void)

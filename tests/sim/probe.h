@@ -21,5 +21,8 @@ bool probe_renew(struct life *life, int64_t id, uint64_t deadline_ns);
 void probe_subscribe(struct life *life);
 /* Returns whether a member still holds an attempt, which might yet be applied. */
 bool probe_is_pending(void);
+/* While this is on, a probe is repeated only when no attempt is pending. Slow disks with a
+ * small window complete less than one write per second. */
+void probe_limit_attempts(bool on);
 
 #endif

@@ -169,15 +169,20 @@ void promises_booted(const struct life *life)
              life->slot, p->log_index, p->log_term, last_index);
 }
 
-void promises_step(const struct life *life)
+void promises_served(const struct life *life)
 {
-    const struct node *node = life->node;
-
-    SIM_RULE(!node_has_caught_up(node) || node_refusal(node) != NULL ||
-                 node->engine.applied >= directory_of(life)->committed_before ||
+    SIM_RULE(rules_have_ended() ||
+                 life->node->engine.applied >=
+                     directory_of(life)->committed_before ||
                  promises_were_forgotten(life),
              "%u serves clients from a new directory that has not caught up",
              life->slot);
+}
+
+void promises_step(const struct life *life)
+{
+    if (node_has_caught_up(life->node) && node_refusal(life->node) == NULL)
+        promises_served(life);
 }
 
 void promises_excuse_lost_entry(uint64_t index)

@@ -25,6 +25,8 @@ bool promises_were_forgotten(const struct life *life);
 void promises_booted(const struct life *life);
 void promises_sent(const struct life *life, const struct raft_message *m);
 void promises_step(const struct life *life);
+/* The life has served a client, or would. */
+void promises_served(const struct life *life);
 /* A leader has counted its own log up to `index`. */
 void promises_logged(const struct life *life, uint64_t term, uint64_t index);
 

@@ -355,6 +355,7 @@ void rules_unlinks(const char *path)
 /* ---- every step --------------------------------------------------------- */
 
 static uint64_t elections;
+static uint64_t elected_ns;
 
 /* How far each life has been looked at. */
 static struct {
@@ -364,6 +365,11 @@ static struct {
     uint64_t led;
     uint64_t led_commit;
 } seen[SIM_SLOTS];
+
+uint64_t rules_elected_ns(void)
+{
+    return elected_ns;
+}
 
 uint64_t rules_elections(void)
 {
@@ -412,6 +418,7 @@ static void check_leader(const struct life *life, const struct raft_status *st)
     seen[life->slot].led = st->term;
     *leader = st->id;
     elections++;
+    elected_ns = sim.now_ns;
     sim_say("%u leads in term %" PRIu64, life->slot, st->term);
     nemesis_moment(life);
     /* A late vote can make a leader that others have left behind already. It
@@ -444,10 +451,6 @@ static void check_committed(const struct life *life,
         if (e == NULL)
             return;
         struct committed *c = committed_at(e->index);
-        /* A heartbeat commits by index alone what the leader saw acknowledged. */
-        if (c->term != 0 && c->term != e->term && promises_were_forgotten(life))
-            sim_unavoidable(
-                "a member commits an entry that it or its clone had replaced");
         SIM_RULE(c->term == 0 || (c->term == e->term && c->crc == crc_of(e)),
                  "%u has committed another entry at %" PRIu64
                  ": of term %" PRIu64 " instead of %" PRIu64,

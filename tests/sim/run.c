@@ -256,12 +256,36 @@ static const char *unsettled(void)
     return what;
 }
 
+/* After a failed repair, a member waits a minute before the next one. */
+static uint64_t repair_pause_ns(void)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (takes_part(member_at(i)) &&
+            member_at(i)->life->node->config.repair_failed)
+            return 60 * SIM_S;
+    return 0;
+}
+
+static size_t count_voters(void)
+{
+    const struct life *leader = member_leader();
+
+    return leader != NULL ? leader->node->engine.conf.voters.count : 0;
+}
+
 void run_await(const char *(*missing)(void))
 {
-    uint64_t end = sim.now_ns + SETTLE_NS;
+    uint64_t end = sim.now_ns + SETTLE_NS + repair_pause_ns();
+    size_t voters = count_voters();
     const char *what;
 
     while ((what = missing()) != NULL) {
+        /* Members rejoin one at a time, so each promotion renews the limit. */
+        if (count_voters() > voters) {
+            voters = count_voters();
+            if (end < sim.now_ns + SETTLE_NS)
+                end = sim.now_ns + SETTLE_NS;
+        }
         SIM_RULE(sim.now_ns < end, "long after the last fault, %s", what);
         run_until(sim.now_ns + SIM_S / 10);
     }
@@ -308,7 +332,7 @@ static struct mvcc_hash hash_of(struct life *life, int64_t rev)
 }
 
 /* A new leader in between may have changed what compaction each has seen. */
-static void compare_members(void)
+void run_compare_members(void)
 {
     struct life *leader = member_leader();
     int64_t rev = mvcc_revision(leader->node->domain.mvcc);
@@ -352,7 +376,7 @@ static void run_steps(void)
     nemesis_end();
     PARTS_CALL(end_faults);
     settle();
-    compare_members();
+    run_compare_members();
     judge();
     PARTS_CALL(verify);
     if (!sim_chance(500) || !member_all_are_sound())

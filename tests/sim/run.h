@@ -28,6 +28,9 @@ struct life *run_new_process(unsigned slot);
 /* Returns NULL if every member that can has caught up with a leader, or what is missing. */
 const char *run_unconverged(void);
 
+/* Fails the run unless all members that have caught up have the leader's hash. */
+void run_compare_members(void);
+
 /* Handles events until `missing` returns NULL. Fails the run after a time limit. */
 void run_await(const char *(*missing)(void));
 

@@ -187,6 +187,8 @@ static const char *cluster_reason(const struct inquiry *inquiry)
 
     if (status.leader == 0)
         return "RAFT NO LEADER";
+    if (node_writes_are_stalled(node_of(inquiry)))
+        return "WRITES STALLED";
     /* etcd answers nothing at all until then. */
     return status.is_ready ? NULL : "NOT READY";
 }
@@ -299,6 +301,10 @@ static void conclude_read_probes(struct inquiry *inquiry, int err)
         refuse_probes(inquiry, refusal);
         return;
     }
+    /* In etcd, a stalled disk fails this check by blocking the read. */
+    if (node_writes_are_stalled(node))
+        inquiry->results.errors[PROBE_LINEARIZABLE_READ] =
+            "writes are stalled; check the disks of the members";
     if (alarms_active(node_alarms(node), ALARM_CORRUPT))
         inquiry->results.errors[PROBE_DATA_CORRUPTION] =
             "alarm activated: CORRUPT";

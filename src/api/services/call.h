@@ -231,6 +231,7 @@ struct call_proposal {
     uint64_t took_ns; /* set when `done` is called */
     struct loop_task back;
     struct fair_item item;
+    struct list in_window; /* empty once it has left the window */
 };
 
 /* A shard's queue of proposals. It must be empty when it is closed. */

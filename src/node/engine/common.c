@@ -30,9 +30,14 @@ uint64_t engine_next_id(struct engine *engine)
     return engine->config.member_id << 48 | (id & low);
 }
 
+uint64_t engine_election_ns(const struct engine *engine)
+{
+    return engine->config.election_ms * NS_PER_MS;
+}
+
 uint64_t engine_timeout_ns(const struct engine *engine)
 {
-    return REQUEST_TIMEOUT_NS + 2 * engine->config.election_ms * NS_PER_MS;
+    return REQUEST_TIMEOUT_NS + 2 * engine_election_ns(engine);
 }
 
 /* ---- tasks ---- */

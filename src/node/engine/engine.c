@@ -138,7 +138,7 @@ int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
 static void check_by_clock(struct engine *engine, uint64_t now_ns)
 {
     engine_settle_ticks(engine, now_ns);
-    engine_check_stall(engine);
+    engine_check_stall(engine, now_ns);
     engine_refresh(engine);
     engine_release_deferred(engine);
     engine_expire_deferred(engine, now_ns);
@@ -155,8 +155,7 @@ static void engine_tick(uv_timer_t *timer)
 
     loop_timer_part(TURN_DUTIES);
     engine_check_sleep(engine);
-    if (engine_may_tick(engine))
-        raft_tick(engine->raft);
+    engine_tick_raft(engine);
     now_ns = clock_mono_ns();
     engine->freshness.last_tick_ns = now_ns;
     /* Drain the queues, which are otherwise left until the end of a slow sync. */

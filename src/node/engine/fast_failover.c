@@ -41,7 +41,7 @@ static bool is_fast_failover_over(const struct engine *engine)
     raft_status(engine->raft, &status);
     return status.leader != RAFT_NONE || status.role == RAFT_CANDIDATE ||
            status.term != engine->fast_failover.term ||
-           !engine_may_tick(engine);
+           !engine_may_campaign(engine);
 }
 
 static void on_turn_to_ask(uv_timer_t *timer)

@@ -28,6 +28,7 @@ void waiting_remove(struct waiting *waiting, struct node_request *request);
 
 /* ---- common.c ---- */
 
+uint64_t engine_election_ns(const struct engine *engine);
 /* Runs queued tasks for up to `for_ns`, but at least one. Returns true if more
  * may be queued. */
 bool engine_run_tasks(struct engine *engine, uint64_t for_ns);
@@ -44,6 +45,8 @@ void engine_take_requests(struct engine *engine);
 /* Updates `batching`. Call it after an append is submitted or has returned, and
  * before the request queue is drained. */
 void engine_set_batching(struct engine *engine);
+/* Returns whether the store's backlog blocks proposals. */
+bool engine_store_is_full(const struct engine *engine);
 /* Proposes lost and held requests, if proposing is possible now. */
 void engine_release_held(struct engine *engine);
 /* Records that an entry of `term` was applied. Requests from earlier terms that
@@ -101,16 +104,32 @@ void engine_note_leader(struct engine *engine,
  * update has been carried out. */
 void engine_follow_leader(struct engine *engine);
 void engine_check_transfers(struct engine *engine, uint64_t now_ns);
-/* Gives up leadership if WAL writes have stalled for an election timeout. */
-void engine_check_stall(struct engine *engine);
-/* Returns whether Raft's election timer may advance. */
-bool engine_may_tick(const struct engine *engine);
+typedef bool (*transferee_filter)(const struct engine *engine,
+                                  const struct raft_progress_status *follower);
+/* Returns the best connected voter that qualifies, or RAFT_NONE. NULL accepts all. */
+uint64_t engine_choose_transferee(const struct engine *engine,
+                                  transferee_filter qualifies);
 /* At startup, skips most of the first election timeout once a majority is
  * reachable. */
 void engine_settle_ticks(struct engine *engine, uint64_t now_ns);
 /* Starts an election at once if this member is the only voter. Returns whether
  * it did. */
 bool engine_campaign_alone(struct engine *engine);
+
+/* ---- stall.c ---- */
+
+/* Measures this member's stall. A leader that has stalled for an election timeout hands
+ * over if a quorum has faster disks. Call it on every tick. */
+void engine_check_stall(struct engine *engine, uint64_t now_ns);
+bool engine_may_campaign(const struct engine *engine);
+/* Advances Raft's timers, unless a slow disk holds back this member's election. */
+void engine_tick_raft(struct engine *engine);
+/* Adds this member's delay to an outgoing heartbeat response. */
+void engine_write_delay(const struct engine *engine,
+                        struct raft_message *message);
+/* Records the delay that an accepted heartbeat response reports. */
+void engine_read_delay(struct engine *engine,
+                       const struct raft_message *message);
 
 /* ---- fast_failover.c ---- */
 

@@ -5,26 +5,18 @@
 #include "chorad/codec.h"
 #include <stdlib.h>
 
-static void pack_internal(struct internal_request *internal,
-                          enum request_kind kind,
-                          const ProtobufCMessage *message,
-                          void (*done)(struct node_request *request))
-{
-    codec_pack(&internal->payload, message);
-    internal->request.kind = kind;
-    internal->request.payload =
-        bytes_of(internal->payload.data, internal->payload.len);
-    internal->request.done = done;
-}
-
 void engine_propose_awaited(struct engine *engine,
                             struct internal_request *internal,
                             enum request_kind kind,
                             const ProtobufCMessage *message,
                             void (*done)(struct node_request *request))
 {
-    pack_internal(internal, kind, message, done);
-    engine_propose(engine, &internal->request);
+    codec_pack(&internal->payload, message);
+    internal->request.kind = kind;
+    internal->request.payload =
+        bytes_of(internal->payload.data, internal->payload.len);
+    internal->request.done = done;
+    engine_propose_in_term(engine, &internal->request, internal->only_term);
 }
 
 struct internal_request *internal_request_done(struct node_request *request)
@@ -55,9 +47,9 @@ void engine_propose_internal(struct engine *engine, enum request_kind kind,
 {
     struct internal_request *internal = mem_zalloc(sizeof(*internal));
 
-    pack_internal(internal, kind, message, log_failure);
+    internal->only_term = only_term;
     /* The member's own actions, such as revoking an expired lease, are not
      * subject to any user's permissions. */
     engine->hooks->authorize(engine->arg, &internal->request);
-    engine_propose_in_term(engine, &internal->request, only_term);
+    engine_propose_awaited(engine, internal, kind, message, log_failure);
 }

@@ -1,20 +1,14 @@
-/* Handles leader changes, leadership transfers and stepping down. */
+/* Handles leader changes, leadership transfers and the first election. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
-#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include <stdlib.h>
 
 /* For this long after startup, a member that reaches a majority shortens its
  * first election timeout (source: etcd's adjustTicks). */
 #define SETTLE_NS (5 * NS_PER_S)
-
-static uint64_t election_ns(const struct engine *engine)
-{
-    return engine->config.election_ms * NS_PER_MS;
-}
 
 /* ---- leader changes ---- */
 
@@ -108,9 +102,9 @@ static int compare_transferees(const struct raft_progress_status *a,
     return a->recent_active - b->recent_active;
 }
 
-/* Returns the best connected voter, or RAFT_NONE. Of equal ones, as in etcd, it is the one
- * that has been connected longest. */
-static uint64_t choose_transferee(const struct engine *engine)
+/* Of equal voters, as in etcd, it chooses the one that has been connected longest. */
+uint64_t engine_choose_transferee(const struct engine *engine,
+                                  transferee_filter qualifies)
 {
     struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
     size_t n = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
@@ -120,7 +114,8 @@ static uint64_t choose_transferee(const struct engine *engine)
     for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++) {
         const struct raft_progress_status *p = &progress[i];
         uint64_t since_ns =
-            p->is_learner || p->id == engine->config.member_id
+            p->is_learner || p->id == engine->config.member_id ||
+                    (qualifies != NULL && !qualifies(engine, p))
                 ? 0
                 : engine->hooks->active_since(engine->arg, p->id);
         int order = best != NULL ? compare_transferees(p, best) : 1;
@@ -174,13 +169,13 @@ void engine_hand_over(struct engine *engine, struct node_transfer *transfer)
 {
     bool leads = !engine_ends(engine) && engine->role == RAFT_LEADER;
 
-    transfer->to = leads ? choose_transferee(engine) : RAFT_NONE;
+    transfer->to = leads ? engine_choose_transferee(engine, NULL) : RAFT_NONE;
     if (!leads)
         finish_transfer(transfer, ERR_NOT_LEADER);
     else if (transfer->to == RAFT_NONE)
         finish_transfer(transfer, ERR_UNHEALTHY);
     else
-        start_handing_over(engine, transfer, election_ns(engine));
+        start_handing_over(engine, transfer, engine_election_ns(engine));
 }
 
 /* Returns whether the transfer has finished, and if so sets *err. */
@@ -225,79 +220,6 @@ void engine_check_transfers(struct engine *engine, uint64_t now_ns)
             LOG_STR("error", transfer->err < 0 ? err_text(transfer->err) : ""));
         transfer->done(transfer);
     }
-}
-
-/* ---- WAL stalls ---- */
-
-/* Excludes time in which the whole process was paused, which is no evidence of
- * a slow disk. */
-static uint64_t stalled_ns(const struct engine *engine)
-{
-    uint64_t stalled = wal_writer_stalled_ns(engine->writer);
-    uint64_t awake = clock_mono_ns() - engine->freshness.awake_since_ns;
-
-    return stalled < awake ? stalled : awake;
-}
-
-static bool stalls(const struct engine *engine)
-{
-    return stalled_ns(engine) > election_ns(engine);
-}
-
-/* Returns the recently active voter with the highest match index, or RAFT_NONE. */
-static uint64_t best_follower(const struct engine *engine, bool *has_all)
-{
-    struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
-    size_t n = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
-    const struct raft_progress_status *best = NULL;
-
-    for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++)
-        if (progress[i].id != engine->config.member_id &&
-            !progress[i].is_learner && progress[i].recent_active &&
-            (best == NULL || progress[i].match > best->match))
-            best = &progress[i];
-    /* A follower without the newest entries would lose the election. */
-    *has_all = best != NULL && best->match == raft_last_index(engine->raft);
-    return best != NULL ? best->id : RAFT_NONE;
-}
-
-/* A follower that has the whole log takes over at once. Under load some entries are
- * always in flight. The transfer then blocks proposals so that the follower can
- * catch up, and the leader steps down at the next tick. Without an active follower,
- * the leader just steps down, and the others notice after an election timeout. */
-void engine_check_stall(struct engine *engine)
-{
-    bool begun = engine->leadership.gives_up;
-    bool has_all;
-    uint64_t to;
-
-    engine->leadership.gives_up = false;
-    if (engine->role != RAFT_LEADER || engine->conf.voters.count < 2 ||
-        !stalls(engine))
-        return;
-    if (!begun) {
-        to = best_follower(engine, &has_all);
-        log_warn("WAL writes are stalled; giving up leadership. Check the disk",
-                 LOG_HEX("local-member-id", engine->config.member_id),
-                 LOG_HEX("transferee-member-id", to),
-                 LOG_NS("stalled-for", stalled_ns(engine)));
-        if (to != RAFT_NONE)
-            raft_transfer_leader(engine->raft, to);
-        if (to != RAFT_NONE && !has_all) {
-            engine->leadership.gives_up = true;
-            return;
-        }
-    }
-    MARK_RARE("engine: leader with a stalled WAL steps down");
-    raft_step_down(engine->raft);
-}
-
-/* A member that cannot write its WAL cannot lead, so it must not disrupt the
- * others with elections. */
-bool engine_may_tick(const struct engine *engine)
-{
-    return engine->role == RAFT_LEADER || engine->conf.voters.count < 2 ||
-           !stalls(engine);
 }
 
 /* ---- startup ---- */

@@ -10,7 +10,6 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
-#include "chorad/base/units.h"
 #include "chorad/write_limits.h"
 #include <stdlib.h>
 
@@ -100,7 +99,7 @@ static bool was_connected(const struct engine *engine, uint64_t since_ns)
 static int timeout_error(const struct engine *engine,
                          const struct node_request *request)
 {
-    uint64_t before_ns = 2 * engine->config.election_ms * NS_PER_MS;
+    uint64_t before_ns = 2 * engine_election_ns(engine);
     uint64_t led_ns = engine->leadership.since_ns;
     uint64_t since_ns = request->proposed_ns;
 
@@ -268,16 +267,20 @@ static void propose_list(struct engine *engine, struct node_request *request)
     }
 }
 
+bool engine_store_is_full(const struct engine *engine)
+{
+    struct write_load load = {.unflushed_bytes =
+                                  engine->hooks->unflushed_bytes(engine->arg)};
+
+    return write_decide(WRITE_PROPOSAL, load) != WRITE_PROCEED;
+}
+
 /* Requests are held until there is a leader, this member is fresh, and the
  * store's unflushed backlog is within its limit. */
 static bool may_propose(const struct engine *engine)
 {
-    struct write_load load = {0};
-
-    if (engine->leader == RAFT_NONE || !engine_is_fresh(engine))
-        return false;
-    load.unflushed_bytes = engine->hooks->unflushed_bytes(engine->arg);
-    return write_decide(WRITE_PROPOSAL, load) == WRITE_PROCEED;
+    return engine->leader != RAFT_NONE && engine_is_fresh(engine) &&
+           !engine_store_is_full(engine);
 }
 
 /* Returns the error with which to refuse a new request, or 0. `behind` is the

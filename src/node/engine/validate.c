@@ -95,6 +95,7 @@ const char *engine_receive(struct engine *engine,
     why = engine_refusal(engine, message);
     if (why != NULL)
         return why;
+    engine_read_delay(engine, message);
     /* Defer a proposal instead of dropping it. Its sender would not be
      * notified, and would wait for the full request timeout. */
     err = engine_must_defer(engine, message) ? ERR_AGAIN

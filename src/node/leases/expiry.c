@@ -4,13 +4,19 @@
 
 #include "raft_internal.pb-c.h"
 
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
 #include "chorad/base/units.h"
+#include <stdlib.h>
 
-/* 1000 revokes a second, as etcd's lessor has them. It looks twice a second, and
- * proposes 500; here each tick has its share, as the loop applies at once what
- * was proposed at once. */
-#define EXPIRY_EACH_NS NS_PER_MS
-#define EXPIRY_MAX 500
+/* Revocations are proposed in batches, each after the previous one is applied, so another
+ * client's write waits for one batch at most. Where commits are slow, a batch is as large
+ * as this rate needs. The maximum is below the apply backlog at which writes are refused. */
+#define REVOKE_BATCH_MIN 256
+#define REVOKE_BATCH_MAX 4096
+#define REVOKES_PER_MS 25
+/* A tick or a renewal that takes this many heartbeat intervals is a stall. */
+#define STALL_HEARTBEATS 3
 #define CHECKPOINTS_EVERY_NS (500 * NS_PER_MS)
 /* Checkpoints in one request, and requests at a time (source: etcd). */
 #define CHECKPOINTS_MAX 1000
@@ -20,21 +26,83 @@ void leases_open(struct leases *leases)
 {
     list_init(&leases->asked);
     list_init(&leases->waiting);
+    list_init(&leases->confirming);
     leases->expired =
         metric_counter("etcd_debugging_server_lease_expired_total",
                        "The total number of expired leases.", NULL, 0);
 }
 
-/* Never through another leader's log, who may have renewed them. */
+struct revocation {
+    struct internal_request own;
+    struct leases *leases;
+};
+
+static void revoke_expired(struct leases *leases);
+
+static void on_revoked(struct node_request *request)
+{
+    struct revocation *revocation =
+        container_of(internal_request_done(request), struct revocation, own);
+    struct leases *leases = revocation->leases;
+    bool is_current = request->only_term == leases->revoking_term;
+    int err = request->err;
+
+    free(revocation);
+    if (!is_current)
+        return;
+    if (err < 0 && err != ERR_LEASE_NOT_FOUND)
+        leases->revoke_err = err;
+    if (--leases->revoking > 0)
+        return;
+    leases->batch_ns = clock_mono_ns() - leases->revoking_ns;
+    if (leases->revoke_err == 0)
+        revoke_expired(leases);
+    else if (leases->revoke_err != ERR_STOPPED &&
+             leases->revoke_err != ERR_NOT_LEADER)
+        log_warn("failed to revoke expired leases; the leader will retry",
+                 LOG_STR("error", err_text(leases->revoke_err)));
+}
+
+/* A revocation is bound to this term, because another leader may have renewed the lease. */
 static void revoke_lease(struct leases *leases, int64_t id)
 {
     Etcdserverpb__LeaseRevokeRequest req =
         ETCDSERVERPB__LEASE_REVOKE_REQUEST__INIT;
+    struct revocation *revocation = mem_zalloc(sizeof(*revocation));
 
     req.id = id;
+    revocation->leases = leases;
+    revocation->own.only_term = leases->revoking_term;
+    leases->engine->hooks->authorize(leases->engine->arg,
+                                     &revocation->own.request);
     metric_inc(leases->expired);
-    engine_propose_internal(leases->engine, REQUEST_LEASE_REVOKE, &req.base,
-                            leases->engine->term);
+    engine_propose_awaited(leases->engine, &revocation->own,
+                           REQUEST_LEASE_REVOKE, &req.base, on_revoked);
+}
+
+static size_t revoke_batch_size(const struct leases *leases)
+{
+    uint64_t n = leases->batch_ns / NS_PER_MS * REVOKES_PER_MS;
+
+    if (n < REVOKE_BATCH_MIN)
+        return REVOKE_BATCH_MIN;
+    return n < REVOKE_BATCH_MAX ? (size_t)n : REVOKE_BATCH_MAX;
+}
+
+/* The lessor reports a lease again if its revocation was lost. */
+static void revoke_expired(struct leases *leases)
+{
+    int64_t ids[REVOKE_BATCH_MAX];
+
+    if (leases->revoking > 0 && leases->revoking_term == leases->engine->term)
+        return;
+    leases->revoking =
+        lessor_expired(leases->domain->lessor, ids, revoke_batch_size(leases));
+    leases->revoking_ns = clock_mono_ns();
+    leases->revoking_term = leases->engine->term;
+    leases->revoke_err = 0;
+    for (size_t i = 0; i < leases->revoking; i++)
+        revoke_lease(leases, ids[i]);
 }
 
 /* True: there may be more. */
@@ -62,32 +130,34 @@ static bool write_checkpoints(struct leases *leases, uint64_t now_ns)
     return n == CHECKPOINTS_MAX;
 }
 
-/* A renewal waits until everything committed before it is applied. While a large
- * entry takes longer than a tick, clients cannot renew, so the time does not count.
- * Other lag must count: with a slow WAL it never ends, and no lease would expire. */
-static void postpone_while_lagging(struct leases *leases, uint64_t now_ns)
+/* Returns since when a client may have been unable to renew. That includes a client whose
+ * write waits for one large entry. A queue of small entries does not count, because it
+ * may never end. */
+static uint64_t pending_since(struct leases *leases, uint64_t now_ns)
 {
     const struct engine *engine = leases->engine;
+    const struct list *oldest = list_first(&leases->confirming);
+    uint64_t index = engine->applying ? engine->applied + 1 : 0;
+    uint64_t arrived_ns =
+        oldest != NULL
+            ? container_of(oldest, struct node_renewal, link)->arrived_ns
+            : now_ns;
 
-    if (engine->applying && engine->applied < leases->last_commit)
-        lessor_postpone(leases->domain->lessor, now_ns,
-                        now_ns - leases->last_expiry_ns);
-    leases->last_commit = atomic_load(&engine->status.commit);
+    if (index == 0 || index != leases->applying_index)
+        leases->applying_ns = now_ns;
+    leases->applying_index = index;
+    return arrived_ns < leases->applying_ns ? arrived_ns : leases->applying_ns;
 }
 
 void leases_check_expiry(struct leases *leases, uint64_t now_ns)
 {
-    int64_t ids[EXPIRY_MAX];
-    uint64_t due = (now_ns - leases->last_expiry_ns) / EXPIRY_EACH_NS;
-    size_t n;
+    uint64_t late_ns =
+        STALL_HEARTBEATS * leases->engine->config.heartbeat_ms * NS_PER_MS;
 
-    postpone_while_lagging(leases, now_ns);
-    n = lessor_expired(leases->domain->lessor, now_ns, ids,
-                       due < EXPIRY_MAX ? (size_t)due : EXPIRY_MAX);
-    /* The lessor names a lease again whose revocation got lost. */
-    leases->last_expiry_ns = now_ns;
-    for (size_t i = 0; i < n; i++)
-        revoke_lease(leases, ids[i]);
+    lessor_expire_until(leases->domain->lessor,
+                        horizon_tick(&leases->horizon, now_ns,
+                                     pending_since(leases, now_ns), late_ns));
+    revoke_expired(leases);
     if (now_ns - leases->last_checkpoint_ns < CHECKPOINTS_EVERY_NS)
         return;
     leases->last_checkpoint_ns = now_ns;

@@ -156,15 +156,25 @@ static void renew_all(struct node_renewal *renewal)
     leases_end_renewal(renewal, 0);
 }
 
+static void extend_leases(const struct node_renewal *renewal, uint64_t now_ns)
+{
+    for (size_t i = renewal->renewed; i < renewal->n; i++)
+        lessor_extend(renewal->leases->domain->lessor, renewal->kept[i].id,
+                      now_ns);
+}
+
 static void leadership_confirmed(struct node_barrier *barrier)
 {
     struct node_renewal *renewal =
         container_of(barrier, struct node_renewal, barrier);
 
+    list_remove(&renewal->link);
     renewal->held = false;
     if (renewal->canceled) {
         leases_end_renewal(renewal, ERR_CANCELED);
     } else if (barrier->err == ERR_TIMEOUT) {
+        /* The client needs time to try again. */
+        extend_leases(renewal, clock_mono_ns());
         leases_end_renewal(renewal, ERR_TIMEOUT_APPLIED);
     } else if (barrier->err < 0) {
         leases_end_renewal(renewal, barrier->err);
@@ -179,6 +189,10 @@ static void leadership_confirmed(struct node_barrier *barrier)
 
 void leases_renew_here(struct node_renewal *renewal)
 {
+    renewal->arrived_ns = clock_mono_ns();
+    /* Only the response needs the barrier: a longer lease is always safe. */
+    extend_leases(renewal, renewal->arrived_ns);
+    list_add(&renewal->leases->confirming, &renewal->link);
     renewal->held = true;
     renewal->barrier.done = leadership_confirmed;
     engine_barrier(renewal->leases->engine, &renewal->barrier);

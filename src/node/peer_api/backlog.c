@@ -2,7 +2,8 @@
  * writes to the pace of the slowest.
  *
  * Raft commits at the pace of the fastest quorum. Under sustained load, the
- * remaining follower would fall behind until it needs a snapshot.
+ * remaining follower would fall behind until it needs a snapshot. A follower whose disk
+ * has blocked writes for half the request timeout does not count.
  *
  * A follower reports its unflushed bytes in its responses. The leader adds what it
  * knows of the entries that followers lack, and sends the maximum with its
@@ -36,7 +37,9 @@ static void raise_backlog(struct peer_api *api, uint64_t bytes)
 void peer_api_read_backlog(struct peer_api *api,
                            const struct raft_message *message)
 {
-    if (carries_backlog(message))
+    if (carries_backlog(message) &&
+        (message->type == RAFT_MSG_HEARTBEAT ||
+         !engine_follower_is_stalled(api->engine, message->from)))
         raise_backlog(api, message->reject_hint);
 }
 
@@ -82,6 +85,8 @@ void peer_api_check_backlog(struct peer_api *api)
     atomic_store(&api->backlog.bytes, api->backlog.since_tick_bytes);
     api->backlog.since_tick_bytes = 0;
     for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++)
-        if (progress[i].recent_active)
+        if (progress[i].recent_active &&
+            (progress[i].id == api->engine->config.member_id ||
+             !engine_follower_is_stalled(api->engine, progress[i].id)))
             raise_backlog(api, estimate_bytes_after(raft, progress[i].match));
 }

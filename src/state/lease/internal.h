@@ -46,6 +46,7 @@ struct lessor {
     struct store *store;
     int64_t min_ttl_s;
     bool primary;
+    uint64_t horizon_ns; /* leases that end by then have expired */
 
     uint64_t seed; /* of both tables */
     struct map leases;

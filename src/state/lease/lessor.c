@@ -238,64 +238,6 @@ bool lessor_has(const struct lessor *lessor, int64_t id)
     return lease_find(lessor, id) != NULL;
 }
 
-/* Leases that would end in the same second are spread over later ones, so that
- * at most a rate of revokes a second falls due (source: etcd's lessor, which
- * takes three quarters of its 1000 revokes/s). */
-#define REVOKES_PER_S 750
-
-/* By id where they end together, so that the order is the same each time. */
-static int order_ends(const struct lease_end *x, const struct lease_end *y)
-{
-    if (x->expiry_ns != y->expiry_ns)
-        return x->expiry_ns < y->expiry_ns ? -1 : 1;
-    return x->id < y->id ? -1 : x->id > y->id;
-}
-
-static struct lease_end end_of(const struct lease *lease)
-{
-    return (struct lease_end){lease->id, lease->expiry_ns};
-}
-
-static int compare_expiry(const void *a, const void *b)
-{
-    struct lease_end x = end_of(*(struct lease *const *)a);
-    struct lease_end y = end_of(*(struct lease *const *)b);
-
-    return order_ends(&x, &y);
-}
-
-/* In the order of their ends, so that none waits for longer than it has to. */
-static void spread_expiries(struct lessor *lessor, uint64_t now_ns)
-{
-    struct lease **all = mem_alloc(lessor->leases.n * sizeof(struct lease *));
-    size_t n = 0;
-    uint64_t window = now_ns;
-    uint64_t in_window = 0;
-    uint64_t delay_s = 0;
-
-    for (struct lease *l = lease_next(lessor, NULL); l != NULL;
-         l = lease_next(lessor, l))
-        all[n++] = l;
-    qsort(all, n, sizeof(struct lease *), compare_expiry);
-    for (size_t i = 0; i < n; i++) {
-        if (all[i]->expiry_ns + delay_s * NS_PER_S >= window + NS_PER_S) {
-            window = all[i]->expiry_ns + delay_s * NS_PER_S;
-            in_window = 0;
-        }
-        /* The second is full: this one and all behind it move on by one
-         * more. */
-        if (in_window == REVOKES_PER_S) {
-            delay_s++;
-            window += NS_PER_S;
-            in_window = 0;
-        }
-        in_window++;
-        all[i]->expiry_ns += delay_s * NS_PER_S;
-        heap_set(&lessor->due, &all[i]->due, all[i]->expiry_ns);
-    }
-    free(all);
-}
-
 /* Which renewals the last leader has answered isn't known here: each lease gets
  * all its time, and `extend_ns` on top (source: etcd's lessor). */
 void lessor_promote(struct lessor *lessor, uint64_t now_ns, uint64_t extend_ns)
@@ -305,26 +247,37 @@ void lessor_promote(struct lessor *lessor, uint64_t now_ns, uint64_t extend_ns)
     for (struct lease *l = lease_next(lessor, NULL); l != NULL;
          l = lease_next(lessor, l))
         refresh_lease(lessor, l, now_ns, extend_ns);
-    if (lessor->leases.n > REVOKES_PER_S)
-        spread_expiries(lessor, now_ns);
 }
 
-void lessor_postpone(struct lessor *lessor, uint64_t now_ns, uint64_t delay_ns)
+static bool has_expired(const struct lessor *lessor, const struct lease *lease)
 {
-    if (!lessor->primary)
-        return;
-    for (struct lease *l = lease_next(lessor, NULL); l != NULL;
-         l = lease_next(lessor, l)) {
-        int64_t ttl_s = l->ttl_s < LEASE_TTL_MAX ? l->ttl_s : LEASE_TTL_MAX;
-        uint64_t full_ns = now_ns + (uint64_t)ttl_s * NS_PER_S;
-        uint64_t later_ns = l->expiry_ns + delay_ns;
+    return lease->expiry_ns <= lessor->horizon_ns;
+}
 
-        /* Waiters are renewals that came too late, and wait for the revocation. */
-        if (l->expiry_ns >= full_ns || later_ns <= now_ns || l->waiters != NULL)
-            continue;
-        l->expiry_ns = later_ns < full_ns ? later_ns : full_ns;
-        heap_set(&lessor->due, &l->due, l->expiry_ns);
-    }
+/* Never shortens the lease, so the time that a promotion has added stays: the former
+ * leader may not know of this one yet, and may renew the lease later. */
+static void extend_lease(struct lessor *lessor, struct lease *lease,
+                         uint64_t now_ns)
+{
+    int64_t ttl_s = lease->ttl_s < LEASE_TTL_MAX ? lease->ttl_s : LEASE_TTL_MAX;
+    uint64_t expiry_ns = now_ns + (uint64_t)ttl_s * NS_PER_S;
+
+    if (expiry_ns <= lease->expiry_ns)
+        return;
+    lease->expiry_ns = expiry_ns;
+    heap_set(&lessor->due, &lease->due, expiry_ns);
+}
+
+void lessor_extend(struct lessor *lessor, int64_t id, uint64_t now_ns)
+{
+    struct lease *lease = lease_find(lessor, id);
+
+    if (!lessor->primary || lease == NULL)
+        return;
+    if (!has_expired(lessor, lease))
+        extend_lease(lessor, lease, now_ns);
+    else if (lease->due.key == lease->expiry_ns)
+        heap_set(&lessor->due, &lease->due, 0);
 }
 
 /* Another member's clock counts now, and it may have renewed any of them. */
@@ -358,18 +311,12 @@ int lessor_renew(struct lessor *lessor, int64_t id, uint64_t now_ns,
         return ERR_LEASE_NOT_FOUND;
     /* It has run out, and its revocation may be on the way through the log:
      * that decides what the answer is. */
-    if (lease->expiry_ns <= now_ns)
+    if (has_expired(lessor, lease))
         return ERR_AGAIN;
     /* A checkpoint is of the time before this renewal. */
     lease->remaining_s = 0;
-    /* What the promotion has added stands: the leader before this one may not
-     * know yet, and have renewed it after us. */
-    uint64_t before_ns = lease->expiry_ns;
-    refresh_lease(lessor, lease, now_ns, 0);
-    if (lease->expiry_ns < before_ns) {
-        lease->expiry_ns = before_ns;
-        heap_set(&lessor->due, &lease->due, before_ns);
-    }
+    extend_lease(lessor, lease, now_ns);
+    checkpoint_schedule(lessor, lease, now_ns);
     metric_inc(lessor->renewed);
     *ttl_s = lease->ttl_s;
     return 0;
@@ -407,9 +354,13 @@ void lessor_await_cancel(struct lessor *lessor, int64_t id, void *arg)
  * long as in etcd. */
 #define REVOKE_RETRY_NS (3 * NS_PER_S)
 
-/* The caller bounds how many: each becomes a proposal. */
-size_t lessor_expired(struct lessor *lessor, uint64_t now_ns, int64_t *ids,
-                      size_t max)
+void lessor_expire_until(struct lessor *lessor, uint64_t horizon_ns)
+{
+    if (lessor->primary && horizon_ns > lessor->horizon_ns)
+        lessor->horizon_ns = horizon_ns;
+}
+
+size_t lessor_expired(struct lessor *lessor, int64_t *ids, size_t max)
 {
     struct heap_node *node;
     size_t n = 0;
@@ -418,12 +369,12 @@ size_t lessor_expired(struct lessor *lessor, uint64_t now_ns, int64_t *ids,
         return 0;
     CHECK(lessor->due.len == lessor->leases.n); /* invariant 1 */
     while (n < max && (node = heap_min(&lessor->due)) != NULL &&
-           node->key <= now_ns) {
+           node->key <= lessor->horizon_ns) {
         struct lease *lease = container_of(node, struct lease, due);
 
-        CHECK(lease->expiry_ns <= now_ns); /* invariant 2 */
+        CHECK(has_expired(lessor, lease)); /* invariant 2 */
         ids[n++] = lease->id;
-        heap_set(&lessor->due, node, now_ns + REVOKE_RETRY_NS);
+        heap_set(&lessor->due, node, lessor->horizon_ns + REVOKE_RETRY_NS);
     }
     return n;
 }
@@ -448,6 +399,8 @@ int lessor_info(const struct lessor *lessor, int64_t id, uint64_t now_ns,
     info->remaining_ns = lease->expiry_ns == LEASE_FOREVER
                              ? INT64_MAX
                              : (int64_t)(lease->expiry_ns - now_ns);
+    if (info->remaining_ns < 0 && !has_expired(lessor, lease))
+        info->remaining_ns = 0;
     return 0;
 }
 
@@ -458,12 +411,18 @@ void lessor_list(const struct lessor *lessor, struct arena *arena,
     *n = 0;
     for (const struct lease *l = lease_next(lessor, NULL); l != NULL;
          l = lease_next(lessor, l))
-        (*leases)[(*n)++] = end_of(l);
+        (*leases)[(*n)++] = (struct lease_end){l->id, l->expiry_ns};
 }
 
+/* By id where they end together, so that the order is the same each time. */
 static int compare_ends(const void *a, const void *b)
 {
-    return order_ends(a, b);
+    const struct lease_end *x = a;
+    const struct lease_end *y = b;
+
+    if (x->expiry_ns != y->expiry_ns)
+        return x->expiry_ns < y->expiry_ns ? -1 : 1;
+    return x->id < y->id ? -1 : x->id > y->id;
 }
 
 void lease_sort(struct lease_end *leases, size_t n)

@@ -49,7 +49,7 @@ func disturbances() []disturbance {
 		{name: "defrag", title: "a defragmentation", run: defrag},
 		{name: "txn", title: "a transaction that reads all keys",
 			run: repeated(readByTxn)},
-		// The last one: both servers take 100 s to revoke them all.
+		// The last one: etcd takes 100 s to revoke them all.
 		{name: "leases", title: "100,000 leases with a key each expire in one " +
 			"second", prepare: grantLeases, run: standBy},
 	}

@@ -2,6 +2,7 @@
  * posts it to the shard, which then brings the in-process call into that state. */
 #include "api_call.h"
 
+#include "../promises.h"
 #include "changelog.h"
 #include "chorad/base/budget.h"
 #include "chorad/base/check.h"
@@ -51,6 +52,8 @@ static void on_part(void *user, struct bytes part)
 {
     struct api_call *call = user;
 
+    if (strstr(call->path, ".Health/") == NULL)
+        promises_served(call->server->life);
     sim_note(part.len);
     note_revisions(call);
     buf_append(&call->parts, part.data, part.len);

@@ -105,8 +105,9 @@ SIM_WRAP(void, proposal_queue_done, struct call_proposal *done)
         sim_chance(50))
         done->request.err = ERR_TOO_MANY_REQUESTS;
     done->request.payload.len -= kept;
-    if (!window_leaks.on)
-        __real_proposal_queue_done(done);
+    if (window_leaks.on)
+        list_detach(&done->in_window);
+    __real_proposal_queue_done(done);
     done->request.payload.len += kept;
 }
 

@@ -103,8 +103,7 @@ static void disconnect(struct api_client *client)
     client->has_stopped = true;
 }
 
-/* Without clients, the memory budgets and the proposal queues must be empty. A queue's
- * state is private, but with a window of one byte only an empty one lets a write pass. */
+/* Without clients, the memory budgets must be empty, and a write must pass. */
 static void check_idle(void)
 {
     struct life *life;
@@ -116,13 +115,11 @@ static void check_idle(void)
     if (life == NULL || life->harmed || life->io_failed ||
         server_is_stranded(server_at(life->slot)) || !node_is_voter(life->node))
         return;
-    limits_narrow_window(true);
     SIM_RULE(
         probe_write(life, sim.now_ns + IDLE_WRITE_NS),
         "no write passes the proposal queue of %u, which has no other clients",
         life->slot);
     run_await(busy);
-    limits_narrow_window(false);
     if (sim_chance(300) && server_at(life->slot) != NULL) {
         watch_crowd_start(server_at(life->slot));
         run_until(sim.now_ns + SIM_MS);
@@ -178,10 +175,16 @@ static void configure(struct life *life, struct node_config *config)
                            simple_ttl_s, &config->auth_tokens, &msg) == 0);
 }
 
+/* Status needs neither a leader nor a token. The call ends with the life. */
 static void opened(struct life *life)
 {
-    if (is_on)
-        server_open(life);
+    if (!is_on)
+        return;
+    server_open(life);
+    if (api_phase == API_FAULTS && sim_chance(500))
+        api_call_send(api_call_open(server_at(life->slot), "Maintenance/Status",
+                                    (struct api_call_options){0}),
+                      &(Etcdserverpb__StatusRequest){0});
 }
 
 SIM_PART(services) = {

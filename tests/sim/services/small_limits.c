@@ -98,19 +98,6 @@ SIM_WRAP(const struct write_limits *, write_limits, void)
     return writes != NULL ? writes : __real_write_limits();
 }
 
-void limits_narrow_window(bool on)
-{
-    static struct write_limits narrow;
-    static struct write_limits *before;
-
-    if (on) {
-        before = writes;
-        narrow = *__wrap_write_limits();
-        narrow.window_bytes = 1;
-    }
-    writes = on ? &narrow : before;
-}
-
 SIM_WRAP(const struct service_limits *, service_limits, void)
 {
     return services != NULL ? services : __real_service_limits();

@@ -10,7 +10,5 @@ void limits_restore_writes(void);
 /* Returns whether a compaction may have overtaken a pin of this life: the bounds on pins
  * or the quota are small, a client has stalled, or it has installed a snapshot. */
 bool limits_may_break_pins(const struct life *life);
-/* While this is on, a shard proposes only if it counts no other proposal in Raft. */
-void limits_narrow_window(bool on);
 
 #endif

@@ -250,7 +250,7 @@ bool watch_client_has_reached(const struct server *server, int64_t rev)
 }
 
 /* Returns whether the client waits only for revisions that its member cannot apply. A
- * stream that requires a leader must still end once the member has none. */
+ * stream that requires a leader must still end once the member has none, or has stalled. */
 static bool waits_for_stopped_member(const struct watch_client *client)
 {
     const struct api_call *call = client->api->call;
@@ -260,7 +260,9 @@ static bool waits_for_stopped_member(const struct watch_client *client)
         return false;
     life = call->server->life;
     return handicap_stops_member(life->slot) &&
-           (!call->options.needs_leader || node_has_leader(life->node)) &&
+           (!call->options.needs_leader ||
+            (node_has_leader(life->node) &&
+             !handicap_stalls_disk(life->slot))) &&
            find_lagging(client, mvcc_revision(node_mvcc(life->node))) == NULL;
 }
 

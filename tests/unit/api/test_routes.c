@@ -27,6 +27,7 @@ static struct {
     struct node_status status;
     struct alarm alarms[4];
     size_t n_alarms;
+    bool is_stalled;
     int read_err;
     const char *refusal;
     bool barriers_pass;
@@ -76,6 +77,12 @@ struct auth *node_auth(struct node *n)
 {
     (void)n;
     return NULL;
+}
+
+bool node_writes_are_stalled(const struct node *n)
+{
+    (void)n;
+    return fake.is_stalled;
 }
 
 bool node_is_voter(const struct node *n)
@@ -323,6 +330,10 @@ static void test_health(void **state)
     ask("GET /health?serializable=false&serializable=true");
     expect(503, UNHEALTHY("RAFT NO LEADER"));
     fake.status.leader = 1;
+    fake.is_stalled = true;
+    ask("GET /health");
+    expect(503, UNHEALTHY("WRITES STALLED"));
+    fake.is_stalled = false;
     fake.status.is_ready = false;
     ask("GET /health");
     expect(503, UNHEALTHY("NOT READY"));

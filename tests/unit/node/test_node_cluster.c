@@ -130,6 +130,7 @@ static void a_follower_has_many_leases_renewed(void **state)
     /* The leader finds one expired, whose end it has to await. */
     lessor_promote(node_lessor(leader_of(nodes)->node),
                    clock_mono_ns() - UINT64_C(61000000000), 0);
+    lessor_expire_until(node_lessor(leader_of(nodes)->node), clock_mono_ns());
     renew_leases(n, 0, 100);
 }
 

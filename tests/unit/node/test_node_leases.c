@@ -19,6 +19,7 @@ struct leader {
     struct arena arena;
     int renewals;
     int queries;
+    uint64_t granted_ns;
 };
 
 static void renewed(struct node_renewal *renewal)
@@ -45,6 +46,7 @@ static int set_up(void **state)
     queue_init(&l->engine.reads.queue);
     queue_init(&l->engine.proposals.queue);
     l->leases = (struct leases){.engine = &l->engine, .domain = &l->domain};
+    leases_open(&l->leases);
     l->engine.role = RAFT_LEADER;
     l->engine.term = 1;
     l->engine.config.heartbeat_ms = 100;
@@ -242,6 +244,7 @@ static void first_has_expired(struct leader *l)
                      0);
     assert_int_equal(
         lessor_grant(l->domain.lessor, LEASE + 1, 60, now_ns, &granted), 0);
+    lessor_expire_until(l->domain.lessor, now_ns);
     leases_renew(&l->leases, &l->renewal);
     confirm(l);
 }
@@ -283,27 +286,34 @@ static void leaves_an_expired_one_for_later(void **state)
     assert_int_equal(l->kept[1].ttl_s, 60);
 }
 
-/* Checks expiry at each second from `first` to `last`. `commits`: the
- * commit index advances, and the applied index follows two entries behind. Returns the
- * second in which the revocation was proposed, or 0. */
-static int second_of_expiry(struct leader *l, int first, int last, bool commits)
+/* Applies the revocations that are proposed, and returns their number. */
+static size_t apply_revocations(struct leader *l)
 {
-    for (int second = first; second <= last; second++) {
-        struct queue_node *queued;
-        struct node_request *request;
+    struct queue_node *queued = queue_take_all(&l->engine.proposals.queue);
+    size_t n = 0;
 
-        if (commits)
-            l->engine.applied =
-                atomic_fetch_add(&l->engine.status.commit, 1) - 1;
-        leases_check_expiry(&l->leases, (uint64_t)second * NS_PER_S);
-        queued = queue_take_all(&l->engine.proposals.queue);
-        if (queued == NULL)
-            continue;
-        request = container_of(queued, struct node_request, node);
+    for (; queued != NULL; n++) {
+        struct node_request *request =
+            container_of(queued, struct node_request, node);
+
+        queued = queued->next;
         assert_int_equal(request->kind, REQUEST_LEASE_REVOKE);
+        assert_in_range(request->only_term, 1, l->engine.term);
         shared_unref(request->entry);
         request->done(request);
-        return second;
+    }
+    return n;
+}
+
+/* Ticks from `first_ms` to `last_ms` after the grant. Returns the time of the first
+ * revocation, or 0. */
+static int expiry_ms(struct leader *l, int first_ms, int last_ms, int step_ms)
+{
+    for (int ms = first_ms; ms <= last_ms; ms += step_ms) {
+        leases_check_expiry(&l->leases,
+                            l->granted_ns + (uint64_t)ms * NS_PER_MS);
+        if (apply_revocations(l) > 0)
+            return ms;
     }
     return 0;
 }
@@ -314,36 +324,106 @@ static void authorize_nothing(void *arg, struct node_request *request)
     (void)request;
 }
 
-static void grant_ten_seconds(struct leader *l)
+static void grant_ten_seconds(struct leader *l, int64_t count)
 {
     static const struct engine_hooks hooks = {.authorize = authorize_nothing};
     int64_t granted;
 
     l->engine.hooks = &hooks;
-    leases_open(&l->leases);
-    assert_int_equal(lessor_grant(l->domain.lessor, LEASE, 10, 0, &granted), 0);
+    l->granted_ns = clock_mono_ns();
+    for (int64_t id = 100; id < 100 + count; id++)
+        assert_int_equal(
+            lessor_grant(l->domain.lessor, id, 10, l->granted_ns, &granted), 0);
 }
 
-static void expiry_pauses_during_a_large_entry(void **state)
+static void expiry_waits_for_a_large_entry(void **state)
 {
     struct leader *l = *state;
 
-    grant_ten_seconds(l);
-    assert_int_equal(second_of_expiry(l, 1, 4, false), 0);
+    grant_ten_seconds(l, 1);
     l->engine.applying = true;
-    assert_int_equal(second_of_expiry(l, 5, 30, false), 0);
+    assert_int_equal(expiry_ms(l, 0, 30000, 100), 0);
     l->engine.applying = false;
-    l->engine.applied = 5;
-    assert_int_equal(second_of_expiry(l, 31, 60, false), 36);
+    assert_int_equal(expiry_ms(l, 30100, 60000, 100), 31000);
 }
 
-/* Behind a slow WAL, the applied index never reaches the commit index. */
-static void expiry_continues_behind_a_slow_wal(void **state)
+static void expiry_continues_behind_small_entries(void **state)
 {
     struct leader *l = *state;
 
-    grant_ten_seconds(l);
-    assert_int_equal(second_of_expiry(l, 1, 60, true), 10);
+    grant_ten_seconds(l, 1);
+    l->engine.applying = true;
+    for (int ms = 0; ms <= 10000; ms += 100, l->engine.applied++)
+        assert_int_equal(expiry_ms(l, ms, ms, 100), ms == 10000 ? ms : 0);
+}
+
+/* Other renewals may be queued behind this one. */
+static void expiry_waits_for_a_pending_renewal(void **state)
+{
+    struct leader *l = *state;
+
+    grant_ten_seconds(l, 1);
+    leases_renew(&l->leases, &l->renewal);
+    confirm(l);
+    assert_int_equal(expiry_ms(l, 0, 30000, 100), 0);
+    apply_the_grant(l);
+    assert_int_equal(expiry_ms(l, 30100, 60000, 100), 31000);
+}
+
+static void expiry_waits_after_a_pause(void **state)
+{
+    struct leader *l = *state;
+
+    grant_ten_seconds(l, 1);
+    assert_int_equal(expiry_ms(l, 0, 5000, 100), 0);
+    assert_int_equal(expiry_ms(l, 20000, 60000, 100), 21000);
+}
+
+static void repeated_pauses_do_not_stop_expiry(void **state)
+{
+    struct leader *l = *state;
+
+    grant_ten_seconds(l, 1);
+    assert_int_equal(expiry_ms(l, 0, 60000, 500), 15000);
+}
+
+static void revocations_follow_each_other_without_a_tick(void **state)
+{
+    struct leader *l = *state;
+    size_t total = 0;
+
+    grant_ten_seconds(l, 5000);
+    leases_check_expiry(&l->leases, l->granted_ns + 10 * NS_PER_S);
+    assert_int_equal(apply_revocations(l), 256);
+    for (size_t n; (n = apply_revocations(l)) > 0;)
+        total += n;
+    assert_int_equal(total, 5000 - 256);
+}
+
+static void slow_commit_enlarges_the_next_batch(void **state)
+{
+    struct leader *l = *state;
+
+    grant_ten_seconds(l, 5000);
+    leases_check_expiry(&l->leases, l->granted_ns + 10 * NS_PER_S);
+    l->leases.revoking_ns -= NS_PER_S;
+    assert_int_equal(apply_revocations(l), 256);
+    assert_int_equal(apply_revocations(l), 4096);
+    while (apply_revocations(l) > 0)
+        continue;
+}
+
+/* The former term's revocations may be lost, and then end only at their timeout. */
+static void new_term_does_not_await_old_revocations(void **state)
+{
+    struct leader *l = *state;
+
+    grant_ten_seconds(l, 300);
+    leases_check_expiry(&l->leases, l->granted_ns + 10 * NS_PER_S);
+    l->engine.term++;
+    leases_check_expiry(&l->leases, l->granted_ns + 10 * NS_PER_S);
+    assert_int_equal(apply_revocations(l), 300);
+    assert_int_equal(l->leases.revoking, 0);
 }
 
 int main(void)
@@ -361,8 +441,14 @@ int main(void)
         TEST(waits_for_an_expired_one),
         TEST(gives_up_waiting_for_an_expired_one),
         TEST(leaves_an_expired_one_for_later),
-        TEST(expiry_pauses_during_a_large_entry),
-        TEST(expiry_continues_behind_a_slow_wal),
+        TEST(expiry_waits_for_a_large_entry),
+        TEST(expiry_continues_behind_small_entries),
+        TEST(expiry_waits_for_a_pending_renewal),
+        TEST(expiry_waits_after_a_pause),
+        TEST(repeated_pauses_do_not_stop_expiry),
+        TEST(revocations_follow_each_other_without_a_tick),
+        TEST(slow_commit_enlarges_the_next_batch),
+        TEST(new_term_does_not_await_old_revocations),
     };
     log_set_level(LOG_ERROR);
     return cmocka_run_group_tests(tests, NULL, NULL);

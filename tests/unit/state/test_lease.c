@@ -87,10 +87,18 @@ static void ended(void *arg, int err)
     end->err = err;
 }
 
+static size_t expired_at(struct lessor *lessor, uint64_t horizon_ns,
+                         int64_t *ids, size_t max)
+{
+    lessor_expire_until(lessor, horizon_ns);
+    return lessor_expired(lessor, ids, max);
+}
+
 /* It has expired, and isn't revoked yet. */
 static void await_end(struct lessor *lessor, int64_t id, uint64_t now_ns,
                       struct end *end)
 {
+    lessor_expire_until(lessor, now_ns);
     assert_int_equal(renew(lessor, id, now_ns).err, ERR_AGAIN);
     lessor_await_end(lessor, id, ended, end);
 }
@@ -300,7 +308,7 @@ static void test_lives_for_ever_until_promoted(void **state)
     assert_false(lessor_is_primary(lessor));
     assert_int_equal(remaining_s(lessor, 1, NOW + 100 * S), INT64_MAX);
     assert_int_equal(lessor_next_expiry(lessor), UINT64_MAX);
-    assert_int_equal(lessor_expired(lessor, UINT64_MAX, ids, 4), 0);
+    assert_int_equal(expired_at(lessor, UINT64_MAX, ids, 4), 0);
     assert_int_equal(renew(lessor, 1, NOW).err, ERR_NOT_LEADER);
     lessor_promote(lessor, NOW, 3 * S);
     assert_true(lessor_is_primary(lessor));
@@ -308,7 +316,7 @@ static void test_lives_for_ever_until_promoted(void **state)
     assert_int_equal(lessor_next_expiry(lessor), NOW + 13 * S);
     lessor_demote(lessor);
     assert_int_equal(remaining_s(lessor, 1, NOW), INT64_MAX);
-    assert_int_equal(lessor_expired(lessor, UINT64_MAX, ids, 4), 0);
+    assert_int_equal(expired_at(lessor, UINT64_MAX, ids, 4), 0);
     lessor_close(lessor);
 }
 
@@ -320,16 +328,16 @@ static void test_expired_are_named_again(void **state)
     lessor_promote(lessor, NOW, 0);
     grant(lessor, 1, 10);
     grant(lessor, 2, 20);
-    assert_int_equal(lessor_expired(lessor, NOW + 10 * S - 1, ids, 4), 0);
-    assert_int_equal(lessor_expired(lessor, NOW + 10 * S, ids, 4), 1);
+    assert_int_equal(expired_at(lessor, NOW + 10 * S - 1, ids, 4), 0);
+    assert_int_equal(expired_at(lessor, NOW + 10 * S, ids, 4), 1);
     assert_int_equal(ids[0], 1);
-    assert_int_equal(lessor_expired(lessor, NOW + 10 * S, ids, 4), 0);
+    assert_int_equal(expired_at(lessor, NOW + 10 * S, ids, 4), 0);
     assert_int_equal(lessor_next_expiry(lessor), NOW + 13 * S);
-    assert_int_equal(lessor_expired(lessor, NOW + 13 * S - 1, ids, 4), 0);
-    assert_int_equal(lessor_expired(lessor, NOW + 13 * S, ids, 4), 1);
+    assert_int_equal(expired_at(lessor, NOW + 13 * S - 1, ids, 4), 0);
+    assert_int_equal(expired_at(lessor, NOW + 13 * S, ids, 4), 1);
     assert_int_equal(lessor_revoke(lessor, 1), 0);
     assert_int_equal(lessor_next_expiry(lessor), NOW + 20 * S);
-    assert_int_equal(lessor_expired(lessor, NOW + 100 * S, ids, 4), 1);
+    assert_int_equal(expired_at(lessor, NOW + 100 * S, ids, 4), 1);
     assert_int_equal(ids[0], 2);
     assert_int_equal(lessor_revoke(lessor, 2), 0);
     assert_int_equal(lessor_next_expiry(lessor), UINT64_MAX);
@@ -344,10 +352,10 @@ static void test_expired_up_to_max(void **state)
     lessor_promote(lessor, NOW, 0);
     for (int64_t id = 1; id <= 3; id++)
         grant(lessor, id, 10 * id);
-    assert_int_equal(lessor_expired(lessor, NOW + 50 * S, ids, 2), 2);
+    assert_int_equal(expired_at(lessor, NOW + 50 * S, ids, 2), 2);
     assert_int_equal(ids[0], 1);
     assert_int_equal(ids[1], 2);
-    assert_int_equal(lessor_expired(lessor, NOW + 50 * S, ids, 2), 1);
+    assert_int_equal(expired_at(lessor, NOW + 50 * S, ids, 2), 1);
     assert_int_equal(ids[0], 3);
     lessor_close(lessor);
 }
@@ -367,7 +375,7 @@ static void test_renew(void **state)
     lessor_close(lessor);
 }
 
-static void test_postpone(void **state)
+static void test_only_the_horizon_expires(void **state)
 {
     struct lessor *lessor = open_lessor(*state);
     int64_t ids[3];
@@ -375,15 +383,33 @@ static void test_postpone(void **state)
     lessor_promote(lessor, NOW, 0);
     grant(lessor, 1, 2);
     grant(lessor, 2, 5);
-    grant(lessor, 3, 10);
-    assert_int_equal(renew(lessor, 3, NOW + 6 * S).err, 0);
-    lessor_postpone(lessor, NOW + 7 * S, 4 * S);
-    /* Lease 1 had expired before the delay, and lease 3 gets no more than its TTL. */
-    assert_int_equal(lessor_expired(lessor, NOW + 7 * S, ids, 3), 1);
+    grant(lessor, 3, 5);
+    lessor_expire_until(lessor, NOW + 3 * S);
+    assert_int_equal(remaining_s(lessor, 1, NOW + 9 * S), -7);
+    assert_int_equal(remaining_s(lessor, 2, NOW + 9 * S), 0);
+    lessor_extend(lessor, 1, NOW + 9 * S);
+    lessor_extend(lessor, 2, NOW + 9 * S);
+    assert_int_equal(renew(lessor, 3, NOW + 9 * S).err, 0);
+    assert_int_equal(expired_at(lessor, NOW + 14 * S - 1, ids, 3), 1);
     assert_int_equal(ids[0], 1);
-    assert_int_equal(remaining_s(lessor, 2, NOW + 7 * S), 2);
-    assert_int_equal(remaining_s(lessor, 3, NOW + 7 * S), 10);
-    assert_int_equal(lessor_next_expiry(lessor), NOW + 9 * S);
+    assert_int_equal(expired_at(lessor, NOW + 14 * S, ids, 3), 2);
+    lessor_close(lessor);
+}
+
+static void test_renewed_too_late_is_reported_first(void **state)
+{
+    struct lessor *lessor = open_lessor(*state);
+    int64_t ids[3];
+
+    lessor_promote(lessor, NOW, 0);
+    for (int64_t id = 1; id <= 3; id++)
+        grant(lessor, id, 10 * id);
+    lessor_expire_until(lessor, NOW + 50 * S);
+    lessor_extend(lessor, 3, NOW + 50 * S);
+    assert_int_equal(lessor_expired(lessor, ids, 1), 1);
+    assert_int_equal(ids[0], 3);
+    lessor_extend(lessor, 3, NOW + 50 * S);
+    assert_int_equal(lessor_expired(lessor, ids, 3), 2);
     lessor_close(lessor);
 }
 
@@ -423,46 +449,23 @@ static void test_demotion_answers_who_waits(void **state)
     assert_int_equal(r.err, ERR_NOT_LEADER);
     assert_true(lessor_has(lessor, 1));
     /* A close with somebody waiting leaks nothing and calls nobody. */
-    lessor_promote(lessor, NOW, 0);
-    await_end(lessor, 1, NOW + 10 * S, &r);
+    lessor_promote(lessor, NOW + 10 * S, 0);
+    await_end(lessor, 1, NOW + 20 * S, &r);
     lessor_close(lessor);
     assert_int_equal(r.calls, 1);
 }
 
-static void test_promotion_spreads(void **state)
+static void test_promotion_delays_none_of_many(void **state)
 {
-    enum { LEASES = 3000, RATE = 750 };
+    enum { LEASES = 3000 };
     struct lessor *lessor = open_lessor(*state);
     int64_t ids[LEASES];
-    size_t total = 0;
 
     for (int64_t id = 1; id <= LEASES; id++)
         grant(lessor, id, 10);
     lessor_promote(lessor, NOW, 5 * S);
-    assert_int_equal(lessor_expired(lessor, NOW + 15 * S - 1, ids, LEASES), 0);
-    for (uint64_t s = 15; total < LEASES; s++) {
-        uint64_t end = NOW + (s + 1) * S - 1;
-        size_t n = lessor_expired(lessor, end, ids, LEASES);
-        assert_in_range(n, 1, RATE);
-        for (size_t i = 0; i < n; i++)
-            assert_int_equal(lessor_revoke(lessor, ids[i]), 0);
-        total += n;
-        assert_true(s < 15 + LEASES / RATE + 1);
-    }
-    assert_int_equal(lessor_next_expiry(lessor), UINT64_MAX);
-    lessor_close(lessor);
-}
-
-/* At most the rate: there is nothing to spread. */
-static void test_promotion_of_few_spreads_nothing(void **state)
-{
-    struct lessor *lessor = open_lessor(*state);
-    int64_t ids[750];
-
-    for (int64_t id = 1; id <= 750; id++)
-        grant(lessor, id, 10);
-    lessor_promote(lessor, NOW, 0);
-    assert_int_equal(lessor_expired(lessor, NOW + 10 * S, ids, 750), 750);
+    assert_int_equal(expired_at(lessor, NOW + 15 * S - 1, ids, LEASES), 0);
+    assert_int_equal(expired_at(lessor, NOW + 15 * S, ids, LEASES), LEASES);
     lessor_close(lessor);
 }
 
@@ -477,10 +480,10 @@ static void test_renewal_shortens_nothing(void **state)
     lessor_promote(lessor, NOW, 3 * S);
     assert_int_equal(renew(lessor, 1, NOW + S).ttl_s, 10);
     assert_int_equal(remaining_s(lessor, 1, NOW + S), 12);
-    assert_int_equal(lessor_expired(lessor, NOW + 12 * S, &id, 1), 0);
+    assert_int_equal(expired_at(lessor, NOW + 12 * S, &id, 1), 0);
     assert_int_equal(renew(lessor, 1, NOW + 5 * S).ttl_s, 10);
     assert_int_equal(remaining_s(lessor, 1, NOW + 5 * S), 10);
-    assert_int_equal(lessor_expired(lessor, NOW + 15 * S, &id, 1), 1);
+    assert_int_equal(expired_at(lessor, NOW + 15 * S, &id, 1), 1);
     lessor_close(lessor);
 }
 
@@ -634,11 +637,11 @@ int main(void)
         TEST(test_expired_are_named_again),
         TEST(test_expired_up_to_max),
         TEST(test_renew),
-        TEST(test_postpone),
+        TEST(test_only_the_horizon_expires),
+        TEST(test_renewed_too_late_is_reported_first),
         TEST(test_renew_of_expired_waits_for_the_revoke),
         TEST(test_demotion_answers_who_waits),
-        TEST(test_promotion_spreads),
-        TEST(test_promotion_of_few_spreads_nothing),
+        TEST(test_promotion_delays_none_of_many),
         TEST(test_renewal_shortens_nothing),
         TEST(test_checkpoint),
         TEST(test_checkpoint_under_way),

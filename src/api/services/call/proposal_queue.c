@@ -3,10 +3,15 @@
  * Raft, the WAL and the peer streams are first in, first out. A short queue
  * there lets a light client's write through promptly, at whichever member it
  * arrives. The backlog waits here instead, by user or by connection. It leaves
- * when the window has space and the write rate allows it. */
+ * when the window has space and the write rate allows it.
+ *
+ * A forwarded proposal can be lost, and would then fill the window until it times out. A
+ * full window therefore lets one proposal pass at intervals. Once a proposal is applied,
+ * all earlier ones leave the window, because they were applied or lost. */
 #include "proposal_queue.h"
 
 #include "chorad/base/budget.h"
+#include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/map.h"
 #include "chorad/base/units.h"
@@ -18,16 +23,21 @@
 
 /* The work for any entry, expressed in bytes of payload. */
 #define ENTRY_COST ((size_t)1024)
+/* The interval at which proposals pass a full window. */
+#define PROBE_NS (500 * NS_PER_MS)
 /* Users whose names have the same hash share a flow. */
 #define USER_FLOWS 1024
 
 struct proposal_queue {
     struct services *services;
     struct fair_queue waiting;
+    struct list window; /* call_proposal.in_window, oldest first */
     size_t proposed_cost;
+    uint64_t sent_ns; /* the latest proposal */
+    bool failing;     /* the latest proposal that ended was not applied */
     struct write_rate rate;
     struct shard *shard; /* runs the timer; set when a proposal first waits */
-    struct shard_timer rate_timer;
+    struct shard_timer timer;
     uint64_t seed;
     struct fair_flow users[USER_FLOWS];
     struct metric *queued;
@@ -36,15 +46,16 @@ struct proposal_queue {
     struct metric_histogram *waited;
 };
 
-static void on_rate_timer(struct shard_timer *timer);
+static void on_queue_timer(struct shard_timer *timer);
 
 struct proposal_queue *proposal_queue_open(struct services *services)
 {
     struct proposal_queue *queue = mem_zalloc(sizeof(*queue));
 
     queue->services = services;
+    list_init(&queue->window);
     queue->seed = random_u64();
-    shard_timer_init(&queue->rate_timer, on_rate_timer);
+    shard_timer_init(&queue->timer, on_queue_timer);
     queue->queued =
         metric_gauge("chorad_overload_queued_proposals",
                      "Writes that wait for their turn in Raft.", NULL, 0);
@@ -67,7 +78,7 @@ struct proposal_queue *proposal_queue_open(struct services *services)
 void proposal_queue_close(struct proposal_queue *queue)
 {
     if (queue->shard != NULL)
-        shard_timer_clear(queue->shard, &queue->rate_timer);
+        shard_timer_clear(queue->shard, &queue->timer);
     fair_queue_close(&queue->waiting);
     free(queue);
 }
@@ -77,16 +88,16 @@ static size_t cost_of_proposal(const struct call_proposal *p)
     return p->request.payload.len + ENTRY_COST;
 }
 
-static bool window_is_open(const struct proposal_queue *queue)
+/* Returns when the next proposal may be sent if the window stays as it is. */
+static uint64_t next_send_ns(const struct proposal_queue *queue)
 {
     struct write_load load = {.window_bytes = queue->proposed_cost};
+    uint64_t rate_ns = write_rate_next_ns(&queue->rate);
+    uint64_t window_ns = write_decide(WRITE_QUEUED, load) == WRITE_PROCEED
+                             ? 0
+                             : queue->sent_ns + PROBE_NS;
 
-    return write_decide(WRITE_QUEUED, load) == WRITE_PROCEED;
-}
-
-static bool may_send(const struct proposal_queue *queue, uint64_t now_ns)
-{
-    return window_is_open(queue) && write_rate_next_ns(&queue->rate) <= now_ns;
+    return rate_ns > window_ns ? rate_ns : window_ns;
 }
 
 static void send_proposal(struct proposal_queue *queue, struct call_proposal *p,
@@ -99,16 +110,16 @@ static void send_proposal(struct proposal_queue *queue, struct call_proposal *p,
         write_rate_charge(&queue->rate, p->request.payload.len, rate, now_ns);
         metric_add(queue->slowed, (double)p->request.payload.len);
     }
+    list_add(&queue->window, &p->in_window);
     queue->proposed_cost += cost_of_proposal(p);
+    queue->sent_ns = now_ns;
     node_propose(queue->services->node, &p->request);
 }
 
-/* With a full window, the next proposal that ends continues the queue instead. */
-static void await_rate(struct proposal_queue *queue)
+static void await_turn(struct proposal_queue *queue)
 {
-    if (!fair_queue_is_empty(&queue->waiting) && window_is_open(queue))
-        shard_timer_set(queue->shard, &queue->rate_timer,
-                        write_rate_next_ns(&queue->rate));
+    if (!fair_queue_is_empty(&queue->waiting))
+        shard_timer_set(queue->shard, &queue->timer, next_send_ns(queue));
 }
 
 static struct fair_flow *flow_of_proposal(struct proposal_queue *queue,
@@ -124,7 +135,7 @@ void proposal_queue_add(struct call_proposal *p)
     struct proposal_queue *queue = local_of(p->call)->proposals;
     struct bytes *user = &p->request.user;
 
-    if (rpc_is_exempt(p->call) || (may_send(queue, p->start_ns) &&
+    if (rpc_is_exempt(p->call) || (next_send_ns(queue) <= p->start_ns &&
                                    fair_queue_is_empty(&queue->waiting))) {
         send_proposal(queue, p, p->start_ns);
         return;
@@ -135,14 +146,13 @@ void proposal_queue_add(struct call_proposal *p)
     fair_queue_add(&queue->waiting, flow_of_proposal(queue, p), &p->item,
                    cost_of_proposal(p));
     queue->shard = rpc_shard_thread(p->call->shard);
-    await_rate(queue);
+    await_turn(queue);
 }
 
 /* The server's timeout applies only while proposals fail. Without it, a backlog
  * would outlast a lost quorum by minutes. */
 static int why_dropped(const struct proposal_queue *queue,
-                       const struct call_proposal *p, uint64_t now_ns,
-                       bool failing)
+                       const struct call_proposal *p, uint64_t now_ns)
 {
     if (p->request.deadline_ns == 0)
         return 0;
@@ -150,23 +160,24 @@ static int why_dropped(const struct proposal_queue *queue,
         return ERR_DEADLINE;
     if (rpc_cancelled(p->call))
         return ERR_CANCELED;
-    return failing &&
+    return queue->failing &&
                    now_ns - p->start_ns > node_timeout_ns(queue->services->node)
                ? ERR_TIMEOUT
                : 0;
 }
 
-static void send_waiting(struct proposal_queue *queue, bool failing)
+static void send_waiting(struct proposal_queue *queue)
 {
     uint64_t now_ns;
 
     if (fair_queue_is_empty(&queue->waiting))
         return;
     now_ns = clock_mono_ns();
-    while (!fair_queue_is_empty(&queue->waiting) && may_send(queue, now_ns)) {
+    while (!fair_queue_is_empty(&queue->waiting) &&
+           next_send_ns(queue) <= now_ns) {
         struct call_proposal *p = container_of(fair_queue_take(&queue->waiting),
                                                struct call_proposal, item);
-        int err = why_dropped(queue, p, now_ns, failing);
+        int err = why_dropped(queue, p, now_ns);
 
         metric_add(queue->queued, -1);
         metric_observe(queue->waited,
@@ -178,24 +189,36 @@ static void send_waiting(struct proposal_queue *queue, bool failing)
         metric_inc(queue->dropped);
         call_proposal_refuse(p, err);
     }
-    await_rate(queue);
+    await_turn(queue);
 }
 
-static void on_rate_timer(struct shard_timer *timer)
+static void on_queue_timer(struct shard_timer *timer)
 {
-    send_waiting(container_of(timer, struct proposal_queue, rate_timer), false);
+    send_waiting(container_of(timer, struct proposal_queue, timer));
+}
+
+static void leave_window(struct proposal_queue *queue, struct call_proposal *p)
+{
+    queue->proposed_cost -= cost_of_proposal(p);
+    list_detach(&p->in_window);
 }
 
 void proposal_queue_done(struct call_proposal *done)
 {
     struct proposal_queue *queue = local_of(done->call)->proposals;
-    bool failing = done->request.applied_ns == 0;
 
-    queue->proposed_cost -= cost_of_proposal(done);
+    queue->failing = done->request.applied_ns == 0;
+    while (!list_is_empty(&done->in_window))
+        leave_window(queue,
+                     queue->failing
+                         ? done
+                         : container_of(list_first(&queue->window),
+                                        struct call_proposal, in_window));
+    CHECK(queue->proposed_cost == 0 || !list_is_empty(&queue->window));
     if (done->request.err == ERR_DEADLINE && done->request.proposed_ns == 0)
         metric_inc(queue->dropped);
     /* The rest of the queue must not delay the shutdown. */
     if (done->request.err == ERR_STOPPED)
         queue->rate = (struct write_rate){0};
-    send_waiting(queue, failing);
+    send_waiting(queue);
 }

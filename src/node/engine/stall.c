@@ -1,0 +1,245 @@
+/* Detects a stalled disk, and moves leadership away from it.
+ *
+ * A member's stall is the time for which its current WAL write has run, or for which its
+ * store's backlog has blocked proposals. Its delay is the longer of its stall and its last
+ * sync. Followers report their delay in milliseconds, in the `index` of heartbeat
+ * responses. Raft does not read that field; etcd and older members send 0. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/rare.h"
+#include "chorad/base/units.h"
+#include "chorad/write_limits.h"
+
+/* Reported delays are capped at this value, so that sums cannot overflow. */
+#define DELAY_MAX_MS UINT32_MAX
+/* An election takes two syncs. The rest spreads the members' timeouts apart. */
+#define SYNCS_PER_TIMEOUT 4
+/* Bounds the wait for an election after the disks have recovered. */
+#define TIMEOUT_FACTOR_MAX 8
+
+/* A write may wait for two syncs, so it can time out if each takes this long. */
+static uint64_t stall_limit_ns(const struct engine *engine)
+{
+    return engine_timeout_ns(engine) / 2;
+}
+
+/* Excludes time in which the whole process was paused, which is no evidence of a slow
+ * disk. */
+static uint64_t while_awake(const struct engine *engine, uint64_t span_ns)
+{
+    uint64_t awake_ns = clock_mono_ns() - engine->freshness.awake_since_ns;
+
+    return span_ns < awake_ns ? span_ns : awake_ns;
+}
+
+static uint64_t wal_stall_ns(const struct engine *engine)
+{
+    return while_awake(engine, wal_writer_stalled_ns(engine->writer));
+}
+
+static uint64_t store_stall_ns(struct engine *engine, uint64_t now_ns)
+{
+    struct stall *stall = &engine->stall;
+
+    if (!engine_store_is_full(engine))
+        stall->full_since_ns = 0;
+    else if (stall->full_since_ns == 0)
+        stall->full_since_ns = now_ns;
+    return stall->full_since_ns != 0
+               ? while_awake(engine, now_ns - stall->full_since_ns)
+               : 0;
+}
+
+/* A candidate asks for votes only after a sync. If a sync takes longer than the spread of
+ * the randomized timeouts, all members campaign at once and split the vote. Candidates and
+ * their voters therefore stretch the election timeout to several syncs. */
+static uint64_t timeout_factor(const struct engine *engine)
+{
+    uint64_t factor = SYNCS_PER_TIMEOUT *
+                      wal_writer_usual_sync_ns(engine->writer) /
+                      engine_election_ns(engine);
+
+    if (engine->leader != RAFT_NONE || engine->role == RAFT_PRE_CANDIDATE)
+        return 1;
+    return factor < TIMEOUT_FACTOR_MAX ? factor : TIMEOUT_FACTOR_MAX;
+}
+
+/* A member that cannot write its WAL cannot lead, so it must not disrupt the others with
+ * elections. */
+bool engine_may_campaign(const struct engine *engine)
+{
+    return engine->conf.voters.count < 2 ||
+           wal_stall_ns(engine) <= engine_election_ns(engine);
+}
+
+void engine_tick_raft(struct engine *engine)
+{
+    if (engine->role != RAFT_LEADER && !engine_may_campaign(engine))
+        return;
+    if (++engine->stall.held_ticks < timeout_factor(engine))
+        return;
+    engine->stall.held_ticks = 0;
+    raft_tick(engine->raft);
+}
+
+/* ---- reports ---- */
+
+void engine_write_delay(const struct engine *engine,
+                        struct raft_message *message)
+{
+    if (message->type == RAFT_MSG_HEARTBEAT_RESP)
+        message->index = engine->stall.delay_ns / NS_PER_MS;
+}
+
+/* Returns the position of the member's report, or else that of the oldest report. */
+static size_t find_report(const struct stall *stall, uint64_t id)
+{
+    size_t oldest = 0;
+
+    for (size_t i = 0; i < RAFT_CONF_CHANGES_MAX; i++) {
+        if (stall->reports[i].id == id)
+            return i;
+        if (stall->reports[i].at_ns < stall->reports[oldest].at_ns)
+            oldest = i;
+    }
+    return oldest;
+}
+
+void engine_read_delay(struct engine *engine,
+                       const struct raft_message *message)
+{
+    uint64_t ms = message->index < DELAY_MAX_MS ? message->index : DELAY_MAX_MS;
+
+    if (message->type != RAFT_MSG_HEARTBEAT_RESP)
+        return;
+    /* peer_api/backlog.c puts the store's backlog into `reject_hint`. */
+    engine->stall.reports[find_report(&engine->stall, message->from)] =
+        (struct delay_report){.id = message->from,
+                              .at_ns = engine->freshness.last_tick_ns,
+                              .delay_ns = ms * NS_PER_MS,
+                              .unflushed_bytes = message->reject_hint};
+}
+
+/* Returns the member's report if its delay is below `limit_ns`, and NULL otherwise. The
+ * report's age counts as delay, because etcd does not respond while it waits for its disk. */
+static const struct delay_report *report_below(const struct engine *engine,
+                                               uint64_t id, uint64_t limit_ns)
+{
+    const struct delay_report *report =
+        &engine->stall.reports[find_report(&engine->stall, id)];
+    uint64_t age_ns = engine->freshness.last_tick_ns - report->at_ns;
+
+    return report->id == id && report->delay_ns + age_ns < limit_ns ? report
+                                                                    : NULL;
+}
+
+bool engine_follower_is_stalled(const struct engine *engine, uint64_t id)
+{
+    return report_below(engine, id, stall_limit_ns(engine)) == NULL;
+}
+
+/* ---- handing over ---- */
+
+/* A follower's delay must be below half of the leader's stall, so that equally slow members
+ * do not pass leadership around. */
+static bool is_faster(const struct engine *engine, uint64_t id)
+{
+    const struct delay_report *report =
+        report_below(engine, id, engine->stall.stall_ns / 2);
+
+    return report != NULL &&
+           (engine->stall.full_since_ns == 0 ||
+            report->unflushed_bytes < write_limits()->hold_proposals_bytes / 2);
+}
+
+/* Without such a quorum, commits would wait for a slow disk under any leader. */
+static bool quorum_is_faster(const struct engine *engine)
+{
+    const struct raft_ids *voters = &engine->conf.voters;
+    size_t faster = 0;
+
+    for (size_t i = 0; i < voters->count; i++)
+        faster += is_faster(engine, voters->ids[i]);
+    return faster > voters->count / 2;
+}
+
+static bool may_take_over(const struct engine *engine,
+                          const struct raft_progress_status *follower)
+{
+    return is_faster(engine, follower->id) &&
+           follower->match >= atomic_load(&engine->status.commit);
+}
+
+static void hand_over(struct engine *engine)
+{
+    struct stall *stall = &engine->stall;
+    uint64_t to = engine_choose_transferee(engine, may_take_over);
+
+    if (to == RAFT_NONE)
+        return;
+    log_warn(
+        stall->full_since_ns != 0
+            ? "store writes are stalled; giving up leadership. Check the disk"
+            : "WAL writes are stalled; giving up leadership. Check the disk",
+        LOG_HEX("local-member-id", engine->config.member_id),
+        LOG_HEX("transferee-member-id", to),
+        LOG_NS("stalled-for", stall->stall_ns));
+    MARK_RARE("engine: stalled leader hands over");
+    stall->handover_term = engine->term;
+    raft_transfer_leader(engine->raft, to);
+}
+
+/* A transfer blocks proposals. If it fails, the leader therefore steps down instead of
+ * repeating it, and the others elect a leader after their timeout. */
+static void check_leader(struct engine *engine)
+{
+    struct stall *stall = &engine->stall;
+    struct raft_status status;
+
+    raft_status(engine->raft, &status);
+    if (status.role != RAFT_LEADER || status.lead_transferee != RAFT_NONE)
+        return;
+    if (stall->stall_ns <= engine_election_ns(engine))
+        stall->handover_term = 0;
+    else if (stall->handover_term == status.term)
+        raft_step_down(engine->raft);
+    else if (quorum_is_faster(engine))
+        hand_over(engine);
+}
+
+/* ---- measuring ---- */
+
+/* Followers with hung disks still respond to heartbeats, so only the commit index shows
+ * that no quorum can write. */
+static uint64_t commit_stall_ns(struct engine *engine, uint64_t now_ns)
+{
+    struct stall *stall = &engine->stall;
+    uint64_t commit = atomic_load(&engine->status.commit);
+
+    if (commit != stall->commit || commit >= raft_last_index(engine->raft) ||
+        engine->leader == RAFT_NONE)
+        stall->commit_ns = now_ns;
+    stall->commit = commit;
+    return while_awake(engine, now_ns - stall->commit_ns);
+}
+
+void engine_check_stall(struct engine *engine, uint64_t now_ns)
+{
+    struct stall *stall = &engine->stall;
+    uint64_t wal_ns = wal_stall_ns(engine);
+    uint64_t store_ns = store_stall_ns(engine, now_ns);
+    uint64_t sync_ns = wal_writer_last_sync_ns(engine->writer);
+
+    /* An idle member may have recovered, so a long hang must not count in full. */
+    if (sync_ns > stall_limit_ns(engine))
+        sync_ns = stall_limit_ns(engine);
+    stall->stall_ns = wal_ns > store_ns ? wal_ns : store_ns;
+    stall->delay_ns = stall->stall_ns > sync_ns ? stall->stall_ns : sync_ns;
+    atomic_store(&engine->status.disk_is_stalled,
+                 stall->stall_ns > stall_limit_ns(engine));
+    atomic_store(&engine->status.commit_is_stalled,
+                 commit_stall_ns(engine, now_ns) > stall_limit_ns(engine));
+    check_leader(engine);
+}

@@ -1,0 +1,19 @@
+/* Implements the expiry horizon. */
+#include "horizon.h"
+
+uint64_t horizon_tick(struct horizon *horizon, uint64_t now_ns,
+                      uint64_t pending_ns, uint64_t late_ns)
+{
+    uint64_t served_ns =
+        pending_ns < horizon->tick_ns ? pending_ns : horizon->tick_ns;
+    uint64_t until_ns = pending_ns;
+
+    horizon->stall_ns[horizon->next] =
+        now_ns - served_ns > late_ns ? served_ns : 0;
+    horizon->next = (horizon->next + 1) % HORIZON_TICKS;
+    horizon->tick_ns = now_ns;
+    for (unsigned i = 0; i < HORIZON_TICKS; i++)
+        if (horizon->stall_ns[i] != 0 && horizon->stall_ns[i] < until_ns)
+            until_ns = horizon->stall_ns[i];
+    return until_ns;
+}

@@ -1,0 +1,225 @@
+package api
+
+// Tests of members whose disk is slow or hangs.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"chorad.tests/api/harness"
+)
+
+// delaySyncs prepares members that have not started yet. While the returned function has
+// switched a member on, each of its syncs under member/FOLDER takes the delay.
+func delaySyncs(t *testing.T, folder string, delay time.Duration, members ...*harness.Server) (
+	slow func(s *harness.Server, on bool)) {
+	t.Helper()
+	library := faultLibrary(t)
+	dir := harness.TempDir(t)
+	for _, s := range members {
+		s.SetEnv("LD_PRELOAD="+library,
+			"FAULTIO_MATCH="+s.DataDir+"/member/"+folder, "FAULTIO_OP=fsync",
+			"FAULTIO_NTH=1", "FAULTIO_STICKY=1",
+			fmt.Sprint("FAULTIO_DELAY_MS=", delay.Milliseconds()),
+			"FAULTIO_ARM="+filepath.Join(dir, s.Name))
+	}
+	return func(s *harness.Server, on bool) {
+		t.Helper()
+		var err error
+		if on {
+			err = os.WriteFile(filepath.Join(dir, s.Name), nil, 0o600)
+		} else {
+			err = os.Remove(filepath.Join(dir, s.Name))
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+func startWithDelay(t *testing.T, folder string, delay time.Duration, args ...string) (
+	cluster *harness.Cluster, slow func(s *harness.Server, on bool)) {
+	t.Helper()
+	cluster = harness.NewCluster(t, harness.Options{Args: args}, three...)
+	slow = delaySyncs(t, folder, delay, cluster.Members...)
+	if err := cluster.Run(); err != nil {
+		t.Fatal(err)
+	}
+	return cluster, slow
+}
+
+func putOfSize(t *testing.T, client *clientv3.Client, size int) (term uint64) {
+	t.Helper()
+	response, err := client.Put(timeout(t), "key", strings.Repeat("x", size))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return response.Header.RaftTerm
+}
+
+func awaitStatus(t *testing.T, s *harness.Server, status int, paths ...string) {
+	t.Helper()
+	for _, path := range paths {
+		if !harness.Eventually(harness.Patience(), func() bool {
+			return fetch(t, "GET", s.ClientURL+path).Status == status
+		}) {
+			t.Fatalf("%s of %s does not return %d", path, s.Name, status)
+		}
+	}
+}
+
+func TestStallOfAllDisks(t *testing.T) {
+	cluster, slow := startWithDelay(t, "wal", 1500*time.Millisecond)
+	first := leader(t, cluster)
+	follower := cluster.Others(first)[0]
+	client := httpClient(t, follower)
+	term := putOfSize(t, client, 1)
+	for _, s := range cluster.Members {
+		slow(s, true)
+	}
+	for range 3 {
+		if now := putOfSize(t, client, 1); now != term {
+			t.Fatalf("the term changed from %d to %d", term, now)
+		}
+	}
+	awaitStatus(t, follower, http.StatusOK, "/health", "/readyz")
+
+	first.Kill()
+	if !harness.Eventually(2*harness.Patience(), func() bool {
+		_, err := client.Put(timeout(t), "key", "")
+		return err == nil
+	}) {
+		t.Fatal("no election completes on slow disks")
+	}
+}
+
+func TestStallOfTheLeadersStore(t *testing.T) {
+	cluster, slow := startWithDelay(t, "kv", time.Hour)
+	stalled := leader(t, cluster)
+	client := httpClient(t, cluster.Others(stalled)[0])
+	slow(stalled, true)
+	for range 100 {
+		putOfSize(t, client, 1<<20)
+	}
+	if leader(t, cluster) == stalled {
+		t.Error("the stalled member still leads")
+	}
+	awaitStatus(t, stalled, http.StatusServiceUnavailable, "/health", "/readyz")
+	slow(stalled, false)
+	awaitStatus(t, stalled, http.StatusOK, "/health", "/readyz")
+	sameHashes(t, cluster)
+}
+
+func TestStallOfTheOnlyMember(t *testing.T) {
+	s := harness.New(t, harness.Options{})
+	slow := delaySyncs(t, "wal", time.Hour, s)
+	if err := s.Run(); err != nil {
+		t.Fatal(err)
+	}
+	client := httpClient(t, s)
+	events := client.Watch(clientv3.WithRequireLeader(t.Context()), "key", clientv3.WithRev(1))
+	slow(s, true)
+	if _, err := client.Put(timeout(t), "key", ""); err == nil {
+		t.Fatal("a put succeeded without a sync")
+	}
+	awaitStatus(t, s, http.StatusServiceUnavailable, "/health", "/readyz")
+	awaitStatus(t, s, http.StatusOK, "/health?serializable=true", "/livez")
+	slow(s, false)
+	awaitStatus(t, s, http.StatusOK, "/health", "/readyz")
+	if response := <-events; len(response.Events) != 1 {
+		t.Errorf("the watch has no other member to move to, but got %v", response.Err())
+	}
+}
+
+func TestStallOfAllFollowers(t *testing.T) {
+	cluster, slow := startWithDelay(t, "wal", time.Hour)
+	lead := leader(t, cluster)
+	for _, s := range cluster.Others(lead) {
+		slow(s, true)
+	}
+	if _, err := httpClient(t, lead).Put(timeout(t), "key", ""); err == nil {
+		t.Fatal("a put succeeded without a quorum")
+	}
+	awaitStatus(t, lead, http.StatusServiceUnavailable, "/health", "/readyz")
+	slow(cluster.Others(lead)[0], false)
+	awaitStatus(t, lead, http.StatusOK, "/health", "/readyz")
+	slow(cluster.Others(lead)[1], false)
+}
+
+func TestStallOfAFollower(t *testing.T) {
+	cluster, slow := startWithDelay(t, "wal", time.Hour)
+	lead := leader(t, cluster)
+	stalled := cluster.Others(lead)[0]
+	ctx, cancel := context.WithTimeout(t.Context(), 2*harness.Patience())
+	defer cancel()
+	client := httpClient(t, stalled)
+	strict := client.Watch(clientv3.WithRequireLeader(ctx), "key", clientv3.WithCreatedNotify())
+	<-strict
+	plain := client.Watch(ctx, "key", clientv3.WithRev(1))
+
+	slow(stalled, true)
+	putOfSize(t, httpClient(t, lead), 1)
+	if response := <-strict; !errors.Is(response.Err(), rpctypes.ErrNoLeader) {
+		t.Errorf("the watch that requires a leader got %v", response.Err())
+	}
+	if _, err := client.Get(ctx, "key", clientv3.WithSerializable()); err != nil {
+		t.Error(err)
+	}
+	slow(stalled, false)
+	if response := <-plain; len(response.Events) != 1 {
+		t.Errorf("the other watch got %v", response.Err())
+	}
+}
+
+func TestStallAfterASnapshot(t *testing.T) {
+	const sent = "etcd_network_snapshot_send_success"
+	cluster, slow := startWithDelay(t, "wal", time.Hour, "--snapshot-catchup-entries=10")
+	lead := leader(t, cluster)
+	late := cluster.Others(lead)[0]
+	client := httpClient(t, lead)
+	write := func(count int) {
+		t.Helper()
+		var writers sync.WaitGroup
+		for range 500 {
+			writers.Go(func() {
+				for range count / 500 {
+					if _, err := client.Put(t.Context(), "key", ""); err != nil {
+						t.Error(err)
+						return
+					}
+				}
+			})
+		}
+		writers.Wait()
+		// The leader discards only entries that its store has flushed.
+		time.Sleep(time.Second)
+	}
+	late.Kill()
+	write(2000)
+	late.Restart(t)
+	overloadAwait(t, lead, sent, func(n float64) bool { return n == 1 })
+	sameHashes(t, cluster)
+
+	// For 30 s after a snapshot, the leader keeps its log regardless of the recipient.
+	holdEnds := time.After(30 * time.Second)
+	slow(late, true)
+	write(120000)
+	<-holdEnds
+	write(2000)
+	slow(late, false)
+	sameHashes(t, cluster)
+	if n := overloadMetric(t, lead, sent); n != 1 {
+		t.Errorf("the leader sent %v snapshots", n)
+	}
+}
