@@ -101,12 +101,15 @@ func (b *Book) Load(ctx context.Context, endpoints ...string) error {
 			go b.observe(watching, c)
 		}
 	}
-	go b.compact(watching, ends[0], b.rng.Uint64())
+	var compactor sync.WaitGroup
+	compactor.Go(func() { b.compact(watching, ends[0], b.rng.Uint64()) })
 	writers := ends[len(endpoints):]
 	for i, w := range b.workers {
 		group.Go(func() { w.run(ctx, writers[i%len(writers)]) })
 	}
 	group.Wait()
+	cancel()
+	compactor.Wait()
 	return nil
 }
 
@@ -133,11 +136,16 @@ func (b *Book) observe(ctx context.Context, c *clients) {
 	}
 }
 
-// compact follows the load at a distance.
+// compact follows the load at a distance. The end of the context does not cancel a
+// compaction, which could then take effect in the middle of Verify.
 func (b *Book) compact(ctx context.Context, c *clients, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	for ctx.Err() == nil {
-		time.Sleep(time.Duration(20+rng.IntN(100)) * time.Millisecond)
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(time.Duration(20+rng.IntN(100)) * time.Millisecond):
+		}
 		b.mu.Lock()
 		revision := b.newest - 100 - rng.Int64N(400)
 		// A compaction at revision 1 removes nothing, so no watch can confirm it.
@@ -147,8 +155,10 @@ func (b *Book) compact(ctx context.Context, c *clients, seed uint64) {
 		}
 		b.tried = revision
 		b.mu.Unlock()
-		_, err := c.kv.Compact(ctx, &pb.CompactionRequest{Revision: revision,
+		call, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
+		_, err := c.kv.Compact(call, &pb.CompactionRequest{Revision: revision,
 			Physical: rng.IntN(2) == 0})
+		cancel()
 		if err != nil {
 			return
 		}

@@ -15,6 +15,9 @@ import (
 // gone is the value of a key that was deleted.
 const gone = "\x00gone"
 
+// callTimeout bounds a write or a compaction of the load.
+const callTimeout = 30 * time.Second
+
 // change is what one write does: all of it, at one revision, or nothing.
 type change map[string]string
 
@@ -48,8 +51,7 @@ func (w *worker) value() string {
 // doesn't cut off a write: in a cluster it may happen long after that.
 func (w *worker) run(ctx context.Context, c *clients) {
 	for ctx.Err() == nil {
-		unhurried, cancel := context.WithTimeout(context.WithoutCancel(ctx),
-			30*time.Second)
+		unhurried, cancel := context.WithTimeout(context.WithoutCancel(ctx), callTimeout)
 		known := w.step(unhurried, c)
 		cancel()
 		if !known {
