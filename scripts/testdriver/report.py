@@ -10,6 +10,7 @@ from .policy import SKIPS, TIMING, Policy
 CAUSE = re.compile(r"error\b|ERROR|SUMMARY: |FAIL|: failed|^not ok|^panic: |undefined|"
                    r"multiple def")
 OUTPUT_LINES = 100
+FAILED_CASES = 6
 SLOWEST = 15
 
 
@@ -25,8 +26,10 @@ def _excerpt(output: str) -> list[str]:
 
 def _cause(output: str) -> str:
     lines = output.rstrip().splitlines()
-    chosen = [line for line in lines if CAUSE.search(line)][:4]
-    chosen += [line for line in lines if re.search(r"_test\.go:\d+: ", line)][-4:]
+    chosen = [line for line in lines if CAUSE.search(line) and '{"level":' not in line][:4]
+    # The last messages of each Go subtest, because the first to fail often breaks the others.
+    for case in output.split("--- FAIL: ")[:FAILED_CASES]:
+        chosen += re.findall(r".*_test\.go:\d+: .*", case)[-4:]
     return "".join(f"\n      {line.strip()[:300]}" for line in chosen or lines[-4:])
 
 

@@ -46,7 +46,10 @@ func testMix(t *testing.T, opts harness.Options, binaries []string) {
 		{"snapshots", testMixedSnapshots},
 		{"members", testMixedMembers},
 	} {
-		t.Run(part.name, func(t *testing.T) { part.play(t, cluster) })
+		// A failed part may leave a member down, which would fail all later ones.
+		if !t.Run(part.name, func(t *testing.T) { part.play(t, cluster) }) {
+			return
+		}
 		sameHashes(t, cluster)
 	}
 }

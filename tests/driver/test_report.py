@@ -38,6 +38,12 @@ class Counting(DriverTest):
     def test_error_in_a_step(self):
         self.expect(self.drive(lambda ctx: ctx.report.ok("a") or 1 / 0), ["a"], ["stub"])
 
+    def test_summary_has_the_first_failed_subtest(self):
+        output = ("a_test.go:1: the cause\n--- FAIL: T/a\n"
+                  + "a_test.go:2: an effect\n" * 9 + "--- FAIL: T/b\n")
+        self.drive(lambda ctx: ctx.report.fail("T", output))
+        self.assertIn("the cause", self.out.getvalue().split("failed: T")[1])
+
     def test_missing_command(self):
         self.expect(self.drive(lambda ctx: ctx.check("a", [self.root / "none"])), failed=["a"])
 
