@@ -93,7 +93,7 @@ void lessor_demote(struct lessor *lessor);
 bool lessor_is_primary(const struct lessor *lessor);
 
 /* Renews a lease, never shortening it, and sets *ttl_s to its TTL. The caller must also
- * clear any checkpoint through the Raft log. ERR_LEASE_NOT_FOUND, ERR_NOT_LEADER;
+ * clear any checkpoint and countdown through the Raft log. ERR_LEASE_NOT_FOUND, ERR_NOT_LEADER;
  * ERR_AGAIN: the lease has expired but is not revoked yet, see lessor_await_end. */
 int lessor_renew(struct lessor *lessor, int64_t id, uint64_t now_ns,
                  int64_t *ttl_s);
@@ -139,6 +139,35 @@ size_t lessor_checkpoints(struct lessor *lessor, uint64_t now_ns,
 /* Returns whether the lease has a checkpoint, applied or only returned by
  * lessor_checkpoints. A renewal must first clear it through the Raft log. */
 bool lessor_is_checkpointed(const struct lessor *lessor, int64_t id);
+
+/* ---- countdowns ---- */
+
+/* A countdown is a lease's remaining time, which a leader writes to the Raft log. That
+ * leader clears it through the log before it acknowledges a renewal. Only the leader of the
+ * very next term may resume it, because any leader in between may have renewed the lease.
+ * Unlike a checkpoint, it is never stored, and etcd and older members ignore it. */
+struct lease_countdown {
+    int64_t id;
+    uint64_t remaining_ms; /* 0: cleared */
+};
+
+/* Records the index of the entry that has granted the lease, which must exist. */
+void lessor_set_grant_index(struct lessor *lessor, int64_t id, uint64_t index);
+/* Applies a countdown that the leader of `term` proposed at its applied index `applied`. */
+void lessor_apply_countdown(struct lessor *lessor,
+                            struct lease_countdown countdown, uint64_t term,
+                            uint64_t applied);
+/* Call it right after lessor_promote in `term`. Each lease with a valid countdown gets that
+ * time, but at least `min_ns`. Returns the number of such leases. */
+size_t lessor_resume_countdowns(struct lessor *lessor, uint64_t term,
+                                uint64_t now_ns, uint64_t min_ns);
+/* Visits the leases with their time after the horizon, for the primary to propose. An idle
+ * lease has been neither granted nor renewed since the promotion. */
+void lessor_measure_countdowns(
+    struct lessor *lessor, bool only_idle, uint64_t applied,
+    void (*visit)(void *arg, struct lease_countdown countdown), void *arg);
+/* Returns whether this primary has measured a countdown that is not cleared yet. */
+bool lessor_has_countdown(const struct lessor *lessor, int64_t id);
 
 /* ---- queries ---- */
 

@@ -89,6 +89,9 @@ struct engine_hooks {
     /* Called when this member, as leader, has applied an entry of its own term and
      * therefore every acknowledged write. May be called several times in a term. */
     void (*caught_up)(void *arg);
+    /* Called before a planned leadership transfer. Its proposals reach the transferee,
+     * unless proposals are held. */
+    void (*hands_over)(void *arg);
     /* Runs the member's periodic tasks. Called on every tick; may propose. */
     void (*tick)(void *arg, uint64_t now_ns);
     /* Returns since when (monotonic ns) that member has been reachable, or 0. */
@@ -351,6 +354,7 @@ static inline bool engine_ends(const struct engine *engine)
  * and a counter. Ids are unique across restarts (see start_ids), and among
  * members whose ids differ in those bits. Any thread. */
 uint64_t engine_next_id(struct engine *engine);
+uint64_t engine_election_ns(const struct engine *engine);
 /* Returns the request timeout: 5 s plus two election timeouts. */
 uint64_t engine_timeout_ns(const struct engine *engine);
 

@@ -5,7 +5,6 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/loop_timer.h"
-#include "chorad/base/units.h"
 #include <stdlib.h>
 
 /* ---- applying ---- */
@@ -151,7 +150,7 @@ static void hook_leads(void *arg, bool leads)
     struct node *node = arg;
 
     if (!leads) {
-        lessor_demote(node->domain.lessor);
+        leases_demote(&node->leases);
         return;
     }
     node->members.version_due_ns = 0;
@@ -166,9 +165,15 @@ static void hook_caught_up(void *arg)
 
     if (lessor_is_primary(node->domain.lessor))
         return;
-    lessor_promote(node->domain.lessor, clock_mono_ns(),
-                   node->config.election_ms * NS_PER_MS);
+    leases_promote(&node->leases, clock_mono_ns());
     node->members.version_due_ns = 0;
+}
+
+static void hook_hands_over(void *arg)
+{
+    struct node *node = arg;
+
+    leases_hand_over(&node->leases);
 }
 
 static void hook_tick(void *arg, uint64_t now_ns)
@@ -283,6 +288,7 @@ const struct engine_hooks node_engine_hooks = {
     .install = hook_install,
     .leads = hook_leads,
     .caught_up = hook_caught_up,
+    .hands_over = hook_hands_over,
     .tick = hook_tick,
     .active_since = hook_active_since,
     .is_removed = hook_is_removed,

@@ -19,8 +19,9 @@ struct leases {
     /* The term whose leader accepts only one lease per message. */
     uint64_t one_by_one;
 
-    /* Renewals that wait for their barrier, oldest first. */
+    /* Renewals that wait for their barrier or clearing, oldest first. */
     struct list confirming;
+    struct list clearings;
     struct horizon horizon;
     /* The entry that was half applied at the latest tick, or 0, and since when. */
     uint64_t applying_index;
@@ -32,6 +33,8 @@ struct leases {
     uint64_t revoking_ns; /* when they were proposed */
     uint64_t batch_ns;    /* how long the previous batch took */
 
+    uint64_t promoted_ns;
+    uint64_t countdowns_due_ns; /* 0: no lease is idle */
     uint64_t last_checkpoint_ns;
     struct metric *expired;
 };
@@ -53,6 +56,18 @@ void leases_query(struct leases *leases, struct node_lease_query *query);
 /* Queries the local lessor after a read barrier, without forwarding.
  * ERR_LEADER_CHANGED if this member is not the leader; ERR_TIMEOUT_APPLIED. */
 void leases_query_here(struct leases *leases, struct node_lease_query *query);
+
+/* ---- countdowns.c ---- */
+
+/* Starts the clocks of all leases, once this leader has applied an entry of its term. */
+void leases_promote(struct leases *leases, uint64_t now_ns);
+/* Proposes the remaining time of every lease, for the next leader. */
+void leases_hand_over(struct leases *leases);
+
+/* ---- clearing.c ---- */
+
+/* Stops the clocks of all leases, and passes waiting renewals on to the next leader. */
+void leases_demote(struct leases *leases);
 
 /* ---- expiry.c ---- */
 

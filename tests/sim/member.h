@@ -36,6 +36,7 @@ struct member_settings {
     size_t messages;        /* under way to a member */
     bool pre_vote;
     bool lease_checkpoint;
+    unsigned older_slots; /* the first so many ignore lease countdowns */
     bool strict_reconfig;
     bool auto_rejoin;
     bool peers_reachable; /* no startup fails to reach its peers by chance */

@@ -9,7 +9,6 @@
  * Some runs first make all disks slower than the election timeout. The leader must stay,
  * and an election must complete. */
 #include "handicap.h"
-#include "known.h"
 #include "member.h"
 #include "node/internal.h"
 #include "part.h"
@@ -34,21 +33,23 @@
 enum { EARLY_LEASE = 1, LATE_LEASE, KEPT_LEASE };
 #define KEPT_TTL_S 3600
 
-KNOWN_FAULT(
-    lease_outlives_transfers, "lease-outlives-transfers",
-    "each leadership transfer restarts an abandoned lease's TTL (issue 41)");
-
 /* The first `healthy_count` voters have no handicap. */
 static struct life *voters[SIM_SLOTS];
 static unsigned voter_count;
 static unsigned healthy_count;
 
 static uint64_t transfer_every_ns; /* 0: leadership is not moved */
-/* The abandoned leases must end within `lease_limit_ns` of `lease_start_ns`. */
-static uint64_t lease_limit_ns;
-static uint64_t lease_start_ns;
-static uint64_t
-    transferred_ns; /* the latest transfer that restarted their TTL */
+/* Leaders step down instead, without notice, as if they had crashed. */
+static bool steps_down;
+
+/* The time with a leader that counts against the abandoned leases. */
+static struct {
+    bool runs;
+    uint64_t led_ns;
+    uint64_t term;
+    bool passes_on; /* that term's leader must pass their time on */
+} lease_clock;
+#define LEASE_CLOCK_NS (50 * SIM_MS)
 
 static struct life *random_healthy(void)
 {
@@ -59,12 +60,6 @@ static struct life *random_healthy(void)
 
 static void on_transferred(struct node_transfer *transfer)
 {
-    uint64_t start_ns =
-        transferred_ns > lease_start_ns ? transferred_ns : lease_start_ns;
-
-    /* A transfer does not excuse a lease that was overdue before it. */
-    if (transfer->err == 0 && sim.now_ns <= start_ns + lease_limit_ns)
-        transferred_ns = sim.now_ns;
     free(transfer);
 }
 
@@ -81,6 +76,14 @@ static void transfer_leadership(void *arg)
     node_move_leader(leader->node, transfer);
 }
 
+static void step_down(void *arg)
+{
+    const struct life *leader = arg;
+
+    raft_step_down(leader->node->engine.raft);
+    engine_pump(&leader->node->engine);
+}
+
 static void keep_transferring(void *arg)
 {
     struct life *leader = member_leader();
@@ -88,7 +91,8 @@ static void keep_transferring(void *arg)
     if (transfer_every_ns == 0)
         return;
     if (leader != NULL)
-        sim_at(SIM_US, leader, transfer_leadership, leader);
+        sim_at(SIM_US, leader, steps_down ? step_down : transfer_leadership,
+               leader);
     sim_at(transfer_every_ns, NULL, keep_transferring, arg);
 }
 
@@ -136,31 +140,49 @@ static void grant_lease(int64_t id, unsigned ttl_s)
             "no lease is granted", life);
 }
 
-/* Time without a leader does not count against a lease. Call this after a write, which
- * shows that there is one. */
+static bool is_healthy(const struct life *life)
+{
+    for (unsigned i = 0; i < healthy_count; i++)
+        if (voters[i] == life)
+            return true;
+    return false;
+}
+
+/* A TTL may restart after a term without a leader, after a leader with a handicap, and at
+ * the first crash after the grant. */
+static void advance_lease_clock(void *arg)
+{
+    const struct life *leader = member_leader();
+
+    if (!lease_clock.runs)
+        return;
+    sim_at(LEASE_CLOCK_NS, NULL, advance_lease_clock, arg);
+    if (leader == NULL || leader->node->engine.term < lease_clock.term)
+        return;
+    lease_clock.led_ns += LEASE_CLOCK_NS;
+    if (leader->node->engine.term == lease_clock.term)
+        return;
+    if (!lease_clock.passes_on ||
+        leader->node->engine.term != lease_clock.term + 1)
+        lease_clock.led_ns = 0;
+    lease_clock.passes_on =
+        is_healthy(leader) && !(steps_down && lease_clock.term == 0);
+    lease_clock.term = leader->node->engine.term;
+}
+
 static void check_leases_end(unsigned ttl_s)
 {
     const struct life *life;
 
-    lease_limit_ns = ttl_s * SIM_S + LEASE_GRACE_NS;
-    lease_start_ns = sim.now_ns;
+    lease_clock.runs = true;
+    advance_lease_clock(NULL);
     while ((life = find_lease()) != NULL) {
-        /* A leader whose disk stalls hands over by itself. */
-        if (rules_elected_ns() <= lease_start_ns + lease_limit_ns &&
-            rules_elected_ns() > transferred_ns)
-            transferred_ns = rules_elected_ns();
-        if (sim.now_ns <= lease_start_ns + lease_limit_ns) {
-            check_round();
-            run_until(sim.now_ns + sim_below(SIM_S));
-        } else if (transferred_ns > lease_start_ns) {
-            /* Without further transfers, the lease must end on time. */
-            known_seen(&lease_outlives_transfers);
-            transfer_every_ns = 0;
-            lease_start_ns = transferred_ns;
-        } else {
-            require(false, "an abandoned lease does not end", life);
-        }
+        require(lease_clock.led_ns <= ttl_s * SIM_S + LEASE_GRACE_NS,
+                "an abandoned lease does not end", life);
+        check_round();
+        run_until(sim.now_ns + sim_below(SIM_S));
     }
+    lease_clock.runs = false;
 }
 
 /* ---- the phase ---- */
@@ -202,6 +224,9 @@ static void break_minority(struct life *leader)
         handicap_impose(voters[i]->slot);
     if (sim_chance(400)) {
         transfer_every_ns = sim_between(2 * SIM_S, 6 * SIM_S);
+        steps_down = sim_chance(300);
+        /* The election takes up to two timeouts. */
+        transfer_every_ns += steps_down ? 2 * SIM_S : 0;
         sim_at(transfer_every_ns, NULL, keep_transferring, NULL);
     }
 }
@@ -212,14 +237,6 @@ static void write_slowly(void)
 
     require(probe_write(life, sim.now_ns + SLOW_ROUND_NS),
             "no write succeeds on slow disks", life);
-}
-
-static void step_down(void *arg)
-{
-    const struct life *leader = arg;
-
-    raft_step_down(leader->node->engine.raft);
-    engine_pump(&leader->node->engine);
 }
 
 static void check_slow_cluster(void)
@@ -282,6 +299,7 @@ static void verify(void)
     for (unsigned i = 0; i < voter_count; i++)
         probe_subscribe(voters[i]);
     healthy_count = voter_count;
+    member_settings.older_slots = 0;
     grant_lease(KEPT_LEASE, KEPT_TTL_S);
     if (sim_chance(200))
         check_slow_cluster();

@@ -355,7 +355,6 @@ void rules_unlinks(const char *path)
 /* ---- every step --------------------------------------------------------- */
 
 static uint64_t elections;
-static uint64_t elected_ns;
 
 /* How far each life has been looked at. */
 static struct {
@@ -365,11 +364,6 @@ static struct {
     uint64_t led;
     uint64_t led_commit;
 } seen[SIM_SLOTS];
-
-uint64_t rules_elected_ns(void)
-{
-    return elected_ns;
-}
 
 uint64_t rules_elections(void)
 {
@@ -418,7 +412,6 @@ static void check_leader(const struct life *life, const struct raft_status *st)
     seen[life->slot].led = st->term;
     *leader = st->id;
     elections++;
-    elected_ns = sim.now_ns;
     sim_say("%u leads in term %" PRIu64, life->slot, st->term);
     nemesis_moment(life);
     /* A late vote can make a leader that others have left behind already. It

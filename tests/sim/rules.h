@@ -45,8 +45,6 @@ const struct history_event *rules_events(size_t *n);
 int64_t rules_revision(void);
 /* Elections and committed entries so far. */
 uint64_t rules_elections(void);
-/* Returns the time of the latest election. */
-uint64_t rules_elected_ns(void);
 uint64_t rules_committed(void);
 
 #endif

@@ -116,6 +116,7 @@ static void choose_settings(void)
         .messages = sim_chance(700) ? 512 : (size_t)sim_between(1, 4),
         .pre_vote = sim_chance(700),
         .lease_checkpoint = sim_chance(200),
+        .older_slots = sim_chance(300) ? 1 : 0,
         .strict_reconfig = sim_chance(500),
         .wal_volume = sim_chance(400),
     };

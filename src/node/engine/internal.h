@@ -28,7 +28,6 @@ void waiting_remove(struct waiting *waiting, struct node_request *request);
 
 /* ---- common.c ---- */
 
-uint64_t engine_election_ns(const struct engine *engine);
 /* Runs queued tasks for up to `for_ns`, but at least one. Returns true if more
  * may be queued. */
 bool engine_run_tasks(struct engine *engine, uint64_t for_ns);
@@ -124,6 +123,8 @@ void engine_check_stall(struct engine *engine, uint64_t now_ns);
 bool engine_may_campaign(const struct engine *engine);
 /* Advances Raft's timers, unless a slow disk holds back this member's election. */
 void engine_tick_raft(struct engine *engine);
+/* Returns the delay that the follower last reported, or 0. */
+uint64_t engine_reported_delay_ns(const struct engine *engine, uint64_t id);
 /* Adds this member's delay to an outgoing heartbeat response. */
 void engine_write_delay(const struct engine *engine,
                         struct raft_message *message);

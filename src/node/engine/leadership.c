@@ -147,6 +147,12 @@ static void start_handing_over(struct engine *engine,
     transfer->timeout_ns = clock_mono_ns() + timeout_ns;
     transfer->next = engine->leadership.transfers;
     engine->leadership.transfers = transfer;
+    /* The transferee must sync any new entry before the transfer times out. */
+    if (!engine->halted && engine_reported_delay_ns(engine, transfer->to) <
+                               engine_election_ns(engine) / 2) {
+        engine->hooks->hands_over(engine->arg);
+        engine_take_requests(engine);
+    }
     raft_transfer_leader(engine->raft, transfer->to);
     engine_pump(engine);
 }

@@ -122,6 +122,14 @@ void engine_read_delay(struct engine *engine,
                               .unflushed_bytes = message->reject_hint};
 }
 
+uint64_t engine_reported_delay_ns(const struct engine *engine, uint64_t id)
+{
+    const struct delay_report *report =
+        &engine->stall.reports[find_report(&engine->stall, id)];
+
+    return report->id == id ? report->delay_ns : 0;
+}
+
 /* Returns the member's report if its delay is below `limit_ns`, and NULL otherwise. The
  * report's age counts as delay, because etcd does not respond while it waits for its disk. */
 static const struct delay_report *report_below(const struct engine *engine,

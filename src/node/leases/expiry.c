@@ -1,6 +1,6 @@
 /* Expires leases. The leader proposes to revoke each lease whose TTL has
  * elapsed, and its keys are deleted when that entry is applied. */
-#include "node/leases.h"
+#include "internal.h"
 
 #include "raft_internal.pb-c.h"
 
@@ -27,6 +27,7 @@ void leases_open(struct leases *leases)
     list_init(&leases->asked);
     list_init(&leases->waiting);
     list_init(&leases->confirming);
+    list_init(&leases->clearings);
     leases->expired =
         metric_counter("etcd_debugging_server_lease_expired_total",
                        "The total number of expired leases.", NULL, 0);
@@ -158,6 +159,7 @@ void leases_check_expiry(struct leases *leases, uint64_t now_ns)
                         horizon_tick(&leases->horizon, now_ns,
                                      pending_since(leases, now_ns), late_ns));
     revoke_expired(leases);
+    leases_check_countdowns(leases, now_ns);
     if (now_ns - leases->last_checkpoint_ns < CHECKPOINTS_EVERY_NS)
         return;
     leases->last_checkpoint_ns = now_ns;

@@ -10,6 +10,19 @@
  * confirmed that this member is still the leader. */
 void leases_renew_here(struct node_renewal *renewal);
 void leases_end_renewal(struct node_renewal *renewal, int err);
+/* Continues a renewal after its barrier or its clearing. */
+void leases_continue_renewal(struct node_renewal *renewal, int err);
+
+/* ---- clearing.c ---- */
+
+/* Returns false if no lease of the renewal has a checkpoint or a countdown. Otherwise it
+ * proposes to clear them, and calls leases_continue_renewal later. */
+bool leases_start_clearing(struct node_renewal *renewal);
+
+/* ---- countdowns.c ---- */
+
+/* Proposes the countdowns of idle leases, if they are due. */
+void leases_check_countdowns(struct leases *leases, uint64_t now_ns);
 
 /* ---- forward_renewals.c ---- */
 

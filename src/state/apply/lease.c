@@ -1,4 +1,4 @@
-/* Applies lease grants, revocations and checkpoints. */
+/* Applies lease grants, revocations, checkpoints and countdowns. */
 #include "internal.h"
 
 #include "state/query/encode.h"
@@ -25,6 +25,8 @@ int apply_lease_grant(struct apply_context *ctx,
 
     if (err < 0)
         return err;
+    lessor_set_grant_index(apply->config.lessor, req->id,
+                           ctx->job->entry->index);
     if (!fits) {
         ctx->result->over_quota = true;
         return ERR_NO_SPACE;
@@ -82,6 +84,14 @@ int apply_lease_checkpoint(struct apply_context *ctx,
         lessor_checkpoint(ctx->apply->config.lessor, req->checkpoints[i]->id,
                           req->checkpoints[i]->remaining_ttl, persist,
                           ctx->job->now_ns);
+    for (size_t i = 0; i < req->n_countdown_ids; i++) {
+        struct lease_countdown countdown = {
+            req->countdown_ids[i],
+            i < req->n_countdown_ms ? req->countdown_ms[i] : 0};
+
+        lessor_apply_countdown(ctx->apply->config.lessor, countdown,
+                               ctx->job->entry->term, req->countdown_applied);
+    }
     response_header(ctx);
     return 0;
 }

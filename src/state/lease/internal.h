@@ -34,6 +34,13 @@ struct lease {
     uint32_t item_count; /* 32 bits, like the sub-revisions of its revocation */
     /* Returned by lessor_checkpoints, not yet applied. */
     bool checkpoint_under_way;
+    bool is_idle;         /* see lessor_measure_countdowns */
+    uint64_t grant_index; /* or a later one, if it was loaded from the store */
+    /* The last applied countdown. */
+    uint64_t countdown_ms;
+    uint64_t countdown_term;
+    /* The applied index at which this primary last measured a countdown; 0 once cleared. */
+    uint64_t measured_index;
     uint64_t expiry_ns;          /* LEASE_FOREVER while not primary */
     struct heap_node due;        /* key: when lessor_expired next reports it */
     struct heap_node checkpoint; /* key: when the next checkpoint is due */

@@ -49,6 +49,7 @@ static int load_lease(void *arg, struct bytes key, struct bytes value)
     struct pb_reader r = {value.data, value.data + value.len};
     struct pb_field field;
     int64_t numbers[4] = {0};
+    uint64_t term;
     int err;
 
     if (key.len != 8)
@@ -66,6 +67,7 @@ static int load_lease(void *arg, struct bytes key, struct bytes value)
         ttl_s = lessor->min_ttl_s;
     struct lease *lease = new_lease((int64_t)be_get_u64(key.data), ttl_s);
     lease->remaining_s = numbers[LEASE_REMAINING_TTL];
+    store_consistent_index(lessor->store, &lease->grant_index, &term);
     lease_insert(lessor, lease);
     return 0;
 }
@@ -245,8 +247,10 @@ void lessor_promote(struct lessor *lessor, uint64_t now_ns, uint64_t extend_ns)
     CHECK(lessor->primary || lessor->due.len == 0); /* invariant 1 */
     lessor->primary = true;
     for (struct lease *l = lease_next(lessor, NULL); l != NULL;
-         l = lease_next(lessor, l))
+         l = lease_next(lessor, l)) {
+        l->is_idle = true;
         refresh_lease(lessor, l, now_ns, extend_ns);
+    }
 }
 
 static bool has_expired(const struct lessor *lessor, const struct lease *lease)
@@ -262,6 +266,7 @@ static void extend_lease(struct lessor *lessor, struct lease *lease,
     int64_t ttl_s = lease->ttl_s < LEASE_TTL_MAX ? lease->ttl_s : LEASE_TTL_MAX;
     uint64_t expiry_ns = now_ns + (uint64_t)ttl_s * NS_PER_S;
 
+    lease->is_idle = false;
     if (expiry_ns <= lease->expiry_ns)
         return;
     lease->expiry_ns = expiry_ns;
@@ -288,6 +293,7 @@ void lessor_demote(struct lessor *lessor)
          l = lease_next(lessor, l)) {
         l->expiry_ns = LEASE_FOREVER;
         l->checkpoint_under_way = false;
+        l->measured_index = 0;
         heap_remove(&lessor->due, &l->due);
         heap_remove(&lessor->checkpoints, &l->checkpoint);
         /* Such a renewal is asked for again, at the new leader. */

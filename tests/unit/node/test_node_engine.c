@@ -165,6 +165,7 @@ static const struct engine_hooks hooks = {
     .install = on_install,
     .leads = on_leads,
     .caught_up = on_caught_up,
+    .hands_over = on_idle,
     .tick = on_tick,
     .active_since = on_active_since,
     .is_removed = on_is_removed,

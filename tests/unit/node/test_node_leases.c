@@ -219,6 +219,19 @@ static void says_that_a_checkpoint_is_not_cleared(void **state)
     assert_int_equal(l->renewal.renewed, 0);
 }
 
+static void demotion_does_not_await_a_lost_clearing(void **state)
+{
+    struct leader *l = *state;
+    struct node_request *request = clears_a_checkpoint(l);
+
+    l->renewal.here_only = true;
+    leases_demote(&l->leases);
+    assert_int_equal(l->renewal.err, ERR_NOT_PRIMARY);
+    request->err = ERR_TIMEOUT;
+    request->done(request);
+    assert_int_equal(l->renewals, 1);
+}
+
 static void canceled_while_it_waits(void **state)
 {
     struct leader *l = *state;
@@ -437,6 +450,7 @@ int main(void)
         TEST(is_primary_no_more_with_a_checkpoint),
         TEST(clears_an_old_checkpoint_first),
         TEST(says_that_a_checkpoint_is_not_cleared),
+        TEST(demotion_does_not_await_a_lost_clearing),
         TEST(canceled_while_it_waits),
         TEST(waits_for_an_expired_one),
         TEST(gives_up_waiting_for_an_expired_one),
