@@ -171,6 +171,7 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     struct url_list advertise_client_urls;
     struct config_discovery discovery;
     bool strict_reconfig_check;
+    uint64_t leader_priority;
     bool pre_vote;
     char *auto_compaction_retention_text;
     char *auto_compaction_mode_text;

@@ -49,6 +49,7 @@ void node_move_leader(struct node *node, struct node_transfer *transfer)
 
 void node_hand_over(struct node *node, struct node_transfer *transfer)
 {
+    node->shuts_down = true;
     engine_hand_over(&node->engine, transfer);
 }
 

@@ -61,6 +61,7 @@ struct engine_config {
     uint64_t member_id;
     uint64_t heartbeat_ms;
     uint64_t election_ms;
+    uint64_t leader_priority;
     bool pre_vote;
     bool election_tick_advance; /* shorten the first wait for a leader */
     /* Lease revocations tolerate a larger apply backlog. */
@@ -92,6 +93,8 @@ struct engine_hooks {
     /* Called before a planned leadership transfer. Its proposals reach the transferee,
      * unless proposals are held. */
     void (*hands_over)(void *arg);
+    /* Returns false if this member is unfit to take over for its priority. */
+    bool (*may_lead)(void *arg);
     /* Runs the member's periodic tasks. Called on every tick; may propose. */
     void (*tick)(void *arg, uint64_t now_ns);
     /* Returns since when (monotonic ns) that member has been reachable, or 0. */
@@ -190,12 +193,28 @@ struct leadership {
     uint64_t opened_ns;
 };
 
-/* stall.c: a follower's latest report. That file defines stall and delay. */
-struct delay_report {
+/* reports.c: a follower's latest report. */
+struct follower_report {
     uint64_t id;
     uint64_t at_ns; /* the last tick before it arrived */
     uint64_t delay_ns;
     uint64_t unflushed_bytes;
+    uint64_t priority;
+    uint64_t reached_voters;
+};
+
+/* priority.c */
+struct leader_priority {
+    uint64_t offered; /* the configured priority, or 0 while unfit to lead */
+    uint64_t reached_voters;
+    /* The leader's last check. `preferred` has won `wins` checks in a row. */
+    uint64_t checked_ns;
+    uint64_t checked_commit;
+    uint64_t preferred;
+    unsigned wins;
+    unsigned attempts;       /* transfers for priority in this term */
+    bool transfer_is_manual; /* this leader's latest transfer */
+    uint64_t manual_term;    /* for which an operator has chosen this member */
 };
 
 /* stall.c: the state at the last tick. */
@@ -207,7 +226,6 @@ struct stall {
     uint64_t commit_ns;     /* when `commit` last advanced or covered the log */
     uint64_t handover_term; /* of the transfer that this stall began, or 0 */
     unsigned held_ticks;    /* since Raft's last tick */
-    struct delay_report reports[RAFT_CONF_CHANGES_MAX];
 };
 
 /* work.c: jobs that wait for a thread of the queue. */
@@ -310,6 +328,8 @@ struct engine {
     struct freshness freshness;
     struct leadership leadership;
     struct stall stall;
+    struct follower_report reports[RAFT_CONF_CHANGES_MAX];
+    struct leader_priority priority;
     struct fast_failover fast_failover;
     struct engine_status status;
     struct engine_metrics metrics;

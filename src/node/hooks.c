@@ -176,6 +176,15 @@ static void hook_hands_over(void *arg)
     leases_hand_over(&node->leases);
 }
 
+static bool hook_may_lead(void *arg)
+{
+    const struct node *node = arg;
+
+    return !node->shuts_down && node_refusal(node) == NULL &&
+           !node_is_rejoining(node) &&
+           !alarms_active(node->domain.alarms, ALARM_CORRUPT);
+}
+
 static void hook_tick(void *arg, uint64_t now_ns)
 {
     struct node *node = arg;
@@ -289,6 +298,7 @@ const struct engine_hooks node_engine_hooks = {
     .leads = hook_leads,
     .caught_up = hook_caught_up,
     .hands_over = hook_hands_over,
+    .may_lead = hook_may_lead,
     .tick = hook_tick,
     .active_since = hook_active_since,
     .is_removed = hook_is_removed,

@@ -34,6 +34,7 @@
 struct node {
     struct node_config config;
 
+    bool shuts_down; /* since node_hand_over */
     struct engine engine;
     struct domain domain;
     struct members members;

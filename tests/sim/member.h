@@ -35,6 +35,7 @@ struct member_settings {
     uint64_t message_bytes; /* of entries in one message; 0: one entry */
     size_t messages;        /* under way to a member */
     bool pre_vote;
+    bool has_priorities; /* otherwise all have the default */
     bool lease_checkpoint;
     unsigned older_slots; /* the first so many ignore lease countdowns */
     bool strict_reconfig;

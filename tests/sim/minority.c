@@ -301,7 +301,7 @@ static void verify(void)
     healthy_count = voter_count;
     member_settings.older_slots = 0;
     grant_lease(KEPT_LEASE, KEPT_TTL_S);
-    if (sim_chance(200))
+    if (!member_settings.has_priorities && sim_chance(200))
         check_slow_cluster();
     grant_lease(EARLY_LEASE, ttl_s);
     break_minority(member_leader());

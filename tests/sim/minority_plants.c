@@ -60,11 +60,12 @@ SIM_WRAP(bool, engine_store_is_full, const struct engine *engine)
     return !full_leader_stays.on && __real_engine_store_is_full(engine);
 }
 
-SIM_WRAP(void, engine_write_delay, const struct engine *engine,
+SIM_WRAP(void, engine_write_report, const struct engine *engine,
          struct raft_message *message)
 {
-    if (!delay_unreported.on)
-        __real_engine_write_delay(engine, message);
+    __real_engine_write_report(engine, message);
+    if (delay_unreported.on && message->type == RAFT_MSG_HEARTBEAT_RESP)
+        message->index = 0;
 }
 
 SIM_WRAP(void, core_become_pre_candidate, struct raft *r)

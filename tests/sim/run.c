@@ -117,6 +117,7 @@ static void choose_settings(void)
         .pre_vote = sim_chance(700),
         .lease_checkpoint = sim_chance(200),
         .older_slots = sim_chance(300) ? 1 : 0,
+        .has_priorities = sim_chance(150),
         .strict_reconfig = sim_chance(500),
         .wal_volume = sim_chance(400),
     };

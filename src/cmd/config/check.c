@@ -17,6 +17,7 @@
 
 #define MAX_ELECTION_MS 50000
 #define MAX_PORT 65535
+#define MAX_LEADER_PRIORITY 1000000
 #define MAX_SAMPLING_PER_MILLION 1000000
 
 static bool is_ip(const char *host)
@@ -275,6 +276,11 @@ static int check_features(struct config *config, struct errmsg *msg)
                        "distributed tracing configurition is not valid: "
                        "(tracing sampling rate must be %s)",
                        rate < 0 ? "positive" : "less than 1000000");
+    if (config->leader_priority > MAX_LEADER_PRIORITY)
+        return err_set(
+            msg, ERR_INVALID,
+            "--leader-priority is too large: use a number from 0 to %d",
+            MAX_LEADER_PRIORITY);
     if (persist && !checkpoint)
         return err_set(msg, ERR_INVALID,
                        "enabling feature gate LeaseCheckpointPersist requires "

@@ -102,6 +102,10 @@ void engine_note_leader(struct engine *engine,
 /* Sends waiting proposals and reads to the new leader. Call it after Raft's
  * update has been carried out. */
 void engine_follow_leader(struct engine *engine);
+enum transfer_cause { TRANSFER_MANUAL, TRANSFER_PLANNED, TRANSFER_STALLED };
+/* Starts every transfer of this leader. The caller pumps. */
+void engine_transfer(struct engine *engine, uint64_t to,
+                     enum transfer_cause cause);
 void engine_check_transfers(struct engine *engine, uint64_t now_ns);
 typedef bool (*transferee_filter)(const struct engine *engine,
                                   const struct raft_progress_status *follower);
@@ -123,14 +127,31 @@ void engine_check_stall(struct engine *engine, uint64_t now_ns);
 bool engine_may_campaign(const struct engine *engine);
 /* Advances Raft's timers, unless a slow disk holds back this member's election. */
 void engine_tick_raft(struct engine *engine);
-/* Returns the delay that the follower last reported, or 0. */
-uint64_t engine_reported_delay_ns(const struct engine *engine, uint64_t id);
-/* Adds this member's delay to an outgoing heartbeat response. */
-void engine_write_delay(const struct engine *engine,
-                        struct raft_message *message);
-/* Records the delay that an accepted heartbeat response reports. */
-void engine_read_delay(struct engine *engine,
-                       const struct raft_message *message);
+
+/* ---- reports.c ---- */
+
+/* Adds this member's report to an outgoing heartbeat response. */
+void engine_write_report(const struct engine *engine,
+                         struct raft_message *message);
+/* Records the report in an accepted heartbeat response. */
+void engine_read_report(struct engine *engine,
+                        const struct raft_message *message);
+/* Returns the follower's latest report, which is all zero if there is none. */
+const struct follower_report *engine_report_of(const struct engine *engine,
+                                               uint64_t id);
+/* Returns false also if the follower has not reported. */
+bool engine_delay_is_below(const struct engine *engine, uint64_t id,
+                           uint64_t limit_ns);
+
+/* ---- priority.c ---- */
+
+/* Updates what this member reports. A leader may start a transfer. Call it on every tick. */
+void engine_check_priority(struct engine *engine, uint64_t now_ns);
+/* Mark and recognize the MsgTimeoutNow of an operator's transfer. */
+void engine_write_manual(const struct engine *engine,
+                         struct raft_message *message);
+void engine_read_manual(struct engine *engine,
+                        const struct raft_message *message);
 
 /* ---- fast_failover.c ---- */
 

@@ -94,12 +94,18 @@ size_t engine_connected_since(const struct engine *engine, uint64_t since_ns,
 
 /* Returns a negative, zero or positive number if `a` is a worse, equal or better
  * transferee. A transfer to a member that lags or hangs times out, and blocks proposals. */
-static int compare_transferees(const struct raft_progress_status *a,
+static int compare_transferees(const struct engine *engine,
+                               const struct raft_progress_status *a,
                                const struct raft_progress_status *b)
 {
+    uint64_t a_priority = engine_report_of(engine, a->id)->priority;
+    uint64_t b_priority = engine_report_of(engine, b->id)->priority;
+
     if (a->match != b->match)
         return a->match > b->match ? 1 : -1;
-    return a->recent_active - b->recent_active;
+    if (a->recent_active != b->recent_active)
+        return a->recent_active - b->recent_active;
+    return (a_priority > b_priority) - (a_priority < b_priority);
 }
 
 /* Of equal voters, as in etcd, it chooses the one that has been connected longest. */
@@ -118,7 +124,7 @@ uint64_t engine_choose_transferee(const struct engine *engine,
                     (qualifies != NULL && !qualifies(engine, p))
                 ? 0
                 : engine->hooks->active_since(engine->arg, p->id);
-        int order = best != NULL ? compare_transferees(p, best) : 1;
+        int order = best != NULL ? compare_transferees(engine, p, best) : 1;
 
         if (since_ns != 0 &&
             (order > 0 || (order == 0 && since_ns < best_since_ns))) {
@@ -129,6 +135,20 @@ uint64_t engine_choose_transferee(const struct engine *engine,
     return best != NULL ? best->id : RAFT_NONE;
 }
 
+void engine_transfer(struct engine *engine, uint64_t to,
+                     enum transfer_cause cause)
+{
+    /* The transferee must sync any new entry before the transfer times out. */
+    if (cause != TRANSFER_STALLED && !engine->halted &&
+        engine_report_of(engine, to)->delay_ns <
+            engine_election_ns(engine) / 2) {
+        engine->hooks->hands_over(engine->arg);
+        engine_take_requests(engine);
+    }
+    engine->priority.transfer_is_manual = cause == TRANSFER_MANUAL;
+    raft_transfer_leader(engine->raft, to);
+}
+
 static void finish_transfer(struct node_transfer *transfer, int err)
 {
     transfer->err = err;
@@ -137,7 +157,7 @@ static void finish_transfer(struct node_transfer *transfer, int err)
 
 static void start_handing_over(struct engine *engine,
                                struct node_transfer *transfer,
-                               uint64_t timeout_ns)
+                               enum transfer_cause cause, uint64_t timeout_ns)
 {
     log_info("leadership transfer starting",
              LOG_HEX("local-member-id", engine->config.member_id),
@@ -147,13 +167,7 @@ static void start_handing_over(struct engine *engine,
     transfer->timeout_ns = clock_mono_ns() + timeout_ns;
     transfer->next = engine->leadership.transfers;
     engine->leadership.transfers = transfer;
-    /* The transferee must sync any new entry before the transfer times out. */
-    if (!engine->halted && engine_reported_delay_ns(engine, transfer->to) <
-                               engine_election_ns(engine) / 2) {
-        engine->hooks->hands_over(engine->arg);
-        engine_take_requests(engine);
-    }
-    raft_transfer_leader(engine->raft, transfer->to);
+    engine_transfer(engine, transfer->to, cause);
     engine_pump(engine);
 }
 
@@ -168,7 +182,8 @@ void engine_move_leader(struct engine *engine, struct node_transfer *transfer)
     else if (transfer->to == engine->config.member_id)
         finish_transfer(transfer, 0);
     else
-        start_handing_over(engine, transfer, engine_timeout_ns(engine));
+        start_handing_over(engine, transfer, TRANSFER_MANUAL,
+                           engine_timeout_ns(engine));
 }
 
 void engine_hand_over(struct engine *engine, struct node_transfer *transfer)
@@ -181,7 +196,8 @@ void engine_hand_over(struct engine *engine, struct node_transfer *transfer)
     else if (transfer->to == RAFT_NONE)
         finish_transfer(transfer, ERR_UNHEALTHY);
     else
-        start_handing_over(engine, transfer, engine_election_ns(engine));
+        start_handing_over(engine, transfer, TRANSFER_PLANNED,
+                           engine_election_ns(engine));
 }
 
 /* Returns whether the transfer has finished, and if so sets *err. */

@@ -2,8 +2,7 @@
  *
  * A member's stall is the time for which its current WAL write has run, or for which its
  * store's backlog has blocked proposals. Its delay is the longer of its stall and its last
- * sync. Followers report their delay in milliseconds, in the `index` of heartbeat
- * responses. Raft does not read that field; etcd and older members send 0. */
+ * sync. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
@@ -12,8 +11,6 @@
 #include "chorad/base/units.h"
 #include "chorad/write_limits.h"
 
-/* Reported delays are capped at this value, so that sums cannot overflow. */
-#define DELAY_MAX_MS UINT32_MAX
 /* An election takes two syncs. The rest spreads the members' timeouts apart. */
 #define SYNCS_PER_TIMEOUT 4
 /* Bounds the wait for an election after the disks have recovered. */
@@ -84,68 +81,9 @@ void engine_tick_raft(struct engine *engine)
     raft_tick(engine->raft);
 }
 
-/* ---- reports ---- */
-
-void engine_write_delay(const struct engine *engine,
-                        struct raft_message *message)
-{
-    if (message->type == RAFT_MSG_HEARTBEAT_RESP)
-        message->index = engine->stall.delay_ns / NS_PER_MS;
-}
-
-/* Returns the position of the member's report, or else that of the oldest report. */
-static size_t find_report(const struct stall *stall, uint64_t id)
-{
-    size_t oldest = 0;
-
-    for (size_t i = 0; i < RAFT_CONF_CHANGES_MAX; i++) {
-        if (stall->reports[i].id == id)
-            return i;
-        if (stall->reports[i].at_ns < stall->reports[oldest].at_ns)
-            oldest = i;
-    }
-    return oldest;
-}
-
-void engine_read_delay(struct engine *engine,
-                       const struct raft_message *message)
-{
-    uint64_t ms = message->index < DELAY_MAX_MS ? message->index : DELAY_MAX_MS;
-
-    if (message->type != RAFT_MSG_HEARTBEAT_RESP)
-        return;
-    /* peer_api/backlog.c puts the store's backlog into `reject_hint`. */
-    engine->stall.reports[find_report(&engine->stall, message->from)] =
-        (struct delay_report){.id = message->from,
-                              .at_ns = engine->freshness.last_tick_ns,
-                              .delay_ns = ms * NS_PER_MS,
-                              .unflushed_bytes = message->reject_hint};
-}
-
-uint64_t engine_reported_delay_ns(const struct engine *engine, uint64_t id)
-{
-    const struct delay_report *report =
-        &engine->stall.reports[find_report(&engine->stall, id)];
-
-    return report->id == id ? report->delay_ns : 0;
-}
-
-/* Returns the member's report if its delay is below `limit_ns`, and NULL otherwise. The
- * report's age counts as delay, because etcd does not respond while it waits for its disk. */
-static const struct delay_report *report_below(const struct engine *engine,
-                                               uint64_t id, uint64_t limit_ns)
-{
-    const struct delay_report *report =
-        &engine->stall.reports[find_report(&engine->stall, id)];
-    uint64_t age_ns = engine->freshness.last_tick_ns - report->at_ns;
-
-    return report->id == id && report->delay_ns + age_ns < limit_ns ? report
-                                                                    : NULL;
-}
-
 bool engine_follower_is_stalled(const struct engine *engine, uint64_t id)
 {
-    return report_below(engine, id, stall_limit_ns(engine)) == NULL;
+    return !engine_delay_is_below(engine, id, stall_limit_ns(engine));
 }
 
 /* ---- handing over ---- */
@@ -154,12 +92,10 @@ bool engine_follower_is_stalled(const struct engine *engine, uint64_t id)
  * do not pass leadership around. */
 static bool is_faster(const struct engine *engine, uint64_t id)
 {
-    const struct delay_report *report =
-        report_below(engine, id, engine->stall.stall_ns / 2);
-
-    return report != NULL &&
+    return engine_delay_is_below(engine, id, engine->stall.stall_ns / 2) &&
            (engine->stall.full_since_ns == 0 ||
-            report->unflushed_bytes < write_limits()->hold_proposals_bytes / 2);
+            engine_report_of(engine, id)->unflushed_bytes <
+                write_limits()->hold_proposals_bytes / 2);
 }
 
 /* Without such a quorum, commits would wait for a slow disk under any leader. */
@@ -196,7 +132,7 @@ static void hand_over(struct engine *engine)
         LOG_NS("stalled-for", stall->stall_ns));
     MARK_RARE("engine: stalled leader hands over");
     stall->handover_term = engine->term;
-    raft_transfer_leader(engine->raft, to);
+    engine_transfer(engine, to, TRANSFER_STALLED);
 }
 
 /* A transfer blocks proposals. If it fails, the leader therefore steps down instead of

@@ -95,7 +95,8 @@ const char *engine_receive(struct engine *engine,
     why = engine_refusal(engine, message);
     if (why != NULL)
         return why;
-    engine_read_delay(engine, message);
+    engine_read_report(engine, message);
+    engine_read_manual(engine, message);
     /* Defer a proposal instead of dropping it. Its sender would not be
      * notified, and would wait for the full request timeout. */
     err = engine_must_defer(engine, message) ? ERR_AGAIN

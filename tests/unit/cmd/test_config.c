@@ -334,6 +334,8 @@ static void test_bad_other_settings(void **state)
         {{"--auto-compaction-retention=9223372036854775807"},
          "error parsing CompactionRetention: time: missing unit in duration "
          "\"9223372036854775807\""},
+        {{"--leader-priority=1000001"},
+         "--leader-priority is too large: use a number from 0 to 1000000"},
         {{"--feature-gates=LeaseCheckpointPersist=true"},
          "enabling feature gate LeaseCheckpointPersist requires enabling "
          "feature gate LeaseCheckpoint"},

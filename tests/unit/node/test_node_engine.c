@@ -108,6 +108,12 @@ static void on_caught_up(void *arg)
     b->caught_up++;
 }
 
+static bool on_may_lead(void *arg)
+{
+    (void)arg;
+    return true;
+}
+
 static void on_tick(void *arg, uint64_t now_ns)
 {
     (void)arg;
@@ -166,6 +172,7 @@ static const struct engine_hooks hooks = {
     .leads = on_leads,
     .caught_up = on_caught_up,
     .hands_over = on_idle,
+    .may_lead = on_may_lead,
     .tick = on_tick,
     .active_since = on_active_since,
     .is_removed = on_is_removed,

@@ -1,0 +1,115 @@
+/* Moves leadership to the healthy, current voter with the highest --leader-priority.
+ *
+ * The leader checks its followers twice per election timeout. It transfers only to a
+ * strictly higher priority, so leadership cannot circle. A leader that an operator has
+ * chosen stays for its term: MsgTimeoutNow then has an `index` of 1, which Raft ignores. */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+#include "chorad/base/rare.h"
+#include "chorad/write_limits.h"
+
+/* The checks in a row that a follower must win. */
+#define STEADY_CHECKS 10U
+/* A failed transfer blocks proposals for an election timeout, so each doubles the wait. */
+#define DOUBLINGS_MAX 6
+
+void engine_write_manual(const struct engine *engine,
+                         struct raft_message *message)
+{
+    if (message->type == RAFT_MSG_TIMEOUT_NOW)
+        message->index = engine->priority.transfer_is_manual;
+}
+
+void engine_read_manual(struct engine *engine,
+                        const struct raft_message *message)
+{
+    if (message->type == RAFT_MSG_TIMEOUT_NOW && message->term >= engine->term)
+        engine->priority.manual_term =
+            message->index == 1 ? message->term + 1 : 0;
+}
+
+static bool is_fit_to_lead(const struct engine *engine, uint64_t now_ns)
+{
+    bool apply_lags =
+        engine->apply_since_ns != 0 &&
+        engine->apply_since_ns + engine_election_ns(engine) < now_ns;
+
+    return !engine->halted && !apply_lags && engine_is_fresh(engine) &&
+           engine->hooks->may_lead(engine->arg);
+}
+
+/* These limits are half of those at which a leader hands over (stall.c). */
+static bool is_healthy_and_current(const struct engine *engine,
+                                   const struct raft_progress_status *follower)
+{
+    const struct follower_report *report =
+        engine_report_of(engine, follower->id);
+
+    return engine_delay_is_below(engine, follower->id,
+                                 engine_election_ns(engine) / 2) &&
+           report->unflushed_bytes < write_limits()->hold_proposals_bytes / 2 &&
+           report->reached_voters >= engine->priority.reached_voters &&
+           follower->match >= engine->priority.checked_commit;
+}
+
+/* Returns the best voter that outranks this member, or RAFT_NONE. */
+static uint64_t find_preferred(const struct engine *engine)
+{
+    struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
+    size_t n = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
+    uint64_t highest = engine->config.leader_priority;
+    uint64_t best = RAFT_NONE;
+
+    for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++) {
+        uint64_t priority = engine_report_of(engine, progress[i].id)->priority;
+
+        if (priority > highest && !progress[i].is_learner &&
+            is_healthy_and_current(engine, &progress[i])) {
+            highest = priority;
+            best = progress[i].id;
+        }
+    }
+    return best;
+}
+
+static void check_followers(struct engine *engine)
+{
+    struct leader_priority *p = &engine->priority;
+    uint64_t best = find_preferred(engine);
+    bool is_urgent = engine->config.leader_priority == 0 && p->attempts == 0;
+
+    p->wins = best == p->preferred ? p->wins + 1 : 1;
+    p->preferred = best;
+    if (best == RAFT_NONE ||
+        (!is_urgent && p->wins < STEADY_CHECKS << p->attempts))
+        return;
+    log_info(
+        "transferring leadership to a member with a higher --leader-priority",
+        LOG_HEX("local-member-id", engine->config.member_id),
+        LOG_HEX("transferee-member-id", best));
+    MARK_RARE("engine: leadership moves to a higher priority");
+    p->wins = 0;
+    p->attempts += p->attempts < DOUBLINGS_MAX;
+    engine_transfer(engine, best, TRANSFER_PLANNED);
+}
+
+void engine_check_priority(struct engine *engine, uint64_t now_ns)
+{
+    struct leader_priority *p = &engine->priority;
+    struct raft_status status;
+
+    raft_status(engine->raft, &status);
+    p->offered =
+        is_fit_to_lead(engine, now_ns) ? engine->config.leader_priority : 0;
+    p->reached_voters = engine_connected_since(engine, UINT64_MAX, true);
+    if (status.role != RAFT_LEADER)
+        p->wins = p->attempts = 0;
+    else if (now_ns < p->checked_ns + engine_election_ns(engine) / 2)
+        return;
+    else if (status.term != p->manual_term &&
+             status.lead_transferee == RAFT_NONE)
+        check_followers(engine);
+    p->checked_ns = now_ns;
+    p->checked_commit = status.commit;
+}
