@@ -239,6 +239,18 @@ static void flip_store(struct member *m)
     flip_store_now(m);
 }
 
+/* The last sync mark may be the only evidence that a zeroed block was synced. */
+enum { LAST_MARK_FLIPPED = 1, BLOCK_ZEROED = 2 };
+
+static void note_wal_damage(const struct member *m, unsigned kind)
+{
+    static unsigned kinds[SIM_SLOTS];
+
+    kinds[m->slot] |= kind;
+    if (kinds[m->slot] == (LAST_MARK_FLIPPED | BLOCK_ZEROED))
+        promises_may_forget(m->slot);
+}
+
 static void flip_wal(struct member *m)
 {
     bool in_last_mark;
@@ -248,15 +260,16 @@ static void flip_wal(struct member *m)
     if (!disk_flip_wal(volume_wal_dir(m->slot), &in_last_mark))
         return;
     mark_harmed(m, "a bit of the WAL flips");
-    /* That mark may be the only evidence that a zeroed block was synced. */
-    if (in_last_mark && harm_is_chosen(HARM_ZERO_WAL))
-        promises_may_forget(m->slot);
+    if (in_last_mark)
+        note_wal_damage(m, LAST_MARK_FLIPPED);
 }
 
 static void zero_wal_now(struct member *m)
 {
-    if (disk_zero_wal(volume_wal_dir(m->slot)))
-        mark_harmed(m, "a block of the WAL reads as zeros");
+    if (!disk_zero_wal(volume_wal_dir(m->slot)))
+        return;
+    mark_harmed(m, "a block of the WAL reads as zeros");
+    note_wal_damage(m, BLOCK_ZEROED);
 }
 
 static void zero_wal(struct member *m)
