@@ -142,31 +142,47 @@ bool lessor_is_checkpointed(const struct lessor *lessor, int64_t id);
 
 /* ---- countdowns ---- */
 
-/* A countdown is a lease's remaining time, which a leader writes to the Raft log. That
- * leader clears it through the log before it acknowledges a renewal. Only the leader of the
- * very next term may resume it, because any leader in between may have renewed the lease.
- * Unlike a checkpoint, it is never stored, and etcd and older members ignore it. */
+/* A countdown passes a lease's time through the Raft log to the leader of the very next
+ * term; any leader in between may have renewed the lease. Unlike a checkpoint, it is never
+ * stored, and etcd and older members ignore it. A lease is *idle* if the leader has neither
+ * granted nor renewed it. There are three kinds:
+ *
+ *   final    From a former leader, which acknowledges no more renewals. It shortens the
+ *            lease if that is still idle.
+ *   binding  From a leader, for a lease whose renewal is overdue. That leader must clear it
+ *            through the log before it acknowledges a renewal.
+ *   hint     Has only the idle time, from which later leaders tell that a renewal is
+ *            overdue. It shortens nothing, so punctual renewals never wait for a disk. */
 struct lease_countdown {
     int64_t id;
-    uint64_t remaining_ms; /* 0: cleared */
+    uint64_t remaining_ms; /* 0: a hint, which clears a binding countdown */
+    uint64_t idle_ms;      /* over all terms */
+};
+
+/* What the countdowns of one log entry share. */
+struct countdown_entry {
+    uint64_t term;
+    uint64_t applied; /* the proposer's applied index when it measured */
+    uint64_t
+        final_term; /* of final countdowns: the term that the proposer led; else 0 */
 };
 
 /* Records the index of the entry that has granted the lease, which must exist. */
 void lessor_set_grant_index(struct lessor *lessor, int64_t id, uint64_t index);
-/* Applies a countdown that the leader of `term` proposed at its applied index `applied`. */
 void lessor_apply_countdown(struct lessor *lessor,
-                            struct lease_countdown countdown, uint64_t term,
-                            uint64_t applied);
-/* Call it right after lessor_promote in `term`. Each lease with a valid countdown gets that
- * time, but at least `min_ns`. Returns the number of such leases. */
+                            struct lease_countdown countdown,
+                            const struct countdown_entry *entry,
+                            uint64_t now_ns);
+/* Call it right after lessor_promote in `term`. Shortens the leases that have a binding
+ * countdown of the term before, and returns their number. */
 size_t lessor_resume_countdowns(struct lessor *lessor, uint64_t term,
-                                uint64_t now_ns, uint64_t min_ns);
-/* Visits the leases with their time after the horizon, for the primary to propose. An idle
- * lease has been neither granted nor renewed since the promotion. */
+                                uint64_t now_ns);
+/* Visits the countdowns for the primary to propose, measured at the horizon. After final
+ * ones, the caller must demote the lessor. */
 void lessor_measure_countdowns(
-    struct lessor *lessor, bool only_idle, uint64_t applied,
+    struct lessor *lessor, const struct countdown_entry *entry,
     void (*visit)(void *arg, struct lease_countdown countdown), void *arg);
-/* Returns whether this primary has measured a countdown that is not cleared yet. */
+/* Returns whether this primary has measured a binding countdown that is not cleared yet. */
 bool lessor_has_countdown(const struct lessor *lessor, int64_t id);
 
 /* ---- queries ---- */

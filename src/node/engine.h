@@ -90,9 +90,6 @@ struct engine_hooks {
     /* Called when this member, as leader, has applied an entry of its own term and
      * therefore every acknowledged write. May be called several times in a term. */
     void (*caught_up)(void *arg);
-    /* Called before a planned leadership transfer. Its proposals reach the transferee,
-     * unless proposals are held. */
-    void (*hands_over)(void *arg);
     /* Returns false if this member is unfit to take over for its priority. */
     bool (*may_lead)(void *arg);
     /* Runs the member's periodic tasks. Called on every tick; may propose. */
@@ -187,7 +184,11 @@ struct freshness {
 struct leadership {
     uint64_t since_ns; /* when this member last became leader */
     struct node_transfer *transfers;
-    bool campaigned; /* the only voter has campaigned at startup */
+    /* When this member last began a transfer, and in which term. */
+    uint64_t transfer_ns;
+    uint64_t transfer_term;
+    size_t to_successor; /* pending calls of engine_propose_to_successor */
+    bool campaigned;     /* the only voter has campaigned at startup */
     /* The first election timeout is not shortened any more. */
     bool ticks_settled;
     uint64_t opened_ns;
@@ -207,6 +208,9 @@ struct follower_report {
 struct leader_priority {
     uint64_t offered; /* the configured priority, or 0 while unfit to lead */
     uint64_t reached_voters;
+    /* This member last stalled as leader then, and offers priority 0 for `penalty_ns`. */
+    uint64_t stalled_ns;
+    uint64_t penalty_ns;
     /* The leader's last check. `preferred` has won `wins` checks in a row. */
     uint64_t checked_ns;
     uint64_t checked_commit;
@@ -461,6 +465,11 @@ void engine_propose_internal(struct engine *engine, enum request_kind kind,
                              const ProtobufCMessage *message,
                              uint64_t only_term);
 
+/* Proposes a former leader's message. Its transfer completes only after the result, or an
+ * election timeout after it began, so that a shutdown does not drop the message. */
+void engine_propose_to_successor(struct engine *engine, enum request_kind kind,
+                                 const ProtobufCMessage *message);
+
 /* An internal request whose result the caller needs. Embed it in the callback's
  * context. */
 struct internal_request {
@@ -524,6 +533,8 @@ void engine_move_leader(struct engine *engine, struct node_transfer *transfer);
  * longest. Waits at most one election timeout. ERR_NOT_LEADER; ERR_UNHEALTHY if
  * no other voter is connected. */
 void engine_hand_over(struct engine *engine, struct node_transfer *transfer);
+/* For the `leads` hook: returns whether a transfer has ended this member's leadership. */
+bool engine_has_handed_over(const struct engine *engine);
 /* Returns how many members, including this one, have been continuously
  * connected since `since_ns`. */
 size_t engine_connected_since(const struct engine *engine, uint64_t since_ns,

@@ -169,13 +169,6 @@ static void hook_caught_up(void *arg)
     node->members.version_due_ns = 0;
 }
 
-static void hook_hands_over(void *arg)
-{
-    struct node *node = arg;
-
-    leases_hand_over(&node->leases);
-}
-
 static bool hook_may_lead(void *arg)
 {
     const struct node *node = arg;
@@ -297,7 +290,6 @@ const struct engine_hooks node_engine_hooks = {
     .install = hook_install,
     .leads = hook_leads,
     .caught_up = hook_caught_up,
-    .hands_over = hook_hands_over,
     .may_lead = hook_may_lead,
     .tick = hook_tick,
     .active_since = hook_active_since,

@@ -33,7 +33,7 @@ struct leases {
     uint64_t revoking_ns; /* when they were proposed */
     uint64_t batch_ns;    /* how long the previous batch took */
 
-    uint64_t promoted_ns;
+    uint64_t term;              /* of the latest promotion */
     uint64_t countdowns_due_ns; /* 0: no lease is idle */
     uint64_t last_checkpoint_ns;
     struct metric *expired;
@@ -61,11 +61,6 @@ void leases_query_here(struct leases *leases, struct node_lease_query *query);
 
 /* Starts the clocks of all leases, once this leader has applied an entry of its term. */
 void leases_promote(struct leases *leases, uint64_t now_ns);
-/* Proposes the remaining time of every lease, for the next leader. */
-void leases_hand_over(struct leases *leases);
-
-/* ---- clearing.c ---- */
-
 /* Stops the clocks of all leases, and passes waiting renewals on to the next leader. */
 void leases_demote(struct leases *leases);
 

@@ -63,6 +63,11 @@ func TestLeaderPriority(t *testing.T) {
 	second.Restart(t)
 	awaitLeadership(t, cluster, second)
 	awaitLogs(t, priorityTransferLog, never)
+
+	// move-leader to the leader itself also counts as the operator's choice.
+	mustCall(t)(httpClient(t, second).MoveLeader(timeout(t), memberID(t, second)))
+	first.Restart(t)
+	requireNoPriorityTransfer(t, second)
 }
 
 func TestLeaderPriorityAvoidsSlowDisk(t *testing.T) {
@@ -81,8 +86,10 @@ func TestLeaderPriorityAvoidsSlowDisk(t *testing.T) {
 	})
 	requireNoPriorityTransfer(t, leader(t, cluster))
 	slow(preferred, false)
-	awaitCondition(t, preferred, "the recovered member leads", func() bool {
+	if !harness.Eventually(3*harness.Patience(), func() bool {
 		putOfSize(t, client, 1)
 		return leader(t, cluster) == preferred
-	})
+	}) {
+		t.Fatal("the recovered member does not lead again")
+	}
 }

@@ -1,9 +1,9 @@
 package api
 
-// Tests of the time that leases keep when the leader changes. They compare TTLs of an hour
-// before and after, so a slow machine cannot fail them.
+// Tests of the time that leases keep when the leader changes.
 
 import (
+	"syscall"
 	"testing"
 	"time"
 
@@ -65,39 +65,56 @@ func crashLeader(t *testing.T, cluster *harness.Cluster) {
 	s.Restart(t)
 }
 
-// requireTimeKept allows three attempts, because a split vote or a paused leader restarts
-// the TTL. `prepare` runs before each attempt.
-func (l clusterLease) requireTimeKept(prepare, change func()) {
-	l.t.Helper()
-	for range 3 {
-		prepare()
-		before := l.awaitTTL(countdownTTL - 4)
-		change()
-		if after := l.ttl(); after > 0 && after <= before+2 {
-			return
-		}
-	}
-	l.t.Fatal("each leader change restarts the lease's TTL")
-}
-
 func TestLeaseKeepsTimeInTransfer(t *testing.T) {
 	t.Parallel()
 	cluster := harness.StartCluster(t, harness.Options{}, three...)
 	lease := grantInCluster(t, cluster)
-	// After a renewal, only the transfer itself can pass the time on.
-	lease.requireTimeKept(func() { lease.requireRenewalSurvives(func() {}) },
-		func() { lead(t, cluster, follower(t, cluster)) })
-	lease.requireRenewalSurvives(func() { crashLeader(t, cluster) })
+	move := func() { lead(t, cluster, follower(t, cluster)) }
+	restart := func() {
+		s := leader(t, cluster)
+		mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
+		s.Restart(t)
+	}
+	for _, change := range []func(){move, restart} {
+		// On a busy machine, a transfer can time out and end in an ordinary election.
+		awaitCondition(t, cluster.Members[0], "a transfer keeps the TTL", func() bool {
+			before := lease.awaitTTL(countdownTTL - 4)
+			change()
+			return lease.ttl() <= before+1
+		})
+	}
+	lease.requireRenewalSurvives(move)
 }
 
-func TestLeaseKeepsTimeInSecondCrash(t *testing.T) {
+func TestLeaseEndsDespiteCrashes(t *testing.T) {
 	t.Parallel()
 	cluster := harness.StartCluster(t, harness.Options{}, three...)
-	crash := func() { crashLeader(t, cluster) }
-	grantInCluster(t, cluster).requireTimeKept(crash, crash)
+	granted, err := httpClient(t, leader(t, cluster)).Grant(timeout(t), 5)
+	mustCall(t)(granted, err)
+	for range 30 {
+		crashLeader(t, cluster)
+		time.Sleep(2 * time.Second)
+		if (clusterLease{t, cluster, granted.ID}).ttl() < 0 {
+			return
+		}
+	}
+	t.Fatal("each crash restarts the lease's TTL")
 }
 
-// An etcd leader renews the lease without clearing its countdown.
+func TestLeaseRenewalNeedsNoCommit(t *testing.T) {
+	t.Parallel()
+	cluster, hang := startWithDelay(t, "wal", time.Hour)
+	lease := grantInCluster(t, cluster)
+	next := follower(t, cluster)
+	lead(t, cluster, next)
+	lease.awaitTTL(countdownTTL - 3)
+	for _, s := range cluster.Others(next) {
+		hang(s, true)
+	}
+	mustCall(t)(httpClient(t, next).KeepAliveOnce(timeout(t), lease.id))
+}
+
+// An etcd leader ignores countdowns, and passes none on.
 func TestLeaseRenewedByEtcdLeader(t *testing.T) {
 	t.Parallel()
 	cluster := harness.StartCluster(t, harness.Options{}, "", "", harness.Tool(t, "etcd"))

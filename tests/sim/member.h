@@ -37,7 +37,8 @@ struct member_settings {
     bool pre_vote;
     bool has_priorities; /* otherwise all have the default */
     bool lease_checkpoint;
-    unsigned older_slots; /* the first so many ignore lease countdowns */
+    bool leases_look_overdue; /* to each new leader */
+    unsigned older_slots;     /* the first so many ignore lease countdowns */
     bool strict_reconfig;
     bool auto_rejoin;
     bool peers_reachable; /* no startup fails to reach its peers by chance */

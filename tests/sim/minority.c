@@ -47,8 +47,10 @@ static struct {
     bool runs;
     uint64_t led_ns;
     uint64_t term;
+    unsigned restarts;
     bool passes_on; /* that term's leader must pass their time on */
 } lease_clock;
+#define LEASE_RESTARTS_MAX 12
 #define LEASE_CLOCK_NS (50 * SIM_MS)
 
 static struct life *random_healthy(void)
@@ -162,8 +164,9 @@ static void advance_lease_clock(void *arg)
     lease_clock.led_ns += LEASE_CLOCK_NS;
     if (leader->node->engine.term == lease_clock.term)
         return;
-    if (!lease_clock.passes_on ||
-        leader->node->engine.term != lease_clock.term + 1)
+    if ((!lease_clock.passes_on ||
+         leader->node->engine.term != lease_clock.term + 1) &&
+        lease_clock.restarts++ < LEASE_RESTARTS_MAX)
         lease_clock.led_ns = 0;
     lease_clock.passes_on =
         is_healthy(leader) && !(steps_down && lease_clock.term == 0);
@@ -172,12 +175,14 @@ static void advance_lease_clock(void *arg)
 
 static void check_leases_end(unsigned ttl_s)
 {
+    /* Crashes restart the TTL until the renewal is overdue. */
+    uint64_t limit_ns = (ttl_s * SIM_S + LEASE_GRACE_NS) * (steps_down ? 2 : 1);
     const struct life *life;
 
     lease_clock.runs = true;
     advance_lease_clock(NULL);
     while ((life = find_lease()) != NULL) {
-        require(lease_clock.led_ns <= ttl_s * SIM_S + LEASE_GRACE_NS,
+        require(lease_clock.led_ns <= limit_ns,
                 "an abandoned lease does not end", life);
         check_round();
         run_until(sim.now_ns + sim_below(SIM_S));

@@ -118,6 +118,7 @@ static void choose_settings(void)
         .lease_checkpoint = sim_chance(200),
         .older_slots = sim_chance(300) ? 1 : 0,
         .has_priorities = sim_chance(150),
+        .leases_look_overdue = sim_chance(600),
         .strict_reconfig = sim_chance(500),
         .wal_volume = sim_chance(400),
     };

@@ -102,10 +102,8 @@ void engine_note_leader(struct engine *engine,
 /* Sends waiting proposals and reads to the new leader. Call it after Raft's
  * update has been carried out. */
 void engine_follow_leader(struct engine *engine);
-enum transfer_cause { TRANSFER_MANUAL, TRANSFER_PLANNED, TRANSFER_STALLED };
-/* Starts every transfer of this leader. The caller pumps. */
-void engine_transfer(struct engine *engine, uint64_t to,
-                     enum transfer_cause cause);
+/* Starts every transfer of this leader. `manual`: for an operator. The caller pumps. */
+void engine_transfer(struct engine *engine, uint64_t to, bool manual);
 void engine_check_transfers(struct engine *engine, uint64_t now_ns);
 typedef bool (*transferee_filter)(const struct engine *engine,
                                   const struct raft_progress_status *follower);
@@ -147,6 +145,8 @@ bool engine_delay_is_below(const struct engine *engine, uint64_t id,
 
 /* Updates what this member reports. A leader may start a transfer. Call it on every tick. */
 void engine_check_priority(struct engine *engine, uint64_t now_ns);
+/* Keeps leadership from returning soon after this leader has stalled. */
+void engine_suspend_priority(struct engine *engine, uint64_t now_ns);
 /* Mark and recognize the MsgTimeoutNow of an operator's transfer. */
 void engine_write_manual(const struct engine *engine,
                          struct raft_message *message);

@@ -53,3 +53,28 @@ void engine_propose_internal(struct engine *engine, enum request_kind kind,
     engine->hooks->authorize(engine->arg, &internal->request);
     engine_propose_awaited(engine, internal, kind, message, log_failure);
 }
+
+struct successor_request {
+    struct internal_request own;
+    struct engine *engine;
+};
+
+static void on_successor_result(struct node_request *request)
+{
+    struct successor_request *sent = container_of(
+        internal_request_done(request), struct successor_request, own);
+
+    sent->engine->leadership.to_successor--;
+    free(sent);
+}
+
+void engine_propose_to_successor(struct engine *engine, enum request_kind kind,
+                                 const ProtobufCMessage *message)
+{
+    struct successor_request *sent = mem_zalloc(sizeof(*sent));
+
+    sent->engine = engine;
+    engine->leadership.to_successor++;
+    engine_propose_awaited(engine, &sent->own, kind, message,
+                           on_successor_result);
+}

@@ -135,18 +135,21 @@ uint64_t engine_choose_transferee(const struct engine *engine,
     return best != NULL ? best->id : RAFT_NONE;
 }
 
-void engine_transfer(struct engine *engine, uint64_t to,
-                     enum transfer_cause cause)
+void engine_transfer(struct engine *engine, uint64_t to, bool manual)
 {
-    /* The transferee must sync any new entry before the transfer times out. */
-    if (cause != TRANSFER_STALLED && !engine->halted &&
-        engine_report_of(engine, to)->delay_ns <
-            engine_election_ns(engine) / 2) {
-        engine->hooks->hands_over(engine->arg);
-        engine_take_requests(engine);
-    }
-    engine->priority.transfer_is_manual = cause == TRANSFER_MANUAL;
+    engine->leadership.transfer_ns = clock_mono_ns();
+    engine->leadership.transfer_term = engine->term;
+    engine->priority.transfer_is_manual = manual;
     raft_transfer_leader(engine->raft, to);
+}
+
+bool engine_has_handed_over(const struct engine *engine)
+{
+    const struct leadership *l = &engine->leadership;
+
+    return !engine_ends(engine) && !engine->halted &&
+           l->transfer_term + 1 == engine->term &&
+           clock_mono_ns() - l->transfer_ns < engine_timeout_ns(engine);
 }
 
 static void finish_transfer(struct node_transfer *transfer, int err)
@@ -156,8 +159,8 @@ static void finish_transfer(struct node_transfer *transfer, int err)
 }
 
 static void start_handing_over(struct engine *engine,
-                               struct node_transfer *transfer,
-                               enum transfer_cause cause, uint64_t timeout_ns)
+                               struct node_transfer *transfer, bool manual,
+                               uint64_t timeout_ns)
 {
     log_info("leadership transfer starting",
              LOG_HEX("local-member-id", engine->config.member_id),
@@ -165,14 +168,17 @@ static void start_handing_over(struct engine *engine,
     /* Raft reports no result for a transfer. engine_check_transfers completes
      * it when the new leader is known. */
     transfer->timeout_ns = clock_mono_ns() + timeout_ns;
+    transfer->err = ERR_TIMEOUT_TRANSFER;
     transfer->next = engine->leadership.transfers;
     engine->leadership.transfers = transfer;
-    engine_transfer(engine, transfer->to, cause);
+    engine_transfer(engine, transfer->to, manual);
     engine_pump(engine);
 }
 
 void engine_move_leader(struct engine *engine, struct node_transfer *transfer)
 {
+    if (engine->role == RAFT_LEADER && transfer->to == engine->config.member_id)
+        engine->priority.manual_term = engine->term;
     if (engine_ends(engine))
         finish_transfer(transfer, ERR_STOPPED);
     else if (engine->role != RAFT_LEADER)
@@ -182,8 +188,7 @@ void engine_move_leader(struct engine *engine, struct node_transfer *transfer)
     else if (transfer->to == engine->config.member_id)
         finish_transfer(transfer, 0);
     else
-        start_handing_over(engine, transfer, TRANSFER_MANUAL,
-                           engine_timeout_ns(engine));
+        start_handing_over(engine, transfer, true, engine_timeout_ns(engine));
 }
 
 void engine_hand_over(struct engine *engine, struct node_transfer *transfer)
@@ -196,24 +201,25 @@ void engine_hand_over(struct engine *engine, struct node_transfer *transfer)
     else if (transfer->to == RAFT_NONE)
         finish_transfer(transfer, ERR_UNHEALTHY);
     else
-        start_handing_over(engine, transfer, TRANSFER_PLANNED,
-                           engine_election_ns(engine));
+        start_handing_over(engine, transfer, false, engine_election_ns(engine));
 }
 
-/* Returns whether the transfer has finished, and if so sets *err. */
+/* Updates the transfer's result, and returns whether it is final. */
 static bool is_transfer_over(const struct engine *engine,
-                             const struct node_transfer *transfer,
-                             uint64_t now_ns, int *err)
+                             struct node_transfer *transfer, uint64_t now_ns)
 {
-    if (engine_ends(engine))
-        *err = ERR_STOPPED;
-    else if (engine->leader == transfer->to)
-        *err = 0;
-    else if (transfer->timeout_ns <= now_ns)
-        *err = ERR_TIMEOUT_TRANSFER;
-    else
-        return false;
-    return true;
+    const struct leadership *l = &engine->leadership;
+
+    if (engine_ends(engine)) {
+        transfer->err = ERR_STOPPED;
+        return true;
+    }
+    if (engine->leader == transfer->to)
+        transfer->err = 0;
+    if (transfer->err < 0)
+        return transfer->timeout_ns <= now_ns;
+    return l->to_successor == 0 ||
+           l->transfer_ns + engine_election_ns(engine) <= now_ns;
 }
 
 void engine_check_transfers(struct engine *engine, uint64_t now_ns)
@@ -223,7 +229,7 @@ void engine_check_transfers(struct engine *engine, uint64_t now_ns)
 
     while (*at != NULL) {
         struct node_transfer *transfer = *at;
-        if (!is_transfer_over(engine, transfer, now_ns, &transfer->err)) {
+        if (!is_transfer_over(engine, transfer, now_ns)) {
             at = &transfer->next;
             continue;
         }

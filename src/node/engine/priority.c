@@ -1,7 +1,7 @@
 /* Moves leadership to the healthy, current voter with the highest --leader-priority.
  *
  * The leader checks its followers twice per election timeout. It transfers only to a
- * strictly higher priority, so leadership cannot circle. A leader that an operator has
+ * strictly higher priority. A leader that an operator has
  * chosen stays for its term: MsgTimeoutNow then has an `index` of 1, which Raft ignores. */
 #include "internal.h"
 
@@ -13,6 +13,9 @@
 #define STEADY_CHECKS 10U
 /* A failed transfer blocks proposals for an election timeout, so each doubles the wait. */
 #define DOUBLINGS_MAX 6
+/* The election timeouts for which a leader that has stalled offers priority 0. Each further
+ * stall doubles them. */
+#define PENALTY_TIMEOUTS 10
 
 void engine_write_manual(const struct engine *engine,
                          struct raft_message *message)
@@ -29,13 +32,28 @@ void engine_read_manual(struct engine *engine,
             message->index == 1 ? message->term + 1 : 0;
 }
 
+void engine_suspend_priority(struct engine *engine, uint64_t now_ns)
+{
+    struct leader_priority *p = &engine->priority;
+    uint64_t min_ns = PENALTY_TIMEOUTS * engine_election_ns(engine);
+    uint64_t max_ns = min_ns << DOUBLINGS_MAX;
+
+    if (p->penalty_ns == 0 || now_ns - p->stalled_ns > 2 * max_ns)
+        p->penalty_ns = min_ns;
+    else if (p->penalty_ns < max_ns)
+        p->penalty_ns *= 2;
+    p->stalled_ns = now_ns;
+}
+
 static bool is_fit_to_lead(const struct engine *engine, uint64_t now_ns)
 {
     bool apply_lags =
         engine->apply_since_ns != 0 &&
         engine->apply_since_ns + engine_election_ns(engine) < now_ns;
 
-    return !engine->halted && !apply_lags && engine_is_fresh(engine) &&
+    return now_ns >=
+               engine->priority.stalled_ns + engine->priority.penalty_ns &&
+           !engine->halted && !apply_lags && engine_is_fresh(engine) &&
            engine->hooks->may_lead(engine->arg);
 }
 
@@ -91,7 +109,7 @@ static void check_followers(struct engine *engine)
     MARK_RARE("engine: leadership moves to a higher priority");
     p->wins = 0;
     p->attempts += p->attempts < DOUBLINGS_MAX;
-    engine_transfer(engine, best, TRANSFER_PLANNED);
+    engine_transfer(engine, best, false);
 }
 
 void engine_check_priority(struct engine *engine, uint64_t now_ns)

@@ -384,6 +384,8 @@ static void follow_committed(struct engine *engine,
         engine->apply_since_ns = 0;
     engine_release_deferred(engine);
     engine_release_held(engine);
+    if (engine->leadership.transfers != NULL)
+        engine_check_transfers(engine, clock_mono_ns());
 }
 
 /* A leader proposes nothing while it has entries to apply, but a follower keeps

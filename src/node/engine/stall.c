@@ -132,7 +132,8 @@ static void hand_over(struct engine *engine)
         LOG_NS("stalled-for", stall->stall_ns));
     MARK_RARE("engine: stalled leader hands over");
     stall->handover_term = engine->term;
-    engine_transfer(engine, to, TRANSFER_STALLED);
+    engine_suspend_priority(engine, clock_mono_ns());
+    engine_transfer(engine, to, false);
 }
 
 /* A transfer blocks proposals. If it fails, the leader therefore steps down instead of

@@ -1,8 +1,7 @@
-/* Clears the checkpoints and countdowns of a renewal's leases, with one entry. The next
+/* Clears the checkpoints and binding countdowns of a renewal's leases, with one entry. The next
  * leader would otherwise give a lease less time than the renewal promises. */
 #include "internal.h"
 
-#include "chorad/base/rare.h"
 #include "raft_internal.pb-c.h"
 #include <stdlib.h>
 
@@ -75,12 +74,9 @@ bool leases_start_clearing(struct node_renewal *renewal)
     return false;
 }
 
-void leases_demote(struct leases *leases)
+void leases_abandon_clearings(struct leases *leases)
 {
-    lessor_demote(leases->domain->lessor);
-    /* Their entries may be lost, and a lease can expire before those time out. */
     while (!list_is_empty(&leases->clearings)) {
-        MARK_RARE("leases: leadership is lost while a countdown is cleared");
         release_renewal(
             container_of(list_first(&leases->clearings), struct clearing, link),
             ERR_NOT_LEADER);

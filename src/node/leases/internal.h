@@ -19,6 +19,10 @@ void leases_continue_renewal(struct node_renewal *renewal, int err);
  * proposes to clear them, and calls leases_continue_renewal later. */
 bool leases_start_clearing(struct node_renewal *renewal);
 
+/* Passes the renewals that wait for a clearing on to the next leader. The clearing may be
+ * lost, and a lease could expire before it times out. */
+void leases_abandon_clearings(struct leases *leases);
+
 /* ---- countdowns.c ---- */
 
 /* Proposes the countdowns of idle leases, if they are due. */

@@ -79,6 +79,9 @@ int apply_lease_checkpoint(struct apply_context *ctx,
                            const Etcdserverpb__LeaseCheckpointRequest *req)
 {
     bool persist = persists_checkpoints(ctx->apply);
+    struct countdown_entry entry = {.term = ctx->job->entry->term,
+                                    .applied = req->countdown_applied,
+                                    .final_term = req->countdown_final_term};
 
     for (size_t i = 0; i < req->n_checkpoints; i++)
         lessor_checkpoint(ctx->apply->config.lessor, req->checkpoints[i]->id,
@@ -87,10 +90,11 @@ int apply_lease_checkpoint(struct apply_context *ctx,
     for (size_t i = 0; i < req->n_countdown_ids; i++) {
         struct lease_countdown countdown = {
             req->countdown_ids[i],
-            i < req->n_countdown_ms ? req->countdown_ms[i] : 0};
+            i < req->n_countdown_ms ? req->countdown_ms[i] : 0,
+            i < req->n_countdown_idle_ms ? req->countdown_idle_ms[i] : 0};
 
-        lessor_apply_countdown(ctx->apply->config.lessor, countdown,
-                               ctx->job->entry->term, req->countdown_applied);
+        lessor_apply_countdown(ctx->apply->config.lessor, countdown, &entry,
+                               ctx->job->now_ns);
     }
     response_header(ctx);
     return 0;

@@ -34,13 +34,15 @@ struct lease {
     uint32_t item_count; /* 32 bits, like the sub-revisions of its revocation */
     /* Returned by lessor_checkpoints, not yet applied. */
     bool checkpoint_under_way;
-    bool is_idle;         /* see lessor_measure_countdowns */
+    bool is_idle;         /* this primary has neither granted nor renewed it */
+    bool has_idle_time;   /* in the last applied countdown */
+    uint64_t idle_ms;     /* on a primary: before its promotion */
     uint64_t grant_index; /* or a later one, if it was loaded from the store */
-    /* The last applied countdown. */
+    /* The last applied countdown that is not final. */
     uint64_t countdown_ms;
     uint64_t countdown_term;
-    /* The applied index at which this primary last measured a countdown; 0 once cleared. */
-    uint64_t measured_index;
+    /* The applied index at this primary's last binding countdown; 0 once it is cleared. */
+    uint64_t bound_index;
     uint64_t expiry_ns;          /* LEASE_FOREVER while not primary */
     struct heap_node due;        /* key: when lessor_expired next reports it */
     struct heap_node checkpoint; /* key: when the next checkpoint is due */
@@ -53,6 +55,7 @@ struct lessor {
     struct store *store;
     int64_t min_ttl_s;
     bool primary;
+    uint64_t promoted_ns;
     uint64_t horizon_ns; /* leases that end by then have expired */
 
     uint64_t seed; /* of both tables */
@@ -94,6 +97,9 @@ struct lease *lease_next(const struct lessor *lessor,
 
 /* keys.c: updates the lease's permission cache before `item` is detached. */
 void permit_leave_out(struct lease *lease, const struct lease_item *item);
+
+/* countdown.c: returns the idle time at the horizon, or 0 if the lease is not idle. */
+uint64_t lease_idle_ms(const struct lessor *lessor, const struct lease *lease);
 
 /* checkpoint.c: schedules the next checkpoint, after a new expiry or a checkpoint. */
 void checkpoint_schedule(struct lessor *lessor, struct lease *lease,

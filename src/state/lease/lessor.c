@@ -246,6 +246,7 @@ void lessor_promote(struct lessor *lessor, uint64_t now_ns, uint64_t extend_ns)
 {
     CHECK(lessor->primary || lessor->due.len == 0); /* invariant 1 */
     lessor->primary = true;
+    lessor->promoted_ns = lessor->horizon_ns = now_ns;
     for (struct lease *l = lease_next(lessor, NULL); l != NULL;
          l = lease_next(lessor, l)) {
         l->is_idle = true;
@@ -288,12 +289,15 @@ void lessor_extend(struct lessor *lessor, int64_t id, uint64_t now_ns)
 /* Another member's clock counts now, and it may have renewed any of them. */
 void lessor_demote(struct lessor *lessor)
 {
+    if (!lessor->primary)
+        return;
     lessor->primary = false;
     for (struct lease *l = lease_next(lessor, NULL); l != NULL;
          l = lease_next(lessor, l)) {
         l->expiry_ns = LEASE_FOREVER;
         l->checkpoint_under_way = false;
-        l->measured_index = 0;
+        l->bound_index = 0;
+        l->idle_ms = lease_idle_ms(lessor, l);
         heap_remove(&lessor->due, &l->due);
         heap_remove(&lessor->checkpoints, &l->checkpoint);
         /* Such a renewal is asked for again, at the new leader. */

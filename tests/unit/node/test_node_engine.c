@@ -171,7 +171,6 @@ static const struct engine_hooks hooks = {
     .install = on_install,
     .leads = on_leads,
     .caught_up = on_caught_up,
-    .hands_over = on_idle,
     .may_lead = on_may_lead,
     .tick = on_tick,
     .active_since = on_active_since,

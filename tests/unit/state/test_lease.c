@@ -624,24 +624,30 @@ static void test_absurd_ttl_in_a_record(void **state)
 
 #define TEST(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
-/* Returns the time that lease 1 gets from the leader of `term`. */
-static int64_t resumed_s(struct lessor *lessor, uint64_t term)
+static void count_down(struct lessor *lessor, uint64_t ms,
+                       struct countdown_entry entry)
+{
+    lessor_apply_countdown(lessor, (struct lease_countdown){1, ms, 0}, &entry,
+                           NOW);
+}
+
+/* Returns the time that lease 1 gets from the leader of term 5. */
+static int64_t resumed_s(struct lessor *lessor)
 {
     lessor_demote(lessor);
     lessor_promote(lessor, NOW, 0);
-    (void)lessor_resume_countdowns(lessor, term, NOW, S);
+    (void)lessor_resume_countdowns(lessor, 5, NOW);
     return remaining_s(lessor, 1, NOW);
 }
 
-static void test_only_a_valid_countdown_is_resumed(void **state)
+static void test_only_a_valid_countdown_shortens(void **state)
 {
     static const struct {
         uint64_t ms, term, applied;
         int64_t want_s;
     } cases[] = {
-        {7000, 4, 10, 7},        {1, 4, 10, 1}, /* raised to the minimum */
-        {0, 4, 10, 60},                         /* cleared */
-        {7000, 3, 10, 60},                      /* another leader in between */
+        {7000, 4, 10, 7},        {0, 4, 10, 60}, /* cleared */
+        {7000, 3, 10, 60},                       /* another leader in between */
         {7000, 4, 9, 60}, /* of an earlier lease with this id */
         {UINT64_MAX, 4, 10, 60},
     };
@@ -650,41 +656,72 @@ static void test_only_a_valid_countdown_is_resumed(void **state)
     grant(lessor, 1, 60);
     lessor_set_grant_index(lessor, 1, 10);
     for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        lessor_apply_countdown(lessor, (struct lease_countdown){1, cases[i].ms},
-                               cases[i].term, cases[i].applied);
-        assert_int_equal(resumed_s(lessor, 5), cases[i].want_s);
+        count_down(
+            lessor, cases[i].ms,
+            (struct countdown_entry){cases[i].term, cases[i].applied, 0});
+        assert_int_equal(resumed_s(lessor), cases[i].want_s);
+        lessor_promote(lessor, NOW, 0);
+        count_down(
+            lessor, cases[i].ms,
+            (struct countdown_entry){5, cases[i].applied, cases[i].term});
+        assert_int_equal(remaining_s(lessor, 1, NOW), cases[i].want_s);
     }
+    lessor_extend(lessor, 1, NOW);
+    count_down(lessor, 7000, (struct countdown_entry){5, 10, 4});
+    assert_int_equal(remaining_s(lessor, 1, NOW), 60);
     /* A stored lease may have been granted by the store's last entry. */
     lessor = reopen_lessor(*state, lessor);
-    lessor_apply_countdown(lessor, (struct lease_countdown){1, 7000}, 4, 0);
-    assert_int_equal(resumed_s(lessor, 5), 60);
+    count_down(lessor, 7000, (struct countdown_entry){4, 0, 0});
+    assert_int_equal(resumed_s(lessor), 60);
     lessor_close(lessor);
 }
 
 static void keep_countdown(void *arg, struct lease_countdown countdown)
 {
-    ((uint64_t *)arg)[countdown.id] = countdown.remaining_ms;
+    *(struct lease_countdown *)arg = countdown;
 }
 
-static void test_only_a_later_entry_clears_a_countdown(void **state)
+/* Measures and applies the countdown of the only lease. Its id is 0 if there is none. */
+static struct lease_countdown measure_at(struct lessor *lessor, uint64_t now_ns)
+{
+    struct countdown_entry entry = {.term = 4, .applied = 10};
+    struct lease_countdown countdown = {0};
+
+    lessor_expire_until(lessor, now_ns);
+    lessor_measure_countdowns(lessor, &entry, keep_countdown, &countdown);
+    lessor_apply_countdown(lessor, countdown, &entry, now_ns);
+    return countdown;
+}
+
+static void test_only_an_overdue_lease_is_bound(void **state)
 {
     struct lessor *lessor = open_lessor(*state);
-    uint64_t ms[3] = {0};
 
     grant(lessor, 1, 60);
-    grant(lessor, 2, 60);
     lessor_promote(lessor, NOW, 0);
-    lessor_extend(lessor, 2, NOW);
-    lessor_expire_until(lessor, NOW + 20 * S);
-    lessor_measure_countdowns(lessor, true, 10, keep_countdown, ms);
-    assert_in_range(ms[1], 40000, 40001);
-    assert_int_equal(ms[2], 0);
-    assert_false(lessor_has_countdown(lessor, 2));
-
-    lessor_apply_countdown(lessor, (struct lease_countdown){1, 0}, 4, 10);
-    assert_true(lessor_has_countdown(lessor, 1));
-    lessor_apply_countdown(lessor, (struct lease_countdown){1, 0}, 4, 11);
+    assert_in_range(measure_at(lessor, NOW + 31 * S).idle_ms, 31000, 31001);
     assert_false(lessor_has_countdown(lessor, 1));
+    assert_int_equal(resumed_s(lessor), 60);
+    assert_in_range(measure_at(lessor, NOW + S).remaining_ms, 59000, 59001);
+
+    /* Only an entry that was proposed later clears it. */
+    count_down(lessor, 0, (struct countdown_entry){4, 10, 0});
+    assert_true(lessor_has_countdown(lessor, 1));
+    count_down(lessor, 0, (struct countdown_entry){4, 11, 0});
+    assert_false(lessor_has_countdown(lessor, 1));
+    lessor_close(lessor);
+}
+
+static void test_a_renewal_withdraws_the_hint_once(void **state)
+{
+    struct lessor *lessor = open_lessor(*state);
+
+    grant(lessor, 1, 60);
+    lessor_promote(lessor, NOW, 0);
+    assert_true(measure_at(lessor, NOW + S).idle_ms > 0);
+    lessor_extend(lessor, 1, NOW + S);
+    assert_int_equal(measure_at(lessor, NOW + 2 * S).id, 1);
+    assert_int_equal(measure_at(lessor, NOW + 3 * S).id, 0);
     lessor_close(lessor);
 }
 
@@ -709,8 +746,9 @@ int main(void)
         TEST(test_renewal_shortens_nothing),
         TEST(test_checkpoint),
         TEST(test_checkpoint_under_way),
-        TEST(test_only_a_valid_countdown_is_resumed),
-        TEST(test_only_a_later_entry_clears_a_countdown),
+        TEST(test_only_a_valid_countdown_shortens),
+        TEST(test_only_an_overdue_lease_is_bound),
+        TEST(test_a_renewal_withdraws_the_hint_once),
         TEST(test_reopen),
         TEST(test_list_by_remaining_time),
         TEST(test_damaged_records),
