@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -123,5 +124,22 @@ func TestStartupRejoinsWithDamagedUnusedWAL(t *testing.T) {
 	})
 
 	launchMembers(t, cluster.Others(s)...)
+	requireNewID(t, cluster, s, id, "before")
+}
+
+// The leader is not on the list of members with which the rejoin began.
+func TestStartupRejoinFindsLaterLeader(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithHistory(t, false, autoRejoin, "--strict-reconfig-check=false", "--max-learners=2")
+	s := follower(t, cluster)
+	id, other := memberID(t, s), cluster.Others(s)[0]
+	emptyVolume(t, s)
+	launchMembers(t, s)
+	awaitLogs(t, "rejoining the cluster under a new member id", s)
+	mustCall(t)(nil, s.Signal(syscall.SIGSTOP))
+	later := addedMember(t, cluster, other, "")
+	lead(t, &harness.Cluster{Members: cluster.Others(s)}, later)
+
+	mustCall(t)(nil, s.Signal(syscall.SIGCONT))
 	requireNewID(t, cluster, s, id, "before")
 }

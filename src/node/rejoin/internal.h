@@ -17,7 +17,7 @@ enum {
     REJOIN_LEARNER = 202,
     REJOIN_REMOVED = 410,
     REJOIN_OTHER_CLUSTER = 412,
-    REJOIN_NOT_LEADER = 421,
+    REJOIN_NOT_LEADER = 421, /* the body may be the leader's member record */
     REJOIN_WAIT = 503,
 };
 

@@ -38,6 +38,24 @@ static void know_members(struct members *members,
             members_know_peer(members, &list->members[i]);
 }
 
+/* Adds the leader that another member has named to the peers, unless that member still
+ * follows this one's former id. */
+static void know_leader(struct members *members, struct bytes body)
+{
+    const struct raft_ids *peers = &members->remote.peer_ids;
+    struct cluster_member leader;
+
+    if (rejoin_read_member(body, &leader) == 0 && leader.id != RAFT_NONE &&
+        !raft_ids_has(peers, leader.id) &&
+        peers->count < RAFT_CONF_CHANGES_MAX &&
+        cluster_member_at(
+            &leader, 1, (char *const *)(uintptr_t)members->config->peer_urls) ==
+            NULL)
+        know_members(members,
+                     &(struct cluster_list){.members = &leader, .n = 1});
+    cluster_member_close(&leader);
+}
+
 static bool take_admission(struct rejoin *rejoin, uint64_t from,
                            struct bytes body)
 {
@@ -98,6 +116,8 @@ static void on_rejoin_response(struct peers_call *call, int err,
     else if (err == 0 && status == REJOIN_REMOVED)
         members_removed_self(rejoin->members, true);
     else {
+        if (err == 0 && status == REJOIN_NOT_LEADER)
+            know_leader(rejoin->members, body);
         try_next_peer(rejoin, status);
         return;
     }

@@ -257,6 +257,19 @@ static void on_rejoin_barrier(struct node_barrier *barrier)
         take_step(job, next_rejoin_step(job));
 }
 
+/* The leader may have joined after the joiner got its list of members. */
+static void refer_to_leader(const struct members *members,
+                            struct peers_request *request)
+{
+    const struct cluster_member *leader =
+        cluster_find(members->domain->cluster, members->engine->leader);
+    char *json = leader != NULL ? cluster_member_json(leader) : NULL;
+
+    rejoin_respond(request, REJOIN_NOT_LEADER,
+                   json != NULL ? json : "not the leader");
+    free(json);
+}
+
 void rejoin_lead(struct rejoin *rejoin, struct peers_request *request,
                  struct bytes body)
 {
@@ -264,7 +277,7 @@ void rejoin_lead(struct rejoin *rejoin, struct peers_request *request,
     struct rejoin_job *job;
 
     if (members->engine->role != RAFT_LEADER) {
-        rejoin_respond(request, REJOIN_NOT_LEADER, "not the leader");
+        refer_to_leader(members, request);
         return;
     }
     if (rejoin->serving) {
