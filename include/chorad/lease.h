@@ -149,10 +149,10 @@ bool lessor_is_checkpointed(const struct lessor *lessor, int64_t id);
  *
  *   final    From a former leader, which acknowledges no more renewals. It shortens the
  *            lease if that is still idle.
- *   binding  From a leader, for a lease whose renewal is overdue. That leader must clear it
- *            through the log before it acknowledges a renewal.
- *   hint     Has only the idle time, from which later leaders tell that a renewal is
- *            overdue. It shortens nothing, so punctual renewals never wait for a disk. */
+ *   binding  From a leader, for a lease that has been idle for its TTL. That leader must
+ *            clear it through the log before it acknowledges a renewal.
+ *   hint     Has only the idle time, which later leaders add to. It shortens nothing, so
+ *            renewals need not clear it. */
 struct lease_countdown {
     int64_t id;
     uint64_t remaining_ms; /* 0: a hint, which clears a binding countdown */
@@ -163,8 +163,8 @@ struct lease_countdown {
 struct countdown_entry {
     uint64_t term;
     uint64_t applied; /* the proposer's applied index when it measured */
-    uint64_t
-        final_term; /* of final countdowns: the term that the proposer led; else 0 */
+    /* Of final countdowns: the term that the proposer led. Otherwise 0. */
+    uint64_t final_term;
 };
 
 /* Records the index of the entry that has granted the lease, which must exist. */

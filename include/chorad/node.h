@@ -131,7 +131,7 @@ void node_change_members(struct node *node, struct node_change *change);
 /* Transfers leadership from this member to `transfer->to`. */
 void node_move_leader(struct node *node, struct node_transfer *transfer);
 /* Before a shutdown, transfers leadership to the voter that has been connected
- * longest. Waits at most one election timeout. ERR_NOT_LEADER; ERR_UNHEALTHY if
+ * longest. Waits at most two election timeouts. ERR_NOT_LEADER; ERR_UNHEALTHY if
  * no other voter is connected. */
 void node_hand_over(struct node *node, struct node_transfer *transfer);
 

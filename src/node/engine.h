@@ -208,7 +208,7 @@ struct follower_report {
 struct leader_priority {
     uint64_t offered; /* the configured priority, or 0 while unfit to lead */
     uint64_t reached_voters;
-    /* This member last stalled as leader then, and offers priority 0 for `penalty_ns`. */
+    /* After its last stall as leader, this member offers priority 0 for `penalty_ns`. */
     uint64_t stalled_ns;
     uint64_t penalty_ns;
     /* The leader's last check. `preferred` has won `wins` checks in a row. */
@@ -466,7 +466,7 @@ void engine_propose_internal(struct engine *engine, enum request_kind kind,
                              uint64_t only_term);
 
 /* Proposes a former leader's message. Its transfer completes only after the result, or an
- * election timeout after it began, so that a shutdown does not drop the message. */
+ * election timeout after the new leader is known, so that a shutdown does not drop it. */
 void engine_propose_to_successor(struct engine *engine, enum request_kind kind,
                                  const ProtobufCMessage *message);
 
@@ -530,7 +530,7 @@ const char *engine_receive(struct engine *engine,
 
 void engine_move_leader(struct engine *engine, struct node_transfer *transfer);
 /* Before a shutdown, transfers leadership to the voter that has been connected
- * longest. Waits at most one election timeout. ERR_NOT_LEADER; ERR_UNHEALTHY if
+ * longest. Waits at most two election timeouts. ERR_NOT_LEADER; ERR_UNHEALTHY if
  * no other voter is connected. */
 void engine_hand_over(struct engine *engine, struct node_transfer *transfer);
 /* For the `leads` hook: returns whether a transfer has ended this member's leadership. */

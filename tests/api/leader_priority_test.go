@@ -28,7 +28,13 @@ func clusterWithPriorities(t *testing.T, priorities ...int) *harness.Cluster {
 
 func awaitLeadership(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
 	t.Helper()
-	awaitCondition(t, s, s.Name+" leads", func() bool { return leader(t, cluster) == s })
+	// An idle member keeps reporting the time of its last sync, so the cluster must write.
+	if !harness.Eventually(3*harness.Patience(), func() bool {
+		putOnce(t, s, "key")
+		return leader(t, cluster) == s
+	}) {
+		t.Fatalf("%s does not become the leader", s.Name)
+	}
 }
 
 // requireNoPriorityTransfer writes at the leader, and checks that it starts no transfer.
@@ -84,12 +90,10 @@ func TestLeaderPriorityAvoidsSlowDisk(t *testing.T) {
 		putOfSize(t, client, 1)
 		return leader(t, cluster) != preferred
 	})
-	requireNoPriorityTransfer(t, leader(t, cluster))
-	slow(preferred, false)
-	if !harness.Eventually(3*harness.Patience(), func() bool {
-		putOfSize(t, client, 1)
-		return leader(t, cluster) == preferred
-	}) {
-		t.Fatal("the recovered member does not lead again")
+	// This outlasts the time for which the stall has suspended its priority.
+	for range 3 {
+		requireNoPriorityTransfer(t, leader(t, cluster))
 	}
+	slow(preferred, false)
+	awaitLeadership(t, cluster, preferred)
 }

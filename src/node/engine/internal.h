@@ -102,7 +102,7 @@ void engine_note_leader(struct engine *engine,
 /* Sends waiting proposals and reads to the new leader. Call it after Raft's
  * update has been carried out. */
 void engine_follow_leader(struct engine *engine);
-/* Starts every transfer of this leader. `manual`: for an operator. The caller pumps. */
+/* Starts a transfer in Raft. `manual`: an operator has asked for it. The caller pumps. */
 void engine_transfer(struct engine *engine, uint64_t to, bool manual);
 void engine_check_transfers(struct engine *engine, uint64_t now_ns);
 typedef bool (*transferee_filter)(const struct engine *engine,

@@ -208,18 +208,16 @@ void engine_hand_over(struct engine *engine, struct node_transfer *transfer)
 static bool is_transfer_over(const struct engine *engine,
                              struct node_transfer *transfer, uint64_t now_ns)
 {
-    const struct leadership *l = &engine->leadership;
-
     if (engine_ends(engine)) {
         transfer->err = ERR_STOPPED;
         return true;
     }
-    if (engine->leader == transfer->to)
+    if (transfer->err < 0 && engine->leader == transfer->to) {
         transfer->err = 0;
-    if (transfer->err < 0)
-        return transfer->timeout_ns <= now_ns;
-    return l->to_successor == 0 ||
-           l->transfer_ns + engine_election_ns(engine) <= now_ns;
+        transfer->timeout_ns = now_ns + engine_election_ns(engine);
+    }
+    return transfer->timeout_ns <= now_ns ||
+           (transfer->err == 0 && engine->leadership.to_successor == 0);
 }
 
 void engine_check_transfers(struct engine *engine, uint64_t now_ns)

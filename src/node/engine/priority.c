@@ -1,8 +1,8 @@
 /* Moves leadership to the healthy, current voter with the highest --leader-priority.
  *
  * The leader checks its followers twice per election timeout. It transfers only to a
- * strictly higher priority. A leader that an operator has
- * chosen stays for its term: MsgTimeoutNow then has an `index` of 1, which Raft ignores. */
+ * strictly higher priority. A leader that an operator has chosen stays for its term:
+ * MsgTimeoutNow then has an `index` of 1, which Raft ignores. */
 #include "internal.h"
 
 #include "chorad/base/log.h"

@@ -61,13 +61,16 @@ static void propose_clearing(struct node_renewal *renewal)
     arena_close(&arena);
 }
 
+bool leases_need_clearing(const struct leases *leases, int64_t id)
+{
+    return lessor_is_checkpointed(leases->domain->lessor, id) ||
+           lessor_has_countdown(leases->domain->lessor, id);
+}
+
 bool leases_start_clearing(struct node_renewal *renewal)
 {
-    const struct lessor *lessor = renewal->leases->domain->lessor;
-
     for (size_t i = renewal->renewed; i < renewal->n; i++)
-        if (lessor_is_checkpointed(lessor, renewal->kept[i].id) ||
-            lessor_has_countdown(lessor, renewal->kept[i].id)) {
+        if (leases_need_clearing(renewal->leases, renewal->kept[i].id)) {
             propose_clearing(renewal);
             return true;
         }

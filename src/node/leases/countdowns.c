@@ -12,7 +12,7 @@
 
 #define COUNTDOWNS_PER_ENTRY 2048
 /* The interval is this fraction of the term's age, so that a stable cluster stays quiet. */
-#define INTERVAL_DIVISOR 3
+#define INTERVAL_DIVISOR 4
 #define INTERVAL_MIN_NS (500 * NS_PER_MS)
 /* The least time that is passed on. A renewal that was in flight during the election needs
  * it to reach the new leader. */

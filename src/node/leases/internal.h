@@ -15,8 +15,10 @@ void leases_continue_renewal(struct node_renewal *renewal, int err);
 
 /* ---- clearing.c ---- */
 
-/* Returns false if no lease of the renewal has a checkpoint or a countdown. Otherwise it
- * proposes to clear them, and calls leases_continue_renewal later. */
+/* Returns whether the lease has a checkpoint or a binding countdown. */
+bool leases_need_clearing(const struct leases *leases, int64_t id);
+/* Returns false if no lease of the renewal needs a clearing. Otherwise it proposes one, and
+ * calls leases_continue_renewal later. */
 bool leases_start_clearing(struct node_renewal *renewal);
 
 /* Passes the renewals that wait for a clearing on to the next leader. The clearing may be

@@ -54,7 +54,10 @@ static void renew_all(struct node_renewal *renewal)
 
     for (; renewal->renewed < renewal->n; renewal->renewed++) {
         struct node_kept *kept = &renewal->kept[renewal->renewed];
-        int err = lessor_renew(lessor, kept->id, now_ns, &kept->ttl_s);
+        int err =
+            renewal->at_once && leases_need_clearing(renewal->leases, kept->id)
+                ? ERR_AGAIN
+                : lessor_renew(lessor, kept->id, now_ns, &kept->ttl_s);
 
         if (err == ERR_AGAIN && !renewal->at_once) {
             MARK_RARE("leases: renewal waits for a revocation");
@@ -82,7 +85,7 @@ void leases_continue_renewal(struct node_renewal *renewal, int err)
         err = ERR_NOT_LEADER;
     if (renewal->canceled)
         err = ERR_CANCELED;
-    if (err == 0 && leases_start_clearing(renewal))
+    if (err == 0 && !renewal->at_once && leases_start_clearing(renewal))
         return;
     list_remove(&renewal->link);
     renewal->held = false;

@@ -49,7 +49,7 @@ void lessor_apply_countdown(struct lessor *lessor,
     lease->has_idle_time = countdown.idle_ms > 0;
     if (!lessor->primary)
         lease->idle_ms = countdown.idle_ms;
-    /* Otherwise a binding countdown may follow this entry in the log. */
+    /* A hint that was proposed before the last binding countdown does not clear it. */
     if (countdown.remaining_ms == 0 && entry->applied > lease->bound_index)
         lease->bound_index = 0;
 }
@@ -77,12 +77,10 @@ uint64_t lease_idle_ms(const struct lessor *lessor, const struct lease *lease)
                : 0;
 }
 
-/* Clients renew after a third or half of the TTL, and need time to find a new leader. */
 static bool is_overdue(const struct lessor *lessor, const struct lease *lease)
 {
-    return lease->is_idle &&
-           lease_idle_ms(lessor, lease) / MS_PER_SECOND >=
-               (uint64_t)(lease->ttl_s / 2 + lessor->min_ttl_s);
+    return lease->is_idle && lease_idle_ms(lessor, lease) / MS_PER_SECOND >=
+                                 (uint64_t)lease->ttl_s;
 }
 
 void lessor_measure_countdowns(

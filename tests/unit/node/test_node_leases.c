@@ -232,6 +232,20 @@ static void demotion_does_not_await_a_lost_clearing(void **state)
     assert_int_equal(l->renewals, 1);
 }
 
+/* A follower's message carries the renewals of many clients. */
+static void leaves_a_clearing_for_later(void **state)
+{
+    struct leader *l = *state;
+
+    apply_the_grant(l);
+    lessor_checkpoint(l->domain.lessor, LEASE, 5, false, clock_mono_ns());
+    l->renewal.at_once = true;
+    leases_renew(&l->leases, &l->renewal);
+    confirm(l);
+    assert_int_equal(l->renewals, 1);
+    assert_int_equal(l->kept[0].ttl_s, NODE_KEPT_LATER);
+}
+
 static void canceled_while_it_waits(void **state)
 {
     struct leader *l = *state;
@@ -451,6 +465,7 @@ int main(void)
         TEST(clears_an_old_checkpoint_first),
         TEST(says_that_a_checkpoint_is_not_cleared),
         TEST(demotion_does_not_await_a_lost_clearing),
+        TEST(leaves_a_clearing_for_later),
         TEST(canceled_while_it_waits),
         TEST(waits_for_an_expired_one),
         TEST(gives_up_waiting_for_an_expired_one),

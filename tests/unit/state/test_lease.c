@@ -699,7 +699,7 @@ static void test_only_an_overdue_lease_is_bound(void **state)
 
     grant(lessor, 1, 60);
     lessor_promote(lessor, NOW, 0);
-    assert_in_range(measure_at(lessor, NOW + 31 * S).idle_ms, 31000, 31001);
+    assert_in_range(measure_at(lessor, NOW + 59 * S).idle_ms, 59000, 59001);
     assert_false(lessor_has_countdown(lessor, 1));
     assert_int_equal(resumed_s(lessor), 60);
     assert_in_range(measure_at(lessor, NOW + S).remaining_ms, 59000, 59001);
