@@ -48,9 +48,10 @@ static int compare_with_wal(struct log_job *job,
 
     *equal = true;
     if (err == ERR_CORRUPT) {
-        log_error("the newest backup segment is damaged; taking a new base",
+        log_error("a recent backup segment is damaged; taking a new base",
                   LOG_STR("error", msg->text));
-        job->result.damaged = segment->last;
+        if (segment->last > job->result.damaged)
+            job->result.damaged = segment->last;
     }
     if (err == 0)
         err = hash_wal_entries(job, segment, sum, msg);
@@ -79,6 +80,42 @@ static bool is_own_object(const struct log_job *job,
     return false;
 }
 
+/* Sets *other to a segment that contradicts the WAL, or to NULL. Besides the newest one,
+ * `tip`, it compares the last two that overlap: a former leader may have written past a
+ * clone's segment without listing it. */
+static int find_conflict(struct log_job *job,
+                         const struct backup_history *history,
+                         const struct backup_object *tip,
+                         const struct backup_object **other, struct errmsg *msg)
+{
+    const struct backup_object *suspects[3] = {NULL, NULL, tip};
+    const struct backup_object *furthest = NULL;
+    int err = 0;
+
+    for (size_t i = 0; i < history->object_count; i++) {
+        const struct backup_object *object = &history->objects[i];
+
+        if (object->kind != BACKUP_SEGMENT || is_own_object(job, object))
+            continue;
+        if (furthest != NULL && object->first <= furthest->last) {
+            suspects[0] = furthest != tip ? furthest : NULL;
+            suspects[1] = object != tip ? object : NULL;
+        }
+        if (furthest == NULL || object->last > furthest->last)
+            furthest = object;
+    }
+    *other = NULL;
+    for (size_t i = 0; i < 3 && err == 0 && *other == NULL; i++) {
+        bool equal = true;
+
+        if (suspects[i] != NULL && suspects[i]->kind == BACKUP_SEGMENT)
+            err = compare_with_wal(job, suspects[i], &equal, msg);
+        if (!equal)
+            *other = suspects[i];
+    }
+    return err;
+}
+
 /* Continues after the other writers' objects, unless they contradict the WAL. */
 static int adopt_listed_log(struct log_job *job,
                             const struct backup_history *history,
@@ -88,7 +125,7 @@ static int adopt_listed_log(struct log_job *job,
     uint64_t first = 0;
     uint64_t gap_end = 0;
     uint64_t end = job->shipped;
-    bool equal = true;
+    const struct backup_object *other;
     int err = 0;
 
     for (size_t i = 0; history != NULL && i < history->object_count; i++) {
@@ -113,16 +150,18 @@ static int adopt_listed_log(struct log_job *job,
     }
     if (tip == NULL)
         return 0;
-    if (tip->last <= job->commit.index && tip->kind == BACKUP_SEGMENT)
-        err = compare_with_wal(job, tip, &equal, msg);
+    other = tip;
+    if (tip->last <= job->commit.index)
+        err = find_conflict(job, history, tip, &other, msg);
     if (err < 0)
         return err;
-    if (!equal || tip->last > job->commit.index) {
+    if (other != NULL) {
         job->conflict_from = first;
-        job->conflict_ahead = equal ? tip->last : UINT64_MAX;
+        job->conflict_ahead =
+            tip->last > job->commit.index ? tip->last : UINT64_MAX;
         return err_set(msg, ERR_EXISTS,
                        "%s/%s does not match this member's WAL",
-                       objstore_url(job->objstore), backup_name_of(tip).text);
+                       objstore_url(job->objstore), backup_name_of(other).text);
     }
     /* The gap's writer may have failed or lost the leadership before its base. */
     if (gap_end > job->result.progress.base_needed)

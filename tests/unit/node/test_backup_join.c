@@ -54,7 +54,7 @@ static void put_segment(uint64_t first, uint64_t last)
 
 /* Returns the index from which the job needs a base. The job has no WAL, so it accepts
  * the segments, which must end at `last`. */
-static uint64_t check_log(uint64_t last)
+static uint64_t check_log(uint64_t last, uint64_t damaged)
 {
     const struct upload_settings settings = {.wal_dir = dir};
     struct log_job job = {.settings = &settings,
@@ -67,7 +67,7 @@ static uint64_t check_log(uint64_t last)
 
     assert_int_equal(log_job_check(&job, &msg), 0);
     assert_int_equal(job.shipped, last);
-    assert_int_equal(job.result.damaged, 0);
+    assert_int_equal(job.result.damaged, damaged);
     return job.result.progress.base_needed;
 }
 
@@ -75,14 +75,14 @@ static void adjacent_segment_needs_no_base(void **state)
 {
     (void)state;
     put_segment(SHIPPED + 1, 20);
-    assert_int_equal(check_log(20), 0);
+    assert_int_equal(check_log(20, 0), 0);
 }
 
 static void gap_without_a_marker_needs_a_base(void **state)
 {
     (void)state;
     put_segment(SHIPPED + 2, 20);
-    assert_int_equal(check_log(20), SHIPPED + 1);
+    assert_int_equal(check_log(20, 0), SHIPPED + 1);
 }
 
 static void gap_between_segments_needs_a_base(void **state)
@@ -90,12 +90,30 @@ static void gap_between_segments_needs_a_base(void **state)
     (void)state;
     put_segment(SHIPPED + 1, 15);
     put_segment(18, 20);
-    assert_int_equal(check_log(20), 17);
+    assert_int_equal(check_log(20, 0), 17);
+}
+
+/* It may be a clone's. The reported damage shows that the job has read it. */
+static void overlapping_segment_is_compared(void **state)
+{
+    const struct backup_object object = {
+        BACKUP_SEGMENT, .history = HISTORY, .first = SHIPPED + 1,
+        .last = 12,     .revision = 1,      .time_ms = 1};
+
+    (void)state;
+    assert_int_equal(objstore_put(store, backup_name_of(&object).text,
+                                  bytes_of_string("damaged"), NULL),
+                     0);
+    put_segment(SHIPPED + 1, 15);
+    put_segment(16, 20);
+    assert_int_equal(check_log(20, 12), 0);
 }
 
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(overlapping_segment_is_compared, set_up,
+                                        tear_down),
         cmocka_unit_test_setup_teardown(adjacent_segment_needs_no_base, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(gap_without_a_marker_needs_a_base,
