@@ -24,7 +24,7 @@ static void compress(const struct buf *entries, struct buf *body)
     byte_sink_close(sink);
 }
 
-/* Its entries are empty. */
+/* Its entries have no data. Their type keeps them from equaling a new leader's first entry. */
 static void put_segment(void *arg)
 {
     struct backup_envelope *segment = arg;
@@ -33,9 +33,12 @@ static void put_segment(void *arg)
     struct buf entries = {0};
     struct buf marks = {0};
     struct buf body = {0};
+    int err;
 
     for (uint64_t i = object->first; i <= object->last; i++)
-        backup_put_entry(&entries, &(struct raft_entry){.term = segment->term});
+        backup_put_entry(&entries,
+                         &(struct raft_entry){.term = segment->term,
+                                              .type = RAFT_ENTRY_CONF_CHANGE});
     backup_put_mark(&marks, (struct backup_mark){object->last, object->revision,
                                                  object->time_ms});
     compress(&entries, &body);
@@ -43,7 +46,11 @@ static void put_segment(void *arg)
     segment->plain_size = entries.len;
     segment->marks = bytes_of(marks.data, marks.len);
     segment->body = bytes_of(body.data, body.len);
-    CHECK(backup_put(store, segment, NULL) == 0);
+    err = backup_put(store, segment, NULL);
+    /* A member may have removed the unfinished upload. */
+    if (err == ERR_IO)
+        err = backup_put(store, segment, NULL);
+    CHECK(err == 0);
     objstore_close(store);
     buf_close(&entries);
     buf_close(&marks);
