@@ -500,7 +500,7 @@ SIM_WRAP(int, fstatfs, int fd, struct statfs *fs)
 SIM_WRAP(int, posix_fadvise, int fd, off_t offset, off_t len, int advice)
 {
     if (!cache_trusted.on && advice == POSIX_FADV_DONTNEED && offset == 0 &&
-        len == 0)
+        (len == 0 || (uint64_t)len >= handle_of(fd)->file->size))
         disk_evict(handle_of(fd)->file);
     return 0;
 }

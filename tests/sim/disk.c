@@ -304,10 +304,14 @@ void disk_sync(struct file *file)
     }
 }
 
+/* Other pages that a failed sync has left belong to no committed transaction. */
+#define LMDB_META_PAGES 2
+
 bool disk_has_inherited_pages(const struct file *file)
 {
     for (size_t i = 0; i < file->page_count && file->writer != sim.life; i++)
-        if (file->pages[i] != file->stable[i] && !file->abandoned[i])
+        if (file->pages[i] != file->stable[i] &&
+            (!file->abandoned[i] || i < LMDB_META_PAGES))
             return true;
     return false;
 }

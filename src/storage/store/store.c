@@ -160,14 +160,31 @@ static int create_store_file(struct store *store, struct errmsg *msg)
     return err;
 }
 
+/* After a failed sync, Linux keeps the unwritten pages in its cache and calls them clean.
+ * A transaction that builds on such a meta page would leave the file inconsistent. Other
+ * pages are synced before a meta page refers to them. */
+static void evict_meta_pages(const char *path)
+{
+    /* The kernel evicts only whole folios, which can be this large. */
+    const off_t folio_bytes = 2 << 20;
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+
+    if (fd < 0)
+        return;
+    (void)posix_fadvise(fd, 0, folio_bytes, POSIX_FADV_DONTNEED);
+    (void)close(fd);
+}
+
 /* LMDB trusts its pages, and a damaged one could crash the process. The CRCs of records
  * are checked as they are read. */
 static int open_existing_file(struct store *store, const char *path,
                               struct errmsg *msg)
 {
     struct store_verify pages = {.later = store->config.check_later > 0};
-    int err = store_verify(store->dir, &pages, msg);
+    int err;
 
+    evict_meta_pages(path);
+    err = store_verify(store->dir, &pages, msg);
     return err != 0
                ? err
                : store_env_open(path, &store->env_config, &store->env, msg);
