@@ -45,6 +45,8 @@ struct domain_hooks {
     void (*failed)(void *arg, int err, const char *why);
     /* Optional. A damaged record was found and logged. */
     void (*corrupt)(void *arg);
+    /* Optional. As in struct store_config. */
+    int (*await_wal)(void *arg, struct errmsg *msg);
 };
 
 /* Opens the store in `dir` and loads the in-memory state. Takes ownership of

@@ -348,6 +348,10 @@ struct raft_config {
     uint64_t max_inflight_bytes;
     /* Maximum uncommitted payload bytes that a leader accepts; 0: no limit. */
     uint64_t max_uncommitted_size;
+    /* With async_storage, committed entries are returned for applying before they are
+     * on this member's disk, while less than this many payload bytes and no
+     * configuration change wait for the disk. 0: never. */
+    uint64_t max_unsynced_apply_size;
     bool check_quorum;
     bool pre_vote;
     bool async_storage;
@@ -563,8 +567,9 @@ struct raft_update {
     size_t message_count;
     /* NULL: nothing to persist. */
     struct raft_append *append;
-    /* Entries to apply in order; then call raft_applied() for the last one. In async
-     * mode they are already durable locally; otherwise they are once `append` is. */
+    /* Entries to apply in order; then call raft_applied() for the last one. They are
+     * durable locally once `append` and all earlier appends are. In async mode they
+     * already are, unless max_unsynced_apply_size is set. */
     const struct raft_entry *committed;
     size_t committed_count;
 };
@@ -600,6 +605,8 @@ void raft_advance(struct raft *raft);
 /* The log from first_index to last_index is in memory. */
 uint64_t raft_first_index(const struct raft *raft);
 uint64_t raft_last_index(const struct raft *raft);
+/* Returns the last index before the entries that wait for the disk. */
+uint64_t raft_synced_index(const struct raft *raft);
 /* Returns the first index of the longest log suffix whose size is at most `bytes`, or
  * last_index + 1 if the last entry alone is larger. Takes time proportional to the
  * number of entries before the result. */

@@ -37,7 +37,8 @@
  *   4. LMDB, which validates nothing, reads only pages that it wrote since the open or
  *      that were verified.
  *   5. After a failed batch the store writes nothing more. The member must stop, and
- *      the WAL still has every entry that is not flushed. */
+ *      applies the entries that are not flushed again after its restart.
+ *   6. The consistent index never passes the synced end of the WAL (`await_wal`). */
 #ifndef CHORAD_STORE_H
 #define CHORAD_STORE_H
 
@@ -82,6 +83,9 @@ struct store_config {
      * verifies all pages. */
     uint64_t check_later;
 
+    /* Optional. Called on the flush thread before each batch. Blocks until the entries of
+     * all marks are in the WAL. An error fails the store. */
+    int (*await_wal)(void *arg, struct errmsg *msg);
     /* Called on the flush thread after a batch is on disk: new reads see all operations
      * up to `seq`. The memory that store_put returned for them is freed when the
      * callback returns. */

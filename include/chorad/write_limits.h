@@ -16,7 +16,8 @@ struct write_limits {
     /* Other members' proposals that are held until they can be accepted. */
     uint64_t deferred_bytes;
     /* Sent to one follower and not yet in its WAL. This bounds the leader's queue for
-     * that peer and the follower's queue for its WAL. */
+     * that peer and the follower's queue for its WAL. A member also applies entries before
+     * its own sync only while less than this is unsynced. */
     uint64_t inflight_bytes;
     /* Unapplied entries above which a follower drops appends. */
     uint64_t unapplied_bytes;

@@ -46,7 +46,10 @@
  *    proposed again.
  * 5. A barrier joins only a round that starts after it has arrived.
  * 6. After engine_fail, nothing more is applied and the member stops.
- * 7. Only the loop calls these functions, unless they are marked otherwise. */
+ * 7. Only the loop calls these functions, unless they are marked otherwise.
+ * 8. A normal entry may be applied before this member has synced it, but reaches
+ *    the store's file or a backup only afterwards (engine_await_wal). A
+ *    configuration change is applied only after its sync. */
 #ifndef CHORAD_NODE_ENGINE_H
 #define CHORAD_NODE_ENGINE_H
 
@@ -259,6 +262,15 @@ struct appends {
     struct append **behind_install_tail;
 };
 
+/* sync_gate.c: numbers of appends, as `submitted` counts them. */
+struct sync_gate {
+    _Atomic uint64_t needed; /* covers every applied entry */
+    pthread_mutex_t lock;
+    pthread_cond_t changed;
+    uint64_t synced;
+    bool failed;
+};
+
 /* A copy of Raft's state that other threads may read. */
 struct engine_status {
     _Atomic uint64_t leader;
@@ -326,6 +338,7 @@ struct engine {
     struct raft_conf_state conf;
 
     struct appends appends;
+    struct sync_gate sync_gate;
     struct proposals proposals;
     struct deferred_list deferred;
     struct reads reads;
@@ -431,6 +444,12 @@ void engine_jump(struct engine *engine, const struct raft_snapshot *snapshot,
                  uint64_t applied, uint64_t applied_term);
 /* Reports the result of the `install` hook, and resumes the appends that waited. */
 void engine_installed(struct engine *engine, bool failed);
+
+/* ---- sync_gate.c ---- */
+
+/* Blocks until every entry that was applied before the call is synced to the WAL. ERR_IO
+ * if the WAL has failed. Any thread but the loop, until engine_free. */
+int engine_await_wal(struct engine *engine, struct errmsg *msg);
 
 /* ---- propose.c ---- */
 

@@ -319,7 +319,15 @@ static void hook_corrupt(void *arg)
         (void)damage_report(&node->damage, false);
 }
 
+static int hook_await_wal(void *arg, struct errmsg *msg)
+{
+    struct node *node = arg;
+
+    return engine_await_wal(&node->engine, msg);
+}
+
 const struct domain_hooks node_domain_hooks = {
     .failed = hook_store_failed,
     .corrupt = hook_corrupt,
+    .await_wal = hook_await_wal,
 };

@@ -53,6 +53,16 @@ static int64_t revision_of(const struct member *m)
     return mvcc_revision(m->life->node->domain.mvcc);
 }
 
+/* A lower bound: each entry that was applied before its sync adds at most one revision. */
+static int64_t synced_revision_of(const struct member *m)
+{
+    const struct engine *engine = &m->life->node->engine;
+    uint64_t synced = raft_synced_index(engine->raft);
+
+    return revision_of(m) -
+           (engine->applied > synced ? (int64_t)(engine->applied - synced) : 0);
+}
+
 /* Selects the keys that neither the ledger nor an expiring lease changes. */
 static void read_lasting_keys(void *arg)
 {
@@ -99,7 +109,7 @@ static void isolate_survivor(struct disaster *d)
 static void stop_all(struct disaster *d)
 {
     if (d->remedy == REMEDY_RECOVER || d->remedy == REMEDY_FORCE)
-        d->kept = revision_of(d->survivor);
+        d->kept = synced_revision_of(d->survivor);
     for (unsigned i = 0; i < d->size; i++) {
         if (d->reached < revision_of(member_at(i)))
             d->reached = revision_of(member_at(i));

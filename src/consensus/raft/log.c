@@ -30,6 +30,7 @@ void rlog_init(struct rlog *log, const struct raft_init *init,
     /* What was read from the disk is on it. */
     log->offset = rlog_last(log) + 1;
     log->in_progress = log->offset;
+    log->unstable_size = 0;
 }
 
 /* Lets go of entries, whose places are the caller's to give up. */
@@ -120,6 +121,15 @@ struct entry_span rlog_slice(const struct rlog *log, uint64_t low,
     return span;
 }
 
+uint64_t rlog_payload(const struct rlog *log, uint64_t low, uint64_t high)
+{
+    uint64_t bytes = 0;
+
+    for (uint64_t i = low; i < high; i++)
+        bytes += entry_ptr(log, i)->len;
+    return bytes;
+}
+
 uint64_t rlog_first_within(const struct rlog *log, uint64_t max_size)
 {
     uint64_t size = log->size;
@@ -175,6 +185,7 @@ static void truncate_from(struct rlog *log, uint64_t index)
     size_t keep = (size_t)(index - log->base - 1);
     drop_range(log, log->start + keep, log->start + log->count);
     log->count = keep;
+    log->unstable_size = rlog_payload(log, log->offset, index);
 }
 
 void rlog_append(struct rlog *log, const struct raft_entry *entries,
@@ -195,8 +206,12 @@ void rlog_append(struct rlog *log, const struct raft_entry *entries,
     memcpy(log->entries + log->start + log->count, entries,
            count * sizeof(*entries));
     log->count += count;
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
         log->size += raft_entry_size(&entries[i]);
+        log->unstable_size += entries[i].len;
+        if (entries[i].type != RAFT_ENTRY_NORMAL)
+            log->conf_index = entries[i].index;
+    }
 }
 
 /* The first given entry that the log doesn't have, or `count`. */
@@ -304,6 +319,7 @@ void rlog_restore(struct rlog *log, struct raft_snapshot *snapshot)
     log->committed = snapshot->index;
     log->offset = snapshot->index + 1;
     log->in_progress = log->offset;
+    log->unstable_size = 0;
     raft_snapshot_unref(log->snapshot);
     log->snapshot = raft_snapshot_ref(snapshot);
     log->snapshot_in_progress = false;

@@ -40,6 +40,13 @@ struct rlog {
     uint64_t offset;
     uint64_t in_progress;
 
+    /* These decide whether entries from `offset` on may be applied. */
+    uint64_t unstable_size; /* their payload bytes */
+    uint64_t max_unstable_size;
+    uint64_t
+        conf_index; /* of the configuration change that was appended last */
+    uint64_t handed_out; /* the highest value that `applying` has had */
+
     /* Received and not yet on disk; the log starts after it. */
     struct raft_snapshot *snapshot;
     bool snapshot_in_progress;
@@ -99,6 +106,9 @@ const struct raft_entry *rlog_at(const struct rlog *log, uint64_t index);
 struct entry_span rlog_slice(const struct rlog *log, uint64_t low,
                              uint64_t high, uint64_t max_size);
 
+/* Returns the payload bytes of the entries in [low, high), which must be in the log. */
+uint64_t rlog_payload(const struct rlog *log, uint64_t low, uint64_t high);
+
 /* Returns the first index of the longest suffix of at most max_size bytes, or last +
  * 1 if the last entry alone is larger. Scans only the entries before the result. */
 uint64_t rlog_first_within(const struct rlog *log, uint64_t max_size);
@@ -142,8 +152,8 @@ void rlog_stable_snapshot_to(struct rlog *log, uint64_t index);
 
 /* ---- applying ------------------------------------------------------------ */
 
-/* Returns the next committed entries to apply; only durable ones unless
- * allow_unstable is set. */
+/* Returns the next committed entries to apply. Without allow_unstable, those
+ * that are not durable are subject to max_unstable_size. */
 struct entry_span rlog_next_committed(const struct rlog *log,
                                       bool allow_unstable);
 bool rlog_has_committed(const struct rlog *log, bool allow_unstable);

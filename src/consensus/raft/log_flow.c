@@ -55,6 +55,7 @@ void rlog_stable_to(struct rlog *log, struct entry_id id)
                  id.index, id.term, id.index, term);
         return;
     }
+    log->unstable_size -= rlog_payload(log, log->offset, id.index + 1);
     log->offset = id.index + 1;
     if (log->in_progress < log->offset)
         log->in_progress = log->offset;
@@ -69,13 +70,16 @@ void rlog_stable_snapshot_to(struct rlog *log, uint64_t index)
     log->snapshot_in_progress = false;
 }
 
-/* With asynchronous storage only what is on this disk is applied: after a crash
- * the store would otherwise be ahead of its log. */
+/* A committed entry is on the disks of a quorum, so it need not wait for this one. A
+ * configuration change does, because a restart must not return to an older quorum. */
 static uint64_t max_appliable(const struct rlog *log, bool allow_unstable)
 {
-    if (!allow_unstable && log->committed >= log->offset)
-        return log->offset - 1;
-    return log->committed;
+    if (allow_unstable || log->committed < log->offset ||
+        (log->unstable_size < log->max_unstable_size &&
+         log->conf_index < log->offset))
+        return log->committed;
+    /* An entry that was given back may be half applied, and must be completed. */
+    return log->handed_out >= log->offset ? log->handed_out : log->offset - 1;
 }
 
 bool rlog_has_committed(const struct rlog *log, bool allow_unstable)
@@ -126,6 +130,8 @@ void rlog_accept_applying(struct rlog *log, struct entry_span span,
     }
     push_batch(log, batch);
     log->applying = batch.last;
+    if (log->handed_out < batch.last)
+        log->handed_out = batch.last;
     log->applying_size += batch.size;
     /* Pause when the limit is reached, or would be with the next entry, which
      * shows in that not everything was handed out. */

@@ -133,6 +133,7 @@ static struct raft *make_raft(const struct raft_config *config,
     r->logger =
         (struct logger){config->log, config->log_arg, config->log_level};
     rlog_init(&r->log, init, r->config.max_committed_size, &r->logger);
+    r->log.max_unstable_size = config->max_unsynced_apply_size;
     tracker_init(&r->trk, config->max_inflight_msgs,
                  config->max_inflight_bytes);
     if (init->snapshot != NULL)
@@ -238,6 +239,11 @@ uint64_t raft_first_index(const struct raft *r)
 uint64_t raft_last_index(const struct raft *r)
 {
     return rlog_last(&r->log);
+}
+
+uint64_t raft_synced_index(const struct raft *r)
+{
+    return r->log.offset - 1;
 }
 
 uint64_t raft_first_within(const struct raft *r, uint64_t bytes)

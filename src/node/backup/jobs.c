@@ -204,7 +204,10 @@ void uploader_count_gap(struct uploader *u, const char *reason)
 
 static int run_log_job(struct engine_thread *thread, struct errmsg *msg)
 {
-    return log_job_run(container_of(thread, struct log_job, thread), msg);
+    struct uploader *u = container_of(thread, struct uploader, log.thread);
+    int err = engine_await_wal(u->engine, msg);
+
+    return err < 0 ? err : log_job_run(&u->log, msg);
 }
 
 static void on_log_job_ended(struct engine_thread *thread)

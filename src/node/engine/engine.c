@@ -11,6 +11,9 @@
 
 /* The limit on the entries in one append message (source: etcd's maxSizePerMsg). */
 #define MESSAGE_BYTES ((uint64_t)1 << 20)
+/* A follower with a slow disk stays current only while these cover two of its syncs. It is
+ * half of the transport's queue, because a commit message may follow each append. */
+#define INFLIGHT_MESSAGES 2048
 /* The limit on the committed entries in one update. A single entry may exceed it. */
 #define APPLY_BYTES ((uint64_t)64 << 10)
 /* The time limit for tasks in one pass: a client can have hundreds queued. */
@@ -60,6 +63,7 @@ int engine_init(struct engine *engine, uv_loop_t *loop,
     queue_init(&engine->tasks);
     queue_init(&engine->appends.done);
     waiting_init(&engine->proposals.waiting);
+    sync_gate_init(&engine->sync_gate);
     return wake_open(&engine->wake, engine_turn, engine, msg);
 }
 
@@ -88,6 +92,8 @@ static void set_raft_config(const struct engine *engine,
     config->pre_vote = engine->config.pre_vote;
     config->max_size_per_msg = MESSAGE_BYTES;
     config->max_inflight_bytes = write_limits()->inflight_bytes;
+    config->max_inflight_msgs = INFLIGHT_MESSAGES;
+    config->max_unsynced_apply_size = write_limits()->inflight_bytes;
     config->max_committed_size = APPLY_BYTES;
     config->seed = random_u64();
     config->log = log_raft_line;
@@ -281,6 +287,7 @@ void engine_free(struct engine *engine)
 {
     arena_close(&engine->scratch);
     waiting_close(&engine->proposals.waiting);
+    sync_gate_close(&engine->sync_gate);
     queue_close(&engine->proposals.queue);
     queue_close(&engine->reads.queue);
     queue_close(&engine->tasks);

@@ -37,6 +37,13 @@ bool engine_run_tasks(struct engine *engine, uint64_t for_ns);
 /* Processes the appends that the WAL writer has finished. */
 void engine_take_appended(struct engine *engine);
 
+/* ---- sync_gate.c ---- */
+
+void sync_gate_init(struct sync_gate *gate);
+void sync_gate_close(struct sync_gate *gate);
+/* Records the result of the append with that number. WAL writer thread. */
+void sync_gate_report(struct sync_gate *gate, uint64_t append, bool failed);
+
 /* ---- propose.c ---- */
 
 /* Drains the request queue, and proposes, holds or refuses each request. */

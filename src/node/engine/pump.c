@@ -45,6 +45,7 @@ static void append_written(struct wal_job *wal, int err,
     if (err < 0)
         engine_fail(engine, "writing the WAL", msg->text);
     append->failed = err < 0;
+    sync_gate_report(&engine->sync_gate, append->number, append->failed);
     append->written_ns = clock_mono_ns();
     if (queue_push(&engine->appends.done, &append->back))
         wake_up(&engine->wake);
@@ -268,10 +269,13 @@ static uint64_t apply_committed(struct engine *engine,
                                 const struct raft_update *update)
 {
     uint64_t now_ns = clock_mono_ns();
+    uint64_t synced = raft_synced_index(engine->raft);
     uint64_t upto = 0;
 
     if (engine->apply_since_ns == 0)
         engine->apply_since_ns = now_ns;
+    if (update->committed[update->committed_count - 1].index > synced)
+        atomic_store(&engine->sync_gate.needed, engine->appends.submitted);
     /* An entry that cannot be applied stops the member before the next entry. */
     for (size_t i = 0; i < update->committed_count && !engine->failed; i++) {
         const struct raft_entry *entry = &update->committed[i];
@@ -282,6 +286,8 @@ static uint64_t apply_committed(struct engine *engine,
         if (entry->index <= engine->applied)
             continue;
         CHECK(entry->index == engine->applied + 1); /* invariant 2 */
+        CHECK(entry->index <= synced ||
+              entry->type == RAFT_ENTRY_NORMAL); /* invariant 8 */
         engine->applying = !engine->hooks->apply(engine->arg, entry, now_ns);
         check_may_change(engine);
         /* Raft hands the entry out again with its next update. */

@@ -12,6 +12,13 @@
 
 /* ---- callbacks and metrics ---- */
 
+static int await_domain_wal(void *arg, struct errmsg *msg)
+{
+    const struct domain *domain = arg;
+
+    return domain->hooks->await_wal(domain->arg, msg);
+}
+
 static void on_domain_flushed(void *arg, uint64_t seq)
 {
     const struct domain *domain = arg;
@@ -178,6 +185,8 @@ int domain_open(struct domain *domain, char *dir, struct errmsg *msg)
 
     domain->dir = dir;
     store.dir = dir;
+    store.await_wal =
+        domain->hooks->await_wal != NULL ? await_domain_wal : NULL;
     store.flushed = on_domain_flushed;
     store.failed = on_domain_failed;
     store.arg = domain;

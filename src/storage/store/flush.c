@@ -344,11 +344,14 @@ static void flush_batch(struct store *store)
     uint64_t write_bytes = store->published.pages - store->flushed.pages;
     struct op_mark mark;
     struct errmsg msg;
-    int err;
+    int err = 0;
 
     pthread_mutex_unlock(&store->lock);
     store_reserve(store, write_bytes);
-    err = store_batch_run(store, &end, &place, &mark, &msg);
+    if (store->config.await_wal != NULL)
+        err = store->config.await_wal(store->config.arg, &msg);
+    if (err == 0)
+        err = store_batch_run(store, &end, &place, &mark, &msg);
     if (err == 0) {
         atomic_store(&store->flushed_index, mark.index);
         /* Free the operations only after the callback: until it returns, readers may
@@ -359,7 +362,7 @@ static void flush_batch(struct store *store)
         atomic_store(&store->flushed_bytes, mark.count.bytes);
     } else {
         /* Free nothing: readers can use the applied records in memory until the member
-         * has stopped, and the WAL still has all of them. */
+         * has stopped. */
         MARK_RARE("store: flush fails");
         store_fail(store, err, &msg);
     }
