@@ -220,6 +220,33 @@ static void log_bounds_what_is_being_applied(void **state)
     rlog_close(&log);
 }
 
+static void log_bounds_unsynced_applying(void **state)
+{
+    (void)state;
+    struct rlog log;
+    open_log(&log, RAFT_NO_LIMIT);
+    log.max_unstable_size = 3 * strlen("payload");
+    append(&log, 11, TERMS(1, 1, 1));
+    rlog_commit_to(&log, 11);
+    assert_false(rlog_has_committed(&log, false));
+
+    /* Replaced entries no longer count. */
+    append(&log, 12, TERMS(2));
+    rlog_commit_to(&log, 12);
+    struct entry_span span = rlog_next_committed(&log, false);
+    assert_int_equal(span.count, 2);
+    rlog_accept_applying(&log, span, false);
+
+    /* Beyond the limit, only the entry that was given back is returned. */
+    rlog_give_back(&log, 11);
+    append(&log, 13, TERMS(2));
+    rlog_commit_to(&log, 13);
+    assert_int_equal(rlog_next_committed(&log, false).count, 1);
+    rlog_stable_to(&log, (struct entry_id){1, 11});
+    assert_int_equal(rlog_next_committed(&log, false).count, 2);
+    rlog_close(&log);
+}
+
 /* The limit counts what is under way, also when that was all there was. */
 static void log_waits_when_the_limit_is_reached(void **state)
 {
@@ -430,6 +457,7 @@ int main(void)
         cmocka_unit_test(log_takes_a_leaders_entries),
         cmocka_unit_test(log_commits_its_own_term_only),
         cmocka_unit_test(log_bounds_what_is_being_applied),
+        cmocka_unit_test(log_bounds_unsynced_applying),
         cmocka_unit_test(log_waits_when_the_limit_is_reached),
         cmocka_unit_test(log_slices_by_size),
         cmocka_unit_test(log_survives_much_traffic),
