@@ -172,6 +172,7 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     struct config_discovery discovery;
     bool strict_reconfig_check;
     uint64_t leader_priority;
+    bool redirect_clients;
     bool pre_vote;
     char *auto_compaction_retention_text;
     char *auto_compaction_mode_text;

@@ -97,6 +97,8 @@ struct rpc_method {
     /* Streams, optional: the send queue was at or over RPC_DRAIN_BYTES or
      * RPC_DRAIN_MESSAGES and has fallen below both. */
     void (*on_drained)(struct rpc_call *call);
+    /* Streams, optional: see rpc_redirect_streams. It may finish the stream. */
+    void (*on_redirect)(struct rpc_call *call);
     /* Streams, required: the last callback; see "Life of a stream". */
     void (*on_done)(struct rpc_call *call);
     /* Returns whether a learner may serve this call; it may inspect the
@@ -329,6 +331,8 @@ struct http2_config *rpc_http2(struct rpc_server *server);
 /* Ends the streams that sent "hasleader: true" with "etcdserver: no leader".
  * Call it, from any thread, when the member has had no leader for too long. */
 void rpc_leader_lost(struct rpc_server *server);
+/* Calls `on_redirect` for each open stream, on its shard. Any thread. */
+void rpc_redirect_streams(struct rpc_server *server);
 
 /* Begins shutdown: sends GOAWAY, accepts no new calls, and ends streams with
  * "etcdserver: server stopped". Unary calls in flight continue. Returns at

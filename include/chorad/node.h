@@ -219,8 +219,10 @@ bool node_is_rejoining(const struct node *node);
 /* Returns whether, for half the request timeout, this member's WAL or store has blocked
  * writes or no waiting entry was committed. Any thread. */
 bool node_writes_are_stalled(const struct node *node);
-/* Returns whether calls that require a leader may be served: this member leads, or it knows
- * of a leader and its own disk is not stalled. Any thread. */
+/* Always NODE_AVAILABLE without `redirect_clients`. Any thread. */
+enum node_availability node_availability(const struct node *node);
+/* Returns whether calls that require a leader may be served: this member knows of one, and
+ * is not unavailable. Any thread. */
 bool node_has_leader(const struct node *node);
 
 /* The node owns these five. The pointers stay valid until node_close. */

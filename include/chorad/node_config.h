@@ -56,6 +56,7 @@ struct node_config {
     uint64_t peer_read_timeout_ms; /* 0: the transport's default */
     uint64_t peer_write_timeout_ms;
     uint64_t leader_priority;
+    bool redirect_clients;
     bool pre_vote;
     bool election_tick_advance; /* shorten the first wait for a leader */
     bool strict_reconfig;

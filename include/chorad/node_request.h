@@ -115,4 +115,11 @@ struct node_work {
     uv_work_t uv;
 };
 
+/* Whether a member can complete requests and barriers. */
+enum node_availability {
+    NODE_AVAILABLE,
+    NODE_AWAITS_LEADER, /* for longer than an election usually takes */
+    NODE_UNAVAILABLE,   /* cut off or stalled */
+};
+
 #endif

@@ -38,8 +38,15 @@ const char *services_refusal(void *ctx);
 bool services_repairs_damage(void *ctx);
 
 /* For struct rpc_config: returns false if the call must wait for this member to
- * catch up, for example with a token that another member has just issued. */
+ * catch up, for example with a token that another member has just issued, or may have
+ * to go to another member. */
 bool services_admit(void *ctx, struct rpc_call *call);
+
+/* Ends the streams that this member cannot serve, and updates the Health service. Call it
+ * on the main loop this often per election timeout, and not after rpc_stop has begun. */
+#define SERVICES_CHECKS_PER_ELECTION 4
+void services_check_availability(struct services *services,
+                                 struct rpc_server *server);
 
 /* Sends the watch progress notifications that are due. Call it on the main loop
  * about ten times per progress interval, and not after rpc_stop has begun. */

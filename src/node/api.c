@@ -206,14 +206,17 @@ bool node_writes_are_stalled(const struct node *node)
            atomic_load(&node->engine.status.commit_is_stalled);
 }
 
+enum node_availability node_availability(const struct node *node)
+{
+    return atomic_load_explicit(&node->engine.status.availability,
+                                memory_order_relaxed);
+}
+
 bool node_has_leader(const struct node *node)
 {
-    const struct engine_status *status = &node->engine.status;
-    uint64_t leader =
-        atomic_load_explicit(&status->leader, memory_order_relaxed);
-
-    return leader != RAFT_NONE && (leader == node->engine.config.member_id ||
-                                   !atomic_load(&status->disk_is_stalled));
+    return atomic_load_explicit(&node->engine.status.leader,
+                                memory_order_relaxed) != RAFT_NONE &&
+           node_availability(node) != NODE_UNAVAILABLE;
 }
 
 bool node_within_quota(const struct node *node, uint64_t cost)

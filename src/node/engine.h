@@ -65,6 +65,7 @@ struct engine_config {
     uint64_t heartbeat_ms;
     uint64_t election_ms;
     uint64_t leader_priority;
+    bool redirect_clients;
     bool pre_vote;
     bool election_tick_advance; /* shorten the first wait for a leader */
     /* Lease revocations tolerate a larger apply backlog. */
@@ -183,6 +184,13 @@ struct freshness {
     uint64_t awake_since_ns;
 };
 
+/* availability.c */
+struct availability {
+    uint64_t leaderless_ticks;
+    uint64_t
+        unconfirmed_ticks; /* since the member's last read barrier passed */
+};
+
 /* leadership.c */
 struct leadership {
     uint64_t since_ns; /* when this member last became leader */
@@ -281,6 +289,7 @@ struct engine_status {
     /* For half the request timeout. See stall.c. */
     atomic_bool disk_is_stalled;
     atomic_bool commit_is_stalled;
+    _Atomic enum node_availability availability;
 };
 
 struct engine_metrics {
@@ -343,6 +352,7 @@ struct engine {
     struct deferred_list deferred;
     struct reads reads;
     struct freshness freshness;
+    struct availability availability;
     struct leadership leadership;
     struct stall stall;
     struct follower_report reports[RAFT_CONF_CHANGES_MAX];

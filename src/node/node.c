@@ -63,6 +63,7 @@ static void set_engine_config(struct node *node)
         .heartbeat_ms = config->heartbeat_ms,
         .election_ms = config->election_ms,
         .leader_priority = config->leader_priority,
+        .redirect_clients = config->redirect_clients,
         .pre_vote = config->pre_vote,
         .election_tick_advance = config->election_tick_advance,
         .priority_requests = config->priority_requests,

@@ -20,6 +20,7 @@ type peerProxy struct {
 	front, back string
 	delay       time.Duration // before it connects to the member
 	held        atomic.Int64  // stream requests that it will never forward
+	blocked     atomic.Uint64 // the ID of a member whose connections it closes
 
 	mu       sync.Mutex
 	listener net.Listener
@@ -50,6 +51,14 @@ func (p *peerProxy) forward(client net.Conn) {
 		return
 	}
 	p.track(member)
+	if id := p.blocked.Load(); id != 0 {
+		head := make([]byte, 4096)
+		n, _ := client.Read(head)
+		if strings.Contains(string(head[:n]), fmt.Sprintf("X-Server-From: %x", id)) {
+			member.Close()
+		}
+		_, _ = member.Write(head[:n])
+	}
 	go func() { _, _ = io.Copy(member, client); member.Close() }()
 	_, _ = io.Copy(client, member)
 	client.Close()

@@ -170,16 +170,45 @@ func TestStallOfAFollower(t *testing.T) {
 
 	slow(stalled, true)
 	putOfSize(t, httpClient(t, lead), 1)
+	if response := <-plain; len(response.Events) != 1 {
+		t.Fatalf("the other watch got %v", response.Err())
+	}
+	<-strict
 	if response := <-strict; !errors.Is(response.Err(), rpctypes.ErrNoLeader) {
 		t.Errorf("the watch that requires a leader got %v", response.Err())
 	}
 	if _, err := client.Get(ctx, "key", clientv3.WithSerializable()); err != nil {
 		t.Error(err)
 	}
+	putOfSize(t, httpClient(t, lead), 1)
 	slow(stalled, false)
 	if response := <-plain; len(response.Events) != 1 {
 		t.Errorf("the other watch got %v", response.Err())
 	}
+}
+
+// The entries after the hung sync never reach the WAL, so the kill loses them. If the member's
+// store had them, it could not restart.
+func TestStallAppliesBeforeSync(t *testing.T) {
+	cluster, slow := startWithDelay(t, "wal", time.Hour, "--redirect-clients=false")
+	stalled := cluster.Others(leader(t, cluster))[0]
+	client := httpClient(t, stalled)
+	putOfSize(t, client, 1)
+	sameHashes(t, cluster)
+	slow(stalled, true)
+	for size := range 20 {
+		putOfSize(t, client, size)
+		response, err := client.Get(timeout(t), "key")
+		if err != nil || len(response.Kvs[0].Value) != size {
+			t.Fatalf("the read after a put of %d bytes got %v, %v", size, response, err)
+		}
+	}
+	// This takes many flush intervals.
+	awaitStatus(t, stalled, http.StatusServiceUnavailable, "/readyz")
+	stalled.Kill()
+	slow(stalled, false)
+	stalled.Restart(t)
+	sameHashes(t, cluster)
 }
 
 func TestStallAfterASnapshot(t *testing.T) {

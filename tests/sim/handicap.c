@@ -59,11 +59,6 @@ void handicap_slow_down(unsigned slot, uint64_t delay_ns)
     delays_ns[slot] = delay_ns;
 }
 
-bool handicap_stalls_disk(unsigned slot)
-{
-    return handicaps[slot].wal_stalls || handicaps[slot].store_stalls;
-}
-
 bool handicap_stops_member(unsigned slot)
 {
     const struct handicap *h = &handicaps[slot];

@@ -268,6 +268,7 @@ static struct node_config settings(struct life *life)
         .heartbeat_ms = 100,
         .election_ms = 1000,
         .leader_priority = member_settings.has_priorities ? life->slot % 3 : 1,
+        .redirect_clients = true,
         .pre_vote = member_settings.pre_vote,
         .election_tick_advance = true,
         .strict_reconfig = member_settings.strict_reconfig,

@@ -1,5 +1,6 @@
 /* Defines the plants that let a broken minority stall the others; see minority.c. */
 #include "chorad/feed.h"
+#include "chorad/grpc.h"
 #include "consensus/raft/internal.h"
 #include "node/internal.h"
 #include "plant.h"
@@ -26,6 +27,8 @@ PLANT(expiry_needs_all, "expiry-needs-all",
       "leases expire only while every voter is connected");
 PLANT(events_held, "events-held",
       "a follower's watchers get events only when a batch is full");
+PLANT(watch_silent, "watch-silent",
+      "a watcher at a cut-off or stalled member gets no events and no error");
 
 SIM_WRAP(uint64_t, tracker_committed, const struct tracker *trk)
 {
@@ -89,4 +92,10 @@ SIM_WRAP(void, feed_flush, struct feed *feed)
     if (!events_held.on || !sim.life->up ||
         sim.life->node->engine.role == RAFT_LEADER)
         __real_feed_flush(feed);
+}
+
+SIM_WRAP(void, rpc_redirect_streams, struct rpc_server *server)
+{
+    if (!watch_silent.on)
+        __real_rpc_redirect_streams(server);
 }

@@ -96,6 +96,8 @@
     XX(WATCH_CANCELED, -162, 1, "etcdserver: watch canceled")                  \
     XX(UNKNOWN_METHOD, -163, 2, "etcdserver: unknown method")                  \
     XX(NOT_PRIMARY, -164, 2, "not a primary lessor")                           \
+    /* etcd's Go client retries a write only after this exact text. */         \
+    XX(RETRY_ELSEWHERE, -165, 14, "there is no connection available")          \
     XX(SESSION_EXPIRED, -170, 2, "mutex: session is expired")                  \
     XX(ELECTION_NO_LEADER, -171, 2, "election: no leader")                     \
     XX(ELECTION_NOT_LEADER, -172, 2, "election: not leader")                   \

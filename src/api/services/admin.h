@@ -18,5 +18,7 @@ void admin_close(struct admin *admin);
 
 /* Sets the status that the Health service reports, initially SERVING. Any thread. */
 void health_set_serving(struct admin *admin, bool serving);
+/* An unavailable member reports NOT_SERVING, whatever that status is. Any thread. */
+void health_set_available(struct admin *admin, bool available);
 
 #endif

@@ -78,6 +78,7 @@ struct services {
     struct metric_histogram *_Atomic took[SERVICE_TYPES][2];
     struct metric_histogram *_Atomic range_took[2];
     struct metric *slow_apply;
+    uint64_t leaderless_checks; /* in a row; see redirect.c */
     /* Each of these belongs to the service that uses it. */
     struct admin *admin;
     struct pool *passwords;
@@ -143,6 +144,13 @@ static inline bool call_auth_on(const struct rpc_call *call)
 {
     return atomic_load_explicit(services_of(call)->auth_on,
                                 memory_order_relaxed);
+}
+
+/* Only etcd's Go client is known to retry calls and to resume streams after
+ * ERR_RETRY_ELSEWHERE. It sends its version with every call. */
+static inline bool call_is_from_go_client(const struct rpc_call *call)
+{
+    return call->api_version.len > 0;
 }
 
 /* Identifies the user by the token, or else by the client certificate, and counts the

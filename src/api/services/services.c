@@ -99,12 +99,6 @@ bool services_repairs_damage(void *ctx)
     return node_repairs_damage(services->node);
 }
 
-bool services_admit(void *ctx, struct rpc_call *call)
-{
-    (void)ctx;
-    return call->service == &service_health || call_admit(call);
-}
-
 const char *services_refusal(void *ctx)
 {
     const struct services *services = ctx;

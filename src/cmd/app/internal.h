@@ -16,7 +16,6 @@ struct app {
     struct app_turns turns;
     uv_timer_t watch_tick;
     uv_timer_t leader_tick;
-    unsigned leaderless; /* consecutive ticks without a leader */
     uv_work_t stopping_shards;
     struct auth_tokens *auth_tokens;
     unsigned bcrypt_cost;

@@ -58,6 +58,7 @@ struct node_config settings_for_node(const struct config *c)
         .peer_read_timeout_ms = ms_of(c->raft_read_timeout_ns),
         .peer_write_timeout_ms = ms_of(c->raft_write_timeout_ns),
         .leader_priority = c->leader_priority,
+        .redirect_clients = c->redirect_clients,
         .pre_vote = c->pre_vote,
         .election_tick_advance = c->initial_election_tick_advance,
         .strict_reconfig = c->strict_reconfig_check,

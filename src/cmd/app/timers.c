@@ -23,17 +23,11 @@ static void on_watch_tick(uv_timer_t *timer)
     services_tick(app->services);
 }
 
-/* Streams that asked for a leader end when there has been none for so many
- * election timeouts (source: etcd's maxNoLeaderCnt). */
-#define LEADERLESS_MAX 3
-
 static void on_leader_tick(uv_timer_t *timer)
 {
     struct app *app = timer->data;
 
-    app->leaderless = node_has_leader(app->node) ? 0 : app->leaderless + 1;
-    if (app->leaderless >= LEADERLESS_MAX)
-        rpc_leader_lost(app->clients.rpc);
+    services_check_availability(app->services, app->clients.rpc);
 }
 
 static void start_timer(struct app *app, uv_timer_t *timer, uv_timer_cb tick,
@@ -58,5 +52,6 @@ void app_start_timers(struct app *app)
     start_timer(app, &app->watch_tick, on_watch_tick,
                 every_ms < 10 ? 10 : every_ms);
     start_timer(app, &app->leader_tick, on_leader_tick,
-                app->config->election_timeout_ms);
+                app->config->election_timeout_ms /
+                    SERVICES_CHECKS_PER_ELECTION);
 }

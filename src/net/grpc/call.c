@@ -186,10 +186,6 @@ void rpc_reject(struct rpc_call *pub, int err)
     rpc_release(pub);
 }
 
-/* etcd's Go client retries a write at another endpoint only after this exact text
- * (source: isSafeRetryMutableRPC). That is safe here, because no handler has run. */
-#define RETRY_ELSEWHERE "there is no connection available"
-
 void rpc_call_begin(struct call *call)
 {
     const struct rpc_config *config = &call->pub.shard->server->config;
@@ -199,10 +195,12 @@ void rpc_call_begin(struct call *call)
     int err;
 
     deadline_watch(call);
+    /* A retry is safe, because no handler has run. */
     if (unavailable != NULL) {
         rpc_fail_text(&call->pub, GRPC_UNAVAILABLE,
-                      call->transport == &transport_http2 ? RETRY_ELSEWHERE
-                                                          : unavailable);
+                      call->transport == &transport_http2
+                          ? err_text(ERR_RETRY_ELSEWHERE)
+                          : unavailable);
         return;
     }
     err = metadata_check(call);

@@ -191,8 +191,9 @@ struct rpc_shard {
     size_t versions_n;
     struct loop_task drain_task;
     struct loop_task cancel_task;
-    struct loop_task lost_task;
-    atomic_bool lost_posted;
+    struct loop_task notice_task;
+    atomic_uint
+        notices; /* enum stream_notice; not 0 while that task is posted */
     bool draining;
     bool quiet; /* draining and without calls */
 };
@@ -223,8 +224,9 @@ static inline struct call *call_of(const struct rpc_call *pub)
 void shard_drain(struct rpc_shard *shard);
 /* Aborts every connection of the shard. */
 void shard_cancel(struct rpc_shard *shard);
-/* Ends the streams that sent "hasleader: true". */
-void shard_leader_lost(struct rpc_shard *shard);
+/* Does this shard's part of rpc_leader_lost or rpc_redirect_streams. */
+enum stream_notice { NOTICE_LEADER_LOST = 1, NOTICE_REDIRECT = 2 };
+void shard_notify_streams(struct rpc_shard *shard, enum stream_notice notice);
 /* Notifies rpc_stop, once, if the shard has no open or held calls and no
  * streams. Call it only while the shard is draining, after each of those
  * ends. */

@@ -137,7 +137,13 @@ uint64_t rpc_calls_open(const struct rpc_server *server)
 void rpc_leader_lost(struct rpc_server *server)
 {
     for (unsigned i = 0; i < server->shards_n; i++)
-        shard_leader_lost(&server->shards[i]);
+        shard_notify_streams(&server->shards[i], NOTICE_LEADER_LOST);
+}
+
+void rpc_redirect_streams(struct rpc_server *server)
+{
+    for (unsigned i = 0; i < server->shards_n; i++)
+        shard_notify_streams(&server->shards[i], NOTICE_REDIRECT);
 }
 
 void rpc_drain(struct rpc_server *server)

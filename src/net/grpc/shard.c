@@ -167,22 +167,35 @@ void shard_cancel(struct rpc_shard *shard)
     shard_post(shard->shard, &shard->cancel_task);
 }
 
-/* Cleared before the streams are looked at: a loss that is told from now on
- * posts again. */
-static void lost_task(struct loop_task *task)
+static void redirect_streams(struct rpc_shard *shard)
 {
-    struct rpc_shard *shard = container_of(task, struct rpc_shard, lost_task);
+    LIST_FOR_EACH (link, &shard->open) {
+        struct call *call = container_of(link, struct call, link);
 
-    atomic_store(&shard->lost_posted, false);
-    fail_streams(shard, ERR_NO_LEADER, false);
+        if (call->pub.method->on_redirect != NULL && call->started &&
+            stream_is_open(call))
+            call->pub.method->on_redirect(&call->pub);
+    }
 }
 
-void shard_leader_lost(struct rpc_shard *shard)
+/* Takes the notices first, so that a later one posts the task again. */
+static void notice_task(struct loop_task *task)
 {
-    if (atomic_exchange(&shard->lost_posted, true))
+    struct rpc_shard *shard = container_of(task, struct rpc_shard, notice_task);
+    unsigned notices = atomic_exchange(&shard->notices, 0);
+
+    if (notices & NOTICE_LEADER_LOST)
+        fail_streams(shard, ERR_NO_LEADER, false);
+    if (notices & NOTICE_REDIRECT)
+        redirect_streams(shard);
+}
+
+void shard_notify_streams(struct rpc_shard *shard, enum stream_notice notice)
+{
+    if (atomic_fetch_or(&shard->notices, notice) != 0)
         return;
-    shard->lost_task.run = lost_task;
-    shard_post(shard->shard, &shard->lost_task);
+    shard->notice_task.run = notice_task;
+    shard_post(shard->shard, &shard->notice_task);
 }
 
 /* ---- the seam's small ones ------------------------------------------- */

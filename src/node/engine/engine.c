@@ -145,6 +145,7 @@ static void check_by_clock(struct engine *engine, uint64_t now_ns)
 {
     engine_settle_ticks(engine, now_ns);
     engine_check_stall(engine, now_ns);
+    engine_check_availability(engine);
     engine_check_priority(engine, now_ns);
     engine_refresh(engine);
     engine_release_deferred(engine);

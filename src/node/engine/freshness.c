@@ -49,14 +49,14 @@ static void gaps_closed(struct node_barrier *barrier)
     if (barrier->err < 0)
         return;
     engine->freshness.closed = engine->freshness.asked;
+    engine_confirm_availability(engine);
     engine_refresh(engine);
     engine_release_held(engine);
 }
 
-void engine_refresh(struct engine *engine)
+void engine_ask_leader(struct engine *engine)
 {
-    if (engine->freshness.gaps == engine->freshness.closed ||
-        engine->freshness.is_asking || engine->leader == RAFT_NONE ||
+    if (engine->freshness.is_asking || engine->leader == RAFT_NONE ||
         engine_ends(engine))
         return;
     engine->freshness.is_asking = true;
@@ -64,4 +64,10 @@ void engine_refresh(struct engine *engine)
     engine->freshness.asked = engine->freshness.gaps;
     engine->freshness.barrier.done = gaps_closed;
     engine_barrier(engine, &engine->freshness.barrier);
+}
+
+void engine_refresh(struct engine *engine)
+{
+    if (engine->freshness.gaps != engine->freshness.closed)
+        engine_ask_leader(engine);
 }

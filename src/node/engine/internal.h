@@ -98,8 +98,17 @@ void engine_ask_again(struct engine *engine);
 void engine_lose_freshness(struct engine *engine);
 /* Detects a pause since the last tick. Call it before updating `last_tick_ns`. */
 void engine_check_sleep(struct engine *engine);
-/* Starts a read barrier if this member may be stale and there is a leader. */
+/* Starts this member's own read barrier, unless it is pending or there is no leader. */
+void engine_ask_leader(struct engine *engine);
+/* The same, only if this member may be stale. */
 void engine_refresh(struct engine *engine);
+
+/* ---- availability.c ---- */
+
+/* Call it on every tick, after engine_check_stall. */
+void engine_check_availability(struct engine *engine);
+/* Records that this member has passed a read barrier, or has become leader. */
+void engine_confirm_availability(struct engine *engine);
 
 /* ---- leadership.c ---- */
 

@@ -26,10 +26,12 @@ static void leader_changed(struct engine *engine, uint64_t leader, bool self)
     log_info("leader elected", LOG_HEX("leader-id", leader),
              LOG_HEX("local-member-id", engine->config.member_id));
     /* Earlier proposals may have been lost with the previous leader. */
-    if (self)
+    if (self) {
         engine->leadership.since_ns = clock_mono_ns();
-    else
+        engine_confirm_availability(engine);
+    } else {
         engine_lose_freshness(engine);
+    }
 }
 
 void engine_note_leader(struct engine *engine,

@@ -132,6 +132,8 @@ static void open_local(struct api_call *call)
         .account = budget_account_new(shard_account(call->shard)->part),
     };
 
+    if (options->is_go_client)
+        metadata.api_version = bytes_of_string("3.7");
     if (options->token != NULL)
         metadata.token = bytes_of_string(options->token);
     if (options->deadline_ns > 0)

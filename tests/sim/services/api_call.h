@@ -12,6 +12,7 @@ struct api_call_options {
     const char *token;    /* NULL: none */
     uint64_t deadline_ns; /* from the call's arrival; 0: none */
     bool needs_leader;
+    bool is_go_client; /* so the member may redirect the call */
     /* The longest delay before each message is sent, and before each message or part of
      * one is read. The client may change it during the call. */
     uint64_t stall_ns;

@@ -63,7 +63,8 @@ struct api_call *api_client_open(struct api_client *client, const char *method)
 {
     struct server *server = await_server(client);
     struct api_call_options options = {.token = client->login->token,
-                                       .needs_leader = sim_chance(200)};
+                                       .needs_leader = sim_chance(200),
+                                       .is_go_client = sim_chance(600)};
 
     if (api_phase == API_FAULTS && client->is_slow && sim_chance(400))
         options.stall_ns = sim_chance(500) ? 20 * SIM_MS : SIM_S;

@@ -193,6 +193,9 @@ static void check_error(struct kv_attempt *attempt, const struct api_call *call)
     case ERR_TOO_MANY_REQUESTS:
         is_valid = true;
         break;
+    case ERR_RETRY_ELSEWHERE:
+        is_valid = call->options.is_go_client && !may_be_stale(request);
+        break;
     default:
         /* The requests are well formed, and their user may access all of their keys. */
         has_no_effect = false;

@@ -13,7 +13,6 @@
 
 #define DRAIN_MS 300
 #define ELECTION_MS 1000
-#define LEADERLESS_TICKS_MAX 3
 #define REQUEST_OVERHEAD_BYTES 4096
 
 struct server_settings server_settings;
@@ -35,10 +34,7 @@ static void on_leader_tick(uv_timer_t *timer)
 {
     struct server *server = container_of(timer, struct server, leader_tick);
 
-    if (node_has_leader(server->life->node))
-        server->leaderless_ticks = 0;
-    else if (++server->leaderless_ticks >= LEADERLESS_TICKS_MAX)
-        rpc_leader_lost(server->rpc);
+    services_check_availability(server->services, server->rpc);
 }
 
 static void start_timer(struct server *server, uv_timer_t *timer,
@@ -86,7 +82,8 @@ void server_open(struct life *life)
         server->senders = senders_start(shards_at(server->shards, 0));
     start_timer(server, &server->watch_tick, on_watch_tick,
                 config.watch_progress_ns / SIM_MS / 10);
-    start_timer(server, &server->leader_tick, on_leader_tick, ELECTION_MS);
+    start_timer(server, &server->leader_tick, on_leader_tick,
+                ELECTION_MS / SERVICES_CHECKS_PER_ELECTION);
     servers[life->slot] = server;
 }
 

@@ -29,7 +29,6 @@ struct server {
         SERVER_SHARDS_CLOSED,
     } state;
     uint64_t drain_end_ns;
-    unsigned leaderless_ticks;
     uv_timer_t watch_tick;
     uv_timer_t leader_tick;
     uv_work_t stopping;

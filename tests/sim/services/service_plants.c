@@ -74,6 +74,19 @@ SIM_WRAP(void, watch_respond_progress, struct watch_stream *stream)
 
 /* ---- KV ----------------------------------------------------------------- */
 
+PLANT(proposed_redirected, "proposed-redirected",
+      "a write that may still commit is refused as safe to retry");
+
+SIM_WRAP(void, rpc_fail, struct rpc_call *call, int err)
+{
+    bool redirects = proposed_redirected.on && call->api_version.len > 0 &&
+                     (err == ERR_TIMEOUT || err == ERR_STOPPED) &&
+                     strcmp(call->method->name, "Range") != 0 &&
+                     call->method->kind == RPC_UNARY;
+
+    __real_rpc_fail(call, redirects ? ERR_RETRY_ELSEWHERE : err);
+}
+
 PLANT(compare_first_key, "compare-first-key",
       "a compare of a range checks only its first key");
 PLANT(range_no_barrier, "range-no-barrier",

@@ -4,7 +4,6 @@
 #include "workloads.h"
 
 #include "../handicap.h"
-#include "../known.h"
 #include "changelog.h"
 #include "chorad/node.h"
 #include "kv_request.h"
@@ -15,10 +14,6 @@
 
 #define CLIENTS_MAX 3
 #define WATCHERS 3
-
-KNOWN_FAULT(watch_silent, "watch-silent",
-            "a watcher at a cut-off or stalled member gets no events and no "
-            "error (issue 41)");
 
 struct watcher {
     Etcdserverpb__WatchCreateRequest request;
@@ -249,8 +244,8 @@ bool watch_client_has_reached(const struct server *server, int64_t rev)
     return find_lagging(&pinned[server->life->slot], rev) == NULL;
 }
 
-/* Returns whether the client waits only for revisions that its member cannot apply. A
- * stream that requires a leader must still end once the member has none, or has stalled. */
+/* Returns whether the client waits only for revisions that its member cannot apply. The
+ * member must end the stream of a Go client, and one that requires a leader. */
 static bool waits_for_stopped_member(const struct watch_client *client)
 {
     const struct api_call *call = client->api->call;
@@ -259,10 +254,8 @@ static bool waits_for_stopped_member(const struct watch_client *client)
     if (call == NULL || call->ended)
         return false;
     life = call->server->life;
-    return handicap_stops_member(life->slot) &&
-           (!call->options.needs_leader ||
-            (node_has_leader(life->node) &&
-             !handicap_stalls_disk(life->slot))) &&
+    return handicap_stops_member(life->slot) && !call->options.needs_leader &&
+           !call->options.is_go_client &&
            find_lagging(client, mvcc_revision(node_mvcc(life->node))) == NULL;
 }
 
@@ -274,12 +267,8 @@ const char *watch_clients_lagging(int64_t rev)
          c++) {
         const struct watcher *w = find_lagging(c, rev);
 
-        if (w == NULL)
+        if (w == NULL || waits_for_stopped_member(c))
             continue;
-        if (waits_for_stopped_member(c)) {
-            known_seen(&watch_silent);
-            continue;
-        }
         (void)snprintf(text, sizeof(text),
                        "watcher %" PRId64 " still waits for revision %" PRId64,
                        w->request.watch_id, w->position.next_rev);

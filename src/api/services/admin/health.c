@@ -24,8 +24,11 @@ struct health_watch {
 
 static int status_now(const struct rpc_call *call)
 {
-    return atomic_load(&services_of(call)->admin->serving) ? SERVING
-                                                           : NOT_SERVING;
+    const struct admin *admin = services_of(call)->admin;
+
+    return atomic_load(&admin->serving) && !atomic_load(&admin->unavailable)
+               ? SERVING
+               : NOT_SERVING;
 }
 
 /* False: answered. */
@@ -105,10 +108,9 @@ static void on_change(struct loop_task *task)
         rpc_release(w->call);
 }
 
-void health_set_serving(struct admin *admin, bool serving)
+static void notify_health_watches(struct admin *admin)
 {
     pthread_mutex_lock(&admin->health_lock);
-    atomic_store(&admin->serving, serving);
     LIST_FOR_EACH (link, &admin->health_watches) {
         struct health_watch *w = container_of(link, struct health_watch, link);
 
@@ -118,6 +120,18 @@ void health_set_serving(struct admin *admin, bool serving)
         rpc_post(w->call->shard, &w->task);
     }
     pthread_mutex_unlock(&admin->health_lock);
+}
+
+void health_set_serving(struct admin *admin, bool serving)
+{
+    atomic_store(&admin->serving, serving);
+    notify_health_watches(admin);
+}
+
+void health_set_available(struct admin *admin, bool available)
+{
+    if (atomic_exchange(&admin->unavailable, !available) == available)
+        notify_health_watches(admin);
 }
 
 static void open_watch(struct rpc_call *call)

@@ -148,19 +148,28 @@ static void start_txn(struct rpc_call *call, Etcdserverpb__TxnRequest *req)
  * other, all of them full. */
 #define TXN_OPS_FACTOR 100
 
+/* Must pass before the request is unpacked, which recurses as deep as it is nested. */
+static int check_txn_size(const struct rpc_call *call)
+{
+    int err = codec_txn_depth(call->request);
+
+    if (err < 0)
+        return err;
+    return codec_txn_ops(call->request) / TXN_OPS_FACTOR >
+                   services_of(call)->config.max_txn_ops
+               ? ERR_TOO_MANY_OPS
+               : 0;
+}
+
 static void open_txn(struct rpc_call *call)
 {
-    /* First of all, since unpacking goes as deep as the request does. */
-    int err = codec_txn_depth(call->request);
+    int err = check_txn_size(call);
     Etcdserverpb__TxnRequest *req;
 
     if (err == ERR_MALFORMED) {
         call_fail_malformed(call);
         return;
     }
-    if (err >= 0 && codec_txn_ops(call->request) / TXN_OPS_FACTOR >
-                        services_of(call)->config.max_txn_ops)
-        err = ERR_TOO_MANY_OPS;
     if (err < 0) {
         rpc_fail(call, err);
         return;
@@ -185,13 +194,33 @@ static void open_compact(struct rpc_call *call)
                      call->request);
 }
 
-/* A learner has a state, but not the newest. */
-static bool range_on_learner(const struct rpc_call *call)
+static bool is_serializable_txn(const struct rpc_call *call)
+{
+    struct arena arena = {0};
+    const Etcdserverpb__TxnRequest *req = (const void *)codec_unpack(
+        &etcdserverpb__txn_request__descriptor, &arena, call->request);
+    bool serializable = req != NULL && request_txn_is_readonly(req) &&
+                        request_txn_is_serializable(req);
+
+    arena_close(&arena);
+    return serializable;
+}
+
+bool kv_is_serializable_read(const struct rpc_call *call)
 {
     Etcdserverpb__RangeRequest req;
 
-    return !node_is_rejoining(services_of(call)->node) &&
+    if (call->method->open == open_txn)
+        return check_txn_size(call) == 0 && is_serializable_txn(call);
+    return call->method->open == read_start_range &&
            request_read_range(call->request, &req) == 0 && req.serializable;
+}
+
+/* A learner has a state, but not the newest. */
+static bool range_on_learner(const struct rpc_call *call)
+{
+    return !node_is_rejoining(services_of(call)->node) &&
+           kv_is_serializable_read(call);
 }
 
 static const struct rpc_method methods[] = {

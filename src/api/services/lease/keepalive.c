@@ -301,6 +301,12 @@ void keepalive_drained(struct rpc_call *call)
     continue_stream(call->state);
 }
 
+void keepalive_redirect(struct rpc_call *call)
+{
+    if (call_is_from_go_client(call))
+        rpc_finish(call, ERR_RETRY_ELSEWHERE);
+}
+
 void keepalive_done(struct rpc_call *call)
 {
     struct keepalive *k = call->state;

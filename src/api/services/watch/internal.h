@@ -48,8 +48,9 @@ struct watcher {
     /* In the stream's `behind` or `unsynced`, or detached. */
     struct list waiting;
     int64_t id;
-    int64_t start_rev; /* as asked for; 0: from now on */
-    int64_t next_rev;  /* nothing older is sent */
+    int64_t start_rev;  /* as asked for; 0: from now on */
+    int64_t next_rev;   /* nothing older is sent */
+    int64_t resume_rev; /* where its client would resume it at another member */
     /* The compacted revision at its creation. It never gets older records, although a
      * pin may keep them. */
     int64_t compacted;
@@ -235,6 +236,9 @@ void watch_gap(struct changes_follower *follower, int64_t from,
 
 /* Responds to the stream's progress request, if that is possible now. */
 void watch_respond_progress(struct watch_stream *stream);
+/* Before the stream ends: notifies the watchers whose client would otherwise resume them
+ * at a compacted revision. */
+void watch_prepare_resume(struct watch_stream *stream);
 /* Sends the progress notifications that are due. Any thread. */
 void watch_tick(struct watch_shard *shard);
 

@@ -194,6 +194,8 @@ static void create_watcher(struct watch_stream *stream,
     }
     open_reader(shard, &access);
     watcher = new_watcher(stream, req);
+    watcher->resume_rev =
+        watcher->start_rev != 0 ? watcher->start_rev : current;
     insert_watcher(stream, watcher);
     range_index_add(shard->index, key, end, &watcher->link);
     response.id = watcher->id;
@@ -301,6 +303,15 @@ static void stream_drained(struct rpc_call *call)
     rpc_resume(call);
 }
 
+/* A stream that requires a leader ends with ERR_NO_LEADER instead, as its client expects. */
+static void redirect_stream(struct rpc_call *call)
+{
+    if (!call_is_from_go_client(call) || call->has_leader)
+        return;
+    watch_prepare_resume(call->state);
+    rpc_finish(call, ERR_RETRY_ELSEWHERE);
+}
+
 static void free_stream(struct watch_stream *stream)
 {
     struct watch_shard *shard = stream->shard;
@@ -349,6 +360,7 @@ static const struct rpc_method methods[] = {
         .open = open_stream,
         .on_message = on_message,
         .on_drained = stream_drained,
+        .on_redirect = redirect_stream,
         .on_done = on_done,
     },
 };

@@ -1,0 +1,118 @@
+/* Sends clients to other members while this one is unavailable.
+ *
+ * A call is refused only before its handler has run, so it was never proposed and a retry
+ * cannot apply it twice. */
+#include "chorad/services.h"
+
+#include "services/admin.h"
+#include "services/call.h"
+#include "services/kv.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/rare.h"
+#include "chorad/base/units.h"
+#include "chorad/codec.h"
+#include "chorad/connection.h"
+
+#include <string.h>
+
+/* The Go client makes 100 attempts, 25 ms apart. With this delay before each refusal, a
+ * client with one endpoint does not spin, and its attempts outlast the request timeout. */
+#define REFUSAL_DELAY_NS (50 * NS_PER_MS)
+/* etcd ends streams that require a leader after two to three election timeouts without. */
+#define LEADERLESS_CHECKS_MAX (5 * SERVICES_CHECKS_PER_ELECTION / 2)
+
+/* ---- new calls ---- */
+
+static bool is_method(const struct rpc_call *call, const char *name)
+{
+    return strcmp(call->method->name, name) == 0;
+}
+
+static bool lists_members_linearizably(struct rpc_call *call)
+{
+    const Etcdserverpb__MemberListRequest *req = (const void *)codec_unpack(
+        &etcdserverpb__member_list_request__descriptor, &call->arena,
+        call->request);
+
+    return req != NULL && req->linearizable;
+}
+
+/* Excludes calls that work without a quorum, membership changes, whose errors guide the
+ * operator, and server streams, which the Go client does not retry. */
+static bool is_redirectable(struct rpc_call *call)
+{
+    if (!call_is_from_go_client(call) ||
+        call->method->kind == RPC_SERVER_STREAM)
+        return false;
+    if (call->service == &service_kv)
+        return !kv_is_serializable_read(call);
+    if (call->service == &service_cluster)
+        return is_method(call, "MemberList") &&
+               lists_members_linearizably(call);
+    if (call->service == &service_maintenance)
+        return is_method(call, "Alarm");
+    return !is_method(call, "LeaseLeases");
+}
+
+/* In the call's arena. */
+struct delayed_call {
+    struct rpc_call *call;
+    struct shard_timer timer;
+};
+
+static void delay_call(struct delayed_call *delayed)
+{
+    shard_timer_set(rpc_shard_thread(delayed->call->shard), &delayed->timer,
+                    clock_mono_ns() + REFUSAL_DELAY_NS);
+}
+
+static void decide_delayed_call(struct shard_timer *timer)
+{
+    struct delayed_call *delayed =
+        container_of(timer, struct delayed_call, timer);
+    struct rpc_call *call = delayed->call;
+    enum node_availability state = node_availability(services_of(call)->node);
+
+    if (state == NODE_UNAVAILABLE || !rpc_may_wait(call)) {
+        MARK_RARE("services: call is redirected");
+        rpc_reject(call, ERR_RETRY_ELSEWHERE);
+    } else if (state == NODE_AWAITS_LEADER) {
+        delay_call(delayed);
+    } else if (call_admit(call)) {
+        rpc_admit(call);
+    }
+}
+
+bool services_admit(void *ctx, struct rpc_call *call)
+{
+    const struct services *services = ctx;
+    struct delayed_call *delayed;
+
+    if (call->service == &service_health)
+        return true;
+    if (node_availability(services->node) == NODE_AVAILABLE ||
+        !is_redirectable(call))
+        return call_admit(call);
+    delayed = arena_alloc(&call->arena, sizeof(*delayed));
+    delayed->call = call;
+    shard_timer_init(&delayed->timer, decide_delayed_call);
+    delay_call(delayed);
+    return false;
+}
+
+/* ---- open streams ---- */
+
+void services_check_availability(struct services *services,
+                                 struct rpc_server *server)
+{
+    bool unavailable = node_availability(services->node) == NODE_UNAVAILABLE;
+
+    health_set_available(services->admin, !unavailable);
+    if (unavailable)
+        rpc_redirect_streams(server);
+    if (node_has_leader(services->node))
+        services->leaderless_checks = 0;
+    else if (++services->leaderless_checks >= LEADERLESS_CHECKS_MAX)
+        rpc_leader_lost(server);
+}

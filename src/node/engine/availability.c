@@ -1,0 +1,96 @@
+/* Decides whether this member's clients would be better served by another member.
+ *
+ * A follower passes a read barrier once per election timeout. That proves that it reaches
+ * the leader, that the leader has a quorum, and that it receives and applies entries. Time
+ * is counted in ticks, so a pause of the process does not count. */
+#include "internal.h"
+
+#include "chorad/base/log.h"
+#include "chorad/base/rare.h"
+
+/* In election timeouts. The second includes the one before the barrier starts. */
+#define LEADERLESS_MAX 2
+#define UNCONFIRMED_MAX 4
+
+static uint64_t election_ticks(const struct engine *engine)
+{
+    return engine->config.election_ms / engine->config.heartbeat_ms;
+}
+
+/* With a hung WAL, a follower applies entries until the leader's window is full. Its clients
+ * must leave before that, unless the other members do not commit either. */
+static bool disk_blocks_follower(const struct engine *engine)
+{
+    return engine->role != RAFT_LEADER &&
+           atomic_load(&engine->status.disk_is_stalled) &&
+           (engine_store_is_full(engine) ||
+            atomic_load(&engine->status.commit) >
+                raft_synced_index(engine->raft));
+}
+
+static const char *why_unavailable(const struct engine *engine)
+{
+    const struct availability *a = &engine->availability;
+
+    if (disk_blocks_follower(engine))
+        return "the disk is stalled; check the disk";
+    if (a->unconfirmed_ticks < UNCONFIRMED_MAX * election_ticks(engine))
+        return NULL;
+    return engine->leader == RAFT_NONE
+               ? "there is no leader; check the other members and the network"
+               : "this member is not current; check its link to the leader";
+}
+
+static void publish_availability(struct engine *engine)
+{
+    const char *why = why_unavailable(engine);
+    enum node_availability now = NODE_AVAILABLE;
+    enum node_availability before;
+
+    if (why != NULL)
+        now = NODE_UNAVAILABLE;
+    else if (engine->availability.leaderless_ticks > election_ticks(engine) / 4)
+        now = NODE_AWAITS_LEADER;
+    before = atomic_exchange(&engine->status.availability, now);
+    if (now == before)
+        return;
+    if (now == NODE_UNAVAILABLE) {
+        MARK_RARE("engine: member becomes unavailable");
+        log_warn("redirecting clients to other members",
+                 LOG_STR("reason", why));
+    } else if (before == NODE_UNAVAILABLE) {
+        log_info("no longer redirecting clients");
+    }
+}
+
+void engine_confirm_availability(struct engine *engine)
+{
+    engine->availability = (struct availability){0};
+    if (engine->config.redirect_clients)
+        publish_availability(engine);
+}
+
+void engine_check_availability(struct engine *engine)
+{
+    struct availability *a = &engine->availability;
+    const struct raft_ids *voters = &engine->conf.voters;
+    uint64_t timeout = election_ticks(engine);
+
+    if (!engine->config.redirect_clients)
+        return;
+    if (engine->role == RAFT_LEADER ||
+        (voters->count == 1 && voters->ids[0] == engine->config.member_id)) {
+        *a = (struct availability){0};
+    } else if (engine->leader == RAFT_NONE) {
+        /* A new leader alone does not end this: the member must also catch up. */
+        if (++a->leaderless_ticks >= LEADERLESS_MAX * timeout)
+            a->unconfirmed_ticks = UNCONFIRMED_MAX * timeout;
+    } else {
+        a->leaderless_ticks = 0;
+        /* Every member needs the time for a large entry. */
+        a->unconfirmed_ticks += !raft_has_committed(engine->raft);
+        if (a->unconfirmed_ticks >= timeout)
+            engine_ask_leader(engine);
+    }
+    publish_availability(engine);
+}
