@@ -25,6 +25,7 @@ type bench struct {
 	programs         []string
 	works            []work
 	notes            map[string]string // by program and what it is about
+	cells            map[string]string // of the degraded table, by row and program
 	others           samples           // of chorad, measured in a run of etcd
 	began            time.Time
 	scale            scale
@@ -123,7 +124,7 @@ func (b *bench) once(ctx context.Context, w work, program string) (samples,
 		}
 		defer os.RemoveAll(dir)
 		all = append(all, &server{program: program, binary: binary, dir: dir,
-			name: fmt.Sprintf("m%d", i), more: w.flags, certs: certs})
+			name: fmt.Sprintf("m%d", i), more: w.flags, certs: certs, proxied: w.proxied})
 		if limit := b.overload.memoryLimitMB; limit > 0 {
 			if all[i].cgroup, err = newCgroup(filepath.Base(dir), limit); err != nil {
 				return nil, err
@@ -230,6 +231,8 @@ func (b *bench) report(all results, failures map[string]string) string {
 		fmt.Fprintf(&t, "\n%s", tailTable(b, all))
 	} else if strings.HasPrefix(b.section(), "overload") {
 		fmt.Fprintf(&t, "\n%s", overloadTable(b, all))
+	} else if strings.HasPrefix(b.section(), "degraded") {
+		fmt.Fprintf(&t, "\n%s", degradedTable(b))
 	} else if strings.HasPrefix(b.section(), "backup") {
 		fmt.Fprintf(&t, "\n%s", backupTable(b, all))
 	} else {
@@ -267,7 +270,7 @@ func write(path, name, report string) error {
 }
 
 func main() {
-	b := &bench{notes: map[string]string{}, began: time.Now()}
+	b := &bench{notes: map[string]string{}, cells: map[string]string{}, began: time.Now()}
 	var only, document, parent, disturb, at string
 	var short, alone bool
 	var failovers int

@@ -27,6 +27,9 @@ type server struct {
 	elsewhere bool      // it gets only what others leave of the processors
 	cgroup    cgroup
 	certs     *certificates // nil without TLS
+	proxied   bool
+	proxy     *peerProxy // at its peer URL, if proxied
+	id        uint64     // see learnIDs
 	cmd       *exec.Cmd
 	exited    chan struct{}
 }
@@ -53,7 +56,10 @@ func (s *server) dial() (*conn, error) {
 
 // Both programs run with their defaults, but for what a work needs.
 func (s *server) flags() []string {
-	client := s.url(s.addr)
+	client, listenPeer := s.url(s.addr), s.peer
+	if s.proxy != nil {
+		listenPeer = s.url(s.proxy.target)
+	}
 	var cluster []string
 	for _, m := range s.members() {
 		cluster = append(cluster, m.name+"="+m.peer)
@@ -61,7 +67,7 @@ func (s *server) flags() []string {
 	flags := append([]string{
 		"--name", s.name, "--data-dir", filepath.Join(s.dir, "data"),
 		"--listen-client-urls", client, "--advertise-client-urls", client,
-		"--listen-peer-urls", s.peer, "--initial-advertise-peer-urls", s.peer,
+		"--listen-peer-urls", listenPeer, "--initial-advertise-peer-urls", s.peer,
 		"--initial-cluster", strings.Join(cluster, ","),
 	}, s.more...)
 	if s.certs != nil {
@@ -88,6 +94,11 @@ func (s *server) place() error {
 	peer, err := freePort()
 	s.addr = fmt.Sprintf("127.0.0.1:%d", client)
 	s.peer = s.url(fmt.Sprintf("127.0.0.1:%d", peer))
+	if err == nil && s.proxied {
+		if s.proxy, err = newPeerProxy(fmt.Sprintf("127.0.0.1:%d", peer)); err == nil {
+			s.peer = s.url(s.proxy.listener.Addr().String())
+		}
+	}
 	return err
 }
 
@@ -185,6 +196,9 @@ func (s *server) ready(ctx context.Context, deadline time.Time) error {
 // hold.
 func (s *server) stop() {
 	for _, m := range s.members() {
+		if m.proxy != nil {
+			_ = m.proxy.listener.Close()
+		}
 		if m.cmd != nil {
 			_ = m.cmd.Process.Signal(syscall.SIGTERM)
 		}

@@ -58,6 +58,7 @@ type work struct {
 	// Of the cluster, where it isn't one.
 	members int
 	tls     bool     // for clients and peers, with client certificates
+	proxied bool     // each peer URL has a peerProxy
 	flags   []string // of the server, beside its defaults
 	run     func(context.Context, *bench, *server) (samples, error)
 }
@@ -179,5 +180,6 @@ func works(b *bench) []work {
 		repairWork(b.repairKeys),
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
-		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks())...)
+		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks(),
+		degradedWorks())...)
 }
