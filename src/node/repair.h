@@ -37,6 +37,7 @@ struct damage {
     uint64_t retry_ns;        /* no repair is attempted before this */
     uint64_t peers_key; /* detects that member/repair/peers needs an update */
     bool has_peers;
+    bool saving_peers;
     bool peers_warned;
     bool disarms; /* an alarm from before the repair may be active */
 

@@ -58,37 +58,6 @@ void damage_open(struct damage *damage)
                  LOG_STR("error", msg.text));
 }
 
-/* Only members that have presented an identity have the repair route. */
-static void save_sources(struct damage *damage)
-{
-    const struct identity *identity = &damage->members->identity;
-    uint64_t key = damage->members->conf_index << 16;
-    struct cluster_list peers = {0};
-    const struct cluster_member *members;
-    struct errmsg msg = {""};
-    size_t n;
-
-    for (size_t i = 0; i < identity->n; i++)
-        key += identity->entries[i].directory != 0;
-    if (key == damage->peers_key)
-        return;
-    members = cluster_members(damage->domain->cluster, &n);
-    peers.members = mem_zalloc((n + 1) * sizeof(*members));
-    for (size_t i = 0; i < n; i++)
-        if (members[i].id != damage->domain->member_id &&
-            identity_directory(identity, members[i].id) != 0)
-            peers.members[peers.n++] = members[i];
-    if (repair_write_peers(damage->config, &peers, &msg) == 0) {
-        damage->peers_key = key;
-        damage->has_peers = peers.n > 0;
-    } else if (!damage->peers_warned) {
-        damage->peers_warned = true;
-        log_warn("failed to save the peer URLs that a repair needs",
-                 LOG_STR("error", msg.text));
-    }
-    free(peers.members);
-}
-
 int damage_may_repair(const struct damage *damage, struct errmsg *why)
 {
     const struct node_config *config = damage->config;
@@ -229,7 +198,10 @@ void damage_check(struct damage *damage, uint64_t now_ns)
 
     if (engine_ends(damage->engine) || damage->search == SEARCH_FOUND)
         return;
-    save_sources(damage);
+    damage_save_sources(damage);
+    /* The first list of sources is about to be ready. */
+    if (damage->saving_peers && !damage->has_peers && !damage->peers_warned)
+        return;
     atomic_store(&damage->possible, damage->config->repair_limit > 0 &&
                                         damage->has_peers && !waits);
     if (atomic_load(&damage->damaged) && !damage->asking &&

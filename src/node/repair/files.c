@@ -126,19 +126,17 @@ struct cluster_list repair_read_peers(const struct node_config *config)
     return peers;
 }
 
-int repair_write_peers(const struct node_config *config,
-                       const struct cluster_list *peers, struct errmsg *msg)
+int repair_write_peers(const struct node_config *config, const char *json,
+                       size_t n, struct errmsg *msg)
 {
     struct buf old = read_repair_file(config, DATA_REPAIR_PEERS);
-    char *json = cluster_list_json(peers->members, peers->n);
     struct bytes text = bytes_of_string(json);
     bool same = old.len == 0
-                    ? peers->n == 0
+                    ? n == 0
                     : bytes_cmp(text, bytes_of(old.data, old.len)) == 0;
     int err =
         same ? 0 : write_repair_file(config, DATA_REPAIR_PEERS, text, msg);
 
-    free(json);
     buf_close(&old);
     return err;
 }

@@ -54,8 +54,9 @@ int repair_mark_done(const struct node_config *config, struct errmsg *msg);
 bool repair_is_done(const struct node_config *config);
 int repair_forget_done(const struct node_config *config, struct errmsg *msg);
 
-int repair_write_peers(const struct node_config *config,
-                       const struct cluster_list *peers, struct errmsg *msg);
+/* `json` is from cluster_list_json, and lists `n` members. */
+int repair_write_peers(const struct node_config *config, const char *json,
+                       size_t n, struct errmsg *msg);
 
 struct repair_history {
     uint64_t total;
@@ -89,5 +90,10 @@ void repair_target_close(struct repair_target *target);
 int repair_replace_store(struct repair_target *target,
                          const struct raft_message *message, const char *path,
                          struct errmsg *msg);
+
+/* ---- sources.c ---- */
+
+/* Starts to rewrite the list of peers if the membership has changed. */
+void damage_save_sources(struct damage *damage);
 
 #endif
