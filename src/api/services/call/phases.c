@@ -25,7 +25,8 @@ void call_record_write(struct rpc_call *call,
 
     end_ns[PHASE_QUEUE] = request->proposed_ns;
     end_ns[PHASE_FORWARD] = request->received_ns;
-    end_ns[PHASE_WAL_FSYNC] = request->synced_ns;
+    end_ns[PHASE_WAL_FSYNC] =
+        request->synced_ns != 0 ? request->synced_ns : request->committed_ns;
     end_ns[PHASE_QUORUM] = request->committed_ns;
     end_ns[PHASE_APPLY] = request->applied_ns;
     if (request->applied_ns == 0)
