@@ -135,6 +135,8 @@ func TestRedirectKeepsOtherClients(t *testing.T) {
 	cluster, cut := startWithPartition(t)
 	member, must := cluster.Members[0], mustCall(t)
 	client := httpClient(t, member)
+	must(client.Put(timeout(t), "old", ""))
+	unchanged := client.Watch(t.Context(), "old")
 	resumed := client.Watch(t.Context(), "key")
 	ctx, cancel := context.WithTimeout(t.Context(), 3*harness.Patience())
 	defer cancel()
@@ -152,7 +154,7 @@ func TestRedirectKeepsOtherClients(t *testing.T) {
 	must(client.Txn(ctx).Then(clientv3.OpGet("key", stale)).Commit())
 	must(client.MemberList(ctx, stale))
 	must(client.Leases(ctx))
-	if n := failedPutAttempts(t, member, 3*time.Second); n < 2 || n > 50 {
+	if n := failedPutAttempts(t, member, 3*time.Second); n < 2 || n > 30 {
 		t.Errorf("a client with one endpoint made %v attempts in 3 s", n)
 	}
 
@@ -163,6 +165,9 @@ func TestRedirectKeepsOtherClients(t *testing.T) {
 	}
 	if response := nextWatchResponse(t, resumed); len(response.Events) != 1 {
 		t.Errorf("the watch of the Go client got %v", response)
+	}
+	if response := nextWatchResponse(t, unchanged); !response.IsProgressNotify() {
+		t.Errorf("the watch of an unchanged key got %v", response)
 	}
 	if response, err := client.Get(ctx, "refused"); err != nil || response.Count != 0 {
 		t.Errorf("a read of the refused put got %v, %v", response, err)

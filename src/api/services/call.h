@@ -57,6 +57,7 @@ struct admin;
 struct changes;
 struct pool;
 struct proposal_queue;
+struct refusal_pacer;
 struct wait_queues;
 struct watch_shard;
 
@@ -102,6 +103,7 @@ struct service_local {
     struct watch_shard *watch;
     /* NULL until first use; freed by services_close_local. */
     struct wait_queues *queues;
+    struct refusal_pacer *pacer;
 };
 
 static inline struct services *services_of(const struct rpc_call *call)

@@ -4,11 +4,13 @@
  * cannot apply it twice. */
 #include "chorad/services.h"
 
+#include "refusal_pacer.h"
 #include "services/admin.h"
 #include "services/call.h"
 #include "services/kv.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/crc32c.h"
 #include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include "chorad/codec.h"
@@ -16,9 +18,10 @@
 
 #include <string.h>
 
-/* The Go client makes 100 attempts, 25 ms apart. With this delay before each refusal, a
- * client with one endpoint does not spin, and its attempts outlast the request timeout. */
-#define REFUSAL_DELAY_NS (50 * NS_PER_MS)
+/* A delayed call checks this often whether the member is available again. */
+#define POLL_NS (50 * NS_PER_MS)
+/* The attempts of one call arrive with deadlines that differ by less than this. */
+#define DEADLINE_GRAIN_NS (50 * NS_PER_MS)
 /* etcd ends streams that require a leader after two to three election timeouts without. */
 #define LEADERLESS_CHECKS_MAX (5 * SERVICES_CHECKS_PER_ELECTION / 2)
 
@@ -59,12 +62,27 @@ static bool is_redirectable(struct rpc_call *call)
 struct delayed_call {
     struct rpc_call *call;
     struct shard_timer timer;
+    uint64_t refusal_ns; /* it is not refused before this time */
 };
+
+static uint64_t refusal_time_ns(struct rpc_call *call)
+{
+    struct service_local *local = local_of(call);
+    const char *peer = rpc_peer(call);
+    uint32_t key = (uint32_t)(call->deadline_ns / DEADLINE_GRAIN_NS);
+
+    key = crc32c(key, peer, strlen(peer));
+    key = crc32c(key, call->method->name, strlen(call->method->name));
+    key = crc32c(key, call->request.data, call->request.len);
+    if (local->pacer == NULL)
+        local->pacer = mem_zalloc(sizeof(*local->pacer));
+    return refusal_pacer_due_ns(local->pacer, key, clock_mono_ns());
+}
 
 static void delay_call(struct delayed_call *delayed)
 {
     shard_timer_set(rpc_shard_thread(delayed->call->shard), &delayed->timer,
-                    clock_mono_ns() + REFUSAL_DELAY_NS);
+                    clock_mono_ns() + POLL_NS);
 }
 
 static void decide_delayed_call(struct shard_timer *timer)
@@ -74,10 +92,11 @@ static void decide_delayed_call(struct shard_timer *timer)
     struct rpc_call *call = delayed->call;
     enum node_availability state = node_availability(services_of(call)->node);
 
-    if (state == NODE_UNAVAILABLE || !rpc_may_wait(call)) {
+    if (!rpc_may_wait(call) ||
+        (state == NODE_UNAVAILABLE && clock_mono_ns() >= delayed->refusal_ns)) {
         MARK_RARE("services: call is redirected");
         rpc_reject(call, ERR_RETRY_ELSEWHERE);
-    } else if (state == NODE_AWAITS_LEADER) {
+    } else if (state != NODE_AVAILABLE) {
         delay_call(delayed);
     } else if (call_admit(call)) {
         rpc_admit(call);
@@ -96,6 +115,7 @@ bool services_admit(void *ctx, struct rpc_call *call)
         return call_admit(call);
     delayed = arena_alloc(&call->arena, sizeof(*delayed));
     delayed->call = call;
+    delayed->refusal_ns = refusal_time_ns(call);
     shard_timer_init(&delayed->timer, decide_delayed_call);
     delay_call(delayed);
     return false;

@@ -73,6 +73,7 @@ void services_close_local(void *ctx, void *arg)
     wait_queues_close(local->queues);
     proposal_queue_close(local->proposals);
     access_source_close(local->source);
+    free(local->pacer);
     free(local);
 }
 

@@ -232,13 +232,15 @@ void watch_batch(struct changes_follower *follower, struct feed_batch *batch,
 void watch_gap(struct changes_follower *follower, int64_t from,
                const struct mvcc_span *span);
 
+/* ---- resuming elsewhere (resume.c) ---- */
+
+/* Call it before the stream ends with ERR_RETRY_ELSEWHERE. */
+void watch_prepare_resume(struct watch_stream *stream);
+
 /* ---- progress (progress.c) ---- */
 
 /* Responds to the stream's progress request, if that is possible now. */
 void watch_respond_progress(struct watch_stream *stream);
-/* Before the stream ends: notifies the watchers whose client would otherwise resume them
- * at a compacted revision. */
-void watch_prepare_resume(struct watch_stream *stream);
 /* Sends the progress notifications that are due. Any thread. */
 void watch_tick(struct watch_shard *shard);
 

@@ -33,26 +33,6 @@ void watch_respond_progress(struct watch_stream *stream)
         watch_response(stream, &response);
 }
 
-/* Other watchers get none, because a program may not expect a response without events. */
-void watch_prepare_resume(struct watch_stream *stream)
-{
-    int64_t seen = stream->shard->changes->seen;
-    int64_t compacted = mvcc_compacted(node_mvcc(stream->shard->node));
-
-    for (size_t i = 0; i < stream->watchers.n_buckets &&
-                       rpc_queued_bytes(stream->call) < WATCH_BACKLOG_BYTES;
-         i++)
-        for (struct map_node *node = stream->watchers.buckets[i]; node != NULL;
-             node = node->next) {
-            const struct watcher *w = watcher_of_node(node);
-
-            if (w->state == WATCHER_LIVE && w->resume_rev <= seen &&
-                (w->resume_rev < compacted || w->progress))
-                watch_response(stream, &(struct watch_response){
-                                           .id = w->id, .revision = seen});
-        }
-}
-
 /* A watcher that had events since the last time has had its progress with
  * them. */
 static void notify_bucket(struct watch_stream *stream, size_t bucket)
