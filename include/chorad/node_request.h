@@ -118,8 +118,8 @@ struct node_work {
 /* Whether a member can complete requests and barriers. */
 enum node_availability {
     NODE_AVAILABLE,
-    NODE_AWAITS_LEADER, /* for longer than an election usually takes */
-    NODE_UNAVAILABLE,   /* cut off or stalled */
+    NODE_DELAYED, /* by an election or its disk; it may become unavailable */
+    NODE_UNAVAILABLE, /* cut off or stalled */
 };
 
 #endif

@@ -498,6 +498,9 @@ void raft_forget_leader(struct raft *raft);
 void raft_step_down(struct raft *raft);
 /* Reports that sending to the peer failed. The leader returns to probing it. */
 void raft_report_unreachable(struct raft *raft, uint64_t id);
+/* Makes the leader's next quorum check count the peer, as if it had responded. Unsafe with
+ * RAFT_READ_LEASE. */
+void raft_report_active(struct raft *raft, uint64_t id);
 /* Reports the result of sending a snapshot to the peer. */
 void raft_report_snapshot(struct raft *raft, uint64_t id, bool ok);
 
@@ -641,6 +644,7 @@ struct raft_status {
     enum raft_role role;
     bool is_learner;
     uint64_t uncommitted_size;
+    uint64_t unsynced_size; /* payload bytes that wait for the disk */
 };
 
 void raft_status(const struct raft *raft, struct raft_status *status);

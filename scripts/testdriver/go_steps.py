@@ -24,10 +24,10 @@ BACKGROUND_JOBS = ["TestUploadBasesUnderLoad", "TestRestoreReplaysEveryKindOfEnt
 UNDER_ASAN = ["TestDifferential$", "TestBadInput", "TestHTTP", "TestRecipes$", "TestWaitingStop",
               "TestWidePrefix", "TestAuthMatrix", "TestAuthOwnKey",
               "TestStartupRolledBackMemberRejoins", "TestStartupEmptyMemberServesNothing",
-              *BACKGROUND_JOBS]
+              "TestRedirectMovesClients", *BACKGROUND_JOBS]
 UNDER_TSAN = ["TestDifferential$", "TestCrash$", "TestDaemon", "TestRealTimeOrder$", "TestHTTP",
               "TestSlowWatcher", "TestLockRace", "TestElectionRace", "TestWidePrefix",
-              "TestAuthMatrix", *BACKGROUND_JOBS]
+              "TestAuthMatrix", "TestRedirectMovesClients", *BACKGROUND_JOBS]
 
 ENV = {"CHORAD": str(CHORAD), "TOOLS": str(TOOLS)}
 API_OPTIONS = ["-timeout", "30m", "-parallel", "4"]

@@ -213,6 +213,7 @@ struct follower_report {
     uint64_t unflushed_bytes;
     uint64_t priority;
     uint64_t reached_voters;
+    bool is_blank; /* from etcd or an older chorad */
 };
 
 /* priority.c */

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"syscall"
 	"testing"
 	"time"
 
@@ -104,6 +105,30 @@ func TestStallOfAllDisks(t *testing.T) {
 	}
 }
 
+// A stopped etcd is as silent as one that waits for a sync.
+func TestStallBesideEtcdFollowers(t *testing.T) {
+	etcd := harness.Tool(t, "etcd")
+	cluster := harness.NewCluster(t, harness.Options{}, "", etcd, etcd)
+	first := cluster.Members[0]
+	slow := delaySyncs(t, "wal", time.Hour, first)
+	mustCall(t)(nil, cluster.Run())
+	lead(t, cluster, first)
+	client := httpClient(t, first)
+	// A read makes the followers respond to a heartbeat.
+	mustCall(t)(client.Get(timeout(t), "key"))
+	slow(first, true)
+	for _, s := range cluster.Others(first) {
+		mustCall(t)(nil, s.Signal(syscall.SIGSTOP))
+	}
+	go func() { _, _ = client.Put(t.Context(), "key", "") }()
+	time.Sleep(3 * time.Second)
+	if overloadMetric(t, first, "etcd_server_is_leader") != 1 {
+		t.Error("the leader gave up, although its followers may be no slower")
+	}
+	overloadAwait(t, first, "etcd_server_is_leader", func(v float64) bool { return v == 0 })
+	cluster.Kill()
+}
+
 func TestStallOfTheLeadersStore(t *testing.T) {
 	cluster, slow := startWithDelay(t, "kv", time.Hour)
 	stalled := leader(t, cluster)
@@ -174,13 +199,17 @@ func TestStallOfAFollower(t *testing.T) {
 		t.Fatalf("the other watch got %v", response.Err())
 	}
 	<-strict
+	writer := httpClient(t, lead)
+	for range 300 {
+		mustCall(t)(writer.Put(ctx, "other", ""))
+	}
 	if response := <-strict; !errors.Is(response.Err(), rpctypes.ErrNoLeader) {
 		t.Errorf("the watch that requires a leader got %v", response.Err())
 	}
 	if _, err := client.Get(ctx, "key", clientv3.WithSerializable()); err != nil {
 		t.Error(err)
 	}
-	putOfSize(t, httpClient(t, lead), 1)
+	putOfSize(t, writer, 1)
 	slow(stalled, false)
 	if response := <-plain; len(response.Events) != 1 {
 		t.Errorf("the other watch got %v", response.Err())
@@ -190,7 +219,7 @@ func TestStallOfAFollower(t *testing.T) {
 // The entries after the hung sync never reach the WAL, so the kill loses them. If the member's
 // store had them, it could not restart.
 func TestStallAppliesBeforeSync(t *testing.T) {
-	cluster, slow := startWithDelay(t, "wal", time.Hour, "--redirect-clients=false")
+	cluster, slow := startWithDelay(t, "wal", time.Hour)
 	stalled := cluster.Others(leader(t, cluster))[0]
 	client := httpClient(t, stalled)
 	putOfSize(t, client, 1)
@@ -205,6 +234,7 @@ func TestStallAppliesBeforeSync(t *testing.T) {
 	}
 	// This takes many flush intervals.
 	awaitStatus(t, stalled, http.StatusServiceUnavailable, "/readyz")
+	putOfSize(t, client, 1)
 	stalled.Kill()
 	slow(stalled, false)
 	stalled.Restart(t)

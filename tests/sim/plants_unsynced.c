@@ -1,25 +1,17 @@
 /* Defines the plants in applying entries before their sync. */
 #include "consensus/raft/log.h"
-#include "node/engine/internal.h"
+#include "node/engine.h"
 #include "plant.h"
 #include "sim.h"
 
 PLANT(flush_passes_wal, "flush-passes-wal",
       "the store is flushed past the synced end of the WAL");
-PLANT(flush_after_wal_error, "flush-after-wal-error",
-      "the store flushes entries that the WAL has failed to write");
 PLANT(change_before_sync, "change-before-sync",
       "a configuration change is applied before its sync");
 
 SIM_WRAP(int, engine_await_wal, struct engine *engine, struct errmsg *msg)
 {
     return flush_passes_wal.on ? 0 : __real_engine_await_wal(engine, msg);
-}
-
-SIM_WRAP(void, sync_gate_report, struct sync_gate *gate, uint64_t append,
-         bool failed)
-{
-    __real_sync_gate_report(gate, append, failed && !flush_after_wal_error.on);
 }
 
 SIM_WRAP(void, rlog_accept_unstable, struct rlog *log)

@@ -82,6 +82,14 @@ void raft_report_unreachable(struct raft *r, uint64_t id)
         r, &(struct raft_message){.type = RAFT_MSG_UNREACHABLE, .from = id});
 }
 
+void raft_report_active(struct raft *r, uint64_t id)
+{
+    struct progress *pr = tracker_find(&r->trk, id);
+
+    if (r->role == RAFT_LEADER && pr != NULL)
+        pr->recent_active = true;
+}
+
 /* Without a report the leader would wait for ever for a member that never got
  * it. */
 void raft_report_snapshot(struct raft *r, uint64_t id, bool ok)

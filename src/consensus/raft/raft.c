@@ -290,6 +290,7 @@ void raft_status(const struct raft *r, struct raft_status *status)
         .role = r->role,
         .is_learner = r->is_learner,
         .uncommitted_size = r->uncommitted_size,
+        .unsynced_size = r->log.unstable_size,
     };
 }
 

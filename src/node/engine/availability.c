@@ -7,25 +7,45 @@
 
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
+#include "chorad/write_limits.h"
 
 /* In election timeouts. The second includes the one before the barrier starts. */
 #define LEADERLESS_MAX 2
 #define UNCONFIRMED_MAX 4
+/* Half of the appends that an etcd leader sends without a response. */
+#define UNSYNCED_ENTRIES_MAX 256
 
 static uint64_t election_ticks(const struct engine *engine)
 {
     return engine->config.election_ms / engine->config.heartbeat_ms;
 }
 
-/* With a hung WAL, a follower applies entries until the leader's window is full. Its clients
- * must leave before that, unless the other members do not commit either. */
+/* Once the window is full, this member's proposals still commit, but it cannot respond. */
+static bool window_is_closing(const struct engine *engine)
+{
+    uint64_t appends = engine->appends.submitted - engine->appends.finished;
+    struct raft_status status;
+
+    raft_status(engine->raft, &status);
+    return engine->role != RAFT_LEADER &&
+           engine->stall.stall_ns > engine_election_ns(engine) / 2 &&
+           (appends > INFLIGHT_MESSAGES * 3 / 4 ||
+            status.unsynced_size > write_limits()->inflight_bytes * 3 / 4);
+}
+
+/* With a hung WAL, a follower serves its clients until the leader's window is full, so they
+ * must leave shortly before that. A former leader receives no entries until its sync ends. */
 static bool disk_blocks_follower(const struct engine *engine)
 {
-    return engine->role != RAFT_LEADER &&
-           atomic_load(&engine->status.disk_is_stalled) &&
-           (engine_store_is_full(engine) ||
-            atomic_load(&engine->status.commit) >
-                raft_synced_index(engine->raft));
+    uint64_t commit = atomic_load(&engine->status.commit);
+    uint64_t synced = raft_synced_index(engine->raft);
+
+    if (engine->role == RAFT_LEADER)
+        return false;
+    return engine->stall.handover_term != 0 ||
+           (atomic_load(&engine->status.disk_is_stalled) &&
+            (engine_store_is_full(engine) || window_is_closing(engine) ||
+             commit > synced + UNSYNCED_ENTRIES_MAX));
 }
 
 static const char *why_unavailable(const struct engine *engine)
@@ -38,7 +58,8 @@ static const char *why_unavailable(const struct engine *engine)
         return NULL;
     return engine->leader == RAFT_NONE
                ? "there is no leader; check the other members and the network"
-               : "this member is not current; check its link to the leader";
+               : "this member is not current; check its disk and its link to "
+                 "the leader";
 }
 
 static void publish_availability(struct engine *engine)
@@ -49,8 +70,10 @@ static void publish_availability(struct engine *engine)
 
     if (why != NULL)
         now = NODE_UNAVAILABLE;
-    else if (engine->availability.leaderless_ticks > election_ticks(engine) / 4)
-        now = NODE_AWAITS_LEADER;
+    else if (engine->availability.leaderless_ticks >
+                 election_ticks(engine) / 4 ||
+             window_is_closing(engine))
+        now = NODE_DELAYED;
     before = atomic_exchange(&engine->status.availability, now);
     if (now == before)
         return;

@@ -11,9 +11,6 @@
 
 /* The limit on the entries in one append message (source: etcd's maxSizePerMsg). */
 #define MESSAGE_BYTES ((uint64_t)1 << 20)
-/* A follower with a slow disk stays current only while these cover two of its syncs. It is
- * half of the transport's queue, because a commit message may follow each append. */
-#define INFLIGHT_MESSAGES 2048
 /* The limit on the committed entries in one update. A single entry may exceed it. */
 #define APPLY_BYTES ((uint64_t)64 << 10)
 /* The time limit for tasks in one pass: a client can have hundreds queued. */

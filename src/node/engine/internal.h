@@ -4,6 +4,10 @@
 
 #include "node/engine.h"
 
+/* A follower with a slow disk stays current only while this many appends cover two of its
+ * syncs. It is half of the transport's queue, because a commit message may follow each append. */
+#define INFLIGHT_MESSAGES 2048
+
 /* ---- wake.c ---- */
 
 int wake_open(struct wake *wake, void (*turn)(void *arg), void *arg,

@@ -55,6 +55,7 @@ void engine_read_report(struct engine *engine,
             .priority =
                 has_priority ? message->log_term - 1 : UNREPORTED_PRIORITY,
             .reached_voters = has_priority ? message->commit : UINT64_MAX,
+            .is_blank = !has_priority,
         };
 }
 

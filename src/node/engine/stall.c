@@ -86,6 +86,21 @@ bool engine_follower_is_stalled(const struct engine *engine, uint64_t id)
     return !engine_delay_is_below(engine, id, stall_limit_ns(engine));
 }
 
+/* etcd does not respond while it syncs. A leader therefore allows such a follower several
+ * of its own syncs, or it would lose its quorum when all disks are slow. */
+static void excuse_syncing_followers(struct engine *engine)
+{
+    const struct raft_ids *voters = &engine->conf.voters;
+    uint64_t limit_ns = SYNCS_PER_TIMEOUT * engine->stall.delay_ns;
+
+    if (limit_ns > engine_timeout_ns(engine))
+        limit_ns = engine_timeout_ns(engine);
+    for (size_t i = 0; i < voters->count; i++)
+        if (engine_report_of(engine, voters->ids[i])->is_blank &&
+            engine_delay_is_below(engine, voters->ids[i], limit_ns))
+            raft_report_active(engine->raft, voters->ids[i]);
+}
+
 /* ---- handing over ---- */
 
 /* A follower's delay must be below half of the leader's stall, so that equally slow members
@@ -143,12 +158,14 @@ static void check_leader(struct engine *engine)
     struct stall *stall = &engine->stall;
     struct raft_status status;
 
+    if (stall->stall_ns <= engine_election_ns(engine)) {
+        stall->handover_term = 0;
+        return;
+    }
     raft_status(engine->raft, &status);
     if (status.role != RAFT_LEADER || status.lead_transferee != RAFT_NONE)
         return;
-    if (stall->stall_ns <= engine_election_ns(engine))
-        stall->handover_term = 0;
-    else if (stall->handover_term == status.term)
+    if (stall->handover_term == status.term)
         raft_step_down(engine->raft);
     else if (quorum_is_faster(engine))
         hand_over(engine);
@@ -186,5 +203,6 @@ void engine_check_stall(struct engine *engine, uint64_t now_ns)
                  stall->stall_ns > stall_limit_ns(engine));
     atomic_store(&engine->status.commit_is_stalled,
                  commit_stall_ns(engine, now_ns) > stall_limit_ns(engine));
+    excuse_syncing_followers(engine);
     check_leader(engine);
 }

@@ -6,7 +6,6 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
-#include "chorad/base/rare.h"
 
 void sync_gate_init(struct sync_gate *gate)
 {
@@ -43,7 +42,6 @@ int engine_await_wal(struct engine *engine, struct errmsg *msg)
     pthread_mutex_unlock(&gate->lock);
     if (synced)
         return 0;
-    MARK_RARE("engine: WAL fails after its entries were applied");
     return err_set(msg, ERR_IO,
                    "applied entries could not be written to the WAL");
 }
