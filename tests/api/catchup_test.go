@@ -44,7 +44,8 @@ func behind(t *testing.T, cluster *harness.Cluster, s *harness.Server,
 	}
 	defer func() { _ = s.Signal(syscall.SIGCONT) }()
 	client := httpClient(t, cluster.Others(s)[0])
-	write(t, client, "behind", 3500, 100)
+	// The leader sends 2,048 appends without a response, each with up to four of these.
+	write(t, client, "behind", 11000, 100)
 	meanwhile(client)
 }
 
