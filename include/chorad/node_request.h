@@ -95,7 +95,7 @@ enum node_queue {
     NODE_QUEUE_CLIENT,  /* long reads for clients */
     NODE_QUEUE_STORE,   /* hashes or copies the whole store */
     NODE_QUEUE_INSTALL, /* installs a snapshot from the leader */
-    NODE_QUEUE_CLEANUP, /* removes WAL segments and snapshot files */
+    NODE_QUEUE_CLEANUP, /* removes old files, and writes small ones */
     NODE_QUEUES,
 };
 

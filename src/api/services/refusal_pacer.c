@@ -3,8 +3,11 @@
 
 #include "chorad/base/units.h"
 
+#include <stdbool.h>
+
 #define STEP_NS (50 * NS_PER_MS)
 #define STEPS_MAX 20
+#define PROBED_SLOTS 8
 /* The Go client's limit. More attempts are a program that repeats its request. */
 #define RETRIES_MAX 100
 /* With up to seven endpoints, the client backs off for about 25 ms before at least every
@@ -21,15 +24,40 @@ static uint64_t refusal_delay_ns(uint32_t retries)
     return STEP_NS * (retries < STEPS_MAX ? retries + 1 : STEPS_MAX);
 }
 
+static bool may_return(const struct paced_call *call, uint64_t now_ns)
+{
+    return call->refused_ns != 0 &&
+           now_ns <= call->refused_ns +
+                         RETRY_GAP_DELAYS_MAX * refusal_delay_ns(call->retries);
+}
+
+/* Returns the key's slot, or else a free one, or else that of another call. */
+static struct paced_call *find_paced_call(struct refusal_pacer *pacer,
+                                          uint32_t key, uint64_t now_ns)
+{
+    struct paced_call *found = &pacer->slots[key % REFUSAL_PACER_SLOTS];
+
+    for (uint32_t i = 0; i < PROBED_SLOTS; i++) {
+        struct paced_call *call =
+            &pacer->slots[(key + i) % REFUSAL_PACER_SLOTS];
+
+        if (call->key == key)
+            return call;
+        if (!may_return(call, now_ns))
+            found = call;
+    }
+    return found;
+}
+
 uint64_t refusal_pacer_due_ns(struct refusal_pacer *pacer, uint32_t key,
                               uint64_t now_ns)
 {
-    struct paced_call *call = &pacer->slots[key % REFUSAL_PACER_SLOTS];
-    uint64_t gap_max_ns =
-        RETRY_GAP_DELAYS_MAX * refusal_delay_ns(call->retries);
+    struct paced_call *call = find_paced_call(pacer, key, now_ns);
 
-    if (call->key != key || now_ns > call->refused_ns + gap_max_ns)
+    if (!may_return(call, now_ns))
         *call = (struct paced_call){.key = key};
+    else if (call->key != key) /* calls at the same time usually fare alike */
+        return now_ns + refusal_delay_ns(call->retries);
     else if (now_ns >= call->refused_ns + RETRY_GAP_MIN_NS)
         *call = (struct paced_call){.key = key, .retries = call->retries + 1};
     else if (++call->prompt_returns > PROMPT_RETURNS_MAX)

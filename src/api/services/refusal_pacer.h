@@ -10,7 +10,7 @@
 
 #define REFUSAL_PACER_SLOTS 1024
 
-/* Zeroed memory is a valid pacer. A call replaces an earlier one in the same slot. */
+/* Zeroed memory is a valid pacer. */
 struct refusal_pacer {
     struct paced_call {
         uint32_t key;

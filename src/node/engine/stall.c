@@ -93,6 +93,9 @@ static void excuse_syncing_followers(struct engine *engine)
     const struct raft_ids *voters = &engine->conf.voters;
     uint64_t limit_ns = SYNCS_PER_TIMEOUT * engine->stall.delay_ns;
 
+    /* The followers then have nothing to sync, and the delay may be out of date. */
+    if (engine->stall.commit >= raft_last_index(engine->raft))
+        return;
     if (limit_ns > engine_timeout_ns(engine))
         limit_ns = engine_timeout_ns(engine);
     for (size_t i = 0; i < voters->count; i++)

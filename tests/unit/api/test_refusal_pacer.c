@@ -41,6 +41,21 @@ static void retries_at_the_last_member_do_too(void **state)
     assert_in_range(now_ns / NS_PER_S, 60, 100);
 }
 
+static void more_calls_than_slots_are_all_slowed(void **state)
+{
+    struct refusal_pacer pacer = {0};
+    uint64_t now_ns = 0;
+
+    (void)state;
+    for (uint64_t attempt = 1; attempt < 10; attempt++) {
+        uint64_t due_ns = now_ns + attempt * 50 * NS_PER_MS;
+
+        for (uint32_t key = 0; key < 3 * REFUSAL_PACER_SLOTS; key++)
+            assert_int_equal(refusal_pacer_due_ns(&pacer, key, now_ns), due_ns);
+        now_ns = due_ns + 25 * NS_PER_MS;
+    }
+}
+
 static void repeated_requests_keep_the_shortest_delay(void **state)
 {
     (void)state;
@@ -54,6 +69,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(retries_last_over_a_minute),
         cmocka_unit_test(retries_at_the_last_member_do_too),
+        cmocka_unit_test(more_calls_than_slots_are_all_slowed),
         cmocka_unit_test(repeated_requests_keep_the_shortest_delay),
     };
 
