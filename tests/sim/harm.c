@@ -157,6 +157,26 @@ static bool faces_vacancy(const struct member *m)
                NULL;
 }
 
+/* A cluster's first leader can fail before a quorum has learned its history id. A member that
+ * is damaged while it has that id keeps its data (rule 2 of startup), and asks the operator. */
+static bool has_abandoned_history(const struct member *m)
+{
+    static uint64_t first_history[SIM_SLOTS];
+    const struct life *leader = member_leader();
+    uint64_t *history = &first_history[m->slot];
+
+    if (m->life != NULL && m->life->up)
+        *history = node_has_caught_up(m->life->node)
+                       ? 0
+                       : m->life->node->members.identity.history;
+    if (!over || !member_settings.auto_rejoin || rules_have_ended() ||
+        m->life != NULL || !m->harmed || leader == NULL || *history == 0 ||
+        *history == leader->node->members.identity.history)
+        return false;
+    *history = 0;
+    return true;
+}
+
 static void note_recoveries(void *arg)
 {
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
@@ -165,7 +185,8 @@ static void note_recoveries(void *arg)
             empty_as_operator(member_at(i));
             member_restart_after(member_at(i), SIM_MS);
         }
-        if (awaits_operator(member_at(i)))
+        if (has_abandoned_history(member_at(i)) ||
+            awaits_operator(member_at(i)))
             empty_as_operator(member_at(i));
         published[i] |= has_published(member_at(i));
         if (member_at(i)->harmed && has_recovered(member_at(i)))
