@@ -556,6 +556,20 @@ const char *disk_list(const char *dir, size_t n)
     return found;
 }
 
+bool disk_wal_has_abandoned_pages(const char *dir)
+{
+    const struct file *last = NULL;
+
+    for (size_t i = 0; i < name_count; i++)
+        if (is_below(names[i].path, dir) && disk_is_segment(names[i].path) &&
+            strchr(names[i].path + strlen(dir) + 1, '/') == NULL)
+            last = names[i].file;
+    for (size_t i = 0; last != NULL && i < last->page_count; i++)
+        if (last->abandoned[i])
+            return true;
+    return false;
+}
+
 /* ---- crashes ------------------------------------------------------------ */
 
 static void undo_one(const struct undo *u)

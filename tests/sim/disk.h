@@ -68,6 +68,8 @@ void disk_sync(struct file *file);
 void disk_sync_range(struct file *file, uint64_t offset, size_t len);
 /* Returns whether the file has unsynced pages that an earlier process wrote. */
 bool disk_has_inherited_pages(const struct file *file);
+/* Returns whether a failed sync has left pages of the last segment only in the cache. */
+bool disk_wal_has_abandoned_pages(const char *dir);
 /* Returns a real descriptor to map the file with. Writes through the mapping, as to LMDB's
  * lock file, are not seen by read. */
 int disk_mirror(struct file *file);

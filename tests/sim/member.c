@@ -374,6 +374,9 @@ static void boot(struct life *life)
     SIM_RULE(!disk_has_inherited_pages(disk_find(member_store_path(m))),
              "%u relies on store pages that a killed process has not synced",
              m->slot);
+    SIM_RULE(life->io_failed ||
+                 !disk_wal_has_abandoned_pages(volume_wal_dir(m->slot)),
+             "%u relies on WAL pages whose sync has failed", m->slot);
     sim_rejoin_booted(m, node);
     m->repaired = false;
     m->id = node->domain.member_id;
