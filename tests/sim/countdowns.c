@@ -42,14 +42,23 @@ SIM_WRAP(void, lessor_apply_countdown, struct lessor *lessor,
 SIM_WRAP(size_t, lessor_resume_countdowns, struct lessor *lessor, uint64_t term,
          uint64_t now_ns)
 {
+    size_t current = 0;
+    size_t resumed;
+
     for (struct lease *l = lease_next(lessor, NULL); l != NULL;
          l = lease_next(lessor, l)) {
+        current += l->countdown_ms > 0 && l->countdown_term + 1 == term;
         if (member_settings.leases_look_overdue)
             l->idle_ms += 60000;
         if (countdown_outdated.on)
             l->countdown_term = term - 1;
     }
-    return __real_lessor_resume_countdowns(lessor, term, now_ns);
+    resumed = __real_lessor_resume_countdowns(lessor, term, now_ns);
+    /* Few runs would go on to show a client the lease that ends early. */
+    SIM_RULE(resumed <= current,
+             "%u resumes a countdown from before the last term",
+             sim.life->slot);
+    return resumed;
 }
 
 SIM_WRAP(bool, lessor_has_countdown, const struct lessor *lessor, int64_t id)
