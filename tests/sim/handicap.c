@@ -59,6 +59,11 @@ void handicap_slow_down(unsigned slot, uint64_t delay_ns)
     delays_ns[slot] = delay_ns;
 }
 
+bool handicap_stalls_wal(unsigned slot)
+{
+    return handicaps[slot].wal_stalls;
+}
+
 bool handicap_stops_member(unsigned slot)
 {
     const struct handicap *h = &handicaps[slot];

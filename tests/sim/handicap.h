@@ -10,6 +10,7 @@
 void handicap_impose(unsigned slot);
 /* Delays each WAL sync and store batch of the member. */
 void handicap_slow_down(unsigned slot, uint64_t delay_ns);
+bool handicap_stalls_wal(unsigned slot);
 /* Returns whether the member is stalled or cut off, and not only slow. */
 bool handicap_stops_member(unsigned slot);
 void handicap_lift_all(void);

@@ -284,6 +284,16 @@ static const char *lagging_watcher(void)
     return watch_clients_lagging(changelog_revision());
 }
 
+/* Clients would notice it only after more writes than a run makes. */
+static const char *stalled_leader(void)
+{
+    const struct life *leader = member_leader();
+
+    return leader != NULL && handicap_stalls_wal(leader->slot)
+               ? "a member with a stalled WAL still leads"
+               : NULL;
+}
+
 static void heal_minority(void)
 {
     sim_say("the minority is healed");
@@ -314,6 +324,7 @@ static void verify(void)
     grant_lease(LATE_LEASE, ttl_s);
     check_leases_end(ttl_s);
     run_await(lagging_watcher);
+    run_await(stalled_leader);
     heal_minority();
 }
 
