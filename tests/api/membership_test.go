@@ -659,12 +659,15 @@ func noLeader(r *rehearsal) {
 	if _, err := watch.Recv(); err != nil {
 		r.t.Error(err)
 	}
-	kept, err := pb.NewLeaseClient(conn).LeaseKeepAlive(strict)
+	// chorad redirects these two streams if they come from the Go client, as
+	// TestRedirectMovesClients checks. Other clients must see what etcd does.
+	bare := plain(r.t, last)
+	kept, err := pb.NewLeaseClient(bare).LeaseKeepAlive(strict)
 	if err != nil {
 		r.t.Error(err)
 		return
 	}
-	patient, err := pb.NewWatchClient(conn).Watch(timeout(r.t))
+	patient, err := pb.NewWatchClient(bare).Watch(timeout(r.t))
 	if err != nil {
 		r.t.Error(err)
 		return
