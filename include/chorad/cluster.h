@@ -225,9 +225,9 @@ enum cluster_seat {
     CLUSTER_SEAT_USED,
 };
 /* Returns whether a member or a vacancy has one of the peer URLs, and if it was
- * used. `has_data`: the host at these URLs has data of this cluster. */
+ * used. `has_run`: the host at these URLs has this cluster's history id or a removed id. */
 enum cluster_seat cluster_seat_at(const struct cluster *cluster,
-                                  char *const *urls, bool has_data);
+                                  char *const *urls, bool has_run);
 
 enum cluster_rejoin_step {
     CLUSTER_REJOIN_REMOVE,  /* `member` has the joiner's URLs and another id */

@@ -32,7 +32,7 @@
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
- * lost=1 and removed=1 are present only while they are set.
+ * recovered=1, lost=1 and removed=1 are present only while they are set.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume. A restore writes one without entries there. */
@@ -57,6 +57,7 @@ struct identity {
     uint64_t origin;
     uint64_t history;      /* 0: there has been no leader yet */
     uint64_t history_term; /* in which it was chosen; the highest term wins */
+    bool recovered; /* a recovery began this history, or an earlier one */
     /* These two only show the operator which side has data. */
     uint64_t revision;
     uint64_t unapplied; /* entries in the Raft log that may be committed */
@@ -94,7 +95,7 @@ enum identity_verdict identity_compare(const struct identity *own,
 /* Whether the two do not conflict, and share a history id or a directory id. */
 bool identity_is_related(const struct identity *a, const struct identity *b);
 
-/* Copies the origin and history id of a peer that does not conflict. Returns
+/* Copies the origin and the history of a peer that does not conflict. Returns
  * whether `own` changed. */
 bool identity_adopt_history(struct identity *own, const struct identity *peer);
 

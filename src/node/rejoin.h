@@ -101,9 +101,9 @@ void rejoin_check(struct rejoin *rejoin);
 
 /* The member has no data, and no entries but those that name the founders. */
 bool rejoin_log_is_new(const struct members *members);
-/* Returns the body of a request for an offer; the caller frees it. `identity` is NULL
- * for a member without data. */
-char *rejoin_offer_request(const struct node_config *config,
+/* Returns the body of a request for an offer; the caller frees it. `id` is 0 until Raft
+ * is open. `identity` is NULL for a member without data. */
+char *rejoin_offer_request(const struct node_config *config, uint64_t id,
                            const struct identity *identity);
 void rejoin_serve(struct rejoin *rejoin, struct peers_request *request,
                   const struct peers_query *query);

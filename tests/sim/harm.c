@@ -141,22 +141,6 @@ static bool awaits_operator(const struct member *m)
            listed->client_urls[0] == NULL;
 }
 
-/* A directory without a history id cannot tell a rejoin's vacancy from a recovery's. It
- * exits as removed, and the log tells the operator to empty it. */
-static bool faces_vacancy(const struct member *m)
-{
-    const struct life *leader = member_leader();
-    const struct life *life = m->life;
-
-    return over && member_settings.auto_rejoin && !rules_have_ended() &&
-           member_counts(m) && m->harmed && leader != NULL && life != NULL &&
-           life->up && !life->stopping && life->node->members.removed &&
-           life->node->members.identity.history == 0 &&
-           cluster_find_at(leader->node->domain.cluster,
-                           (char *const *)(uintptr_t)member_urls(m->slot)) ==
-               NULL;
-}
-
 /* A cluster's first leader can fail before a quorum has learned its history id. A member that
  * is damaged while it has that id keeps its data (rule 2 of startup), and asks the operator. */
 static bool has_abandoned_history(const struct member *m)
@@ -180,11 +164,6 @@ static bool has_abandoned_history(const struct member *m)
 static void note_recoveries(void *arg)
 {
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
-        if (faces_vacancy(member_at(i))) {
-            member_crash(member_at(i), false);
-            empty_as_operator(member_at(i));
-            member_restart_after(member_at(i), SIM_MS);
-        }
         if (has_abandoned_history(member_at(i)) ||
             awaits_operator(member_at(i)))
             empty_as_operator(member_at(i));

@@ -40,10 +40,11 @@ bool rejoin_log_is_new(const struct members *members)
            mvcc_revision(members->domain->mvcc) == 1;
 }
 
-char *rejoin_offer_request(const struct node_config *config,
+char *rejoin_offer_request(const struct node_config *config, uint64_t id,
                            const struct identity *identity)
 {
     const struct cluster_member self = {
+        .id = id,
         .name = (char *)(uintptr_t)config->name,
         .peer_urls = (char **)(uintptr_t)config->peer_urls};
     char *member = cluster_member_json(&self);
@@ -86,16 +87,22 @@ static bool has_other_history(const struct members *members, char *const *urls,
 
     if (listed != NULL)
         identity_remove(&caller, listed->id);
+    /* Data without a history id may be from before the recovery that left the vacancy. */
+    else if (caller.n > 0 && caller.history == 0 && own->recovered)
+        return true;
     return identity_compare(own, &caller, &differing) != IDENTITY_SAME ||
            (caller.history != 0 && own->history != 0 &&
             caller.history != own->history);
 }
 
-static unsigned offer_status(const struct members *members, char *const *urls,
+static unsigned offer_status(const struct members *members,
+                             const struct cluster_member *joiner,
                              const struct identity *caller)
 {
-    enum cluster_seat seat =
-        cluster_seat_at(members->domain->cluster, urls, caller->history != 0);
+    const struct cluster *cluster = members->domain->cluster;
+    enum cluster_seat seat = cluster_seat_at(
+        cluster, joiner->peer_urls,
+        caller->history != 0 || cluster_is_removed(cluster, joiner->id));
 
     if (seat == CLUSTER_SEAT_NONE)
         return CLUSTER_OFFER_NONE;
@@ -136,7 +143,7 @@ static void serve_offer(const struct rejoin *rejoin,
     } else {
         char *list = cluster_list_json(m, n);
 
-        peers_respond(request, offer_status(members, joiner.peer_urls, &caller),
+        peers_respond(request, offer_status(members, &joiner, &caller),
                       "application/json", bytes_of_string(list));
         free(list);
     }

@@ -87,7 +87,7 @@ static struct peer_report ask_for_offer(const struct boot *boot,
 {
     const struct node_config *config = boot->startup->config;
     char *request = rejoin_offer_request(
-        config, boot_has_data(boot) ? &boot->identity : NULL);
+        config, 0, boot_has_data(boot) ? &boot->identity : NULL);
     struct peer_fetch offer =
         fetch_path(boot, url, CLUSTER_OFFER_PATH, request);
     struct peer_report response = {.cluster_id = offer.cluster_id};

@@ -32,7 +32,6 @@ enum startup_fact report_classify(unsigned status,
 struct report_self {
     uint64_t id;
     const char *const *urls;
-    bool has_history;
     bool is_removed;
     bool has_valid_id;
     bool has_unused_wal;

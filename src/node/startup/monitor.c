@@ -53,6 +53,11 @@ void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
 
 /* ---- local facts ---- */
 
+static bool has_no_data(const struct members *members)
+{
+    return members->identity.history == 0 && rejoin_log_is_new(members);
+}
+
 static enum startup_fact running_wal(const struct startup *startup)
 {
     const struct members *members = startup->members;
@@ -61,7 +66,7 @@ static enum startup_fact running_wal(const struct startup *startup)
         return WAL_BEHIND;
     /* Damage to an unused WAL must not delay the rejoin that discards it. */
     if ((!startup->rejoin->active || members->refused_as_replaced) &&
-        members->identity.history == 0 && rejoin_log_is_new(members))
+        has_no_data(members))
         return WAL_UNUSED;
     return atomic_load(&startup->scrub->wal_damaged) ? WAL_DAMAGED : WAL_SOUND;
 }
@@ -153,7 +158,6 @@ static enum startup_fact classify_offer(const struct monitor *monitor,
     const struct report_self self = {
         .id = members->domain->member_id,
         .urls = members->config->peer_urls,
-        .has_history = members->identity.history != 0,
         .is_removed = members->removed,
         .has_valid_id = startup_is(&monitor->asked_with, ID_VALID),
         .has_unused_wal = startup_is(&monitor->asked_with, WAL_UNUSED),
@@ -218,9 +222,9 @@ static void ask_for_offers(struct monitor *monitor,
     monitor->sound_voters = 0;
     monitor->any_leader = false;
     monitor->asked_with = *facts;
-    monitor->request = rejoin_offer_request(
-        members->config,
-        startup_is(facts, WAL_UNUSED) ? NULL : &members->identity);
+    monitor->request =
+        rejoin_offer_request(members->config, members->domain->member_id,
+                             has_no_data(members) ? NULL : &members->identity);
     monitor->ask = (struct ask_all){.ids = &members->remote.peer_ids,
                                     .method = "GET",
                                     .path = CLUSTER_OFFER_PATH,

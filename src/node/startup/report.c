@@ -45,32 +45,17 @@ enum startup_fact report_classify(unsigned status,
                                                         : PEERS_UNLISTED;
 }
 
-/* A removed member comes back only to the place that a rejoin has opened or taken. */
-static enum startup_fact classify_for_removed(unsigned status,
-                                              const struct cluster_list *list,
-                                              const struct report_self *self)
-{
-    enum startup_fact fact =
-        report_classify(status, list, self->urls, REPORT_ANY_ID);
-
-    /* This peer has not applied the removal, so it cannot tell who asked for it. */
-    if (listed_as(list, self->id) != NULL)
-        return PEERS_SILENT;
-    /* Without a history id, a recovery's vacancy looks the same as a rejoin's. */
-    if (fact == PEERS_OFFERING && !self->has_history &&
-        report_listed_at(list, self->urls) == NULL)
-        return PEERS_OTHER_HISTORY;
-    return fact;
-}
-
 enum startup_fact report_classify_running(unsigned status,
                                           const struct cluster_list *list,
                                           const struct report_self *self)
 {
     const struct cluster_member *listed = listed_as(list, self->id);
 
+    /* A peer that has not applied the removal cannot tell whether a rejoin asked for it. */
     if (self->is_removed && !self->has_unused_wal)
-        return classify_for_removed(status, list, self);
+        return listed != NULL
+                   ? PEERS_SILENT
+                   : report_classify(status, list, self->urls, REPORT_ANY_ID);
     if (!self->has_unused_wal || !self->has_valid_id)
         return report_classify(status, list, self->urls, REPORT_NO_ID);
     /* This directory is on another member's host. The quorum may need its vote. */

@@ -97,7 +97,9 @@ bool identity_adopt_history(struct identity *own, const struct identity *peer)
     bool takes_id =
         peer->history != 0 &&
         (own->history == 0 || peer->history_term > own->history_term);
+    bool takes_recovery = peer->recovered && !own->recovered;
 
+    own->recovered |= peer->recovered;
     if (takes_origin)
         own->origin = peer->origin;
     if (takes_id) {
@@ -106,5 +108,5 @@ bool identity_adopt_history(struct identity *own, const struct identity *peer)
         /* The cluster has been founded, so there is nothing to wait for. */
         identity_stop_waiting(own);
     }
-    return takes_origin || takes_id;
+    return takes_origin || takes_id || takes_recovery;
 }

@@ -97,9 +97,9 @@ void vacancy_fill(struct cluster *cluster, const struct cluster_member *member)
 }
 
 /* A voter with a name and no client URLs is a founder that has yet to start, or a joiner
- * that stopped just after its promotion. If its host has data, it is the second. */
+ * that stopped just after its promotion. If a member has run there, it is the second. */
 enum cluster_seat cluster_seat_at(const struct cluster *cluster,
-                                  char *const *urls, bool has_data)
+                                  char *const *urls, bool has_run)
 {
     const struct cluster_member *holder = cluster_find_at(cluster, urls);
 
@@ -107,7 +107,7 @@ enum cluster_seat cluster_seat_at(const struct cluster *cluster,
         return vacancy_at(cluster, urls) != NULL ? CLUSTER_SEAT_USED
                                                  : CLUSTER_SEAT_NONE;
     return holder->client_urls[0] != NULL || is_rejoin_learner(holder) ||
-                   (has_data && holder->name[0] != '\0')
+                   (has_run && holder->name[0] != '\0')
                ? CLUSTER_SEAT_USED
                : CLUSTER_SEAT_UNUSED;
 }

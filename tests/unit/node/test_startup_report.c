@@ -41,8 +41,7 @@ static void unused_wal_is_given_up_only_on_its_own_host(void **state)
 
 static void removed_member_ignores_a_peer_that_still_lists_it(void **state)
 {
-    struct report_self self = {
-        .id = 1, .urls = url_a, .has_history = true, .is_removed = true};
+    struct report_self self = {.id = 1, .urls = url_a, .is_removed = true};
 
     (void)state;
     assert_int_equal(classify(self), PEERS_SILENT);
