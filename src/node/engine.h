@@ -403,6 +403,7 @@ static inline bool engine_ends(const struct engine *engine)
  * members whose ids differ in those bits. Any thread. */
 uint64_t engine_next_id(struct engine *engine);
 uint64_t engine_election_ns(const struct engine *engine);
+unsigned engine_election_ticks(const struct engine *engine);
 /* Returns the request timeout: 5 s plus two election timeouts. */
 uint64_t engine_timeout_ns(const struct engine *engine);
 

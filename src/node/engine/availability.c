@@ -15,11 +15,6 @@
 /* Half of the appends that an etcd leader sends without a response. */
 #define UNSYNCED_ENTRIES_MAX 256
 
-static uint64_t election_ticks(const struct engine *engine)
-{
-    return engine->config.election_ms / engine->config.heartbeat_ms;
-}
-
 /* Once the window is full, this member's proposals still commit, but it cannot respond. */
 static bool window_is_closing(const struct engine *engine)
 {
@@ -54,7 +49,8 @@ static const char *why_unavailable(const struct engine *engine)
 
     if (disk_blocks_follower(engine))
         return "the disk is stalled; check the disk";
-    if (a->unconfirmed_ticks < UNCONFIRMED_MAX * election_ticks(engine))
+    if (a->unconfirmed_ticks <
+        (uint64_t)UNCONFIRMED_MAX * engine_election_ticks(engine))
         return NULL;
     return engine->leader == RAFT_NONE
                ? "there is no leader; check the other members and the network"
@@ -71,7 +67,7 @@ static void publish_availability(struct engine *engine)
     if (why != NULL)
         now = NODE_UNAVAILABLE;
     else if (engine->availability.leaderless_ticks >
-                 election_ticks(engine) / 4 ||
+                 engine_election_ticks(engine) / 4 ||
              window_is_closing(engine))
         now = NODE_DELAYED;
     before = atomic_exchange(&engine->status.availability, now);
@@ -97,7 +93,7 @@ void engine_check_availability(struct engine *engine)
 {
     struct availability *a = &engine->availability;
     const struct raft_ids *voters = &engine->conf.voters;
-    uint64_t timeout = election_ticks(engine);
+    uint64_t timeout = engine_election_ticks(engine);
 
     if (!engine->config.redirect_clients)
         return;

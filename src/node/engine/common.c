@@ -35,6 +35,11 @@ uint64_t engine_election_ns(const struct engine *engine)
     return engine->config.election_ms * NS_PER_MS;
 }
 
+unsigned engine_election_ticks(const struct engine *engine)
+{
+    return (unsigned)(engine->config.election_ms / engine->config.heartbeat_ms);
+}
+
 uint64_t engine_timeout_ns(const struct engine *engine)
 {
     return REQUEST_TIMEOUT_NS + 2 * engine_election_ns(engine);

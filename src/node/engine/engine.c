@@ -84,8 +84,7 @@ static void set_raft_config(const struct engine *engine,
 {
     raft_config_init(config);
     config->id = engine->config.member_id;
-    config->election_tick =
-        (unsigned)(engine->config.election_ms / engine->config.heartbeat_ms);
+    config->election_tick = engine_election_ticks(engine);
     config->pre_vote = engine->config.pre_vote;
     config->max_size_per_msg = MESSAGE_BYTES;
     config->max_inflight_bytes = write_limits()->inflight_bytes;

@@ -269,8 +269,7 @@ bool engine_campaign_alone(struct engine *engine)
 void engine_settle_ticks(struct engine *engine, uint64_t now_ns)
 {
     struct leadership *l = &engine->leadership;
-    unsigned ticks =
-        (unsigned)(engine->config.election_ms / engine->config.heartbeat_ms);
+    unsigned ticks = engine_election_ticks(engine);
     size_t reachable;
 
     if (l->ticks_settled)

@@ -106,10 +106,8 @@ static void refute_claims(struct members *members,
 
 static bool claim_stands(const struct members *members, struct claim *claim)
 {
-    const struct node_config *config = members->config;
-
     return claim->term != 0 &&
-           ++claim->ticks >= config->election_ms / config->heartbeat_ms;
+           ++claim->ticks >= engine_election_ticks(members->engine);
 }
 
 static void check_claims(struct members *members)
