@@ -24,6 +24,8 @@
  *   - A member stores a peer's entry durably before it accepts that peer's messages.
  *   Two foundings that both elected a leader each had a majority. The majorities share
  *   a member id, with different directory ids, so the two never merge.
+ *   - A member with data takes a history id only from a peer whose table lists it. A
+ *     cluster that has removed the member may have been recovered without its data.
  *
  * The text form is a line of name=value fields with hexadecimal values. A name that is
  * a number is a member id. Unknown names are ignored.
@@ -32,7 +34,7 @@
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
- * recovered=1, lost=1 and removed=1 are present only while they are set.
+ * first=1, lost=1 and removed=1 are present only while they are set.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume. A restore writes one without entries there. */
@@ -57,7 +59,7 @@ struct identity {
     uint64_t origin;
     uint64_t history;      /* 0: there has been no leader yet */
     uint64_t history_term; /* in which it was chosen; the highest term wins */
-    bool recovered; /* a recovery began this history, or an earlier one */
+    bool first; /* it is known that no recovery has preceded this history */
     /* These two only show the operator which side has data. */
     uint64_t revision;
     uint64_t unapplied; /* entries in the Raft log that may be committed */

@@ -143,3 +143,20 @@ func TestStartupRejoinFindsLaterLeader(t *testing.T) {
 	mustCall(t)(nil, s.Signal(syscall.SIGCONT))
 	requireNewID(t, cluster, s, id, "before")
 }
+
+func TestStartupRejoinFindsMovedLeader(t *testing.T) {
+	t.Parallel()
+	cluster := clusterWithHistory(t, false, autoRejoin)
+	leads := leader(t, cluster)
+	s, client := cluster.Others(leads)[0], httpClient(t, leads)
+	id, leaderID := memberID(t, s), memberID(t, leads)
+	// The leader keeps its port, but the joiner learns a URL that it cannot use.
+	mustCall(t)(client.MemberUpdate(timeout(t), leaderID, []string{strings.Replace(leads.PeerURL, "http", "https", 1)}))
+	putOnce(t, cluster.Others(leads)[1], "updated")
+	emptyVolume(t, s)
+	launchMembers(t, s)
+	awaitLogs(t, "rejoining the cluster under a new member id", s)
+
+	mustCall(t)(client.MemberUpdate(timeout(t), leaderID, []string{leads.PeerURL}))
+	requireNewID(t, cluster, s, id, "before")
+}

@@ -1,8 +1,9 @@
 package api
 
-// A directory without a history ID returns while its peer URL is vacant.
+// A directory returns after a rejoin or a recovery has removed its member ID.
 
 import (
+	"bytes"
 	"fmt"
 	"hash/crc32"
 	"os"
@@ -19,13 +20,13 @@ import (
 // forgetHistoryID makes a stopped member look as if it had never learned the ID.
 func forgetHistoryID(t *testing.T, s *harness.Server) {
 	t.Helper()
-	history := regexp.MustCompile(`history=\w+ term=\w+|crc=\w+\n`)
+	history := regexp.MustCompile(`history=\w+ term=\w+|crc=\w+\n|first=1 `)
 	for _, dir := range []string{walDirOf(s), filepath.Join(s.DataDir, "member/kv")} {
 		path := filepath.Join(dir, "identity")
 		text, err := os.ReadFile(path)
 		mustCall(t)(text, err)
 		text = history.ReplaceAllFunc(text, func(field []byte) []byte {
-			if field[0] == 'c' {
+			if field[0] != 'h' {
 				return nil
 			}
 			return []byte("history=0 term=0")
@@ -68,5 +69,35 @@ func TestStartupLeavesVacancyOfRecovery(t *testing.T) {
 	awaitLogs(t, "permanently removed", s)
 	if pathExists(filepath.Join(s.DataDir, "lost")) {
 		t.Error("the data was moved aside")
+	}
+}
+
+// The member rejoins on an empty mount point, and then gets its volume from before the recovery.
+func TestStartupKeepsDataOfEarlierHistory(t *testing.T) {
+	t.Parallel()
+	for _, hasID := range []bool{true, false} {
+		runParallel(t, fmt.Sprint("history ID: ", hasID), func(t *testing.T) {
+			cluster := clusterWithKey(t, false, autoRejoin)
+			awaitCondition(t, cluster.Members[1], "a history ID", func() bool {
+				text, _ := os.ReadFile(filepath.Join(walDirOf(cluster.Members[1]), "identity"))
+				return !bytes.Contains(text, []byte("history=0 "))
+			})
+			s := recoverFirstMember(t, cluster)[0]
+			if !hasID {
+				forgetHistoryID(t, s)
+			}
+			volume := copyVolume(t, s)
+			emptyVolume(t, s)
+			launchMembers(t, s)
+			awaitLogs(t, "rejoined the cluster", s)
+			putOnce(t, s, "after")
+
+			replaceVolume(t, s, volume)
+			launchMembers(t, s)
+			requireExitStatus1(t, s)
+			if pathExists(filepath.Join(s.DataDir, "lost")) {
+				t.Error("the data was moved aside")
+			}
+		})
 	}
 }

@@ -106,7 +106,11 @@ static void log_conflict(const struct members *members, uint64_t from,
 /* Records only current members, so that a stranger cannot fill the table. */
 static bool learn_identity(struct members *members, const struct identity *peer)
 {
-    bool changed = identity_adopt_history(&members->identity, peer);
+    bool is_member =
+        identity_directory(peer, members->domain->member_id) != 0 ||
+        members->awaits_admission;
+    bool changed =
+        is_member && identity_adopt_history(&members->identity, peer);
 
     for (size_t i = 0; i < peer->n; i++)
         if (peer->entries[i].directory != 0 &&
@@ -205,6 +209,7 @@ void members_check_identity(struct members *members)
     /* A founder applies the additions of the other founders only after it has started. */
     members->founded_beside &= engine->conf.voters.count <= 1;
     if (engine->role == RAFT_LEADER && members->identity.history == 0) {
+        members->identity.first = true;
         members_choose_history(members, engine->term);
         peers_probe_now(members->remote.peers);
     }

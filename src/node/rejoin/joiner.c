@@ -39,14 +39,14 @@ static void know_members(struct members *members,
 }
 
 /* Adds the leader that another member has named to the peers, unless that member still
- * follows this one's former id. */
+ * follows this one's former id. Before the admission, the leader's URL may be outdated. */
 static void know_leader(struct members *members, struct bytes body)
 {
     const struct raft_ids *peers = &members->remote.peer_ids;
     struct cluster_member leader;
 
     if (rejoin_read_member(body, &leader) == 0 && leader.id != RAFT_NONE &&
-        !raft_ids_has(peers, leader.id) &&
+        (members->awaits_admission || !raft_ids_has(peers, leader.id)) &&
         peers->count < RAFT_CONF_CHANGES_MAX &&
         cluster_member_at(
             &leader, 1, (char *const *)(uintptr_t)members->config->peer_urls) ==

@@ -85,11 +85,13 @@ static bool has_other_history(const struct members *members, char *const *urls,
         cluster_find_at(members->domain->cluster, urls);
     uint64_t differing;
 
+    /* Without a history id, nothing shows whether a recovery has removed the caller. Its
+     * own entry is the first in its table. */
+    if (caller.n > 0 && caller.history == 0 && !own->first &&
+        cluster_is_removed(members->domain->cluster, caller.entries[0].member))
+        return true;
     if (listed != NULL)
         identity_remove(&caller, listed->id);
-    /* Data without a history id may be from before the recovery that left the vacancy. */
-    else if (caller.n > 0 && caller.history == 0 && own->recovered)
-        return true;
     return identity_compare(own, &caller, &differing) != IDENTITY_SAME ||
            (caller.history != 0 && own->history != 0 &&
             caller.history != own->history);

@@ -194,7 +194,7 @@ int startup_end_forcing(struct startup *startup, const struct wal_contents *log,
 
     identity->wal_lost = false;
     identity->removed = false;
-    identity->recovered = true;
+    identity->first = false;
     identity->forced = startup->config->force_new_cluster;
     identity_stop_waiting(identity);
     return members_begin_history(startup->members, log->hard_state.term + 1,

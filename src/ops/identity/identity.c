@@ -97,9 +97,11 @@ bool identity_adopt_history(struct identity *own, const struct identity *peer)
     bool takes_id =
         peer->history != 0 &&
         (own->history == 0 || peer->history_term > own->history_term);
-    bool takes_recovery = peer->recovered && !own->recovered;
+    bool takes_first =
+        peer->first && !own->first && own->history == peer->history;
 
-    own->recovered |= peer->recovered;
+    if (takes_id || takes_first)
+        own->first = peer->first;
     if (takes_origin)
         own->origin = peer->origin;
     if (takes_id) {
@@ -108,5 +110,5 @@ bool identity_adopt_history(struct identity *own, const struct identity *peer)
         /* The cluster has been founded, so there is nothing to wait for. */
         identity_stop_waiting(own);
     }
-    return takes_origin || takes_id || takes_recovery;
+    return takes_origin || takes_id || takes_first;
 }

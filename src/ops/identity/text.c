@@ -16,8 +16,8 @@ void identity_format(const struct identity *identity, struct buf *out)
                " revision=%" PRIx64 " unapplied=%" PRIx64,
                identity->origin, identity->history, identity->history_term,
                identity->revision, identity->unapplied);
-    if (identity->recovered)
-        buf_printf(out, " recovered=1");
+    if (identity->first)
+        buf_printf(out, " first=1");
     if (identity->wal_lost)
         buf_printf(out, " lost=1");
     if (identity->removed)
@@ -91,8 +91,8 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                    : ERR_MALFORMED;
     if (name_is(name, "forced"))
         out->forced = name_is(field, "1");
-    if (name_is(name, "recovered"))
-        out->recovered = name_is(field, "1");
+    if (name_is(name, "first"))
+        out->first = name_is(field, "1");
     if (name_is(name, "lost"))
         out->wal_lost = name_is(field, "1");
     if (name_is(name, "removed"))

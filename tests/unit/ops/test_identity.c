@@ -74,10 +74,14 @@ static void test_the_newest_history_id_wins(void **state)
     assert_true(identity_adopt_history(&own, &newer));
     assert_false(identity_adopt_history(&own, &older));
     assert_int_equal(own.history, 0x22);
-    newer = parsed("history=22 term=3 recovered=1");
-    assert_true(identity_adopt_history(&own, &newer));
+    older.first = true;
     assert_false(identity_adopt_history(&own, &older));
-    assert_true(own.recovered);
+    newer = parsed("history=22 term=3 first=1");
+    assert_true(identity_adopt_history(&own, &newer));
+    assert_true(own.first);
+    newer = parsed("history=33 term=4");
+    assert_true(identity_adopt_history(&own, &newer));
+    assert_false(own.first);
 }
 
 static void test_malformed_text(void **state)
