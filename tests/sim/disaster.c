@@ -372,10 +372,10 @@ void disaster_run(void)
         .size = member_settings.first_members,
         .survivor =
             member_at((unsigned)sim_below(member_settings.first_members)),
-        .old_history = member_leader()->node->members.identity.history,
     };
 
     run_await(run_unconverged);
+    d.old_history = member_leader()->node->members.identity.history;
     d.old_keys = lasting_keys();
     sim_say("the quorum is lost; remedy %d with %u", d.remedy,
             d.survivor->slot);

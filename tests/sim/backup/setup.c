@@ -147,6 +147,8 @@ static void verify_backup(void)
 
     if (backup_config.url == NULL)
         return;
+    /* Leadership may have moved to a preferred member during the other checks. */
+    run_await(backup_unsettled);
     auditing = false;
     share_lose_power();
     history = member_leader()->node->members.identity.history;
