@@ -34,6 +34,8 @@ struct config_backup {
     char *s3_region;
     char *s3_ca_file;
     char *s3_credentials_file;
+    bool s3_instance_role;
+    bool s3_unconditional_writes;
     struct config_strs encrypt_to;
 };
 

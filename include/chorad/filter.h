@@ -29,10 +29,10 @@ int filter_decompress(struct byte_source **source, struct errmsg *msg);
 int filter_encrypt(struct byte_sink **sink, const char *recipients,
                    struct errmsg *msg);
 
-/* A read returns ERR_CORRUPT with age's message if the identity does not match or the
- * data is truncated or altered. */
-int filter_decrypt(struct byte_source **source, const char *identity_file,
-                   struct errmsg *msg);
+/* A read returns ERR_CORRUPT with age's message if no identity matches or the data is
+ * truncated or altered. `identity_files` ends with NULL, and age reads each file again. */
+int filter_decrypt(struct byte_source **source,
+                   const char *const *identity_files, struct errmsg *msg);
 
 /* Checks that age is installed and accepts `recipients`. ERR_INVALID otherwise. */
 int filter_check_recipients(const char *recipients, struct errmsg *msg);

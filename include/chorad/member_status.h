@@ -29,6 +29,7 @@ struct backup_status {
     uint64_t base_index;
     uint64_t base_time;
     uint64_t verified_time;
+    uint64_t audit_age_ms; /* since the start of the latest complete audit */
     uint64_t gaps;
     uint64_t conflicts;
 };

@@ -20,6 +20,8 @@ struct node_backup_config {
     const char *s3_region;
     const char *s3_ca_file;
     const char *s3_credentials_file;
+    bool s3_instance_role;
+    bool s3_unconditional_writes;
     const char *const *recipients; /* age public keys */
     size_t recipient_count;
     uint64_t segment_interval_ns;

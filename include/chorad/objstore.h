@@ -28,6 +28,8 @@ struct objstore_options {
      * it: AWS_ACCESS_KEY_ID, then AWS_SHARED_CREDENTIALS_FILE, then
      * ~/.aws/credentials. */
     const char *credentials_file;
+    bool instance_role;
+    bool unconditional_writes;
     /* A failed request is retried for this long. Default: 30 s. */
     uint32_t retry_ms;
     /* An attempt fails after this long without progress. Default: 15 s. */

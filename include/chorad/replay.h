@@ -16,7 +16,7 @@ struct replay;
 struct replay_config {
     struct objstore *objects;
     const struct backup_history *history;
-    const char *identity_file; /* for age; NULL if there is none */
+    const char *const *identity_files; /* for age; ends with NULL */
     /* An existing directory. The store is built in <dir>/kv, and the base is kept in
      * <dir>/base.db meanwhile. The caller removes the directory. */
     const char *dir;
@@ -64,6 +64,9 @@ struct replay_status replay_status(const struct replay *replay);
 /* Returns the replayed state, for mvcc_reader_open. Close the readers before
  * the replay. */
 struct mvcc *replay_mvcc(const struct replay *replay);
+
+/* Returns the members that the base lists. The replay owns them. */
+const struct cluster *replay_cluster(const struct replay *replay);
 
 /* Closes the store and leaves its files. Accepts NULL. */
 void replay_close(struct replay *replay);

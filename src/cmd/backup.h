@@ -7,16 +7,29 @@
 
 #include <json-c/json.h>
 
+/* Zeroed memory is an empty list. */
+struct backup_keys {
+    char *paths[FLAG_LIST_MAX + 1]; /* ends with NULL */
+    int fds[FLAG_LIST_MAX];         /* of a copy in memory, or -1 */
+    size_t count;
+};
+
+/* Close the keys after an error too. */
+int backup_keys_open(struct backup_keys *keys, const struct flag_list *files,
+                     struct errmsg *msg);
+void backup_keys_close(struct backup_keys *keys);
+
 struct backup_location {
     const struct options *options;
+    struct backup_keys keys;
     struct objstore *store;
     struct backup_catalog catalog;
     const struct backup_history *history; /* after location_choose_history */
     struct progress_meter meter;
 };
 
-/* The flag's value, or else that of the server's variable, or else NULL. */
-const char *location_setting(const char *flag, const char *variable);
+/* Whether --backup-url or its variable is set. */
+bool location_is_given(const struct options *options);
 
 /* Opens and lists the location that the flags or ETCD_BACKUP_* specify. Close it after
  * an error too. */

@@ -18,6 +18,14 @@ enum exit_code {
 
 /* ---- commands and flags ---- */
 
+#define FLAG_LIST_MAX 16
+
+/* The values of a flag that can be repeated. */
+struct flag_list {
+    const char *items[FLAG_LIST_MAX];
+    size_t count;
+};
+
 /* A string is NULL if its flag was not given. */
 struct backup_options {
     const char *url;
@@ -25,12 +33,14 @@ struct backup_options {
     const char *s3_region;
     const char *s3_ca_file;
     const char *s3_credentials_file;
-    const char *identity_file;
+    struct flag_list identity_files;
     const char *history;
     const char *retention;
     const char *bump_revision;
     uint64_t to_index;
     bool mark_compacted;
+    bool s3_instance_role;
+    bool s3_unconditional_writes;
     bool newest;
     bool dry_run;
 };
@@ -106,7 +116,13 @@ struct flag_info {
     enum flag flag;
     const char *name;
     char letter; /* 0: none */
-    enum { FLAG_IS_TEXT, FLAG_IS_BOOL, FLAG_IS_NUMBER, FLAG_IS_POSITIVE } type;
+    enum {
+        FLAG_IS_TEXT,
+        FLAG_IS_LIST,
+        FLAG_IS_BOOL,
+        FLAG_IS_NUMBER,
+        FLAG_IS_POSITIVE
+    } type;
     size_t at;         /* offset in struct options */
     const char *value; /* its placeholder in the help; NULL for bools */
     const char *fallback;

@@ -46,6 +46,8 @@ void uploader_start(struct uploader *uploader, const char *wal_dir);
 void uploader_note_applied(struct uploader *uploader);
 /* Called on every tick. */
 void uploader_check(struct uploader *uploader, uint64_t now_ns);
+/* On the leader, asks for a base at or after this index, and for an audit. */
+void uploader_request_base(struct uploader *uploader, uint64_t index);
 /* Called after engine_stop. The engine does not close until the pending entries are
  * shipped or a short deadline has passed. */
 void uploader_stop(struct uploader *uploader);

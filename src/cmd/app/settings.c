@@ -38,6 +38,8 @@ static struct node_backup_config settings_for_backup(
         .s3_region = null_if_empty(c->s3_region),
         .s3_ca_file = null_if_empty(c->s3_ca_file),
         .s3_credentials_file = null_if_empty(c->s3_credentials_file),
+        .s3_instance_role = c->s3_instance_role,
+        .s3_unconditional_writes = c->s3_unconditional_writes,
         .recipients = (const char *const *)c->encrypt_to.items,
         .recipient_count = c->encrypt_to.n,
         .segment_interval_ns = (uint64_t)c->segment_interval_ns,

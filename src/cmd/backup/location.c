@@ -6,42 +6,37 @@
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
-#include <unistd.h>
 
 #define HISTORIES_REPORTED 5
 
-const char *location_setting(const char *flag, const char *variable)
+bool location_is_given(const struct options *options)
 {
-    const char *value = flag != NULL ? flag : getenv(variable);
-
-    return value != NULL && value[0] != '\0' ? value : NULL;
+    return options->backup.url != NULL && options->backup.url[0] != '\0';
 }
 
 int location_open(struct backup_location *location,
                   const struct options *options, struct errmsg *msg)
 {
     const struct backup_options *o = &options->backup;
-    const char *url = location_setting(o->url, "ETCD_BACKUP_URL");
-    struct objstore_options s3 = {
-        .endpoint = location_setting(o->s3_endpoint, "ETCD_BACKUP_S3_ENDPOINT"),
-        .region = location_setting(o->s3_region, "ETCD_BACKUP_S3_REGION"),
-        .ca_file = location_setting(o->s3_ca_file, "ETCD_BACKUP_S3_CA_FILE"),
-        .credentials_file = location_setting(o->s3_credentials_file,
-                                             "ETCD_BACKUP_S3_CREDENTIALS_FILE"),
+    const struct objstore_options s3 = {
+        .endpoint = o->s3_endpoint,
+        .region = o->s3_region,
+        .ca_file = o->s3_ca_file,
+        .credentials_file = o->s3_credentials_file,
+        .instance_role = o->s3_instance_role,
+        .unconditional_writes = o->s3_unconditional_writes,
     };
     int err;
 
     *location = (struct backup_location){.options = options};
-    if (url == NULL)
+    if (!location_is_given(options))
         return err_set(msg, ERR_INVALID,
                        "--backup-url or ETCD_BACKUP_URL is required");
-    if (o->identity_file != NULL && access(o->identity_file, R_OK) != 0)
-        return err_errno(msg, errno, "--backup-identity-file %s",
-                         o->identity_file);
-    err = objstore_open(&location->store, url, &s3, msg);
+    err = backup_keys_open(&location->keys, &o->identity_files, msg);
+    if (err == 0)
+        err = objstore_open(&location->store, o->url, &s3, msg);
     if (err == 0)
         err = backup_list(location->store, "", &location->catalog, msg);
     if (err == 0 && location->catalog.history_count == 0)
@@ -57,6 +52,7 @@ void location_close(struct backup_location *location)
     progress_meter_end(&location->meter);
     backup_catalog_close(&location->catalog);
     objstore_close(location->store);
+    backup_keys_close(&location->keys);
 }
 
 /* The newest one may be that of an empty cluster that replaced a lost one, so the
@@ -167,7 +163,7 @@ struct replay_config location_replay_config(struct backup_location *location,
     return (struct replay_config){
         .objects = location->store,
         .history = location->history,
-        .identity_file = location->options->backup.identity_file,
+        .identity_files = (const char *const *)location->keys.paths,
         .dir = dir,
         .progress = report_replay,
         .arg = location,

@@ -18,12 +18,13 @@
 static int read_cutoff(const struct options *options, uint64_t *cutoff_ms,
                        struct errmsg *msg)
 {
-    const char *text =
-        location_setting(options->backup.retention, "ETCD_BACKUP_RETENTION");
+    const char *text = options->backup.retention != NULL
+                           ? options->backup.retention
+                           : getenv("ETCD_BACKUP_RETENTION");
     uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
     int64_t ns = 0;
 
-    if (text == NULL)
+    if (text == NULL || text[0] == '\0')
         text = DEFAULT_RETENTION;
     if (duration_parse(text, &ns) < 0 || ns < 0)
         return err_set(msg, ERR_INVALID,

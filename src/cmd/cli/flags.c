@@ -111,9 +111,17 @@ const struct flag_info tool_flags[] = {
      AT(backup.s3_credentials_file), "FILE", NULL,
      "S3 credentials in the format of ~/.aws/credentials. By default, they\n"
      "come from the AWS_* variables."},
-    {F_DECRYPT, "backup-identity-file", 0, FLAG_IS_TEXT,
-     AT(backup.identity_file), "FILE", NULL,
-     "The age private key that decrypts the backup."},
+    {F_BACKUP, "backup-s3-instance-role", 0, FLAG_IS_BOOL,
+     AT(backup.s3_instance_role), NULL, NULL,
+     "Get S3 credentials from the EC2 instance metadata service if there are\n"
+     "no others."},
+    {F_BACKUP, "backup-s3-unconditional-writes", 0, FLAG_IS_BOOL,
+     AT(backup.s3_unconditional_writes), NULL, NULL,
+     "Write without If-None-Match, for an S3 server that does not support it."},
+    {F_DECRYPT, "backup-identity-file", 0, FLAG_IS_LIST,
+     AT(backup.identity_files), "FILE", NULL,
+     "An age private key that decrypts the backup. It can be a pipe, or - for\n"
+     "standard input. Repeat the flag for several keys."},
     {F_HISTORY, "history", 0, FLAG_IS_TEXT, AT(backup.history), "ID", NULL,
      "A history from \"chorad backup list\". The default is the one that was\n"
      "written last."},
@@ -198,6 +206,14 @@ static bool take_flag_value(const struct flag_info *info,
         *(const char **)option_field(info, options) = value;
         return true;
     }
+    if (info->type == FLAG_IS_LIST) {
+        struct flag_list *list = option_field(info, options);
+
+        if (list->count == FLAG_LIST_MAX)
+            return false;
+        list->items[list->count++] = value;
+        return true;
+    }
     if (info->type == FLAG_IS_BOOL) {
         /* With or without a value, as etcdutl's flags are. */
         bool off = value != NULL &&
@@ -251,10 +267,12 @@ static const struct flag_info *find_flag(int c)
     return NULL;
 }
 
-/* As etcdctl does, reads ETCDCTL_DIAL_TIMEOUT for --dial-timeout. */
+/* Reads etcdctl's ETCDCTL_DIAL_TIMEOUT for --dial-timeout, or the server's ETCD_BACKUP_URL
+ * for --backup-url. */
 static bool take_variable(const struct flag_info *info, struct options *options)
 {
-    char *name = mem_printf("ETCDCTL_%s", info->name);
+    char *name = mem_printf(
+        "%s_%s", info->flag == F_BACKUP ? "ETCD" : "ETCDCTL", info->name);
     const char *value;
     bool valid;
 
@@ -278,7 +296,8 @@ static bool take_defaults(const struct command *command,
 
         if (info->fallback != NULL)
             (void)take_flag_value(info, options, info->fallback);
-        if ((command->flags & (unsigned)info->flag) == F_CONNECTION &&
+        if ((command->flags & (unsigned)info->flag &
+             (F_CONNECTION | F_BACKUP)) != 0 &&
             !take_variable(info, options))
             return false;
     }
@@ -311,6 +330,7 @@ bool flags_read(const struct command *command, int argc, char *argv[],
                 stderr, "Error: invalid value \"%s\" for --%s: expected %s\n",
                 optarg, info->name,
                 info->type == FLAG_IS_BOOL       ? "true or false"
+                : info->type == FLAG_IS_LIST     ? "at most 16 values"
                 : info->type == FLAG_IS_POSITIVE ? "a positive integer"
                                                  : "a non-negative integer");
             return false;

@@ -18,11 +18,6 @@ struct undo_command {
     struct undo_printer printer;
 };
 
-static bool has_backup(const struct options *options)
-{
-    return location_setting(options->backup.url, "ETCD_BACKUP_URL") != NULL;
-}
-
 static const char *find_undo_misuse(const struct options *options)
 {
     if (options->prefix == NULL)
@@ -30,7 +25,7 @@ static const char *find_undo_misuse(const struct options *options)
     if ((options->to_revision != 0) == (options->to_time != NULL))
         return "specify either --to-revision, with a revision of at least 1, "
                "or --to-time";
-    if (options->to_time != NULL && !has_backup(options))
+    if (options->to_time != NULL && !location_is_given(options))
         return "--to-time needs the times in a continuous backup. Pass "
                "--backup-url, or find the revision on the console's Changes "
                "page and pass --to-revision";
@@ -123,7 +118,7 @@ static int open_revision(struct undo_command *command, int64_t revision,
 
     if (err != ERR_COMPACTED)
         return err;
-    if (!has_backup(command->options))
+    if (!location_is_given(command->options))
         return err_set(msg, err,
                        "revision %" PRId64 " has been compacted; pass "
                        "--backup-url to read it from a continuous backup",

@@ -75,7 +75,8 @@ static bool is_base_due(const struct planner *p,
         return false;
     return planner_needs_base(p) ||
            (view->applied > p->progress.base_index &&
-            (age_ms >= p->base_interval_ns / NS_PER_MS ||
+            (p->base_requested > p->progress.base_index ||
+             age_ms >= p->base_interval_ns / NS_PER_MS ||
              (p->log_bytes > LOG_BYTES_MIN &&
               p->log_bytes / LOG_BYTES_PER_DB_BYTE > view->db_bytes)));
 }
@@ -171,6 +172,12 @@ enum planner_base_step planner_next_base_step(struct planner *p,
     p->maintained_index = view->applied;
     p->base_running = base_due;
     return base_due ? PLANNER_BASE_UPLOAD : PLANNER_BASE_MAINTAIN;
+}
+
+void planner_request_base(struct planner *p, uint64_t index)
+{
+    if (index > p->base_requested)
+        p->base_requested = index;
 }
 
 void planner_base_done(struct planner *p, uint64_t index, uint64_t time_ms,

@@ -76,6 +76,7 @@ struct planner {
     unsigned log_failures; /* in a row */
 
     uint64_t log_bytes;
+    uint64_t base_requested; /* by an operator: its lowest index */
     bool base_running;
     uint64_t base_due_ns;
     unsigned base_failures;
@@ -96,6 +97,7 @@ void planner_log_done(struct planner *planner,
                       const struct planner_log_result *result, uint64_t now_ns);
 /* Cancels the pause after a failed log step. */
 void planner_retry_log_now(struct planner *planner);
+void planner_request_base(struct planner *planner, uint64_t index);
 /* `index` is 0 if the base failed. */
 void planner_base_done(struct planner *planner, uint64_t index,
                        uint64_t time_ms, uint64_t now_ns);

@@ -22,6 +22,8 @@ int uploader_open_target(const struct node_backup_config *config,
         .region = config->s3_region,
         .ca_file = config->s3_ca_file,
         .credentials_file = config->s3_credentials_file,
+        .instance_role = config->s3_instance_role,
+        .unconditional_writes = config->s3_unconditional_writes,
         .retry_ms = RETRY_MS,
     };
 
@@ -121,6 +123,12 @@ void uploader_check(struct uploader *u, uint64_t now_ns)
     hold_unshipped(u);
     marks_drop(&u->marks, shipped);
     uploader_update_metrics(u);
+}
+
+void uploader_request_base(struct uploader *u, uint64_t index)
+{
+    if (u != NULL)
+        planner_request_base(&u->planner, index);
 }
 
 /* ---- shutdown ---- */

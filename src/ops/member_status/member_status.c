@@ -25,12 +25,17 @@ static const struct number_field status_numbers[] = {
     {STATUS(quota)}, {STATUS(started)}, {STATUS(now)},
     {NULL, 0}};
 
-static const struct number_field backup_numbers[] = {
-    {BACKUP(history_term)},  {BACKUP(shipped_index)},
-    {BACKUP(lag_entries)},   {BACKUP(lag_ms)},
-    {BACKUP(base_index)},    {BACKUP(base_time)},
-    {BACKUP(verified_time)}, {BACKUP(gaps)},
-    {BACKUP(conflicts)},     {NULL, 0}};
+static const struct number_field backup_numbers[] = {{BACKUP(history_term)},
+                                                     {BACKUP(shipped_index)},
+                                                     {BACKUP(lag_entries)},
+                                                     {BACKUP(lag_ms)},
+                                                     {BACKUP(base_index)},
+                                                     {BACKUP(base_time)},
+                                                     {BACKUP(verified_time)},
+                                                     {BACKUP(gaps)},
+                                                     {BACKUP(conflicts)},
+                                                     {BACKUP(audit_age_ms)},
+                                                     {NULL, 0}};
 
 static const char *const defrag_names[] = {
     [DEFRAG_WANTED] = "wanted", [DEFRAG_CLAIMED] = "claimed"};

@@ -70,10 +70,11 @@ static struct restore new_restore(const struct backup_chain *chain,
 static struct replay_config new_config(struct objstore *store,
                                        const struct backup_history *history)
 {
+    static const char *const keys[] = {IDENTITY_FILE, NULL};
     struct replay_config config = {
         .objects = store,
         .history = history,
-        .identity_file = IDENTITY_FILE,
+        .identity_files = keys,
         .dir = OUTSIDE_DIR "/restore",
         .check_hashes = sim_chance(500),
     };

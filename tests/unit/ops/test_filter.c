@@ -63,7 +63,10 @@ static int decode(struct bytes data, const char *identity, size_t len)
 {
     struct byte_source *source = byte_source_from_bytes(data);
     struct buf out = {0};
-    int err = identity != NULL ? filter_decrypt(&source, identity, &msg) : 0;
+    int err =
+        identity != NULL
+            ? filter_decrypt(&source, (const char *[]){identity, NULL}, &msg)
+            : 0;
 
     if (err == 0)
         err = filter_decompress(&source, &msg);

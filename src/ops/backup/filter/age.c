@@ -1,6 +1,7 @@
 /* Encrypts and decrypts byte streams by passing them through the age program. */
 #include "chorad/filter.h"
 
+#include "chorad/base/check.h"
 #include "process.h"
 
 #include <ctype.h>
@@ -9,7 +10,7 @@
 #include <unistd.h>
 
 #define BUFFER_BYTES ((size_t)128 << 10)
-#define RECIPIENTS_MAX 32
+#define KEYS_MAX 32
 
 static char age_program[] = "age";
 
@@ -44,10 +45,9 @@ static int add_recipients(char **argv, const char *list, struct errmsg *msg)
 
         while (isspace((unsigned char)list[len - 1]) && len > 1)
             len--;
-        if (n == RECIPIENTS_MAX)
+        if (n == KEYS_MAX)
             return err_set(msg, ERR_INVALID,
-                           "there are more than %d age recipients",
-                           RECIPIENTS_MAX);
+                           "there are more than %d age recipients", KEYS_MAX);
         argv[n++] = mem_printf("--recipient=%.*s", (int)len, list);
         list += len;
     }
@@ -124,7 +124,7 @@ int filter_encrypt(struct byte_sink **sink, const char *recipients,
                    struct errmsg *msg)
 {
     struct encryptor *filter = mem_zalloc(sizeof(*filter));
-    char *argv[RECIPIENTS_MAX + 2] = {age_program};
+    char *argv[KEYS_MAX + 2] = {age_program};
     int err = add_recipients(argv + 1, recipients, msg);
 
     filter->base =
@@ -207,28 +207,29 @@ static void decryptor_close(struct byte_source *base)
     free(source);
 }
 
-int filter_decrypt(struct byte_source **source, const char *identity_file,
-                   struct errmsg *msg)
+int filter_decrypt(struct byte_source **source,
+                   const char *const *identity_files, struct errmsg *msg)
 {
     static char decrypt[] = "--decrypt";
-    char *argv[] = {age_program, decrypt, NULL, NULL};
+    char *argv[KEYS_MAX + 3] = {age_program, decrypt};
     struct decryptor *filter;
+    size_t n = 0;
     int err;
 
-    if (strcasestr(identity_file, "AGE-SECRET-KEY-") != NULL)
-        return err_set(
-            msg, ERR_INVALID,
-            "the age identity must be the name of a file, not the key itself");
-    /* Otherwise a mistyped name would be reported as a damaged object. */
-    if (access(identity_file, R_OK) != 0)
-        return err_set(msg, ERR_INVALID,
-                       "cannot read the age identity file %s: %s",
-                       identity_file, strerror(errno));
+    /* Otherwise a missing file would be reported as a damaged object. */
+    for (; identity_files[n] != NULL; n++)
+        if (access(identity_files[n], R_OK) != 0)
+            return err_set(msg, ERR_INVALID,
+                           "cannot read the age identity file %s: %s",
+                           identity_files[n], strerror(errno));
+    CHECK(n <= KEYS_MAX);
     filter = mem_zalloc(sizeof(*filter));
     filter->base = (struct byte_source){decryptor_read, decryptor_close};
-    argv[2] = mem_printf("--identity=%s", identity_file);
+    for (size_t i = 0; i < n; i++)
+        argv[2 + i] = mem_printf("--identity=%s", identity_files[i]);
     err = start_age(&filter->age, argv, msg);
-    free(argv[2]);
+    for (size_t i = 0; i < n; i++)
+        free(argv[2 + i]);
     if (err < 0) {
         decryptor_close(&filter->base);
         return err;

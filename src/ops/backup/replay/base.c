@@ -19,15 +19,15 @@
 int replay_add_filters(const struct replay *replay, bool encrypted,
                        struct byte_source **source, struct errmsg *msg)
 {
-    const char *identity = replay->config.identity_file;
+    const char *const *identities = replay->config.identity_files;
     int err = 0;
 
-    if (encrypted && identity == NULL)
+    if (encrypted && identities[0] == NULL)
         return err_set(msg, ERR_INVALID,
                        "it is encrypted: pass the private key with "
                        "--backup-identity-file");
     if (encrypted)
-        err = filter_decrypt(source, identity, msg);
+        err = filter_decrypt(source, identities, msg);
     return err < 0 ? err : filter_decompress(source, msg);
 }
 

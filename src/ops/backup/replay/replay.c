@@ -182,6 +182,11 @@ struct mvcc *replay_mvcc(const struct replay *replay)
     return replay->domain.mvcc;
 }
 
+const struct cluster *replay_cluster(const struct replay *replay)
+{
+    return replay->domain.cluster;
+}
+
 void replay_close(struct replay *replay)
 {
     if (replay == NULL)

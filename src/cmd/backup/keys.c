@@ -1,0 +1,82 @@
+/* Prepares the files of --backup-identity-file for age, which reads them once per object. */
+#include "cmd/backup.h"
+
+#include "chorad/base/file.h"
+
+#include <errno.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define KEY_FILE_MAX ((size_t)1 << 20)
+
+/* A pipe can be read only once, and age inherits no descriptors. */
+static bool needs_copy(const char *path, const struct stat *st)
+{
+    return !S_ISREG(st->st_mode) || strncmp(path, "/dev/", 5) == 0 ||
+           strncmp(path, "/proc/", 6) == 0;
+}
+
+/* The copy has no name on any disk, and ends with this process. */
+static int copy_to_memory(const char *path, int *fd, struct errmsg *msg)
+{
+    struct buf key = {0};
+    int err = file_read(path, KEY_FILE_MAX, &key, msg);
+
+    if (err == 0 && key.len == 0)
+        err =
+            err_set(msg, ERR_INVALID,
+                    "%s is empty: check the program that writes the key", path);
+    if (err == 0) {
+        *fd = memfd_create("identity", MFD_CLOEXEC);
+        err = *fd < 0 ? err_errno(msg, errno, "copy %s", path)
+                      : file_write_all(*fd, key.data, key.len, msg);
+    }
+    buf_close(&key);
+    return err;
+}
+
+static int add_key(struct backup_keys *keys, const char *path,
+                   struct errmsg *msg)
+{
+    size_t i = keys->count++;
+    struct stat st;
+    int err;
+
+    keys->fds[i] = -1;
+    if (strcasestr(path, "AGE-SECRET-KEY-") != NULL)
+        return err_set(msg, ERR_INVALID,
+                       "give the name of a file, not the key itself");
+    if (stat(path, &st) != 0 || access(path, R_OK) != 0)
+        return err_errno(msg, errno, "%s", path);
+    if (!needs_copy(path, &st)) {
+        keys->paths[i] = mem_strdup(path);
+        return 0;
+    }
+    err = copy_to_memory(path, &keys->fds[i], msg);
+    keys->paths[i] = mem_printf("/proc/%d/fd/%d", (int)getpid(), keys->fds[i]);
+    return err;
+}
+
+int backup_keys_open(struct backup_keys *keys, const struct flag_list *files,
+                     struct errmsg *msg)
+{
+    int err = 0;
+
+    for (size_t i = 0; i < files->count && err == 0; i++)
+        err = add_key(keys,
+                      strcmp(files->items[i], "-") == 0 ? "/dev/stdin"
+                                                        : files->items[i],
+                      msg);
+    return err < 0 ? err_wrap(msg, err, "--backup-identity-file") : 0;
+}
+
+void backup_keys_close(struct backup_keys *keys)
+{
+    for (size_t i = 0; i < keys->count; i++) {
+        if (keys->fds[i] >= 0)
+            (void)close(keys->fds[i]);
+        free(keys->paths[i]);
+    }
+}
