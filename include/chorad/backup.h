@@ -3,6 +3,7 @@
  *
  * Terms
  *   history    One cluster's log from its founding, restore or recovery; see identity.h.
+ *   parent     The history that a restored or recovered cluster has replaced.
  *   base       The state at one Raft index: an etcd snapshot with its SHA-256 trailer.
  *   manifest   Describes a base and is written after it. A base without one is ignored.
  *   segment    Consecutive committed Raft entries of all types, empty ones included.
@@ -17,25 +18,31 @@
  *   HISTORY/base/FIRST-LAST-REVISION-TIME.v1.manifest       the numbers of its base
  *   HISTORY/base/FIRST-LAST-REVISION-TIME.v1.verified       base FIRST was replayed up
  *                                                           to LAST; TIME says when
+ *   HISTORY/base/FIRST-LAST-REVISION-TIME.v1.needs-base     the log reached LAST; a base
+ *                                                           before LAST, or the one with
+ *                                                           FIRST and TIME, is not enough
  *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.log             the numbers of its last mark
  *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.gap             entries that were given up
  *   HISTORY/conflict                                        two clusters wrote to it
  *
  * A base is a zstd stream, optionally inside an age file. A conflict marker is text
  * for the operator. Every other object is an envelope.
- * Its integers are big-endian u64:
+ * Its integers are big-endian u64, except the two u32 at 88:
  *
  *     0  "CHORADBK"      48  last           96  HashKV revision (0: none)
  *     8  version         56  revision      104  HashKV compact revision
  *    16  kind            64  time          112  plain size
  *    24  flags (1: age)  72  previous term 120  stored size
  *    32  history         80  term          128  number of marks
- *    40  first           88  HashKV        136  SHA-256 of the contents, 32 bytes
+ *    40  first           88  keys, HashKV  136  SHA-256 of the contents, 32 bytes
  *   168  marks: index, revision, time
  *        body: a segment's entries as a zstd stream, optionally inside an age file
+ *              a manifest's settings, or nothing
  *        SHA-256 of all preceding bytes
  *
- *   entry:  term u64 | type u8 | length u32 | data
+ *   keys:      a fingerprint of the recipients; 0 if there are none or they are unknown
+ *   entry:     term u64 | type u8 | length u32 | data
+ *   settings:  retention u64 | parent u64 | parent index u64 | recipients as text
  *
  * Invariants
  *   1. An object never changes. Keys, values and users appear only in bases and bodies.
@@ -71,7 +78,14 @@ enum backup_kind {
     BACKUP_VERIFIED = 3,
     BACKUP_SEGMENT = 4,
     BACKUP_GAP = 5,
+    BACKUP_NEEDS_BASE = 6,
 };
+
+/* Whether the kind is in the folder "log/". */
+static inline bool backup_is_log(enum backup_kind kind)
+{
+    return kind == BACKUP_SEGMENT || kind == BACKUP_GAP;
+}
 
 /* What a name specifies. All numbers but the history are below 2^63. */
 struct backup_object {
@@ -119,10 +133,23 @@ struct backup_hash {
     int64_t compact_revision;
 };
 
+/* What the cluster records in a manifest. */
+struct backup_settings {
+    bool recorded;         /* false: the rest is zero */
+    uint64_t retention_ms; /* 0: nothing is pruned */
+    uint64_t parent;       /* 0: none or unknown */
+    /* The parent is replaced only as long as it has no later entry. */
+    uint64_t parent_index;
+    char recipients
+        [256]; /* for messages: printable, and cut off if it is longer */
+};
+
 /* Markers need only `object`. Fields that a kind does not use are zero. */
 struct backup_envelope {
     /* `encrypted`: the body, or the manifest's base. */
     struct backup_object object;
+    uint32_t keys;                   /* see the format above */
+    struct backup_settings settings; /* manifest */
     uint64_t previous_term;  /* segment: of entry first - 1; 0 if unknown */
     uint64_t term;           /* of entry `last` */
     struct backup_hash hash; /* manifest; optional in a segment */
@@ -183,7 +210,7 @@ struct backup_range {
     struct backup_mark from;
     struct backup_mark to;
     /* Whether the history continues after `to`, and the object that shows it: the gap
-     * marker, or the next segment or base. */
+     * marker, the next segment or base, or a marker or manifest that names a later entry. */
     enum backup_gap_cause gap;
     struct backup_object after_gap;
 };
@@ -203,6 +230,9 @@ struct backup_history {
     uint64_t bytes;
     struct backup_name newer; /* an object in a newer format, or "" */
     bool has_conflict;        /* it has a conflict marker */
+    bool needs_base; /* a marker of that kind applies to the newest base */
+    /* The newest that a manifest records. Only backup_list reads them. */
+    struct backup_settings settings;
 };
 
 /* Zeroed memory is an empty catalogue. It takes 56 bytes per object. */
@@ -224,11 +254,23 @@ void backup_catalog_close(struct backup_catalog *catalog);
 const struct backup_history *backup_catalog_find_conflict(
     const struct backup_catalog *catalog);
 
-/* With id 0, the history that was written last among those with a base or a newer
- * format. NULL if there is none, and also if any history has a conflict marker: the one
- * that was written last may then belong to either cluster. */
+/* With id 0, the default history: the only one that no other has replaced. There is none
+ * if any history has a conflict marker. NULL if there is no such history. */
 const struct backup_history *backup_catalog_find(
     const struct backup_catalog *catalog, uint64_t id);
+
+/* Returns a history that has replaced this one, or NULL. */
+const struct backup_history *backup_catalog_successor(
+    const struct backup_catalog *catalog, const struct backup_history *history);
+
+/* NULL if the history is NULL or has no chain. */
+static inline const struct backup_chain *backup_newest_chain(
+    const struct backup_history *history)
+{
+    return history != NULL && history->chain_count > 0
+               ? &history->chains[history->chain_count - 1]
+               : NULL;
+}
 
 /* Whether history->objects[i] is a manifest whose base exists. */
 bool backup_has_base(const struct backup_history *history, size_t i);
@@ -256,14 +298,15 @@ struct backup_target {
     uint64_t value;
 };
 
-/* Chooses the newest chain from which the target can be reached. ERR_NOTFOUND: it is
- * outside the history. ERR_CORRUPT: it is in or after a gap. ERR_UNSUPPORTED. */
+/* Chooses the newest chain from which the target can be reached. A base that has the
+ * target's revision may have later entries too, so it is the last choice. ERR_NOTFOUND: the
+ * target is outside the history. ERR_CORRUPT: it is in or after a gap. ERR_UNSUPPORTED. */
 int backup_plan(const struct backup_history *history,
                 struct backup_target target, const struct backup_chain **out,
                 struct errmsg *msg);
 
 /* Returns the text that precedes the name of `after_gap` in a message. */
-const char *backup_gap_text(enum backup_gap_cause cause);
+const char *backup_gap_text(const struct backup_range *range);
 /* ERR_CORRUPT, with a message that names the object after the range's gap. */
 int backup_describe_gap(const struct backup_range *range, struct errmsg *msg);
 
@@ -283,10 +326,13 @@ int backup_time_parse(const char *text, uint64_t now_ms, uint64_t *time_ms,
 
 /* ---- retention.c ---- */
 
+/* Rounds up, because a retention of 0 keeps everything. */
+uint64_t backup_retention_ms(uint64_t retention_ns);
+
 /* Lists the objects that are not needed to restore any time from `cutoff_ms` on. The
- * newest chain and the newest verified chain always stay, and so does a whole history
- * that has a newer format. Delete them in the given order and stop at the first error:
- * no chain is then left with a manifest but without its data. The caller frees *out. */
+ * newest chain and the verified part of the newest verified chain always stay, and so does
+ * a whole history that has a newer format. Delete them in the given order and stop at the
+ * first error: the rest then shows no damage. The caller frees *out. */
 size_t backup_expired(const struct backup_history *history, uint64_t cutoff_ms,
                       struct backup_object **out);
 

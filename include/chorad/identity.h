@@ -34,7 +34,8 @@
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
- * first=1, lost=1 and removed=1 are present only while they are set.
+ * first=1, lost=1 and removed=1 are present only while they are set, and so are parent,
+ * parent-index, backup-url and backup-history.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume. A restore writes one without entries there. */
@@ -60,6 +61,12 @@ struct identity {
     uint64_t history;      /* 0: there has been no leader yet */
     uint64_t history_term; /* in which it was chosen; the highest term wins */
     bool first; /* it is known that no recovery has preceded this history */
+    /* The history that this one has replaced, and its last entry then (chorad/backup.h). */
+    uint64_t parent;
+    uint64_t parent_index;
+    /* A checksum of the URL at which this member has seen a backup, and its history. */
+    uint64_t backup_url;
+    uint64_t backup_history;
     /* These two only show the operator which side has data. */
     uint64_t revision;
     uint64_t unapplied; /* entries in the Raft log that may be committed */

@@ -46,6 +46,10 @@ int objstore_open(struct objstore **store, const char *url,
 /* Close the store's streams first. Accepts NULL. */
 void objstore_close(struct objstore *store);
 
+/* From now on, a missing directory is ERR_IO for listings and writes, and is not created:
+ * it may be on a share that is not mounted. No effect on S3. */
+void objstore_require_directory(struct objstore *store);
+
 /* The URL without trailing slashes. The store owns it. */
 const char *objstore_url(const struct objstore *store);
 

@@ -19,7 +19,7 @@ SIM = RELEASE.path / "tests/sim/chorad_sim"
 # The simulation must find each planted fault within this many seeds.
 PLANT_SEEDS = 2000
 SANITIZED_SEEDS = 200
-# This many seeds must reach every mark and every expected failure.
+# This many seeds must reach every mark.
 MARK_SEEDS = 2000
 
 

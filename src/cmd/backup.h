@@ -37,7 +37,7 @@ int location_open(struct backup_location *location,
                   const struct options *options, struct errmsg *msg);
 void location_close(struct backup_location *location);
 
-/* Takes --history, or else the newest one. Reports on stderr if there are others. */
+/* Takes --history, or else the default one. Reports on stderr if there are others. */
 int location_choose_history(struct backup_location *location,
                             struct errmsg *msg);
 
@@ -52,7 +52,8 @@ struct replay_config location_replay_config(struct backup_location *location,
 
 /* Adds "index", "revision" and "time" to a new object. */
 json_object *backup_mark_json(struct backup_mark mark);
-void backup_json_add_history(json_object *object, uint64_t history);
+/* Returns the id as a string, or NULL for 0. */
+json_object *backup_history_json(uint64_t history);
 /* Prints the object on one line and frees it. */
 void backup_json_print(json_object *object);
 

@@ -4,6 +4,8 @@
 
 #include "cmd/offline.h"
 
+struct cluster_list;
+
 /* What changes in the restored state, besides the membership. */
 struct restore_edits {
     /* The new revision, relative to the newest record or absolute. All earlier
@@ -12,6 +14,9 @@ struct restore_edits {
     uint64_t bump_to;
     bool clear_alarms;
     uint64_t origin; /* see identity.h; 0: the member derives it at startup */
+    uint64_t parent; /* these two as in identity.h */
+    uint64_t parent_index;
+    const struct cluster_list *members; /* input: those of the new cluster */
 };
 
 struct restore_source {

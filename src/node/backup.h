@@ -6,6 +6,8 @@
  *   check     A listing that finds segments from another writer. The newest of them is
  *             compared with the WAL. They come from a previous leader if it is equal, and
  *             from a clone of this cluster if it is not.
+ *   audit     A listing that confirms the newest base and the log from there to the shipped
+ *             index. It compares names and sizes, and reads only that base's manifest.
  *
  * Algorithm
  *   Every member takes time marks as it applies entries, and holds the WAL from the
@@ -19,16 +21,21 @@
  *   every 64th segment. A member that stops or loses its leadership ships what it has
  *   applied once more.
  *
+ *   An audit is part of each join, follows each base and gap and each check that finds
+ *   something, and is repeated at an interval, also when the cluster is idle.
+ *
  * Invariants
  *   1. Only committed entries are uploaded, so segments of one cluster never disagree.
  *   2. The main loop never waits for the target, and an idle cluster uploads nothing.
- *      It only lists the bases now and then, to find new verification markers.
  *   3. A leader that finds a clone's segments confirms its leadership with a quorum. It
  *      then uploads a conflict marker, which stops restores from choosing a history by
  *      themselves, and only then starts a new history. It deletes its segments that
  *      overlap the clone's once the new history has a base: until then they are the
  *      only backup of those entries, and they keep a replay from following the clone's
- *      log. */
+ *      log.
+ *   4. Only an audit makes a base count, and only an audit ends the need for one. A need
+ *      that a listing does not show gets a marker, so that it outlasts the leader.
+ *   5. The newest base and the log after it have the same recipients, or a base is needed. */
 #ifndef CHORAD_NODE_BACKUP_H
 #define CHORAD_NODE_BACKUP_H
 

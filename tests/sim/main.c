@@ -5,10 +5,8 @@
  *   chorad_sim --seed 17 -v              one, and what happens in it
  *   chorad_sim --seed 1 --count 50 --twice   each twice: do they agree?
  *   chorad_sim --plant NAME ...          with that fault in the code
- *   chorad_sim --fail-on NAME ...        that expected failure fails a run
  *   chorad_sim --marks ...               counts the runs that reach each mark */
 #include "chorad/base/log.h"
-#include "known.h"
 #include "marks.h"
 #include "plant.h"
 #include "run.h"
@@ -34,7 +32,7 @@ struct options {
     bool logs;
     bool twice;
     bool until_found; /* stops at the first fault, and wants one */
-    bool marks;       /* every mark and expected failure must be reached */
+    bool marks;       /* every mark must be reached */
 };
 
 /* What a child leaves for its parent. */
@@ -182,7 +180,6 @@ static int report(const struct options *o, const struct totals *totals,
 {
     unsigned unreached = o->marks ? marks_report() : 0;
 
-    unreached += known_report();
     printf("unavoidable loss, without a verdict: %" PRIu64 " runs\n",
            totals->unavoidable);
     printf("%" PRIu64 " runs, %" PRIu64 " failed; %.1f s; %" PRIu64
@@ -197,10 +194,9 @@ static int report(const struct options *o, const struct totals *totals,
         return 1;
     }
     if (o->marks && unreached > 0) {
-        printf(
-            "error: %u of the marks and expected failures above have 0 runs; "
-            "extend the simulation, or remove those that are obsolete\n",
-            unreached);
+        printf("error: %u of the marks above have 0 runs; "
+               "extend the simulation, or remove those that are obsolete\n",
+               unreached);
         return 1;
     }
     if (o->until_found)
@@ -251,7 +247,7 @@ static int usage(void)
            "[--twice] "
            "[-v] [--logs]\n"
            "                  [--plant NAME [--until-found]] [--plants] "
-           "[--fail-on NAME] [--marks]\n");
+           "[--marks]\n");
     return 2;
 }
 
@@ -275,9 +271,6 @@ int main(int argc, char **argv)
             o.jobs = (unsigned)strtoul(argv[++i], NULL, 10);
         else if (strcmp(arg, "--plant") == 0 && value != NULL) {
             if (!plant_choose(argv[++i]))
-                return usage();
-        } else if (strcmp(arg, "--fail-on") == 0 && value != NULL) {
-            if (!known_fail_on(argv[++i]))
                 return usage();
         } else if (strcmp(arg, "--plants") == 0)
             return plant_list(), 0;

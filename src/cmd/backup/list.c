@@ -39,7 +39,7 @@ static void print_range(const struct backup_range *range)
                  range->to.revision);
     if (range->gap != BACKUP_GAP_NONE)
         (void)printf("  gap after index %" PRIu64 ": %s %s\n", range->to.index,
-                     backup_gap_text(range->gap),
+                     backup_gap_text(range),
                      backup_name_of(&range->after_gap).text);
 }
 
@@ -55,6 +55,11 @@ static void print_history(const struct backup_history *h, bool is_default)
                  h->verified_ms != 0 ? backup_time_text(h->verified_ms).text
                                      : "");
     free(size);
+    if (h->settings.parent != 0)
+        (void)printf("  parent %016" PRIx64 " at index %" PRIu64 "\n",
+                     h->settings.parent, h->settings.parent_index);
+    if (h->settings.recipients[0] != '\0')
+        (void)printf("  newest base encrypted to %s\n", h->settings.recipients);
     if (h->has_conflict)
         (void)puts("  conflict: two clusters wrote to it, and one started "
                    "a new history");
@@ -118,7 +123,7 @@ static json_object *history_json(const struct backup_history *h,
         json_object_array_add(ranges, range_json(&h->ranges[i]));
     for (size_t i = 0; i < h->chain_count; i++)
         json_object_array_add(bases, base_json(&h->chains[i]));
-    backup_json_add_history(out, h->id);
+    json_object_object_add(out, "history", backup_history_json(h->id));
     json_object_object_add(out, "default", json_object_new_boolean(is_default));
     json_object_object_add(out, "ranges", ranges);
     json_object_object_add(out, "bases", bases);
@@ -127,6 +132,10 @@ static json_object *history_json(const struct backup_history *h,
     json_object_object_add(out, "bytes", json_object_new_uint64(h->bytes));
     json_object_object_add(out, "encrypted",
                            json_object_new_boolean(is_encrypted(h)));
+    json_object_object_add(out, "recipients",
+                           json_object_new_string(h->settings.recipients));
+    json_object_object_add(out, "parent",
+                           backup_history_json(h->settings.parent));
     json_object_object_add(out, "verified", time_json(h->verified_ms));
     json_object_object_add(out, "conflict",
                            json_object_new_boolean(h->has_conflict));

@@ -44,6 +44,8 @@ int location_open(struct backup_location *location,
                        "there are no backups in %s; use the same URL as the "
                        "members' --backup-url",
                        objstore_url(location->store));
+    if (err == 0)
+        objstore_require_directory(location->store);
     return err;
 }
 
@@ -55,8 +57,6 @@ void location_close(struct backup_location *location)
     backup_keys_close(&location->keys);
 }
 
-/* The newest one may be that of an empty cluster that replaced a lost one, so the
- * operator needs to see the others' revisions. */
 static void report_histories(const struct backup_location *location)
 {
     const struct backup_catalog *catalog = &location->catalog;
@@ -106,11 +106,16 @@ int location_choose_history(struct backup_location *location,
             "(see \"chorad backup list\"). When the location holds only "
             "one cluster's backups, delete %s/%s",
             conflict->id, url, backup_conflict_name(conflict->id).text);
-    if (location->history == NULL)
-        return err_set(msg, ERR_NOTFOUND, "%s has no complete base snapshot",
-                       url);
     if (id == 0 && location->catalog.history_count > 1)
         report_histories(location);
+    if (location->history == NULL)
+        return err_set(
+            msg, ERR_EXISTS,
+            "%s has several histories, and none has replaced all the "
+            "others: choose with --history, or move the folders of those that "
+            "you no longer need away. A running cluster has its history id in "
+            "its status",
+            url);
     if (location->history->has_conflict)
         (void)fprintf(
             stderr,
@@ -183,12 +188,12 @@ json_object *backup_mark_json(struct backup_mark mark)
     return out;
 }
 
-void backup_json_add_history(json_object *object, uint64_t history)
+json_object *backup_history_json(uint64_t history)
 {
     char id[17];
 
     (void)snprintf(id, sizeof(id), "%016" PRIx64, history);
-    json_object_object_add(object, "history", json_object_new_string(id));
+    return history != 0 ? json_object_new_string(id) : NULL;
 }
 
 void backup_json_print(json_object *object)

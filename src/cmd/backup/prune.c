@@ -10,31 +10,44 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
-#define DEFAULT_RETENTION "168h"
+/* For a backup that records none. It is the server's default. */
+#define DEFAULT_RETENTION_MS (168 * NS_PER_HOUR / NS_PER_MS)
+#define NOT_GIVEN UINT64_MAX
 /* A younger upload may belong to a running leader. */
 #define ABANDONED_UPLOAD_S (24 * 3600)
 
-/* A cutoff of 0 keeps everything, as a retention of 0 does in the server. */
-static int read_cutoff(const struct options *options, uint64_t *cutoff_ms,
-                       struct errmsg *msg)
+static int read_retention(const struct options *options, uint64_t *retention_ms,
+                          struct errmsg *msg)
 {
     const char *text = options->backup.retention != NULL
                            ? options->backup.retention
                            : getenv("ETCD_BACKUP_RETENTION");
-    uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
     int64_t ns = 0;
 
+    *retention_ms = NOT_GIVEN;
     if (text == NULL || text[0] == '\0')
-        text = DEFAULT_RETENTION;
+        return 0;
     if (duration_parse(text, &ns) < 0 || ns < 0)
         return err_set(msg, ERR_INVALID,
                        "invalid --backup-retention \"%.40s\": use a duration "
                        "such as 30m or 168h",
                        text);
-    *cutoff_ms = ns == 0 || (uint64_t)ns / NS_PER_MS > now_ms
-                     ? 0
-                     : now_ms - (uint64_t)ns / NS_PER_MS;
+    *retention_ms = backup_retention_ms((uint64_t)ns);
     return 0;
+}
+
+/* A cutoff of 0 keeps everything, as a retention of 0 does in the server. */
+static uint64_t choose_cutoff_ms(const struct backup_history *history,
+                                 uint64_t retention_ms)
+{
+    uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
+
+    if (retention_ms == NOT_GIVEN)
+        retention_ms = history->settings.recorded
+                           ? history->settings.retention_ms
+                           : DEFAULT_RETENTION_MS;
+    return retention_ms == 0 || retention_ms > now_ms ? 0
+                                                      : now_ms - retention_ms;
 }
 
 static void report_pruning(void *meter, uint64_t done, uint64_t total)
@@ -77,7 +90,7 @@ static void print_pruning(uint64_t history, const struct backup_pruning *p,
         return;
     }
     out = json_object_new_object();
-    backup_json_add_history(out, history);
+    json_object_object_add(out, "history", backup_history_json(history));
     json_object_object_add(out, "objects", json_object_new_uint64(p->objects));
     json_object_object_add(out, "bytes", json_object_new_uint64(p->bytes));
     json_object_object_add(out, "dryRun", json_object_new_boolean(p->dry_run));
@@ -89,17 +102,20 @@ int backup_prune_run(const struct options *options)
     struct backup_pruning pruning = {.dry_run = options->backup.dry_run};
     struct backup_location location;
     struct errmsg msg = {""};
+    uint64_t retention_ms;
     int err;
 
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    if (read_cutoff(options, &pruning.cutoff_ms, &msg) < 0)
+    if (read_retention(options, &retention_ms, &msg) < 0)
         return tool_misuse(msg.text);
     err = location_open(&location, options, &msg);
     if (err == 0)
         err = location_choose_history(&location, &msg);
-    if (err == 0)
+    if (err == 0) {
+        pruning.cutoff_ms = choose_cutoff_ms(location.history, retention_ms);
         err = prune_history(&location, &pruning, &msg);
+    }
     if (err == 0)
         print_pruning(location.history->id, &pruning,
                       strcmp(options->write_out, "json") == 0);

@@ -9,6 +9,7 @@
 #include "cmd/restore.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/cluster.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -68,6 +69,31 @@ static int choose_edits(struct backup_restore *r, struct restore_edits *edits,
     return 0;
 }
 
+/* A cluster at other peer URLs may be a drill beside the original, so it replaces nothing.
+ * After an earlier restore, the history that is replaced is not the restored one. */
+static void choose_parent(const struct backup_restore *r,
+                          const struct cluster *original,
+                          struct restore_edits *edits)
+{
+    const struct backup_catalog *catalog = &r->location.catalog;
+    const struct backup_history *parent = r->location.history;
+    bool shares_url = false;
+
+    for (size_t i = 0; i < edits->members->n; i++)
+        shares_url |=
+            cluster_find_at(original, edits->members->members[i].peer_urls) !=
+            NULL;
+    if (!shares_url)
+        return;
+    /* The count ends a cycle. */
+    for (size_t i = 0; i < catalog->history_count &&
+                       backup_catalog_successor(catalog, parent) != NULL;
+         i++)
+        parent = backup_catalog_successor(catalog, parent);
+    edits->parent = parent->id;
+    edits->parent_index = parent->head.index;
+}
+
 static int build_from_backup(void *arg, const char *dir,
                              struct restore_edits *edits, struct errmsg *msg)
 {
@@ -79,8 +105,10 @@ static int build_from_backup(void *arg, const char *dir,
     config.durable = true;
     config.check_hashes = !r->options->skip_hash_check;
     err = replay_to_target(&config, r->target, &replay, msg);
-    if (err == 0)
+    if (err == 0) {
         r->status = replay_status(replay);
+        choose_parent(r, replay_cluster(replay), edits);
+    }
     replay_close(replay);
     progress_meter_end(&r->location.meter);
     return err < 0 ? err : choose_edits(r, edits, msg);
@@ -106,7 +134,8 @@ static void print_restore_json(const struct backup_restore *r,
     const struct backup_mark *at = &r->status.at;
     json_object *out = backup_mark_json(*at);
 
-    backup_json_add_history(out, r->location.history->id);
+    json_object_object_add(out, "history",
+                           backup_history_json(r->location.history->id));
     json_object_object_add(out, "toleranceMs",
                            json_object_new_uint64(restore_tolerance_ms(r)));
     json_object_object_add(out, "newRevision",
@@ -157,6 +186,14 @@ static void print_restore(const struct backup_restore *r)
                       ", which is above the new cluster's; restart all clients "
                       "that watch or cache keys\n",
                       history->head.revision);
+    if (r->target.kind == BACKUP_TO_REVISION && r->status.entries == 0)
+        (void)fprintf(
+            stderr,
+            "Warning: the backup lacks the write of revision %" PRIu64
+            ", so this is the state of the next base. Its keys are those of "
+            "that "
+            "revision, but its users, roles and leases are those of %s\n",
+            r->target.value, backup_time_text(r->status.at.time_ms).text);
     if (strcmp(r->options->write_out, "json") == 0)
         print_restore_json(r, data_dir, repeat);
     else

@@ -1,6 +1,7 @@
 /* Implements "chorad backup verify". Each chain is restored into a temporary store and
- * replayed up to the next base, whose manifest must describe the result. A chain that
- * passes gets a marker, which retention and the leader's metrics read. */
+ * replayed up to the next base, whose manifest must describe the result. If the run
+ * finds no problem, each chain gets a marker, which retention and the leader's metrics read. A
+ * problem in the newest chain gets a marker that makes the leader take a new base. */
 #include "cmd/backup.h"
 
 #include "chorad/base/clock.h"
@@ -15,6 +16,8 @@ struct verification {
     bool as_json;
     json_object *chains;
     json_object *problems;
+    struct buf
+        markers; /* of struct backup_object, for the chains that passed */
 };
 
 static void add_problem(struct verification *v, const char *text)
@@ -106,47 +109,103 @@ static int check_chain_end(const struct backup_history *h,
     return 0;
 }
 
-static int write_verified_marker(const struct verification *v,
-                                 const struct backup_chain *chain,
-                                 struct backup_mark reached, struct errmsg *msg)
-{
-    struct backup_envelope marker = {
-        .object = {.kind = BACKUP_VERIFIED,
-                   .history = chain->base.history,
-                   .first = chain->base.first,
-                   .last = reached.index,
-                   .revision = reached.revision,
-                   .time_ms = clock_wall_ns() / NS_PER_MS}};
-    int err = v->location.options->backup.dry_run
-                  ? 0
-                  : backup_put(v->location.store, &marker, msg);
+/* ---- markers ---- */
 
-    if (err < 0 && err != ERR_EXISTS)
-        return err_wrap(msg, err,
-                        "failed to record the verification (--dry-run verifies "
-                        "without write access)");
+static void add_verified_marker(struct verification *v,
+                                const struct backup_chain *chain,
+                                struct backup_mark reached)
+{
+    const struct backup_object marker = {.kind = BACKUP_VERIFIED,
+                                         .history = chain->base.history,
+                                         .first = chain->base.first,
+                                         .last = reached.index,
+                                         .revision = reached.revision,
+                                         .time_ms =
+                                             clock_wall_ns() / NS_PER_MS};
+
+    buf_append(&v->markers, &marker, sizeof(marker));
+}
+
+/* Retention removes a manifest before the objects that belong to it. */
+static bool is_pruned(const struct verification *v,
+                      const struct backup_object *base)
+{
+    const struct backup_history *h = v->location.history;
+    struct backup_envelope manifest;
+    struct errmsg msg;
+
+    return base->first < backup_newest_chain(h)->base.first &&
+           backup_get_manifest(v->location.store, base, &manifest, &msg) ==
+               ERR_NOTFOUND;
+}
+
+/* Newest first, so that retention never holds on to an older chain. */
+static int write_verified_markers(const struct verification *v,
+                                  struct errmsg *msg)
+{
+    const struct backup_object *markers = (const void *)v->markers.data;
+
+    for (size_t i = v->markers.len / sizeof(*markers); i > 0; i--) {
+        int err = backup_put(
+            v->location.store,
+            &(struct backup_envelope){.object = markers[i - 1]}, msg);
+
+        if (err < 0 && err != ERR_EXISTS)
+            return err_wrap(
+                msg, err,
+                "failed to record the verification (--dry-run verifies "
+                "without write access)");
+    }
     return 0;
 }
+
+static void ask_for_base(const struct verification *v,
+                         const struct backup_chain *chain)
+{
+    struct errmsg msg;
+
+    if (!v->location.options->backup.dry_run &&
+        backup_mark_needs_base(v->location.store, &chain->base,
+                               chain->end.index, &msg) < 0)
+        (void)fprintf(stderr,
+                      "Warning: cannot ask the leader for a new base: %s\n",
+                      msg.text);
+}
+
+/* ---- the history ---- */
 
 static int verify_chain(struct verification *v,
                         const struct backup_chain *chain, struct errmsg *msg)
 {
+    const struct backup_history *h = v->location.history;
+    bool is_newest = chain == backup_newest_chain(h);
     struct replay_status status = {0};
     int err = replay_chain(v, chain, &status, msg);
 
     if (err == 0)
-        err = check_chain_end(v->location.history, chain, msg);
-    if (err == ERR_CORRUPT || err == ERR_MALFORMED || err == ERR_TOOBIG) {
-        add_problem(v, msg->text);
+        err = check_chain_end(h, chain, msg);
+    if (err == 0) {
+        add_verified_chain(v, chain, &status);
+        add_verified_marker(v, chain, status.at);
         return 0;
     }
-    if (err < 0)
+    if (err != ERR_CORRUPT && err != ERR_MALFORMED && err != ERR_TOOBIG &&
+        err != ERR_NOTFOUND)
         return err;
-    add_verified_chain(v, chain, &status);
-    return write_verified_marker(v, chain, status.at, msg);
+    if (!is_newest && (is_pruned(v, &chain->base) ||
+                       (err == ERR_NOTFOUND && is_pruned(v, &chain[1].base)))) {
+        (void)fprintf(stderr,
+                      "Skipped the chain from revision %" PRIu64
+                      ", which was pruned meanwhile.\n",
+                      chain->base.revision);
+        return 0;
+    }
+    add_problem(v, msg->text);
+    if (is_newest)
+        ask_for_base(v, chain);
+    return 0;
 }
 
-/* Retention removes a manifest before its base, so this is never its work. */
 static void find_lost_bases(struct verification *v)
 {
     const struct backup_history *h = v->location.history;
@@ -154,7 +213,8 @@ static void find_lost_bases(struct verification *v)
     for (size_t i = 0; i < h->object_count; i++) {
         char *text;
 
-        if (h->objects[i].kind != BACKUP_MANIFEST || backup_has_base(h, i))
+        if (h->objects[i].kind != BACKUP_MANIFEST || backup_has_base(h, i) ||
+            is_pruned(v, &h->objects[i]))
             continue;
         text = mem_printf("the base of %s is missing",
                           backup_name_of(&h->objects[i]).text);
@@ -174,7 +234,10 @@ static int verify_history(struct verification *v, struct errmsg *msg)
     for (size_t i = v->location.options->backup.newest ? h->chain_count - 1 : 0;
          i < h->chain_count && err == 0; i++)
         err = verify_chain(v, &h->chains[i], msg);
-    return err;
+    if (err < 0 || json_object_array_length(v->problems) > 0 ||
+        v->location.options->backup.dry_run)
+        return err;
+    return write_verified_markers(v, msg);
 }
 
 static int print_verification(const struct verification *v)
@@ -185,7 +248,7 @@ static int print_verification(const struct verification *v)
     if (v->as_json) {
         json_object *out = json_object_new_object();
 
-        backup_json_add_history(out, history);
+        json_object_object_add(out, "history", backup_history_json(history));
         json_object_object_add(out, "sound",
                                json_object_new_boolean(problems == 0));
         json_object_object_add(out, "chains", json_object_get(v->chains));
@@ -219,6 +282,7 @@ int backup_verify_run(const struct options *options)
     status = err == 0 ? print_verification(&v) : tool_fail(&msg);
     json_object_put(v.chains);
     json_object_put(v.problems);
+    buf_close(&v.markers);
     location_close(&v.location);
     return status;
 }

@@ -229,8 +229,12 @@ static int build_restored_store(struct restore *r)
     struct data_path dir = data_path(r->data_dir, DATA_NEW_STORE);
     struct store_config config = {.dir = dir.text};
     struct store *store;
-    int err = r->source->build(r->source->arg, tmp.text, &r->edits, r->msg);
+    const struct cluster_list members = {r->members, r->n};
+    int err;
 
+    r->edits.members = &members;
+    err = r->source->build(r->source->arg, tmp.text, &r->edits, r->msg);
+    r->edits.members = NULL;
     if (err == 0)
         err = store_open(&config, &store, r->msg);
     if (err == 0) {
@@ -249,7 +253,9 @@ static int build_restored_store(struct restore *r)
 
 static int write_origin(const struct restore *r, const char *wal_dir)
 {
-    struct identity identity = {.origin = r->edits.origin};
+    struct identity identity = {.origin = r->edits.origin,
+                                .parent = r->edits.parent,
+                                .parent_index = r->edits.parent_index};
 
     (void)identity_add(&identity,
                        (struct identity_entry){r->own_id, random_u64() | 1});

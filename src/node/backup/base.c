@@ -112,11 +112,15 @@ static int begin_base_object(void *arg, const struct snapshot_info *info)
 {
     struct base_upload *upload = arg;
     struct backup_object *object = &upload->manifest.object;
+    const struct backup_mark *previous = &upload->job->previous;
     const char *recipients = upload->job->settings->recipients;
     struct byte_sink *sink;
     int err;
 
     object->first = object->last = info->index;
+    /* Of two bases at one index, a restore takes the later. */
+    if (info->index == previous->index && object->time_ms <= previous->time_ms)
+        object->time_ms = previous->time_ms + 1;
     upload->manifest.term = info->term;
     err = objstore_create(upload->job->objstore, backup_name_of(object).text,
                           &sink, upload->msg);
@@ -201,6 +205,8 @@ int base_job_upload_base(struct base_job *job, struct errmsg *msg)
                                 .encrypted = job->settings->recipients != NULL,
                                 .history = job->history,
                                 .revision = (uint64_t)job->revision},
+                     .keys = job->settings->keys,
+                     .settings = job->recorded,
                      .hash = job->hash},
         .msg = msg,
     };

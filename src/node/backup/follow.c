@@ -38,7 +38,13 @@ static void adopt_leader_status(struct uploader *u,
                                    "--backup-url on every member"));
     u->leader_takes_none = !status->has_backup;
     u->leader_fails = backup->error != NULL;
+    u->awaited_since_ns = 0;
     adopt_leader_history(u, backup);
+    if (is_ok && backup->history == u->members->identity.history &&
+        backup->url != NULL &&
+        strcmp(backup->url, objstore_url(u->log.objstore)) == 0)
+        uploader_note_backup_exists(u);
+    u->planner.progress.restorable = false;
     if (backup->shipped_index == 0 || u->log.thread.running)
         return;
     u->polled_history = backup->history;
@@ -47,8 +53,9 @@ static void adopt_leader_status(struct uploader *u,
         .base_index = backup->base_index,
         .base_ms = backup->base_time,
         .verified_ms = backup->verified_time,
-        /* A failing leader does not report whether it needs a base. */
-        .base_needed = is_ok ? 0 : backup->shipped_index,
+        .restorable = is_ok,
+        /* The subtraction may wrap around: only the difference to the clock is used. */
+        .audited_ns = u->polled_ns - backup->audit_age_ms * NS_PER_MS,
     };
 }
 
@@ -85,7 +92,7 @@ static bool on_backup_poll_response(struct forward *forward, unsigned code,
 static bool is_poll_due(const struct uploader *u, uint64_t now_ns)
 {
     bool idle = u->engine->applied <= u->planner.progress.shipped;
-    bool unsettled = planner_needs_base(&u->planner) ||
+    bool unsettled = !u->planner.progress.restorable ||
                      u->polled_history != u->members->identity.history;
     uint64_t waited_ns = now_ns - u->polled_ns;
 
@@ -105,6 +112,8 @@ void uploader_follow(struct uploader *u, uint64_t now_ns)
         return;
     u->polling = true;
     u->polled_ns = now_ns;
+    if (u->awaited_since_ns == 0 || leader != u->polled_leader)
+        u->awaited_since_ns = now_ns;
     u->polled_leader = leader;
     forward = forward_new(&u->members->remote, "GET", MEMBER_STATUS_PATH);
     forward->response_max = MEMBER_STATUS_BYTES_MAX;

@@ -15,8 +15,18 @@
 struct upload_settings {
     const struct node_backup_config *config;
     char *recipients; /* comma-separated; NULL: no encryption */
+    uint32_t keys;    /* their fingerprint */
     const char *wal_dir;
     struct metric *bytes;
+    uint32_t url_sum;
+};
+
+/* The newest chain at the latest audit, and the segments that were shipped since. */
+struct audited_log {
+    struct backup_object base; /* zeroed: none */
+    uint64_t
+        from; /* no segment that the chain needs starts before this index */
+    uint64_t bytes; /* of the segments that end after the base */
 };
 
 /* Ships segments. It belongs to its thread while that runs. */
@@ -30,7 +40,8 @@ struct log_job {
     uint64_t history;
     struct wal_position commit; /* the last applied entry */
     struct buf marks; /* of struct backup_mark; the last one is at `commit` */
-    struct backup_hash hash; /* cleared once a segment has it */
+    struct backup_hash hash;       /* cleared once a segment has it */
+    struct backup_settings wanted; /* what a base should record */
 
     /* Kept from one step to the next. */
     uint64_t shipped;
@@ -40,6 +51,8 @@ struct log_job {
     uint64_t checked; /* `shipped` at the latest check */
     struct backup_object unchecked[UNCHECKED_MAX]; /* own objects since then */
     size_t unchecked_count;
+    struct audited_log audit;
+    bool must_audit; /* no step succeeds until an audit has */
     /* `conflict_from`, once the loop has confirmed it. The next step then only uploads
      * the conflict marker. */
     uint64_t confirmed_from;
@@ -55,6 +68,7 @@ struct log_job {
     /* The suspicion ends if this index turns out to be committed. */
     uint64_t conflict_ahead;
     bool gap;
+    struct errmsg loss; /* what an audit has missed in the location, or "" */
 };
 
 /* This cluster's objects that overlap a clone's, in the history that it has left. */
@@ -78,13 +92,14 @@ struct base_job {
     uint64_t history;
     int64_t revision; /* applied before the job began */
     struct store_long_read read;
+    struct backup_settings recorded;
+    struct backup_mark previous; /* the index and time of the newest base */
     /* To delete, after the base if there is one. */
     struct withdrawal withdrawal;
 
     /* Output. */
     struct backup_hash hash;
     struct backup_object base; /* zeroed unless one was completed */
-    uint64_t verified_ms;
 
     /* Used only by the loop. */
     uint64_t deadline_ns; /* of the read transaction */
@@ -127,6 +142,8 @@ struct uploader {
     /* follow.c */
     bool polling;
     uint64_t polled_ns;
+    uint64_t
+        awaited_since_ns; /* of the first poll since the last response, or 0 */
     uint64_t polled_leader;
     uint64_t polled_history; /* that the adopted progress belongs to */
     /* The leader runs etcd or an older chorad, or has no backup URL. */
@@ -140,11 +157,16 @@ struct uploader {
 
 int uploader_open_target(const struct node_backup_config *config,
                          struct objstore **out, struct errmsg *msg);
+/* Records in the identity that this member's URL has held a base of its history. */
+void uploader_note_backup_exists(struct uploader *uploader);
+bool uploader_wal_lacks_entries(const struct uploader *uploader);
 /* Lets the shutdown continue. */
 void uploader_end_flush(struct uploader *uploader);
 
 /* ---- jobs.c ---- */
 
+struct planner_view uploader_view(const struct uploader *uploader,
+                                  uint64_t now_ns);
 /* Starts the jobs that are due, and cancels a base that must not continue. */
 void uploader_run_jobs(struct uploader *uploader, uint64_t now_ns);
 /* Counts a gap once, although it may be found several times. */
@@ -170,6 +192,20 @@ void uploader_follow(struct uploader *uploader, uint64_t now_ns);
 int log_job_join(struct log_job *job, struct errmsg *msg);
 int log_job_check(struct log_job *job, struct errmsg *msg);
 int log_job_mark_conflict(struct log_job *job, struct errmsg *msg);
+
+/* ---- audit.c: the log job's thread ---- */
+
+/* Lists the bases, and the log around and after the newest one, for a join. */
+int log_job_list_recent(struct log_job *job, struct backup_catalog *catalog,
+                        struct errmsg *msg);
+/* Both set the audit in the job's result, and `loss`. `history` may be NULL. */
+int log_job_audit(struct log_job *job, struct errmsg *msg);
+int log_job_audit_listed(struct log_job *job,
+                         const struct backup_history *history,
+                         struct errmsg *msg);
+/* ERR_INVALID if the object is encrypted and this member has no recipients. */
+int log_job_check_keys(const struct log_job *job,
+                       const struct backup_object *object, struct errmsg *msg);
 
 /* ---- segment.c: the log job's thread ---- */
 

@@ -5,8 +5,10 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 
+#include <stdio.h>
 #include <string.h>
 
 #define ERROR_LOG_INTERVAL_NS (10 * NS_PER_S)
@@ -19,8 +21,7 @@
 #define BUFFERS_KEPT_NS (10 * NS_PER_S)
 #define BUFFERS_KEPT_BYTES_MIN ((size_t)64 << 10)
 
-static struct planner_view planner_view_of(const struct uploader *u,
-                                           uint64_t now_ns)
+struct planner_view uploader_view(const struct uploader *u, uint64_t now_ns)
 {
     const struct engine *engine = u->engine;
     uint64_t history = u->members->identity.history;
@@ -35,6 +36,21 @@ static struct planner_view planner_view_of(const struct uploader *u,
         .applied = engine->applied,
         .db_bytes = store_size(u->members->domain->store).in_use,
     };
+}
+
+static struct backup_settings settings_to_record(const struct uploader *u)
+{
+    struct backup_settings settings = {
+        .recorded = true,
+        .retention_ms = backup_retention_ms(u->settings.config->retention_ns),
+        .parent = u->members->identity.parent,
+        .parent_index = u->members->identity.parent_index,
+    };
+
+    if (u->settings.recipients != NULL)
+        (void)snprintf(settings.recipients, sizeof(settings.recipients), "%s",
+                       u->settings.recipients);
+    return settings;
 }
 
 static void report_upload_failure(struct uploader *u, struct errmsg *error,
@@ -80,8 +96,8 @@ static void on_base_job_ended(struct engine_thread *thread)
         u->hash = job->hash;
     if (job->thread.err == 0 && job->withdrawal.count > 0)
         u->withdrawal.count = 0;
-    if (job->verified_ms != 0)
-        u->planner.progress.verified_ms = job->verified_ms;
+    if (job->thread.err < 0)
+        planner_repeat_maintenance(&u->planner);
     if (job->thread.err == 0 && u->planner.base_failures == 0)
         u->store_error.text[0] = '\0';
     else if (job->cancel_reason.text[0] != '\0')
@@ -106,6 +122,9 @@ static void start_base_job(struct uploader *u, const struct planner_view *view)
         .history = view->history,
         .revision = mvcc_revision(domain->mvcc),
         .read = {store_size(domain->store).file, READ_GROWTH_BYTES},
+        .recorded = settings_to_record(u),
+        .previous = {.index = u->planner.progress.base_index,
+                     .time_ms = u->planner.progress.base_ms},
         .deadline_ns = view->now_ns + READ_TIME_MIN_NS +
                        view->db_bytes / READ_BYTES_PER_S_MIN * NS_PER_S,
     };
@@ -145,7 +164,7 @@ static void watch_base_job(struct uploader *u, const struct planner_view *view)
 static void on_leadership_confirmed(struct node_barrier *barrier)
 {
     struct uploader *u = container_of(barrier, struct uploader, confirmation);
-    struct planner_view view = planner_view_of(u, clock_mono_ns());
+    struct planner_view view = uploader_view(u, clock_mono_ns());
 
     u->confirming = false;
     if (barrier->err < 0 || !view.leads || view.term != u->planner.term ||
@@ -164,7 +183,7 @@ static void on_leadership_confirmed(struct node_barrier *barrier)
  * segment. The marker protects restores until then. */
 static void leave_history(struct uploader *u, uint64_t now_ns)
 {
-    struct planner_view view = planner_view_of(u, now_ns);
+    struct planner_view view = uploader_view(u, now_ns);
     uint64_t term = u->members->identity.history_term + 1;
     uint64_t from = u->log.confirmed_from;
 
@@ -210,15 +229,53 @@ static int run_log_job(struct engine_thread *thread, struct errmsg *msg)
     return err < 0 ? err : log_job_run(&u->log, msg);
 }
 
+/* A new leader knows from its identity whether the location should have a base. */
+static bool expects_backup(const struct uploader *u)
+{
+    const struct identity *identity = &u->members->identity;
+
+    if (u->log.step != PLANNER_LOG_JOIN)
+        return u->planner.progress.restorable;
+    return identity->backup_url == u->settings.url_sum &&
+           identity->backup_history == u->log.history;
+}
+
+static void take_log_result(struct uploader *u, uint64_t now_ns)
+{
+    struct log_job *job = &u->log;
+    bool base_failed = u->planner.base_failures > 0;
+    bool awaited_audit = u->planner.uploaded.index != 0;
+    struct errmsg why;
+
+    if (job->gap)
+        uploader_count_gap(u, "the entries are not in this member's WAL");
+    if (job->loss.text[0] != '\0' && expects_backup(u) && u->planner.led) {
+        MARK_RARE("backup: audit finds a loss");
+        uploader_count_gap(u, job->loss.text);
+    }
+    planner_log_done(&u->planner, &job->result, now_ns);
+    if (job->result.audit.base_index != 0 &&
+        job->history == u->members->identity.history)
+        uploader_note_backup_exists(u);
+    if (base_failed && u->planner.base_failures == 0)
+        u->store_error.text[0] = '\0';
+    if (!awaited_audit || u->planner.uploaded.index != 0 ||
+        !u->planner.base_is_unlisted)
+        return;
+    err_set(&why, 0,
+            "%s has accepted a base but does not list it: check the share, the "
+            "server and any proxy before it",
+            objstore_url(job->objstore));
+    report_upload_failure(u, &u->store_error, &why, now_ns);
+}
+
 static void on_log_job_ended(struct engine_thread *thread)
 {
     struct uploader *u = container_of(thread, struct uploader, log.thread);
     struct log_job *job = &u->log;
     uint64_t now_ns = clock_mono_ns();
 
-    if (job->gap)
-        uploader_count_gap(u, "the entries are not in this member's WAL");
-    planner_log_done(&u->planner, &job->result, now_ns);
+    take_log_result(u, now_ns);
     /* On a former leader, the result has overwritten a part of the polled progress. */
     u->polled_history = 0;
     if (job->result.joined)
@@ -227,7 +284,7 @@ static void on_log_job_ended(struct engine_thread *thread)
                  LOG_HEX("history-id", job->history),
                  LOG_U64("shipped-index", job->shipped));
     if (job->thread.err == 0) {
-        u->in_gap = false;
+        u->in_gap = u->in_gap && uploader_wal_lacks_entries(u);
         u->log_error.text[0] = '\0';
         if (job->confirmed_from != 0)
             leave_history(u, now_ns);
@@ -262,16 +319,20 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
     if (u->hash.revision != 0 || step == PLANNER_LOG_JOIN)
         job->hash = u->hash;
     u->hash = (struct backup_hash){0};
-    job->result = (struct planner_log_result){.failed = true,
-                                              .progress.shipped = job->shipped};
+    job->result =
+        (struct planner_log_result){.failed = true, .shipped = job->shipped};
     job->conflict_from = 0;
     job->gap = false;
+    job->loss.text[0] = '\0';
+    job->wanted = settings_to_record(u);
+    if (u->members->identity.backup_url == u->settings.url_sum)
+        objstore_require_directory(job->objstore);
     engine_start_thread(u->engine, &job->thread);
 }
 
 void uploader_run_jobs(struct uploader *u, uint64_t now_ns)
 {
-    struct planner_view view = planner_view_of(u, now_ns);
+    struct planner_view view = uploader_view(u, now_ns);
 
     if (u->base_job.thread.running)
         watch_base_job(u, &view);

@@ -36,7 +36,8 @@ static int hash_wal_entries(const struct log_job *job,
     return ok ? err : err_set(msg, ERR_NOMEM, "cannot compute a SHA-256");
 }
 
-/* A segment that cannot be compared counts as equal. A damaged one also needs a base. */
+/* A segment that cannot be compared counts as equal. One that is damaged, or that other
+ * keys decrypt, needs a base. */
 static int compare_with_wal(struct log_job *job,
                             const struct backup_object *segment, bool *equal,
                             struct errmsg *msg)
@@ -50,9 +51,13 @@ static int compare_with_wal(struct log_job *job,
     if (err == ERR_CORRUPT) {
         log_error("a recent backup segment is damaged; taking a new base",
                   LOG_STR("error", msg->text));
-        if (segment->last > job->result.damaged)
-            job->result.damaged = segment->last;
+        buf_close(&data);
+        return backup_mark_needs_base(job->objstore, segment, 0, msg);
     }
+    if (err == 0)
+        err = log_job_check_keys(job, &envelope.object, msg);
+    if (err == 0 && envelope.keys != job->settings->keys)
+        err = backup_mark_needs_base(job->objstore, segment, 0, msg);
     if (err == 0)
         err = hash_wal_entries(job, segment, sum, msg);
     if (err == 0)
@@ -123,30 +128,18 @@ static int adopt_listed_log(struct log_job *job,
 {
     const struct backup_object *tip = NULL;
     uint64_t first = 0;
-    uint64_t gap_end = 0;
-    uint64_t end = job->shipped;
     const struct backup_object *other;
     int err = 0;
 
     for (size_t i = 0; history != NULL && i < history->object_count; i++) {
         const struct backup_object *object = &history->objects[i];
 
-        if (object->kind < BACKUP_SEGMENT)
-            continue;
-        /* A writer that finds the location empty begins a new log without a gap marker. */
-        if (job->shipped > 0 && object->first > end + 1 &&
-            object->first - 1 > gap_end)
-            gap_end = object->first - 1;
-        if (object->last > end)
-            end = object->last;
-        if (is_own_object(job, object))
+        if (!backup_is_log(object->kind) || is_own_object(job, object))
             continue;
         if (tip == NULL)
             first = object->first;
         if (tip == NULL || object->last >= tip->last)
             tip = object;
-        if (object->kind == BACKUP_GAP && object->last > gap_end)
-            gap_end = object->last;
     }
     if (tip == NULL)
         return 0;
@@ -163,9 +156,8 @@ static int adopt_listed_log(struct log_job *job,
                        "%s/%s does not match this member's WAL",
                        objstore_url(job->objstore), backup_name_of(other).text);
     }
-    /* The gap's writer may have failed or lost the leadership before its base. */
-    if (gap_end > job->result.progress.base_needed)
-        job->result.progress.base_needed = gap_end;
+    /* The other writer may have left a gap. */
+    job->must_audit = true;
     if (tip->last > job->shipped) {
         job->shipped = tip->last;
         job->shipped_term = 0;
@@ -207,48 +199,18 @@ int log_job_mark_conflict(struct log_job *job, struct errmsg *msg)
 
 /* ---- joining ---- */
 
-/* The segment around the newest base starts before it, so the listing starts at the
- * base before that one. */
-static int list_recent_objects(struct log_job *job,
-                               struct backup_catalog *catalog,
-                               struct errmsg *msg)
-{
-    uint64_t range[2] = {0, UINT64_MAX};
-    struct backup_catalog bases = {0};
-    const struct backup_history *history;
-    int err = uploader_list_bases(job->objstore, job->history, &bases, msg);
-
-    backup_catalog_finish(&bases);
-    history = backup_catalog_find(&bases, job->history);
-    if (history != NULL && history->chain_count >= 2)
-        range[0] = history->chains[history->chain_count - 2].base.first;
-    backup_catalog_close(&bases);
-    if (err == 0)
-        err = uploader_list_bases(job->objstore, job->history, catalog, msg);
-    if (err == 0)
-        err =
-            uploader_list_log(job->objstore, job->history, range, catalog, msg);
-    backup_catalog_finish(catalog);
-    return err;
-}
-
+/* The log of a new history starts with one entry, which a clone can compare. */
 static void adopt_listed_base(struct log_job *job,
                               const struct backup_history *history)
 {
-    const struct backup_chain *chain =
-        &history->chains[history->chain_count - 1];
-    struct planner_log_result *result = &job->result;
+    const struct backup_chain *chain = backup_newest_chain(history);
 
-    result->progress.base_index = chain->base.first;
-    result->progress.base_ms = chain->base.time_ms;
-    result->progress.verified_ms = history->verified_ms;
     if (job->shipped == 0)
-        job->shipped = chain->base.first;
-    if (chain->end.index < job->shipped)
-        result->progress.base_needed = job->shipped;
-    for (size_t i = 0; i < history->object_count; i++)
+        job->shipped =
+            chain != NULL ? chain->base.first : job->commit.index - 1;
+    for (size_t i = 0; chain != NULL && i < history->object_count; i++)
         if (history->objects[i].first > chain->base.first)
-            result->log_bytes += history->objects[i].size;
+            job->result.log_bytes += history->objects[i].size;
 }
 
 static int warn_about_other_history(struct log_job *job, struct errmsg *msg)
@@ -284,22 +246,18 @@ static int join_listed(struct log_job *job,
                           : warn_about_other_history(job, msg);
     if (err < 0)
         return err;
-    if (history != NULL && history->chain_count > 0)
-        adopt_listed_base(job, history);
-    else
-        job->result.progress.base_needed = job->commit.index;
-    /* The log of a new history starts with one entry, which a clone can compare. */
-    if (job->shipped == 0)
-        job->shipped = job->commit.index - 1;
+    adopt_listed_base(job, history);
     job->checked = job->shipped;
-    return 0;
+    return log_job_audit_listed(job, history, msg);
 }
 
 int log_job_join(struct log_job *job, struct errmsg *msg)
 {
     struct backup_catalog catalog = {0};
-    int err = list_recent_objects(job, &catalog, msg);
+    int err;
 
+    job->audit = (struct audited_log){0};
+    err = log_job_list_recent(job, &catalog, msg);
     job->unchecked_count = 0;
     job->shipped = 0;
     job->shipped_term = 0;

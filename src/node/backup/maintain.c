@@ -24,8 +24,8 @@ static int take_live_hash(struct base_job *job, struct errmsg *msg)
 }
 
 /* Sets *before to the index before which objects may have expired, or to 0. */
-static int inspect_bases(struct base_job *job, uint64_t cutoff_ms,
-                         uint64_t *before, struct errmsg *msg)
+static int find_expired(struct base_job *job, uint64_t cutoff_ms,
+                        uint64_t *before, struct errmsg *msg)
 {
     struct backup_catalog catalog = {0};
     const struct backup_history *history;
@@ -34,12 +34,9 @@ static int inspect_bases(struct base_job *job, uint64_t cutoff_ms,
     backup_catalog_finish(&catalog);
     history = backup_catalog_find(&catalog, job->history);
     *before = 0;
-    if (err == 0 && history != NULL) {
-        job->verified_ms = history->verified_ms;
-        for (size_t i = 0; i < history->chain_count; i++)
-            if (history->chains[i].base.time_ms <= cutoff_ms)
-                *before = history->chains[i].base.first;
-    }
+    for (size_t i = 0; history != NULL && i < history->chain_count; i++)
+        if (history->chains[i].base.time_ms <= cutoff_ms)
+            *before = history->chains[i].base.first;
     backup_catalog_close(&catalog);
     return err;
 }
@@ -70,13 +67,13 @@ static int prune_before(struct base_job *job, uint64_t cutoff_ms,
 
 static int prune_history(struct base_job *job, struct errmsg *msg)
 {
-    uint64_t retention_ms = job->settings->config->retention_ns / NS_PER_MS;
+    uint64_t retention_ms = job->recorded.retention_ms;
     uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
-    bool prunes =
-        job->settings->config->retention_ns > 0 && retention_ms < now_ms;
-    uint64_t cutoff_ms = prunes ? now_ms - retention_ms : 0;
-    uint64_t before;
-    int err = inspect_bases(job, cutoff_ms, &before, msg);
+    uint64_t cutoff_ms = now_ms - retention_ms;
+    uint64_t before = 0;
+    int err = retention_ms > 0 && retention_ms < now_ms
+                  ? find_expired(job, cutoff_ms, &before, msg)
+                  : 0;
 
     if (err == 0 && before > 0)
         err = prune_before(job, cutoff_ms, before, msg);
@@ -102,16 +99,15 @@ static int withdraw_objects(struct base_job *job, struct errmsg *msg)
 int base_job_run(struct base_job *job, struct errmsg *msg)
 {
     struct objstore *objstore;
-    uint64_t unused;
     int err = uploader_open_target(job->settings->config, &objstore, msg);
 
     if (err < 0)
         return err;
+    objstore_require_directory(objstore);
     atomic_store(&job->objstore, objstore);
     if (atomic_load(&job->canceled))
         return ERR_CANCELED;
-    if (job->step != PLANNER_BASE_INSPECT)
-        err = take_live_hash(job, msg);
+    err = take_live_hash(job, msg);
     if (err == 0 && job->step == PLANNER_BASE_UPLOAD)
         err = base_job_upload_base(job, msg);
     /* The store reports a wrong checksum itself, but not a damaged page. */
@@ -119,9 +115,5 @@ int base_job_run(struct base_job *job, struct errmsg *msg)
         job->domain->hooks->corrupt(job->domain->arg);
     if (err == 0)
         err = withdraw_objects(job, msg);
-    if (err < 0)
-        return err;
-    return job->step == PLANNER_BASE_INSPECT
-               ? inspect_bases(job, 0, &unused, msg)
-               : prune_history(job, msg);
+    return err < 0 ? err : prune_history(job, msg);
 }

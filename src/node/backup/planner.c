@@ -13,6 +13,12 @@
 #define LOG_BYTES_MIN ((uint64_t)64 << 20)
 #define LOG_BYTES_PER_DB_BYTE 2
 #define MAINTENANCES_PER_BASE_INTERVAL 6
+/* Audits are this many segment intervals apart, but at most this long. A long log extends
+ * the pause, so that a page of 1,000 names is listed for four intervals at most. */
+#define AUDIT_INTERVALS 15
+#define AUDIT_PAUSE_MAX_NS (5 * NS_PER_MIN)
+#define AUDIT_OBJECTS_PER_INTERVAL 250
+#define REQUESTED_AUDIT_PAUSE_NS NS_PER_S
 
 static uint64_t retry_due_ns(const struct planner *p, unsigned shift,
                              unsigned shift_max, uint64_t now_ns)
@@ -57,10 +63,15 @@ static void track_leadership(struct planner *p, const struct planner_view *view)
     p->led = view->leads;
 }
 
-bool planner_needs_base(const struct planner *p)
+static bool has_joined(const struct planner *p, const struct planner_view *view)
 {
-    return p->progress.base_index == 0 ||
-           p->progress.base_needed > p->progress.base_index;
+    return p->joined && view->term == p->term && view->history == p->history;
+}
+
+bool planner_is_restorable(const struct planner *p,
+                           const struct planner_view *view)
+{
+    return has_joined(p, view) && p->progress.restorable;
 }
 
 static bool is_base_due(const struct planner *p,
@@ -71,9 +82,9 @@ static bool is_base_due(const struct planner *p,
                           ? view->now_ms - p->progress.base_ms
                           : p->progress.base_ms - view->now_ms;
 
-    if (view->now_ns < p->base_due_ns)
+    if (view->now_ns < p->base_due_ns || p->uploaded.index != 0)
         return false;
-    return planner_needs_base(p) ||
+    return !p->progress.restorable || p->base_is_outdated ||
            (view->applied > p->progress.base_index &&
             (p->base_requested > p->progress.base_index ||
              age_ms >= p->base_interval_ns / NS_PER_MS ||
@@ -95,58 +106,114 @@ static bool is_check_due(const struct planner *p,
            (has_paused(p, view) || (!p->base_running && is_base_due(p, view)));
 }
 
+static enum planner_log_step choose_log_step(const struct planner *p,
+                                             const struct planner_view *view)
+{
+    if (p->owed == 0)
+        return PLANNER_LOG_WAIT;
+    if (view->leads && p->joined && p->log_failures == 0 &&
+        view->now_ns >= p->audit_due_ns)
+        return PLANNER_LOG_AUDIT;
+    if (view->now_ns < p->log_due_ns)
+        return PLANNER_LOG_WAIT;
+    if (!p->joined)
+        return PLANNER_LOG_JOIN;
+    if (is_check_due(p, view))
+        return PLANNER_LOG_CHECK;
+    return p->owed > p->progress.shipped ? PLANNER_LOG_SHIP : PLANNER_LOG_WAIT;
+}
+
 enum planner_log_step planner_next_log_step(struct planner *p,
                                             const struct planner_view *view)
 {
-    enum planner_log_step step = PLANNER_LOG_SHIP;
-
     track_leadership(p, view);
-    if (p->owed == 0 || view->now_ns < p->log_due_ns)
-        return PLANNER_LOG_WAIT;
-    if (!p->joined)
-        step = PLANNER_LOG_JOIN;
-    else if (is_check_due(p, view))
-        step = PLANNER_LOG_CHECK;
-    else if (p->owed <= p->progress.shipped)
+    p->log_step = choose_log_step(p, view);
+    if (p->log_step == PLANNER_LOG_WAIT)
         return PLANNER_LOG_WAIT;
     p->log_started_ns = view->now_ns;
-    p->log_running = true;
-    p->unchecked = step == PLANNER_LOG_SHIP;
-    return step;
+    p->uploaded.is_audited = true;
+    if (p->log_step != PLANNER_LOG_AUDIT)
+        p->unchecked = p->log_step == PLANNER_LOG_SHIP;
+    return p->log_step;
+}
+
+static void delay_base(struct planner *p, uint64_t now_ns)
+{
+    p->base_due_ns =
+        retry_due_ns(p, p->base_failures++, BASE_BACKOFF_SHIFT_MAX, now_ns);
+}
+
+static uint64_t audit_pause_ns(const struct planner *p, uint64_t objects)
+{
+    uint64_t pause_ns = p->base_interval_ns / MAINTENANCES_PER_BASE_INTERVAL;
+    uint64_t unit_ns = AUDIT_PAUSE_MAX_NS / AUDIT_INTERVALS;
+
+    if (unit_ns > p->segment_interval_ns)
+        unit_ns = p->segment_interval_ns;
+    if (pause_ns > AUDIT_INTERVALS * unit_ns)
+        pause_ns = AUDIT_INTERVALS * unit_ns;
+    if (pause_ns < objects * unit_ns / AUDIT_OBJECTS_PER_INTERVAL)
+        pause_ns = objects * unit_ns / AUDIT_OBJECTS_PER_INTERVAL;
+    return pause_ns;
+}
+
+static void take_audit(struct planner *p, const struct planner_audit *audit,
+                       uint64_t now_ns)
+{
+    /* An upload can arrive although it has failed. */
+    if (!audit->needs_base && !audit->is_outdated &&
+        (!p->progress.restorable || audit->base_ms != p->progress.base_ms))
+        p->base_failures = 0;
+    p->progress.base_index = audit->base_index;
+    p->progress.base_ms = audit->base_ms;
+    p->progress.verified_ms = audit->verified_ms;
+    p->progress.restorable = !audit->needs_base;
+    p->progress.audited_ns = p->log_started_ns;
+    p->base_is_outdated = audit->is_outdated;
+    p->audit_ended_ns = now_ns;
+    if (p->uploaded.index != 0 && !p->uploaded.is_audited)
+        return;
+    p->audit_due_ns = now_ns + audit_pause_ns(p, audit->objects);
+    if (p->uploaded.index == 0)
+        return;
+    p->base_is_unlisted = audit->base_index != p->uploaded.index
+                              ? audit->base_index < p->uploaded.index
+                              : audit->base_ms < p->uploaded.time_ms;
+    p->uploaded.index = 0;
+    if (p->base_is_unlisted || audit->needs_base || audit->is_outdated)
+        delay_base(p, now_ns);
+    else
+        p->base_failures = 0;
 }
 
 void planner_log_done(struct planner *p,
                       const struct planner_log_result *result, uint64_t now_ns)
 {
-    p->log_running = false;
-    if (result->progress.shipped != p->progress.shipped)
+    bool only_audited = p->log_step == PLANNER_LOG_AUDIT;
+
+    p->log_step = PLANNER_LOG_WAIT;
+    if (result->shipped != p->progress.shipped)
         p->shipped_ns = now_ns;
-    if (result->damaged > p->damaged)
-        p->damaged = result->damaged;
-    if (result->joined) {
-        p->joined = true;
-        p->progress = result->progress;
-    }
+    p->joined |= result->joined;
     if (p->joined) {
-        p->progress.shipped = result->progress.shipped;
+        p->progress.shipped = result->shipped;
         p->log_bytes += result->log_bytes;
-        if (result->progress.base_needed > p->progress.base_needed)
-            p->progress.base_needed = result->progress.base_needed;
-        if (p->damaged > p->progress.base_needed)
-            p->progress.base_needed = p->damaged;
+        if (result->audit.done)
+            take_audit(p, &result->audit, now_ns);
     }
     if (result->failed) {
         p->log_due_ns =
             retry_due_ns(p, p->log_failures++, LOG_BACKOFF_SHIFT_MAX, now_ns);
-    } else {
+    } else if (!only_audited) {
         p->log_failures = 0;
         p->log_due_ns = result->has_backlog
                             ? 0
                             : p->log_started_ns + p->segment_interval_ns;
     }
     /* After its leadership, a member makes one attempt. */
-    if (!p->led && (result->failed || !result->has_backlog ||
-                    p->progress.shipped >= p->owed))
+    if (!p->led && !only_audited &&
+        (result->failed || !result->has_backlog ||
+         p->progress.shipped >= p->owed))
         p->owed = 0;
 }
 
@@ -161,23 +228,31 @@ enum planner_base_step planner_next_base_step(struct planner *p,
     uint64_t interval_ns = p->base_interval_ns / MAINTENANCES_PER_BASE_INTERVAL;
     bool base_due = is_base_due(p, view);
 
-    if (!view->leads || view->term != p->term || view->history != p->history ||
-        !p->joined || p->log_running || is_check_due(p, view))
+    if (!view->leads || !has_joined(p, view) ||
+        p->log_step != PLANNER_LOG_WAIT || is_check_due(p, view))
         return PLANNER_BASE_WAIT;
     if (!base_due && view->now_ns - p->maintained_ns < interval_ns)
         return PLANNER_BASE_WAIT;
     p->maintained_ns = view->now_ns;
     if (!base_due && view->applied <= p->maintained_index)
-        return PLANNER_BASE_INSPECT;
+        return PLANNER_BASE_WAIT;
     p->maintained_index = view->applied;
     p->base_running = base_due;
     return base_due ? PLANNER_BASE_UPLOAD : PLANNER_BASE_MAINTAIN;
+}
+
+void planner_repeat_maintenance(struct planner *p)
+{
+    p->maintained_index = 0;
 }
 
 void planner_request_base(struct planner *p, uint64_t index)
 {
     if (index > p->base_requested)
         p->base_requested = index;
+    if (index <= p->progress.base_index &&
+        p->audit_due_ns > p->audit_ended_ns + REQUESTED_AUDIT_PAUSE_NS)
+        p->audit_due_ns = p->audit_ended_ns + REQUESTED_AUDIT_PAUSE_NS;
 }
 
 void planner_base_done(struct planner *p, uint64_t index, uint64_t time_ms,
@@ -185,12 +260,12 @@ void planner_base_done(struct planner *p, uint64_t index, uint64_t time_ms,
 {
     p->base_running = false;
     if (index == 0) {
-        p->base_due_ns =
-            retry_due_ns(p, p->base_failures++, BASE_BACKOFF_SHIFT_MAX, now_ns);
+        delay_base(p, now_ns);
         return;
     }
-    p->base_failures = 0;
-    p->progress.base_index = index;
-    p->progress.base_ms = time_ms;
+    p->uploaded.index = index;
+    p->uploaded.time_ms = time_ms;
+    p->uploaded.is_audited = false;
+    p->audit_due_ns = 0;
     p->log_bytes = 0;
 }

@@ -24,31 +24,42 @@ struct planner_progress {
     uint64_t base_index;
     uint64_t base_ms;
     uint64_t verified_ms;
-    /* The log is useless without a base at or after this; or 0. */
-    uint64_t base_needed;
+    bool restorable;     /* up to `shipped`, according to the latest audit */
+    uint64_t audited_ns; /* when that audit began */
+};
+
+struct planner_audit {
+    bool done; /* false: the rest is zero */
+    bool needs_base;
+    bool
+        is_outdated; /* the newest base records other settings than this member's */
+    uint64_t base_index; /* of the newest base; 0: none */
+    uint64_t base_ms;
+    uint64_t verified_ms;
+    uint64_t objects; /* that were listed */
 };
 
 enum planner_log_step {
     PLANNER_LOG_WAIT,
-    PLANNER_LOG_JOIN,  /* join, ship a segment, check */
+    PLANNER_LOG_JOIN,  /* join, audit, ship a segment, check */
     PLANNER_LOG_CHECK, /* check, ship a segment, check again */
     PLANNER_LOG_SHIP,
+    PLANNER_LOG_AUDIT, /* only that */
 };
 
 enum planner_base_step {
     PLANNER_BASE_WAIT,
     PLANNER_BASE_UPLOAD,   /* upload a base, then prune */
     PLANNER_BASE_MAINTAIN, /* take a HashKV for the next segment, then prune */
-    PLANNER_BASE_INSPECT, /* nothing was applied: only list the verification markers */
 };
 
 struct planner_log_result {
     bool failed;
     bool joined;
     bool has_backlog; /* it stopped before the last entry that it was given */
-    /* Unless it joined, only `shipped` and `base_needed` are set. */
-    struct planner_progress progress;
-    uint64_t damaged;   /* the last index of a damaged segment; or 0 */
+    uint64_t shipped;
+    struct planner_audit
+        audit; /* the last one of the step, also if that failed later */
     uint64_t log_bytes; /* by which the log after the newest base is longer */
 };
 
@@ -65,27 +76,37 @@ struct planner {
     uint64_t owed;
     bool led; /* at the latest call of planner_next_log_step */
     bool joined;
-    /* Outlasts a failed join, because the next one may read a later segment. */
-    uint64_t damaged;
 
-    bool log_running;
-    bool unchecked; /* the latest log step had no check */
+    enum planner_log_step log_step; /* the one that is running */
+    bool unchecked;                 /* the latest segment had no check */
     uint64_t log_started_ns;
+    uint64_t audit_due_ns;
+    uint64_t audit_ended_ns;
     uint64_t shipped_ns; /* when `shipped` last changed */
     uint64_t log_due_ns;
     unsigned log_failures; /* in a row */
 
     uint64_t log_bytes;
     uint64_t base_requested; /* by an operator: its lowest index */
+    bool base_is_outdated;
     bool base_running;
+    /* A base that has been uploaded and awaits an audit; its index is 0 if there is none. */
+    struct {
+        uint64_t index;
+        uint64_t time_ms;
+        bool is_audited; /* the running log step began after the upload */
+    } uploaded;
+    bool
+        base_is_unlisted; /* the audit after the latest upload did not find it */
     uint64_t base_due_ns;
     unsigned base_failures;
     uint64_t maintained_ns;
     uint64_t maintained_index;
 };
 
-/* Returns whether the shipped entries cannot be restored without another base. */
-bool planner_needs_base(const struct planner *planner);
+/* Returns whether this leader has joined, and its latest audit has found the log restorable. */
+bool planner_is_restorable(const struct planner *planner,
+                           const struct planner_view *view);
 
 /* Call these two only while no step of their kind is running. */
 enum planner_log_step planner_next_log_step(struct planner *planner,
@@ -97,6 +118,9 @@ void planner_log_done(struct planner *planner,
                       const struct planner_log_result *result, uint64_t now_ns);
 /* Cancels the pause after a failed log step. */
 void planner_retry_log_now(struct planner *planner);
+/* Called after a failed base job, so that an idle cluster prunes again too. */
+void planner_repeat_maintenance(struct planner *planner);
+/* Also brings the next audit forward once that base exists. */
 void planner_request_base(struct planner *planner, uint64_t index);
 /* `index` is 0 if the base failed. */
 void planner_base_done(struct planner *planner, uint64_t index,

@@ -105,10 +105,14 @@ static int put_log_object(struct log_job *job, struct backup_envelope *envelope,
     buf_close(&marks);
     if (err < 0 && err != ERR_EXISTS)
         return err;
+    objstore_require_directory(job->objstore);
     metric_add(job->settings->bytes,
                (double)(envelope->marks.len + envelope->body.len));
     if (envelope->hash.revision != 0)
         job->hash = (struct backup_hash){0};
+    if (err == 0 && envelope->object.kind == BACKUP_SEGMENT &&
+        envelope->object.last > job->audit.base.first)
+        job->audit.bytes += job->encoded.len;
     if (err == 0)
         job->unchecked[job->unchecked_count++] = envelope->object;
     job->shipped = envelope->object.last;
@@ -124,16 +128,13 @@ static int record_gap(struct log_job *job, struct errmsg *msg)
                                              .history = job->history,
                                              .first = job->shipped + 1,
                                              .last = job->commit.index}};
-    int err;
 
     log_warn("cannot read the entries for the next backup segment",
              LOG_U64("first-index", gap.object.first),
              LOG_STR("error", msg->text));
     job->gap = true;
-    err = put_log_object(job, &gap, msg);
-    if (err == 0)
-        job->result.progress.base_needed = gap.object.last;
-    return err;
+    job->must_audit = true;
+    return put_log_object(job, &gap, msg);
 }
 
 static int ship_segment(struct log_job *job, struct errmsg *msg)
@@ -143,6 +144,7 @@ static int ship_segment(struct log_job *job, struct errmsg *msg)
                    .encrypted = job->settings->recipients != NULL,
                    .history = job->history,
                    .first = job->shipped + 1},
+        .keys = job->settings->keys,
         .previous_term = job->shipped_term};
     int err;
 
@@ -175,24 +177,39 @@ void log_job_free_buffers(struct log_job *job)
 
 /* Two writers that both find nothing before their uploads cannot both find nothing
  * after them. */
-int log_job_run(struct log_job *job, struct errmsg *msg)
+static int check_and_ship(struct log_job *job, struct errmsg *msg)
 {
     bool checks =
         job->step != PLANNER_LOG_SHIP || job->unchecked_count == UNCHECKED_MAX;
     int err = 0;
 
-    /* The result stays a failure, so that no base enters this history. */
-    if (job->confirmed_from != 0)
-        return log_job_mark_conflict(job, msg);
     if (job->step == PLANNER_LOG_JOIN)
         err = log_job_join(job, msg);
     else if (checks)
         err = log_job_check(job, msg);
+    if (err == 0 && job->must_audit)
+        err = log_job_audit(job, msg);
     if (err == 0 && job->shipped < job->commit.index)
         err = ship_segment(job, msg);
     if (err == 0 && checks && job->checked < job->shipped)
         err = log_job_check(job, msg);
-    job->result.progress.shipped = job->shipped;
+    return err;
+}
+
+int log_job_run(struct log_job *job, struct errmsg *msg)
+{
+    int err = 0;
+
+    /* The result stays a failure, so that no base enters this history. */
+    if (job->confirmed_from != 0)
+        return log_job_mark_conflict(job, msg);
+    if (job->step == PLANNER_LOG_AUDIT)
+        job->must_audit = true;
+    else
+        err = check_and_ship(job, msg);
+    if (err == 0 && job->must_audit)
+        err = log_job_audit(job, msg);
+    job->result.shipped = job->shipped;
     job->result.failed = err < 0;
     /* A target that refuses writes may also have given an incomplete listing. */
     job->result.joined = job->step == PLANNER_LOG_JOIN && err == 0;

@@ -5,6 +5,9 @@
 #include "chorad/base/units.h"
 
 #define MS_PER_S 1000.0
+/* The state is "failing" once a log step has taken this long, or a poll of the leader has been
+ * without a response for this long. */
+#define OVERDUE_NS NS_PER_MIN
 
 struct metric *uploader_register_metrics(struct upload_metrics *m, bool enabled)
 {
@@ -63,40 +66,49 @@ void uploader_update_metrics(struct uploader *u)
 }
 
 /* A member that does not lead has no error of its own. */
-static const char *backup_error_of(const struct uploader *u)
+static const char *backup_error_of(const struct uploader *u, uint64_t now_ns)
 {
     if (u->engine->role != RAFT_LEADER)
         return "";
-    return u->log_error.text[0] != '\0' ? u->log_error.text
-                                        : u->store_error.text;
+    if (u->log_error.text[0] != '\0')
+        return u->log_error.text;
+    if (u->log.thread.running &&
+        now_ns - u->planner.log_started_ns > OVERDUE_NS)
+        return "an upload or a listing has not completed for a minute: check "
+               "the backup location";
+    return u->store_error.text;
 }
 
-static const char *backup_state_of(const struct uploader *u)
+static const char *backup_state_of(const struct uploader *u, uint64_t now_ns)
 {
-    const struct planner *planner = &u->planner;
-    bool leads = u->engine->role == RAFT_LEADER;
+    const struct planner_view view = uploader_view(u, now_ns);
 
     if (u->engine->leader == RAFT_NONE)
         return "no-leader";
-    if (!leads && u->leader_takes_none)
+    if (u->engine->role == RAFT_LEADER) {
+        if (backup_error_of(u, now_ns)[0] != '\0')
+            return "failing";
+        return planner_is_restorable(&u->planner, &view) ? "ok" : "needs-base";
+    }
+    if (u->leader_takes_none)
         return "leader-takes-none";
-    if (leads ? backup_error_of(u)[0] != '\0' : u->leader_fails)
+    if (u->leader_fails ||
+        (u->awaited_since_ns != 0 && now_ns - u->awaited_since_ns > OVERDUE_NS))
         return "failing";
-    if (planner_needs_base(planner) ||
-        (leads ? planner->history : u->polled_history) !=
-            u->members->identity.history)
-        return "needs-base";
-    return "ok";
+    return u->planner.progress.restorable && u->polled_history == view.history
+               ? "ok"
+               : "needs-base";
 }
 
 struct backup_status uploader_status(const void *arg)
 {
     const struct uploader *u = arg;
     const struct planner_progress *progress = &u->planner.progress;
-    const char *error = backup_error_of(u);
+    uint64_t now_ns = clock_mono_ns();
+    const char *error = backup_error_of(u, now_ns);
 
     return (struct backup_status){
-        .state = backup_state_of(u),
+        .state = backup_state_of(u, now_ns),
         .url = objstore_url(u->log.objstore),
         .error = error[0] != '\0' ? error : NULL,
         .encrypted = u->settings.recipients != NULL,
@@ -108,6 +120,10 @@ struct backup_status uploader_status(const void *arg)
         .base_index = progress->base_index,
         .base_time = progress->base_ms,
         .verified_time = progress->verified_ms,
+        /* Rounded up. */
+        .audit_age_ms = progress->audited_ns != 0
+                            ? (now_ns - progress->audited_ns) / NS_PER_MS + 1
+                            : 0,
         .gaps = (uint64_t)metric_value(u->metrics.gaps),
         .conflicts = (uint64_t)metric_value(u->metrics.conflicts),
     };

@@ -3,11 +3,13 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/crc32c.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 #include "chorad/filter.h"
 
 #include <stdlib.h>
+#include <string.h>
 
 /* At shutdown, pending entries are shipped for this long. */
 #define FLUSH_MS 3000
@@ -38,8 +40,15 @@ static int open_recipients(struct upload_settings *settings, struct errmsg *msg)
 
     if (config->recipient_count == 0)
         return 0;
-    for (size_t i = 0; i < config->recipient_count; i++)
-        buf_printf(&list, "%s%s", i > 0 ? "," : "", config->recipients[i]);
+    for (size_t i = 0; i < config->recipient_count; i++) {
+        const char *key =
+            config->recipients[i] + strspn(config->recipients[i], " \t");
+
+        buf_printf(&list, "%s%s", i > 0 ? "," : "", key);
+        /* A sum, so that the order does not matter. */
+        settings->keys += crc32c(0, key, strlen(key));
+    }
+    settings->keys |= 1;
     buf_append(&list, "", 1);
     settings->recipients = (char *)list.data;
     err = filter_check_recipients(settings->recipients, msg);
@@ -54,6 +63,7 @@ int uploader_open(struct uploader **out, struct members *members,
     struct metric *bytes =
         uploader_register_metrics(&metrics, config->url != NULL);
     struct uploader *u;
+    const char *url;
     int err;
 
     *out = NULL;
@@ -74,6 +84,8 @@ int uploader_open(struct uploader **out, struct members *members,
         uploader_close(u);
         return err;
     }
+    url = objstore_url(u->log.objstore);
+    u->settings.url_sum = crc32c(0, url, strlen(url)) | 1;
     members->backup_status = uploader_status;
     members->backup_arg = u;
     *out = u;
@@ -104,6 +116,11 @@ void uploader_note_applied(struct uploader *u)
                                                   clock_wall_ns() / NS_PER_MS});
 }
 
+bool uploader_wal_lacks_entries(const struct uploader *u)
+{
+    return wal_purged_before(u->engine->wal) > u->planner.progress.shipped + 1;
+}
+
 void uploader_check(struct uploader *u, uint64_t now_ns)
 {
     uint64_t shipped;
@@ -117,7 +134,7 @@ void uploader_check(struct uploader *u, uint64_t now_ns)
         uploader_follow(u, now_ns);
     else if (shipped != 0 &&
              (u->planner.joined || u->log_error.text[0] != '\0') &&
-             wal_purged_before(u->engine->wal) > shipped + 1)
+             uploader_wal_lacks_entries(u))
         uploader_count_gap(u, "the WAL has reached --backup-max-wal-bytes");
     uploader_run_jobs(u, now_ns);
     hold_unshipped(u);
@@ -125,9 +142,20 @@ void uploader_check(struct uploader *u, uint64_t now_ns)
     uploader_update_metrics(u);
 }
 
+void uploader_note_backup_exists(struct uploader *u)
+{
+    struct identity *identity = &u->members->identity;
+
+    u->members->identity_changed |=
+        identity->backup_url != u->settings.url_sum ||
+        identity->backup_history != identity->history;
+    identity->backup_url = u->settings.url_sum;
+    identity->backup_history = identity->history;
+}
+
 void uploader_request_base(struct uploader *u, uint64_t index)
 {
-    if (u != NULL)
+    if (u != NULL && index <= u->engine->applied)
         planner_request_base(&u->planner, index);
 }
 

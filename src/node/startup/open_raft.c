@@ -151,6 +151,13 @@ static int run_initial_check(struct startup *startup, struct errmsg *msg)
     return maintenance_check_initially(startup->maintenance, &own, msg);
 }
 
+static void note_parent(struct identity *identity,
+                        const struct wal_contents *log)
+{
+    identity->parent = identity->history;
+    identity->parent_index = log->snapshot.index + log->entry_count;
+}
+
 int boot_open_raft(struct boot *boot, enum startup_action action,
                    struct errmsg *msg)
 {
@@ -161,6 +168,10 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
         err = create_wal(boot, msg);
     if (err == 0)
         err = load_member(boot, action, msg);
+    /* A copy that is forced beside its original replaces nothing. */
+    if (err == 0 && (action == ACTION_FORCE || action == ACTION_RECOVER) &&
+        !boot->report.quorum)
+        note_parent(&startup->members->identity, &boot->log);
     /* Raft sees the appended removals as ordinary committed entries. */
     if (err == 0 && action == ACTION_FORCE)
         err = startup_force_alone(startup, &boot->log, boot->applied, msg);

@@ -99,16 +99,23 @@ bool identity_adopt_history(struct identity *own, const struct identity *peer)
         (own->history == 0 || peer->history_term > own->history_term);
     bool takes_first =
         peer->first && !own->first && own->history == peer->history;
+    bool takes_parent =
+        peer->parent != 0 &&
+        (takes_id || (own->parent == 0 && own->history == peer->history));
 
     if (takes_id || takes_first)
         own->first = peer->first;
     if (takes_origin)
         own->origin = peer->origin;
+    if (takes_parent) {
+        own->parent = peer->parent;
+        own->parent_index = peer->parent_index;
+    }
     if (takes_id) {
         own->history = peer->history;
         own->history_term = peer->history_term;
         /* The cluster has been founded, so there is nothing to wait for. */
         identity_stop_waiting(own);
     }
-    return takes_origin || takes_id || takes_first;
+    return takes_origin || takes_id || takes_first || takes_parent;
 }

@@ -18,6 +18,12 @@ void identity_format(const struct identity *identity, struct buf *out)
                identity->revision, identity->unapplied);
     if (identity->first)
         buf_printf(out, " first=1");
+    if (identity->parent != 0)
+        buf_printf(out, " parent=%" PRIx64 " parent-index=%" PRIx64,
+                   identity->parent, identity->parent_index);
+    if (identity->backup_url != 0)
+        buf_printf(out, " backup-url=%" PRIx64 " backup-history=%" PRIx64,
+                   identity->backup_url, identity->backup_history);
     if (identity->wal_lost)
         buf_printf(out, " lost=1");
     if (identity->removed)
@@ -97,12 +103,16 @@ static int parse_identity_field(struct bytes field, struct identity *out)
         out->wal_lost = name_is(field, "1");
     if (name_is(name, "removed"))
         out->removed = name_is(field, "1");
-    uint64_t *target = name_is(name, "origin")      ? &out->origin
-                       : name_is(name, "history")   ? &out->history
-                       : name_is(name, "term")      ? &out->history_term
-                       : name_is(name, "revision")  ? &out->revision
-                       : name_is(name, "unapplied") ? &out->unapplied
-                                                    : NULL;
+    uint64_t *target = name_is(name, "origin")           ? &out->origin
+                       : name_is(name, "history")        ? &out->history
+                       : name_is(name, "term")           ? &out->history_term
+                       : name_is(name, "parent")         ? &out->parent
+                       : name_is(name, "parent-index")   ? &out->parent_index
+                       : name_is(name, "backup-url")     ? &out->backup_url
+                       : name_is(name, "backup-history") ? &out->backup_history
+                       : name_is(name, "revision")       ? &out->revision
+                       : name_is(name, "unapplied")      ? &out->unapplied
+                                                         : NULL;
 
     return target == NULL || parse_hex(field, target) ? 0 : ERR_MALFORMED;
 }

@@ -96,15 +96,14 @@ uint64_t timeline_index_max(uint64_t time_ms);
 void losses_remove(struct objstore *store, const struct backup_object *object);
 void losses_damage(struct objstore *store, const struct backup_object *object);
 bool losses_is_damaged(const struct backup_object *object);
-/* Adds the lost objects, except those that were gone before this member became the leader
- * and listed the location. Adds all if `life` is NULL. */
-void losses_add_unnoticed(struct backup_catalog *catalog,
-                          const struct life *life);
-/* Must be called when the running process has found an envelope damaged. */
-void losses_note_read(const struct backup_object *object);
-/* Returns whether the member leads, and has found this object damaged in its term. */
-bool losses_has_read_damage(const struct backup_object *object,
-                            const struct life *life);
+/* Adds the objects that were lost at or after this time. */
+void losses_add_since(struct backup_catalog *catalog, uint64_t since_ns);
+/* Must be called once the damage to this object has a marker. */
+void losses_note_evident(const struct backup_object *object);
+/* Returns whether an audit that began at this time must have noticed the object's damage. */
+bool losses_is_evident(const struct backup_object *object, uint64_t audited_ns);
+/* Returns the time of the latest loss or evident damage, or 0. */
+uint64_t losses_latest_ns(void);
 
 /* ---- claims.c ---- */
 
@@ -112,10 +111,12 @@ struct backup_status;
 
 /* Sets *status, and returns whether the member's backup status is `ok`. */
 bool claims_ok(const struct life *life, struct backup_status *status);
+/* Returns a time at or before the start of the audit that the status names. */
+uint64_t claims_audited_ns(const struct backup_status *status);
 /* Records the members' claims and checks all claims so far. Runs in the auditor. */
 void claims_audit(void);
-/* Returns the index of the latest claim that an audit has seen a leader make, or 0 if the
- * expected failure made that claim false. */
+/* Returns the index of the latest claim that an audit has seen a leader make, or 0 if damage
+ * or a recent loss has made that claim false. */
 uint64_t claims_restorable_index(void);
 /* Returns whether retention allowed pruning this index, as of the latest audit. */
 bool claims_expired(uint64_t history, uint64_t index);

@@ -2,24 +2,20 @@
  * shipped index and its base can be restored. That must be true at once, and stay true
  * until retention allows pruning it or a fault removes or damages an object.
  *
- * A new claim that is false is the expected failure only if it would be true without the
- * losses and the damage that its member has not seen. */
+ * A new claim may ignore only the losses since the start of the audit that the status names,
+ * and damage that keeps an object's name and is not known to the cluster. */
 #include "backup.h"
 
 #include "chorad/base/check.h"
-#include "known.h"
 #include "member.h"
 #include "node/internal.h"
-
-KNOWN_FAULT(loss_unnoticed, "backup-loss-unnoticed",
-            "the status stays ok although a restore needs an object that is "
-            "lost or damaged (issue 42, fault 1)");
 
 struct backup_claim {
     uint64_t history;
     uint64_t index;
     const struct life *life;
     uint64_t made_ns;
+    uint64_t audited_ns;
 };
 
 static struct backup_claim *claims;
@@ -38,6 +34,14 @@ bool claims_ok(const struct life *life, struct backup_status *status)
 
     *status = members->backup_status(members->backup_arg);
     return strcmp(status->state, "ok") == 0;
+}
+
+/* The member's clock may be slower than the simulation's. */
+uint64_t claims_audited_ns(const struct backup_status *status)
+{
+    uint64_t age_ns = status->audit_age_ms * SIM_MS / 10 * 11;
+
+    return sim.now_ns > age_ns ? sim.now_ns - age_ns : 0;
 }
 
 uint64_t claims_restorable_index(void)
@@ -74,31 +78,30 @@ static void list_location(struct backup_catalog *actual)
     SIM_RULE(objstore_list(store, "", "", add_to_catalogs, actual, &msg) == 0,
              "cannot list the backup location: %s", msg.text);
     objstore_close(store);
-    losses_add_unnoticed(&unharmed, NULL);
+    losses_add_since(&unharmed, 0);
     backup_catalog_finish(actual);
     backup_catalog_finish(&unharmed);
     if (backup_config.retention_ns > 0)
         cutoff_ms = timeline_latest_ms() - backup_config.retention_ns / SIM_MS;
 }
 
-/* Builds a catalogue of the listed objects, and of the lost ones that `life` has not
- * noticed. */
-static void add_losses(const struct backup_catalog *actual,
-                       const struct life *life, struct backup_catalog *out)
+/* Builds a catalogue of the listed objects, and of those that were lost since that time. */
+static void add_losses(const struct backup_catalog *actual, uint64_t since_ns,
+                       struct backup_catalog *out)
 {
     const struct backup_object *objects = (const void *)actual->objects.data;
 
     for (size_t i = 0; i < actual->objects.len / sizeof(*objects); i++)
         CHECK(backup_catalog_add(out, backup_name_of(&objects[i]).text, 0,
                                  NULL) == 0);
-    losses_add_unnoticed(out, life);
+    losses_add_since(out, since_ns);
     backup_catalog_finish(out);
 }
 
 /* ---- claims ---- */
 
 /* Which damaged objects make a claim false. */
-enum damage_scope { DAMAGE_IGNORED, DAMAGE_READ_BY_MEMBER, DAMAGE_ANY };
+enum damage_scope { DAMAGE_IGNORED, DAMAGE_EVIDENT, DAMAGE_ANY };
 
 static bool holds(const struct backup_claim *claim,
                   const struct backup_catalog *catalog,
@@ -122,7 +125,7 @@ static bool holds(const struct backup_claim *claim,
         if (restore_needs(&chain->base, claim->index, object) &&
             (damage == DAMAGE_ANY
                  ? losses_is_damaged(object)
-                 : losses_has_read_damage(object, claim->life)))
+                 : losses_is_evident(object, claim->audited_ns)))
             return err_set(msg, ERR_CORRUPT, "%s is damaged",
                            backup_name_of(object).text) == 0;
     }
@@ -146,10 +149,8 @@ static void judge_false_claim(const struct backup_claim *claim,
     struct backup_catalog believed = {0};
     struct errmsg msg;
 
-    add_losses(actual, claim->life, &believed);
-    if (holds(claim, &believed, DAMAGE_READ_BY_MEMBER, &msg))
-        known_seen(&loss_unnoticed);
-    else
+    add_losses(actual, claim->audited_ns, &believed);
+    if (!holds(claim, &believed, DAMAGE_EVIDENT, &msg))
         note_violation(claim, &msg);
     backup_catalog_close(&believed);
 }
@@ -165,7 +166,7 @@ static void record_claim(unsigned slot, const struct backup_catalog *actual)
     if (life == NULL || !claims_ok(life, &status))
         return;
     claim = (struct backup_claim){status.history, status.shipped_index, life,
-                                  sim.now_ns};
+                                  sim.now_ns, claims_audited_ns(&status)};
     if (status.base_index > claim.index)
         claim.index = status.base_index;
     is_true = holds(&claim, actual, DAMAGE_ANY, &msg);

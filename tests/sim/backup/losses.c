@@ -1,23 +1,21 @@
-/* Removes and damages objects, and records which leaders must have noticed it. These
+/* Removes and damages objects, and records from when an audit must notice it. These
  * requests never fail, so the record is exact. */
 #include "backup.h"
 
 #include "chorad/base/check.h"
-#include "member.h"
-#include "node/backup/internal.h"
-#include "node/internal.h"
 
 struct loss {
     struct backup_name name;
+    uint64_t gone_ns;
     bool is_damaged; /* it is listed again, with other contents */
-    uint64_t term;   /* the highest that a member had when it was gone */
-    const struct life *reader; /* the last member that found the damage */
-    uint64_t reader_term;
+    /* An audit that starts after this time must notice the damage. */
+    uint64_t evident_ns;
 };
 
 static struct loss *losses;
 static size_t loss_count;
 static size_t loss_cap;
+static uint64_t latest_ns;
 
 static struct loss *find_damage(const struct backup_object *object)
 {
@@ -30,19 +28,6 @@ static struct loss *find_damage(const struct backup_object *object)
 
 /* ---- the faults ---- */
 
-static uint64_t highest_term(void)
-{
-    uint64_t term = 0;
-
-    for (unsigned slot = 0; slot < SIM_SLOTS; slot++) {
-        const struct life *life = member_at(slot)->life;
-
-        if (life != NULL && life->up && life->node->engine.term > term)
-            term = life->node->engine.term;
-    }
-    return term;
-}
-
 void losses_remove(struct objstore *store, const struct backup_object *object)
 {
     struct loss *loss;
@@ -51,10 +36,12 @@ void losses_remove(struct objstore *store, const struct backup_object *object)
         return;
     losses = mem_grow(losses, &loss_cap, loss_count + 1, sizeof(*losses));
     loss = &losses[loss_count++];
-    *loss = (struct loss){.name = backup_name_of(object), .term = UINT64_MAX};
+    *loss = (struct loss){.name = backup_name_of(object),
+                          .gone_ns = UINT64_MAX,
+                          .evident_ns = UINT64_MAX};
     sim_say("the backup loses %s", loss->name.text);
     (void)objstore_delete(store, loss->name.text, NULL);
-    loss->term = highest_term();
+    loss->gone_ns = latest_ns = sim.now_ns;
 }
 
 /* Prefers the first bytes, which hold an envelope's version. */
@@ -67,8 +54,9 @@ void losses_damage(struct objstore *store, const struct backup_object *object)
     if (find_damage(object) == NULL &&
         objstore_get(store, name.text, SIZE_MAX, &data, &msg) == 0) {
         size_t at = sim_below(data.len) % (sim_chance(300) ? 32 : SIZE_MAX);
+        bool truncates = sim_chance(300);
 
-        if (sim_chance(300))
+        if (truncates)
             data.len = at;
         data.data[at] ^= (uint8_t)(1U << sim_below(8));
         losses_remove(store, object);
@@ -77,40 +65,34 @@ void losses_damage(struct objstore *store, const struct backup_object *object)
         losses[loss_count - 1].is_damaged =
             objstore_put(store, name.text, bytes_of(data.data, data.len),
                          &msg) == 0;
+        /* An audit reads the manifest, which has the base's size. */
+        if (object->kind == BACKUP_MANIFEST ||
+            (object->kind == BACKUP_BASE && truncates))
+            losses_note_evident(object);
     }
     buf_close(&data);
 }
 
-/* ---- what a member knows ---- */
+/* ---- what an audit must notice ---- */
 
-/* Returns the term in which a leader has listed the location, or 0. */
-static uint64_t joined_term(const struct life *life)
+uint64_t losses_latest_ns(void)
 {
-    const struct engine *engine = &life->node->engine;
-    const struct planner *planner = &life->node->uploader->planner;
-
-    return engine->role == RAFT_LEADER && planner->joined &&
-                   planner->term == engine->term
-               ? engine->term
-               : 0;
+    return latest_ns;
 }
 
-void losses_add_unnoticed(struct backup_catalog *catalog,
-                          const struct life *life)
+void losses_add_since(struct backup_catalog *catalog, uint64_t since_ns)
 {
     for (const struct loss *l = losses; l < losses + loss_count; l++)
-        if (life == NULL || joined_term(life) <= l->term)
+        if (l->gone_ns >= since_ns)
             CHECK(backup_catalog_add(catalog, l->name.text, 0, NULL) == 0);
 }
 
-void losses_note_read(const struct backup_object *object)
+void losses_note_evident(const struct backup_object *object)
 {
     struct loss *damage = find_damage(object);
 
-    if (damage == NULL || !sim.life->up)
-        return;
-    damage->reader = sim.life;
-    damage->reader_term = sim.life->node->uploader->planner.term;
+    if (damage != NULL && damage->evident_ns == UINT64_MAX)
+        damage->evident_ns = latest_ns = sim.now_ns;
 }
 
 bool losses_is_damaged(const struct backup_object *object)
@@ -118,12 +100,9 @@ bool losses_is_damaged(const struct backup_object *object)
     return find_damage(object) != NULL;
 }
 
-bool losses_has_read_damage(const struct backup_object *object,
-                            const struct life *life)
+bool losses_is_evident(const struct backup_object *object, uint64_t audited_ns)
 {
     const struct loss *damage = find_damage(object);
 
-    return damage != NULL && damage->reader == life &&
-           damage->reader_term == joined_term(life) &&
-           !life->node->uploader->planner.log_running;
+    return damage != NULL && damage->evident_ns < audited_ns;
 }

@@ -59,7 +59,12 @@ static void prune(struct objstore *store, const struct backup_history *h)
 
 static void lose_object(struct objstore *store, const struct backup_history *h)
 {
-    losses_remove(store, &h->objects[sim_below(h->object_count)]);
+    const struct backup_object *object =
+        &h->objects[sim_below(h->object_count)];
+
+    /* Such a marker is the only record of some damage. */
+    if (object->kind != BACKUP_NEEDS_BASE)
+        losses_remove(store, object);
 }
 
 static void lose_all(struct objstore *store, const struct backup_history *h)
@@ -73,9 +78,11 @@ static void damage_object(struct objstore *store,
                           const struct backup_history *h)
 {
     size_t count = h->object_count;
+    const struct backup_object *object =
+        &h->objects[sim_chance(500) ? count - 1 : sim_below(count)];
 
-    losses_damage(store,
-                  &h->objects[sim_chance(500) ? count - 1 : sim_below(count)]);
+    if (object->kind != BACKUP_NEEDS_BASE)
+        losses_damage(store, object);
 }
 
 /* ---- running them ---- */

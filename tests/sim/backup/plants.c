@@ -5,6 +5,7 @@
 #include "chorad/wal.h"
 #include "disk.h"
 #include "node/backup/internal.h"
+#include "node/internal.h"
 #include "ops/backup/replay/internal.h"
 #include "plant.h"
 #include "volume.h"
@@ -15,6 +16,10 @@ PLANT(name_unsynced, "backup-name-unsynced",
       "the name of an object in a directory is not made durable");
 PLANT(gap_hidden, "backup-gap-hidden",
       "the status is ok between a gap and the next base");
+PLANT(loss_ignored, "backup-loss-ignored",
+      "the status stays ok after an audit has found a loss");
+PLANT(damage_forgotten, "backup-damage-forgotten",
+      "damage that was found gets no marker");
 PLANT(base_given_up, "backup-base-given-up",
       "a base that failed is never taken again");
 PLANT(clone_imagined, "backup-clone-imagined",
@@ -58,11 +63,38 @@ SIM_WRAP(int, file_sync_dir, const char *path, struct errmsg *msg)
                : __real_file_sync_dir(path, msg);
 }
 
-/* The planner's own calls are not wrapped, so the base is still taken. */
-SIM_WRAP(bool, planner_needs_base, const struct planner *planner)
+/* The planner takes the base all the same. */
+SIM_WRAP(bool, planner_is_restorable, const struct planner *planner,
+         const struct planner_view *view)
 {
-    return gap_hidden.on ? planner->progress.base_index == 0
-                         : __real_planner_needs_base(planner);
+    return __real_planner_is_restorable(planner, view) ||
+           (gap_hidden.on && planner->progress.base_index != 0);
+}
+
+SIM_WRAP(int, log_job_audit, struct log_job *job, struct errmsg *msg)
+{
+    const struct planner_progress *progress =
+        &sim.life->node->uploader->planner.progress;
+    int err = __real_log_job_audit(job, msg);
+
+    if (loss_ignored.on && job->loss.text[0] != '\0' && progress->restorable)
+        job->result.audit =
+            (struct planner_audit){.done = true,
+                                   .base_index = progress->base_index,
+                                   .base_ms = progress->base_ms};
+    return err;
+}
+
+SIM_WRAP(int, backup_mark_needs_base, struct objstore *store,
+         const struct backup_object *object, uint64_t last, struct errmsg *msg)
+{
+    int err = damage_forgotten.on
+                  ? 0
+                  : __real_backup_mark_needs_base(store, object, last, msg);
+
+    if (err == 0 && object->kind == BACKUP_SEGMENT)
+        losses_note_evident(object);
+    return err;
 }
 
 SIM_WRAP(void, planner_base_done, struct planner *planner, uint64_t index,
@@ -79,8 +111,6 @@ SIM_WRAP(int, backup_get, struct objstore *store,
 {
     int err = __real_backup_get(store, object, data, out, msg);
 
-    if (err == ERR_CORRUPT)
-        losses_note_read(object);
     if (clone_imagined.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
         out->sha256[0] ^= 1;
     return err;

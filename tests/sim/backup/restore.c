@@ -131,6 +131,19 @@ static void put_verified_marker(struct objstore *store, const struct restore *r)
     (void)backup_put(store, &marker, &msg);
 }
 
+static void ask_for_base(struct objstore *store, const struct backup_history *h,
+                         const struct restore *r)
+{
+    struct errmsg msg;
+
+    if (backup_mark_needs_base(store, &r->base, r->end_index, &msg) < 0)
+        return;
+    for (const struct backup_object *o = h->objects;
+         o < h->objects + h->object_count; o++)
+        if (restore_needs(&r->base, r->end_index, o))
+            losses_note_evident(o);
+}
+
 void restore_verify(struct objstore *store,
                     const struct backup_history *history,
                     const struct backup_chain *chain)
@@ -153,4 +166,6 @@ void restore_verify(struct objstore *store,
     finish_restore(&r, replay, &config);
     if (r.err == 0)
         put_verified_marker(store, &r);
+    else if (r.err == ERR_CORRUPT && chain == backup_newest_chain(history))
+        ask_for_base(store, history, &r);
 }

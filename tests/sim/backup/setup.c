@@ -130,6 +130,8 @@ static const char *backup_unsettled(void)
         return NULL;
     if (leader == NULL || !claims_ok(leader, &status))
         return "the backup's status is not ok";
+    if (claims_audited_ns(&status) < losses_latest_ns())
+        return "no audit has followed the backup's latest loss";
     if (status.lag_entries > 0)
         return "the backup lacks entries";
     return operator_is_busy() ? "a backup command has not finished" : NULL;

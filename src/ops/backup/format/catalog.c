@@ -76,6 +76,8 @@ struct scan {
     struct backup_range *open;   /* may still grow; NULL after a gap */
     struct backup_mark furthest; /* of the segments so far */
     struct backup_object gap;    /* the gap marker so far that ends last */
+    /* The marker or manifest so far that names the latest entry. */
+    struct backup_object witness;
     size_t chains_closed;
 };
 
@@ -105,10 +107,13 @@ static void close_range(struct scan *scan, const struct backup_object *next)
     if (scan->gap.last > range->to.index) {
         range->gap = BACKUP_GAP_RECORDED;
         range->after_gap = scan->gap;
+    } else if (scan->witness.last > range->to.index) {
+        range->gap = BACKUP_GAP_MISSING;
+        range->after_gap = scan->witness;
     } else if (next != NULL) {
         /* Retention leaves an old verified chain as the oldest range. */
-        bool expired = h->range_count == 1 && chain->verified_ms != 0 &&
-                       chain->verified_index <= range->to.index;
+        bool expired = chain->base.first == h->chains[0].base.first &&
+                       h->range_count == 1 && chain->verified_ms != 0;
 
         range->gap = expired ? BACKUP_GAP_EXPIRED : BACKUP_GAP_MISSING;
         range->after_gap = *next;
@@ -178,6 +183,19 @@ bool backup_has_base(const struct backup_history *history, size_t i)
            objects[i - 1].time_ms == objects[i].time_ms;
 }
 
+static bool has_needs_base_marker(const struct backup_history *h)
+{
+    const struct backup_object *base = &backup_newest_chain(h)->base;
+
+    for (const struct backup_object *o = h->objects;
+         o < h->objects + h->object_count; o++)
+        if (o->kind == BACKUP_NEEDS_BASE &&
+            (o->last > base->first ||
+             (o->first == base->first && o->time_ms == base->time_ms)))
+            return true;
+    return false;
+}
+
 static void scan_history(struct backup_history *h)
 {
     struct scan scan = {.history = h};
@@ -192,12 +210,16 @@ static void scan_history(struct backup_history *h)
 
         if (backup_has_base(h, i))
             scan_base(&scan, object - 1);
-        else if (object->kind == BACKUP_VERIFIED)
-            scan_verified(&scan, object);
-        else if (object->kind >= BACKUP_SEGMENT)
+        else if (backup_is_log(object->kind))
             scan_log(&scan, object);
+        else if (object->kind != BACKUP_BASE &&
+                 object->last > scan.witness.last)
+            scan.witness = *object;
+        if (object->kind == BACKUP_VERIFIED)
+            scan_verified(&scan, object);
     }
     close_range(&scan, NULL);
+    h->needs_base = h->chain_count > 0 && has_needs_base_marker(h);
     /* After such a hole, retention leaves a base or the segment around a base. */
     if (h->ranges[0].gap == BACKUP_GAP_EXPIRED &&
         (h->range_count == 1 ||
@@ -206,6 +228,7 @@ static void scan_history(struct backup_history *h)
     /* No segment follows these holes, so the log has not got there yet. */
     for (size_t i = 0; i < h->range_count; i++)
         if (h->ranges[i].gap == BACKUP_GAP_MISSING &&
+            h->ranges[i].after_gap.kind == BACKUP_BASE &&
             h->ranges[i].to.index >= scan.furthest.index)
             h->ranges[i].gap = BACKUP_GAP_PENDING;
 }
@@ -215,7 +238,7 @@ static void scan_history(struct backup_history *h)
 /* A segment that starts at a base's index leads up to that base, so it comes first. */
 static uint64_t rank_of(const struct backup_object *object)
 {
-    if (object->kind >= BACKUP_SEGMENT)
+    if (backup_is_log(object->kind))
         return 0;
     return object->kind == BACKUP_MANIFEST ? BACKUP_BASE : object->kind;
 }
@@ -286,6 +309,21 @@ const struct backup_history *backup_catalog_find_conflict(
     return NULL;
 }
 
+const struct backup_history *backup_catalog_successor(
+    const struct backup_catalog *catalog, const struct backup_history *history)
+{
+    for (size_t i = 0; i < catalog->history_count; i++) {
+        const struct backup_history *h = &catalog->histories[i];
+
+        /* The end of a history in a newer format is unknown. */
+        if (h != history && h->settings.parent == history->id &&
+            history->head.index <= h->settings.parent_index &&
+            history->newer.text[0] == '\0')
+            return h;
+    }
+    return NULL;
+}
+
 const struct backup_history *backup_catalog_find(
     const struct backup_catalog *catalog, uint64_t id)
 {
@@ -296,13 +334,11 @@ const struct backup_history *backup_catalog_find(
     if (backup_catalog_find_conflict(catalog) != NULL)
         return NULL;
     for (size_t i = 0; i < catalog->history_count; i++) {
-        const struct backup_history *h = &catalog->histories[i];
-
-        /* Its times cannot be read, so it may be the newest. */
-        if (h->newer.text[0] != '\0')
-            return h;
-        if (h->chain_count > 0)
-            found = h;
+        if (backup_catalog_successor(catalog, &catalog->histories[i]) != NULL)
+            continue;
+        if (found != NULL)
+            return NULL;
+        found = &catalog->histories[i];
     }
     return found;
 }

@@ -9,6 +9,7 @@
 #define FLAG_AGE 1
 #define MARK_SIZE 24
 #define ENTRY_HEADER_SIZE 13
+#define SETTINGS_SIZE 24
 
 enum {
     AT_VERSION = 8,
@@ -115,6 +116,35 @@ int backup_check_entries(const struct backup_envelope *segment,
     return 0;
 }
 
+/* ---- settings ---- */
+
+static void put_settings(const struct backup_settings *settings,
+                         struct buf *out)
+{
+    uint8_t numbers[SETTINGS_SIZE];
+
+    be_put_u64(numbers, settings->retention_ms);
+    be_put_u64(numbers + 8, settings->parent);
+    be_put_u64(numbers + 16, settings->parent_index);
+    buf_append(out, numbers, sizeof(numbers));
+    buf_append(out, settings->recipients, strlen(settings->recipients));
+}
+
+static struct backup_settings settings_in(struct bytes body)
+{
+    struct backup_settings settings = {true, be_get_u64(body.data),
+                                       be_get_u64(body.data + 8),
+                                       be_get_u64(body.data + 16)};
+    const uint8_t *text = body.data + SETTINGS_SIZE;
+
+    for (size_t i = 0; i < body.len - SETTINGS_SIZE &&
+                       i < sizeof(settings.recipients) - 1 && text[i] != 0;
+         i++)
+        settings.recipients[i] =
+            text[i] >= ' ' && text[i] <= '~' ? (char)text[i] : '?';
+    return settings;
+}
+
 /* ---- the envelope ---- */
 
 static bool has_valid_marks(const struct backup_envelope *segment)
@@ -168,7 +198,7 @@ static void put_header(uint8_t *at, const struct backup_envelope *e)
     be_put_u64(at + AT_TIME, e->object.time_ms);
     be_put_u64(at + AT_PREVIOUS_TERM, e->previous_term);
     be_put_u64(at + AT_TERM, e->term);
-    be_put_u64(at + AT_HASH, e->hash.hash);
+    be_put_u64(at + AT_HASH, (uint64_t)e->keys << 32 | e->hash.hash);
     be_put_u64(at + AT_HASH_REVISION, (uint64_t)e->hash.revision);
     be_put_u64(at + AT_COMPACT_REVISION, (uint64_t)e->hash.compact_revision);
     be_put_u64(at + AT_PLAIN_SIZE, e->plain_size);
@@ -190,6 +220,8 @@ int backup_encode(const struct backup_envelope *envelope, struct buf *out,
     out->len += HEADER_SIZE;
     buf_append(out, envelope->marks.data, envelope->marks.len);
     buf_append(out, envelope->body.data, envelope->body.len);
+    if (envelope->settings.recorded)
+        put_settings(&envelope->settings, out);
     SHA256(out->data + start, out->len - start, sum);
     buf_append(out, sum, sizeof(sum));
     return 0;
@@ -248,6 +280,7 @@ int backup_decode(struct bytes data, const struct backup_object *expected,
         return err_set(msg, ERR_CORRUPT, "its header does not match its name");
     *out = (struct backup_envelope){
         .object = *expected,
+        .keys = (uint32_t)(be_get_u64(at + AT_HASH) >> 32),
         .previous_term = be_get_u64(at + AT_PREVIOUS_TERM),
         .term = be_get_u64(at + AT_TERM),
         .hash = {(uint32_t)be_get_u64(at + AT_HASH),
@@ -261,5 +294,9 @@ int backup_decode(struct bytes data, const struct backup_object *expected,
     };
     out->object.encrypted = be_get_u64(at + AT_FLAGS) == FLAG_AGE;
     memcpy(out->sha256, at + AT_SHA256, BACKUP_SHA256_SIZE);
+    if (expected->kind == BACKUP_MANIFEST && out->body.len >= SETTINGS_SIZE) {
+        out->settings = settings_in(out->body);
+        out->body = (struct bytes){0};
+    }
     return check_contents(out, ERR_CORRUPT, msg);
 }

@@ -11,12 +11,12 @@
 static const char *const extensions[] = {
     [BACKUP_BASE] = "db.zst",       [BACKUP_MANIFEST] = "manifest",
     [BACKUP_VERIFIED] = "verified", [BACKUP_SEGMENT] = "log",
-    [BACKUP_GAP] = "gap",
+    [BACKUP_GAP] = "gap",           [BACKUP_NEEDS_BASE] = "needs-base",
 };
 
 static const char *folder_of(enum backup_kind kind)
 {
-    return kind == BACKUP_SEGMENT || kind == BACKUP_GAP ? "log/" : "base/";
+    return backup_is_log(kind) ? "log/" : "base/";
 }
 
 struct backup_name backup_prefix_of(uint64_t history, enum backup_kind kind)
@@ -95,7 +95,7 @@ int backup_name_parse(const char *name, struct backup_object *out)
         !take_hex(&at, '.', &out->time_ms))
         return ERR_NOTFOUND;
     out->encrypted = strstr(at, ".age") != NULL;
-    for (int kind = BACKUP_BASE; kind <= BACKUP_GAP; kind++) {
+    for (int kind = BACKUP_BASE; kind <= BACKUP_NEEDS_BASE; kind++) {
         out->kind = (enum backup_kind)kind;
         if (strcmp(backup_name_of(out).text, name) == 0)
             return is_plausible(out) ? 0 : ERR_NOTFOUND;

@@ -19,9 +19,9 @@ static uint64_t position_of(struct backup_mark mark,
     }
 }
 
-const char *backup_gap_text(enum backup_gap_cause cause)
+const char *backup_gap_text(const struct backup_range *range)
 {
-    switch (cause) {
+    switch (range->gap) {
     case BACKUP_GAP_RECORDED:
         return "the leader could not upload the log and recorded";
     case BACKUP_GAP_EXPIRED:
@@ -29,7 +29,10 @@ const char *backup_gap_text(enum backup_gap_cause cause)
     case BACKUP_GAP_PENDING:
         return "the log has not been uploaded up to";
     default:
-        return "a segment is missing before";
+        return range->after_gap.kind == BACKUP_BASE ||
+                       backup_is_log(range->after_gap.kind)
+                   ? "a segment is missing before"
+                   : "a segment is missing up to the entry that is named by";
     }
 }
 
@@ -40,7 +43,7 @@ int backup_describe_gap(const struct backup_range *range, struct errmsg *msg)
                    " (%s): %s %s; to restore the last state before the gap, "
                    "use --to-index %" PRIu64,
                    range->to.revision, backup_time_text(range->to.time_ms).text,
-                   backup_gap_text(range->gap),
+                   backup_gap_text(range),
                    backup_name_of(&range->after_gap).text, range->to.index);
 }
 
@@ -111,6 +114,12 @@ int backup_plan(const struct backup_history *history,
         return err;
     if (target.kind == BACKUP_TO_LATEST)
         target.value = UINT64_MAX;
+    if (target.kind == BACKUP_TO_REVISION && target.value > 0) {
+        *out = newest_chain_before(
+            history, (struct backup_target){target.kind, target.value - 1});
+        if (*out != NULL && (*out)->end.revision >= target.value)
+            return 0;
+    }
     *out = newest_chain_before(history, target);
     if (*out == NULL)
         return refuse_target("before the start", history->ranges[0].from, msg);

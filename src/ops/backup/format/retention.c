@@ -1,12 +1,18 @@
 /* Decides which objects of a history have expired. It keeps everything from one base
- * on, and the newest verified chain if that is older. */
+ * on, and the verified part of the newest verified chain if that is older. */
 #include "chorad/backup.h"
+
+#include "chorad/base/units.h"
 
 struct kept {
     uint64_t from; /* the index of that base; 0: all stay */
     const struct backup_chain *verified; /* NULL unless it is before `from` */
-    uint64_t verified_to;                /* the index of the base after it */
 };
+
+uint64_t backup_retention_ms(uint64_t retention_ns)
+{
+    return retention_ns / NS_PER_MS + (retention_ns % NS_PER_MS != 0);
+}
 
 static struct kept choose_kept(const struct backup_history *h,
                                uint64_t cutoff_ms)
@@ -22,10 +28,8 @@ static struct kept choose_kept(const struct backup_history *h,
 
         if (chain->verified_ms == 0)
             continue;
-        if (chain->base.first < kept.from) {
+        if (chain->base.first < kept.from)
             kept.verified = chain;
-            kept.verified_to = chain[1].base.first;
-        }
         break;
     }
     return kept;
@@ -46,12 +50,24 @@ static bool is_kept(const struct kept *kept, const struct backup_object *o)
 {
     const struct backup_chain *verified = kept->verified;
 
-    if (o->kind >= BACKUP_SEGMENT)
+    if (backup_is_log(o->kind))
         return o->last > kept->from ||
                (verified != NULL && o->last > verified->base.first &&
-                o->first <= kept->verified_to);
+                o->first <= verified->verified_index);
     return o->first >= kept->from ||
-           (verified != NULL && o->first == verified->base.first);
+           (verified != NULL && o->first == verified->base.first &&
+            o->kind != BACKUP_NEEDS_BASE);
+}
+
+/* An object is deleted only after those that show that it has existed. */
+enum { PASS_MANIFESTS, PASS_MARKERS, PASS_DATA, PASSES };
+
+static int pass_of(enum backup_kind kind)
+{
+    if (kind == BACKUP_MANIFEST)
+        return PASS_MANIFESTS;
+    return kind == BACKUP_BASE || backup_is_log(kind) ? PASS_DATA
+                                                      : PASS_MARKERS;
 }
 
 size_t backup_expired(const struct backup_history *history, uint64_t cutoff_ms,
@@ -64,12 +80,12 @@ size_t backup_expired(const struct backup_history *history, uint64_t cutoff_ms,
     if (history->chain_count == 0 || history->newer.text[0] != '\0')
         return 0;
     kept = choose_kept(history, cutoff_ms);
-    /* Manifests go first. */
-    for (int pass = 0; pass < 2; pass++) {
-        for (size_t i = 0; i < history->object_count; i++) {
+    /* Newest first, so that what is left of the log still follows the verified chain. */
+    for (int pass = 0; pass < PASSES; pass++) {
+        for (size_t i = history->object_count; i-- > 0;) {
             const struct backup_object *object = &history->objects[i];
 
-            if ((object->kind == BACKUP_MANIFEST) == (pass == 0) &&
+            if (pass_of(object->kind) == pass &&
                 (!is_kept(&kept, object) || is_superseded(history, i)))
                 buf_append(&expired, object, sizeof(*object));
         }

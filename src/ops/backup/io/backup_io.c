@@ -18,6 +18,25 @@ static bool add_listed_object(void *arg, const struct objstore_entry *entry)
     return listing->err == 0;
 }
 
+/* A damaged manifest is reported by the command that needs its base. */
+static int read_settings(struct objstore *store, struct backup_history *history,
+                         struct errmsg *msg)
+{
+    for (size_t i = history->chain_count; i > 0 && !history->settings.recorded;
+         i--) {
+        struct backup_envelope manifest;
+        int err = backup_get_manifest(store, &history->chains[i - 1].base,
+                                      &manifest, msg);
+
+        if (err == 0)
+            history->settings = manifest.settings;
+        else if (err != ERR_CORRUPT && err != ERR_NOTFOUND &&
+                 err != ERR_UNSUPPORTED)
+            return err;
+    }
+    return 0;
+}
+
 int backup_list(struct objstore *store, const char *prefix,
                 struct backup_catalog *catalog, struct errmsg *msg)
 {
@@ -31,7 +50,9 @@ int backup_list(struct objstore *store, const char *prefix,
         return err_set(msg, listing.err, "%s: %s", objstore_url(store),
                        listing.msg.text);
     backup_catalog_finish(catalog);
-    return 0;
+    for (size_t i = 0; i < catalog->history_count && err == 0; i++)
+        err = read_settings(store, &catalog->histories[i], msg);
+    return err;
 }
 
 int backup_get(struct objstore *store, const struct backup_object *object,
@@ -49,6 +70,20 @@ int backup_get(struct objstore *store, const struct backup_object *object,
     return err < 0 ? err_wrap(msg, err, "%s", name.text) : 0;
 }
 
+int backup_get_manifest(struct objstore *store,
+                        const struct backup_object *base,
+                        struct backup_envelope *out, struct errmsg *msg)
+{
+    struct backup_object object = *base;
+    struct buf data = {0};
+    int err;
+
+    object.kind = BACKUP_MANIFEST;
+    err = backup_get(store, &object, &data, out, msg);
+    buf_close(&data);
+    return err;
+}
+
 int backup_put(struct objstore *store, const struct backup_envelope *envelope,
                struct errmsg *msg)
 {
@@ -63,6 +98,21 @@ int backup_put(struct objstore *store, const struct backup_envelope *envelope,
             objstore_put(store, name.text, bytes_of(data.data, data.len), msg);
     buf_close(&data);
     return err;
+}
+
+int backup_mark_needs_base(struct objstore *store,
+                           const struct backup_object *object, uint64_t last,
+                           struct errmsg *msg)
+{
+    struct backup_envelope marker = {.object = *object};
+    int err;
+
+    marker.object.kind = BACKUP_NEEDS_BASE;
+    marker.object.encrypted = false;
+    marker.object.first = object->last;
+    marker.object.last = last > object->last ? last : object->last;
+    err = backup_put(store, &marker, msg);
+    return err == ERR_EXISTS ? 0 : err;
 }
 
 int backup_prune(struct objstore *store, const struct backup_history *history,

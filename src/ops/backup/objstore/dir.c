@@ -99,6 +99,20 @@ static void dir_sink_close(struct byte_sink *base)
     free(sink);
 }
 
+int objstore_dir_check_root(const struct objstore *store, struct errmsg *msg)
+{
+    struct stat st;
+
+    if (store->requires_directory && stat(store->location, &st) != 0 &&
+        errno == ENOENT)
+        return err_set(
+            msg, ERR_IO,
+            "the backup directory %s is gone: mount it, or create it "
+            "again if it was deleted on purpose",
+            store->location);
+    return 0;
+}
+
 static int dir_create(struct objstore *store, const char *name,
                       struct byte_sink **out, struct errmsg *msg)
 {
@@ -115,7 +129,9 @@ static int dir_create(struct objstore *store, const char *name,
     sink->dir = mem_printf("%.*s", (int)(slash - sink->path), sink->path);
     sink->upload = mem_printf("%s/" DIR_UPLOAD_PREFIX "%016" PRIx64 "%s",
                               sink->dir, random_u64(), slash + 1);
-    err = file_make_dirs(sink->dir, msg);
+    err = objstore_dir_check_root(store, msg);
+    if (err == 0)
+        err = file_make_dirs(sink->dir, msg);
     if (err == 0) {
         sink->fd =
             open(sink->upload, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);

@@ -10,6 +10,8 @@
 #define DIR_UPLOAD_PREFIX ".upload-"
 #define DIR_UPLOAD_PREFIX_LEN (sizeof(DIR_UPLOAD_PREFIX) - 1 + 16)
 
+/* Implements objstore_require_directory. */
+int objstore_dir_check_root(const struct objstore *store, struct errmsg *msg);
 int objstore_dir_list(struct objstore *store, struct objstore_listing *listing,
                       struct errmsg *msg);
 int objstore_dir_abort_uploads(struct objstore *store, const char *prefix,

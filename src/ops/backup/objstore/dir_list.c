@@ -171,8 +171,10 @@ static int run_walk(struct dir_walk *walk, struct errmsg *msg)
 int objstore_dir_list(struct objstore *store, struct objstore_listing *listing,
                       struct errmsg *msg)
 {
-    return run_walk(&(struct dir_walk){.store = store, .listing = listing},
-                    msg);
+    int err =
+        run_walk(&(struct dir_walk){.store = store, .listing = listing}, msg);
+
+    return err < 0 ? err : objstore_dir_check_root(store, msg);
 }
 
 int objstore_dir_abort_uploads(struct objstore *store, const char *prefix,

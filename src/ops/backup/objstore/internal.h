@@ -35,6 +35,7 @@ struct objstore {
     char *url;
     const char *location; /* the part of `url` after "://" */
     atomic_bool canceled;
+    bool requires_directory;
     struct s3 *s3;
 };
 

@@ -65,6 +65,11 @@ void objstore_close(struct objstore *store)
     free(store);
 }
 
+void objstore_require_directory(struct objstore *store)
+{
+    store->requires_directory = true;
+}
+
 const char *objstore_url(const struct objstore *store)
 {
     return store->url;

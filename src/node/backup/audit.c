@@ -1,0 +1,201 @@
+/* Checks that the location holds the newest base and the log after it, from a listing and
+ * that base's manifest. Runs on the log job's thread. */
+#include "internal.h"
+
+#include <inttypes.h>
+
+/* ---- the listing ---- */
+
+/* The log comes first. A base that allows a part of it to be pruned is then listed too. */
+static int list_from(struct log_job *job, uint64_t from,
+                     struct backup_catalog *catalog, struct errmsg *msg)
+{
+    const uint64_t range[2] = {from, UINT64_MAX};
+    int err =
+        uploader_list_log(job->objstore, job->history, range, catalog, msg);
+
+    if (err == 0)
+        err = uploader_list_bases(job->objstore, job->history, catalog, msg);
+    backup_catalog_finish(catalog);
+    return err;
+}
+
+/* The segment around the newest base starts before it, so a new leader lists the log from
+ * the base before that one. */
+int log_job_list_recent(struct log_job *job, struct backup_catalog *catalog,
+                        struct errmsg *msg)
+{
+    const struct backup_history *h;
+    const struct backup_chain *newest;
+    int err = uploader_list_bases(job->objstore, job->history, catalog, msg);
+
+    backup_catalog_finish(catalog);
+    h = backup_catalog_find(catalog, job->history);
+    job->audit.from = h != NULL && h->chain_count >= 2
+                          ? h->chains[h->chain_count - 2].base.first
+                          : 0;
+    backup_catalog_close(catalog);
+    if (err == 0)
+        err = list_from(job, job->audit.from, catalog, msg);
+    h = backup_catalog_find(catalog, job->history);
+    newest = backup_newest_chain(h);
+    if (err < 0 || job->audit.from == 0 || newest == NULL ||
+        newest->end.index > newest->base.first ||
+        newest->end.index == h->head.index)
+        return err;
+    /* That segment is lost, or spans both bases. */
+    job->audit.from = 0;
+    backup_catalog_close(catalog);
+    return list_from(job, 0, catalog, msg);
+}
+
+/* What the next audit expects to find again. */
+static struct audited_log measure_log(const struct log_job *job,
+                                      const struct backup_history *h,
+                                      const struct backup_object *base)
+{
+    struct audited_log log = {.base = *base, .from = job->checked + 1};
+
+    if (base->first < job->checked)
+        log.from = base->first + 1;
+    for (const struct backup_object *o = h->objects;
+         o < h->objects + h->object_count; o++) {
+        if (o->kind != BACKUP_SEGMENT || o->last <= base->first)
+            continue;
+        log.bytes += o->size;
+        if (o->first < log.from)
+            log.from = o->first;
+    }
+    return log;
+}
+
+/* ---- the verdict ---- */
+
+static bool is_older(const struct backup_object *a,
+                     const struct backup_object *b)
+{
+    return a->first != b->first ? a->first < b->first : a->time_ms < b->time_ms;
+}
+
+int log_job_check_keys(const struct log_job *job,
+                       const struct backup_object *object, struct errmsg *msg)
+{
+    if (!object->encrypted || job->settings->recipients != NULL)
+        return 0;
+    return err_set(msg, ERR_INVALID,
+                   "history %016" PRIx64
+                   " is encrypted, but this member has no "
+                   "--backup-encrypt-to and uploads no plaintext into it: set "
+                   "the flag, or use a new --backup-url to turn encryption off",
+                   job->history);
+}
+
+/* Sets `loss` if the chain lacks something that has been in the location. */
+static void find_loss(const struct log_job *job, const struct backup_history *h,
+                      const struct backup_envelope *manifest,
+                      const struct audited_log *log, struct errmsg *loss)
+{
+    const struct backup_chain *chain = backup_newest_chain(h);
+    const struct backup_range *range = backup_range_of(h, chain);
+    const struct audited_log *before = &job->audit;
+
+    if (is_older(&chain->base, &before->base))
+        err_set(loss, 0, "%s or its manifest is gone",
+                backup_name_of(&before->base).text);
+    else if (chain->base.size != manifest->stored_size)
+        err_set(loss, 0, "%s has %" PRIu64 " bytes instead of %" PRIu64,
+                backup_name_of(&chain->base).text, chain->base.size,
+                manifest->stored_size);
+    else if (chain->end.index < job->shipped &&
+             range->gap != BACKUP_GAP_RECORDED)
+        err_set(loss, 0, "the segment after index %" PRIu64 " is gone",
+                chain->end.index);
+    else if (!is_older(&before->base, &chain->base) &&
+             log->bytes < before->bytes)
+        err_set(loss, 0,
+                "a segment after index %" PRIu64 " is truncated or gone",
+                chain->base.first);
+}
+
+static bool has_other_settings(const struct log_job *job,
+                               const struct backup_settings *recorded)
+{
+    return !recorded->recorded ||
+           recorded->retention_ms != job->wanted.retention_ms ||
+           (recorded->parent == 0 && job->wanted.parent != 0);
+}
+
+static int audit_chain(struct log_job *job, const struct backup_history *h,
+                       struct planner_audit *audit, struct errmsg *msg)
+{
+    const struct backup_chain *chain = backup_newest_chain(h);
+    struct audited_log log = measure_log(job, h, &chain->base);
+    struct backup_envelope manifest;
+    struct errmsg loss = {""};
+    int err = log_job_check_keys(job, &chain->base, msg);
+
+    if (err == 0)
+        err = backup_get_manifest(job->objstore, &chain->base, &manifest, msg);
+    if (err == ERR_CORRUPT)
+        loss = *msg;
+    else if (err < 0)
+        return err;
+    else
+        find_loss(job, h, &manifest, &log, &loss);
+    audit->needs_base = h->needs_base || loss.text[0] != '\0' ||
+                        manifest.keys != job->settings->keys;
+    /* The next leader could not see all of these reasons. */
+    err = audit->needs_base && !h->needs_base
+              ? backup_mark_needs_base(job->objstore, &chain->base,
+                                       job->shipped, msg)
+              : 0;
+    if (err < 0)
+        return err;
+    if (h->needs_base && job->step != PLANNER_LOG_JOIN)
+        err_set(&job->loss, 0,
+                "a verification has failed, or a segment of the previous "
+                "leader is unusable");
+    if (!h->needs_base && loss.text[0] != '\0')
+        job->loss = loss;
+    audit->is_outdated =
+        !audit->needs_base && has_other_settings(job, &manifest.settings);
+    audit->needs_base |= chain->end.index < job->shipped;
+    audit->base_index = chain->base.first;
+    audit->base_ms = chain->base.time_ms;
+    audit->verified_ms = h->verified_ms;
+    audit->objects = h->object_count;
+    job->audit = log;
+    return 0;
+}
+
+int log_job_audit_listed(struct log_job *job, const struct backup_history *h,
+                         struct errmsg *msg)
+{
+    struct planner_audit audit = {.done = true, .needs_base = true};
+    int err = 0;
+
+    if (backup_newest_chain(h) != NULL) {
+        err = audit_chain(job, h, &audit, msg);
+    } else {
+        err_set(&job->loss, 0, "%s has no base of history %016" PRIx64,
+                objstore_url(job->objstore), job->history);
+        job->audit = (struct audited_log){.from = job->audit.from};
+    }
+    if (err < 0)
+        return err;
+    job->result.audit = audit;
+    job->must_audit = false;
+    return 0;
+}
+
+int log_job_audit(struct log_job *job, struct errmsg *msg)
+{
+    struct backup_catalog catalog = {0};
+    int err = list_from(job, job->audit.from, &catalog, msg);
+
+    if (err == 0)
+        err = log_job_audit_listed(
+            job, backup_catalog_find(&catalog, job->history), msg);
+    backup_catalog_close(&catalog);
+    return err;
+}
