@@ -33,12 +33,15 @@
 #define OUTSIDE_DIR "/sim/8"
 #define IDENTITY_FILE OUTSIDE_DIR "/identity"
 
-/* The same for all members. The URL is NULL in a run without backups. */
+/* The URL is NULL in a run without backups. */
 extern struct node_backup_config backup_config;
 extern struct life *auditor;
 
 /* Opens the backup location for a process of the outside machine. */
 struct objstore *backup_store_open(void);
+
+/* Returns whether the members encrypt to different recipients. */
+bool backup_keys_differ(void);
 
 /* For disaster.c. These run in the scheduler, after the step `verify`. */
 
@@ -120,6 +123,8 @@ void claims_audit(void);
 uint64_t claims_restorable_index(void);
 /* Returns whether retention allowed pruning this index, as of the latest audit. */
 bool claims_expired(uint64_t history, uint64_t index);
+/* Must be called when a leader counts a loss. */
+void claims_note_loss(const char *loss);
 void claims_judge(void);
 
 /* ---- state.c ---- */

@@ -31,8 +31,12 @@ static char *violation;    /* the first one */
 bool claims_ok(const struct life *life, struct backup_status *status)
 {
     const struct members *members = &life->node->members;
+    struct life *caller = sim.life;
 
+    /* The status has ages, which need the member's clock. */
+    sim.life = (struct life *)(uintptr_t)life;
     *status = members->backup_status(members->backup_arg);
+    sim.life = caller;
     return strcmp(status->state, "ok") == 0;
 }
 
@@ -178,6 +182,28 @@ static void record_claim(unsigned slot, const struct backup_catalog *actual)
     claims[claim_count++] = claim;
 }
 
+/* Neither retention nor a change of the leader may look like a loss. */
+static void check_no_false_damage(const struct backup_catalog *actual)
+{
+    for (size_t i = 0; i < actual->history_count && losses_latest_ns() == 0;
+         i++) {
+        const struct backup_history *h = &actual->histories[i];
+        struct errmsg msg;
+
+        for (size_t r = 0; r < h->range_count && violation == NULL; r++)
+            if (h->ranges[r].gap == BACKUP_GAP_MISSING &&
+                backup_describe_gap(&h->ranges[r], &msg) < 0)
+                violation = mem_printf("nothing was lost, but %s", msg.text);
+    }
+}
+
+void claims_note_loss(const char *loss)
+{
+    if (violation == NULL && losses_latest_ns() == 0)
+        violation =
+            mem_printf("nothing was lost, but an audit reports: %s", loss);
+}
+
 void claims_audit(void)
 {
     struct backup_catalog actual = {0};
@@ -191,6 +217,7 @@ void claims_audit(void)
             mem_strdup("the backup has a conflict marker, but no clone");
     for (unsigned slot = 0; slot < SIM_SLOTS; slot++)
         record_claim(slot, &actual);
+    check_no_false_damage(&actual);
     backup_catalog_close(&actual);
     for (const struct backup_claim *c = claims; c < claims + claim_count; c++)
         if (!holds(c, &unharmed, DAMAGE_IGNORED, &msg))

@@ -39,6 +39,7 @@ void losses_remove(struct objstore *store, const struct backup_object *object)
     *loss = (struct loss){.name = backup_name_of(object),
                           .gone_ns = UINT64_MAX,
                           .evident_ns = UINT64_MAX};
+    latest_ns = sim.now_ns;
     sim_say("the backup loses %s", loss->name.text);
     (void)objstore_delete(store, loss->name.text, NULL);
     loss->gone_ns = latest_ns = sim.now_ns;

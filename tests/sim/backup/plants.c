@@ -20,6 +20,8 @@ PLANT(loss_ignored, "backup-loss-ignored",
       "the status stays ok after an audit has found a loss");
 PLANT(damage_forgotten, "backup-damage-forgotten",
       "damage that was found gets no marker");
+PLANT(keys_ignored, "backup-keys-ignored",
+      "a leader continues a chain that other keys decrypt");
 PLANT(base_given_up, "backup-base-given-up",
       "a base that failed is never taken again");
 PLANT(clone_imagined, "backup-clone-imagined",
@@ -77,7 +79,12 @@ SIM_WRAP(int, log_job_audit, struct log_job *job, struct errmsg *msg)
         &sim.life->node->uploader->planner.progress;
     int err = __real_log_job_audit(job, msg);
 
-    if (loss_ignored.on && job->loss.text[0] != '\0' && progress->restorable)
+    if (job->loss.text[0] == '\0' || !progress->restorable)
+        return err;
+    /* A marker for other keys is no loss. */
+    if (!backup_keys_differ())
+        claims_note_loss(job->loss.text);
+    if (loss_ignored.on)
         job->result.audit =
             (struct planner_audit){.done = true,
                                    .base_index = progress->base_index,
@@ -111,6 +118,8 @@ SIM_WRAP(int, backup_get, struct objstore *store,
 {
     int err = __real_backup_get(store, object, data, out, msg);
 
+    if (keys_ignored.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
+        out->keys = sim.life->node->uploader->settings.keys;
     if (clone_imagined.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
         out->sha256[0] ^= 1;
     return err;
@@ -151,6 +160,17 @@ SIM_WRAP(int, filter_encrypt, struct byte_sink **sink, const char *recipients,
     return unencrypted.on && sim_chance(100)
                ? 0
                : __real_filter_encrypt(sink, recipients, msg);
+}
+
+SIM_WRAP(int, backup_get_manifest, struct objstore *store,
+         const struct backup_object *base, struct backup_envelope *out,
+         struct errmsg *msg)
+{
+    int err = __real_backup_get_manifest(store, base, out, msg);
+
+    if (keys_ignored.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
+        out->keys = sim.life->node->uploader->settings.keys;
+    return err;
 }
 
 /* ---- the replay ---- */

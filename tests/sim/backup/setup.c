@@ -20,6 +20,7 @@ struct life *auditor;
 
 static bool auditing;
 static bool has_clone;
+static bool keys_differ;
 static bool keeps_settings;
 
 /* An outage of a few seconds then causes a gap. */
@@ -49,6 +50,7 @@ static void choose_backup(void)
         .recipients = recipients,
         .recipient_count = sim_chance(300) ? 2 : 0,
     };
+    keys_differ = backup_config.recipient_count > 0 && sim_chance(500);
     backup_config.segment_interval_ns = sim_between(150, 1000) * SIM_MS;
     backup_config.base_interval_ns = sim_between(2, 15) * SIM_S;
     backup_config.retention_ns =
@@ -60,10 +62,16 @@ static void choose_backup(void)
 
 static void configure_backup(struct life *life, struct node_config *config)
 {
-    (void)life;
     /* A clone in the location would change the history ids that disaster.c compares. */
     if (!rules_have_ended() || keeps_settings)
         config->backup = backup_config;
+    if (keys_differ && config->backup.url != NULL)
+        config->backup.recipient_count = 1 + life->slot % 2;
+}
+
+bool backup_keys_differ(void)
+{
+    return keys_differ;
 }
 
 struct objstore *backup_store_open(void)
