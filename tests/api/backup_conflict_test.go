@@ -83,9 +83,7 @@ func TestUploadConflictIsSafeAtEveryStep(t *testing.T) {
 	a.run(t, 0, "Warning: two clusters wrote to history "+shared, "verify", "--history", shared)
 	a.run(t, 0, "conflict: two clusters", "list")
 	a.files.remove(shared + "/conflict")
-	if _, got := a.restoredHash(t); got != want {
-		t.Errorf("without the marker: want HashKV %d, got %d", want, got)
-	}
+	a.run(t, 1, "none has replaced all the others", "verify")
 }
 
 func TestUploadBaseAfterGap(t *testing.T) {

@@ -221,9 +221,7 @@ func TestRestoredMembersMergeOnlyIfEqual(t *testing.T) {
 	putOnce(t, first, "new")
 
 	// The new cluster writes a new history to the same location.
-	a.await(t, func(h archiveHistory) bool {
-		return h.History != chosen.History && h.Ranges[0].To.Revision > chosen.NewRevision
-	})
+	awaitUpload(t, first, func(status uploadStatus) bool { return status.History != chosen.History && uploadCaughtUp(status) })
 	odd.Kill()
 	succeeds(0, os.RemoveAll(odd.DataDir))
 	a.restoreInto(t, odd, repeat...)
@@ -235,7 +233,7 @@ func TestRestoredMembersMergeOnlyIfEqual(t *testing.T) {
 		t.Fatalf("the old cluster reached revision %d; the new one has %v", seen, got)
 	}
 	cluster.Kill()
-	a.run(t, 0, "has 2 histories", "restore", "--data-dir", filepath.Join(harness.TempDir(t), "data"))
+	a.refuses(t, "has 2 histories")
 	again := a.restoreInto(t, harness.New(t, harness.Options{}), "--history", chosen.History)
 	if again.Revision != seen || again.NewRevision <= got.Header.Revision {
 		t.Fatalf("clients have seen revision %d: %+v", got.Header.Revision, again)

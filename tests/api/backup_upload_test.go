@@ -324,8 +324,12 @@ func TestUploadAtShutdownAndAfterRestore(t *testing.T) {
 		t.Fatalf("the shutdown shipped revision %d of %d", got.Revision, revision)
 	}
 	succeeds(0, restored.Run())
-	a.await(t, func(h archiveHistory) bool { return h.History != old })
-	requireUploaded(t, a, restored)
+	putOnce(t, restored, "restored")
+	history := awaitUpload(t, restored, uploadCaughtUp).History
+	if history == old {
+		t.Fatal("the restored member continues the old history")
+	}
+	requireLatestRestored(t, a, restored, "--history", history)
 	if !strings.Contains(restored.Log(), "already holds another history") {
 		t.Error("no warning about the previous history")
 	}
@@ -399,7 +403,8 @@ func TestUploadPrunesAfterRenaming(t *testing.T) {
 		t.Fatalf("want %v pruned and %s kept: %v", expiring, foreign, a.objects(""))
 	}
 	client := httpClient(t, s)
-	a.put(t, client, "new", "name")
+	putOnce(t, s, "new name")
+	awaitUpload(t, s, uploadCaughtUp)
 	want := succeeds(client.HashKV(timeout(t), s.Endpoint, 0)).Hash
 	s.Kill()
 	if _, got := a.restoredHash(t, "--history", history); got != want {

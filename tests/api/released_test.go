@@ -116,6 +116,7 @@ func TestReleasedCluster(t *testing.T) {
 	for commit, old := range binaries {
 		t.Run(commit, func(t *testing.T) { testBesideRelease(t, old) })
 	}
+	t.Run("backup", func(t *testing.T) { testBackupBesideRelease(t, binaries[newest]) })
 	t.Run("interrupted", func(t *testing.T) {
 		testInterruptedRepair(t, binaries[newest])
 		testInterruptedRejoin(t, binaries[newest])

@@ -35,6 +35,11 @@ static void fuzz_envelope(const uint8_t *data, size_t size)
         SHA256(envelope.body.data, envelope.body.len, envelope.sha256);
         (void)backup_check_entries(&envelope, envelope.body, NULL);
     }
+    named.kind = BACKUP_MANIFEST;
+    if (backup_decode(bytes_of(sealed.data, sealed.len), &named, &envelope,
+                      NULL) == 0)
+        CHECK(strlen(envelope.settings.recipients) <
+              sizeof(envelope.settings.recipients));
     buf_close(&sealed);
 }
 
@@ -60,8 +65,9 @@ static void check_retention(const struct backup_history *h, uint64_t cutoff_ms)
 
     for (size_t i = 0; i < count; i++)
         CHECK(expired[i].kind == BACKUP_VERIFIED ||
+              expired[i].kind == BACKUP_NEEDS_BASE ||
               expired[i].last <
-                  newest->base.first + (expired[i].kind >= BACKUP_SEGMENT));
+                  newest->base.first + backup_is_log(expired[i].kind));
     free(expired);
 }
 
@@ -73,7 +79,7 @@ static void fuzz_catalog(const uint8_t *data, size_t size)
 
     for (size_t i = 0; i + 4 <= size; i += 4) {
         struct backup_object object = {
-            .kind = (enum backup_kind)(data[i] % 5 + 1),
+            .kind = (enum backup_kind)(data[i] % BACKUP_NEEDS_BASE + 1),
             .history = 1,
             .first = data[i + 1],
             .last = (uint64_t)data[i + 1] + data[i + 2],
@@ -85,7 +91,7 @@ static void fuzz_catalog(const uint8_t *data, size_t size)
     }
     backup_catalog_finish(&catalog);
     h = backup_catalog_find(&catalog, 0);
-    if (h != NULL) {
+    if (backup_newest_chain(h) != NULL) {
         check_retention(h, data[0]);
         if (backup_plan(h, (struct backup_target){data[0] % 4, data[size - 1]},
                         &chain, NULL) == 0)

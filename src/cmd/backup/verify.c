@@ -210,9 +210,11 @@ static void find_lost_bases(struct verification *v)
 {
     const struct backup_history *h = v->location.history;
 
-    for (size_t i = 0; i < h->object_count; i++) {
+    for (size_t i = h->object_count; i-- > 0;) {
         char *text;
 
+        if (backup_has_base(h, i) && v->location.options->backup.newest)
+            return;
         if (h->objects[i].kind != BACKUP_MANIFEST || backup_has_base(h, i) ||
             is_pruned(v, &h->objects[i]))
             continue;

@@ -52,10 +52,13 @@ static void put_segment(uint64_t first, uint64_t last)
     buf_close(&marks);
 }
 
-/* Returns the index from which the job needs a base. The job has no WAL, so it accepts
- * the segments, which must end at `last`. */
-static uint64_t check_log(uint64_t last, uint64_t damaged)
+/* Returns whether an audit after the check needs a base, although there is one at SHIPPED.
+ * The job has no WAL, so it accepts the segments, which must end at `last`. */
+static bool needs_base_after_check(uint64_t last)
 {
+    struct backup_envelope base = {.object = {BACKUP_BASE, .history = HISTORY,
+                                              .first = SHIPPED,
+                                              .last = SHIPPED}};
     const struct upload_settings settings = {.wal_dir = dir};
     struct log_job job = {.settings = &settings,
                           .objstore = store,
@@ -65,24 +68,30 @@ static uint64_t check_log(uint64_t last, uint64_t damaged)
                           .checked = SHIPPED};
     struct errmsg msg = {""};
 
+    assert_int_equal(objstore_put(store, backup_name_of(&base.object).text,
+                                  bytes_of("", 0), NULL),
+                     0);
+    base.object.kind = BACKUP_MANIFEST;
+    assert_int_equal(backup_put(store, &base, NULL), 0);
     assert_int_equal(log_job_check(&job, &msg), 0);
     assert_int_equal(job.shipped, last);
-    assert_int_equal(job.result.damaged, damaged);
-    return job.result.progress.base_needed;
+    assert_true(job.must_audit);
+    assert_int_equal(log_job_audit(&job, &msg), 0);
+    return job.result.audit.needs_base;
 }
 
 static void adjacent_segment_needs_no_base(void **state)
 {
     (void)state;
     put_segment(SHIPPED + 1, 20);
-    assert_int_equal(check_log(20, 0), 0);
+    assert_false(needs_base_after_check(20));
 }
 
 static void gap_without_a_marker_needs_a_base(void **state)
 {
     (void)state;
     put_segment(SHIPPED + 2, 20);
-    assert_int_equal(check_log(20, 0), SHIPPED + 1);
+    assert_true(needs_base_after_check(20));
 }
 
 static void gap_between_segments_needs_a_base(void **state)
@@ -90,7 +99,7 @@ static void gap_between_segments_needs_a_base(void **state)
     (void)state;
     put_segment(SHIPPED + 1, 15);
     put_segment(18, 20);
-    assert_int_equal(check_log(20, 0), 17);
+    assert_true(needs_base_after_check(20));
 }
 
 /* It may be a clone's. The reported damage shows that the job has read it. */
@@ -106,7 +115,7 @@ static void overlapping_segment_is_compared(void **state)
                      0);
     put_segment(SHIPPED + 1, 15);
     put_segment(16, 20);
-    assert_int_equal(check_log(20, 12), 0);
+    assert_true(needs_base_after_check(20));
 }
 
 int main(void)

@@ -37,22 +37,49 @@ static void log_done(struct scene *s, struct planner_log_result result)
     planner_log_done(&s->planner, &result, s->view.now_ns);
 }
 
+static struct planner_audit finding(const struct scene *s, uint64_t base_index,
+                                    bool needs_base)
+{
+    return (struct planner_audit){.done = true,
+                                  .needs_base = needs_base,
+                                  .base_index = base_index,
+                                  .base_ms = s->view.now_ms};
+}
+
+static void audit(struct scene *s, struct planner_audit result)
+{
+    assert_int_equal(log_step(s), PLANNER_LOG_AUDIT);
+    log_done(s, (struct planner_log_result){
+                    .shipped = s->planner.progress.shipped, .audit = result});
+}
+
+static bool is_restorable(const struct scene *s)
+{
+    return planner_is_restorable(&s->planner, &s->view);
+}
+
 static void ship(struct scene *s, enum planner_log_step step, uint64_t bytes)
 {
     assert_int_equal(log_step(s), step);
-    log_done(s, (struct planner_log_result){.progress.shipped = s->view.applied,
+    log_done(s, (struct planner_log_result){.shipped = s->view.applied,
                                             .log_bytes = bytes});
 }
 
-static void take_base(struct scene *s)
+static void upload_base(struct scene *s)
 {
     assert_int_equal(store_step(s), PLANNER_BASE_UPLOAD);
     planner_base_done(&s->planner, s->view.applied, s->view.now_ms,
                       s->view.now_ns);
 }
 
-/* A leader that has shipped entry 10 of a new history, and its base. */
-static struct scene leading(void)
+static void take_base(struct scene *s)
+{
+    upload_base(s);
+    audit(s, finding(s, s->view.applied, false));
+}
+
+/* A leader that has shipped entry 10 of a new history. */
+static struct scene joined(void)
 {
     struct scene s = {
         {.segment_interval_ns = 2 * NS_PER_S,
@@ -63,29 +90,71 @@ static struct scene leading(void)
     assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
     log_done(&s, (struct planner_log_result){.joined = true,
-                                             .progress.shipped = 10,
-                                             .progress.base_needed = 10});
-    take_base(&s);
+                                             .shipped = 10,
+                                             .audit = finding(&s, 0, true)});
     return s;
 }
 
-static void an_idle_leader_only_inspects(void **state)
+/* The same with its base. No audit is due in the tests of other steps. */
+static struct scene leading(void)
 {
-    struct scene s = leading();
+    struct scene s = joined();
+
+    take_base(&s);
+    s.planner.audit_due_ns = UINT64_MAX;
+    return s;
+}
+
+static void an_idle_leader_only_audits(void **state)
+{
+    struct scene s = joined();
+    struct planner_audit found = finding(&s, 10, false);
 
     (void)state;
-    pass(&s, 1000 * NS_PER_HOUR);
+    take_base(&s);
+    pass(&s, 30 * NS_PER_S - 1);
     assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
-    assert_int_equal(store_step(&s), PLANNER_BASE_INSPECT);
-    pass(&s, NS_PER_HOUR - 1);
-    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     pass(&s, 1);
-    assert_int_equal(store_step(&s), PLANNER_BASE_INSPECT);
+    found.objects = 10000;
+    audit(&s, found);
+    pass(&s, 80 * NS_PER_S - 1);
+    assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
+    pass(&s, 1000 * NS_PER_HOUR);
+    audit(&s, found);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     /* The overdue base waits for the check. */
     s.view.applied++;
     assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     ship(&s, PLANNER_LOG_CHECK, 100);
     take_base(&s);
+}
+
+static void a_base_counts_only_after_an_audit(void **state)
+{
+    struct scene s = joined();
+
+    (void)state;
+    upload_base(&s);
+    assert_false(is_restorable(&s));
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
+    audit(&s, finding(&s, 0, true));
+    assert_true(s.planner.base_is_unlisted);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
+    pass(&s, 2 * NS_PER_S);
+    take_base(&s);
+    assert_true(is_restorable(&s));
+}
+
+static void requests_bring_at_most_one_audit_per_second(void **state)
+{
+    struct scene s = leading();
+
+    (void)state;
+    planner_request_base(&s.planner, 10);
+    assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
+    assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
+    pass(&s, NS_PER_S);
+    audit(&s, finding(&s, 10, false));
 }
 
 static void ships_once_per_interval_unless_it_has_a_backlog(void **state)
@@ -98,8 +167,8 @@ static void ships_once_per_interval_unless_it_has_a_backlog(void **state)
     assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
     pass(&s, 1);
     assert_int_equal(log_step(&s), PLANNER_LOG_SHIP);
-    log_done(&s, (struct planner_log_result){.has_backlog = true,
-                                             .progress.shipped = 50});
+    log_done(&s,
+             (struct planner_log_result){.has_backlog = true, .shipped = 50});
     ship(&s, PLANNER_LOG_SHIP, 100);
     s.view.applied++;
     assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
@@ -131,9 +200,10 @@ static void checks_after_a_failure_and_takes_no_base_meanwhile(void **state)
         pass(&s, 4 * NS_PER_S);
         assert_int_equal(log_step(&s),
                          i ? PLANNER_LOG_CHECK : PLANNER_LOG_SHIP);
-        log_done(&s, (struct planner_log_result){.failed = true,
-                                                 .progress.shipped = 10,
-                                                 .progress.base_needed = 11});
+        log_done(&s,
+                 (struct planner_log_result){.failed = true,
+                                             .shipped = 10,
+                                             .audit = finding(&s, 10, true)});
         assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
         assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     }
@@ -147,13 +217,15 @@ static void a_base_from_before_a_gap_does_not_close_it(void **state)
     s.view.applied = 90;
     pass(&s, 10 * NS_PER_S);
     assert_int_equal(log_step(&s), PLANNER_LOG_CHECK);
-    log_done(&s, (struct planner_log_result){.progress.shipped = 90,
-                                             .progress.base_needed = 90});
+    log_done(&s, (struct planner_log_result){.shipped = 90,
+                                             .audit = finding(&s, 10, true)});
     planner_base_done(&s.planner, 50, s.view.now_ms, s.view.now_ns);
+    audit(&s, finding(&s, 50, true));
+    pass(&s, 2 * NS_PER_S);
     assert_int_equal(store_step(&s), PLANNER_BASE_UPLOAD);
     planner_base_done(&s.planner, 0, 0, s.view.now_ns);
     assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
-    pass(&s, 2 * NS_PER_S);
+    pass(&s, 4 * NS_PER_S);
     take_base(&s);
     assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
 }
@@ -161,38 +233,16 @@ static void a_base_from_before_a_gap_does_not_close_it(void **state)
 static void a_new_leader_needs_a_base_until_it_has_joined(void **state)
 {
     struct scene s = leading();
-    const struct planner_progress listed = {.shipped = 90, .base_index = 90};
-
-    (void)state;
-    s.planner.progress = (struct planner_progress){
-        .shipped = 90, .base_index = 10, .base_needed = 90};
-    s.view.term++;
-    assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
-    assert_true(planner_needs_base(&s.planner));
-    log_done(&s,
-             (struct planner_log_result){.joined = true, .progress = listed});
-    assert_false(planner_needs_base(&s.planner));
-}
-
-static void damage_that_a_failed_join_found_needs_a_base(void **state)
-{
-    struct scene s = leading();
 
     (void)state;
     s.view.term++;
-    s.view.applied = 30;
+    assert_false(is_restorable(&s));
     assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
-    log_done(&s, (struct planner_log_result){.failed = true, .damaged = 20});
-    pass(&s, 2 * NS_PER_S);
-    assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
-    log_done(&s,
-             (struct planner_log_result){.joined = true,
-                                         .progress.shipped = 30,
-                                         .progress.base_index = 10,
-                                         .progress.base_ms = s.view.now_ms});
-    assert_true(planner_needs_base(&s.planner));
-    take_base(&s);
-    assert_false(planner_needs_base(&s.planner));
+    assert_false(is_restorable(&s));
+    log_done(&s, (struct planner_log_result){.joined = true,
+                                             .shipped = 10,
+                                             .audit = finding(&s, 10, false)});
+    assert_true(is_restorable(&s));
 }
 
 static void a_large_log_brings_a_base_forward(void **state)
@@ -212,6 +262,7 @@ static void a_large_log_brings_a_base_forward(void **state)
     ship(&s, PLANNER_LOG_CHECK, 0);
     take_base(&s);
     s.view.applied++;
+    s.planner.audit_due_ns = UINT64_MAX;
     pass(&s, NS_PER_HOUR);
     ship(&s, PLANNER_LOG_CHECK, 1);
     assert_int_equal(store_step(&s), PLANNER_BASE_MAINTAIN);
@@ -284,13 +335,14 @@ static void thinning_keeps_the_lag_and_the_newest_marks(void **state)
 int main(void)
 {
     const struct CMUnitTest tests[] = {
-        cmocka_unit_test(an_idle_leader_only_inspects),
+        cmocka_unit_test(an_idle_leader_only_audits),
+        cmocka_unit_test(a_base_counts_only_after_an_audit),
+        cmocka_unit_test(requests_bring_at_most_one_audit_per_second),
         cmocka_unit_test(ships_once_per_interval_unless_it_has_a_backlog),
         cmocka_unit_test(checks_once_when_the_writes_end),
         cmocka_unit_test(checks_after_a_failure_and_takes_no_base_meanwhile),
         cmocka_unit_test(a_base_from_before_a_gap_does_not_close_it),
         cmocka_unit_test(a_new_leader_needs_a_base_until_it_has_joined),
-        cmocka_unit_test(damage_that_a_failed_join_found_needs_a_base),
         cmocka_unit_test(a_large_log_brings_a_base_forward),
         cmocka_unit_test(a_former_leader_ships_once_more),
         cmocka_unit_test(a_new_history_is_joined),

@@ -32,7 +32,7 @@ static void add(struct backup_catalog *catalog, struct backup_object object)
 }
 
 /* "B5" is a base with its manifest, "b5" one without. "S1-9" is a segment, "G1-9" a gap
- * and "V5-9" a verification. */
+ * and "V5-9" a verification. "m5" is a manifest alone, and "N5-9" a needs-base marker. */
 static const struct backup_history *build(struct backup_catalog *catalog,
                                           const char *text)
 {
@@ -45,6 +45,8 @@ static const struct backup_history *build(struct backup_catalog *catalog,
 
         add(catalog, object_of(letter == 'S'   ? BACKUP_SEGMENT
                                : letter == 'G' ? BACKUP_GAP
+                               : letter == 'm' ? BACKUP_MANIFEST
+                               : letter == 'N' ? BACKUP_NEEDS_BASE
                                : letter == 'V' ? BACKUP_VERIFIED
                                                : BACKUP_BASE,
                                first, last));
@@ -141,6 +143,11 @@ static void test_ranges(void **state)
         {"B5 V5-9 S6-9 S28-33 B30", "5-9 expired 30-33 "},
         {"B5 V5-9 S6-7 S28-33 B30", "5-7 missing 30-33 "},
         {"B5 V5-9 S6-9 S20-27 S28-33 B30", "5-9 missing 30-33 "},
+        {"B5 V5-12 S6-9", "5-9 missing "},
+        {"B5 V5-12 S6-9 B12", "5-9 missing 12-12 "},
+        {"B5 S6-9 m12", "5-9 missing "},
+        {"B5 V5-9 N5-12 S6-9 B12", "5-9 missing 12-12 "},
+        {"B5 B8 V8-9 S6-9 S28-33 B30", "5-9 missing 30-33 "},
     };
     static const char *const causes[] = {"", "recorded ", "expired ",
                                          "pending ", "missing "};
@@ -172,7 +179,9 @@ static void test_plans(void **state)
         {{BACKUP_TO_LATEST}, 0, 30},
         {{BACKUP_TO_REVISION, 104}, ERR_NOTFOUND},
         {{BACKUP_TO_REVISION, 105}, 0, 5},
+        {{BACKUP_TO_REVISION, 108}, 0, 5},
         {{BACKUP_TO_REVISION, 112}, 0, 8},
+        {{BACKUP_TO_REVISION, 130}, 0, 30},
         {{BACKUP_TO_REVISION, 113}, ERR_CORRUPT},
         {{BACKUP_TO_REVISION, 136}, ERR_NOTFOUND},
         {{BACKUP_TO_INDEX, 7}, 0, 5},
@@ -209,7 +218,7 @@ static void require_expired(const char *objects, uint64_t cutoff_ms,
     struct buf text = {0};
 
     for (size_t i = 0; i < count; i++)
-        buf_printf(&text, "%c%d ", " bmVSG"[expired[i].kind],
+        buf_printf(&text, "%c%d ", " bmVSGN"[expired[i].kind],
                    (int)expired[i].first);
     buf_append(&text, "", 1);
     assert_string_equal(text.data, want);
@@ -223,13 +232,65 @@ static void test_retention(void **state)
 #define THREE "B5 S6-9 S10-15 B12 S16-19 S20-25 B22 "
     (void)state;
     require_expired(THREE, 119, "");
-    require_expired(THREE, 120, "m5 b5 S6 ");
-    require_expired(THREE "b30", 9999, "m5 m12 b5 S6 S10 b12 S16 ");
-    require_expired(THREE "V5-9", 9999, "m12 b12 S16 ");
-    require_expired(THREE "V5-12 V12-16 V12-22", 9999, "m5 b5 V5 S6 V12 ");
+    require_expired(THREE, 120, "m5 S6 b5 ");
+    require_expired(THREE "b30", 9999, "m12 m5 S16 b12 S10 S6 b5 ");
+    require_expired(THREE "V5-9 N5-12", 9999, "m12 N5 S16 b12 S10 ");
+    require_expired(THREE "V5-12", 9999, "m12 S16 b12 ");
+    require_expired(THREE "V5-12 V12-16 V12-22", 9999, "m5 V12 V5 S6 b5 ");
     require_expired("b2 S1-5 B5", 49, "");
-    require_expired("b2 S1-5 B5", 50, "S1 b2 ");
+    require_expired("b2 S1-5 B5", 50, "b2 S1 ");
     require_expired("b5 S6-9", 9999, "");
+}
+
+/* The second pruning must also remove the segment around the base of the first one. */
+static void test_pruning_never_shows_damage(void **state)
+{
+    struct backup_catalog catalog;
+    const struct backup_history *h =
+        build(&catalog, THREE "V5-12 S26-29 S30-35 B32");
+
+    (void)state;
+    for (uint64_t cutoff_ms = 220; cutoff_ms <= 320;) {
+        struct backup_catalog rest = {0};
+        struct backup_object *expired;
+        size_t count = backup_expired(h, cutoff_ms, &expired);
+
+        for (const struct backup_object *o = h->objects;
+             o < h->objects + h->object_count; o++)
+            if (count == 0 || strcmp(backup_name_of(o).text,
+                                     backup_name_of(expired).text) != 0)
+                add(&rest, *o);
+        free(expired);
+        backup_catalog_close(&catalog);
+        catalog = rest;
+        backup_catalog_finish(&catalog);
+        h = backup_catalog_find(&catalog, HISTORY);
+        for (size_t i = 0; i < h->range_count; i++)
+            assert_int_not_equal(h->ranges[i].gap, BACKUP_GAP_MISSING);
+        cutoff_ms += count == 0 ? 100 : 0;
+    }
+    assert_int_equal(h->object_count, 8);
+    backup_catalog_close(&catalog);
+}
+
+static void test_needs_base_markers(void **state)
+{
+    static const struct {
+        const char *objects;
+        bool needs_base;
+    } cases[] = {{"B5 S6-9 N5-9", true},
+                 {"B5 S6-9 N5-9 B8", true},
+                 {"B5 S6-9 N5-9 B9", false},
+                 {"B5 N5-5", true}};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct backup_catalog catalog;
+
+        assert_int_equal(build(&catalog, cases[i].objects)->needs_base,
+                         cases[i].needs_base);
+        backup_catalog_close(&catalog);
+    }
 }
 
 static void test_a_large_catalog_in_random_order(void **state)
@@ -289,6 +350,8 @@ int main(void)
         cmocka_unit_test(test_ranges),
         cmocka_unit_test(test_plans),
         cmocka_unit_test(test_retention),
+        cmocka_unit_test(test_pruning_never_shows_damage),
+        cmocka_unit_test(test_needs_base_markers),
         cmocka_unit_test(test_a_large_catalog_in_random_order),
         cmocka_unit_test(test_times),
     };

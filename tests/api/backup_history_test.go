@@ -1,0 +1,126 @@
+package api
+
+// Which history and which state a command chooses, and what a verification records.
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"syscall"
+	"testing"
+
+	"chorad.tests/api/harness"
+)
+
+func requireDefaultHistory(t *testing.T, a archive, s *harness.Server) {
+	t.Helper()
+	if want, got := awaitUpload(t, s, uploadCaughtUp).History, a.newest(t).History; got != want {
+		t.Fatalf("want the default history %s, got %q", want, got)
+	}
+}
+
+func TestHistoryReplacesItsParent(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	s := idleMember(t, a)
+	first := a.newest(t).History
+	for _, revision := range []string{"2", "3"} {
+		succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+		succeeds(0, os.RemoveAll(s.DataDir))
+		a.restoreInto(t, s, "--history", first, "--to-revision", revision)
+		s.Restart(t)
+		requireDefaultHistory(t, a, s)
+	}
+	confirmRecovery(t, s)
+	s.Restart(t)
+	requireDefaultHistory(t, a, s)
+}
+
+func TestHistoryOfDrillIsNoDefault(t *testing.T) {
+	t.Parallel()
+	for _, sameURL := range []bool{false, true} {
+		runParallel(t, fmt.Sprint("same peer URL: ", sameURL), func(t *testing.T) {
+			a := newArchive(t)
+			production := idleMember(t, a)
+			drill := harness.New(t, a.options())
+			if sameURL {
+				a.restoreInto(t, drill, "--initial-advertise-peer-urls", production.PeerURL,
+					"--initial-cluster", drill.Name+"="+production.PeerURL)
+			} else {
+				a.restoreInto(t, drill)
+			}
+			succeeds(0, drill.Run())
+			awaitUpload(t, drill, uploadCaughtUp)
+			if sameURL {
+				putOnce(t, production, "it continues")
+				awaitUpload(t, production, uploadCaughtUp)
+			}
+			putOnce(t, drill, "written last")
+			awaitUpload(t, drill, uploadCaughtUp)
+			a.refuses(t, "--history")
+		})
+	}
+}
+
+func TestRestoreOfRevisionIgnoresLaterBase(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	s := idleMember(t, a)
+	want, _ := a.restoredHash(t)
+	succeeds(httpClient(t, s).RoleAdd(timeout(t), "later"))
+	s.Kill()
+	s.AddArgs("--backup-retention", "99h") // a new setting is recorded in a new base
+	s.Restart(t)
+	a.await(t, func(h archiveHistory) bool { return len(h.Bases) == 2 })
+	if got, _ := a.restoredHash(t, "--to-revision", fmt.Sprint(want.Revision)); got.Index != want.Index {
+		t.Errorf("want index %d, got %+v", want.Index, got)
+	}
+	a.remove(a.objects(".manifest")[0])
+	a.run(t, 0, "its users, roles and leases are those of", "restore", "--to-revision", fmt.Sprint(want.Revision),
+		"--data-dir", harness.TempDir(t))
+}
+
+// stoppedWithTwoBases returns a backup whose second base records this retention.
+func stoppedWithTwoBases(t *testing.T, retention string) archive {
+	t.Helper()
+	a := newArchive(t)
+	s := idleMember(t, a)
+	s.Kill()
+	saved := a.copyTo(newArchive(t))
+	s.AddArgs("--backup-retention", retention)
+	s.Restart(t)
+	a.await(t, func(h archiveHistory) bool { return h.Bases[len(h.Bases)-1].Revision == 4 })
+	putOnce(t, s, "after the second base")
+	awaitUpload(t, s, uploadCaughtUp)
+	s.Kill()
+	return saved.copyTo(a) // the leader may have pruned
+}
+
+func TestPruneUsesRecordedRetention(t *testing.T) {
+	t.Parallel()
+	a := stoppedWithTwoBases(t, "1ms")
+	a.run(t, 0, "removed 0 ", "prune", "--backup-retention", "1h")
+	a.run(t, 0, "", "prune")
+	if bases := a.newest(t).Bases; len(bases) != 1 {
+		t.Errorf("want one base: %+v", bases)
+	}
+}
+
+func TestVerificationWithProblemDoesNotCount(t *testing.T) {
+	t.Parallel()
+	a := stoppedWithTwoBases(t, "99h")
+	a.flip(a.fromEnd(".zst", 2))
+	a.run(t, 3, "1 chain(s) verified, 1 problem(s)", "verify")
+	if markers := a.objects(".verified"); len(markers) > 0 {
+		t.Errorf("the run has left %v", markers)
+	}
+}
+
+func TestVerifiedSegmentsAreMissed(t *testing.T) {
+	t.Parallel()
+	a := stoppedWithTwoBases(t, "99h")
+	a.run(t, 0, "0 problem(s)", "verify")
+	a.remove(slices.Max(a.objects(".log")))
+	a.refuses(t, "a segment is missing")
+	a.run(t, 3, "a segment is missing", "verify")
+}

@@ -1,0 +1,76 @@
+package api
+
+// Turning encryption on, changing its keys, and a member that lacks them.
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+// newAgeKey returns the file of a private key, and its public key.
+func newAgeKey(t *testing.T) (file, recipient string) {
+	t.Helper()
+	dir := archive(harness.TempDir(t))
+	dir.write("key", pipeThrough(t, nil, "age-keygen"))
+	return dir.path("key"), strings.TrimSpace(string(pipeThrough(t, nil, "age-keygen", "-y", dir.path("key"))))
+}
+
+func TestBackupKeyRotation(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	s := idleMember(t, a)
+	var files, recipients []string
+	for range 2 {
+		file, recipient := newAgeKey(t)
+		files, recipients = append(files, file), append(recipients, recipient)
+		s.Kill()
+		s.AddArgs("--backup-encrypt-to", recipient)
+		s.Restart(t)
+		putOnce(t, s, recipient)
+		if got := awaitUpload(t, s, uploadCaughtUp); got.Gaps != 0 {
+			t.Errorf("a new key counts as a gap: %+v", got)
+		}
+		requireLatestRestored(t, a, s, "--backup-identity-file", file)
+		a.run(t, 0, "encrypted to "+recipient, "list")
+	}
+	s.Kill()
+	s.Restart(t)
+	awaitUpload(t, s, uploadCaughtUp)
+	if bases := a.newest(t).Bases; len(bases) != 3 {
+		t.Errorf("want one base for each key and one without: %+v", bases)
+	}
+
+	a.run(t, 1, recipients[0], "verify", "--backup-identity-file", files[1])
+	got := harness.Command(t, time.Minute, string(archive("/").read(files[0])), nil, harness.Chorad(t), "backup", "verify",
+		"--backup-url", "file://"+string(a), "--backup-identity-file", "/dev/stdin", "--backup-identity-file", files[1])
+	if got.Code != 0 || !strings.Contains(got.Stdout, "3 chain(s) verified") {
+		t.Errorf("with both keys, one from a pipe: %+v", got)
+	}
+}
+
+func TestBackupRefusesPlaintextInEncryptedHistory(t *testing.T) {
+	t.Parallel()
+	file, recipient := newAgeKey(t)
+	a := newArchive(t)
+	s := idleMember(t, a, "--backup-encrypt-to", recipient)
+	s.Kill()
+	before := a.objects("")
+	s.AddArgs("--backup-encrypt-to", "")
+	s.Restart(t)
+	putOnce(t, s, "confidential")
+	awaitUpload(t, s, func(status uploadStatus) bool {
+		return status.State == "failing" && strings.Contains(status.Error, "--backup-encrypt-to")
+	})
+	if after := a.objects(""); !slices.Equal(before, after) {
+		t.Errorf("the location had %v, and has %v", before, after)
+	}
+
+	s.Kill()
+	s.AddArgs("--backup-encrypt-to", recipient)
+	s.Restart(t)
+	requireUploaded(t, a, s, "--backup-identity-file", file)
+}

@@ -1,0 +1,44 @@
+package api
+
+// Continuous backups that an earlier release wrote, or writes together with this one.
+
+import (
+	"path/filepath"
+	"testing"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+// That release wrote the fixture: it was verified once, and then pruned twice. Never replace it.
+func TestReleasedBackup(t *testing.T) {
+	t.Parallel()
+	a := archive(filepath.Join(harness.Root(), "tests/api/testdata/backup-27240440")).copyTo(newArchive(t))
+	for range 2 {
+		if got, hash := a.restoredHash(t); got.Revision != 0 || hash != 0 {
+			t.Fatalf("HashKV %d at %+v", hash, got)
+		}
+		a.run(t, 0, "removed", "prune", "--backup-retention", "1h")
+		a.run(t, 0, "0 problem(s)", "verify", "--dry-run")
+	}
+}
+
+// Both versions lead in turn, and both restore the result.
+func testBackupBesideRelease(t *testing.T, old string) {
+	file, recipient := newAgeKey(t)
+	a := newArchive(t)
+	cluster := harness.StartCluster(t, a.options("--backup-encrypt-to", recipient), old, "", "")
+	for _, i := range []int{0, 1, 0, 2} {
+		s := cluster.Members[i]
+		uploadMoveLeader(t, cluster, s)
+		a.put(t, httpClient(t, s), "leader", s.Name)
+		if got := awaitUpload(t, s, uploadCaughtUp); got.Gaps+got.Conflicts > 0 {
+			t.Errorf("%s reports %+v", s.Name, got)
+		}
+	}
+	requireUploaded(t, a, cluster.Members[2], "--backup-identity-file", file)
+	if got := harness.Command(t, time.Minute, "", nil, old, "backup", "verify", "--backup-url", "file://"+string(a),
+		"--backup-identity-file", file); got.Code != 0 {
+		t.Errorf("the earlier release cannot verify the backup: %+v", got)
+	}
+}
