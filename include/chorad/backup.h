@@ -318,9 +318,13 @@ uint64_t backup_raised_revision(const struct backup_catalog *catalog);
 
 /* "2026-01-31T12:00:00.000Z" */
 struct backup_name backup_time_text(uint64_t time_ms);
+/* "2026-01-31T13:00:00.000+0100 (CET)", in the process's time zone. */
+struct backup_name backup_local_time_text(uint64_t time_ms);
 
-/* Reads an RFC 3339 time, or a negative duration such as "-15m". ERR_INVALID, also for
- * a time after `now_ms`. */
+/* Reads an RFC 3339 time, whose seconds are optional, or an age such as "-15m", "1d12h"
+ * or "2 hours ago". A day has 24 hours. A time without a zone is in the process's zone.
+ * ERR_INVALID, also for a time after `now_ms`, and for a local time that a change of the
+ * zone's offset repeats or skips. */
 int backup_time_parse(const char *text, uint64_t now_ms, uint64_t *time_ms,
                       struct errmsg *msg);
 

@@ -131,6 +131,7 @@ int location_read_target(const struct options *options,
 {
     uint64_t index = options->backup.to_index;
     uint64_t revision = options->to_revision;
+    int err;
 
     *target = (struct backup_target){BACKUP_TO_LATEST};
     if ((revision > 0) + (options->to_time != NULL) + (index > 0) > 1)
@@ -144,8 +145,13 @@ int location_read_target(const struct options *options,
     if (options->to_time == NULL)
         return 0;
     target->kind = BACKUP_TO_TIME;
-    return backup_time_parse(options->to_time, clock_wall_ns() / NS_PER_MS,
-                             &target->value, msg);
+    err = backup_time_parse(options->to_time, clock_wall_ns() / NS_PER_MS,
+                            &target->value, msg);
+    if (err == 0)
+        (void)fprintf(stderr, "--to-time is %s, or %s.\n",
+                      backup_local_time_text(target->value).text,
+                      backup_time_text(target->value).text);
+    return err;
 }
 
 static void report_replay(void *arg, const char *step, uint64_t done,

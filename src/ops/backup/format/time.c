@@ -5,21 +5,113 @@
 #include "chorad/base/units.h"
 #include <ctype.h>
 #include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
 #include <time.h>
+
+#define DAY_S ((time_t)24 * 60 * 60)
+
+static struct backup_name format_time(const struct tm *tm, uint64_t time_ms,
+                                      const char *zone)
+{
+    struct backup_name out;
+    size_t len = strftime(out.text, sizeof(out.text), "%Y-%m-%dT%H:%M:%S", tm);
+
+    (void)snprintf(out.text + len, sizeof(out.text) - len, ".%03u%s",
+                   (unsigned)(time_ms % 1000), zone);
+    return out;
+}
 
 struct backup_name backup_time_text(uint64_t time_ms)
 {
     time_t seconds = (time_t)(time_ms / 1000);
-    struct backup_name out;
     struct tm tm = {0};
-    size_t len;
 
     (void)gmtime_r(&seconds, &tm);
-    len = strftime(out.text, sizeof(out.text), "%Y-%m-%dT%H:%M:%S", &tm);
-    (void)snprintf(out.text + len, sizeof(out.text) - len, ".%03uZ",
-                   (unsigned)(time_ms % 1000));
-    return out;
+    return format_time(&tm, time_ms, "Z");
 }
+
+static struct tm local_time_at(time_t seconds)
+{
+    struct tm tm = {0};
+
+    tzset();
+    (void)localtime_r(&seconds, &tm);
+    return tm;
+}
+
+struct backup_name backup_local_time_text(uint64_t time_ms)
+{
+    struct tm tm = local_time_at((time_t)(time_ms / 1000));
+    char zone[32];
+
+    if (strftime(zone, sizeof(zone), "%z (%Z)", &tm) == 0)
+        zone[0] = '\0';
+    return format_time(&tm, time_ms, zone);
+}
+
+/* ---- durations ---- */
+
+/* The units that Go's durations lack. Each can end with an "s". */
+static const struct time_word {
+    const char *name;
+    const char *unit;
+    int64_t factor;
+} time_words[] = {
+    {"sec", "s", 1}, {"second", "s", 1}, {"min", "m", 1}, {"minute", "m", 1},
+    {"hr", "h", 1},  {"hour", "h", 1},   {"d", "h", 24},  {"day", "h", 24},
+    {"w", "h", 168}, {"week", "h", 168},
+};
+
+static const struct time_word *find_time_word(const char *at, size_t len)
+{
+    if (len > 2 && at[len - 1] == 's')
+        len--;
+    for (size_t i = 0; i < sizeof(time_words) / sizeof(time_words[0]); i++)
+        if (strlen(time_words[i].name) == len &&
+            memcmp(time_words[i].name, at, len) == 0)
+            return &time_words[i];
+    return NULL;
+}
+
+/* Adds one number with its unit to *ns, and skips the blanks after it. */
+static const char *take_age_term(const char *at, int64_t *ns)
+{
+    size_t digits = strspn(at, "0123456789.");
+    const char *unit = at + digits + strspn(at + digits, " ");
+    size_t len = strcspn(unit, "0123456789. ");
+    const struct time_word *word = find_time_word(unit, len);
+    char *term = word != NULL
+                     ? mem_printf("%.*s%s", (int)digits, at, word->unit)
+                     : mem_printf("%.*s%.*s", (int)digits, at, (int)len, unit);
+    int64_t part = 0;
+    int err = duration_parse(term, &part);
+
+    free(term);
+    if (err < 0 || digits == 0 || len == 0 ||
+        __builtin_mul_overflow(part, word != NULL ? word->factor : 1, &part) ||
+        __builtin_add_overflow(*ns, part, ns))
+        return NULL;
+    return unit + len + strspn(unit + len, " ");
+}
+
+/* Reads "-15m", "15m" or "15 minutes ago" as a negative duration. */
+static bool parse_age(const char *text, int64_t *ns)
+{
+    bool has_sign = text[0] == '-';
+    const char *at = text + has_sign;
+
+    if (has_sign && duration_parse(text, ns) == 0)
+        return true;
+    *ns = 0;
+    do
+        at = take_age_term(at, ns);
+    while (at != NULL && *at != '\0' && (has_sign || strcmp(at, "ago") != 0));
+    *ns = -*ns;
+    return at != NULL;
+}
+
+/* ---- dates ---- */
 
 /* Drops the digits after the milliseconds. */
 static const char *take_fraction(const char *at, int64_t *ms)
@@ -33,45 +125,89 @@ static const char *take_fraction(const char *at, int64_t *ms)
     return at;
 }
 
-static bool parse_rfc3339(const char *text, int64_t *ms)
+/* Reads a date and a time of day as if they were in UTC. */
+static const char *take_clock_time(const char *text, int64_t *ms)
 {
     struct tm tm = {0};
-    struct tm zone = {0};
     const char *at = strptime(text, "%Y-%m-%d", &tm);
     int day = tm.tm_mday;
 
     if (at == NULL || (*at != 'T' && *at != 't' && *at != ' '))
-        return false;
-    at = strptime(at + 1, "%H:%M:%S", &tm);
-    if (at == NULL)
-        return false;
-    *ms = (int64_t)timegm(&tm) * 1000;
-    at = take_fraction(at, ms);
+        return NULL;
+    at = strptime(at + 1, "%H:%M", &tm);
+    *ms = 0;
+    if (at != NULL && *at == ':') {
+        at = strptime(at + 1, "%S", &tm);
+        at = at != NULL ? take_fraction(at, ms) : NULL;
+    }
+    *ms += (int64_t)timegm(&tm) * 1000;
+    /* timegm turns 30 February into a day of March. */
+    return tm.tm_mday == day ? at : NULL;
+}
+
+static bool subtract_zone(const char *at, int64_t *ms)
+{
+    struct tm zone = {0};
+
     at = *at == 'z' ? at + 1 : strptime(at, "%z", &zone);
     *ms -= zone.tm_gmtoff * 1000;
-    /* timegm turns 30 February into a day of March. */
-    return at != NULL && *at == '\0' && tm.tm_mday == day;
+    return at != NULL && *at == '\0';
+}
+
+/* mktime would guess at a change of the offset. This tries the offsets of the day before
+ * and the day after. */
+static int subtract_local_zone(const char *text, int64_t *ms,
+                               struct errmsg *msg)
+{
+    time_t clock = (time_t)(*ms / 1000);
+    struct tm sides[2] = {local_time_at(clock - DAY_S),
+                          local_time_at(clock + DAY_S)};
+    char offsets[2][8];
+    bool fits[2];
+
+    for (int i = 0; i < 2; i++) {
+        long offset = sides[i].tm_gmtoff;
+
+        fits[i] = local_time_at(clock - offset).tm_gmtoff == offset;
+        (void)strftime(offsets[i], sizeof(offsets[i]), "%z", &sides[i]);
+    }
+    if (fits[0] == fits[1] && sides[0].tm_gmtoff != sides[1].tm_gmtoff)
+        return err_set(msg, ERR_INVALID,
+                       "the local time %.60s %s because of a daylight-saving "
+                       "change: append the zone, which is %s before the "
+                       "change and %s after it",
+                       text, fits[0] ? "occurs twice" : "does not exist",
+                       offsets[0], offsets[1]);
+    *ms -= sides[fits[0] ? 0 : 1].tm_gmtoff * 1000;
+    return 0;
 }
 
 int backup_time_parse(const char *text, uint64_t now_ms, uint64_t *time_ms,
                       struct errmsg *msg)
 {
     int64_t ms = 0;
+    const char *zone = take_clock_time(text, &ms);
     int64_t ns;
+    int err = 0;
 
-    if (text[0] == '-' && duration_parse(text, &ns) == 0)
+    if (parse_age(text, &ns))
         ms = (int64_t)now_ms + ns / (int64_t)NS_PER_MS;
-    else if (!parse_rfc3339(text, &ms))
-        return err_set(msg, ERR_INVALID,
-                       "invalid time \"%.60s\": use RFC 3339 with a time zone, "
-                       "such as 2026-01-31T12:00:00Z, or a duration before "
-                       "now, such as -15m",
-                       text);
+    else if (zone != NULL && *zone == '\0')
+        err = subtract_local_zone(text, &ms, msg);
+    else if (zone == NULL || !subtract_zone(zone, &ms))
+        err = err_set(msg, ERR_INVALID,
+                      "invalid time \"%.60s\": use a local time such as "
+                      "\"2026-01-31 12:00\", RFC 3339 such as "
+                      "2026-01-31T12:00:00Z, or an age such as 15m, 7d or "
+                      "\"2 hours ago\"",
+                      text);
+    if (err < 0)
+        return err;
     *time_ms = ms < 0 ? 0 : (uint64_t)ms;
     if (*time_ms > now_ms)
         return err_set(msg, ERR_INVALID,
                        "%.60s is in the future (it is now %s): check the time "
                        "zone",
-                       text, backup_time_text(now_ms).text);
+                       text, backup_local_time_text(now_ms).text);
     return 0;
 }
