@@ -129,8 +129,8 @@ chorad_module(node_maintenance node_members json
   DIR maintenance HEADERS node/maintenance.h)
 chorad_module(node_repair node_snapshot DIR repair HEADERS node/repair.h chorad/repair.h)
 chorad_module(node_backup node_members backup_io filter snapshot
-  DIR backup HEADERS node/backup.h)
-chorad_module(node_peer_api node_leases node_repair node_rejoin json
+  DIR backup HEADERS node/backup.h node/backup_request.h)
+chorad_module(node_peer_api node_leases node_repair node_rejoin node_backup json
   DIR peer_api HEADERS node/peer_api.h)
 chorad_module(node_startup node_repair node_rejoin node_maintenance import recovery
   DIR startup HEADERS node/startup.h)
@@ -178,7 +178,7 @@ chorad_module(cmd_certs cli tls DIR certs HEADERS cmd/certs.h)
 chorad_module(cmd_check offline lease auth DIR check HEADERS cmd/check.h)
 chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
 chorad_module(cmd_doctor cmd_check doctor curl_client DIR doctor HEADERS cmd/doctor.h)
-chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h)
+chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
 chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
   cmd_doctor undo app)

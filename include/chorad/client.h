@@ -60,7 +60,8 @@ struct client_call {
  * *response on success.
  *
  * A server's error maps to the entry in base/err.h with the same message, else
- * to ERR_TOOBIG for a message over either side's limit, else to ERR_IO.
+ * to ERR_TOOBIG for a message over either side's limit, else to ERR_UNSUPPORTED
+ * for an unknown method, else to ERR_IO.
  * ERR_BUSY, only with `no_retry`: the server is unavailable.
  * ERR_DEADLINE: no server responded in time; the message has the cause.
  * ERR_AUTH_FAILED, from any call: the user name or password is wrong. */

@@ -115,7 +115,8 @@ struct rpc_service {
     size_t n;
     /* Register its grpc_server_* metrics at startup, not at the first call. */
     bool preset_metrics;
-    bool exempt; /* all of its methods */
+    bool no_histograms; /* of its latency, despite `extensive_metrics` */
+    bool exempt;        /* all of its methods */
 };
 
 #define RPC_PHASES 7

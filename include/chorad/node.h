@@ -161,6 +161,9 @@ void node_send_admin_request(struct node *node,
 void node_cancel_admin_request(struct node *node,
                                struct node_admin_request *admin);
 
+/* Asks the leader, which may be this member, about the backup. */
+void node_ask_backup(struct node *node, struct node_backup_request *request);
+
 /* ---- leases (loop only) ---- */
 
 /* Renews leases on the leader: locally, or by forwarding the renewal. */

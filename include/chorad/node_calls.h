@@ -13,6 +13,7 @@
 struct members;
 struct leases;
 struct forward;
+struct uploader;
 
 enum node_change_kind {
     NODE_ADD_MEMBER, /* `member` without a name; a learner or a voter */
@@ -72,6 +73,23 @@ struct node_admin_request {
     struct errmsg text;
 
     struct admin_request *inner; /* private to the node */
+};
+
+/* A request for the leader's history id, or for a base and the backup's status. The caller
+ * has passed a read barrier, and has checked its client's permission. */
+struct node_backup_request {
+    /* Set by the caller; borrowed until `done`. */
+    uint64_t index; /* that the base must include; 0: only the history id */
+    struct buf *response; /* receives a chorad.BackupResponse */
+    void (*done)(struct node_backup_request *request);
+
+    /* Set when `done` is called: ERR_UNSUPPORTED if the leader runs etcd or an older
+     * chorad, ERR_TIMEOUT, ERR_NO_LEADER or ERR_STOPPED. */
+    int err;
+
+    /* Private to the node. */
+    struct members *members;
+    struct uploader *uploader;
 };
 
 enum node_downgrade_action {

@@ -68,6 +68,7 @@ struct options {
     const char *password;
     const char *dial_timeout;
     const char *command_timeout;
+    const char *timeout;
     const char *prefix;
     const char *to_time;
     uint64_t to_revision;
@@ -110,6 +111,7 @@ enum flag {
     F_VERIFY = 1 << 19,
     F_PRUNE = 1 << 20,
     F_DRY_RUN = 1 << 21,
+    F_TIMEOUT = 1 << 22,
 };
 
 struct flag_info {

@@ -2,6 +2,8 @@
  * submodule. */
 #include "internal.h"
 
+#include "node/backup_request.h"
+
 /* ---- engine: writes, reads, leadership, tasks ---- */
 
 void node_propose(struct node *node, struct node_request *request)
@@ -115,6 +117,11 @@ void node_cancel_admin_request(struct node *node,
                                struct node_admin_request *admin)
 {
     remote_cancel_admin_request(&node->members.remote, admin);
+}
+
+void node_ask_backup(struct node *node, struct node_backup_request *request)
+{
+    backup_request_send(&node->members, node->uploader, request);
 }
 
 void node_renew(struct node *node, struct node_renewal *renewal)

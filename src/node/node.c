@@ -86,6 +86,7 @@ static int open_parts(struct node *node, struct errmsg *msg)
     /* The transport is opened last, because only a running loop can close it. */
     if (err == 0) {
         peers.snap_dir = node->snapshotter.dir;
+        node->peer_api.uploader = node->uploader;
         peer_api_serve(&node->peer_api, &peers);
         members_connect(&node->members, &peers, &start);
         uploader_start(node->uploader, node->startup.wal_dir);

@@ -23,6 +23,7 @@ struct peer_api {
     struct leases *leases;
     struct snapshotter *snapshotter;
     struct damage *damage;
+    struct uploader *uploader; /* NULL without a backup URL */
     struct peer_backlog backlog;
 };
 

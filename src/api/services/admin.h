@@ -1,4 +1,4 @@
-/* Declares the services for operators: Cluster, Maintenance and Health. */
+/* Declares the services for operators: Cluster, Maintenance, Health and Backup. */
 #ifndef CHORAD_SERVICES_ADMIN_H
 #define CHORAD_SERVICES_ADMIN_H
 
@@ -7,8 +7,9 @@
 extern const struct rpc_service service_cluster;
 extern const struct rpc_service service_maintenance;
 extern const struct rpc_service service_health;
+extern const struct rpc_service service_backup;
 
-/* The state of these three services, shared by all shards. */
+/* The state of these services, shared by all shards. */
 struct admin;
 
 struct admin *admin_open(void);

@@ -13,9 +13,17 @@
 #include <stdlib.h>
 
 const struct rpc_service *const services_all[] = {
-    &service_kv,          &service_watch, &service_lease,  &service_cluster,
-    &service_maintenance, &service_auth,  &service_health, &service_lock,
-    &service_election,    NULL,
+    &service_kv,
+    &service_watch,
+    &service_lease,
+    &service_cluster,
+    &service_maintenance,
+    &service_auth,
+    &service_health,
+    &service_lock,
+    &service_election,
+    &service_backup,
+    NULL,
 };
 
 struct services *services_open(const struct services_config *config)

@@ -72,8 +72,8 @@ const struct flag_info tool_flags[] = {
     {F_TARGET, "to-revision", 0, FLAG_IS_POSITIVE, AT(to_revision), "N", NULL,
      "Return to the state at this revision."},
     {F_TARGET, "to-time", 0, FLAG_IS_TEXT, AT(to_time), "TIME", NULL,
-     "Return to the state at this time, given in RFC 3339 format or as a\n"
-     "negative duration such as -15m."},
+     "Return to the state at this time: \"2026-01-31 12:00\" in local time,\n"
+     "2026-01-31T12:00:00Z, or an age such as 15m, 7d or \"2 hours ago\"."},
     {F_UNDO, "until-revision", 0, FLAG_IS_NUMBER, AT(until_revision), "N", NULL,
      "The last revision of the mistake. Reverts all puts and deletes up to\n"
      "this revision, and keeps the keys that were written later."},
@@ -123,16 +123,21 @@ const struct flag_info tool_flags[] = {
      "An age private key that decrypts the backup. It can be a pipe, or - for\n"
      "standard input. Repeat the flag for several keys."},
     {F_HISTORY, "history", 0, FLAG_IS_TEXT, AT(backup.history), "ID", NULL,
-     "A history from \"chorad backup list\". The default is the one that was\n"
-     "written last."},
+     "A history from \"chorad backup list\". It is required if the location "
+     "has\n"
+     "several and none has replaced all the others. \"chorad undo\" uses the\n"
+     "cluster's own history; from any other, it only restores missing keys."},
     {F_VERIFY, "newest", 0, FLAG_IS_BOOL, AT(backup.newest), NULL, NULL,
      "Verify only the newest base and the log after it."},
     {F_PRUNE, "backup-retention", 0, FLAG_IS_TEXT, AT(backup.retention),
      "DURATION", NULL,
      "How far back a restore stays possible; 0 keeps everything. The default\n"
-     "is ETCD_BACKUP_RETENTION or 168h."},
+     "is ETCD_BACKUP_RETENTION, or else the retention that the members\n"
+     "recorded."},
     {F_DRY_RUN, "dry-run", 0, FLAG_IS_BOOL, AT(backup.dry_run), NULL, NULL,
      "Change nothing in the backup location."},
+    {F_TIMEOUT, "timeout", 0, FLAG_IS_TEXT, AT(timeout), "DURATION", "1h",
+     "How long to wait for the backup."},
     {F_REPORT_OUT, "write-out", 'w', FLAG_IS_TEXT, AT(write_out), "simple|json",
      "simple", "Output format."},
     {F_CONNECTION, "endpoints", 0, FLAG_IS_TEXT, AT(endpoints), "URL,...",

@@ -4,6 +4,7 @@
 
 #include "chorad/base/log.h"
 #include "cmd/backup.h"
+#include "cmd/backup_now.h"
 #include "cmd/certs.h"
 #include "cmd/check.h"
 #include "cmd/defrag.h"
@@ -60,6 +61,14 @@ const struct command tool_commands[] = {
      "The leader does this for its own history. The newest base and the\n"
      "newest verified base always stay, each with the log after it.",
      backup_prune_run},
+    {"backup now", "", 0, 0, F_TIMEOUT | F_REPORT_OUT | F_CONNECTION,
+     "take a base of a running cluster and wait until it is stored",
+     "The leader uploads a base with every write up to the current revision "
+     "to\n"
+     "its --backup-url, and checks that the location holds it. With\n"
+     "authentication, the user needs the root role. Exit status: 0 the backup\n"
+     "is stored, 1 it could not be confirmed.",
+     backup_now_run},
     {"hashkv", "<file or data directory>", 1, 1,
      F_WRITE_OUT | F_REV | F_PROGRESS,
      "print the hash of all keys and revisions, as the HashKV RPC does",

@@ -92,7 +92,7 @@ int completion_run(const struct options *options)
         (void)puts("' ;;");
     }
     (void)puts("    'snapshot ') words='status restore' ;;");
-    (void)puts("    'backup ') words='list verify restore prune' ;;");
+    (void)puts("    'backup ') words='list verify restore prune now' ;;");
     (void)puts("    'recover ') words='inspect plan apply' ;;");
     (void)fputs("    ' ') words='", stdout);
     print_words();

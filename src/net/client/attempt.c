@@ -169,6 +169,8 @@ static int error_of(grpc_status_code status, const char *text)
         return ERR_BUSY;
     if (status == GRPC_STATUS_RESOURCE_EXHAUSTED)
         return ERR_TOOBIG;
+    if (status == GRPC_STATUS_UNIMPLEMENTED)
+        return ERR_UNSUPPORTED;
     return status == GRPC_STATUS_DEADLINE_EXCEEDED ? ERR_DEADLINE : ERR_IO;
 }
 

@@ -175,7 +175,8 @@ void rpc_metrics_open(struct rpc_server *server)
             add_method(server, i);
             server->methods[i].shown = true;
         }
-        if (server->config.extensive_metrics)
+        if (server->config.extensive_metrics &&
+            !server->methods[i].service->no_histograms)
             add_seconds(server, i);
     }
     metric_read(METRIC_COUNTER, "etcd_network_client_grpc_received_bytes_total",

@@ -5,6 +5,7 @@
 #include "chorad/auth.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "node/backup_request.h"
 #include <errno.h>
 #include <stdlib.h>
 #include <string.h>
@@ -89,6 +90,15 @@ static void on_repair(void *arg, struct peers_request *request,
 
     if (route_method(request, query, "POST"))
         damage_serve_repair(api->damage, request, query->body);
+}
+
+static void on_backup(void *arg, struct peers_request *request,
+                      const struct peers_query *query)
+{
+    const struct peer_api *api = arg;
+
+    if (route_method(request, query, "POST"))
+        backup_request_serve(api->members, api->uploader, request, query->body);
 }
 
 /* ---- /members/promote/<id> ---- */
@@ -227,6 +237,7 @@ const struct peers_route peer_api_routes[] = {
     {"/version", on_version},
     {MEMBER_STATUS_PATH, on_status},
     {REPAIR_PATH, on_repair},
+    {BACKUP_REQUEST_PATH, on_backup},
     {"/chorad/defragment", route_defragment},
     {"/chorad/lead/", route_lead},
     {"/chorad/rejoin/", on_rejoin},

@@ -1,4 +1,4 @@
-/* Declares what the Cluster, Maintenance and Health services share. */
+/* Declares what the Cluster, Maintenance, Health and Backup services share. */
 #ifndef CHORAD_SERVICES_ADMIN_INTERNAL_H
 #define CHORAD_SERVICES_ADMIN_INTERNAL_H
 
@@ -18,6 +18,9 @@ struct admin {
     pthread_cond_t snapshot_ended;
     unsigned snapshots; /* running snapshot threads; under snapshots_lock */
     struct metric_histogram *snapshot_took;
+    /* Separate, so that other users cannot delay root's calls. */
+    struct job_slot history_calls;
+    struct job_slot base_calls;
 };
 
 /* ---- snapshot_rpc.c: Maintenance.Snapshot ---- */

@@ -1,0 +1,209 @@
+/* Implements "chorad backup now": fixes an index, then polls the leader until a base
+ * includes it and an audit has found the backup in the location. Each poll repeats the
+ * request, so a new leader needs no state. */
+#include "cmd/backup_now.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/duration.h"
+#include "chorad/base/units.h"
+#include "chorad_backup.pb-c.h"
+#include "cmd/backup.h"
+
+#include <inttypes.h>
+#include <string.h>
+#include <time.h>
+
+#define POLL_PAUSE_MIN_NS (50 * NS_PER_MS)
+#define POLL_PAUSE_MAX_NS (800 * NS_PER_MS)
+
+struct base_wait {
+    struct client *client;
+    int64_t request_timeout_ns;
+    uint64_t deadline_ns;
+    uint64_t started_ns; /* before the request that fixed `wanted` */
+    struct backup_position wanted;
+    struct arena arena;
+    const Chorad__BackupResponse *leader; /* the latest response */
+};
+
+static int call_backup_service(struct client *client, struct client_call call,
+                               const Chorad__BackupResponse **out,
+                               struct errmsg *msg)
+{
+    ProtobufCMessage *response;
+    int err;
+
+    call.response_type = &chorad__backup_response__descriptor;
+    err = client_call(client, &call, &response, msg);
+    if (err == ERR_UNSUPPORTED)
+        return err_set(msg, err,
+                       "the endpoint or the leader runs etcd or an older "
+                       "chorad, which cannot take a backup on request. Upgrade "
+                       "it, or use \"etcdctl snapshot save\"");
+    if (err < 0)
+        return err;
+    *out = (const Chorad__BackupResponse *)response;
+    if ((*out)->history == 0 || (*out)->index == 0)
+        return err_set(msg, ERR_MALFORMED, "the response has no history");
+    return 0;
+}
+
+int backup_read_position(struct client *client, int64_t timeout_ns,
+                         struct backup_position *out, struct errmsg *msg)
+{
+    const Chorad__HistoryRequest request = CHORAD__HISTORY_REQUEST__INIT;
+    const Chorad__BackupResponse *response = NULL;
+    struct arena arena = {0};
+    const struct client_call call = {.method = "/chorad.Backup/History",
+                                     .request = &request.base,
+                                     .timeout_ns = timeout_ns,
+                                     .arena = &arena};
+    int err = call_backup_service(client, call, &response, msg);
+
+    if (err == 0 && response != NULL)
+        *out = (struct backup_position){response->history, response->index,
+                                        response->revision};
+    arena_close(&arena);
+    return err;
+}
+
+/* ERR_AGAIN: the message says what is missing. `waited_ms` ends before the request was
+ * sent, so an audit that is no older began after the start of the wait. */
+static int check_leader_status(const struct base_wait *wait, uint64_t waited_ms,
+                               struct errmsg *msg)
+{
+    const Chorad__BackupResponse *leader = wait->leader;
+
+    if (leader->state[0] == '\0')
+        return err_set(msg, ERR_INVALID,
+                       "the leader has no --backup-url. Set it on every "
+                       "member, or use \"etcdctl snapshot save\"");
+    if (leader->error[0] != '\0')
+        return err_set(msg, ERR_AGAIN, "the leader reports: %s", leader->error);
+    if (leader->base_index < wait->wanted.index)
+        return err_set(msg, ERR_AGAIN, "the base is not stored yet");
+    if (strcmp(leader->state, "ok") != 0)
+        return err_set(msg, ERR_AGAIN, "the backup's state is %s",
+                       leader->state);
+    if (leader->audit_age_ms > waited_ms)
+        return err_set(msg, ERR_AGAIN,
+                       "the leader has not checked the location yet");
+    return 0;
+}
+
+static int poll_leader(struct base_wait *wait, struct errmsg *msg)
+{
+    Chorad__NowRequest request = CHORAD__NOW_REQUEST__INIT;
+    const struct client_call call = {.method = "/chorad.Backup/Now",
+                                     .request = &request.base,
+                                     .timeout_ns = wait->request_timeout_ns,
+                                     .arena = &wait->arena};
+    uint64_t sent_ns = clock_mono_ns();
+    int err;
+
+    request.index = wait->wanted.index;
+    arena_reset(&wait->arena);
+    err = call_backup_service(wait->client, call, &wait->leader, msg);
+    if (err == ERR_DEADLINE)
+        return err_wrap(msg, ERR_AGAIN, "the cluster does not respond");
+    if (err < 0)
+        return err;
+    /* After a restore or a recovery, the same index can name another state. */
+    if (wait->leader->history != wait->wanted.history)
+        return err_set(msg, ERR_EXISTS,
+                       "the cluster's history changed from %016" PRIx64
+                       " to %016" PRIx64 "; check --endpoints and the leader's "
+                       "server log, then run the command again",
+                       wait->wanted.history, wait->leader->history);
+    return check_leader_status(wait, (sent_ns - wait->started_ns) / NS_PER_MS,
+                               msg);
+}
+
+static int await_base(struct base_wait *wait, struct errmsg *msg)
+{
+    struct timespec pause = {.tv_nsec = POLL_PAUSE_MIN_NS};
+    struct errmsg reported = {""};
+    int err;
+
+    while ((err = poll_leader(wait, msg)) == ERR_AGAIN) {
+        if (clock_mono_ns() >= wait->deadline_ns)
+            return err_wrap(
+                msg, ERR_DEADLINE,
+                "the backup was not confirmed within --timeout, and "
+                "the leader keeps trying");
+        if (strcmp(msg->text, reported.text) != 0)
+            (void)fprintf(stderr, "Waiting: %s\n", msg->text);
+        reported = *msg;
+        (void)nanosleep(&pause, NULL);
+        if (pause.tv_nsec < (long)POLL_PAUSE_MAX_NS)
+            pause.tv_nsec *= 2;
+    }
+    return err;
+}
+
+static int print_stored(const struct base_wait *wait, bool json,
+                        struct errmsg *msg)
+{
+    const struct backup_position *at = &wait->wanted;
+
+    if (json) {
+        json_object *out = json_object_new_object();
+
+        backup_json_add_history(out, at->history);
+        json_object_object_add(out, "revision",
+                               json_object_new_int64(at->revision));
+        json_object_object_add(out, "index", json_object_new_uint64(at->index));
+        json_object_object_add(out, "url",
+                               json_object_new_string(wait->leader->url));
+        backup_json_print(out);
+    } else {
+        (void)printf("revision %" PRId64 " is stored in history %016" PRIx64
+                     " at %s\n",
+                     at->revision, at->history, wait->leader->url);
+    }
+    return fflush(stdout) == 0
+               ? 0
+               : err_set(msg, ERR_IO, "cannot write to standard output");
+}
+
+static int back_up_now(const struct tool_connection *connection,
+                       int64_t timeout_ns, bool json, struct errmsg *msg)
+{
+    struct base_wait wait = {.request_timeout_ns = connection->timeout_ns,
+                             .started_ns = clock_mono_ns()};
+    int err = client_open(&connection->config, &wait.client, msg);
+
+    wait.deadline_ns = wait.started_ns + (uint64_t)timeout_ns;
+    if (err == 0)
+        err = backup_read_position(wait.client, wait.request_timeout_ns,
+                                   &wait.wanted, msg);
+    if (err == 0)
+        err = await_base(&wait, msg);
+    if (err == 0)
+        err = print_stored(&wait, json, msg);
+    if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
+        (void)err_wrap(msg, err, "the command needs a user with the root role");
+    arena_close(&wait.arena);
+    client_close(wait.client);
+    return err < 0 ? err_wrap(msg, err, "cannot back up the cluster") : 0;
+}
+
+int backup_now_run(const struct options *options)
+{
+    bool json = strcmp(options->write_out, "json") == 0;
+    struct tool_connection connection;
+    struct errmsg msg = {""};
+    int64_t timeout_ns;
+    int code = EXIT_OK;
+
+    if (duration_parse(options->timeout, &timeout_ns) < 0 || timeout_ns <= 0)
+        return tool_misuse("--timeout must be a positive duration such as 10m");
+    if (!print_knows_report(options->write_out))
+        return EXIT_BAD_USAGE;
+    if (tool_connection_init(&connection, options, &msg) < 0)
+        code = tool_misuse(msg.text);
+    else if (back_up_now(&connection, timeout_ns, json, &msg) < 0)
+        code = tool_fail(&msg);
+    tool_connection_close(&connection);
+    return code;
+}

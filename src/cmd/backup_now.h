@@ -1,0 +1,22 @@
+/* Declares "chorad backup now", and the call with which it and "chorad undo" identify a
+ * running cluster. */
+#ifndef CHORAD_CMD_BACKUP_NOW_H
+#define CHORAD_CMD_BACKUP_NOW_H
+
+#include "cmd/connection.h"
+
+/* A linearizable read. */
+struct backup_position {
+    uint64_t history;
+    uint64_t index;
+    int64_t revision;
+};
+
+/* ERR_UNSUPPORTED: the member or its leader runs etcd or an older chorad. */
+int backup_read_position(struct client *client, int64_t timeout_ns,
+                         struct backup_position *out, struct errmsg *msg);
+
+/* Returns an `enum exit_code`. */
+int backup_now_run(const struct options *options);
+
+#endif
