@@ -63,7 +63,7 @@ func TestUndoFromBackup(t *testing.T) {
 	}
 	before := l.state()
 	if got := tool(t, l.args("--backup-url", otherURL, "--to-revision", good, "--yes")...); got.Code != 1 ||
-		!strings.Contains(got.Stderr, "do not belong to this cluster") {
+		!strings.Contains(got.Stderr, "has no backup of this cluster's history") {
 		t.Fatalf("another cluster's backup: %+v", got)
 	}
 	l.wantState(before)

@@ -19,6 +19,7 @@ import (
 
 type undoReport struct {
 	Source     string
+	History    string
 	ToRevision int64 `json:"to_revision"`
 	Keys       []struct {
 		Action, Key string

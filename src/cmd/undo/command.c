@@ -2,18 +2,16 @@
  * runs the undo. */
 #include "cmd/undo.h"
 
+#include "choose.h"
 #include "cmd/connection.h"
-#include "from_backup.h"
 #include "print.h"
 
 #include <inttypes.h>
 #include <string.h>
 
 struct undo_command {
-    const struct options *options;
     struct undo_cluster cluster;
-    int64_t start_revision;
-    struct backup_location location; /* opened on first use */
+    struct undo_choice choice;
     struct undo_run run;
     struct undo_printer printer;
 };
@@ -37,101 +35,38 @@ static const char *find_undo_misuse(const struct options *options)
     return NULL;
 }
 
-static int check_not_future(const struct undo_command *command,
-                            const char *flag, uint64_t revision,
-                            struct errmsg *msg)
+static int open_from_backup(struct undo_command *command, int64_t revision,
+                            struct undo_source **out, struct errmsg *msg)
 {
-    if (revision <= (uint64_t)command->start_revision)
-        return 0;
-    return err_set(msg, ERR_FUTURE_REV,
-                   "%s %" PRIu64 " is after the cluster's current revision, "
-                   "%" PRId64,
-                   flag, revision, command->start_revision);
-}
-
-static int open_backup_once(struct undo_command *command, struct errmsg *msg)
-{
-    int err;
-
-    if (command->location.history != NULL)
-        return 0;
-    err = location_open(&command->location, command->options, msg);
-    return err < 0 ? err : location_choose_history(&command->location, msg);
-}
-
-static int find_revision_at_time(struct undo_command *command,
-                                 uint64_t *revision, struct errmsg *msg)
-{
-    struct backup_target target;
-    struct backup_mark mark = {0};
-    int err = location_read_target(command->options, &target, msg);
-
-    if (err >= 0)
-        err = open_backup_once(command, msg);
-    if (err >= 0)
-        err =
-            undo_backup_find_time(&command->location, target.value, &mark, msg);
-    if (err < 0)
-        return err_wrap(msg, err, "--to-time");
-    *revision = mark.revision;
-    (void)fprintf(stderr,
-                  "The backup's last revision before that time is %" PRIu64
-                  ", recorded at %s.\n",
-                  mark.revision, backup_time_text(mark.time_ms).text);
-    if (mark.revision == command->location.history->head.revision &&
-        mark.revision < (uint64_t)command->start_revision)
-        (void)fputs("Warning: the backup ends there. Later writes may also be "
-                    "older than that time.\n",
-                    stderr);
-    return 0;
-}
-
-static int choose_revisions(struct undo_command *command, struct errmsg *msg)
-{
-    const struct options *options = command->options;
-    uint64_t target = options->to_revision;
-    uint64_t until = options->until_revision;
-    int err =
-        undo_read_revision(&command->cluster, &command->start_revision, msg);
+    int err = undo_choose_history(&command->choice, msg);
 
     if (err < 0)
-        return err_wrap(msg, err, "cannot read from the cluster");
-    if (options->to_time != NULL)
-        err = find_revision_at_time(command, &target, msg);
-    if (err == 0)
-        err = check_not_future(command, "revision", target, msg);
-    if (err == 0)
-        err = check_not_future(command, "--until-revision", until, msg);
-    if (err == 0 && until != 0 && until <= target)
-        err = err_set(msg, ERR_INVALID,
-                      "--until-revision must be greater than %" PRIu64, target);
-    command->run.target_revision = (int64_t)target;
-    command->run.until_revision =
-        options->overwrite ? command->start_revision : (int64_t)until;
-    return err;
+        return err;
+    if (out == &command->run.target)
+        command->printer.from_backup = true;
+    return undo_backup_open(&command->choice.location, command->cluster.prefix,
+                            revision, out, msg);
 }
 
 static int open_revision(struct undo_command *command, int64_t revision,
                          struct undo_source **out, struct errmsg *msg)
 {
-    int err = undo_history_open(&command->cluster, revision, out, msg);
+    int err;
 
+    if (command->choice.is_foreign)
+        return open_from_backup(command, revision, out, msg);
+    err = undo_history_open(&command->cluster, revision, out, msg);
     if (err != ERR_COMPACTED)
         return err;
-    if (!location_is_given(command->options))
+    if (!location_is_given(command->choice.options))
         return err_set(msg, err,
                        "revision %" PRId64 " has been compacted; pass "
                        "--backup-url to read it from a continuous backup",
                        revision);
-    err = open_backup_once(command, msg);
-    if (err == 0)
-        err = undo_backup_open(&command->location, command->cluster.prefix,
-                               revision, out, msg);
+    err = open_from_backup(command, revision, out, msg);
     if (err < 0)
         return err_wrap(msg, err, "revision %" PRId64 " has been compacted",
                         revision);
-    if (out == &command->run.target)
-        command->printer.from_backup = true;
     return 0;
 }
 
@@ -143,8 +78,8 @@ static int check_backup_history(struct undo_command *command,
                              .target = command->run.target,
                              .target_revision = command->run.target_revision};
     struct undo_result result;
-    int err = undo_history_open(&command->cluster, command->start_revision,
-                                &check.current, msg);
+    int err = undo_history_open(
+        &command->cluster, command->choice.start_revision, &check.current, msg);
 
     if (err < 0)
         return err;
@@ -159,16 +94,20 @@ static int check_backup_history(struct undo_command *command,
 static int open_sources(struct undo_command *command, struct errmsg *msg)
 {
     struct undo_run *run = &command->run;
-    int err = open_revision(command, run->target_revision, &run->target, msg);
+    int err;
 
+    run->target_revision = command->choice.target_revision;
+    run->until_revision = command->choice.until_revision;
+    err = open_revision(command, run->target_revision, &run->target, msg);
     if (err == 0 && run->until_revision != 0 &&
-        run->until_revision != command->start_revision)
+        run->until_revision != command->choice.start_revision)
         err = open_revision(command, run->until_revision, &run->until, msg);
     if (err == 0 && command->printer.from_backup)
         err = check_backup_history(command, msg);
     if (err == 0)
-        err = undo_history_open(&command->cluster, command->start_revision,
-                                &run->current, msg);
+        err =
+            undo_history_open(&command->cluster, command->choice.start_revision,
+                              &run->current, msg);
     return err;
 }
 
@@ -184,7 +123,9 @@ static int execute_and_print(struct undo_command *command)
     struct errmsg msg = {""};
     int err;
 
-    command->printer.start_revision = command->start_revision;
+    command->printer.start_revision = command->choice.start_revision;
+    if (command->choice.is_foreign)
+        command->printer.foreign_history = command->choice.location.history->id;
     undo_print_begin(&command->printer);
     err = undo_execute(&command->run, &result, &msg);
     undo_print_end(&command->printer, &result, err < 0 ? &msg : NULL);
@@ -209,8 +150,8 @@ static int undo_connected(const struct options *options,
                           struct undo_cluster cluster)
 {
     struct undo_command command = {
-        .options = options,
         .cluster = cluster,
+        .choice = {.options = options, .cluster = &command.cluster},
         .run = {.cluster = &command.cluster,
                 .apply = options->yes,
                 .report = undo_print_key,
@@ -218,7 +159,7 @@ static int undo_connected(const struct options *options,
         .printer = {.run = &command.run,
                     .json = strcmp(options->write_out, "json") == 0}};
     struct errmsg msg = {""};
-    int err = choose_revisions(&command, &msg);
+    int err = undo_choose_revisions(&command.choice, &msg);
     int code;
 
     if (err == 0)
@@ -227,7 +168,7 @@ static int undo_connected(const struct options *options,
     close_source(command.run.target);
     close_source(command.run.until);
     close_source(command.run.current);
-    location_close(&command.location);
+    location_close(&command.choice.location);
     return code;
 }
 

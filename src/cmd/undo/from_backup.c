@@ -1,4 +1,4 @@
-/* Reads times and past keys from a continuous backup for "chorad undo". */
+/* Reads past keys from a continuous backup for "chorad undo". */
 #include "from_backup.h"
 
 #include "chorad/base/file.h"
@@ -15,49 +15,6 @@ struct extract {
     struct arena arena;
     struct undo_kv kv;
 };
-
-static void keep_if_later(struct backup_mark *best, struct backup_mark mark,
-                          uint64_t time_ms)
-{
-    if (mark.time_ms <= time_ms && mark.index >= best->index)
-        *best = mark;
-}
-
-int undo_backup_find_time(const struct backup_location *location,
-                          uint64_t time_ms, struct backup_mark *mark,
-                          struct errmsg *msg)
-{
-    const struct backup_history *history = location->history;
-    const struct backup_object *next = NULL;
-    const struct backup_chain *chain;
-    struct backup_envelope segment;
-    struct buf data = {0};
-    int err = backup_plan(
-        history, (struct backup_target){BACKUP_TO_TIME, time_ms}, &chain, msg);
-
-    if (err < 0)
-        return err;
-    *mark = (struct backup_mark){chain->base.last, chain->base.revision,
-                                 chain->base.time_ms};
-    for (size_t i = 0; i < history->object_count && next == NULL; i++) {
-        const struct backup_object *o = &history->objects[i];
-
-        if (o->kind != BACKUP_SEGMENT || o->last <= mark->index)
-            continue;
-        if (o->time_ms > time_ms)
-            next = o;
-        keep_if_later(mark,
-                      (struct backup_mark){o->last, o->revision, o->time_ms},
-                      time_ms);
-    }
-    if (next == NULL)
-        return 0;
-    err = backup_get(location->store, next, &data, &segment, msg);
-    for (size_t i = 0; err == 0 && i < backup_mark_count(&segment); i++)
-        keep_if_later(mark, backup_mark_at(&segment, i), time_ms);
-    buf_close(&data);
-    return err;
-}
 
 static int next_in_extract(struct undo_source *source,
                            const struct undo_kv **kv, struct errmsg *msg)

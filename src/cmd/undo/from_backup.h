@@ -6,11 +6,21 @@
 #include "chorad/undo.h"
 #include "cmd/backup.h"
 
-/* Finds the last mark up to that time. It reads at most one segment, and needs
- * no private key. */
+struct undo_time {
+    uint64_t time_ms;
+    uint64_t now_ms;
+    uint64_t cluster_revision; /* read after `time_ms` */
+    /* Results. */
+    struct backup_mark mark; /* the last one up to the time */
+    /* The writes after the mark and up to this revision share the next mark, and may be
+     * slightly older than the time. 0: none. */
+    uint64_t near_revision;
+};
+
+/* Fails unless the backup shows which revision was current at the time. It reads at most
+ * one segment, and needs no private key. */
 int undo_backup_find_time(const struct backup_location *location,
-                          uint64_t time_ms, struct backup_mark *mark,
-                          struct errmsg *msg);
+                          struct undo_time *query, struct errmsg *msg);
 
 /* Replays the backup in $TMPDIR and keeps the keys under the prefix in an
  * unlinked file there. */

@@ -64,6 +64,8 @@ void undo_print_begin(const struct undo_printer *printer)
         json_write_i64(&w, "until_revision", run->until_revision);
         json_write_i64(&w, "start_revision", printer->start_revision);
         json_write_string(&w, "source", source);
+        if (printer->foreign_history != 0)
+            json_write_hex(&w, "history", printer->foreign_history, 16);
         json_write_bool(&w, "applied", run->apply);
         json_begin_array(&w, "keys");
     } else {
@@ -150,12 +152,13 @@ static void append_flags(struct buf *out, struct bytes prefix,
         buf_printf(out, " --until-revision %" PRId64, until_revision);
 }
 
-static void append_advice(struct buf *out, const struct undo_run *run,
+static void append_advice(struct buf *out, const struct undo_printer *printer,
                           const struct undo_result *result)
 {
+    const struct undo_run *run = printer->run;
     const uint64_t *counts = result->counts;
 
-    if (run->until_revision == 0 &&
+    if (run->until_revision == 0 && printer->foreign_history == 0 &&
         counts[UNDO_CHANGED_SINCE] + counts[UNDO_CREATED_SINCE] > 0)
         buf_printf(out, "Existing keys are kept. To revert them too, add "
                         "--until-revision with the last\nrevision of the "
@@ -171,6 +174,8 @@ static void append_advice(struct buf *out, const struct undo_run *run,
                         "with:\n");
         append_flags(out, run->cluster->prefix, run->target_revision,
                      run->until_revision);
+        if (printer->foreign_history != 0)
+            buf_printf(out, " --history %016" PRIx64, printer->foreign_history);
         buf_printf(out, " --yes\n");
     }
 }
@@ -188,7 +193,7 @@ void undo_print_end(const struct undo_printer *printer,
     }
     append_counts(&out, printer->run, result);
     if (failure == NULL)
-        append_advice(&out, printer->run, result);
+        append_advice(&out, printer, result);
     if (result->last_revision != 0) {
         buf_printf(&out, "To reverse these writes, run chorad undo with:\n");
         append_flags(&out, printer->run->cluster->prefix,

@@ -8,7 +8,8 @@
 struct undo_printer {
     const struct undo_run *run;
     bool json;
-    bool from_backup; /* the target revision */
+    bool from_backup;         /* the target revision */
+    uint64_t foreign_history; /* of the target revision; 0: the cluster's */
     int64_t start_revision;
     uint64_t printed_keys;
 };
