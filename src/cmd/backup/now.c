@@ -1,13 +1,13 @@
 /* Implements "chorad backup now": fixes an index, then polls the leader until a base
  * includes it and an audit has found the backup in the location. Each poll repeats the
  * request, so a new leader needs no state. */
-#include "cmd/backup_now.h"
+#include "cmd/backup.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/duration.h"
 #include "chorad/base/units.h"
 #include "chorad_backup.pb-c.h"
-#include "cmd/backup.h"
+#include "cmd/backup_now.h"
 
 #include <inttypes.h>
 #include <string.h>

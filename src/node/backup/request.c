@@ -1,9 +1,10 @@
 /* Asks the leader for its history id or for a base, and responds to that as the leader. */
-#include "node/backup_request.h"
+#include "node/backup.h"
 
 #include "chorad/base/be.h"
 #include "chorad/codec.h"
 #include "chorad_backup.pb-c.h"
+#include "node/backup_request.h"
 
 #define INDEX_SIZE sizeof(uint64_t)
 
