@@ -189,7 +189,7 @@ func TestRestoreByTime(t *testing.T) {
 	a.refuses(t, "after the end", "--to-revision", "99")
 	a.refuses(t, "has no history", "--history", "abc")
 	newArchive(t).refuses(t, "there are no backups")
-	a.run(t, 128, "RFC 3339", "restore", "--to-time", "15m")
+	a.run(t, 128, "RFC 3339", "restore", "--to-time", "15")
 	a.run(t, 128, "positive", "restore", "--to-revision", "0")
 	a.run(t, 128, "only one of", "restore", "--to-time", "-1s", "--to-revision", "2")
 	a.run(t, 1, "not empty", "restore", "--data-dir", s.DataDir)
