@@ -149,7 +149,8 @@ static int print_stored(const struct base_wait *wait, bool json,
     if (json) {
         json_object *out = json_object_new_object();
 
-        backup_json_add_history(out, at->history);
+        json_object_object_add(out, "history",
+                               backup_history_json(at->history));
         json_object_object_add(out, "revision",
                                json_object_new_int64(at->revision));
         json_object_object_add(out, "index", json_object_new_uint64(at->index));

@@ -28,9 +28,7 @@ static bool put_leader_response(struct members *members,
     if (index != 0 && uploader != NULL) {
         struct backup_status status;
 
-        /* An index that no base can reach would cause one base after another. */
-        if (index <= members->engine->applied)
-            uploader_request_base(uploader, index);
+        uploader_request_base(uploader, index);
         status = members->backup_status(members->backup_arg);
         response.state = proto_text(status.state);
         response.error = proto_text(status.error);

@@ -26,10 +26,10 @@ struct metric *uploader_register_metrics(struct upload_metrics *m, bool enabled)
     m->last_verification = metric_gauge(
         "chorad_backup_last_verification_timestamp_seconds",
         "Unix time of the latest verification of the backup, or 0.", NULL, 0);
-    m->gaps = metric_counter(
-        "chorad_backup_gaps_total",
-        "Times that entries were given up before they were backed up.", NULL,
-        0);
+    m->gaps = metric_counter("chorad_backup_gaps_total",
+                             "Times that entries were given up, or that the "
+                             "backup location lost objects.",
+                             NULL, 0);
     m->conflicts = metric_counter(
         "chorad_backup_conflicts_total",
         "Times that another cluster was found writing to this history.", NULL,

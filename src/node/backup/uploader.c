@@ -155,6 +155,7 @@ void uploader_note_backup_exists(struct uploader *u)
 
 void uploader_request_base(struct uploader *u, uint64_t index)
 {
+    /* An index that no base can reach would cause one base after another. */
     if (u != NULL && index <= u->engine->applied)
         planner_request_base(&u->planner, index);
 }

@@ -143,6 +143,7 @@ static void test_ranges(void **state)
         {"B5 V5-9 S6-9 S28-33 B30", "5-9 expired 30-33 "},
         {"B5 V5-9 S6-7 S28-33 B30", "5-7 missing 30-33 "},
         {"B5 V5-9 S6-9 S20-27 S28-33 B30", "5-9 missing 30-33 "},
+        {"B5 V5-9 S6-9 S15-17 S28-33 B30", "5-9 expired 30-33 "},
         {"B5 V5-12 S6-9", "5-9 missing "},
         {"B5 V5-12 S6-9 B12", "5-9 missing 12-12 "},
         {"B5 S6-9 m12", "5-9 missing "},
@@ -233,12 +234,12 @@ static void test_retention(void **state)
     (void)state;
     require_expired(THREE, 119, "");
     require_expired(THREE, 120, "m5 S6 b5 ");
-    require_expired(THREE "b30", 9999, "m12 m5 S16 b12 S10 S6 b5 ");
-    require_expired(THREE "V5-9 N5-12", 9999, "m12 N5 S16 b12 S10 ");
+    require_expired(THREE "b30", 9999, "m12 m5 S16 S10 S6 b12 b5 ");
+    require_expired(THREE "V5-9 N5-12", 9999, "m12 N5 S16 S10 b12 ");
     require_expired(THREE "V5-12", 9999, "m12 S16 b12 ");
     require_expired(THREE "V5-12 V12-16 V12-22", 9999, "m5 V12 V5 S6 b5 ");
     require_expired("b2 S1-5 B5", 49, "");
-    require_expired("b2 S1-5 B5", 50, "b2 S1 ");
+    require_expired("b2 S1-5 B5", 50, "S1 b2 ");
     require_expired("b5 S6-9", 9999, "");
 }
 
@@ -247,10 +248,10 @@ static void test_pruning_never_shows_damage(void **state)
 {
     struct backup_catalog catalog;
     const struct backup_history *h =
-        build(&catalog, THREE "V5-12 S26-29 S30-35 B32");
+        build(&catalog, THREE "V5-12 S26-29 S30-35 B32 S36-39 S40-43 B42");
 
     (void)state;
-    for (uint64_t cutoff_ms = 220; cutoff_ms <= 320;) {
+    for (uint64_t cutoff_ms = 220; cutoff_ms <= 420;) {
         struct backup_catalog rest = {0};
         struct backup_object *expired;
         size_t count = backup_expired(h, cutoff_ms, &expired);

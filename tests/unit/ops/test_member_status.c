@@ -17,6 +17,22 @@
 
 static struct member_status status;
 
+/* An object may gain fields. */
+static bool has_all_of(struct json_object *value, struct json_object *sent)
+{
+    struct json_object_iter field;
+
+    if (!json_object_is_type(sent, json_type_object))
+        return json_object_equal(value, sent);
+    json_object_object_foreachC(sent, field)
+    {
+        if (!json_object_equal(field.val,
+                               json_object_object_get(value, field.key)))
+            return false;
+    }
+    return true;
+}
+
 /* Decodes into `status`, and checks that encoding it gives a released member every field
  * of `text` again, with the same type and value. */
 static void decode_and_compare(struct bytes text)
@@ -32,8 +48,7 @@ static void decode_and_compare(struct bytes text)
     again = json_read_strict(bytes_of(out.data, out.len));
     json_object_object_foreachC(sent, field)
     {
-        if (!json_object_equal(field.val,
-                               json_object_object_get(again, field.key)))
+        if (!has_all_of(json_object_object_get(again, field.key), field.val))
             fail_msg("\"%s\" differs in %.*s", field.key, (int)out.len,
                      (char *)out.data);
     }

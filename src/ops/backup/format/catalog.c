@@ -78,6 +78,9 @@ struct scan {
     struct backup_object gap;    /* the gap marker so far that ends last */
     /* The marker or manifest so far that names the latest entry. */
     struct backup_object witness;
+    struct backup_object
+        after_hole;  /* the first object after the latest hole in the log */
+    bool has_orphan; /* a base without a manifest */
     size_t chains_closed;
 };
 
@@ -123,12 +126,24 @@ static void close_range(struct scan *scan, const struct backup_object *next)
     scan->open = NULL;
 }
 
+/* Retention leaves no log before a base, except the segment around it. While it is under
+ * way, a base without its manifest shows that. */
+static bool follows_pruning(const struct scan *scan,
+                            const struct backup_object *base)
+{
+    return scan->has_orphan || base->first > scan->history->head.index ||
+           scan->after_hole.last >= base->first;
+}
+
 static void scan_base(struct scan *scan, const struct backup_object *base)
 {
     struct backup_history *h = scan->history;
 
     if (scan->open != NULL && base->first > scan->open->to.index)
         close_range(scan, base);
+    if (h->range_count == 1 && h->ranges[0].gap == BACKUP_GAP_EXPIRED &&
+        !follows_pruning(scan, base))
+        h->ranges[0].gap = BACKUP_GAP_MISSING;
     if (scan->open == NULL) {
         scan->open = &h->ranges[h->range_count++];
         scan->open->from = end_of(base);
@@ -146,6 +161,8 @@ static void scan_log(struct scan *scan, const struct backup_object *object)
 
     if (scan->open != NULL && object->first > scan->open->to.index + 1)
         close_range(scan, object);
+    if (object->first > h->head.index + 1)
+        scan->after_hole = *object;
     extend_mark(&h->head, end_of(object));
     if (object->kind == BACKUP_GAP) {
         if (object->last > scan->gap.last)
@@ -217,13 +234,13 @@ static void scan_history(struct backup_history *h)
             scan.witness = *object;
         if (object->kind == BACKUP_VERIFIED)
             scan_verified(&scan, object);
+        if (object->kind == BACKUP_BASE && h->chain_count > 0)
+            scan.has_orphan |=
+                i + 1 == h->object_count || !backup_has_base(h, i + 1);
     }
     close_range(&scan, NULL);
     h->needs_base = h->chain_count > 0 && has_needs_base_marker(h);
-    /* After such a hole, retention leaves a base or the segment around a base. */
-    if (h->ranges[0].gap == BACKUP_GAP_EXPIRED &&
-        (h->range_count == 1 ||
-         h->ranges[0].after_gap.last < h->ranges[1].from.index))
+    if (h->range_count == 1 && h->ranges[0].gap == BACKUP_GAP_EXPIRED)
         h->ranges[0].gap = BACKUP_GAP_MISSING;
     /* No segment follows these holes, so the log has not got there yet. */
     for (size_t i = 0; i < h->range_count; i++)

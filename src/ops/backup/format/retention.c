@@ -59,15 +59,17 @@ static bool is_kept(const struct kept *kept, const struct backup_object *o)
             o->kind != BACKUP_NEEDS_BASE);
 }
 
-/* An object is deleted only after those that show that it has existed. */
-enum { PASS_MANIFESTS, PASS_MARKERS, PASS_DATA, PASSES };
+/* An object is deleted only after those that show that it has existed. A base without its
+ * manifest shows that the missing segments were pruned, so it goes last. */
+enum { PASS_MANIFESTS, PASS_MARKERS, PASS_LOG, PASS_BASES, PASSES };
 
 static int pass_of(enum backup_kind kind)
 {
     if (kind == BACKUP_MANIFEST)
         return PASS_MANIFESTS;
-    return kind == BACKUP_BASE || backup_is_log(kind) ? PASS_DATA
-                                                      : PASS_MARKERS;
+    if (kind == BACKUP_BASE)
+        return PASS_BASES;
+    return backup_is_log(kind) ? PASS_LOG : PASS_MARKERS;
 }
 
 size_t backup_expired(const struct backup_history *history, uint64_t cutoff_ms,
