@@ -10,16 +10,17 @@ import (
 	"chorad.tests/api/harness"
 )
 
-// That release wrote the fixture: it was verified once, and then pruned twice. Never replace it.
+// That release wrote the fixture: it was verified once, and its retention has left a stray
+// segment. Never replace it.
 func TestReleasedBackup(t *testing.T) {
 	t.Parallel()
 	a := archive(filepath.Join(harness.Root(), "tests/api/testdata/backup-27240440")).copyTo(newArchive(t))
 	for range 2 {
-		if got, hash := a.restoredHash(t); got.Revision != 0 || hash != 0 {
+		if got, hash := a.restoredHash(t); got.Revision != 398 || hash != 1646392263 {
 			t.Fatalf("HashKV %d at %+v", hash, got)
 		}
-		a.run(t, 0, "removed", "prune", "--backup-retention", "1h")
 		a.run(t, 0, "0 problem(s)", "verify", "--dry-run")
+		a.run(t, 0, "removed", "prune", "--backup-retention", "1ms")
 	}
 }
 
