@@ -1,26 +1,9 @@
 /* Tests the S3 backend against a scripted HTTP server on loopback, for responses that
  * a real server does not produce on demand. tests/api uses a real server. */
-#include "chorad/objstore.h"
+#include "s3_script.h"
 
-#include <arpa/inet.h>
-#include <pthread.h>
-#include <setjmp.h>
-#include <stdarg.h>
-#include <stdio.h>
 #include <stdlib.h>
-#include <unistd.h>
 
-#include <cmocka.h>
-
-/* A step is a whole response, or one of these. */
-#define ECHO_WRITER                                                            \
-    HTTP(200,                                                                  \
-         "x-amz-meta-chorad-writer: 00000000000000000000000000000000\r\n", "")
-#define HANG_AND_CANCEL "cancel"
-#define HTTP(status, headers, body)                                            \
-    "HTTP/1.1 " #status " X\r\nConnection: close\r\n" headers "\r\n" body
-#define S3_ERROR(status, code)                                                 \
-    HTTP(status, "", "<Error><Code>" code "</Code></Error>")
 #define RANGE(range, headers, body)                                            \
     HTTP(206, "Content-Range: bytes " range "\r\n" headers, body)
 #define PAGE(body)                                                             \
@@ -30,102 +13,26 @@
     "<IsTruncated>true</IsTruncated><NextContinuationToken>a/+=</"             \
     "NextContinuationToken>"
 
-static struct {
-    int listener;
-    pthread_t thread;
-    const char *const *steps;
-    struct buf requests;
-} server;
-static struct objstore *store;
+#define START(...) start((struct objstore_options){0}, STEPS(__VA_ARGS__))
+
+static const char *requests;
 static struct errmsg msg;
-
-/* ECHO_WRITER returns the writer ID of the first request, as S3 would. */
-static void respond(int fd, const char *step)
-{
-    const char *header = "x-amz-meta-chorad-writer: ";
-    char *response = mem_strdup(step);
-
-    if (strcmp(step, ECHO_WRITER) == 0)
-        memcpy(strstr(response, header),
-               strstr((char *)server.requests.data, header),
-               strlen(header) + 32);
-    (void)send(fd, response, strlen(response), MSG_NOSIGNAL);
-    free(response);
-}
-
-/* All requests in these tests have an empty body. */
-static void *serve(void *arg)
-{
-    for (; *server.steps != NULL; server.steps++) {
-        const char *step = *server.steps;
-        int fd = accept(server.listener, NULL, NULL);
-        char head[4096] = "";
-
-        if (fd < 0)
-            break;
-        for (size_t n = 0;
-             n < sizeof(head) - 1 && strstr(head, "\r\n\r\n") == NULL; n++)
-            if (read(fd, head + n, 1) != 1)
-                break;
-        buf_printf(&server.requests, "%s", head);
-        if (strcmp(step, HANG_AND_CANCEL) == 0)
-            objstore_cancel(store);
-        if (step[0] == 'H')
-            respond(fd, step);
-        else
-            while (read(fd, head, sizeof(head)) > 0)
-                continue;
-        (void)close(fd);
-    }
-    return arg;
-}
 
 static void start(struct objstore_options options, const char *const *steps)
 {
-    struct sockaddr_in address = {.sin_family = AF_INET,
-                                  .sin_addr = {htonl(INADDR_LOOPBACK)}};
-    socklen_t len = sizeof(address);
-    char endpoint[64];
-
-    server.listener = socket(AF_INET, SOCK_STREAM, 0);
-    assert_int_equal(bind(server.listener, (struct sockaddr *)&address, len),
-                     0);
-    assert_int_equal(listen(server.listener, 8), 0);
-    assert_int_equal(
-        getsockname(server.listener, (struct sockaddr *)&address, &len), 0);
-    (void)snprintf(endpoint, sizeof(endpoint), "http://127.0.0.1:%d",
-                   ntohs(address.sin_port));
-    options.endpoint = endpoint;
-    assert_int_equal(objstore_open(&store, "s3://bucket/p", &options, &msg), 0);
-    server.steps = steps;
-    buf_close(&server.requests);
-    assert_int_equal(pthread_create(&server.thread, NULL, serve, NULL), 0);
+    (void)script_listen();
+    script_start(options, steps);
 }
 
-#define STEPS(...) ((const char *const[]){__VA_ARGS__, NULL})
-#define START(...) start((struct objstore_options){0}, STEPS(__VA_ARGS__))
-
-/* Checks that the whole script was used, and returns the requests. */
 static const char *finish(void)
 {
-    (void)shutdown(server.listener, SHUT_RDWR);
-    assert_int_equal(pthread_join(server.thread, NULL), 0);
-    (void)close(server.listener);
-    objstore_close(store);
-    assert_null(*server.steps);
-    buf_append(&server.requests, "", 1);
-    return (const char *)server.requests.data;
+    requests = script_finish();
+    return requests;
 }
 
 static int put(void)
 {
-    return objstore_put(store, "a b:c", bytes_of("", 0), &msg);
-}
-
-static void assert_contains(const char *text, const char *part)
-{
-    if (strstr(text, part) == NULL)
-        fail_msg("\"%s\" does not contain \"%s\"", text, part);
+    return objstore_put(script_store, "a b:c", bytes_of("", 0), &msg);
 }
 
 static void test_transient_failures_are_retried(void **state)
@@ -135,9 +42,8 @@ static void test_transient_failures_are_retried(void **state)
           S3_ERROR(409, "ConditionalRequestConflict"), HTTP(200, "", ""));
     assert_int_equal(put(), 0);
     assert_contains(finish(), "PUT /bucket/p/a%20b%3Ac HTTP/1.1");
-    assert_contains((char *)server.requests.data, "If-None-Match: *");
-    assert_contains((char *)server.requests.data,
-                    "x-amz-security-token: TOKEN");
+    assert_contains(requests, "If-None-Match: *");
+    assert_contains(requests, "x-amz-security-token: TOKEN");
 }
 
 static void test_another_writer_is_a_conflict(void **state)
@@ -205,9 +111,9 @@ static void test_read_resumes(void **state)
     START(RANGE("0-9/10", "Content-Length: 10\r\n", "<Error/>"),
           RANGE("8-9/10", "", "89"), S3_ERROR(416, "InvalidRange"),
           S3_ERROR(404, "NoSuchKey"));
-    assert_int_equal(objstore_get(store, "cut", 99, &got, &msg), 0);
-    assert_int_equal(objstore_get(store, "empty", 99, &got, &msg), 0);
-    assert_int_equal(objstore_get(store, "missing", 99, &got, &msg),
+    assert_int_equal(objstore_get(script_store, "cut", 99, &got, &msg), 0);
+    assert_int_equal(objstore_get(script_store, "empty", 99, &got, &msg), 0);
+    assert_int_equal(objstore_get(script_store, "missing", 99, &got, &msg),
                      ERR_NOTFOUND);
     assert_int_equal(got.len, 10);
     assert_memory_equal(got.data, "<Error/>89", 10);
@@ -226,7 +132,8 @@ static void test_read_refuses_a_wrong_continuation(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
         START(RANGE("0-1/4", "", "01"), steps[i]);
-        assert_int_equal(objstore_get(store, "a", 99, &got, &msg), ERR_IO);
+        assert_int_equal(objstore_get(script_store, "a", 99, &got, &msg),
+                         ERR_IO);
         (void)finish();
     }
     buf_close(&got);
@@ -247,16 +154,16 @@ static void test_listing_is_complete_or_an_error(void **state)
           PAGE(MORE), PAGE(ITEM("p/c") ITEM("p/folder/") ITEM("q/outside")),
           PAGE(ITEM("p/b") "<IsTruncated>true</IsTruncated>"),
           PAGE(ITEM("p/b") MORE), PAGE(ITEM("p/b") MORE));
-    assert_int_equal(objstore_list(store, "", "a", count_entry, &n, &msg), 0);
+    assert_int_equal(
+        objstore_list(script_store, "", "a", count_entry, &n, &msg), 0);
     assert_int_equal(n, 2);
-    assert_int_equal(objstore_list(store, "", "", count_entry, &n, &msg),
+    assert_int_equal(objstore_list(script_store, "", "", count_entry, &n, &msg),
                      ERR_IO);
-    assert_int_equal(objstore_list(store, "", "", count_entry, &n, &msg),
+    assert_int_equal(objstore_list(script_store, "", "", count_entry, &n, &msg),
                      ERR_IO);
     assert_contains(finish(),
                     "/bucket?continuation-token=a%2F%2B%3D&list-type=2&");
-    assert_contains((char *)server.requests.data,
-                    "&prefix=p%2F&start-after=p%2Fa ");
+    assert_contains(requests, "&prefix=p%2F&start-after=p%2Fa ");
 }
 
 #define UPLOAD(key, id, time)                                                  \
@@ -273,7 +180,7 @@ static void test_only_old_uploads_in_the_prefix_are_aborted(void **state)
                            UPLOAD("p/h/old", "3",
                                   "10:30:00") "</ListMultipartUploadsResult>"),
           HTTP(204, "", ""));
-    assert_int_equal(objstore_abort_uploads(store, "h/", 3600, &msg), 0);
+    assert_int_equal(objstore_abort_uploads(script_store, "h/", 3600, &msg), 0);
     assert_contains(finish(), "DELETE /bucket/p/h/old?uploadId=3 ");
 }
 
