@@ -2,6 +2,8 @@ package harness
 
 import (
 	"bytes"
+	"crypto/md5"
+	"encoding/base64"
 	"io"
 	"log"
 	"net/http"
@@ -113,6 +115,12 @@ func (p *S3Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		panic(http.ErrAbortHandler)
 	}
 	r.Body = io.NopCloser(bytes.NewReader(body))
+	// As a bucket with Object Lock does.
+	if sum := md5.Sum(body); r.Method == http.MethodPut &&
+		r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]) {
+		http.Error(w, "<Error><Code>InvalidDigest</Code></Error>", http.StatusBadRequest)
+		return
+	}
 	switch fault := p.record(s3Operation(r)); fault {
 	case S3Unavailable:
 		w.WriteHeader(http.StatusServiceUnavailable)

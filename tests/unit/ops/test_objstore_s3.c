@@ -46,6 +46,15 @@ static void test_transient_failures_are_retried(void **state)
     assert_contains(requests, "x-amz-security-token: TOKEN");
 }
 
+static void test_upload_has_a_checksum(void **state)
+{
+    (void)state;
+    START(HTTP(200, "", ""));
+    assert_int_equal(
+        objstore_put(script_store, "a", bytes_of_string("body"), &msg), 0);
+    assert_contains(finish(), "Content-MD5: hBotaJrYa9FhFEdFPCLG/A==\r\n");
+}
+
 static void test_another_writer_is_a_conflict(void **state)
 {
     (void)state;
@@ -188,6 +197,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_transient_failures_are_retried),
+        cmocka_unit_test(test_upload_has_a_checksum),
         cmocka_unit_test(test_another_writer_is_a_conflict),
         cmocka_unit_test(test_lost_response_is_not_a_conflict),
         cmocka_unit_test(test_permanent_failures_are_explained),

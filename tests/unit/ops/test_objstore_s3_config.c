@@ -1,6 +1,8 @@
-/* Tests the S3 settings, credentials and XML decoder. Nothing here opens a connection. */
+/* Tests the S3 settings, credentials, signatures and XML decoder. Nothing here opens a
+ * connection. */
 #include "ops/backup/objstore/s3_config.h"
 #include "ops/backup/objstore/s3_credentials.h"
+#include "ops/backup/objstore/s3_sign.h"
 #include "ops/backup/objstore/s3_xml.h"
 
 #include <setjmp.h>
@@ -112,6 +114,44 @@ static void test_credentials_in_the_environment(void **state)
     }
 }
 
+static void assert_signature(struct s3_message *message, char *token,
+                             const char *want)
+{
+    const struct s3_credentials credentials = {(char[]){"KEYID"},
+                                               (char[]){"SECRET"}, token};
+
+    s3_sign(message, &credentials, "eu-west-1", 1709251198);
+    assert_string_equal(
+        strstr(message->headers[message->n_headers - 1], "Signature="), want);
+    s3_message_close(message);
+}
+
+/* botocore 1.43 computed the signatures, for 2024-02-29T23:59:58Z. */
+static void test_signature(void **state)
+{
+    struct s3_message list = {
+        .method = "GET",
+        .url = "https://b.s3.example:443/"
+               "?continuation-token=a%2F%2B%3D&list-type=2&prefix=a%20b%2B"};
+    struct s3_message put = {
+        .method = "PUT",
+        .url = "http://[::1]:9000/b/a%20b%2Bc?partNumber=1&uploadId=x%2By",
+        .body = bytes_of_string("body")};
+
+    (void)state;
+    assert_signature(
+        &list, NULL,
+        "Signature="
+        "4251d7d901241bfe6ef3a222b62754fdd43683ecc1e4c517388fc45a365d4888");
+    s3_message_add(&put, "If-None-Match: *");
+    s3_message_add(&put, "Content-Type: application/octet-stream");
+    s3_message_add(&put, "Content-MD5: hBotaJrYa9FhFEdFPCLG/A==");
+    assert_signature(
+        &put, (char[]){"TOKEN"},
+        "Signature="
+        "f9682b84c0a8ae213cacfc53237d9fb1dfabe0842bd26b698dbb1014d00acef8");
+}
+
 static int parse_repeated(const char *head, const char *text, size_t n,
                           const char *tail)
 {
@@ -153,6 +193,7 @@ int main(void)
         cmocka_unit_test(test_credentials_files),
         cmocka_unit_test_setup(test_credentials_in_the_environment,
                                clear_environment),
+        cmocka_unit_test(test_signature),
         cmocka_unit_test(test_xml_limits),
     };
 

@@ -7,6 +7,7 @@
 #include "internal.h"
 #include "s3_config.h"
 #include "s3_credentials.h"
+#include "s3_sign.h"
 #include "s3_xml.h"
 
 /* The longest time for which a cancellation can go unnoticed. */
@@ -45,14 +46,28 @@ struct s3_response {
     char bucket_region[S3_HEADER_MAX];
     char writer[S3_HEADER_MAX]; /* S3_WRITER_HEADER */
     struct buf body;
+    size_t body_max;
     struct s3_document document; /* of an error, or if `xml_root` is set */
 };
 
 /* Metadata that identifies the sink that created an object. */
 #define S3_WRITER_HEADER "x-amz-meta-chorad-writer"
 
-/* Makes one attempt and stores its outcome in `response`, except for the document.
- * Fails only if the store is canceled. */
+/* The settings and limits of one HTTP exchange. */
+struct s3_channel {
+    const char *ca_file; /* NULL for the system's CAs */
+    size_t body_max;     /* a longer response is CURLE_WRITE_ERROR */
+    uint32_t extra_wait_ms;
+    bool best_effort; /* use a short timeout */
+};
+
+/* Sends `message` and stores the outcome in `response`, except for the document. Fails
+ * only if the store is canceled. */
+int s3_transfer(struct objstore *store, const struct s3_message *message,
+                const struct s3_channel *channel, struct s3_response *response,
+                struct errmsg *msg);
+
+/* Makes one signed attempt, with the results of s3_transfer. */
 int s3_attempt(struct objstore *store, const struct s3_request *request,
                const struct s3_credentials *credentials,
                struct s3_response *response, struct errmsg *msg);

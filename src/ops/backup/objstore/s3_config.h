@@ -19,8 +19,8 @@ int s3_config_init(struct s3_config *config, const char *location,
                    const struct objstore_options *options, struct errmsg *msg);
 void s3_config_close(struct s3_config *config);
 
-/* Appends `text` in SigV4's canonical percent-encoding, because libcurl 7.88 signs the
- * URL as it is. Only a path keeps its slashes. `out` stays NUL-terminated. */
+/* Appends `text` in SigV4's canonical percent-encoding, because s3_sign signs the URL
+ * as it is. Only a path keeps its slashes. `out` stays NUL-terminated. */
 void s3_escape(struct buf *out, const char *text, bool is_path);
 
 /* Appends "name=value" to a query. SigV4 needs the names in ascending order. */
