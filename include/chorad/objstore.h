@@ -29,6 +29,8 @@ struct objstore_options {
      * ~/.aws/credentials. */
     const char *credentials_file;
     bool instance_role;
+    /* Checks that a name is free with a separate request instead of If-None-Match. Two
+     * concurrent writers of one name can then both succeed, and the later one wins. */
     bool unconditional_writes;
     /* A failed request is retried for this long. Default: 30 s. */
     uint32_t retry_ms;

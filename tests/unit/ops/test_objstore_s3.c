@@ -72,11 +72,42 @@ static void test_lost_response_is_not_a_conflict(void **state)
     (void)finish();
 }
 
+static void test_unconditional_write_checks_the_name_first(void **state)
+{
+    (void)state;
+    start((struct objstore_options){.unconditional_writes = true},
+          STEPS(HTTP(404, "", ""), HTTP(200, "", ""), HTTP(200, "", ""),
+                HTTP(403, "", "")));
+    assert_int_equal(put(), 0);
+    assert_int_equal(put(), ERR_EXISTS);
+    assert_int_equal(put(), ERR_IO);
+    assert_null(strcasestr(finish(), "If-None-Match"));
+    assert_null(strstr(strstr(requests, "PUT /") + 1, "PUT /"));
+}
+
+static void test_only_a_conditional_write_suggests_the_flag(void **state)
+{
+    (void)state;
+    START(S3_ERROR(501, "NotImplemented"), S3_ERROR(400, "BadDigest"));
+    assert_int_equal(objstore_delete(script_store, "a", &msg), ERR_IO);
+    assert_null(strstr(msg.text, "unconditional"));
+    assert_int_equal(put(), ERR_IO);
+    assert_null(strstr(msg.text, "unconditional"));
+    (void)finish();
+}
+
 static void test_permanent_failures_are_explained(void **state)
 {
     const char *const cases[][2] = {
         {S3_ERROR(404, "NoSuchBucket"), "create the bucket"},
         {S3_ERROR(404, "XAdminUserNotFound"), "the access key ID"},
+        {HTTP(501, "", ""), "--backup-s3-unconditional-writes"},
+        {S3_ERROR(400, "NotImplemented"), "--backup-s3-unconditional-writes"},
+        {S3_ERROR(400, "InvalidArgument"), "--backup-s3-unconditional-writes"},
+        {HTTP(400, "",
+              "<Error><Code>X</Code><Message>no "
+              "if-none-match</Message></Error>"),
+         "--backup-s3-unconditional-writes"},
         {HTTP(307, "Location: /elsewhere\r\n", ""),
          "redirects are not followed"},
         {HTTP(301, "x-amz-bucket-region: eu-west-1\r\n", ""),
@@ -200,6 +231,8 @@ int main(void)
         cmocka_unit_test(test_upload_has_a_checksum),
         cmocka_unit_test(test_another_writer_is_a_conflict),
         cmocka_unit_test(test_lost_response_is_not_a_conflict),
+        cmocka_unit_test(test_unconditional_write_checks_the_name_first),
+        cmocka_unit_test(test_only_a_conditional_write_suggests_the_flag),
         cmocka_unit_test(test_permanent_failures_are_explained),
         cmocka_unit_test(test_silent_server),
         cmocka_unit_test(test_read_resumes),

@@ -50,7 +50,7 @@ static int fetch_range(struct s3_source *source, struct errmsg *msg)
     char range[64];
     struct s3_request request = {.method = "GET",
                                  .name = source->name,
-                                 .headers = {range},
+                                 .header = range,
                                  .accept_partial = true};
     int err;
 

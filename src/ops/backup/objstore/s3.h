@@ -24,13 +24,14 @@ struct s3 {
 
 struct s3_request {
     const char *method;
-    const char *name; /* NULL for the bucket */
-    struct buf query; /* built with s3_query_add */
-    const char *headers[2];
+    const char *name;   /* NULL for the bucket */
+    struct buf query;   /* built with s3_query_add */
+    const char *header; /* "Name: value", or NULL */
     struct bytes body;
     /* The root element of a successful response, or NULL. */
     const char *xml_root;
     uint32_t extra_wait_ms; /* added to the timeouts, for a slow operation */
+    bool create_only;       /* send If-None-Match */
     bool accept_partial;    /* a range that was cut short counts as success */
     bool best_effort;       /* make one short attempt */
 };

@@ -61,8 +61,10 @@ int s3_attempt(struct objstore *store, const struct s3_request *request,
         s3_message_add(&message, "Content-Type: application/octet-stream");
     if (strcmp(request->method, "PUT") == 0)
         add_content_md5(&message);
-    for (size_t i = 0; i < 2 && request->headers[i] != NULL; i++)
-        s3_message_add(&message, "%s", request->headers[i]);
+    if (request->create_only)
+        s3_message_add(&message, "If-None-Match: *");
+    if (request->header != NULL)
+        s3_message_add(&message, "%s", request->header);
     s3_sign(&message, credentials, config->region, time(NULL));
     err = s3_transfer(store, &message, &channel, response, msg);
     s3_message_close(&message);

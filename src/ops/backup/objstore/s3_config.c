@@ -90,6 +90,7 @@ int s3_config_init(struct s3_config *config, const char *location,
             s3_setting(options->region, "AWS_REGION", "AWS_DEFAULT_REGION"),
         .ca_file = s3_setting(options->ca_file, "AWS_CA_BUNDLE", NULL),
         .credentials_file = s3_setting(options->credentials_file, NULL, NULL),
+        .unconditional_writes = options->unconditional_writes,
         .retry_ms = options->retry_ms > 0 ? options->retry_ms : 30000,
         .stall_ms = options->stall_ms > 0 ? options->stall_ms : 15000,
     };

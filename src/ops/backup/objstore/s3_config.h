@@ -10,6 +10,7 @@ struct s3_config {
     char *region;
     char *ca_file;          /* may be NULL */
     char *credentials_file; /* may be NULL */
+    bool unconditional_writes;
     uint32_t retry_ms;
     uint32_t stall_ms;
 };

@@ -71,8 +71,20 @@ static int classify_status(const struct s3_request *request,
     return ERR_IO;
 }
 
+/* Servers have no common response to an unsupported header. */
+static bool may_reject_condition(const struct s3_response *response)
+{
+    return response->status == 501 ||
+           (response->status == 400 &&
+            (code_is(response, "") || code_is(response, "NotImplemented") ||
+             code_is(response, "InvalidArgument") ||
+             code_is(response, "InvalidRequest") ||
+             strcasestr(response->document.message, "If-None-Match") != NULL));
+}
+
 /* Returns advice for the operator, or "", in memory that the caller frees. */
 static char *make_advice(const struct s3_config *config,
+                         const struct s3_request *request,
                          const struct s3_response *response)
 {
     time_t date = libcurl.curl_getdate(response->date, NULL);
@@ -94,6 +106,9 @@ static char *make_advice(const struct s3_config *config,
             "; redirects are not followed: check the endpoint and the region");
     if (response->status == 403)
         return mem_strdup("; check the credentials and their permissions");
+    if (request->create_only && may_reject_condition(response))
+        return mem_strdup("; if the server does not support If-None-Match, "
+                          "set --backup-s3-unconditional-writes");
     if (code_is(response, "NoSuchBucket"))
         return mem_strdup("; create the bucket or correct the URL");
     if (response->status == 404 && !reports_missing_object(response))
@@ -119,7 +134,7 @@ static int status_error(const struct s3_config *config,
                         const struct s3_response *response, struct errmsg *msg)
 {
     const struct s3_document *document = &response->document;
-    char *advice = make_advice(config, response);
+    char *advice = make_advice(config, request, response);
     char *detail =
         document->code[0] == '\0'
             ? mem_strdup("")

@@ -12,7 +12,6 @@
 #define PARTS_MAX 10000
 /* Some servers copy all parts before they respond to CompleteMultipartUpload. */
 #define COMPLETE_MS_PER_PART 1000
-#define CREATE_ONLY "If-None-Match: *"
 
 struct s3_sink {
     struct byte_sink base;
@@ -31,7 +30,7 @@ static int start_multipart(struct s3_sink *sink, struct errmsg *msg)
 {
     struct s3_request request = {.method = "POST",
                                  .name = sink->name,
-                                 .headers = {sink->writer_header},
+                                 .header = sink->writer_header,
                                  .xml_root = "InitiateMultipartUploadResult"};
     int err;
 
@@ -99,21 +98,10 @@ static int s3_sink_write(struct byte_sink *base, struct bytes data,
     return err;
 }
 
-static int complete_multipart(struct s3_sink *sink, struct errmsg *msg)
+static int name_is_taken(const struct s3_sink *sink, struct errmsg *msg)
 {
-    struct s3_request request = {.method = "POST",
-                                 .name = sink->name,
-                                 .headers = {CREATE_ONLY},
-                                 .xml_root = "CompleteMultipartUploadResult"};
-    int err = upload_part(sink, msg);
-
-    if (err < 0)
-        return err;
-    buf_printf(&sink->manifest, "</CompleteMultipartUpload>");
-    request.body = bytes_of(sink->manifest.data, sink->manifest.len);
-    request.extra_wait_ms = sink->n_parts * COMPLETE_MS_PER_PART;
-    s3_query_add(&request.query, "uploadId", sink->upload_id);
-    return s3_perform(sink->store, &request, &sink->response, msg);
+    return err_set(msg, ERR_EXISTS, "%s/%s already exists", sink->store->url,
+                   sink->name);
 }
 
 /* If the response to a successful attempt is lost, the next attempt finds that the
@@ -129,9 +117,46 @@ static int resolve_conflict(struct s3_sink *sink, struct errmsg *msg)
     if (err < 0)
         return err_set(msg, err, "%s", head_msg.text);
     if (strcmp(sink->response.writer, sink->writer) != 0)
-        return err_set(msg, ERR_EXISTS, "%s/%s already exists",
-                       sink->store->url, sink->name);
+        return name_is_taken(sink, msg);
     return 0;
+}
+
+/* Performs the request that makes the object appear. Without If-None-Match, another
+ * writer can create the name between the check and that request. */
+static int publish_object(struct s3_sink *sink, struct s3_request *request,
+                          struct errmsg *msg)
+{
+    struct s3_request head = {.method = "HEAD", .name = sink->name};
+    int err;
+
+    request->create_only = !sink->store->s3->config.unconditional_writes;
+    if (!request->create_only) {
+        err = s3_perform(sink->store, &head, &sink->response, msg);
+        if (err != ERR_NOTFOUND) {
+            buf_close(&request->query);
+            return err < 0 ? err : name_is_taken(sink, msg);
+        }
+    }
+    err = s3_perform(sink->store, request, &sink->response, msg);
+    return err == ERR_EXISTS || err == ERR_NOTFOUND
+               ? resolve_conflict(sink, msg)
+               : err;
+}
+
+static int complete_multipart(struct s3_sink *sink, struct errmsg *msg)
+{
+    struct s3_request request = {.method = "POST",
+                                 .name = sink->name,
+                                 .xml_root = "CompleteMultipartUploadResult"};
+    int err = upload_part(sink, msg);
+
+    if (err < 0)
+        return err;
+    buf_printf(&sink->manifest, "</CompleteMultipartUpload>");
+    request.body = bytes_of(sink->manifest.data, sink->manifest.len);
+    request.extra_wait_ms = sink->n_parts * COMPLETE_MS_PER_PART;
+    s3_query_add(&request.query, "uploadId", sink->upload_id);
+    return publish_object(sink, &request, msg);
 }
 
 /* `body` is the whole object, unless a multipart upload is open. */
@@ -140,14 +165,11 @@ static int finish_s3_object(struct s3_sink *sink, struct bytes body,
 {
     struct s3_request put = {.method = "PUT",
                              .name = sink->name,
-                             .headers = {CREATE_ONLY, sink->writer_header},
+                             .header = sink->writer_header,
                              .body = body};
-    int err = sink->upload_id != NULL
-                  ? complete_multipart(sink, msg)
-                  : s3_perform(sink->store, &put, &sink->response, msg);
+    int err = sink->upload_id != NULL ? complete_multipart(sink, msg)
+                                      : publish_object(sink, &put, msg);
 
-    if (err == ERR_EXISTS || err == ERR_NOTFOUND)
-        err = resolve_conflict(sink, msg);
     if (err == 0) {
         free(sink->upload_id);
         sink->upload_id = NULL;
