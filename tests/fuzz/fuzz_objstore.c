@@ -42,7 +42,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     size_t len;
 
     decode_response(input);
-    if (s3_credentials_parse(&credentials, input, "default", NULL) == 0)
+    if (s3_credentials_parse(&credentials,
+                             (struct s3_ini){input, size % 2 == 0}, "default",
+                             NULL) == 0)
         require(strpbrk(credentials.key_id, "\r\n") == NULL &&
                 credentials.secret[0] != '\0');
     s3_credentials_close(&credentials);

@@ -80,7 +80,8 @@ func (s *S3) Env(overrides ...string) []string {
 		"AWS_ACCESS_KEY_ID=" + S3AccessKey,
 		"AWS_SECRET_ACCESS_KEY=" + S3SecretKey,
 		"AWS_SHARED_CREDENTIALS_FILE=" + os.DevNull,
-		"AWS_SESSION_TOKEN=", "AWS_PROFILE=", "AWS_CA_BUNDLE=", "no_proxy=*",
+		"AWS_CONFIG_FILE=" + os.DevNull,
+		"AWS_SESSION_TOKEN=", "AWS_PROFILE=", "AWS_DEFAULT_PROFILE=", "AWS_CA_BUNDLE=", "no_proxy=*",
 	}, overrides...)
 }
 

@@ -16,7 +16,8 @@ static struct errmsg msg;
 static int clear_environment(void **state)
 {
     (void)state;
-    return clearenv();
+    return clearenv() != 0 || setenv("AWS_ACCESS_KEY_ID", "id", 1) != 0 ||
+           setenv("AWS_SECRET_ACCESS_KEY", "hidden", 1) != 0;
 }
 
 /* `want` is NULL if the settings are invalid. */
@@ -64,6 +65,9 @@ static void test_credentials_files(void **state)
         "[p]\naws_access_key_id=id\naws_secret_access_key=a#b=",
         "\xef\xbb\xbf[p] \r\nAWS_Access_Key_Id = id "
         "\r\n\r\naws_secret_access_key = a#b= # new\r\n",
+        "[p]\naws_access_key_id: id\naws_secret_access_key:a#b=",
+        "[ p ]\naws_session_token =\n "
+        "aws_access_key_id=id\n\taws_secret_access_key=a#b=",
         "export AWS_ACCESS_KEY_ID='id'\rAWS_SECRET_ACCESS_KEY=\"a#b=\"\r",
         ("[default]\naws_session_token=x\n[profile p]\naws_access_key_id=id\n"
          "aws_secret_access_key=a#b=\n;aws_session_token=x\n[q]\naws_access_"
@@ -77,7 +81,8 @@ static void test_credentials_files(void **state)
     (void)state;
     for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++) {
         assert_int_equal(
-            s3_credentials_parse(&got, bytes_of_string(valid[i]), "p", &msg),
+            s3_credentials_parse(
+                &got, (struct s3_ini){bytes_of_string(valid[i])}, "p", &msg),
             0);
         assert_string_equal(got.key_id, "id");
         assert_string_equal(got.secret, "a#b=");
@@ -86,30 +91,10 @@ static void test_credentials_files(void **state)
     }
     for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
         assert_int_equal(
-            s3_credentials_parse(&got, bytes_of_string(invalid[i]), "p", &msg),
+            s3_credentials_parse(
+                &got, (struct s3_ini){bytes_of_string(invalid[i])}, "p", &msg),
             ERR_INVALID);
         assert_null(strstr(msg.text, "hidden"));
-        s3_credentials_close(&got);
-    }
-}
-
-static void test_credentials_in_the_environment(void **state)
-{
-    const char *const steps[][3] = {
-        {"HOME", "/nonexistent", "no S3 credentials"},
-        {"AWS_SHARED_CREDENTIALS_FILE", "/dev/null",
-         "/dev/null: profile [default]"},
-        {"AWS_PROFILE", "p", "profile [p]"},
-        {"AWS_ACCESS_KEY_ID", "id", "the secret access key is missing"},
-        {"AWS_SECRET_ACCESS_KEY", "a\r\nHeader: b", "control"},
-    };
-    struct s3_credentials got;
-
-    (void)state;
-    for (size_t i = 0; i < sizeof(steps) / sizeof(steps[0]); i++) {
-        assert_int_equal(setenv(steps[i][0], steps[i][1], 1), 0);
-        assert_int_equal(s3_credentials_load(&got, NULL, &msg), ERR_INVALID);
-        assert_non_null(strstr(msg.text, steps[i][2]));
         s3_credentials_close(&got);
     }
 }
@@ -191,8 +176,6 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup(test_bucket_url, clear_environment),
         cmocka_unit_test(test_credentials_files),
-        cmocka_unit_test_setup(test_credentials_in_the_environment,
-                               clear_environment),
         cmocka_unit_test(test_signature),
         cmocka_unit_test(test_xml_limits),
     };

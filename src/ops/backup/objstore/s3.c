@@ -150,15 +150,10 @@ int objstore_s3_open(struct objstore *store,
                      const struct objstore_options *options, struct errmsg *msg)
 {
     struct s3 *s3 = mem_zalloc(sizeof(*s3));
-    struct s3_credentials credentials = {0};
     int err = s3_config_init(&s3->config, store->location, options, msg);
 
     store->backend = &s3_backend;
     store->s3 = s3;
-    if (err == 0)
-        err =
-            s3_credentials_load(&credentials, s3->config.credentials_file, msg);
-    s3_credentials_close(&credentials);
     if (err == 0)
         err = libcurl_load(msg);
     if (err < 0)

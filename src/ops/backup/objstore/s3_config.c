@@ -2,7 +2,6 @@
 #include "s3_config.h"
 
 #include "internal.h"
-#include "s3_credentials.h"
 
 #include <errno.h>
 #include <stdlib.h>
@@ -56,12 +55,14 @@ static int set_custom_bucket_url(struct s3_config *config, char *endpoint,
 }
 
 static int set_bucket_url(struct s3_config *config, const char *bucket,
-                          const char *option, struct errmsg *msg)
+                          const char *option, const struct s3_profile *profile,
+                          struct errmsg *msg)
 {
-    char *endpoint =
-        s3_setting(option, "AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL");
+    char *endpoint = s3_setting(option, NULL, NULL);
     int err = 0;
 
+    if (endpoint == NULL)
+        endpoint = s3_profile_endpoint(profile, "s3", "AWS_ENDPOINT_URL_S3");
     if (!consists_of(bucket, 255, NAME_CHARS) || bucket[0] == '.')
         err = err_set(
             msg, ERR_INVALID,
@@ -75,8 +76,9 @@ static int set_bucket_url(struct s3_config *config, const char *bucket,
     return err;
 }
 
-int s3_config_init(struct s3_config *config, const char *location,
-                   const struct objstore_options *options, struct errmsg *msg)
+static int set_location(struct s3_config *config, const char *location,
+                        const struct objstore_options *options,
+                        const struct s3_profile *profile, struct errmsg *msg)
 {
     size_t bucket_len = strcspn(location, "/");
     const char *prefix =
@@ -84,16 +86,13 @@ int s3_config_init(struct s3_config *config, const char *location,
     char *bucket;
     int err;
 
-    *config = (struct s3_config){
-        .key_prefix = mem_printf("%s%s", prefix, prefix[0] != '\0' ? "/" : ""),
-        .region =
-            s3_setting(options->region, "AWS_REGION", "AWS_DEFAULT_REGION"),
-        .ca_file = s3_setting(options->ca_file, "AWS_CA_BUNDLE", NULL),
-        .credentials_file = s3_setting(options->credentials_file, NULL, NULL),
-        .unconditional_writes = options->unconditional_writes,
-        .retry_ms = options->retry_ms > 0 ? options->retry_ms : 30000,
-        .stall_ms = options->stall_ms > 0 ? options->stall_ms : 15000,
-    };
+    config->key_prefix =
+        mem_printf("%s%s", prefix, prefix[0] != '\0' ? "/" : "");
+    if (config->ca_file == NULL)
+        config->ca_file = s3_profile_get(profile, "AWS_CA_BUNDLE", "ca_bundle");
+    if (config->region == NULL)
+        config->region =
+            s3_profile_get(profile, "AWS_DEFAULT_REGION", "region");
     if (config->region == NULL)
         config->region = mem_strdup("us-east-1");
     if (!consists_of(config->region, 64, NAME_CHARS))
@@ -110,8 +109,31 @@ int s3_config_init(struct s3_config *config, const char *location,
         return err_set(msg, ERR_INVALID, "cannot read the S3 CA file %s: %s",
                        config->ca_file, strerror(errno));
     bucket = mem_printf("%.*s", (int)bucket_len, location);
-    err = set_bucket_url(config, bucket, options->endpoint, msg);
+    err = set_bucket_url(config, bucket, options->endpoint, profile, msg);
     free(bucket);
+    return err;
+}
+
+int s3_config_init(struct s3_config *config, const char *location,
+                   const struct objstore_options *options, struct errmsg *msg)
+{
+    char *file = s3_setting(options->credentials_file, NULL, NULL);
+    struct s3_profile profile;
+    int err = s3_profile_load(&profile, file, msg);
+
+    *config = (struct s3_config){
+        .region = s3_setting(options->region, "AWS_REGION", NULL),
+        .ca_file = s3_setting(options->ca_file, NULL, NULL),
+        .unconditional_writes = options->unconditional_writes,
+        .retry_ms = options->retry_ms > 0 ? options->retry_ms : 30000,
+        .stall_ms = options->stall_ms > 0 ? options->stall_ms : 15000,
+    };
+    if (err == 0)
+        err = set_location(config, location, options, &profile, msg);
+    if (err == 0)
+        err = s3_choose_credentials(config, &profile, options, msg);
+    s3_profile_close(&profile);
+    free(file);
     return err;
 }
 
@@ -121,7 +143,8 @@ void s3_config_close(struct s3_config *config)
     free(config->key_prefix);
     free(config->region);
     free(config->ca_file);
-    free(config->credentials_file);
+    free(config->keys.path);
+    free(config->keys.profile);
 }
 
 void s3_escape(struct buf *out, const char *text, bool is_path)

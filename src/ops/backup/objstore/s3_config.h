@@ -1,15 +1,17 @@
-/* Derives the S3 settings from the URL, the options and the environment. */
+/* Derives the S3 settings from the URL, the options, the environment and the AWS files. */
 #ifndef CHORAD_OBJSTORE_S3_CONFIG_H
 #define CHORAD_OBJSTORE_S3_CONFIG_H
 
 #include "chorad/objstore.h"
+#include "s3_credentials.h"
+#include "s3_profile.h"
 
 struct s3_config {
     char *bucket_url; /* "https://bucket.host" or "https://host/bucket" */
     char *key_prefix; /* "" or "prefix/" */
     char *region;
-    char *ca_file;          /* may be NULL */
-    char *credentials_file; /* may be NULL */
+    char *ca_file; /* may be NULL */
+    struct s3_keys keys;
     bool unconditional_writes;
     uint32_t retry_ms;
     uint32_t stall_ms;
@@ -19,6 +21,12 @@ struct s3_config {
 int s3_config_init(struct s3_config *config, const char *location,
                    const struct objstore_options *options, struct errmsg *msg);
 void s3_config_close(struct s3_config *config);
+
+/* The last step of s3_config_init. It reads files, but opens no connection. */
+int s3_choose_credentials(struct s3_config *config,
+                          const struct s3_profile *profile,
+                          const struct objstore_options *options,
+                          struct errmsg *msg);
 
 /* Appends `text` in SigV4's canonical percent-encoding, because s3_sign signs the URL
  * as it is. Only a path keeps its slashes. `out` stays NUL-terminated. */

@@ -186,7 +186,7 @@ static int try_request(struct objstore *store, const struct s3_request *request,
 {
     const struct s3_config *config = &store->s3->config;
     struct s3_credentials credentials;
-    int err = s3_credentials_load(&credentials, config->credentials_file, msg);
+    int err = s3_keys_read(&config->keys, &credentials, msg);
 
     s3_document_close(&response->document);
     *response = (struct s3_response){

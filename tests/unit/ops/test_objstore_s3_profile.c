@@ -1,0 +1,181 @@
+/* Tests which settings and keys the AWS files and variables select. Nothing here opens a
+ * connection. */
+#include "chorad/base/file.h"
+#include "ops/backup/objstore/s3_config.h"
+#include "s3_script.h"
+
+#include <stdlib.h>
+#include <unistd.h>
+
+#define KEYS(id) "aws_access_key_id = " id "\naws_secret_access_key = hidden\n"
+
+static char home[32];
+static struct objstore_options options;
+static struct s3_config config;
+static struct errmsg msg;
+
+static int enter_home(void **state)
+{
+    (void)state;
+    options = (struct objstore_options){0};
+    strcpy(home, "/tmp/chorad-profile-XXXXXX");
+    return mkdtemp(home) == NULL || chdir(home) != 0 || clearenv() != 0 ||
+           setenv("HOME", home, 1) != 0 || file_make_dirs(".aws", NULL) < 0;
+}
+
+static int remove_home(void **state)
+{
+    (void)state;
+    return file_remove_tree(home, NULL);
+}
+
+static void write_text(const char *path, const char *text)
+{
+    assert_int_equal(file_write_atomic(path, text, strlen(text), 0600, &msg),
+                     0);
+}
+
+static void set(const char *variable, const char *value)
+{
+    assert_int_equal(setenv(variable, value, 1), 0);
+}
+
+static int configure(void)
+{
+    s3_config_close(&config);
+    return s3_config_init(&config, "b", &options, &msg);
+}
+
+static void assert_url(const char *want)
+{
+    if (configure() < 0)
+        fail_msg("%s", msg.text);
+    assert_string_equal(config.bucket_url, want);
+}
+
+static void test_region_precedence(void **state)
+{
+    (void)state;
+    write_text(
+        ".aws/config",
+        "[default]\nregion = a\n" KEYS(
+            "id") "[p]\nregion = x\n"
+                  "[profile  \"p\"]\nRegion: b\n" KEYS(
+                      "id") "[sso-session p]\nregion = x\n[p]\nregion = x\n");
+    assert_url("https://b.s3.a.amazonaws.com");
+    set("AWS_DEFAULT_PROFILE", "p");
+    assert_url("https://b.s3.b.amazonaws.com");
+    write_text("other", "[profile q]\nregion = c\n" KEYS("id"));
+    set("AWS_PROFILE", "q");
+    set("AWS_CONFIG_FILE", "~/other");
+    assert_url("https://b.s3.c.amazonaws.com");
+    write_text(".aws/credentials", "[q]\nregion = d\n");
+    assert_url("https://b.s3.d.amazonaws.com");
+    write_text("flag", KEYS("id"));
+    options.credentials_file = "flag";
+    assert_url("https://b.s3.c.amazonaws.com");
+    write_text("flag", KEYS("id") "region = e");
+    assert_url("https://b.s3.e.amazonaws.com");
+    set("AWS_DEFAULT_REGION", "f");
+    assert_url("https://b.s3.f.amazonaws.com");
+}
+
+static void test_endpoint_precedence(void **state)
+{
+    (void)state;
+    write_text(".aws/config", "[default]\n  endpoint_url: http://a:1\n  s3 =\n "
+                              "   endpoint_url = http://x\n"
+                              "    region = x\n  ca_bundle = /dev/null\n" KEYS(
+                                  "id") "[services s]\ns3 =\n\n  # a comment\n "
+                                        " endpoint_url = http://b:2\n"
+                                        "sqs =\n  endpoint_url = http://x\n");
+    assert_url("http://a:1/b");
+    assert_string_equal(config.region, "us-east-1");
+    assert_string_equal(config.ca_file, "/dev/null");
+    write_text(".aws/credentials", "[default]\nservices = s\n");
+    assert_url("http://b:2/b");
+    set("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "True");
+    assert_url("https://b.s3.us-east-1.amazonaws.com");
+    set("AWS_ENDPOINT_URL", "http://c");
+    assert_url("http://c/b");
+}
+
+static void assert_key_id(const char *want)
+{
+    struct s3_credentials got;
+
+    if (configure() < 0 || s3_keys_read(&config.keys, &got, &msg) < 0) {
+        fail_msg("%s", msg.text);
+        return;
+    }
+    assert_string_equal(got.key_id, want);
+    s3_credentials_close(&got);
+}
+
+static void assert_refused(const char *want)
+{
+    assert_int_equal(configure(), ERR_INVALID);
+    assert_contains(msg.text, want);
+    assert_null(strstr(msg.text, "hidden"));
+}
+
+static void test_key_precedence(void **state)
+{
+    (void)state;
+    write_text(".aws/config", "[default]\n" KEYS("config"));
+    write_text(".aws/credentials", "[other]\n" KEYS("x"));
+    assert_key_id("config");
+    write_text(".aws/credentials", "[default]\n" KEYS("home"));
+    assert_key_id("home");
+    write_text("shared", "[default]\n" KEYS("shared"));
+    set("AWS_SHARED_CREDENTIALS_FILE", "shared");
+    assert_key_id("shared");
+    set("AWS_ACCESS_KEY_ID", "variable");
+    assert_refused("the secret access key is missing");
+    set("AWS_SECRET_ACCESS_KEY", "hidden\r\nHeader: b");
+    assert_refused("control");
+    set("AWS_SECRET_ACCESS_KEY", "hidden");
+    set("AWS_PROFILE", "absent");
+    set("AWS_CONFIG_FILE", ".aws");
+    assert_key_id("variable");
+    options.credentials_file = "flag";
+    assert_refused("flag: No such file");
+    write_text("flag", "region = a");
+    assert_refused("flag: profile [absent]: the access key ID is missing");
+    write_text("flag", KEYS("flag"));
+    assert_key_id("flag");
+}
+
+static void test_missing_keys_are_explained(void **state)
+{
+    (void)state;
+    assert_refused("no S3 credentials");
+    set("AWS_SHARED_CREDENTIALS_FILE", "typo");
+    assert_refused("typo: No such file");
+    write_text(
+        ".aws/config",
+        "[default]\nrole_arn = r\nsource_profile = default\n" KEYS("id"));
+    assert_refused("does not support source_profile");
+    write_text(".aws/config", "[default]\ncredential_process = echo hidden\n");
+    assert_refused("does not support credential_process");
+    set("AWS_PROFILE", "p");
+    assert_refused("profile [p] is not in");
+    assert_int_equal(file_write_atomic(".aws/config", "[\0d\0", 4, 0600, &msg),
+                     0);
+    assert_refused(".aws/config: the file is binary or UTF-16");
+}
+
+#define IN_HOME(test)                                                          \
+    cmocka_unit_test_setup_teardown(test, enter_home, remove_home)
+
+int main(void)
+{
+    const struct CMUnitTest tests[] = {
+        IN_HOME(test_region_precedence),
+        IN_HOME(test_endpoint_precedence),
+        IN_HOME(test_key_precedence),
+        IN_HOME(test_missing_keys_are_explained),
+    };
+
+    return cmocka_run_group_tests(tests, NULL, NULL);
+}
