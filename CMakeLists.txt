@@ -102,7 +102,7 @@ chorad_module(recovery identity json)
 chorad_module(doctor json base m)
 chorad_module(member_status doctor)
 chorad_module(filter base PkgConfig::ZSTD DIR backup/filter)
-chorad_module(objstore curl_client base PkgConfig::OPENSSL PkgConfig::EXPAT
+chorad_module(objstore curl_client json base PkgConfig::OPENSSL PkgConfig::EXPAT
   DIR backup/objstore)
 chorad_module(backup raft base PkgConfig::OPENSSL DIR backup/format)
 chorad_module(backup_io backup objstore DIR backup/io)

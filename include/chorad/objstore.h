@@ -18,16 +18,20 @@
 #define OBJSTORE_NAME_MAX 512
 
 /* Zeroed memory selects the defaults. An empty string counts as NULL. The strings are
- * copied. Only s3:// uses these options. */
+ * copied. Only s3:// uses these options. "The profile" is that of AWS_PROFILE in AWS's
+ * credentials and config files; docs/backup-s3.md lists all sources. */
 struct objstore_options {
-    /* AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, or AWS itself. */
+    /* AWS_ENDPOINT_URL_S3, AWS_ENDPOINT_URL, the profile, or AWS itself. */
     const char *endpoint;
-    const char *region;  /* AWS_REGION, AWS_DEFAULT_REGION, or us-east-1 */
-    const char *ca_file; /* AWS_CA_BUNDLE, or the system's CAs */
-    /* In the format of ~/.aws/credentials, and read again for each request. Without
-     * it: AWS_ACCESS_KEY_ID, then AWS_SHARED_CREDENTIALS_FILE, then
-     * ~/.aws/credentials. */
+    /* AWS_REGION, AWS_DEFAULT_REGION, the profile, or us-east-1. */
+    const char *region;
+    const char *ca_file; /* AWS_CA_BUNDLE, the profile, or the system's CAs */
+    /* Replaces ~/.aws/credentials and must have keys, which are read again for each
+     * request. Without it: AWS_ACCESS_KEY_ID, the profile, or a role. All stores of a
+     * process share a role's credentials, which the first request fetches. */
     const char *credentials_file;
+    /* Uses EC2's instance metadata service if there are no other credentials. Without
+     * this option, that service is never contacted. */
     bool instance_role;
     /* Checks that a name is free with a separate request instead of If-None-Match. Two
      * concurrent writers of one name can then both succeed, and the later one wins. */

@@ -1,7 +1,8 @@
 /* Feeds one input to the decoders between a backup and its storage: S3's XML and
- * Content-Range, the credentials file, and the zstd filter. */
+ * Content-Range, AWS's credentials and config files, the responses of the role endpoints,
+ * and the zstd filter. */
 #include "chorad/filter.h"
-#include "ops/backup/objstore/s3_credentials.h"
+#include "ops/backup/objstore/s3_role.h"
 #include "ops/backup/objstore/s3_xml.h"
 
 #include <stdlib.h>
@@ -33,21 +34,44 @@ static void decode_response(struct bytes input)
     free(text);
 }
 
+static void check_and_close(int err, struct s3_credentials *credentials)
+{
+    if (err == 0)
+        require(strpbrk(credentials->key_id, "\r\n") == NULL &&
+                credentials->secret[0] != '\0' &&
+                (credentials->token == NULL ||
+                 strpbrk(credentials->token, "\r\n") == NULL));
+    s3_credentials_close(credentials);
+}
+
+static void decode_credentials(struct bytes input)
+{
+    struct s3_credentials got;
+    int64_t expiry_ms;
+
+    for (int i = 0; i < 2; i++) {
+        const struct s3_ini ini = {input, i == 1};
+        enum s3_role_kind kind =
+            i == 0 ? S3_ROLE_WEB_IDENTITY : S3_ROLE_CONTAINER;
+
+        check_and_close(s3_credentials_parse(&got, ini, "default", NULL), &got);
+        check_and_close(s3_role_decode(kind, input, &got, &expiry_ms, NULL),
+                        &got);
+        free(s3_ini_get(ini, "services", "s",
+                        i == 0 ? NULL : "s3.endpoint_url"));
+    }
+    require(s3_is_printable(s3_role_decode_error(input).code));
+}
+
 int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
 {
     struct bytes input = bytes_of(data, size);
     struct byte_source *source = byte_source_from_bytes(input);
-    struct s3_credentials credentials;
     uint8_t output[4096];
     size_t len;
 
     decode_response(input);
-    if (s3_credentials_parse(&credentials,
-                             (struct s3_ini){input, size % 2 == 0}, "default",
-                             NULL) == 0)
-        require(strpbrk(credentials.key_id, "\r\n") == NULL &&
-                credentials.secret[0] != '\0');
-    s3_credentials_close(&credentials);
+    decode_credentials(input);
     if (filter_decompress(&source, NULL) == 0)
         (void)byte_source_read(source, output, sizeof(output), &len, NULL);
     byte_source_close(source);

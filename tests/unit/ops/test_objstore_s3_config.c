@@ -137,6 +137,33 @@ static void test_signature(void **state)
         "f9682b84c0a8ae213cacfc53237d9fb1dfabe0842bd26b698dbb1014d00acef8");
 }
 
+static int64_t decode_expiration(const char *json)
+{
+    char *body = mem_printf(
+        "{\"AccessKeyId\":\"a\",\"SecretAccessKey\":\"b\",\"Expiration\":%s}",
+        json);
+    struct s3_credentials credentials;
+    int64_t ms = 0;
+    int err = s3_role_decode(S3_ROLE_CONTAINER, bytes_of_string(body),
+                             &credentials, &ms, &msg);
+
+    s3_credentials_close(&credentials);
+    free(body);
+    return err < 0 ? err : ms;
+}
+
+static void test_expiration(void **state)
+{
+    (void)state;
+    assert_int_equal(decode_expiration("\"2024-02-29T23:59:58Z\""),
+                     1709251198000);
+    assert_int_equal(
+        decode_expiration("\"2024-03-01T01:29:58.123456789+01:30\""),
+        1709251198123);
+    assert_int_equal(decode_expiration("\"2024-02-29T23:59:58\""), ERR_IO);
+    assert_int_equal(decode_expiration("null"), ERR_IO);
+}
+
 static int parse_repeated(const char *head, const char *text, size_t n,
                           const char *tail)
 {
@@ -177,6 +204,7 @@ int main(void)
         cmocka_unit_test_setup(test_bucket_url, clear_environment),
         cmocka_unit_test(test_credentials_files),
         cmocka_unit_test(test_signature),
+        cmocka_unit_test(test_expiration),
         cmocka_unit_test(test_xml_limits),
     };
 

@@ -1,5 +1,5 @@
-/* Tests which settings and keys the AWS files and variables select. Nothing here opens a
- * connection. */
+/* Tests which settings, keys and roles the AWS files and variables select. Nothing here
+ * opens a store, so AWS's real addresses are only compared. */
 #include "chorad/base/file.h"
 #include "ops/backup/objstore/s3_config.h"
 #include "s3_script.h"
@@ -108,6 +108,7 @@ static void assert_key_id(const char *want)
         fail_msg("%s", msg.text);
         return;
     }
+    assert_int_equal(config.role.kind, S3_ROLE_NONE);
     assert_string_equal(got.key_id, want);
     s3_credentials_close(&got);
 }
@@ -165,6 +166,86 @@ static void test_missing_keys_are_explained(void **state)
     assert_refused(".aws/config: the file is binary or UTF-16");
 }
 
+static void assert_role(enum s3_role_kind kind, const char *url)
+{
+    if (configure() < 0)
+        fail_msg("%s", msg.text);
+    assert_int_equal(config.role.kind, kind);
+    assert_string_equal(config.role.url, url);
+}
+
+static void test_instance_role_needs_the_option(void **state)
+{
+    (void)state;
+    options.instance_role = true;
+    assert_role(S3_ROLE_INSTANCE, "http://169.254.169.254");
+    set("AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE", "ipv6");
+    assert_role(S3_ROLE_INSTANCE, "http://[fd00:ec2::254]");
+    set("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://a/");
+    assert_role(S3_ROLE_INSTANCE, "http://a");
+    options.instance_role = false;
+    assert_refused("--backup-s3-instance-role");
+    options.instance_role = true;
+    set("AWS_EC2_METADATA_DISABLED", "TRUE");
+    assert_refused("unset AWS_EC2_METADATA_DISABLED");
+}
+
+static void test_container_urls(void **state)
+{
+    const char *const valid[] = {"http://169.254.170.23/v1/credentials",
+                                 "http://[fd00:ec2::23]/v1",
+                                 "http://127.1.2.3:80?a",
+                                 "http://localhost",
+                                 "http://[::1]:1/",
+                                 "https://a.example/"};
+    const char *const invalid[] = {"http://a.example/",
+                                   "http://127.0.0.1.example/",
+                                   "http://localhost:hidden@a.example/",
+                                   "http://169.254.169.254/",
+                                   "file:///a",
+                                   "http://",
+                                   "http://[",
+                                   "127.0.0.1"};
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(valid) / sizeof(valid[0]); i++) {
+        set("AWS_CONTAINER_CREDENTIALS_FULL_URI", valid[i]);
+        assert_role(S3_ROLE_CONTAINER, valid[i]);
+    }
+    for (size_t i = 0; i < sizeof(invalid) / sizeof(invalid[0]); i++) {
+        set("AWS_CONTAINER_CREDENTIALS_FULL_URI", invalid[i]);
+        assert_refused("AWS_CONTAINER_CREDENTIALS_FULL_URI");
+    }
+    set("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "@a.example");
+    assert_role(S3_ROLE_CONTAINER, "http://169.254.170.2/@a.example");
+}
+
+static void test_role_precedence(void **state)
+{
+    (void)state;
+    options = (struct objstore_options){.instance_role = true,
+                                        .region = "cn-north-1",
+                                        .endpoint = "https://s3.example",
+                                        .ca_file = "/dev/null"};
+    set("AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "/v2/a");
+    assert_role(S3_ROLE_CONTAINER, "http://169.254.170.2/v2/a");
+    write_text(".aws/config", "[default]\n" KEYS("config"));
+    assert_key_id("config");
+    write_text(".aws/config",
+               "[default]\nweb_identity_token_file = t\n" KEYS("config"));
+    assert_refused("set AWS_ROLE_ARN");
+    set("AWS_ROLE_ARN", "r");
+    assert_role(S3_ROLE_WEB_IDENTITY,
+                "https://sts.cn-north-1.amazonaws.com.cn");
+    assert_null(config.role.ca_file);
+    set("AWS_ENDPOINT_URL", "https://a");
+    assert_role(S3_ROLE_WEB_IDENTITY, "https://a");
+    assert_string_equal(config.role.ca_file, "/dev/null");
+    set("AWS_WEB_IDENTITY_TOKEN_FILE", "t");
+    write_text(".aws/credentials", "[default]\n" KEYS("home"));
+    assert_key_id("home");
+}
+
 #define IN_HOME(test)                                                          \
     cmocka_unit_test_setup_teardown(test, enter_home, remove_home)
 
@@ -175,6 +256,9 @@ int main(void)
         IN_HOME(test_endpoint_precedence),
         IN_HOME(test_key_precedence),
         IN_HOME(test_missing_keys_are_explained),
+        IN_HOME(test_instance_role_needs_the_option),
+        IN_HOME(test_container_urls),
+        IN_HOME(test_role_precedence),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -60,6 +60,7 @@ struct s3_channel {
     size_t body_max;     /* a longer response is CURLE_WRITE_ERROR */
     uint32_t extra_wait_ms;
     bool best_effort; /* use a short timeout */
+    bool no_proxy;
 };
 
 /* Sends `message` and stores the outcome in `response`, except for the document. Fails
@@ -67,6 +68,25 @@ struct s3_channel {
 int s3_transfer(struct objstore *store, const struct s3_message *message,
                 const struct s3_channel *channel, struct s3_response *response,
                 struct errmsg *msg);
+
+/* Explains a failed transfer. ERR_AGAIN if the failure is transient, otherwise ERR_IO. */
+int s3_transport_error(const struct s3_response *response, struct errmsg *msg);
+/* Sleeps for at least `ms`, unless the store is canceled. */
+int s3_sleep(struct objstore *store, uint64_t ms, struct errmsg *msg);
+
+/* Returns a copy of the credentials of the store's role, which are fetched if necessary.
+ * ERR_AGAIN for a transient failure. Close `credentials` even after an error. */
+int s3_role_credentials(struct objstore *store, bool best_effort,
+                        struct s3_credentials *credentials, struct errmsg *msg);
+/* Reports that S3 refused such a copy. Credentials that have `expired` are not used again.
+ * Others are renewed early, because the role may have been replaced. */
+void s3_role_reject(const struct s3_credentials *credentials, bool expired);
+/* Makes one attempt to get new credentials, with the results of s3_role_credentials. */
+int s3_role_fetch(struct objstore *store, bool best_effort,
+                  struct s3_credentials *credentials, int64_t *expiry_ms,
+                  struct errmsg *msg);
+/* Adds the role's endpoint and advice to `msg`, and returns `err`. */
+int s3_role_explain(const struct s3_role *role, int err, struct errmsg *msg);
 
 /* Makes one signed attempt, with the results of s3_transfer. */
 int s3_attempt(struct objstore *store, const struct s3_request *request,

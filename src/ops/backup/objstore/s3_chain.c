@@ -67,7 +67,8 @@ static int report_no_credentials(const struct s3_profile *profile,
                                    profile->credentials.path, profile->name);
     int err = err_set(msg, ERR_INVALID,
                       "no S3 credentials (%s): set AWS_ACCESS_KEY_ID and "
-                      "AWS_SECRET_ACCESS_KEY, or --backup-s3-credentials-file",
+                      "AWS_SECRET_ACCESS_KEY, --backup-s3-credentials-file, or "
+                      "on EC2 --backup-s3-instance-role",
                       cause);
 
     free(cause);
@@ -91,9 +92,17 @@ int s3_choose_credentials(struct s3_config *config,
         return use_keys(&config->keys, &profile->credentials, profile->name,
                         msg);
     err = check_profile(profile, msg);
-    if (err < 0)
+    if (err == 0)
+        err = s3_role_find_web_identity(&config->role, profile, config->region,
+                                        config->ca_file, msg);
+    if (err < 0 || config->role.kind != S3_ROLE_NONE)
         return err;
     if (file_has_keys(&profile->config, profile->name))
         return use_keys(&config->keys, &profile->config, profile->name, msg);
-    return report_no_credentials(profile, msg);
+    err = s3_role_find_container(&config->role, profile, msg);
+    if (err < 0 || config->role.kind != S3_ROLE_NONE)
+        return err;
+    return options->instance_role
+               ? s3_role_use_instance(&config->role, profile, msg)
+               : report_no_credentials(profile, msg);
 }

@@ -21,8 +21,7 @@ static bool consists_of(const char *text, size_t max, const char *chars)
 /* AWS's wildcard certificate does not cover a bucket name with dots. */
 static char *aws_bucket_url(const char *bucket, const char *region)
 {
-    const char *domain = objstore_has_prefix(region, "cn-") ? "amazonaws.com.cn"
-                                                            : "amazonaws.com";
+    const char *domain = s3_aws_domain(region);
 
     if (consists_of(bucket, 63, DNS_CHARS))
         return mem_printf("https://%s.s3.%s.%s", bucket, region, domain);
@@ -143,6 +142,7 @@ void s3_config_close(struct s3_config *config)
     free(config->key_prefix);
     free(config->region);
     free(config->ca_file);
+    s3_role_close(&config->role);
     free(config->keys.path);
     free(config->keys.profile);
 }

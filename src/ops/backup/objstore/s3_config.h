@@ -3,15 +3,15 @@
 #define CHORAD_OBJSTORE_S3_CONFIG_H
 
 #include "chorad/objstore.h"
-#include "s3_credentials.h"
-#include "s3_profile.h"
+#include "s3_role.h"
 
 struct s3_config {
     char *bucket_url; /* "https://bucket.host" or "https://host/bucket" */
     char *key_prefix; /* "" or "prefix/" */
     char *region;
     char *ca_file; /* may be NULL */
-    struct s3_keys keys;
+    struct s3_role role;
+    struct s3_keys keys; /* used with S3_ROLE_NONE */
     bool unconditional_writes;
     uint32_t retry_ms;
     uint32_t stall_ms;

@@ -18,37 +18,12 @@ static bool code_is(const struct s3_response *response, const char *code)
     return strcmp(response->document.code, code) == 0;
 }
 
-/* Returns ERR_AGAIN for a transient failure, here and below. */
-static int transport_error(const struct s3_config *config,
-                           const struct s3_response *response,
-                           struct errmsg *msg)
-{
-    const char *text = response->transport_text[0] != '\0'
-                           ? response->transport_text
-                           : libcurl.curl_easy_strerror(response->transport);
-
-    switch (response->transport) {
-    case CURLE_PEER_FAILED_VERIFICATION:
-    case CURLE_SSL_CACERT_BADFILE:
-        return err_set(msg, ERR_IO,
-                       "%s: %s: check the endpoint's host name and the CA "
-                       "file (AWS_CA_BUNDLE)",
-                       config->bucket_url, text);
-    case CURLE_WRITE_ERROR:
-        return err_set(msg, ERR_IO, "the response exceeds %zu bytes",
-                       S3_BODY_MAX);
-    case CURLE_URL_MALFORMAT:
-        return err_set(msg, ERR_IO, "%s: %s", config->bucket_url, text);
-    default:
-        return err_set(msg, ERR_AGAIN, "%s: %s", config->bucket_url, text);
-    }
-}
-
 static bool reports_missing_object(const struct s3_response *response)
 {
     return code_is(response, "NoSuchKey") || code_is(response, "NoSuchUpload");
 }
 
+/* Returns ERR_AGAIN for a transient failure, here and below. */
 static int classify_status(const struct s3_request *request,
                            const struct s3_response *response)
 {
@@ -165,7 +140,8 @@ static int check_response(const struct s3_config *config,
         response->body.len > 0)
         return 0;
     if (response->transport != CURLE_OK && response->status < 300)
-        return transport_error(config, response, msg);
+        return err_wrap(msg, s3_transport_error(response, msg), "%s",
+                        config->bucket_url);
     err = s3_document_parse(
         &response->document,
         bytes_of(response->body.data, is_xml ? response->body.len : 0));
@@ -180,35 +156,41 @@ static int check_response(const struct s3_config *config,
     return 0;
 }
 
-/* Reads the credentials again each time, so that they can be rotated. */
+/* Reads static keys again each time, so that they can be rotated. */
+static int get_credentials(struct objstore *store, bool best_effort,
+                           struct s3_credentials *credentials,
+                           struct errmsg *msg)
+{
+    const struct s3_config *config = &store->s3->config;
+
+    if (config->role.kind != S3_ROLE_NONE)
+        return s3_role_credentials(store, best_effort, credentials, msg);
+    return s3_keys_read(&config->keys, credentials, msg) < 0 ? ERR_AGAIN : 0;
+}
+
 static int try_request(struct objstore *store, const struct s3_request *request,
                        struct s3_response *response, struct errmsg *msg)
 {
     const struct s3_config *config = &store->s3->config;
     struct s3_credentials credentials;
-    int err = s3_keys_read(&config->keys, &credentials, msg);
+    int err = get_credentials(store, request->best_effort, &credentials, msg);
 
     s3_document_close(&response->document);
     *response = (struct s3_response){
         .body = {response->body.data, 0, response->body.cap}};
-    if (err < 0)
-        err = ERR_AGAIN;
     if (err == 0)
         err = s3_attempt(store, request, &credentials, response, msg);
     if (err == 0)
         err = check_response(config, request, &credentials, response, msg);
+    if (err == ERR_IO && config->role.kind != S3_ROLE_NONE &&
+        (response->status == 400 || response->status == 403)) {
+        bool expired = code_is(response, "ExpiredToken");
+
+        s3_role_reject(&credentials, expired);
+        err = expired ? ERR_AGAIN : err;
+    }
     s3_credentials_close(&credentials);
     return err;
-}
-
-static int sleep_until(struct objstore *store, uint64_t until_ns,
-                       struct errmsg *msg)
-{
-    const struct timespec step = {0, S3_POLL_MS * NS_PER_MS};
-
-    while (clock_mono_ns() < until_ns && !atomic_load(&store->canceled))
-        (void)nanosleep(&step, NULL);
-    return objstore_check_canceled(store, msg);
 }
 
 int s3_perform(struct objstore *store, struct s3_request *request,
@@ -225,7 +207,7 @@ int s3_perform(struct objstore *store, struct s3_request *request,
 
         backoff_ms =
             2 * backoff_ms < BACKOFF_MAX_MS ? 2 * backoff_ms : BACKOFF_MAX_MS;
-        err = sleep_until(store, clock_mono_ns() + delay_ms * NS_PER_MS, msg);
+        err = s3_sleep(store, delay_ms, msg);
         if (err == 0)
             err = try_request(store, request, response, msg);
     }

@@ -6,6 +6,7 @@
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <time.h>
 
 /* A transfer that is slower than 16 kB/s on average times out. */
 #define MIN_BYTES_PER_MS 16
@@ -47,6 +48,7 @@ static bool set_connection_options(struct s3 *s3,
            SET(CURLOPT_SSLVERSION, (long)CURL_SSLVERSION_TLSv1_2) &&
            SET(CURLOPT_USERAGENT, "chorad/" CHORAD_VERSION) &&
            SET(CURLOPT_BUFFERSIZE, 128L << 10) &&
+           (!channel->no_proxy || SET(CURLOPT_PROXY, "")) &&
            (channel->ca_file == NULL ||
             (SET(CURLOPT_CAINFO, channel->ca_file) &&
              SET(CURLOPT_CAPATH, (char *)NULL)));
@@ -86,9 +88,10 @@ static CURLcode run_transfer(struct objstore *store,
                              struct s3_response *response)
 {
     struct s3 *s3 = store->s3;
-    uint64_t stall_ms = channel->best_effort
-                            ? BEST_EFFORT_MS
-                            : s3->config.stall_ms + channel->extra_wait_ms;
+    uint64_t stall_ms =
+        channel->best_effort && s3->config.stall_ms > BEST_EFFORT_MS
+            ? BEST_EFFORT_MS
+            : s3->config.stall_ms + channel->extra_wait_ms;
     uint64_t start_ms = clock_mono_ns() / NS_PER_MS;
     uint64_t progress_ms = start_ms;
     uint64_t bytes = 0;
@@ -156,4 +159,37 @@ int s3_transfer(struct objstore *store, const struct s3_message *message,
     return response->transport == CURLE_OK
                ? 0
                : objstore_check_canceled(store, msg);
+}
+
+int s3_transport_error(const struct s3_response *response, struct errmsg *msg)
+{
+    const char *text = response->transport_text[0] != '\0'
+                           ? response->transport_text
+                           : libcurl.curl_easy_strerror(response->transport);
+
+    switch (response->transport) {
+    case CURLE_PEER_FAILED_VERIFICATION:
+    case CURLE_SSL_CACERT_BADFILE:
+        return err_set(msg, ERR_IO,
+                       "%s: check the endpoint's host name and the CA file "
+                       "(AWS_CA_BUNDLE)",
+                       text);
+    case CURLE_WRITE_ERROR:
+        return err_set(msg, ERR_IO, "the response exceeds %zu bytes",
+                       response->body_max);
+    case CURLE_URL_MALFORMAT:
+        return err_set(msg, ERR_IO, "%s", text);
+    default:
+        return err_set(msg, ERR_AGAIN, "%s", text);
+    }
+}
+
+int s3_sleep(struct objstore *store, uint64_t ms, struct errmsg *msg)
+{
+    const struct timespec step = {0, S3_POLL_MS * NS_PER_MS};
+    uint64_t until_ns = clock_mono_ns() + ms * NS_PER_MS;
+
+    while (clock_mono_ns() < until_ns && !atomic_load(&store->canceled))
+        (void)nanosleep(&step, NULL);
+    return objstore_check_canceled(store, msg);
 }

@@ -16,6 +16,7 @@ struct xml_reader {
 };
 
 struct xml_field {
+    int depth;
     const char *name;
     const char **value;
 };
@@ -25,13 +26,19 @@ static const char **find_field(struct xml_reader *reader, const char *name)
     struct s3_document *document = reader->document;
     struct s3_item *item = reader->item;
     const struct xml_field fields[] = {
-        {"Code", &document->code},
-        {"Message", &document->message},
-        {"UploadId", &document->upload_id},
-        {"IsTruncated", &document->is_truncated},
-        {"NextContinuationToken", &document->next_token},
-        {"NextKeyMarker", &document->next_key},
-        {"NextUploadIdMarker", &document->next_upload_id},
+        {2, "Code", &document->code},
+        {2, "Message", &document->message},
+        {2, "UploadId", &document->upload_id},
+        {2, "IsTruncated", &document->is_truncated},
+        {2, "NextContinuationToken", &document->next_token},
+        {2, "NextKeyMarker", &document->next_key},
+        {2, "NextUploadIdMarker", &document->next_upload_id},
+        /* STS */
+        {3, "Code", &document->code},
+        {4, "AccessKeyId", &document->keys.key_id},
+        {4, "SecretAccessKey", &document->keys.secret},
+        {4, "SessionToken", &document->keys.token},
+        {4, "Expiration", &document->keys.expiration},
     };
 
     if (reader->depth == 3 && item != NULL)
@@ -41,7 +48,8 @@ static const char **find_field(struct xml_reader *reader, const char *name)
                : strcmp(name, "Initiated") == 0 ? &item->initiated
                                                 : NULL;
     for (size_t i = 0; i < sizeof(fields) / sizeof(fields[0]); i++)
-        if (reader->depth == 2 && strcmp(name, fields[i].name) == 0)
+        if (reader->depth == fields[i].depth &&
+            strcmp(name, fields[i].name) == 0)
             return fields[i].value;
     return NULL;
 }
@@ -114,8 +122,8 @@ int s3_document_parse(struct s3_document *document, struct bytes xml)
     struct xml_reader reader = {.document = document};
     enum XML_Status status;
 
-    *document =
-        (struct s3_document){"", "", "", "", "", "", "", "", NULL, 0, {0}};
+    *document = (struct s3_document){
+        "", "", "", "", "", "", "", "", .keys = {"", "", "", ""}};
     /* S3 sends whitespace to keep a slow request's connection alive. */
     while (xml.len > 0 && xml.data[0] <= ' ')
         xml = bytes_of(xml.data + 1, xml.len - 1);

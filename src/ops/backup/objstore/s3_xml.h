@@ -1,13 +1,14 @@
-/* Decodes the XML responses of S3. Pure. */
+/* Decodes the XML responses of S3 and STS. Pure. */
 #ifndef CHORAD_OBJSTORE_S3_XML_H
 #define CHORAD_OBJSTORE_S3_XML_H
 
 #include "chorad/base/err.h"
 #include "chorad/base/mem.h"
 
-/* S3 returns at most 1,000 items per page, and keys of at most 1,024 bytes. */
+/* S3 returns at most 1,000 items per page, and keys of at most 1,024 bytes. A session
+ * token has no fixed limit, but usually has less than 4,096 bytes. */
 #define S3_XML_ITEMS_MAX 1000
-#define S3_XML_TEXT_MAX 4096
+#define S3_XML_TEXT_MAX 16384
 
 /* A <Contents> or <Upload> element. */
 struct s3_item {
@@ -15,6 +16,14 @@ struct s3_item {
     const char *size;
     const char *upload_id;
     const char *initiated;
+};
+
+/* The <Credentials> element of an STS response. */
+struct s3_role_keys {
+    const char *key_id;
+    const char *secret;
+    const char *token;
+    const char *expiration;
 };
 
 /* A missing element is "". Zeroed memory can be closed. */
@@ -27,6 +36,7 @@ struct s3_document {
     const char *next_token;
     const char *next_key;
     const char *next_upload_id;
+    struct s3_role_keys keys;
     struct s3_item *items;
     size_t n_items;
     struct arena arena;
