@@ -26,7 +26,8 @@ storage: {size: 40Gi, className: ssd}
 quota: 8589934592
 compactionRetention: 0
 tls: {clientSecret: client, peerSecret: peer}
-backup: {url: "s3://bucket/a: b", credentialsSecret: s3, encryptTo: age1key}
+backup: {url: "s3://bucket/a: b", credentialsSecret: s3, encryptTo: age1key, region: eu-west-1, instanceRole: true}
+serviceAccount: {create: true, annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::1:role/r"}}
 console: {enabled: true}
 antiAffinity: {required: false, topologyKey: topology.kubernetes.io/zone}
 nodeSelector: {disk: ssd}
@@ -131,17 +132,70 @@ func TestChartNamesFit(t *testing.T) {
 	}
 }
 
+// podsOf returns the pods of the members and of a restore.
+func podsOf(t *testing.T, values string) ([]corev1.PodSpec, []*corev1.ServiceAccount) {
+	t.Helper()
+	objects := mustRender(t, release{name: "store", namespace: "apps", values: values})
+	return []corev1.PodSpec{ofType[*appsv1.StatefulSet](objects)[0].Spec.Template.Spec,
+		ofType[*batchv1.Job](objects)[0].Spec.Template.Spec}, ofType[*corev1.ServiceAccount](objects)
+}
+
+func TestChartServiceAccount(t *testing.T) {
+	for _, c := range []struct {
+		values, name string
+		created      bool
+	}{
+		{"{}", "", false},
+		{"{name: existing}", "existing", false},
+		{"{create: true, annotations: {role: r}}", "store", true},
+		{"{create: true, name: own, annotations: {role: r}}", "own", true},
+	} {
+		pods, accounts := podsOf(t, "backup: {url: 's3://b'}\nrestore: {toRevision: 5}\nserviceAccount: "+c.values)
+		for _, pod := range pods {
+			if pod.ServiceAccountName != c.name || pod.Containers[0].EnvFrom != nil {
+				t.Errorf("%s: account %q, variables from %v", c.values, pod.ServiceAccountName, pod.Containers[0].EnvFrom)
+			}
+		}
+		if (len(accounts) == 1) != c.created ||
+			c.created && (accounts[0].Name != c.name || accounts[0].Annotations["role"] != "r") {
+			t.Errorf("%s: created %v", c.values, accounts)
+		}
+	}
+}
+
+func TestChartRestoreSettings(t *testing.T) {
+	plain, _ := podsOf(t, "backup: {url: 's3://b'}\nrestore: {toRevision: 5}")
+	full, _ := podsOf(t, everyValue+"restore: {toRevision: 5, history: '00000000000012e4'}")
+	for arg, want := range map[string][2]bool{
+		"--backup-s3-region=eu-west-1": {true, true},
+		"--backup-s3-instance-role":    {true, true},
+		"--history=00000000000012e4":   {false, true},
+	} {
+		flag, _, _ := strings.Cut(arg, "=")
+		for i := range full {
+			if args := full[i].Containers[0].Args; slices.Contains(args, arg) != want[i] {
+				t.Errorf("%s in %q: want %v", arg, args, want[i])
+			}
+			if args := plain[i].Containers[0].Args; strings.Contains(strings.Join(args, " "), flag) {
+				t.Errorf("%s is a default: %q", flag, args)
+			}
+		}
+	}
+}
+
 func TestChartRefusesMistakes(t *testing.T) {
 	installed := mustRender(t, release{name: "store", namespace: "apps"})
 	ofType[*appsv1.StatefulSet](installed)[0].Namespace = "apps"
 	for values, want := range map[string]string{
-		"replicas: 2":                   "replicas",
-		"replicas: 1":                   "cannot change replicas from 3 to 1",
-		"replicaCount: 3":               "replicaCount",
-		"tls: {clientSecrets: a}":       "clientSecrets",
-		"backup: {url: 'file:///data'}": "s3://",
-		"restore: {toRevision: 5}":      "needs backup.url",
-		"tolerations: [{keys: a}]":      "unknown field",
+		"replicas: 2":                           "replicas",
+		"replicas: 1":                           "cannot change replicas from 3 to 1",
+		"replicaCount: 3":                       "replicaCount",
+		"tls: {clientSecrets: a}":               "clientSecrets",
+		"backup: {url: 'file:///data'}":         "s3://",
+		"restore: {toRevision: 5}":              "needs backup.url",
+		"restore: {history: newest}":            "history",
+		"serviceAccount: {annotations: {a: b}}": "needs serviceAccount.create",
+		"tolerations: [{keys: a}]":              "unknown field",
 	} {
 		_, err := release{"store", "apps", values, installed}.render()
 		if err == nil || !strings.Contains(err.Error(), want) {

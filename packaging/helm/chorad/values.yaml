@@ -29,14 +29,23 @@ tls:
 
 backup:
   url: "" # s3://bucket/prefix; backups are off if empty
+  region: "" # AWS_REGION or us-east-1 if empty
   # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. It can also hold
-  # AWS_REGION and AWS_ENDPOINT_URL.
+  # AWS_REGION and AWS_ENDPOINT_URL. With a role, no Secret is needed.
   credentialsSecret: ""
+  instanceRole: false # use the node's EC2 role if there are no other credentials
   encryptTo: "" # an age public key
+
+# The account of the members and the restore Jobs, for IRSA or EKS Pod Identity.
+serviceAccount:
+  create: false
+  name: "" # if empty: the release's name with `create`, otherwise the namespace's default
+  annotations: {} # of the created account
 
 # With a revision, the chart stops the members and restores the backup into new volumes.
 restore:
   toRevision: 0
+  history: "" # an ID from `chorad backup list`, if the location has several histories
   identitySecret: "" # a Secret whose `identity` is the age private key
 
 console:

@@ -48,6 +48,21 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 - --initial-cluster-token={{ include "chorad.domain" . }}
 {{- end }}
 
+{{/* The S3 flags, for the server and for a restore. */}}
+{{- define "chorad.s3Args" -}}
+{{- with .Values.backup.region }}
+- {{ print "--backup-s3-region=" . | quote }}
+{{- end }}
+{{- if .Values.backup.instanceRole }}
+- --backup-s3-instance-role
+{{- end }}
+{{- end }}
+
+{{/* Empty for the namespace's default account. */}}
+{{- define "chorad.serviceAccount" -}}
+{{ .Values.serviceAccount.name | default (ternary (include "chorad.name" .) "" .Values.serviceAccount.create) }}
+{{- end }}
+
 {{- define "chorad.claimSpec" -}}
 accessModes: [ReadWriteOnce]
 {{- with .Values.storage.className }}
@@ -60,7 +75,11 @@ resources:
 
 {{/* The pod settings that members and restore Jobs share. */}}
 {{- define "chorad.pod" -}}
+# EKS mounts a separate token for a role.
 automountServiceAccountToken: false
+{{- with include "chorad.serviceAccount" . }}
+serviceAccountName: {{ quote . }}
+{{- end }}
 # A Service named etcd would otherwise add ETCD_* variables, which are settings.
 enableServiceLinks: false
 securityContext:

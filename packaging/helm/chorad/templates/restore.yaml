@@ -35,7 +35,11 @@ spec:
             - restore
             - {{ required "restore.toRevision needs backup.url" $.Values.backup.url | print "--backup-url=" | quote }}
             - --to-revision={{ int64 $.Values.restore.toRevision }}
+            {{- with $.Values.restore.history }}
+            - --history={{ . }}
+            {{- end }}
             {{- include "chorad.memberArgs" $ | nindent 12 }}
+            {{- include "chorad.s3Args" $ | indent 12 }}
             {{- if $.Values.restore.identitySecret }}
             - --backup-identity-file=/age/identity
             {{- end }}

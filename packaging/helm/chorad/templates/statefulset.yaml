@@ -60,6 +60,7 @@ spec:
             {{- with .Values.backup.url }}
             - {{ print "--backup-url=" . | quote }}
             {{- end }}
+            {{- include "chorad.s3Args" . | indent 12 }}
             {{- with .Values.backup.encryptTo }}
             - {{ print "--backup-encrypt-to=" . | quote }}
             {{- end }}
