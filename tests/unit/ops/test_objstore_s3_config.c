@@ -99,16 +99,18 @@ static void test_credentials_files(void **state)
     }
 }
 
-static void assert_signature(struct s3_message *message, char *token,
+static void assert_signature(struct s3_message *message, const char *token,
                              const char *want)
 {
-    const struct s3_credentials credentials = {(char[]){"KEYID"},
-                                               (char[]){"SECRET"}, token};
+    struct s3_credentials credentials = {mem_strdup("KEYID"),
+                                         mem_strdup("SECRET"),
+                                         s3_setting(token, NULL, NULL)};
 
     s3_sign(message, &credentials, "eu-west-1", 1709251198);
     assert_string_equal(
         strstr(message->headers[message->n_headers - 1], "Signature="), want);
     s3_message_close(message);
+    s3_credentials_close(&credentials);
 }
 
 /* botocore 1.43 computed the signatures, for 2024-02-29T23:59:58Z. */
@@ -132,7 +134,7 @@ static void test_signature(void **state)
     s3_message_add(&put, "Content-Type: application/octet-stream");
     s3_message_add(&put, "Content-MD5: hBotaJrYa9FhFEdFPCLG/A==");
     assert_signature(
-        &put, (char[]){"TOKEN"},
+        &put, "TOKEN",
         "Signature="
         "f9682b84c0a8ae213cacfc53237d9fb1dfabe0842bd26b698dbb1014d00acef8");
 }

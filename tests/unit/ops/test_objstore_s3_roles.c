@@ -101,12 +101,13 @@ static void test_web_identity(void **state)
                                 HTTP(503, "", ""), STS("A"), DONE, DONE));
     assert_int_equal(request(), 0);
     assert_int_equal(request(), 0);
-    finish_with(STEPS("POST /", "application/x-www-form-urlencoded",
-                      "Action=AssumeRoleWithWebIdentity&Version=2011-06-15&"
-                      "RoleArn=arn%3Aaws%3Aiam%3A%3A1%3Arole%2Fr&"
-                      "RoleSessionName=chorad&WebIdentityToken=hidden%2B1POST",
-                      "x-amz-security-token: hidden-A\r\n", "Credential=A/",
-                      "Credential=A/"));
+    finish_with(
+        STEPS("POST /", "application/x-www-form-urlencoded",
+              ("Action=AssumeRoleWithWebIdentity&Version=2011-06-15&"
+               "RoleArn=arn%3Aaws%3Aiam%3A%3A1%3Arole%2Fr&"
+               "RoleSessionName=chorad&WebIdentityToken=hidden%2B1POST"),
+              "x-amz-security-token: hidden-A\r\n", "Credential=A/",
+              "Credential=A/"));
 }
 
 /* The proxy is the server itself, which would then see a request for a whole URL. */
