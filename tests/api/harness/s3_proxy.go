@@ -11,6 +11,7 @@ import (
 	"net/http/httputil"
 	"net/url"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -31,6 +32,8 @@ const (
 
 // S3Proxy forwards requests to an S3 server, counts them and injects faults.
 type S3Proxy struct {
+	RejectsConditions atomic.Bool // act as a server without If-None-Match
+
 	forward *httputil.ReverseProxy
 
 	mu     sync.Mutex
@@ -119,6 +122,10 @@ func (p *S3Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if sum := md5.Sum(body); r.Method == http.MethodPut &&
 		r.Header.Get("Content-MD5") != base64.StdEncoding.EncodeToString(sum[:]) {
 		http.Error(w, "<Error><Code>InvalidDigest</Code></Error>", http.StatusBadRequest)
+		return
+	}
+	if p.RejectsConditions.Load() && r.Header.Get("If-None-Match") != "" {
+		http.Error(w, "<Error><Code>NotImplemented</Code></Error>", http.StatusNotImplemented)
 		return
 	}
 	switch fault := p.record(s3Operation(r)); fault {
