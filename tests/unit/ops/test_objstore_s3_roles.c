@@ -158,10 +158,9 @@ static void test_renewal_before_expiry(void **state)
 static void test_failed_renewal_keeps_valid_credentials(void **state)
 {
     (void)state;
-    options.stall_ms = 500;
     script_start(options,
-                 STEPS(JSON("A", FUTURE), S3_ERROR(403, "AccessDenied"), HANG,
-                       DONE, DONE));
+                 STEPS(JSON("A", FUTURE), S3_ERROR(403, "AccessDenied"),
+                       HTTP(403, "", ""), DONE, DONE));
     assert_int_equal(request(), ERR_IO);
     sleep_ms(1100);
     assert_int_equal(request(), 0);
@@ -182,6 +181,7 @@ static void test_expired_credentials_are_replaced(void **state)
 
 static void assert_failure(const char *const *steps, const char *want)
 {
+    options.retry_ms = 1;
     script_start(options, steps);
     assert_int_equal(request(), ERR_IO);
     assert_contains(msg.text, want);
@@ -217,7 +217,7 @@ static void test_failures_are_explained(void **state)
     use_instance_role();
     assert_failure(STEPS(HTTP(200, "", "hidden"), HTTP(200, "", "../a")),
                    "role name");
-    options = (struct objstore_options){.retry_ms = 1, .stall_ms = 100};
+    options.stall_ms = 100;
     assert_failure(STEPS(NULL), "Timeout");
     options.stall_ms = 3600000;
     script_start(options, STEPS(HANG_AND_CANCEL));
