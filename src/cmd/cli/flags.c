@@ -101,16 +101,19 @@ const struct flag_info tool_flags[] = {
      "the S3 flags default to the server's variables, such as "
      "ETCD_BACKUP_URL."},
     {F_BACKUP, "backup-s3-endpoint", 0, FLAG_IS_TEXT, AT(backup.s3_endpoint),
-     "URL", NULL, "URL of an S3-compatible server. The default is Amazon S3."},
+     "URL", NULL,
+     "URL of an S3-compatible server. The default is that of the AWS "
+     "settings,\nor Amazon S3."},
     {F_BACKUP, "backup-s3-region", 0, FLAG_IS_TEXT, AT(backup.s3_region),
      "REGION", NULL,
-     "Region of the bucket. The default is AWS_REGION or us-east-1."},
+     "Region of the bucket. The default is that of the AWS settings, or "
+     "us-east-1."},
     {F_BACKUP, "backup-s3-ca-file", 0, FLAG_IS_TEXT, AT(backup.s3_ca_file),
      "FILE", NULL, "CA certificates that verify the S3 server."},
     {F_BACKUP, "backup-s3-credentials-file", 0, FLAG_IS_TEXT,
      AT(backup.s3_credentials_file), "FILE", NULL,
      "S3 credentials in the format of ~/.aws/credentials. By default, they\n"
-     "come from the AWS_* variables."},
+     "come from the AWS_* variables, the AWS profile or a role."},
     {F_BACKUP, "backup-s3-instance-role", 0, FLAG_IS_BOOL,
      AT(backup.s3_instance_role), NULL, NULL,
      "Get S3 credentials from the EC2 instance metadata service if there are\n"

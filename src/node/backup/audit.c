@@ -20,13 +20,21 @@ static int list_from(struct log_job *job, uint64_t from,
     return err;
 }
 
+static bool has_log_before_newest_base(const struct backup_history *h)
+{
+    for (size_t i = 0; i < h->object_count; i++)
+        if (backup_is_log(h->objects[i].kind))
+            return h->objects[i].first <=
+                   backup_newest_chain(h)->base.first + 1;
+    return false;
+}
+
 /* The segment around the newest base starts before it, so a new leader lists the log from
  * the base before that one. */
 int log_job_list_recent(struct log_job *job, struct backup_catalog *catalog,
                         struct errmsg *msg)
 {
     const struct backup_history *h;
-    const struct backup_chain *newest;
     int err = uploader_list_bases(job->objstore, job->history, catalog, msg);
 
     backup_catalog_finish(catalog);
@@ -38,12 +46,10 @@ int log_job_list_recent(struct log_job *job, struct backup_catalog *catalog,
     if (err == 0)
         err = list_from(job, job->audit.from, catalog, msg);
     h = backup_catalog_find(catalog, job->history);
-    newest = backup_newest_chain(h);
-    if (err < 0 || job->audit.from == 0 || newest == NULL ||
-        newest->end.index > newest->base.first ||
-        newest->end.index == h->head.index)
+    if (err < 0 || job->audit.from == 0 || backup_newest_chain(h) == NULL ||
+        has_log_before_newest_base(h))
         return err;
-    /* That segment is lost, or spans both bases. */
+    /* That segment is lost or not uploaded yet, or it spans both bases. */
     job->audit.from = 0;
     backup_catalog_close(catalog);
     return list_from(job, 0, catalog, msg);
