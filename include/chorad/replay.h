@@ -3,8 +3,12 @@
  *
  * Time does not pass during a replay, so a lease ends only where the log revokes it.
  * Alarms and permissions are replayed, because they decide which entries took effect.
- * Membership changes are skipped. Besides the store's index, memory holds one segment
- * and a bounded number of unflushed writes. All calls block. */
+ * Membership changes are skipped. All calls block.
+ *
+ * Other threads download and unpack up to 32 segments in advance. Their errors are never
+ * reported: the caller's thread reads such a segment again if it needs it. Besides the
+ * store's index, memory holds the current segment, 64 MiB of prefetched ones, the buffers
+ * of their streams, and a bounded number of unflushed writes. */
 #ifndef CHORAD_REPLAY_H
 #define CHORAD_REPLAY_H
 
@@ -15,6 +19,8 @@ struct replay;
 
 struct replay_config {
     struct objstore *objects;
+    /* Opens the same location again, for a prefetch thread. The replay closes it. */
+    int (*open_objects)(void *arg, struct objstore **out, struct errmsg *msg);
     const struct backup_history *history;
     const char *const *identity_files; /* for age; ends with NULL */
     /* An existing directory. The store is built in <dir>/kv, and the base is kept in
@@ -25,7 +31,7 @@ struct replay_config {
     /* Optional. `step` is a string constant; `done` and `total` have no unit. */
     void (*progress)(void *arg, const char *step, uint64_t done, uint64_t total,
                      uint64_t records);
-    void *arg;
+    void *arg; /* for both callbacks, which run on the caller's thread */
 };
 
 struct replay_status {

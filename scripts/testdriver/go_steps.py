@@ -27,7 +27,8 @@ UNDER_ASAN = ["TestDifferential$", "TestBadInput", "TestHTTP", "TestRecipes$", "
               "TestRedirectMovesClients", *BACKGROUND_JOBS]
 UNDER_TSAN = ["TestDifferential$", "TestCrash$", "TestDaemon", "TestRealTimeOrder$", "TestHTTP",
               "TestSlowWatcher", "TestLockRace", "TestElectionRace", "TestWidePrefix",
-              "TestAuthMatrix", "TestRedirectMovesClients", *BACKGROUND_JOBS]
+              "TestAuthMatrix", "TestRedirectMovesClients", "TestPrefetch$",
+              "TestPrefetchDecrypts", *BACKGROUND_JOBS]
 
 ENV = {"CHORAD": str(CHORAD), "TOOLS": str(TOOLS)}
 API_OPTIONS = ["-timeout", "30m", "-parallel", "4"]

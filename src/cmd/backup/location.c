@@ -16,10 +16,11 @@ bool location_is_given(const struct options *options)
     return options->backup.url != NULL && options->backup.url[0] != '\0';
 }
 
-int location_open(struct backup_location *location,
-                  const struct options *options, struct errmsg *msg)
+static int open_location_store(void *arg, struct objstore **out,
+                               struct errmsg *msg)
 {
-    const struct backup_options *o = &options->backup;
+    const struct backup_location *location = arg;
+    const struct backup_options *o = &location->options->backup;
     const struct objstore_options s3 = {
         .endpoint = o->s3_endpoint,
         .region = o->s3_region,
@@ -28,6 +29,14 @@ int location_open(struct backup_location *location,
         .instance_role = o->s3_instance_role,
         .unconditional_writes = o->s3_unconditional_writes,
     };
+
+    return objstore_open(out, o->url, &s3, msg);
+}
+
+int location_open(struct backup_location *location,
+                  const struct options *options, struct errmsg *msg)
+{
+    const struct backup_options *o = &options->backup;
     int err;
 
     *location = (struct backup_location){.options = options};
@@ -36,7 +45,7 @@ int location_open(struct backup_location *location,
                        "--backup-url or ETCD_BACKUP_URL is required");
     err = backup_keys_open(&location->keys, &o->identity_files, msg);
     if (err == 0)
-        err = objstore_open(&location->store, o->url, &s3, msg);
+        err = open_location_store(location, &location->store, msg);
     if (err == 0)
         err = backup_list(location->store, "", &location->catalog, msg);
     if (err == 0 && location->catalog.history_count == 0)
@@ -173,6 +182,7 @@ struct replay_config location_replay_config(struct backup_location *location,
     log_set_level(LOG_ERROR);
     return (struct replay_config){
         .objects = location->store,
+        .open_objects = open_location_store,
         .history = location->history,
         .identity_files = (const char *const *)location->keys.paths,
         .dir = dir,

@@ -66,6 +66,15 @@ static struct restore new_restore(const struct backup_chain *chain,
     };
 }
 
+static int open_another_store(void *arg, struct objstore **out,
+                              struct errmsg *msg)
+{
+    (void)arg;
+    (void)msg;
+    *out = backup_store_open();
+    return 0;
+}
+
 /* Without the recorded hashes, only judge.c can notice a wrong state. */
 static struct replay_config new_config(struct objstore *store,
                                        const struct backup_history *history)
@@ -73,6 +82,7 @@ static struct replay_config new_config(struct objstore *store,
     static const char *const keys[] = {IDENTITY_FILE, NULL};
     struct replay_config config = {
         .objects = store,
+        .open_objects = open_another_store,
         .history = history,
         .identity_files = keys,
         .dir = OUTSIDE_DIR "/restore",

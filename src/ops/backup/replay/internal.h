@@ -1,9 +1,11 @@
 /* Declares the state of a replay.
  *
- * base.c     downloads a base and builds the store
- * machine.c  opens the domain and applies entries to it
- * log.c      reads segments and checks their continuity
- * replay.c   the public functions, and the HashKV comparisons */
+ * base.c      downloads a base and builds the store
+ * machine.c   opens the domain and applies entries to it
+ * segment.c   reads and unpacks one segment
+ * prefetch.c  does so for the next segments on other threads
+ * log.c       checks the continuity of the segments and applies them
+ * replay.c    the public functions, and the HashKV comparisons */
 #ifndef CHORAD_REPLAY_INTERNAL_H
 #define CHORAD_REPLAY_INTERNAL_H
 
@@ -50,6 +52,39 @@ int machine_apply(struct replay *replay, const struct raft_entry *entry,
                   struct errmsg *msg);
 /* Waits until all writes and compactions are in the store's file. */
 int machine_settle(struct replay *replay, struct errmsg *msg);
+
+/* ---- segment.c ---- */
+
+/* Zeroed memory is a segment for which no step is done. */
+struct loaded_segment {
+    bool is_read;
+    struct buf stored;
+    struct backup_envelope envelope; /* borrows from `stored` */
+    bool is_unpacked;
+    struct buf entries;
+};
+
+/* Fills `entries` from the envelope. Safe on any thread. */
+int loaded_segment_unpack(const struct replay *replay,
+                          struct loaded_segment *segment, struct errmsg *msg);
+/* Performs the steps that are not done, also after an error. Errors name the object. */
+int loaded_segment_finish(const struct replay *replay,
+                          const struct backup_object *object,
+                          struct loaded_segment *segment, struct errmsg *msg);
+void loaded_segment_close(struct loaded_segment *segment);
+
+/* ---- prefetch.c ---- */
+
+/* Prepares to read the segments that end after the last applied entry. Those that start
+ * after `last_index` are not prefetched. */
+struct prefetch *prefetch_open(const struct replay *replay,
+                               uint64_t last_index);
+/* Loads `object`, which must be the next of these segments in the history's array. Close
+ * `out` after an error too. */
+int prefetch_take(struct prefetch *p, const struct backup_object *object,
+                  struct loaded_segment *out, struct errmsg *msg);
+/* Cancels the downloads and waits for the threads. */
+void prefetch_close(struct prefetch *p);
 
 /* ---- log.c ---- */
 

@@ -19,8 +19,8 @@ struct log_reader {
     struct replay *replay;
     struct backup_target target;
     bool reached;
-    struct buf object;  /* the current segment as stored */
-    struct buf entries; /* its body */
+    struct prefetch *prefetch;
+    struct loaded_segment current;
     /* The entries read so far, from the current segment's first one on. */
     struct buf digests;
     uint64_t digests_first;
@@ -131,7 +131,8 @@ static int replay_entries(struct log_reader *r,
                           const struct backup_envelope *segment,
                           struct errmsg *msg)
 {
-    struct bytes rest = bytes_of(r->entries.data, r->entries.len);
+    struct bytes rest =
+        bytes_of(r->current.entries.data, r->current.entries.len);
     uint64_t index = segment->object.first;
     struct backup_mark mark = {0};
     struct raft_entry entry;
@@ -149,44 +150,22 @@ static int replay_entries(struct log_reader *r,
     return err;
 }
 
-static int unpack_entries(struct log_reader *r,
-                          const struct backup_envelope *segment,
-                          struct errmsg *msg)
-{
-    struct byte_source *source = byte_source_from_bytes(segment->body);
-    int err =
-        replay_add_filters(r->replay, segment->object.encrypted, &source, msg);
-
-    r->entries.len = 0;
-    if (err == 0)
-        err =
-            byte_source_read_all(source, segment->plain_size, &r->entries, msg);
-    byte_source_close(source);
-    if (err < 0)
-        return replay_blame_key(err, segment->object.encrypted, msg);
-    return backup_check_entries(segment,
-                                bytes_of(r->entries.data, r->entries.len), msg);
-}
-
 static int replay_segment(struct log_reader *r,
                           const struct backup_object *object,
                           struct errmsg *msg)
 {
     struct replay *replay = r->replay;
-    struct backup_envelope segment;
-    int err =
-        backup_get(replay->config.objects, object, &r->object, &segment, msg);
+    const struct backup_envelope *segment = &r->current.envelope;
+    int err = prefetch_take(r->prefetch, object, &r->current, msg);
 
     if (err < 0)
         return err;
-    if (segment.hash.revision != 0)
+    if (segment->hash.revision != 0)
         replay->expected[HASH_OF_SEGMENT] =
-            (struct expected_hash){segment.hash, *object};
-    err = unpack_entries(r, &segment, msg);
+            (struct expected_hash){segment->hash, *object};
+    err = begin_segment(r, segment, msg);
     if (err == 0)
-        err = begin_segment(r, &segment, msg);
-    if (err == 0)
-        err = replay_entries(r, &segment, msg);
+        err = replay_entries(r, segment, msg);
     if (err < 0)
         return err_wrap(msg, err, "%s", backup_name_of(object).text);
     if (object->last > r->last_segment.last)
@@ -204,7 +183,7 @@ static bool is_past_target(const struct backup_object *segment,
             segment->revision >= target.value);
 }
 
-/* For the progress bar. */
+/* The names only approximate a revision or a time, so a replay may need more. */
 static uint64_t estimate_last_index(const struct replay *replay,
                                     struct backup_target target)
 {
@@ -225,9 +204,10 @@ int replay_segments(struct replay *replay, struct backup_target target,
     const struct backup_mark *at = &replay->status.at;
     struct log_reader r = {.replay = replay, .target = target};
     uint64_t start = at->index;
-    uint64_t total = estimate_last_index(replay, target) - start;
+    uint64_t last = estimate_last_index(replay, target);
     int err = 0;
 
+    r.prefetch = prefetch_open(replay, last);
     for (size_t i = 0; i < history->object_count && err == 0; i++) {
         const struct backup_object *object = &history->objects[i];
 
@@ -236,11 +216,11 @@ int replay_segments(struct replay *replay, struct backup_target target,
         if (object->first > at->index + (is_at_target(&r) ? 0 : 1))
             break;
         err = replay_segment(&r, object, msg);
-        replay_report(replay, "replaying the log", at->index - start, total,
-                      replay->status.entries);
+        loaded_segment_close(&r.current);
+        replay_report(replay, "replaying the log", at->index - start,
+                      last - start, replay->status.entries);
     }
-    buf_close(&r.object);
-    buf_close(&r.entries);
+    prefetch_close(r.prefetch);
     buf_close(&r.digests);
     return err;
 }

@@ -1,0 +1,147 @@
+package api
+
+// A read-only S3 server for an archive, at which tests count and delay segment requests.
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+type distantStore struct {
+	archive
+	segments   []string
+	listedSize int64 // replaces each segment's size in the listing, unless it is 0
+	// Runs before the response for segments[i]. A status other than 0 replaces the object.
+	before func(i int, r *http.Request) (status int)
+	env    []string
+
+	mu         sync.Mutex
+	requests   []int // by segment
+	open, peak int   // concurrent requests
+}
+
+func newDistantStore(t *testing.T, a archive) *distantStore {
+	d := &distantStore{archive: a, segments: a.objects(".log"),
+		before: func(int, *http.Request) int { return 0 }}
+	d.requests = make([]int, len(d.segments))
+	server := httptest.NewServer(d)
+	t.Cleanup(server.Close)
+	d.env = (&harness.S3{Endpoint: server.URL}).Env("ETCD_BACKUP_URL=s3://bucket")
+	return d
+}
+
+func (d *distantStore) list(w http.ResponseWriter) {
+	fmt.Fprint(w, "<ListBucketResult><IsTruncated>false</IsTruncated>")
+	for _, name := range d.objects("") {
+		size := succeeds(os.Stat(d.path(name))).Size()
+		if d.listedSize != 0 && strings.HasSuffix(name, ".log") {
+			size = d.listedSize
+		}
+		fmt.Fprintf(w, "<Contents><Key>%s</Key><Size>%d</Size></Contents>", name, size)
+	}
+	fmt.Fprint(w, "</ListBucketResult>")
+}
+
+func (d *distantStore) count(i, opened int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.requests[i] += max(opened, 0)
+	d.open += opened
+	d.peak = max(d.peak, d.open)
+}
+
+func (d *distantStore) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	name := strings.TrimPrefix(r.URL.Path, "/bucket/")
+	if r.URL.Query().Has("list-type") {
+		d.list(w)
+		return
+	}
+	if i := slices.Index(d.segments, name); i >= 0 {
+		d.count(i, 1)
+		status := d.before(i, r)
+		d.count(i, -1)
+		if status != 0 {
+			w.WriteHeader(status)
+			return
+		}
+	}
+	http.ServeFile(w, r, d.path(name))
+}
+
+// seen returns the number of requests for each segment, and the most at one time.
+func (d *distantStore) seen() (requests []int, peak int) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return slices.Clone(d.requests), d.peak
+}
+
+// holdUntil delays all responses until that many requests have been open at once.
+func (d *distantStore) holdUntil(concurrent int) {
+	var once sync.Once
+	d.before = func(int, *http.Request) int {
+		once.Do(func() {
+			harness.Eventually(harness.Patience(), func() bool {
+				_, peak := d.seen()
+				return peak >= concurrent
+			})
+			time.Sleep(50 * time.Millisecond) // for requests beyond the limit
+		})
+		return 0
+	}
+}
+
+func (d *distantStore) requirePeak(t *testing.T, want int) {
+	t.Helper()
+	if _, peak := d.seen(); peak != want {
+		t.Fatalf("want %d concurrent requests, got %d", want, peak)
+	}
+}
+
+func (d *distantStore) chorad(t *testing.T, code int, args ...string) harness.Result {
+	t.Helper()
+	got := harness.Command(t, 2*time.Minute, "", d.env, harness.Chorad(t), args...)
+	if got.Code != code {
+		t.Fatalf("%v: want status %d, got %+v", args, code, got)
+	}
+	return got
+}
+
+// restoreHash returns the HashKV of the restored state.
+func (d *distantStore) restoreHash(t *testing.T, args ...string) uint32 {
+	t.Helper()
+	dir := filepath.Join(harness.TempDir(t), "data")
+	defer os.RemoveAll(dir)
+	d.chorad(t, 0, append([]string{"backup", "restore", "--data-dir", dir, "--bump-revision", "0"}, args...)...)
+	return decodeOutput[struct{ Hash uint32 }](t, mustTool(t, "hashkv", dir, "-w", "json")).Hash
+}
+
+// segmentedMember writes until the archive has that many segments, all after its base.
+func segmentedMember(t *testing.T, segments int, args ...string) (archive, *harness.Server, int64) {
+	a := newArchive(t)
+	s, client := archivedMember(t, a, append(args, "--backup-segment-interval", "1ms")...)
+	base := a.newest(t).Bases[0].Index
+	for i := 0; len(a.objects(".log")) <= segments; i++ {
+		if i == 100*segments {
+			t.Fatal("the member uploads too few segments")
+		}
+		succeeds(client.Put(timeout(t), fmt.Sprint("/app/", i), "value"))
+		time.Sleep(2 * time.Millisecond)
+	}
+	revision := a.put(t, client, "/app/last", "value")
+	for _, segment := range a.objects(".log") {
+		if int64(a.envelope(segment).get(envelopeLast)) <= base {
+			a.remove(segment)
+		}
+	}
+	return a.copyTo(newArchive(t)), s, revision
+}

@@ -1,0 +1,193 @@
+package api
+
+// A replay fetches segments concurrently, within limits, and with the results of a
+// sequential replay.
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+// The prefetched segments and the one that the replay reads itself.
+const concurrentSegments = 32 + 1
+
+func TestPrefetch(t *testing.T) {
+	t.Parallel()
+	a, s, revision := segmentedMember(t, 45)
+	client := httpClient(t, s)
+	want := succeeds(client.HashKV(timeout(t), s.Endpoint, 0)).Hash
+	succeeds(client.Compact(timeout(t), succeeds(client.Delete(timeout(t), "/app/last")).Header.Revision))
+	restoresAll := func(t *testing.T, d *distantStore) {
+		if got := d.restoreHash(t); got != want {
+			t.Fatalf("want HashKV %d, got %d", want, got)
+		}
+	}
+
+	for name, run := range map[string]func(*testing.T, *distantStore){
+		"restore": restoresAll,
+		"verify":  func(t *testing.T, d *distantStore) { d.chorad(t, 0, "backup", "verify", "--dry-run") },
+		"undo": func(t *testing.T, d *distantStore) {
+			d.chorad(t, 0, "undo", "--endpoints", s.ClientURL, "--prefix", "/app/", "--to-revision", fmt.Sprint(revision))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newDistantStore(t, a)
+			d.holdUntil(concurrentSegments)
+			run(t, d)
+			d.requirePeak(t, concurrentSegments)
+			if requests, _ := d.seen(); slices.Max(requests) != 1 {
+				t.Fatalf("segments were fetched again: %v", requests)
+			}
+		})
+	}
+	for size, concurrent := range map[int64]int{1: concurrentSegments, 10 << 20: 3 + 1, 1 << 40: 1} {
+		t.Run(fmt.Sprint("listed size ", size), func(t *testing.T) {
+			d := newDistantStore(t, a)
+			d.listedSize = size
+			d.holdUntil(concurrent)
+			restoresAll(t, d)
+			d.requirePeak(t, concurrent)
+			if requests, _ := d.seen(); size == 1 && requests[1] != 2 {
+				t.Fatalf("a segment above its listed size was prefetched: %v", requests)
+			}
+		})
+	}
+	t.Run("nothing after the target", func(t *testing.T) {
+		const last = 10
+		e := a.envelope(a.objects(".log")[last])
+		for flag, value := range map[string]any{
+			"--to-index": e.get(envelopeLast), "--to-revision": e.get(envelopeRevision),
+			"--to-time": time.UnixMilli(int64(e.get(envelopeTime)) - 1).UTC().Format(time.RFC3339Nano),
+		} {
+			d := newDistantStore(t, a)
+			d.restoreHash(t, flag, fmt.Sprint(value))
+			if requests, _ := d.seen(); slices.Max(requests[last+1:]) > 0 {
+				t.Fatalf("%s: %v", flag, requests)
+			}
+		}
+	})
+	t.Run("failed prefetch", func(t *testing.T) {
+		d := newDistantStore(t, a)
+		d.before = func(i int, _ *http.Request) int {
+			if requests, _ := d.seen(); i == 5 && requests[i] == 1 {
+				return http.StatusForbidden
+			}
+			return 0
+		}
+		restoresAll(t, d)
+	})
+	// Segment 5 is damaged and slow, 6 is missing, and the later ones never arrive.
+	t.Run("first error", func(t *testing.T) {
+		d := newDistantStore(t, a.copyTo(newArchive(t)))
+		d.write(d.segments[5], d.read(d.segments[5])[:200])
+		d.before = func(i int, r *http.Request) int {
+			switch {
+			case i == 5:
+				time.Sleep(100 * time.Millisecond)
+			case i == 6:
+				return http.StatusNotFound
+			case i > 6:
+				<-r.Context().Done()
+			}
+			return 0
+		}
+		got := d.chorad(t, 1, "backup", "restore", "--data-dir", harness.TempDir(t))
+		if !strings.Contains(got.Stderr, d.segments[5]+": its SHA-256 does not match") {
+			t.Fatal(got.Stderr)
+		}
+		// A request that is not canceled times out and is repeated.
+		if requests, _ := d.seen(); slices.Max(requests[6:]) != 1 {
+			t.Fatal(requests)
+		}
+	})
+}
+
+func TestPrefetchDecrypts(t *testing.T) {
+	t.Parallel()
+	files := archive(harness.TempDir(t))
+	files.write("key", pipeThrough(t, nil, "age-keygen"))
+	files.write("runs", nil)
+	files.write("age", fmt.Appendf(nil, "#!/bin/sh\necho >>%s\nexec %s \"$@\"\n",
+		files.path("runs"), succeeds(exec.LookPath("age"))))
+	succeeds(0, os.Chmod(files.path("age"), 0o700))
+	recipient := bytes.TrimSpace(pipeThrough(t, files.read("key"), "age-keygen", "-y"))
+	a, s, _ := segmentedMember(t, 8, "--backup-encrypt-to", string(recipient))
+	want := succeeds(httpClient(t, s).HashKV(timeout(t), s.Endpoint, 0)).Hash
+
+	d := newDistantStore(t, a)
+	d.env = append(d.env, "PATH="+string(files))
+	d.before = func(i int, _ *http.Request) int {
+		// One run is for the base.
+		if i == 0 && !harness.Eventually(harness.Patience(), func() bool { return len(files.read("runs")) >= len(d.segments) }) {
+			t.Error("the later segments were not decrypted before the first one arrived")
+		}
+		return 0
+	}
+	if got := d.restoreHash(t, "--backup-identity-file", files.path("key")); got != want {
+		t.Fatalf("want HashKV %d, got %d", want, got)
+	}
+	// These descriptors are enough for one age process, but not for one per segment.
+	got := harness.Command(t, 2*time.Minute, "", nil, "prlimit", "--nofile=20", harness.Chorad(t), "backup", "verify",
+		"--backup-url", "file://"+string(a), "--backup-identity-file", files.path("key"))
+	if got.Code != 0 {
+		t.Fatalf("%+v", got)
+	}
+}
+
+// appendInflatingSegments adds segments of a few hundred bytes. Each holds one membership
+// change of that size, which a replay skips.
+func (a archive) appendInflatingSegments(t *testing.T, count, size int) {
+	const term, plainSize, storedSize = 80, 112, 120
+	last := slices.Max(a.objects(".log"))
+	e := a.envelope(last)
+	entry := append(slices.Clone(e[term:term+8]), 1)
+	entry = append(binary.BigEndian.AppendUint32(entry, uint32(size)), make([]byte, size)...)
+	body, sum := pipeThrough(t, entry, "zstd"), sha256.Sum256(entry)
+	set := func(at int, n uint64) { binary.BigEndian.PutUint64(e[at:], n) }
+	copy(e[envelopeDigest:], sum[:])
+	clear(e[envelopeHash:storedSize])
+	set(envelopePrevious, e.get(term))
+	set(plainSize, uint64(len(entry)))
+	set(envelopeMarks, 1)
+	for range count {
+		set(envelopeFirst, e.get(envelopeLast)+1)
+		set(envelopeLast, e.get(envelopeFirst))
+		a.seal(last, slices.Concat(e[:envelopeHeader], e[envelopeLast:envelopePrevious], body))
+	}
+}
+
+func TestPrefetchMemory(t *testing.T) {
+	t.Parallel()
+	a, _, _ := segmentedMember(t, 1)
+	a.appendInflatingSegments(t, concurrentSegments+1, 8<<20)
+	d := newDistantStore(t, a)
+	d.before = func(i int, _ *http.Request) int {
+		if i == 0 {
+			time.Sleep(time.Second) // the prefetch threads fill their memory
+		}
+		if i == len(d.segments)-1 {
+			_, peak, _ := strings.Cut(string(archive("/proc").read(string(a.read("pid"))+"/status")), "VmHWM:")
+			if kB := succeeds(strconv.Atoi(strings.Fields(peak)[0])); kB > 160<<10 {
+				t.Errorf("the replay took %d kB", kB)
+			}
+		}
+		return 0
+	}
+	got := harness.Command(t, 2*time.Minute, "", d.env, "sh", "-c",
+		`printf $$ >"$1" && exec "$0" backup verify --dry-run`, harness.Chorad(t), a.path("pid"))
+	if got.Code != 0 {
+		t.Fatalf("%+v", got)
+	}
+}
