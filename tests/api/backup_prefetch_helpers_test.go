@@ -3,6 +3,9 @@ package api
 // A read-only S3 server for an archive, at which tests count and delay segment requests.
 
 import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -144,4 +147,27 @@ func segmentedMember(t *testing.T, segments int, args ...string) (archive, *harn
 		}
 	}
 	return a.copyTo(newArchive(t)), s, revision
+}
+
+// appendSegments adds segments whose entries are membership changes, which a replay
+// skips. Each entry has `size` zeros, so the objects stay small.
+func (a archive) appendSegments(t *testing.T, count, entries, size int) {
+	const term, plainSize, storedSize = 80, 112, 120
+	last := slices.Max(a.objects(".log"))
+	e := a.envelope(last)
+	entry := append(slices.Clone(e[term:term+8]), 1)
+	entry = append(binary.BigEndian.AppendUint32(entry, uint32(size)), make([]byte, size)...)
+	entry = bytes.Repeat(entry, entries)
+	body, sum := pipeThrough(t, entry, "zstd"), sha256.Sum256(entry)
+	set := func(at int, n uint64) { binary.BigEndian.PutUint64(e[at:], n) }
+	copy(e[envelopeDigest:], sum[:])
+	clear(e[envelopeHash:storedSize])
+	set(envelopePrevious, e.get(term))
+	set(plainSize, uint64(len(entry)))
+	set(envelopeMarks, 1)
+	for range count {
+		set(envelopeFirst, e.get(envelopeLast)+1)
+		e.add(envelopeLast, uint64(entries))
+		a.seal(last, slices.Concat(e[:envelopeHeader], e[envelopeLast:envelopePrevious], body))
+	}
 }

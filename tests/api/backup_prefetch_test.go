@@ -5,12 +5,11 @@ package api
 
 import (
 	"bytes"
-	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"net/http"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -146,32 +145,10 @@ func TestPrefetchDecrypts(t *testing.T) {
 	}
 }
 
-// appendInflatingSegments adds segments of a few hundred bytes. Each holds one membership
-// change of that size, which a replay skips.
-func (a archive) appendInflatingSegments(t *testing.T, count, size int) {
-	const term, plainSize, storedSize = 80, 112, 120
-	last := slices.Max(a.objects(".log"))
-	e := a.envelope(last)
-	entry := append(slices.Clone(e[term:term+8]), 1)
-	entry = append(binary.BigEndian.AppendUint32(entry, uint32(size)), make([]byte, size)...)
-	body, sum := pipeThrough(t, entry, "zstd"), sha256.Sum256(entry)
-	set := func(at int, n uint64) { binary.BigEndian.PutUint64(e[at:], n) }
-	copy(e[envelopeDigest:], sum[:])
-	clear(e[envelopeHash:storedSize])
-	set(envelopePrevious, e.get(term))
-	set(plainSize, uint64(len(entry)))
-	set(envelopeMarks, 1)
-	for range count {
-		set(envelopeFirst, e.get(envelopeLast)+1)
-		set(envelopeLast, e.get(envelopeFirst))
-		a.seal(last, slices.Concat(e[:envelopeHeader], e[envelopeLast:envelopePrevious], body))
-	}
-}
-
 func TestPrefetchMemory(t *testing.T) {
 	t.Parallel()
 	a, _, _ := segmentedMember(t, 1)
-	a.appendInflatingSegments(t, concurrentSegments+1, 8<<20)
+	a.appendSegments(t, concurrentSegments+1, 1, 8<<20)
 	d := newDistantStore(t, a)
 	d.before = func(i int, _ *http.Request) int {
 		if i == 0 {
@@ -189,5 +166,25 @@ func TestPrefetchMemory(t *testing.T) {
 		`printf $$ >"$1" && exec "$0" backup verify --dry-run`, harness.Chorad(t), a.path("pid"))
 	if got.Code != 0 {
 		t.Fatalf("%+v", got)
+	}
+}
+
+// On a distant store, the time goes into the segments, however few entries they have.
+func TestReplayProgress(t *testing.T) {
+	t.Parallel()
+	a, _, _ := segmentedMember(t, 1)
+	a.appendSegments(t, 1, 2000, 0)
+	a.appendSegments(t, 40, 1, 0)
+	d := newDistantStore(t, a)
+	d.listedSize = 1 << 40 // no prefetch, so the replay waits for the slow segment
+	d.before = func(i int, _ *http.Request) int {
+		if i == len(d.segments)-20 {
+			time.Sleep(150 * time.Millisecond) // the bar is then redrawn
+		}
+		return 0
+	}
+	got := harness.Command(t, 2*time.Minute, "", d.env, "script", "-qec", harness.Chorad(t)+" backup verify --dry-run", os.DevNull)
+	if got.Code != 0 || !regexp.MustCompile(`replaying the log \[[# ]+\] [4-6]\d %`).MatchString(got.Stdout) {
+		t.Fatalf("want about 55 %% at the slow segment: %q", got.Stdout)
 	}
 }

@@ -9,6 +9,10 @@
 #include "chorad/base/crc32c.h"
 #include <inttypes.h>
 
+/* For the progress bar: a prefetched segment from a distant store takes as long as this
+ * many entries. */
+#define SEGMENT_COST 500
+
 struct entry_digest {
     uint64_t term;
     uint32_t len;
@@ -197,6 +201,19 @@ static uint64_t estimate_last_index(const struct replay *replay,
     return replay->chain->end.index;
 }
 
+static uint64_t estimate_cost(const struct replay *replay, uint64_t last_index)
+{
+    const struct backup_history *history = replay->config.history;
+    uint64_t cost = last_index - replay->status.at.index;
+
+    for (size_t i = 0; i < history->object_count; i++)
+        if (history->objects[i].kind == BACKUP_SEGMENT &&
+            history->objects[i].last > replay->status.at.index &&
+            history->objects[i].first <= last_index)
+            cost += SEGMENT_COST;
+    return cost;
+}
+
 int replay_segments(struct replay *replay, struct backup_target target,
                     struct errmsg *msg)
 {
@@ -205,6 +222,8 @@ int replay_segments(struct replay *replay, struct backup_target target,
     struct log_reader r = {.replay = replay, .target = target};
     uint64_t start = at->index;
     uint64_t last = estimate_last_index(replay, target);
+    uint64_t total = estimate_cost(replay, last);
+    uint64_t segments = 0;
     int err = 0;
 
     r.prefetch = prefetch_open(replay, last);
@@ -215,10 +234,11 @@ int replay_segments(struct replay *replay, struct backup_target target,
             continue;
         if (object->first > at->index + (is_at_target(&r) ? 0 : 1))
             break;
+        replay_report(replay, "replaying the log",
+                      at->index - start + SEGMENT_COST * segments++, total,
+                      replay->status.entries);
         err = replay_segment(&r, object, msg);
         loaded_segment_close(&r.current);
-        replay_report(replay, "replaying the log", at->index - start,
-                      last - start, replay->status.entries);
     }
     prefetch_close(r.prefetch);
     buf_close(&r.digests);
