@@ -15,6 +15,8 @@
 /* A download starts only within the first limit, so that memory is left to unpack it. */
 #define DOWNLOAD_BYTES_MAX ((uint64_t)32 << 20)
 #define HELD_BYTES_MAX ((uint64_t)64 << 20)
+/* byte_source_read_all asks for this much beyond the end of the data. */
+#define READ_SLACK_BYTES ((size_t)128 << 10)
 
 struct prefetch_slot {
     struct prefetch *prefetch;
@@ -41,8 +43,9 @@ struct prefetch {
 
 /* ---- a slot's thread ---- */
 
-static bool reserve_slot_bytes(struct prefetch_slot *slot, uint64_t bytes,
-                               uint64_t limit)
+/* Allocates the buffer whole, because growth would copy it several times. */
+static bool reserve_slot_bytes(struct prefetch_slot *slot, struct buf *buf,
+                               uint64_t bytes, uint64_t limit)
 {
     _Atomic uint64_t *held = &slot->prefetch->held_bytes;
     uint64_t before = atomic_load(held);
@@ -52,6 +55,7 @@ static bool reserve_slot_bytes(struct prefetch_slot *slot, uint64_t bytes,
             return false;
     } while (!atomic_compare_exchange_weak(held, &before, before + bytes));
     slot->bytes += bytes;
+    (void)buf_reserve(buf, bytes + READ_SLACK_BYTES);
     return true;
 }
 
@@ -70,7 +74,8 @@ static void *run_prefetch(void *arg)
                             &segment->envelope, &msg);
     segment->is_read = err == 0;
     if (err == 0 &&
-        reserve_slot_bytes(slot, segment->envelope.plain_size, HELD_BYTES_MAX))
+        reserve_slot_bytes(slot, &segment->entries,
+                           segment->envelope.plain_size, HELD_BYTES_MAX))
         err = loaded_segment_unpack(slot->prefetch->replay, segment, &msg);
     slot->failed = err < 0;
     return NULL;
@@ -87,12 +92,14 @@ static bool start_slot(struct prefetch *p, const struct backup_object *object)
 
     *slot = (struct prefetch_slot){
         .prefetch = p, .store = slot->store, .object = object};
-    if (!reserve_slot_bytes(slot, object->size, DOWNLOAD_BYTES_MAX))
+    if (!reserve_slot_bytes(slot, &slot->segment.stored, object->size,
+                            DOWNLOAD_BYTES_MAX))
         return false;
     if ((slot->store == NULL &&
          config->open_objects(config->arg, &slot->store, &msg) < 0) ||
         pthread_create(&slot->thread, NULL, run_prefetch, slot) != 0) {
         p->held_bytes -= slot->bytes;
+        loaded_segment_close(&slot->segment);
         return false;
     }
     p->count++;
