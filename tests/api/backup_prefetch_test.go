@@ -148,17 +148,20 @@ func TestPrefetchDecrypts(t *testing.T) {
 func TestPrefetchMemory(t *testing.T) {
 	t.Parallel()
 	a, _, _ := segmentedMember(t, 1)
-	a.appendSegments(t, concurrentSegments+1, 1, 8<<20)
+	a.appendSegments(t, concurrentSegments, 1, 8<<20)
+	status := func(field string) int {
+		_, rest, _ := strings.Cut(string(archive("/proc").read(string(a.read("pid"))+"/status")), field)
+		return succeeds(strconv.Atoi(strings.Fields(rest)[0]))
+	}
 	d := newDistantStore(t, a)
-	d.before = func(i int, _ *http.Request) int {
-		if i == 0 {
-			time.Sleep(time.Second) // the prefetch threads fill their memory
-		}
-		if i == len(d.segments)-1 {
-			_, peak, _ := strings.Cut(string(archive("/proc").read(string(a.read("pid"))+"/status")), "VmHWM:")
-			if kB := succeeds(strconv.Atoi(strings.Fields(peak)[0])); kB > 160<<10 {
-				t.Errorf("the replay took %d kB", kB)
-			}
+	d.holdUntil(concurrentSegments)
+	hold := d.before
+	d.before = func(i int, r *http.Request) int {
+		hold(i, r)
+		// The first segment arrives after the prefetch threads have exited.
+		if i == 0 && (!harness.Eventually(harness.Patience(), func() bool { return status("Threads:") < 8 }) ||
+			status("VmHWM:") > 160<<10) {
+			t.Errorf("the replay has %d threads and took %d kB", status("Threads:"), status("VmHWM:"))
 		}
 		return 0
 	}
