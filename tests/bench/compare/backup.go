@@ -17,8 +17,9 @@ import (
 
 const backupValueSize = 3900 // one page of the store
 
-// backupSizes are the number of puts in one run, and the smaller database's size.
-type backupSizes struct{ puts, megabytes int }
+// backupSizes are the number of puts in one run, the smaller database's size, and the
+// number of segments on the distant server.
+type backupSizes struct{ puts, megabytes, segments int }
 
 // A backupRow has a target if `atMost` is not 0.
 type backupRow struct {
@@ -71,13 +72,14 @@ func backupWorks(z backupSizes) []work {
 		return w
 	}
 	return []work{with("backup-put", 3, backupPutRows, z.measurePuts),
-		with("backup-base", 1, z.baseRows(), z.measureBases)}
+		with("backup-base", 1, z.baseRows(), z.measureBases),
+		with("backup-distant", 1, z.distantRows(), z.measureDistant)}
 }
 
 func backupTable(b *bench, all results) string {
 	var t strings.Builder
 	t.WriteString("| measurement | result | target | met |\n|---|---|---|---|\n")
-	for _, r := range slices.Concat(backupPutRows, b.backup.baseRows()) {
+	for _, r := range slices.Concat(backupPutRows, b.backup.baseRows(), b.backup.distantRows()) {
 		if len(all[r.name]["chorad"]) == 0 {
 			continue
 		}

@@ -17,8 +17,8 @@ import (
 )
 
 type s3Server struct {
-	dir string
-	cmd *exec.Cmd
+	dir, addr string
+	cmd       *exec.Cmd
 }
 
 func backupURLFlag(prefix string) string { return "--backup-url=s3://bench/" + prefix }
@@ -32,7 +32,7 @@ func startS3(ctx context.Context, b *bench) (*s3Server, error) {
 		"AWS_ACCESS_KEY_ID": keyID, "AWS_SECRET_ACCESS_KEY": secret, "AWS_SESSION_TOKEN": "", "no_proxy": "*"} {
 		err = errors.Join(err, os.Setenv(name, value))
 	}
-	s3 := &s3Server{dir, exec.Command(b.tool("versitygw"), addr, dir+"/objects", dir+"/metadata", region, keyID, secret)}
+	s3 := &s3Server{dir, addr, exec.Command(b.tool("versitygw"), addr, dir+"/objects", dir+"/metadata", region, keyID, secret)}
 	if err = errors.Join(err, os.MkdirAll(dir+"/objects/bench", 0o700), os.MkdirAll(dir+"/metadata", 0o700)); err != nil {
 		return nil, err
 	}
@@ -76,11 +76,12 @@ func awaitBackup(ctx context.Context, leader *server) error {
 }
 
 // restore returns the duration, the peak memory in MB and the JSON output of a restore.
-func (s3 *s3Server) restore(ctx context.Context, b *bench, prefix string) (seconds, memory float64, output []byte, err error) {
+func (s3 *s3Server) restore(ctx context.Context, b *bench, prefix string, flags ...string) (seconds, memory float64, output []byte, err error) {
 	dir := filepath.Join(s3.dir, "restored")
 	defer os.RemoveAll(dir)
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, b.chorad, "backup", "restore", backupURLFlag(prefix), "--data-dir", dir, "-w", "json")
+	cmd.Args = append(cmd.Args, flags...)
 	cmd.Stdout, cmd.Stderr, cmd.Env = &stdout, &stderr, withoutEtcd(os.Environ())
 	syscall.Sync()
 	began := time.Now()

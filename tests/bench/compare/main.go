@@ -88,9 +88,9 @@ func (b *bench) sizes(short bool) {
 	b.failovers, b.loginFor = 10, 8*time.Second
 	b.neighbourFor = 30 * time.Minute
 	b.repairKeys = 250000
-	b.backup = backupSizes{puts: 300000, megabytes: 200}
+	b.backup = backupSizes{puts: 300000, megabytes: 200, segments: 10000}
 	if short {
-		b.backup = backupSizes{puts: 20000, megabytes: 10}
+		b.backup = backupSizes{puts: 20000, megabytes: 10, segments: 500}
 		b.repairKeys = 20000
 		b.neighbourFor = time.Minute
 		b.failovers, b.loginFor = 3, 4*time.Second
