@@ -127,6 +127,7 @@ static bool join_first_slot(struct prefetch *p, struct loaded_segment *out)
 {
     struct prefetch_slot *slot = &p->slots[p->head];
 
+    CHECK(p->width > 0);
     CHECK(pthread_join(slot->thread, NULL) == 0);
     *out = slot->segment;
     p->held_bytes -= slot->bytes;
