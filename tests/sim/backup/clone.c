@@ -110,8 +110,10 @@ static void check_no_default(void *arg)
 
     (void)arg;
     CHECK(backup_list(store, "", &catalog, NULL) == 0);
-    SIM_RULE(backup_catalog_find(&catalog, 0) == NULL,
-             "a restore chooses a history by itself after a conflict");
+    SIM_RULE(
+        backup_catalog_find_conflict(&catalog) != NULL &&
+            backup_catalog_find(&catalog, 0) == NULL,
+        "no conflict marker keeps a restore from choosing a history by itself");
     backup_catalog_close(&catalog);
     objstore_close(store);
 }

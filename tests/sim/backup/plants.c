@@ -118,7 +118,7 @@ SIM_WRAP(int, backup_get, struct objstore *store,
 {
     int err = __real_backup_get(store, object, data, out, msg);
 
-    if (keys_ignored.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
+    if (keys_ignored.on && err == 0 && sim.life->up)
         out->keys = sim.life->node->uploader->settings.keys;
     if (clone_imagined.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
         out->sha256[0] ^= 1;
@@ -168,7 +168,7 @@ SIM_WRAP(int, backup_get_manifest, struct objstore *store,
 {
     int err = __real_backup_get_manifest(store, base, out, msg);
 
-    if (keys_ignored.on && err == 0 && sim.life->slot != SIM_OUTSIDE)
+    if (keys_ignored.on && err == 0 && sim.life->up)
         out->keys = sim.life->node->uploader->settings.keys;
     return err;
 }

@@ -94,6 +94,9 @@ int replay_segments(struct replay *replay, struct backup_target target,
 
 /* ---- replay.c ---- */
 
+/* Adds the recipients with this fingerprint to an ERR_INVALID. Returns `err`. */
+int replay_name_recipients(const struct replay *replay, uint32_t keys, int err,
+                           struct errmsg *msg);
 /* Compares the expected hashes whose revision has been reached. */
 int replay_compare_hashes(struct replay *replay, struct errmsg *msg);
 void replay_report(const struct replay *replay, const char *step, uint64_t done,

@@ -163,7 +163,7 @@ static int replay_segment(struct log_reader *r,
     int err = prefetch_take(r->prefetch, object, &r->current, msg);
 
     if (err < 0)
-        return err;
+        return replay_name_recipients(replay, segment->keys, err, msg);
     if (segment->hash.revision != 0)
         replay->expected[HASH_OF_SEGMENT] =
             (struct expected_hash){segment->hash, *object};

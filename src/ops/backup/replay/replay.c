@@ -59,21 +59,38 @@ int replay_compare_hashes(struct replay *replay, struct errmsg *msg)
 
 /* ---- bases ---- */
 
-/* A manifest has no marks and no body, so it borrows nothing. */
 static int read_manifest(struct replay *replay,
                          const struct backup_chain *chain, size_t hash_slot,
                          struct backup_envelope *manifest, struct errmsg *msg)
 {
-    struct backup_object object = chain->base;
-    struct buf data = {0};
-    int err;
+    int err = backup_get_manifest(replay->config.objects, &chain->base,
+                                  manifest, msg);
 
-    object.kind = BACKUP_MANIFEST;
-    err = backup_get(replay->config.objects, &object, &data, manifest, msg);
-    buf_close(&data);
     if (err == 0)
         replay->expected[hash_slot] =
-            (struct expected_hash){manifest->hash, object};
+            (struct expected_hash){manifest->hash, manifest->object};
+    return err;
+}
+
+/* A segment with new recipients precedes their first base. */
+int replay_name_recipients(const struct replay *replay, uint32_t keys, int err,
+                           struct errmsg *msg)
+{
+    const struct backup_history *h = replay->config.history;
+
+    for (const struct backup_chain *chain = replay->chain;
+         err == ERR_INVALID && keys != 0 && chain < h->chains + h->chain_count;
+         chain++) {
+        struct backup_envelope manifest;
+        struct errmsg unused;
+
+        if (backup_get_manifest(replay->config.objects, &chain->base, &manifest,
+                                &unused) < 0)
+            break;
+        if (manifest.keys == keys)
+            return err_wrap(msg, err, "encrypted to %s",
+                            manifest.settings.recipients);
+    }
     return err;
 }
 
@@ -109,7 +126,9 @@ int replay_open(const struct replay_config *config,
     if (err < 0)
         return err;
     err = replay_load_base(replay, &manifest, kv_dir.text, msg);
-    if (err == 0)
+    if (err < 0)
+        (void)replay_name_recipients(replay, manifest.keys, err, msg);
+    else
         err = machine_open(replay, kv_dir.text, msg);
     if (err < 0)
         return err_wrap(msg, err, "%s", backup_name_of(&chain->base).text);
