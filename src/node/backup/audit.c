@@ -84,9 +84,13 @@ static bool is_older(const struct backup_object *a,
 }
 
 int log_job_check_keys(const struct log_job *job,
-                       const struct backup_object *object, struct errmsg *msg)
+                       const struct backup_envelope *envelope,
+                       struct errmsg *msg)
 {
-    if (!object->encrypted || job->settings->recipients != NULL)
+    /* Its last segment could overlap the successor's base, which would then need both keys. */
+    if (!job->leads && envelope->keys != job->settings->keys)
+        return err_set(msg, ERR_STOPPED, "another leader uses other keys");
+    if (!envelope->object.encrypted || job->settings->recipients != NULL)
         return 0;
     return err_set(msg, ERR_INVALID,
                    "history %016" PRIx64
@@ -136,18 +140,19 @@ static int audit_chain(struct log_job *job, const struct backup_history *h,
 {
     const struct backup_chain *chain = backup_newest_chain(h);
     struct audited_log log = measure_log(job, h, &chain->base);
-    struct backup_envelope manifest;
+    struct backup_envelope manifest = {.object = chain->base};
     struct errmsg loss = {""};
-    int err = log_job_check_keys(job, &chain->base, msg);
+    int err = backup_get_manifest(job->objstore, &chain->base, &manifest, msg);
 
-    if (err == 0)
-        err = backup_get_manifest(job->objstore, &chain->base, &manifest, msg);
     if (err == ERR_CORRUPT)
         loss = *msg;
     else if (err < 0)
         return err;
     else
         find_loss(job, h, &manifest, &log, &loss);
+    err = log_job_check_keys(job, &manifest, msg);
+    if (err < 0)
+        return err;
     audit->needs_base = h->needs_base || loss.text[0] != '\0' ||
                         manifest.keys != job->settings->keys;
     /* The next leader could not see all of these reasons. */

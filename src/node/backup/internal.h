@@ -37,6 +37,7 @@ struct log_job {
 
     /* Input. */
     enum planner_log_step step;
+    bool leads;
     uint64_t history;
     struct wal_position commit; /* the last applied entry */
     struct buf marks; /* of struct backup_mark; the last one is at `commit` */
@@ -203,9 +204,11 @@ int log_job_audit(struct log_job *job, struct errmsg *msg);
 int log_job_audit_listed(struct log_job *job,
                          const struct backup_history *history,
                          struct errmsg *msg);
-/* ERR_INVALID if the object is encrypted and this member has no recipients. */
+/* ERR_INVALID if the object is encrypted and this member has no recipients. ERR_STOPPED if
+ * it has other recipients and this member no longer leads. */
 int log_job_check_keys(const struct log_job *job,
-                       const struct backup_object *object, struct errmsg *msg);
+                       const struct backup_envelope *envelope,
+                       struct errmsg *msg);
 
 /* ---- segment.c: the log job's thread ---- */
 

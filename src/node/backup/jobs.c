@@ -289,7 +289,8 @@ static void on_log_job_ended(struct engine_thread *thread)
         if (job->confirmed_from != 0)
             leave_history(u, now_ns);
     } else if (job->conflict_from == 0) {
-        report_upload_failure(u, &u->log_error, &job->thread.msg, now_ns);
+        if (job->thread.err != ERR_STOPPED)
+            report_upload_failure(u, &u->log_error, &job->thread.msg, now_ns);
     } else if (u->planner.led) {
         u->confirming = true;
         u->confirmation.done = on_leadership_confirmed;
@@ -309,6 +310,7 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
     job->thread =
         (struct engine_thread){"backup-log", run_log_job, on_log_job_ended};
     job->step = step;
+    job->leads = view->leads;
     if (job->history != u->planner.history)
         job->confirmed_from = 0;
     job->history = u->planner.history;

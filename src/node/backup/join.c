@@ -55,7 +55,7 @@ static int compare_with_wal(struct log_job *job,
         return backup_mark_needs_base(job->objstore, segment, 0, msg);
     }
     if (err == 0)
-        err = log_job_check_keys(job, &envelope.object, msg);
+        err = log_job_check_keys(job, &envelope, msg);
     if (err == 0 && envelope.keys != job->settings->keys)
         err = backup_mark_needs_base(job->objstore, segment, 0, msg);
     if (err == 0)

@@ -8,6 +8,7 @@
 
 #include "chorad/base/check.h"
 #include "member.h"
+#include "node/backup/internal.h"
 #include "node/internal.h"
 
 struct backup_claim {
@@ -159,6 +160,35 @@ static void judge_false_claim(const struct backup_claim *claim,
     backup_catalog_close(&believed);
 }
 
+/* The simulated age ignores keys, so this compares what the objects record. */
+static void check_keys(const struct backup_claim *claim,
+                       const struct backup_catalog *actual)
+{
+    const struct backup_history *h =
+        backup_catalog_find(actual, claim->history);
+    const struct backup_chain *chain = backup_newest_chain(h);
+    uint32_t keys = claim->life->node->uploader->settings.keys;
+    struct objstore *store = backup_store_open();
+    struct buf data = {0};
+
+    for (size_t i = 0; chain != NULL && i < h->object_count; i++) {
+        const struct backup_object *o = &h->objects[i];
+        struct backup_envelope envelope;
+        struct errmsg msg;
+
+        if (o->kind != BACKUP_BASE &&
+            restore_needs(&chain->base, claim->index, o) &&
+            backup_get(store, o, &data, &envelope, &msg) == 0 &&
+            envelope.keys != keys) {
+            err_set(&msg, 0, "its keys do not decrypt %s",
+                    backup_name_of(o).text);
+            note_violation(claim, &msg);
+        }
+    }
+    buf_close(&data);
+    objstore_close(store);
+}
+
 static void record_claim(unsigned slot, const struct backup_catalog *actual)
 {
     const struct life *life = member_life(slot);
@@ -176,6 +206,9 @@ static void record_claim(unsigned slot, const struct backup_catalog *actual)
     is_true = holds(&claim, actual, DAMAGE_ANY, &msg);
     if (!is_true)
         judge_false_claim(&claim, actual);
+    if (is_true && backup_keys_differ() && life == member_leader() &&
+        losses_latest_ns() == 0)
+        check_keys(&claim, actual);
     if (life == member_leader())
         restorable_index = is_true ? claim.index : 0;
     claims = mem_grow(claims, &claim_cap, claim_count + 1, sizeof(claim));

@@ -2,9 +2,6 @@
  * drill. Some runs also lose or damage objects. */
 #include "backup.h"
 
-#include "member.h"
-#include "node/backup/internal.h"
-#include "node/internal.h"
 #include "run.h"
 
 typedef void command_fn(struct objstore *store, const struct backup_history *h);
@@ -139,27 +136,6 @@ bool operator_is_busy(void)
     return busy;
 }
 
-/* The simulated age ignores keys, so this compares what the objects record. */
-static void check_keys(struct objstore *store, const struct backup_history *h)
-{
-    const struct backup_object *base = &backup_newest_chain(h)->base;
-    const struct life *leader = member_leader();
-    struct buf data = {0};
-
-    for (const struct backup_object *o = h->objects;
-         leader != NULL && o < h->objects + h->object_count; o++) {
-        struct backup_envelope envelope;
-        struct errmsg msg;
-
-        if (o->kind != BACKUP_BASE && restore_needs(base, h->head.index, o) &&
-            backup_get(store, o, &data, &envelope, &msg) == 0)
-            SIM_RULE(envelope.keys == leader->node->uploader->settings.keys,
-                     "the leader's keys do not decrypt %s",
-                     backup_name_of(o).text);
-    }
-    buf_close(&data);
-}
-
 /* Once the backup has all entries, no gap may follow its newest base. */
 static void restore_end(struct objstore *store, const struct backup_history *h)
 {
@@ -178,8 +154,6 @@ void operator_restore_end(uint64_t history)
 
 void operator_final_drill(uint64_t history)
 {
-    if (claims_restorable_index() > 0)
-        run_command(check_keys, history);
     run_command(restore_revision, history);
     run_command(restore_time, history);
     run_command(verify_chain, history);
