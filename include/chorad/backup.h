@@ -23,9 +23,10 @@
  *                                                           FIRST and TIME, is not enough
  *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.log             the numbers of its last mark
  *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.gap             entries that were given up
+ *   HISTORY/base/replaced                                   a later history names it as parent
  *   HISTORY/conflict                                        two clusters wrote to it
  *
- * A base is a zstd stream, optionally inside an age file. A conflict marker is text
+ * A base is a zstd stream, optionally inside an age file. The last two markers are text
  * for the operator. Every other object is an envelope.
  * Its integers are big-endian u64, except the two u32 at 88:
  *
@@ -68,6 +69,9 @@
 /* Readers hold one envelope and its entries in memory, and refuse more than this. A
  * writer should end a segment after a few megabytes. */
 #define BACKUP_ENVELOPE_MAX ((size_t)2 << 30)
+
+/* A header, one mark and the checksum. */
+#define BACKUP_SEGMENT_MIN (168 + 24 + BACKUP_SHA256_SIZE)
 
 /* ---- name.c ---- */
 
@@ -112,6 +116,13 @@ struct backup_name backup_prefix_of(uint64_t history, enum backup_kind kind);
 /* The name of a history's conflict marker, which is not a `struct backup_object`. */
 struct backup_name backup_conflict_name(uint64_t history);
 
+/* The same for the marker that asks a history's cluster whether it still runs. A leader
+ * deletes it. */
+struct backup_name backup_replaced_name(uint64_t history);
+
+/* A checksum of a location's URL, for identity.h. Never 0. */
+uint64_t backup_url_sum(const char *url);
+
 /* ERR_NOTFOUND: not an object of this location, for example one of a nested location.
  * ERR_UNSUPPORTED: a newer format. After both, out->history is that of the name's first
  * component, or 0. */
@@ -138,7 +149,7 @@ struct backup_settings {
     bool recorded;         /* false: the rest is zero */
     uint64_t retention_ms; /* 0: nothing is pruned */
     uint64_t parent;       /* 0: none or unknown */
-    /* The parent is replaced only as long as it has no later entry. */
+    /* The parent is replaced only while it has its marker and no later entry. */
     uint64_t parent_index;
     char recipients
         [256]; /* for messages: printable, and cut off if it is longer */
@@ -230,8 +241,9 @@ struct backup_history {
     uint64_t bytes;
     struct backup_name newer; /* an object in a newer format, or "" */
     bool has_conflict;        /* it has a conflict marker */
+    bool has_replaced_marker;
     bool needs_base; /* a marker of that kind applies to the newest base */
-    /* The newest that a manifest records. Only backup_list reads them. */
+    /* Of the newest manifest, if backup_list could read it. */
     struct backup_settings settings;
 };
 
@@ -305,6 +317,10 @@ int backup_plan(const struct backup_history *history,
                 struct backup_target target, const struct backup_chain **out,
                 struct errmsg *msg);
 
+/* Returns the newest chain whose base has exactly this revision, or NULL. */
+const struct backup_chain *backup_chain_at_revision(
+    const struct backup_history *history, uint64_t revision);
+
 /* Returns the text that precedes the name of `after_gap` in a message. */
 const char *backup_gap_text(const struct backup_range *range);
 /* ERR_CORRUPT, with a message that names the object after the range's gap. */
@@ -335,7 +351,7 @@ uint64_t backup_retention_ms(uint64_t retention_ns);
 
 /* Lists the objects that are not needed to restore any time from `cutoff_ms` on. The
  * newest chain and the verified part of the newest verified chain always stay, and so does
- * a whole history that has a newer format. Delete them in the given order and stop at the
+ * a whole history that has a newer format or needs a base. Delete them in the given order and stop at the
  * first error: the rest then shows no damage. The caller frees *out. */
 size_t backup_expired(const struct backup_history *history, uint64_t cutoff_ms,
                       struct backup_object **out);

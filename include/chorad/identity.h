@@ -35,7 +35,7 @@
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
  * first=1, lost=1 and removed=1 are present only while they are set, and so are parent,
- * parent-index, backup-url and backup-history.
+ * parent-index, backup-url, backup-history and backup-encrypted=1.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume. A restore writes one without entries there. */
@@ -67,6 +67,7 @@ struct identity {
     /* A checksum of the URL at which this member has seen a backup, and its history. */
     uint64_t backup_url;
     uint64_t backup_history;
+    bool backup_encrypted;
     /* These two only show the operator which side has data. */
     uint64_t revision;
     uint64_t unapplied; /* entries in the Raft log that may be committed */

@@ -135,6 +135,13 @@ groups:
         annotations:
           summary: "The backup of {{ $labels.job }} lacks writes that are older than a minute."
           runbook: docs/monitoring.md#choradbackuplag
+      - alert: ChoradBackupNotOK
+        expr: max by (job) (chorad_backup_ok) == 0 and max by (job) (chorad_backup_enabled) == 1
+        for: 30m
+        labels: {severity: critical}
+        annotations:
+          summary: "The backup of {{ $labels.job }} has been failing or without a usable base for 30 minutes."
+          runbook: docs/monitoring.md#choradbackupnotok
       - alert: ChoradBackupGap
         expr: sum by (job) (increase(chorad_backup_gaps_total[1h])) > 0
         labels: {severity: warning}

@@ -14,8 +14,9 @@ struct restore_edits {
     uint64_t bump_to;
     bool clear_alarms;
     uint64_t origin; /* see identity.h; 0: the member derives it at startup */
-    uint64_t parent; /* these two as in identity.h */
+    uint64_t parent; /* these three as in identity.h */
     uint64_t parent_index;
+    uint64_t backup_url;
     const struct cluster_list *members; /* input: those of the new cluster */
 };
 

@@ -117,6 +117,17 @@ func TestAuditReportsEmptyLocationAfterRestart(t *testing.T) {
 	requireLatestRestored(t, a, s)
 }
 
+func TestAuditNoticesEmptySegmentAfterRestart(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	s := idleMember(t, a)
+	s.Kill()
+	succeeds(0, os.Truncate(a.path(a.fromEnd(".log", 2)), 0))
+	s.Restart(t)
+	awaitUpload(t, s, uploadCaughtUp)
+	requireLatestRestored(t, a, s)
+}
+
 func TestAuditNoticesServerThatStoresNothing(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"time"
 
 	"chorad.tests/api/harness"
 )
@@ -52,11 +53,11 @@ func TestHistoryOfDrillIsNoDefault(t *testing.T) {
 			succeeds(0, drill.Run())
 			awaitUpload(t, drill, uploadCaughtUp)
 			if sameURL {
-				putOnce(t, production, "it continues")
-				awaitUpload(t, production, uploadCaughtUp)
+				awaitLogs(t, "a copy of this cluster writes backups", production)
 			}
 			putOnce(t, drill, "written last")
 			awaitUpload(t, drill, uploadCaughtUp)
+			harness.Eventually(harness.Patience(), func() bool { return a.newest(t).History == "" })
 			a.refuses(t, "--history")
 		})
 	}
@@ -75,9 +76,12 @@ func TestRestoreOfRevisionIgnoresLaterBase(t *testing.T) {
 	if got, _ := a.restoredHash(t, "--to-revision", fmt.Sprint(want.Revision)); got.Index != want.Index {
 		t.Errorf("want index %d, got %+v", want.Index, got)
 	}
-	a.remove(a.objects(".manifest")[0])
-	a.run(t, 0, "its users, roles and leases are those of", "restore", "--to-revision", fmt.Sprint(want.Revision),
-		"--data-dir", harness.TempDir(t))
+	// The base is the last choice: the earlier chain is damaged, and then gone.
+	for _, lose := range []func(string){a.flip, a.remove} {
+		lose(a.objects(".zst")[0])
+		a.run(t, 0, "its users, roles and leases are those of", "restore", "--to-revision", fmt.Sprint(want.Revision),
+			"--data-dir", harness.TempDir(t))
+	}
 }
 
 // stoppedWithTwoBases returns a backup whose second base records this retention.
@@ -123,4 +127,38 @@ func TestVerifiedSegmentsAreMissed(t *testing.T) {
 	a.remove(slices.Max(a.objects(".log")))
 	a.refuses(t, "a segment is missing")
 	a.run(t, 3, "a segment is missing", "verify")
+}
+
+func TestVerificationBlamesNoLocalError(t *testing.T) {
+	t.Parallel()
+	a := stoppedWithTwoBases(t, "99h")
+	got := harness.Command(t, time.Minute, "", []string{"TMPDIR=" + a.path("missing")}, harness.Chorad(t),
+		"backup", "verify", "--backup-url", "file://"+string(a))
+	if markers := a.objects(".needs-base"); got.Code != 1 || len(markers) > 0 {
+		t.Errorf("%+v, and the markers %v", got, markers)
+	}
+}
+
+func TestPruneKeepsFallbackOfDamagedBase(t *testing.T) {
+	t.Parallel()
+	a := stoppedWithTwoBases(t, "1ms")
+	a.flip(a.fromEnd(".zst", 1))
+	a.run(t, 3, "1 problem(s)", "verify")
+	a.run(t, 0, "removed 0 ", "prune")
+}
+
+// A preloaded library fails the reads, because permissions do not bind root.
+func TestHistoryWithUnreadableManifestBlocksNoOther(t *testing.T) {
+	t.Parallel()
+	a := stoppedWithTwoBases(t, "99h")
+	own := a.newest(t).History
+	for _, object := range a.objects("") {
+		a.write("0000000000000001"+object[16:], a.read(object))
+	}
+	got := harness.Command(t, time.Minute, "", []string{"LD_PRELOAD=" + faultLibrary(t), "FAULTIO_OP=open",
+		"FAULTIO_NTH=1", "FAULTIO_ERRNO=EIO", "FAULTIO_MATCH=/0000000000000001/base/0"}, harness.Chorad(t),
+		"backup", "verify", "--backup-url", "file://"+string(a), "--history", own)
+	if got.Code != 0 {
+		t.Errorf("%+v", got)
+	}
 }

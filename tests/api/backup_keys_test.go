@@ -3,8 +3,11 @@ package api
 // Turning encryption on, changing its keys, and a member that lacks them.
 
 import (
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -69,7 +72,15 @@ func TestBackupRefusesPlaintextInEncryptedHistory(t *testing.T) {
 		t.Errorf("the location had %v, and has %v", before, after)
 	}
 
+	// The member remembers it, also if the location no longer shows it.
+	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	history, away := a.newest(t).History, filepath.Join(harness.TempDir(t), "away")
+	succeeds(0, os.Rename(a.path(history), away))
+	s.Restart(t)
+	awaitUpload(t, s, func(status uploadStatus) bool { return strings.Contains(status.Error, "--backup-encrypt-to") })
 	s.Kill()
+	succeeds(0, os.Rename(away, a.path(history)))
+
 	s.AddArgs("--backup-encrypt-to", recipient)
 	s.Restart(t)
 	requireUploaded(t, a, s, "--backup-identity-file", file)

@@ -36,16 +36,32 @@ static int read_retention(const struct options *options, uint64_t *retention_ms,
     return 0;
 }
 
+/* The catalogue's settings would not show that the manifest is unreadable. */
+static int read_recorded_retention(const struct backup_location *location,
+                                   uint64_t *retention_ms, struct errmsg *msg)
+{
+    const struct backup_chain *chain = backup_newest_chain(location->history);
+    struct backup_envelope manifest = {0};
+    int err = chain != NULL ? backup_get_manifest(location->store, &chain->base,
+                                                  &manifest, msg)
+                            : 0;
+
+    if (err < 0)
+        return err_wrap(
+            msg, err,
+            "cannot read the recorded retention; pass --backup-retention");
+    *retention_ms = manifest.settings.recorded ? manifest.settings.retention_ms
+                                               : DEFAULT_RETENTION_MS;
+    if (!manifest.settings.recorded)
+        (void)fputs("The backup records no retention; using 168h.\n", stderr);
+    return 0;
+}
+
 /* A cutoff of 0 keeps everything, as a retention of 0 does in the server. */
-static uint64_t choose_cutoff_ms(const struct backup_history *history,
-                                 uint64_t retention_ms)
+static uint64_t cutoff_ms_of(uint64_t retention_ms)
 {
     uint64_t now_ms = clock_wall_ns() / NS_PER_MS;
 
-    if (retention_ms == NOT_GIVEN)
-        retention_ms = history->settings.recorded
-                           ? history->settings.retention_ms
-                           : DEFAULT_RETENTION_MS;
     return retention_ms == 0 || retention_ms > now_ms ? 0
                                                       : now_ms - retention_ms;
 }
@@ -112,8 +128,10 @@ int backup_prune_run(const struct options *options)
     err = location_open(&location, options, &msg);
     if (err == 0)
         err = location_choose_history(&location, &msg);
+    if (err == 0 && retention_ms == NOT_GIVEN)
+        err = read_recorded_retention(&location, &retention_ms, &msg);
     if (err == 0) {
-        pruning.cutoff_ms = choose_cutoff_ms(location.history, retention_ms);
+        pruning.cutoff_ms = cutoff_ms_of(retention_ms);
         err = prune_history(&location, &pruning, &msg);
     }
     if (err == 0)

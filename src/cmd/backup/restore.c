@@ -9,7 +9,9 @@
 #include "cmd/restore.h"
 
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/cluster.h"
+#include "chorad/data_dir.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -64,6 +66,7 @@ static int choose_edits(struct backup_restore *r, struct restore_edits *edits,
                        " would overflow; use a smaller value",
                        revision);
     edits->bump_to = r->bump > 0 ? revision + r->bump : 0;
+    edits->backup_url = backup_url_sum(objstore_url(r->location.store));
     edits->clear_alarms = true;
     edits->origin = origin_of(r);
     return 0;
@@ -94,6 +97,35 @@ static void choose_parent(const struct backup_restore *r,
     edits->parent_index = parent->head.index;
 }
 
+/* A base with the target's revision needs neither the earlier log nor its keys. An I/O error
+ * is no reason to take it, because the same command could then restore another state. */
+static int replay_or_take_base(struct backup_restore *r,
+                               const struct replay_config *config,
+                               struct replay **replay, struct errmsg *msg)
+{
+    const struct backup_chain *base =
+        r->target.kind == BACKUP_TO_REVISION
+            ? backup_chain_at_revision(config->history, r->target.value)
+            : NULL;
+    int err = replay_to_target(config, r->target, replay, msg);
+    const struct backup_chain *planned = NULL;
+
+    if ((err != ERR_CORRUPT && err != ERR_INVALID) || base == NULL ||
+        backup_plan(config->history, r->target, &planned, NULL) < 0 ||
+        planned == base)
+        return err;
+    progress_meter_end(&r->location.meter);
+    (void)fprintf(stderr, "Warning: %s\n", msg->text);
+    replay_close(*replay);
+    *replay = NULL;
+    err = file_remove_tree(data_path(config->dir, DATA_NAME_STORE).text, msg);
+    return err < 0 ? err
+                   : replay_to_target(config,
+                                      (struct backup_target){BACKUP_TO_INDEX,
+                                                             base->base.first},
+                                      replay, msg);
+}
+
 static int build_from_backup(void *arg, const char *dir,
                              struct restore_edits *edits, struct errmsg *msg)
 {
@@ -104,7 +136,7 @@ static int build_from_backup(void *arg, const char *dir,
 
     config.durable = true;
     config.check_hashes = !r->options->skip_hash_check;
-    err = replay_to_target(&config, r->target, &replay, msg);
+    err = replay_or_take_base(r, &config, &replay, msg);
     if (err == 0) {
         r->status = replay_status(replay);
         choose_parent(r, replay_cluster(replay), edits);
@@ -189,7 +221,7 @@ static void print_restore(const struct backup_restore *r)
     if (r->target.kind == BACKUP_TO_REVISION && r->status.entries == 0)
         (void)fprintf(
             stderr,
-            "Warning: the backup lacks the write of revision %" PRIu64
+            "Warning: the log cannot be replayed up to revision %" PRIu64
             ", so this is the state of the next base. Its keys are those of "
             "that "
             "revision, but its users, roles and leases are those of %s\n",

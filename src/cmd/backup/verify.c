@@ -200,6 +200,9 @@ static int verify_chain(struct verification *v,
                       chain->base.revision);
         return 0;
     }
+    /* A missing file may be a local one. */
+    if (err == ERR_NOTFOUND)
+        return err;
     add_problem(v, msg->text);
     if (is_newest)
         ask_for_base(v, chain);

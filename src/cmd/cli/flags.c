@@ -136,7 +136,7 @@ const struct flag_info tool_flags[] = {
      "DURATION", NULL,
      "How far back a restore stays possible; 0 keeps everything. The default\n"
      "is ETCD_BACKUP_RETENTION, or else the retention that the members\n"
-     "recorded."},
+     "recorded, or else 168h."},
     {F_DRY_RUN, "dry-run", 0, FLAG_IS_BOOL, AT(backup.dry_run), NULL, NULL,
      "Change nothing in the backup location."},
     {F_TIMEOUT, "timeout", 0, FLAG_IS_TEXT, AT(timeout), "DURATION", "1h",

@@ -255,7 +255,8 @@ static int write_origin(const struct restore *r, const char *wal_dir)
 {
     struct identity identity = {.origin = r->edits.origin,
                                 .parent = r->edits.parent,
-                                .parent_index = r->edits.parent_index};
+                                .parent_index = r->edits.parent_index,
+                                .backup_url = r->edits.backup_url};
 
     (void)identity_add(&identity,
                        (struct identity_entry){r->own_id, random_u64() | 1});

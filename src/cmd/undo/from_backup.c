@@ -101,10 +101,15 @@ static int replay_and_extract(const struct replay_config *config,
                               struct extract *extract, struct errmsg *msg)
 {
     struct backup_target target = {BACKUP_TO_REVISION, (uint64_t)revision};
+    const struct backup_chain *chain =
+        backup_chain_at_revision(config->history, target.value);
     char *path = mem_printf("%s/keys", config->dir);
     struct replay *replay = NULL;
     int err;
 
+    /* Such a base has the same keys, and needs no earlier object. */
+    if (chain != NULL)
+        target = (struct backup_target){BACKUP_TO_INDEX, chain->base.first};
     extract->file = fopen(path, "w+e");
     if (extract->file == NULL)
         err = err_errno(msg, errno, "%s", path);

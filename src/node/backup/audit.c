@@ -2,7 +2,12 @@
  * that base's manifest. Runs on the log job's thread. */
 #include "internal.h"
 
+#include "chorad/base/log.h"
+
 #include <inttypes.h>
+
+/* A manifest that cannot be read this often in a row counts as damaged. */
+#define MANIFEST_ATTEMPTS 3
 
 /* ---- the listing ---- */
 
@@ -66,9 +71,11 @@ static struct audited_log measure_log(const struct log_job *job,
         log.from = base->first + 1;
     for (const struct backup_object *o = h->objects;
          o < h->objects + h->object_count; o++) {
-        if (o->kind != BACKUP_SEGMENT || o->last <= base->first)
+        if (!backup_is_log(o->kind) || o->last <= base->first)
             continue;
         log.bytes += o->size;
+        log.is_truncated |=
+            o->kind == BACKUP_SEGMENT && o->size < BACKUP_SEGMENT_MIN;
         if (o->first < log.from)
             log.from = o->first;
     }
@@ -83,14 +90,20 @@ static bool is_older(const struct backup_object *a,
     return a->first != b->first ? a->first < b->first : a->time_ms < b->time_ms;
 }
 
-int log_job_check_keys(const struct log_job *job,
+int log_job_check_keys(struct log_job *job,
                        const struct backup_envelope *envelope,
                        struct errmsg *msg)
 {
     /* Its last segment could overlap the successor's base, which would then need both keys. */
     if (!job->leads && envelope->keys != job->settings->keys)
         return err_set(msg, ERR_STOPPED, "another leader uses other keys");
-    if (!envelope->object.encrypted || job->settings->recipients != NULL)
+    job->is_encrypted |= envelope->object.encrypted;
+    return log_job_refuse_plaintext(job, msg);
+}
+
+int log_job_refuse_plaintext(const struct log_job *job, struct errmsg *msg)
+{
+    if (!job->is_encrypted || job->settings->recipients != NULL)
         return 0;
     return err_set(msg, ERR_INVALID,
                    "history %016" PRIx64
@@ -120,8 +133,8 @@ static void find_loss(const struct log_job *job, const struct backup_history *h,
              range->gap != BACKUP_GAP_RECORDED)
         err_set(loss, 0, "the segment after index %" PRIu64 " is gone",
                 chain->end.index);
-    else if (!is_older(&before->base, &chain->base) &&
-             log->bytes < before->bytes)
+    else if (log->is_truncated || (!is_older(&before->base, &chain->base) &&
+                                   log->bytes < before->bytes))
         err_set(loss, 0,
                 "a segment after index %" PRIu64 " is truncated or gone",
                 chain->base.first);
@@ -144,7 +157,8 @@ static int audit_chain(struct log_job *job, const struct backup_history *h,
     struct errmsg loss = {""};
     int err = backup_get_manifest(job->objstore, &chain->base, &manifest, msg);
 
-    if (err == ERR_CORRUPT)
+    job->unread_manifests = err == ERR_IO ? job->unread_manifests + 1 : 0;
+    if (err == ERR_CORRUPT || job->unread_manifests >= MANIFEST_ATTEMPTS)
         loss = *msg;
     else if (err < 0)
         return err;
@@ -162,10 +176,8 @@ static int audit_chain(struct log_job *job, const struct backup_history *h,
               : 0;
     if (err < 0)
         return err;
-    if (h->needs_base && job->step != PLANNER_LOG_JOIN)
-        err_set(&job->loss, 0,
-                "a verification has failed, or a segment of the previous "
-                "leader is unusable");
+    if (h->needs_base && job->step != PLANNER_LOG_JOIN && !job->marked)
+        err_set(&job->loss, 0, "`chorad backup verify` has found a problem");
     if (!h->needs_base && loss.text[0] != '\0')
         job->loss = loss;
     audit->is_outdated =
@@ -177,6 +189,19 @@ static int audit_chain(struct log_job *job, const struct backup_history *h,
     audit->objects = h->object_count;
     job->audit = log;
     return 0;
+}
+
+static int deny_replacement(struct log_job *job, struct errmsg *msg)
+{
+    log_warn(
+        "a copy of this cluster writes backups to the same location; the "
+        "backup commands now need --history",
+        LOG_HEX("history-id", job->history),
+        LOG_STR(
+            "remedy",
+            "give the copy its own --backup-url, and move its history away"));
+    return objstore_delete(job->objstore,
+                           backup_replaced_name(job->history).text, msg);
 }
 
 int log_job_audit_listed(struct log_job *job, const struct backup_history *h,
@@ -192,8 +217,11 @@ int log_job_audit_listed(struct log_job *job, const struct backup_history *h,
                 objstore_url(job->objstore), job->history);
         job->audit = (struct audited_log){.from = job->audit.from};
     }
+    if (err == 0 && h != NULL && h->has_replaced_marker)
+        err = deny_replacement(job, msg);
     if (err < 0)
         return err;
+    job->marked = false;
     job->result.audit = audit;
     job->must_audit = false;
     return 0;

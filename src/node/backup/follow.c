@@ -43,7 +43,7 @@ static void adopt_leader_status(struct uploader *u,
     if (is_ok && backup->history == u->members->identity.history &&
         backup->url != NULL &&
         strcmp(backup->url, objstore_url(u->log.objstore)) == 0)
-        uploader_note_backup_exists(u);
+        uploader_note_backup_exists(u, backup->encrypted);
     u->planner.progress.restorable = false;
     if (backup->shipped_index == 0 || u->log.thread.running)
         return;

@@ -18,7 +18,7 @@ struct upload_settings {
     uint32_t keys;    /* their fingerprint */
     const char *wal_dir;
     struct metric *bytes;
-    uint32_t url_sum;
+    uint64_t url_sum;
 };
 
 /* The newest chain at the latest audit, and the segments that were shipped since. */
@@ -26,7 +26,8 @@ struct audited_log {
     struct backup_object base; /* zeroed: none */
     uint64_t
         from; /* no segment that the chain needs starts before this index */
-    uint64_t bytes; /* of the segments that end after the base */
+    uint64_t bytes;    /* of the segments that end after the base */
+    bool is_truncated; /* one of them is too small for a segment */
 };
 
 /* Ships segments. It belongs to its thread while that runs. */
@@ -53,7 +54,10 @@ struct log_job {
     struct backup_object unchecked[UNCHECKED_MAX]; /* own objects since then */
     size_t unchecked_count;
     struct audited_log audit;
-    bool must_audit; /* no step succeeds until an audit has */
+    bool marked; /* it has stored a needs-base marker since the latest audit */
+    unsigned unread_manifests; /* in a row */
+    bool is_encrypted; /* the history is known to be; input and output */
+    bool must_audit;   /* no step succeeds until an audit has */
     /* `conflict_from`, once the loop has confirmed it. The next step then only uploads
      * the conflict marker. */
     uint64_t confirmed_from;
@@ -109,6 +113,7 @@ struct base_job {
 };
 
 struct upload_metrics {
+    struct metric *ok;
     struct metric *lag_seconds;
     struct metric *lag_entries;
     struct metric *last_base;
@@ -159,7 +164,9 @@ struct uploader {
 int uploader_open_target(const struct node_backup_config *config,
                          struct objstore **out, struct errmsg *msg);
 /* Records in the identity that this member's URL has held a base of its history. */
-void uploader_note_backup_exists(struct uploader *uploader);
+void uploader_note_backup_exists(struct uploader *uploader, bool encrypted);
+bool uploader_has_seen_backup(const struct uploader *uploader,
+                              uint64_t history);
 bool uploader_wal_lacks_entries(const struct uploader *uploader);
 /* Lets the shutdown continue. */
 void uploader_end_flush(struct uploader *uploader);
@@ -204,9 +211,11 @@ int log_job_audit(struct log_job *job, struct errmsg *msg);
 int log_job_audit_listed(struct log_job *job,
                          const struct backup_history *history,
                          struct errmsg *msg);
-/* ERR_INVALID if the object is encrypted and this member has no recipients. ERR_STOPPED if
+/* ERR_INVALID if the history is encrypted and this member has no recipients. */
+int log_job_refuse_plaintext(const struct log_job *job, struct errmsg *msg);
+/* The same after learning from this object. ERR_STOPPED if
  * it has other recipients and this member no longer leads. */
-int log_job_check_keys(const struct log_job *job,
+int log_job_check_keys(struct log_job *job,
                        const struct backup_envelope *envelope,
                        struct errmsg *msg);
 

@@ -232,12 +232,9 @@ static int run_log_job(struct engine_thread *thread, struct errmsg *msg)
 /* A new leader knows from its identity whether the location should have a base. */
 static bool expects_backup(const struct uploader *u)
 {
-    const struct identity *identity = &u->members->identity;
-
-    if (u->log.step != PLANNER_LOG_JOIN)
-        return u->planner.progress.restorable;
-    return identity->backup_url == u->settings.url_sum &&
-           identity->backup_history == u->log.history;
+    return u->log.step == PLANNER_LOG_JOIN
+               ? uploader_has_seen_backup(u, u->log.history)
+               : u->planner.progress.restorable;
 }
 
 static void take_log_result(struct uploader *u, uint64_t now_ns)
@@ -254,10 +251,10 @@ static void take_log_result(struct uploader *u, uint64_t now_ns)
         uploader_count_gap(u, job->loss.text);
     }
     planner_log_done(&u->planner, &job->result, now_ns);
-    if (job->result.audit.base_index != 0 &&
+    if ((job->result.audit.base_index != 0 || job->is_encrypted) &&
         job->history == u->members->identity.history)
-        uploader_note_backup_exists(u);
-    if (base_failed && u->planner.base_failures == 0)
+        uploader_note_backup_exists(u, job->is_encrypted);
+    if (job->result.joined || (base_failed && u->planner.base_failures == 0))
         u->store_error.text[0] = '\0';
     if (!awaited_audit || u->planner.uploaded.index != 0 ||
         !u->planner.base_is_unlisted)
@@ -327,6 +324,8 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
     job->gap = false;
     job->loss.text[0] = '\0';
     job->wanted = settings_to_record(u);
+    job->is_encrypted = uploader_has_seen_backup(u, job->history) &&
+                        u->members->identity.backup_encrypted;
     if (u->members->identity.backup_url == u->settings.url_sum)
         objstore_require_directory(job->objstore);
     engine_start_thread(u->engine, &job->thread);

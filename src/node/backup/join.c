@@ -36,6 +36,13 @@ static int hash_wal_entries(const struct log_job *job,
     return ok ? err : err_set(msg, ERR_NOMEM, "cannot compute a SHA-256");
 }
 
+static int mark_segment(struct log_job *job,
+                        const struct backup_object *segment, struct errmsg *msg)
+{
+    job->marked = true;
+    return backup_mark_needs_base(job->objstore, segment, 0, msg);
+}
+
 /* A segment that cannot be compared counts as equal. One that is damaged, or that other
  * keys decrypt, needs a base. */
 static int compare_with_wal(struct log_job *job,
@@ -51,13 +58,14 @@ static int compare_with_wal(struct log_job *job,
     if (err == ERR_CORRUPT) {
         log_error("a recent backup segment is damaged; taking a new base",
                   LOG_STR("error", msg->text));
+        job->loss = *msg;
         buf_close(&data);
-        return backup_mark_needs_base(job->objstore, segment, 0, msg);
+        return mark_segment(job, segment, msg);
     }
     if (err == 0)
         err = log_job_check_keys(job, &envelope, msg);
     if (err == 0 && envelope.keys != job->settings->keys)
-        err = backup_mark_needs_base(job->objstore, segment, 0, msg);
+        err = mark_segment(job, segment, msg);
     if (err == 0)
         err = hash_wal_entries(job, segment, sum, msg);
     if (err == 0)
@@ -213,7 +221,27 @@ static void adopt_listed_base(struct log_job *job,
             job->result.log_bytes += history->objects[i].size;
 }
 
-static int warn_about_other_history(struct log_job *job, struct errmsg *msg)
+/* Before the first object of this history. If the parent's cluster still runs, this one is a
+ * drill, and that cluster's next audit deletes the marker. */
+static int mark_parent(struct log_job *job, struct errmsg *msg)
+{
+    struct backup_catalog catalog = {0};
+    uint64_t parent = job->wanted.parent;
+    int err = parent != 0
+                  ? uploader_list_bases(job->objstore, parent, &catalog, msg)
+                  : 0;
+
+    if (err == 0 && catalog.history_count > 0)
+        err = objstore_put(
+            job->objstore, backup_replaced_name(parent).text,
+            bytes_of_string(
+                "A restored or recovered cluster has replaced this history.\n"),
+            msg);
+    backup_catalog_close(&catalog);
+    return err == ERR_EXISTS ? 0 : err;
+}
+
+static int begin_history(struct log_job *job, struct errmsg *msg)
 {
     uint64_t other;
     int err =
@@ -230,7 +258,7 @@ static int warn_about_other_history(struct log_job *job, struct errmsg *msg)
                     "this is expected after a restore or recovery; "
                     "otherwise see `chorad backup list`, because this "
                     "cluster may have lost its data or share the location"));
-    return err;
+    return err < 0 ? err : mark_parent(job, msg);
 }
 
 static int join_listed(struct log_job *job,
@@ -243,7 +271,7 @@ static int join_listed(struct log_job *job,
                        "%s has a newer format: upgrade this member",
                        history->newer.text);
     err = history != NULL ? adopt_listed_log(job, history, msg)
-                          : warn_about_other_history(job, msg);
+                          : begin_history(job, msg);
     if (err < 0)
         return err;
     adopt_listed_base(job, history);

@@ -110,8 +110,7 @@ static int put_log_object(struct log_job *job, struct backup_envelope *envelope,
                (double)(envelope->marks.len + envelope->body.len));
     if (envelope->hash.revision != 0)
         job->hash = (struct backup_hash){0};
-    if (err == 0 && envelope->object.kind == BACKUP_SEGMENT &&
-        envelope->object.last > job->audit.base.first)
+    if (err == 0 && envelope->object.last > job->audit.base.first)
         job->audit.bytes += job->encoded.len;
     if (err == 0)
         job->unchecked[job->unchecked_count++] = envelope->object;
@@ -181,11 +180,11 @@ static int check_and_ship(struct log_job *job, struct errmsg *msg)
 {
     bool checks =
         job->step != PLANNER_LOG_SHIP || job->unchecked_count == UNCHECKED_MAX;
-    int err = 0;
+    int err = log_job_refuse_plaintext(job, msg);
 
-    if (job->step == PLANNER_LOG_JOIN)
+    if (err == 0 && job->step == PLANNER_LOG_JOIN)
         err = log_job_join(job, msg);
-    else if (checks)
+    else if (err == 0 && checks)
         err = log_job_check(job, msg);
     if (err == 0 && job->must_audit)
         err = log_job_audit(job, msg);

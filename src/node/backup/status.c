@@ -4,6 +4,8 @@
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
 
+#include <string.h>
+
 #define MS_PER_S 1000.0
 /* The state is "failing" once a log step has taken this long, or a poll of the leader has been
  * without a response for this long. */
@@ -14,6 +16,8 @@ struct metric *uploader_register_metrics(struct upload_metrics *m, bool enabled)
     metric_set(metric_gauge("chorad_backup_enabled",
                             "1 if this member has a backup URL.", NULL, 0),
                enabled);
+    m->ok = metric_gauge("chorad_backup_ok",
+                         "1 if the state of the backup is ok.", NULL, 0);
     m->lag_seconds = metric_gauge(
         "chorad_backup_lag_seconds",
         "Age of the oldest committed entry that is not known to be backed up.",
@@ -54,17 +58,6 @@ static uint64_t backup_lag_entries(const struct uploader *u)
     return u->engine->applied > shipped ? u->engine->applied - shipped : 0;
 }
 
-void uploader_update_metrics(struct uploader *u)
-{
-    const struct planner_progress *progress = &u->planner.progress;
-
-    metric_set(u->metrics.lag_seconds, (double)backup_lag_ms(u) / MS_PER_S);
-    metric_set(u->metrics.lag_entries, (double)backup_lag_entries(u));
-    metric_set(u->metrics.last_base, (double)progress->base_ms / MS_PER_S);
-    metric_set(u->metrics.last_verification,
-               (double)progress->verified_ms / MS_PER_S);
-}
-
 /* A member that does not lead has no error of its own. */
 static const char *backup_error_of(const struct uploader *u, uint64_t now_ns)
 {
@@ -98,6 +91,19 @@ static const char *backup_state_of(const struct uploader *u, uint64_t now_ns)
     return u->planner.progress.restorable && u->polled_history == view.history
                ? "ok"
                : "needs-base";
+}
+
+void uploader_update_metrics(struct uploader *u)
+{
+    const struct planner_progress *progress = &u->planner.progress;
+
+    metric_set(u->metrics.ok,
+               strcmp(backup_state_of(u, clock_mono_ns()), "ok") == 0);
+    metric_set(u->metrics.lag_seconds, (double)backup_lag_ms(u) / MS_PER_S);
+    metric_set(u->metrics.lag_entries, (double)backup_lag_entries(u));
+    metric_set(u->metrics.last_base, (double)progress->base_ms / MS_PER_S);
+    metric_set(u->metrics.last_verification,
+               (double)progress->verified_ms / MS_PER_S);
 }
 
 struct backup_status uploader_status(const void *arg)

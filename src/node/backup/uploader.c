@@ -63,7 +63,6 @@ int uploader_open(struct uploader **out, struct members *members,
     struct metric *bytes =
         uploader_register_metrics(&metrics, config->url != NULL);
     struct uploader *u;
-    const char *url;
     int err;
 
     *out = NULL;
@@ -84,8 +83,7 @@ int uploader_open(struct uploader **out, struct members *members,
         uploader_close(u);
         return err;
     }
-    url = objstore_url(u->log.objstore);
-    u->settings.url_sum = crc32c(0, url, strlen(url)) | 1;
+    u->settings.url_sum = backup_url_sum(objstore_url(u->log.objstore));
     members->backup_status = uploader_status;
     members->backup_arg = u;
     *out = u;
@@ -142,15 +140,25 @@ void uploader_check(struct uploader *u, uint64_t now_ns)
     uploader_update_metrics(u);
 }
 
-void uploader_note_backup_exists(struct uploader *u)
+bool uploader_has_seen_backup(const struct uploader *u, uint64_t history)
+{
+    const struct identity *identity = &u->members->identity;
+
+    return identity->backup_url == u->settings.url_sum &&
+           identity->backup_history == history;
+}
+
+void uploader_note_backup_exists(struct uploader *u, bool encrypted)
 {
     struct identity *identity = &u->members->identity;
 
-    u->members->identity_changed |=
-        identity->backup_url != u->settings.url_sum ||
-        identity->backup_history != identity->history;
+    if (uploader_has_seen_backup(u, identity->history) &&
+        (identity->backup_encrypted || !encrypted))
+        return;
     identity->backup_url = u->settings.url_sum;
     identity->backup_history = identity->history;
+    identity->backup_encrypted = encrypted;
+    u->members->identity_changed = true;
 }
 
 void uploader_request_base(struct uploader *u, uint64_t index)

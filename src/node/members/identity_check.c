@@ -106,11 +106,12 @@ static void log_conflict(const struct members *members, uint64_t from,
 /* Records only current members, so that a stranger cannot fill the table. */
 static bool learn_identity(struct members *members, const struct identity *peer)
 {
-    bool is_member =
+    const struct identity *own = &members->identity;
+    bool may_adopt =
         identity_directory(peer, members->domain->member_id) != 0 ||
-        members->awaits_admission;
+        members->awaits_admission || (own->history == 0 && !may_have_data(own));
     bool changed =
-        is_member && identity_adopt_history(&members->identity, peer);
+        may_adopt && identity_adopt_history(&members->identity, peer);
 
     for (size_t i = 0; i < peer->n; i++)
         if (peer->entries[i].directory != 0 &&

@@ -154,6 +154,9 @@ static int run_initial_check(struct startup *startup, struct errmsg *msg)
 static void note_parent(struct identity *identity,
                         const struct wal_contents *log)
 {
+    /* A restored member that has not run yet keeps the parent of its restore. */
+    if (identity->history == 0)
+        return;
     identity->parent = identity->history;
     identity->parent_index = log->snapshot.index + log->entry_count;
 }

@@ -24,6 +24,8 @@ void identity_format(const struct identity *identity, struct buf *out)
     if (identity->backup_url != 0)
         buf_printf(out, " backup-url=%" PRIx64 " backup-history=%" PRIx64,
                    identity->backup_url, identity->backup_history);
+    if (identity->backup_encrypted)
+        buf_printf(out, " backup-encrypted=1");
     if (identity->wal_lost)
         buf_printf(out, " lost=1");
     if (identity->removed)
@@ -99,6 +101,8 @@ static int parse_identity_field(struct bytes field, struct identity *out)
         out->forced = name_is(field, "1");
     if (name_is(name, "first"))
         out->first = name_is(field, "1");
+    if (name_is(name, "backup-encrypted"))
+        out->backup_encrypted = name_is(field, "1");
     if (name_is(name, "lost"))
         out->wal_lost = name_is(field, "1");
     if (name_is(name, "removed"))

@@ -224,6 +224,10 @@ func (p *Player) expire() error {
 	if err := p.watchSend(pair, create); err != nil {
 		return err
 	}
+	// Otherwise the first put can overtake the creation on one side.
+	if !pair.await(10*time.Second, func(r *pb.WatchResponse) bool { return r.Created }) {
+		return p.mismatch("the watch is not created")
+	}
 	const id = 9999
 	err = p.simple(&pb.LeaseGrantRequest{ID: id, TTL: 1})
 	for _, key := range []string{"e/3", "e/1", "e/2", "e/10"} {

@@ -17,6 +17,8 @@ struct backup_claim {
     const struct life *life;
     uint64_t made_ns;
     uint64_t audited_ns;
+    bool is_of_leader;
+    uint32_t keys;
 };
 
 static struct backup_claim *claims;
@@ -167,7 +169,6 @@ static void check_keys(const struct backup_claim *claim,
     const struct backup_history *h =
         backup_catalog_find(actual, claim->history);
     const struct backup_chain *chain = backup_newest_chain(h);
-    uint32_t keys = claim->life->node->uploader->settings.keys;
     struct objstore *store = backup_store_open();
     struct buf data = {0};
 
@@ -179,7 +180,7 @@ static void check_keys(const struct backup_claim *claim,
         if (o->kind != BACKUP_BASE &&
             restore_needs(&chain->base, claim->index, o) &&
             backup_get(store, o, &data, &envelope, &msg) == 0 &&
-            envelope.keys != keys) {
+            envelope.keys != claim->keys) {
             err_set(&msg, 0, "its keys do not decrypt %s",
                     backup_name_of(o).text);
             note_violation(claim, &msg);
@@ -189,30 +190,39 @@ static void check_keys(const struct backup_claim *claim,
     objstore_close(store);
 }
 
-static void record_claim(unsigned slot, const struct backup_catalog *actual)
+static void record_claim(unsigned slot)
 {
     const struct life *life = member_life(slot);
     struct backup_status status;
-    struct backup_claim claim;
-    struct errmsg msg;
-    bool is_true;
 
     if (life == NULL || !claims_ok(life, &status))
         return;
-    claim = (struct backup_claim){status.history, status.shipped_index, life,
-                                  sim.now_ns, claims_audited_ns(&status)};
-    if (status.base_index > claim.index)
-        claim.index = status.base_index;
-    is_true = holds(&claim, actual, DAMAGE_ANY, &msg);
+    claims = mem_grow(claims, &claim_cap, claim_count + 1, sizeof(*claims));
+    claims[claim_count++] =
+        (struct backup_claim){.history = status.history,
+                              .index = status.base_index > status.shipped_index
+                                           ? status.base_index
+                                           : status.shipped_index,
+                              .life = life,
+                              .made_ns = sim.now_ns,
+                              .audited_ns = claims_audited_ns(&status),
+                              .is_of_leader = life == member_leader(),
+                              .keys = life->node->uploader->settings.keys};
+}
+
+static void judge_new_claim(struct backup_claim claim,
+                            const struct backup_catalog *actual)
+{
+    struct errmsg msg;
+    bool is_true = holds(&claim, actual, DAMAGE_ANY, &msg);
+
     if (!is_true)
         judge_false_claim(&claim, actual);
-    if (is_true && backup_keys_differ() && life == member_leader() &&
-        losses_latest_ns() == 0)
+    if (!claim.is_of_leader)
+        return;
+    restorable_index = is_true ? claim.index : 0;
+    if (is_true && backup_keys_differ() && losses_latest_ns() == 0)
         check_keys(&claim, actual);
-    if (life == member_leader())
-        restorable_index = is_true ? claim.index : 0;
-    claims = mem_grow(claims, &claim_cap, claim_count + 1, sizeof(claim));
-    claims[claim_count++] = claim;
 }
 
 /* Neither retention nor a change of the leader may look like a loss. */
@@ -240,19 +250,25 @@ void claims_note_loss(const char *loss)
 void claims_audit(void)
 {
     struct backup_catalog actual = {0};
+    size_t first = claim_count;
     struct errmsg msg;
+    size_t end;
 
     if (violation != NULL)
         return;
+    /* First, because this task can be preempted during the listing. */
+    for (unsigned slot = 0; slot < SIM_SLOTS; slot++)
+        record_claim(slot);
+    end = claim_count;
     list_location(&actual);
     if (backup_catalog_find_conflict(&unharmed) != NULL)
         violation =
             mem_strdup("the backup has a conflict marker, but no clone");
-    for (unsigned slot = 0; slot < SIM_SLOTS; slot++)
-        record_claim(slot, &actual);
+    for (size_t i = first; i < end; i++)
+        judge_new_claim(claims[i], &actual);
     check_no_false_damage(&actual);
     backup_catalog_close(&actual);
-    for (const struct backup_claim *c = claims; c < claims + claim_count; c++)
+    for (const struct backup_claim *c = claims; c < claims + end; c++)
         if (!holds(c, &unharmed, DAMAGE_IGNORED, &msg))
             note_violation(c, &msg);
     if (violation != NULL)

@@ -68,7 +68,8 @@ void losses_damage(struct objstore *store, const struct backup_object *object)
                          &msg) == 0;
         /* An audit reads the manifest, which has the base's size. */
         if (object->kind == BACKUP_MANIFEST ||
-            (object->kind == BACKUP_BASE && truncates))
+            (object->kind == BACKUP_BASE && truncates) ||
+            (object->kind == BACKUP_SEGMENT && data.len < BACKUP_SEGMENT_MIN))
             losses_note_evident(object);
     }
     buf_close(&data);

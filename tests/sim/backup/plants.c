@@ -81,9 +81,7 @@ SIM_WRAP(int, log_job_audit, struct log_job *job, struct errmsg *msg)
 
     if (job->loss.text[0] == '\0' || !progress->restorable)
         return err;
-    /* A marker for other keys is no loss. */
-    if (!backup_keys_differ())
-        claims_note_loss(job->loss.text);
+    claims_note_loss(job->loss.text);
     if (loss_ignored.on)
         job->result.audit =
             (struct planner_audit){.done = true,

@@ -144,6 +144,7 @@ static void test_ranges(void **state)
         {"B5 V5-9 S6-7 S28-33 B30", "5-7 missing 30-33 "},
         {"B5 V5-9 S6-9 S20-27 S28-33 B30", "5-9 missing 30-33 "},
         {"B5 V5-9 S6-9 S15-17 S28-33 B30", "5-9 expired 30-33 "},
+        {"B5 V5-9 S6-9 V12-20 S28-33 B30", "5-9 expired 30-33 "},
         {"B5 V5-12 S6-9", "5-9 missing "},
         {"B5 V5-12 S6-9 B12", "5-9 missing 12-12 "},
         {"B5 S6-9 m12", "5-9 missing "},

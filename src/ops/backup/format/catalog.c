@@ -33,11 +33,15 @@ int backup_catalog_add(struct backup_catalog *catalog, const char *name,
     struct backup_history *history;
     struct backup_object object;
     int err = backup_name_parse(name, &object);
+    bool is_other = err == ERR_NOTFOUND && object.history != 0;
     bool is_conflict =
-        err == ERR_NOTFOUND && object.history != 0 &&
+        is_other &&
         strcmp(name, backup_conflict_name(object.history).text) == 0;
+    bool is_replaced =
+        is_other &&
+        strcmp(name, backup_replaced_name(object.history).text) == 0;
 
-    if (err == ERR_NOTFOUND && !is_conflict)
+    if (err == ERR_NOTFOUND && !is_conflict && !is_replaced)
         return 0;
     history = history_with_id(catalog, object.history);
     if (catalog->objects.len / sizeof(object) >= OBJECTS_MAX ||
@@ -54,10 +58,10 @@ int backup_catalog_add(struct backup_catalog *catalog, const char *name,
         *history = (struct backup_history){.id = object.history};
     }
     history->bytes += size;
-    if (is_conflict) {
-        history->has_conflict = true;
+    history->has_conflict |= is_conflict;
+    history->has_replaced_marker |= is_replaced;
+    if (err == ERR_NOTFOUND)
         return 0;
-    }
     if (err == ERR_UNSUPPORTED) {
         memset(&history->newer, 0, sizeof(history->newer));
         memcpy(history->newer.text, name, strnlen(name, BACKUP_NAME_MAX - 1));
@@ -110,7 +114,9 @@ static void close_range(struct scan *scan, const struct backup_object *next)
     if (scan->gap.last > range->to.index) {
         range->gap = BACKUP_GAP_RECORDED;
         range->after_gap = scan->gap;
-    } else if (scan->witness.last > range->to.index) {
+    } else if (scan->witness.last > range->to.index &&
+               (next == NULL || scan->witness.first <= chain->base.first)) {
+        /* A marker inside a hole may have been written after its chain was pruned. */
         range->gap = BACKUP_GAP_MISSING;
         range->after_gap = scan->witness;
     } else if (next != NULL) {
@@ -334,6 +340,7 @@ const struct backup_history *backup_catalog_successor(
 
         /* The end of a history in a newer format is unknown. */
         if (h != history && h->settings.parent == history->id &&
+            history->has_replaced_marker &&
             history->head.index <= h->settings.parent_index &&
             history->newer.text[0] == '\0')
             return h;

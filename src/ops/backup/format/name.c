@@ -1,6 +1,8 @@
 /* Formats and parses the names of backup objects. */
 #include "chorad/backup.h"
 
+#include "chorad/base/crc32c.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -34,6 +36,19 @@ struct backup_name backup_conflict_name(uint64_t history)
 
     (void)snprintf(name.text, sizeof(name.text), HEX "/conflict", history);
     return name;
+}
+
+struct backup_name backup_replaced_name(uint64_t history)
+{
+    struct backup_name name;
+
+    (void)snprintf(name.text, sizeof(name.text), HEX "/base/replaced", history);
+    return name;
+}
+
+uint64_t backup_url_sum(const char *url)
+{
+    return crc32c(0, url, strlen(url)) | 1;
 }
 
 struct backup_name backup_name_of(const struct backup_object *object)

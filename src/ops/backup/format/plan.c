@@ -71,6 +71,15 @@ static const struct backup_chain *newest_chain_before(
     return NULL;
 }
 
+const struct backup_chain *backup_chain_at_revision(
+    const struct backup_history *history, uint64_t revision)
+{
+    const struct backup_chain *chain = newest_chain_before(
+        history, (struct backup_target){BACKUP_TO_REVISION, revision});
+
+    return chain != NULL && chain->base.revision == revision ? chain : NULL;
+}
+
 int backup_check_format(const struct backup_history *history,
                         struct errmsg *msg)
 {

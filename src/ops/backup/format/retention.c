@@ -79,7 +79,8 @@ size_t backup_expired(const struct backup_history *history, uint64_t cutoff_ms,
     struct kept kept;
 
     *out = NULL;
-    if (history->chain_count == 0 || history->newer.text[0] != '\0')
+    if (history->chain_count == 0 || history->needs_base ||
+        history->newer.text[0] != '\0')
         return 0;
     kept = choose_kept(history, cutoff_ms);
     /* Newest first, so that what is left of the log still follows the verified chain. */

@@ -18,23 +18,17 @@ static bool add_listed_object(void *arg, const struct objstore_entry *entry)
     return listing->err == 0;
 }
 
-/* A damaged manifest is reported by the command that needs its base. */
-static int read_settings(struct objstore *store, struct backup_history *history,
-                         struct errmsg *msg)
+/* An error is reported by the command that needs that history. */
+static void read_settings(struct objstore *store,
+                          struct backup_history *history)
 {
-    for (size_t i = history->chain_count; i > 0 && !history->settings.recorded;
-         i--) {
-        struct backup_envelope manifest;
-        int err = backup_get_manifest(store, &history->chains[i - 1].base,
-                                      &manifest, msg);
+    const struct backup_chain *chain = backup_newest_chain(history);
+    struct backup_envelope manifest;
+    struct errmsg msg;
 
-        if (err == 0)
-            history->settings = manifest.settings;
-        else if (err != ERR_CORRUPT && err != ERR_NOTFOUND &&
-                 err != ERR_UNSUPPORTED)
-            return err;
-    }
-    return 0;
+    if (chain != NULL &&
+        backup_get_manifest(store, &chain->base, &manifest, &msg) == 0)
+        history->settings = manifest.settings;
 }
 
 int backup_list(struct objstore *store, const char *prefix,
@@ -50,9 +44,9 @@ int backup_list(struct objstore *store, const char *prefix,
         return err_set(msg, listing.err, "%s: %s", objstore_url(store),
                        listing.msg.text);
     backup_catalog_finish(catalog);
-    for (size_t i = 0; i < catalog->history_count && err == 0; i++)
-        err = read_settings(store, &catalog->histories[i], msg);
-    return err;
+    for (size_t i = 0; i < catalog->history_count; i++)
+        read_settings(store, &catalog->histories[i]);
+    return 0;
 }
 
 int backup_get(struct objstore *store, const struct backup_object *object,

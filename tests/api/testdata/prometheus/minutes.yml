@@ -203,6 +203,19 @@ tests:
         exp_samples: []
       - {expr: *ChoradBackupLag, eval_time: 2m, exp_samples: [{labels: '{job="chorad"}', value: 1}]}
       - {expr: *ChoradBackupLag, eval_time: 3m, exp_samples: []}
+  - name: ChoradBackupNotOK
+    interval: 1m
+    input_series:
+      - {series: 'chorad_backup_ok{job="chorad", instance="a"}', values: 1 0x35 1x5}
+      - {series: 'chorad_backup_enabled{job="chorad", instance="a"}', values: 1x45}
+      - {series: 'chorad_backup_ok{job="off", instance="b"}', values: 0x45}
+      - {series: 'chorad_backup_enabled{job="off", instance="b"}', values: 0x45}
+    promql_expr_test:
+      - expr: &ChoradBackupNotOK 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradBackupNotOK", alertstate="firing"})'
+        eval_time: 29m
+        exp_samples: []
+      - {expr: *ChoradBackupNotOK, eval_time: 33m, exp_samples: [{labels: '{job="chorad"}', value: 1}]}
+      - {expr: *ChoradBackupNotOK, eval_time: 39m, exp_samples: []}
   - name: ChoradBackupGap
     interval: 1m
     input_series:
