@@ -80,6 +80,7 @@ struct node_admin_request {
 struct node_backup_request {
     /* Set by the caller; borrowed until `done`. */
     uint64_t index; /* that the base must include; 0: only the history id */
+    uint64_t replaced_base_ms;
     struct buf *response; /* receives a chorad.BackupResponse */
     void (*done)(struct node_backup_request *request);
 

@@ -93,6 +93,8 @@ struct undo_run {
     struct undo_source *current;
     int64_t target_revision;
     int64_t until_revision;
+    bool
+        is_unrelated; /* the target is from another history, so it may contradict keys */
     bool apply; /* false: a preview, which writes nothing */
     /* Optional. Receives the outcome for each key that differs, in key order. */
     void (*report)(void *arg, enum undo_action action, struct bytes key,

@@ -10,6 +10,11 @@ struct backup_position {
     uint64_t history;
     uint64_t index;
     int64_t revision;
+    /* The leader's newest base; 0 if it knows none. */
+    uint64_t base_index;
+    uint64_t base_ms;
+    uint64_t
+        skew_ms; /* the leader's clock differs from this machine's by at least this */
 };
 
 /* ERR_UNSUPPORTED: the member or its leader runs etcd or an older chorad. */

@@ -53,8 +53,12 @@ void uploader_start(struct uploader *uploader, const char *wal_dir);
 void uploader_note_applied(struct uploader *uploader);
 /* Called on every tick. */
 void uploader_check(struct uploader *uploader, uint64_t now_ns);
-/* On the leader, asks for a base at or after this index, and for an audit. */
-void uploader_request_base(struct uploader *uploader, uint64_t index);
+/* On the leader, asks for a base at or after this index that is not the one with this time,
+ * and for an audit. */
+void uploader_request_base(struct uploader *uploader, uint64_t index,
+                           uint64_t replaced_ms);
+/* On the leader, returns whether its latest audit has succeeded and needs no base. */
+bool uploader_is_restorable(const struct uploader *uploader);
 /* Called after engine_stop. The engine does not close until the pending entries are
  * shipped or a short deadline has passed. */
 void uploader_stop(struct uploader *uploader);

@@ -141,10 +141,10 @@ func TestVerificationBlamesNoLocalError(t *testing.T) {
 
 func TestPruneKeepsFallbackOfDamagedBase(t *testing.T) {
 	t.Parallel()
-	a := stoppedWithTwoBases(t, "1ms")
+	a := stoppedWithTwoBases(t, "99h")
 	a.flip(a.fromEnd(".zst", 1))
 	a.run(t, 3, "1 problem(s)", "verify")
-	a.run(t, 0, "removed 0 ", "prune")
+	a.run(t, 0, "removed 0 ", "prune", "--backup-retention", "1ms")
 }
 
 // A preloaded library fails the reads, because permissions do not bind root.

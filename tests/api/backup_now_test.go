@@ -133,17 +133,17 @@ func TestBackupNowIgnoresAFutureIndex(t *testing.T) {
 func TestBackupNowChecksTheStatus(t *testing.T) {
 	t.Parallel()
 	type status struct {
-		history, baseIndex, auditAgeMs uint64
-		state                          string
+		history, baseIndex, baseTime, restorable, auditAgeMs uint64
 	}
 	var current atomic.Pointer[status]
 	server := grpc.NewServer(grpc.UnknownServiceHandler(func(_ any, stream grpc.ServerStream) error {
 		s := *current.Load()
 		if method, _ := grpc.Method(stream.Context()); strings.HasSuffix(method, "History") {
-			s = status{history: 1}
+			s = status{history: 1, baseTime: 1}
 		}
-		wire := protowire.AppendString(protowire.AppendTag(nil, 4, protowire.BytesType), s.state)
-		for field, n := range map[protowire.Number]uint64{1: s.history, 2: 10, 3: 5, 7: s.baseIndex, 8: s.auditAgeMs} {
+		wire := protowire.AppendString(protowire.AppendTag(nil, 4, protowire.BytesType), "ok")
+		for field, n := range map[protowire.Number]uint64{1: s.history, 2: 10, 3: 5, 7: s.baseIndex, 8: s.auditAgeMs,
+			9: s.baseTime, 10: s.restorable} {
 			wire = protowire.AppendVarint(protowire.AppendTag(wire, field, protowire.VarintType), n)
 		}
 		response := &emptypb.Empty{}
@@ -153,15 +153,43 @@ func TestBackupNowChecksTheStatus(t *testing.T) {
 	listener := succeeds(net.Listen("tcp", "127.0.0.1:0"))
 	go server.Serve(listener)
 	defer server.Stop()
-	for want, s := range map[string]status{
-		"the base is not stored":           {1, 9, 0, "ok"},
-		"state is needs-base":              {1, 10, 0, "needs-base"},
-		"has not checked the location":     {1, 10, 3600000, "ok"},
-		"history changed from 00000000000": {2, 10, 0, "ok"},
+	for s, want := range map[status]string{
+		{1, 9, 2, 1, 0}:        "the base is not stored",
+		{1, 10, 1, 1, 0}:       "the base is not stored",
+		{1, 10, 2, 0, 0}:       "the base is not stored",
+		{1, 10, 2, 1, 3600000}: "has not checked the location",
+		{2, 10, 2, 1, 0}:       "history changed from 00000000000",
 	} {
 		current.Store(&s)
 		backupNow(t, listener.Addr().String(), 1, want, "--timeout", "1ms")
 	}
-	current.Store(&status{1, 10, 300, "ok"})
+	current.Store(&status{1, 10, 2, 1, 300})
 	backupNow(t, listener.Addr().String(), 0, "revision 5 is stored in history 0000000000000001")
+}
+
+// An audit does not read the base, so the command must not rely on the one that exists.
+func TestBackupNowReplacesBaseWhenIdle(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	s := idleMember(t, a)
+	mustTool(t, "backup", "now", "--endpoints", s.ClientURL)
+	a.flip(a.fromEnd(".zst", 1))
+	mustTool(t, "backup", "now", "--endpoints", s.ClientURL)
+	requireLatestRestored(t, a, s)
+}
+
+func TestBackupNowSucceedsWithoutPruning(t *testing.T) {
+	t.Parallel()
+	a := newS3Archive(t)
+	a.Inject(func(operation string) harness.S3Fault {
+		if operation == "ListMultipartUploads" {
+			return harness.S3ClockSkew
+		}
+		return harness.S3Healthy
+	})
+	s := harness.Start(t, harness.Options{Env: a.env, Args: []string{"--backup-segment-interval", "50ms"}})
+	if got := tool(t, "backup", "now", "--endpoints", s.ClientURL, "--timeout=50s"); got.Code != 0 ||
+		!strings.Contains(got.Stderr, "Warning: the leader reports: prune") {
+		t.Errorf("%+v", got)
+	}
 }

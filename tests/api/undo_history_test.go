@@ -68,7 +68,7 @@ func TestUndoAmongHistories(t *testing.T) {
 	// The cluster has revision 2 as well, with other keys.
 	l.refuses("only restore missing keys", url, moment, "--history", foreign, "--overwrite")
 	l.refuses("only restore missing keys", url, "--to-revision=2", "--history", foreign, "--until-revision=3")
-	l.refuses("do not belong to this cluster", url, "--to-revision=3", "--history", foreign)
+	l.run(0, url, "--to-revision=3", "--history", foreign)
 	if got := tool(t, l.args(url, moment, "--history", foreign)...); !strings.Contains(got.Stdout,
 		"--to-revision 2 --history "+foreign+" --yes") {
 		t.Fatalf("the preview's flags lose the history: %+v", got)
@@ -117,6 +117,40 @@ func TestUndoBehindItsBackup(t *testing.T) {
 	l.put("x", "good")
 	l.put("y", "good")
 	l.refuses("a copy of the cluster wrote to it", "--backup-url=file://"+string(a), "--to-time", moment, "--overwrite")
+}
+
+// The copy has the same history ID, a higher revision and its own location.
+func TestUndoOnCopyRefusesOriginalsBackup(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	l, s := startUndoLab(t, a.options())
+	a.put(t, l.client, "/app/a", "good")
+	s.Kill()
+	own := newArchive(t)
+	s.SetArgs(own.options().Args...)
+	s.Restart(t)
+	own.put(t, l.client, "/app/b", "good")
+	l.refuses("lacks the leader's newest base", "--backup-url=file://"+string(a), "--to-time=0s", "--overwrite")
+}
+
+// The segments get the times that they would have after the leader's clock was set back.
+func TestUndoByTimeRefusesClampedTimes(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	l, _ := startUndoLab(t, a.options())
+	for _, key := range []string{"first", "good"} {
+		a.put(t, l.client, "/app/"+key, "value")
+		undoMoment()
+	}
+	moment := undoMoment()
+	a.put(t, l.client, "/app/mistake", "value")
+	ahead := a.envelope(a.fromEnd(".log", 1)).get(envelopeTime)
+	good := a.fromEnd(".log", 2)
+	e := a.envelope(good)
+	shift := ahead - e.get(envelopeTime)
+	a.seal(good, e.add(envelopeTime, shift).add(e.bodyOffset()-8, shift))
+	a.remove(good)
+	l.refuses("clock was ahead", "--backup-url=file://"+string(a), "--to-time", moment.Format(time.RFC3339Nano), "--overwrite")
 }
 
 func TestUndoByTimeNeedsTheUpload(t *testing.T) {

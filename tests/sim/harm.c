@@ -18,7 +18,8 @@ static unsigned chosen; /* one bit for each kind */
 static bool over;
 /* Volumes that are not mounted, as a mask of enum volume. */
 static unsigned unmounted[SIM_SLOTS];
-static bool published[SIM_SLOTS]; /* the cluster has seen it run */
+static bool published
+    [SIM_SLOTS]; /* the cluster has seen it run, and it knows its peers */
 static bool has_copy[SIM_SLOTS];
 static struct member *swapped[2];
 static struct member *clone_host;
@@ -100,7 +101,9 @@ static bool has_published(const struct member *m)
         leader != NULL ? cluster_find(leader->node->domain.cluster, m->id)
                        : NULL;
 
-    return listed != NULL && listed->client_urls[0] != NULL;
+    /* A repair also needs the list of sources, which is saved a moment later. */
+    return listed != NULL && listed->client_urls[0] != NULL &&
+           member_life(m->slot) != NULL && m->life->node->damage.has_peers;
 }
 
 static void mark_damaged(struct member *m, const char *how)

@@ -13,10 +13,11 @@ struct member {
     bool harmed;       /* its data may be unusable under its id (harm.h) */
     bool
         needs_operator; /* without --auto-rejoin: a repair cannot cure the harm */
-    bool was_harmed;    /* at any time of the run */
-    bool forces;        /* its settings have --force-new-cluster */
-    uint64_t directory;   /* of its last life that opened */
-    bool restarts_itself; /* its next life is a restart in place */
+    bool has_synced_entry; /* of any leader */
+    bool was_harmed;       /* at any time of the run */
+    bool forces;           /* its settings have --force-new-cluster */
+    uint64_t directory;    /* of its last life that opened */
+    bool restarts_itself;  /* its next life is a restart in place */
     bool removed;
     bool repaired; /* and has not started since */
     bool

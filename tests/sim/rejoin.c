@@ -28,7 +28,9 @@ void sim_rejoin_booted(struct member *m, const struct node *node)
         return;
     if (!node->rejoin.active)
         return;
-    SIM_RULE(m->was_harmed || refound_has_emptied(m->slot),
+    /* A founder that has published but has no entry looks like one that was emptied. */
+    SIM_RULE(m->was_harmed || !m->has_synced_entry ||
+                 refound_has_emptied(m->slot),
              "%u rejoins although its data is sound", m->slot);
     sim_say("%u rejoins", m->slot);
     m->learner = true;

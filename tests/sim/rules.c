@@ -514,6 +514,9 @@ void rules_step(struct life *life)
         check_leader(life, &st);
     check_committed(life, &st);
     check_applied(life);
+    member_at(life->slot)->has_synced_entry |=
+        raft_synced_index(life->node->engine.raft) >
+        member_settings.first_members;
     promises_step(life);
     /* No run gives the members different data, only damaged data. */
     SIM_RULE(

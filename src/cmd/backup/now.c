@@ -58,11 +58,19 @@ int backup_read_position(struct client *client, int64_t timeout_ns,
                                      .request = &request.base,
                                      .timeout_ns = timeout_ns,
                                      .arena = &arena};
+    uint64_t sent_ms = clock_wall_ns() / NS_PER_MS;
     int err = call_backup_service(client, call, &response, msg);
+    uint64_t received_ms = clock_wall_ns() / NS_PER_MS;
 
-    if (err == 0 && response != NULL)
-        *out = (struct backup_position){response->history, response->index,
-                                        response->revision};
+    if (err == 0 && response != NULL) {
+        *out = (struct backup_position){
+            response->history, response->index, response->revision,
+            response->base_index, response->base_time};
+        if (response->time > received_ms)
+            out->skew_ms = response->time - received_ms;
+        else if (response->time < sent_ms)
+            out->skew_ms = sent_ms - response->time;
+    }
     arena_close(&arena);
     return err;
 }
@@ -73,18 +81,18 @@ static int check_leader_status(const struct base_wait *wait, uint64_t waited_ms,
                                struct errmsg *msg)
 {
     const Chorad__BackupResponse *leader = wait->leader;
+    bool is_stored = leader->restorable &&
+                     leader->base_index >= wait->wanted.index &&
+                     leader->base_time != wait->wanted.base_ms;
 
     if (leader->state[0] == '\0')
         return err_set(msg, ERR_INVALID,
                        "the leader has no --backup-url. Set it on every "
                        "member, or use \"etcdctl snapshot save\"");
-    if (leader->error[0] != '\0')
+    if (!is_stored && leader->error[0] != '\0')
         return err_set(msg, ERR_AGAIN, "the leader reports: %s", leader->error);
-    if (leader->base_index < wait->wanted.index)
+    if (!is_stored)
         return err_set(msg, ERR_AGAIN, "the base is not stored yet");
-    if (strcmp(leader->state, "ok") != 0)
-        return err_set(msg, ERR_AGAIN, "the backup's state is %s",
-                       leader->state);
     if (leader->audit_age_ms > waited_ms)
         return err_set(msg, ERR_AGAIN,
                        "the leader has not checked the location yet");
@@ -102,6 +110,7 @@ static int poll_leader(struct base_wait *wait, struct errmsg *msg)
     int err;
 
     request.index = wait->wanted.index;
+    request.replaced_base_time = wait->wanted.base_ms;
     arena_reset(&wait->arena);
     err = call_backup_service(wait->client, call, &wait->leader, msg);
     if (err == ERR_DEADLINE)
@@ -182,6 +191,9 @@ static int back_up_now(const struct tool_connection *connection,
         err = await_base(&wait, msg);
     if (err == 0)
         err = print_stored(&wait, json, msg);
+    if (err == 0 && wait.leader->error[0] != '\0')
+        (void)fprintf(stderr, "Warning: the leader reports: %s\n",
+                      wait.leader->error);
     if (err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
         (void)err_wrap(msg, err, "the command needs a user with the root role");
     arena_close(&wait.arena);

@@ -9,13 +9,23 @@
 
 /* ---- the history ---- */
 
+static bool has_base_of(const struct backup_history *history,
+                        const struct backup_position *cluster)
+{
+    for (size_t i = 0; i < history->chain_count; i++)
+        if (history->chains[i].base.first == cluster->base_index &&
+            history->chains[i].base.time_ms == cluster->base_ms)
+            return true;
+    return false;
+}
+
 /* Returns why the chosen history may hold other writes than the cluster's, or NULL. */
 static const char *find_foreign_reason(const struct backup_history *history,
                                        const struct backup_position *cluster)
 {
     if (cluster->history == 0)
-        return "the cluster runs etcd or an older chorad, which cannot report "
-               "its history";
+        return "the endpoint or the leader runs etcd or an older chorad, which "
+               "cannot report its history";
     if (history->id != cluster->history)
         return "the cluster has another history";
     if (history->has_conflict)
@@ -23,6 +33,9 @@ static const char *find_foreign_reason(const struct backup_history *history,
     if (history->head.revision > (uint64_t)cluster->revision)
         return "it has later revisions than the cluster, so a copy of the "
                "cluster wrote to it";
+    if (!has_base_of(history, cluster))
+        return "it lacks the leader's newest base, so the cluster is a copy, "
+               "uses another location or takes no backups";
     return NULL;
 }
 
@@ -33,10 +46,12 @@ static int use_own_history(struct backup_location *location,
     const char *reason;
 
     if (cluster->history == 0)
-        return err_set(msg, ERR_UNSUPPORTED,
-                       "the cluster runs etcd or an older chorad, which cannot "
-                       "report its history; choose one from \"chorad backup "
-                       "list\" with --history");
+        return err_set(
+            msg, ERR_UNSUPPORTED,
+            "the endpoint or the leader runs etcd or an older chorad, which "
+            "cannot report its history. Move the leadership to an upgraded "
+            "member, or restore only missing keys with --history; see \"chorad "
+            "backup list\"");
     location->history =
         backup_catalog_find(&location->catalog, cluster->history);
     if (location->history == NULL)
@@ -67,13 +82,15 @@ static int use_given_history(struct undo_choice *choice,
         return err;
     reason = find_foreign_reason(choice->location.history, cluster);
     choice->is_foreign = reason != NULL;
+    choice->is_unrelated = reason != NULL && cluster->history != 0;
     if (reason == NULL)
         return 0;
     if (options->overwrite || options->until_revision != 0)
         return err_set(msg, ERR_INVALID,
                        "history %016" PRIx64 " can only restore missing keys: "
-                       "%s. Omit --overwrite and --until-revision, or omit "
-                       "--history and pass a --to-revision of this cluster",
+                       "%s. Omit --overwrite and --until-revision. They need a "
+                       "history that the cluster confirms, or a --to-revision "
+                       "that it has not compacted",
                        choice->location.history->id, reason);
     (void)fprintf(stderr,
                   "Only missing keys are restored from history %016" PRIx64
@@ -97,6 +114,7 @@ int undo_choose_history(struct undo_choice *choice, struct errmsg *msg)
                                choice->cluster->timeout_ns, &cluster, msg);
     if (err < 0 && err != ERR_UNSUPPORTED)
         return err_wrap(msg, err, "cannot read the cluster's history");
+    choice->skew_ms = cluster.skew_ms;
     return choice->options->backup.history != NULL
                ? use_given_history(choice, &cluster, msg)
                : use_own_history(&choice->location, &cluster, msg);
@@ -113,6 +131,7 @@ static int find_revision_at_time(struct undo_choice *choice, uint64_t time_ms,
     };
     int err = undo_choose_history(choice, msg);
 
+    query.skew_ms = choice->is_foreign ? 0 : choice->skew_ms;
     query.now_ms = clock_wall_ns() / NS_PER_MS;
     if (err == 0)
         err = undo_backup_find_time(&choice->location, &query, msg);
@@ -168,6 +187,7 @@ int undo_choose_revisions(struct undo_choice *choice, struct errmsg *msg)
     if (err == 0 && until != 0 && until <= target)
         err = err_set(msg, ERR_INVALID,
                       "--until-revision must be greater than %" PRIu64, target);
+    choice->is_unrelated |= target > (uint64_t)choice->start_revision;
     choice->target_revision = (int64_t)target;
     choice->until_revision =
         options->overwrite ? choice->start_revision : (int64_t)until;

@@ -20,6 +20,9 @@ struct undo_choice {
     int64_t target_revision;
     int64_t until_revision;
     bool is_foreign;
+    bool
+        is_unrelated; /* foreign, and its revisions cannot be compared with the cluster's */
+    uint64_t skew_ms;
     struct backup_location
         location; /* its history is NULL until it is needed */
 };

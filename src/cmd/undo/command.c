@@ -97,12 +97,13 @@ static int open_sources(struct undo_command *command, struct errmsg *msg)
     int err;
 
     run->target_revision = command->choice.target_revision;
+    run->is_unrelated = command->choice.is_unrelated;
     run->until_revision = command->choice.until_revision;
     err = open_revision(command, run->target_revision, &run->target, msg);
     if (err == 0 && run->until_revision != 0 &&
         run->until_revision != command->choice.start_revision)
         err = open_revision(command, run->until_revision, &run->until, msg);
-    if (err == 0 && command->printer.from_backup)
+    if (err == 0 && command->printer.from_backup && !run->is_unrelated)
         err = check_backup_history(command, msg);
     if (err == 0)
         err =

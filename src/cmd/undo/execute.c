@@ -52,7 +52,7 @@ static int handle_key(struct merge *merge, struct bytes name,
             key->current != NULL ? key->current->mod_revision : 0};
     int err = 0;
 
-    if (!undo_is_consistent(key, run->target_revision))
+    if (!run->is_unrelated && !undo_is_consistent(key, run->target_revision))
         return err_set(msg, ERR_CORRUPT,
                        "the keys at revision %" PRId64
                        " do not belong to this cluster's history",

@@ -9,6 +9,7 @@
 struct undo_time {
     uint64_t time_ms;
     uint64_t now_ms;
+    uint64_t skew_ms;          /* between this machine and the leader */
     uint64_t cluster_revision; /* read after `time_ms` */
     /* Results. */
     struct backup_mark mark; /* the last one up to the time */

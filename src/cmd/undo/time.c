@@ -6,7 +6,7 @@
 
 #include <inttypes.h>
 
-/* A mark may be this far ahead of this machine's clock. */
+/* The leader's clock may differ from this machine's by this much. */
 #define CLOCK_SKEW_MS 1000
 
 /* The marks on both sides of a time. */
@@ -16,8 +16,9 @@ struct time_bounds {
     bool is_reached; /* the log has a mark after the time */
     /* The first mark with a later revision, if that mark's segment has one. */
     struct backup_mark after;
-    bool
-        has_new_leader; /* that segment is a leader's first, or spans an election */
+    /* That segment spans an election, or is a leader's first and so has no previous term. */
+    bool has_new_leader;
+    bool is_clamped; /* a later write has the same time as `after` */
 };
 
 static void note_mark(struct time_bounds *bounds, struct backup_mark mark)
@@ -56,6 +57,11 @@ static int read_bounds(const struct backup_location *location,
     for (size_t i = 0; err == 0 && i < backup_mark_count(&segment); i++)
         note_mark(bounds, backup_mark_at(&segment, i));
     bounds->has_new_leader = err == 0 && segment.previous_term != segment.term;
+    /* Recorded times never decrease, so they stand still after a clock was set back. */
+    for (; next < history->objects + history->object_count; next++)
+        bounds->is_clamped |= next->kind == BACKUP_SEGMENT &&
+                              next->time_ms == bounds->after.time_ms &&
+                              next->revision > bounds->after.revision;
     buf_close(&data);
     return err;
 }
@@ -68,6 +74,12 @@ static int check_bounds(const struct time_bounds *bounds,
     struct backup_mark before = bounds->before;
     struct backup_mark after = bounds->after;
 
+    if (query->skew_ms > CLOCK_SKEW_MS)
+        return err_set(
+            msg, ERR_INVALID,
+            "the clocks of the leader and of this machine differ by %" PRIu64
+            " ms. Use --to-revision",
+            query->skew_ms);
     if (!bounds->is_reached && before.revision < query->cluster_revision)
         return err_set(msg, ERR_NOTFOUND,
                        "the backup has not reached that time: it ends with "
@@ -76,7 +88,7 @@ static int check_bounds(const struct time_bounds *bounds,
                        "or use --to-revision",
                        before.revision, backup_time_text(before.time_ms).text,
                        query->cluster_revision);
-    if (after.index == 0 || (!bounds->has_new_leader &&
+    if (after.index == 0 || (!bounds->has_new_leader && !bounds->is_clamped &&
                              after.time_ms <= query->now_ms + CLOCK_SKEW_MS))
         return 0;
     return err_set(msg, ERR_NOTFOUND,
@@ -88,7 +100,7 @@ static int check_bounds(const struct time_bounds *bounds,
                    bounds->has_new_leader
                        ? "the leader restarted or changed before it uploaded "
                          "them"
-                       : "the leader's clock was ahead of this machine's");
+                       : "the leader's clock was ahead");
 }
 
 int undo_backup_find_time(const struct backup_location *location,

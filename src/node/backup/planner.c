@@ -85,6 +85,7 @@ static bool is_base_due(const struct planner *p,
     if (view->now_ns < p->base_due_ns || p->uploaded.index != 0)
         return false;
     return !p->progress.restorable || p->base_is_outdated ||
+           p->replaced_ms == p->progress.base_ms ||
            (view->applied > p->progress.base_index &&
             (p->base_requested > p->progress.base_index ||
              age_ms >= p->base_interval_ns / NS_PER_MS ||
@@ -246,12 +247,15 @@ void planner_repeat_maintenance(struct planner *p)
     p->maintained_index = 0;
 }
 
-void planner_request_base(struct planner *p, uint64_t index)
+void planner_request_base(struct planner *p, uint64_t index,
+                          uint64_t replaced_ms)
 {
     if (index > p->base_requested)
         p->base_requested = index;
-    if (index <= p->progress.base_index &&
-        p->audit_due_ns > p->audit_ended_ns + REQUESTED_AUDIT_PAUSE_NS)
+    if (replaced_ms == p->progress.base_ms)
+        p->replaced_ms = replaced_ms;
+    else if (index <= p->progress.base_index &&
+             p->audit_due_ns > p->audit_ended_ns + REQUESTED_AUDIT_PAUSE_NS)
         p->audit_due_ns = p->audit_ended_ns + REQUESTED_AUDIT_PAUSE_NS;
 }
 

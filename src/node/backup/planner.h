@@ -88,6 +88,8 @@ struct planner {
 
     uint64_t log_bytes;
     uint64_t base_requested; /* by an operator: its lowest index */
+    uint64_t
+        replaced_ms; /* the time of a base that an operator wants replaced */
     bool base_is_outdated;
     bool base_running;
     /* A base that has been uploaded and awaits an audit; its index is 0 if there is none. */
@@ -121,7 +123,8 @@ void planner_retry_log_now(struct planner *planner);
 /* Called after a failed base job, so that an idle cluster prunes again too. */
 void planner_repeat_maintenance(struct planner *planner);
 /* Also brings the next audit forward once that base exists. */
-void planner_request_base(struct planner *planner, uint64_t index);
+void planner_request_base(struct planner *planner, uint64_t index,
+                          uint64_t replaced_ms);
 /* `index` is 0 if the base failed. */
 void planner_base_done(struct planner *planner, uint64_t index,
                        uint64_t time_ms, uint64_t now_ns);

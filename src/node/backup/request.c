@@ -1,12 +1,16 @@
 /* Asks the leader for its history id or for a base, and responds to that as the leader. */
 #include "node/backup.h"
 
+#include "chorad/backup.h"
 #include "chorad/base/be.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
 #include "chorad/codec.h"
 #include "chorad_backup.pb-c.h"
 #include "node/backup_request.h"
 
-#define INDEX_SIZE sizeof(uint64_t)
+/* The two fields of a NowRequest. The sender's identity follows. */
+#define WANTED_SIZE (2 * sizeof(uint64_t))
 
 /* ---- the leader ---- */
 
@@ -17,24 +21,29 @@ static char *proto_text(const char *text)
 
 /* False: this member does not lead, or has not chosen the first history id yet. */
 static bool put_leader_response(struct members *members,
-                                struct uploader *uploader, uint64_t index,
-                                struct buf *out)
+                                struct uploader *uploader,
+                                struct backup_mark wanted, struct buf *out)
 {
     Chorad__BackupResponse response = CHORAD__BACKUP_RESPONSE__INIT;
 
     response.history = members->identity.history;
     if (members->engine->role != RAFT_LEADER || response.history == 0)
         return false;
-    if (index != 0 && uploader != NULL) {
-        struct backup_status status;
+    response.time = clock_wall_ns() / NS_PER_MS;
+    if (uploader != NULL) {
+        struct backup_status status =
+            members->backup_status(members->backup_arg);
 
-        uploader_request_base(uploader, index);
-        status = members->backup_status(members->backup_arg);
-        response.state = proto_text(status.state);
-        response.error = proto_text(status.error);
-        response.url = proto_text(status.url);
         response.base_index = status.base_index;
+        response.base_time = status.base_time;
         response.audit_age_ms = status.audit_age_ms;
+        response.restorable = uploader_is_restorable(uploader);
+        if (wanted.index != 0) {
+            uploader_request_base(uploader, wanted.index, wanted.time_ms);
+            response.state = proto_text(status.state);
+            response.error = proto_text(status.error);
+            response.url = proto_text(status.url);
+        }
     }
     codec_pack(out, &response.base);
     return true;
@@ -48,9 +57,9 @@ static bool is_sent_by_member(const struct members *members, struct bytes body)
     uint64_t directory = identity_directory(&members->identity, self);
     struct identity sender;
 
-    return body.len > INDEX_SIZE && directory != 0 &&
+    return body.len > WANTED_SIZE && directory != 0 &&
            identity_parse(
-               bytes_of(body.data + INDEX_SIZE, body.len - INDEX_SIZE),
+               bytes_of(body.data + WANTED_SIZE, body.len - WANTED_SIZE),
                &sender) == 0 &&
            identity_directory(&sender, self) == directory;
 }
@@ -63,8 +72,11 @@ void backup_request_serve(struct members *members, struct uploader *uploader,
 
     if (!is_sent_by_member(members, body))
         status = 403;
-    else if (!put_leader_response(members, uploader, be_get_u64(body.data),
-                                  &out))
+    else if (!put_leader_response(
+                 members, uploader,
+                 (struct backup_mark){.index = be_get_u64(body.data),
+                                      .time_ms = be_get_u64(body.data + 8)},
+                 &out))
         status = 503;
     peers_respond(request, status, "application/protobuf",
                   bytes_of(out.data, out.len));
@@ -86,8 +98,11 @@ static bool end_backup_request_as_leader(struct forward *forward)
 {
     struct node_backup_request *request = forward->arg;
 
-    if (!put_leader_response(request->members, request->uploader,
-                             request->index, request->response))
+    if (!put_leader_response(
+            request->members, request->uploader,
+            (struct backup_mark){.index = request->index,
+                                 .time_ms = request->replaced_base_ms},
+            request->response))
         return false;
     end_backup_request(forward, 0);
     return true;
@@ -113,15 +128,16 @@ void backup_request_send(struct members *members, struct uploader *uploader,
     struct forward *forward =
         forward_new(&members->remote, "POST", BACKUP_REQUEST_PATH);
     Chorad__BackupResponse own = CHORAD__BACKUP_RESPONSE__INIT;
-    uint8_t index[INDEX_SIZE];
+    uint8_t wanted[WANTED_SIZE];
 
     own.index = members->engine->applied;
     own.revision = mvcc_revision(members->domain->mvcc);
     codec_pack(request->response, &own.base);
     request->members = members;
     request->uploader = uploader;
-    be_put_u64(index, request->index);
-    buf_append(&forward->body, index, sizeof(index));
+    be_put_u64(wanted, request->index);
+    be_put_u64(wanted + 8, request->replaced_base_ms);
+    buf_append(&forward->body, wanted, sizeof(wanted));
     identity_format(&members->identity, &forward->body);
     forward->response_max = MEMBER_STATUS_BYTES_MAX;
     forward->arg = request;

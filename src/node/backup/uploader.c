@@ -161,11 +161,20 @@ void uploader_note_backup_exists(struct uploader *u, bool encrypted)
     u->members->identity_changed = true;
 }
 
-void uploader_request_base(struct uploader *u, uint64_t index)
+void uploader_request_base(struct uploader *u, uint64_t index,
+                           uint64_t replaced_ms)
 {
     /* An index that no base can reach would cause one base after another. */
     if (u != NULL && index <= u->engine->applied)
-        planner_request_base(&u->planner, index);
+        planner_request_base(&u->planner, index, replaced_ms);
+}
+
+bool uploader_is_restorable(const struct uploader *u)
+{
+    const struct planner_view view = uploader_view(u, clock_mono_ns());
+
+    return u->log_error.text[0] == '\0' &&
+           planner_is_restorable(&u->planner, &view);
 }
 
 /* ---- shutdown ---- */

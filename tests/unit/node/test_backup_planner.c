@@ -150,7 +150,7 @@ static void requests_bring_at_most_one_audit_per_second(void **state)
     struct scene s = leading();
 
     (void)state;
-    planner_request_base(&s.planner, 10);
+    planner_request_base(&s.planner, 10, 1);
     assert_int_equal(log_step(&s), PLANNER_LOG_WAIT);
     assert_int_equal(store_step(&s), PLANNER_BASE_WAIT);
     pass(&s, NS_PER_S);

@@ -32,16 +32,18 @@ static void queue_backup_call(struct loop_job *job)
 }
 
 static void start_backup_call(struct rpc_call *rpc, struct job_slot *slot,
-                              uint64_t index)
+                              const Chorad__NowRequest *request)
 {
     struct backup_call *call = arena_alloc(&rpc->arena, sizeof(*call));
     struct loop_job *job = loop_job_new(rpc);
 
-    *call = (struct backup_call){.node = {.index = index,
-                                          .response = &job->body,
-                                          .done = on_backup_call_done},
-                                 .job = job,
-                                 .slot = slot};
+    *call = (struct backup_call){
+        .node = {.index = request->index,
+                 .replaced_base_ms = request->replaced_base_time,
+                 .response = &job->body,
+                 .done = on_backup_call_done},
+        .job = job,
+        .slot = slot};
     job->state = call;
     job->begin = queue_backup_call;
     loop_job_start(job, true);
@@ -51,7 +53,8 @@ static void open_backup_history(struct rpc_call *call)
 {
     if (call_unpack(call, &chorad__history_request__descriptor) != NULL &&
         call_require_user(call))
-        start_backup_call(call, &services_of(call)->admin->history_calls, 0);
+        start_backup_call(call, &services_of(call)->admin->history_calls,
+                          &(Chorad__NowRequest)CHORAD__NOW_REQUEST__INIT);
 }
 
 static void open_backup_now(struct rpc_call *call)
@@ -65,8 +68,7 @@ static void open_backup_now(struct rpc_call *call)
         rpc_fail_text(call, GRPC_INVALID_ARGUMENT,
                       "chorad: the index is missing; take it from History");
     else
-        start_backup_call(call, &services_of(call)->admin->base_calls,
-                          request->index);
+        start_backup_call(call, &services_of(call)->admin->base_calls, request);
 }
 
 static bool learner_forwards(const struct rpc_call *call)
