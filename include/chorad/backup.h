@@ -200,7 +200,7 @@ int backup_check_entries(const struct backup_envelope *segment,
  * False if no whole entry is left. */
 bool backup_take_entry(struct bytes *entries, struct raft_entry *out);
 
-/* ---- catalog.c ---- */
+/* ---- catalog.c, ranges.c ---- */
 
 struct backup_chain {
     struct backup_object base;

@@ -179,6 +179,16 @@ struct planner_view uploader_view(const struct uploader *uploader,
 void uploader_run_jobs(struct uploader *uploader, uint64_t now_ns);
 /* Counts a gap once, although it may be found several times. */
 void uploader_count_gap(struct uploader *uploader, const char *reason);
+/* Stores `why` in `error`, which is one of the uploader's two, and counts and logs it. */
+void uploader_report_failure(struct uploader *uploader, struct errmsg *error,
+                             const struct errmsg *why, uint64_t now_ns);
+struct backup_settings uploader_settings_to_record(
+    const struct uploader *uploader);
+
+/* ---- base_job.c ---- */
+
+void uploader_run_base_job(struct uploader *uploader,
+                           const struct planner_view *view);
 
 /* ---- status.c ---- */
 
