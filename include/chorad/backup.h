@@ -20,7 +20,8 @@
  *                                                           to LAST; TIME says when
  *   HISTORY/base/FIRST-LAST-REVISION-TIME.v1.needs-base     the log reached LAST; a base
  *                                                           before LAST, or the one with
- *                                                           FIRST and TIME, is not enough
+ *                                                           FIRST and TIME, is not enough;
+ *                                                           REVISION is 0 if a leader wrote it
  *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.log             the numbers of its last mark
  *   HISTORY/log/FIRST-LAST-REVISION-TIME.v1.gap             entries that were given up
  *   HISTORY/base/replaced                                   a later history names it as parent
@@ -243,6 +244,7 @@ struct backup_history {
     bool has_conflict;        /* it has a conflict marker */
     bool has_replaced_marker;
     bool needs_base; /* a marker of that kind applies to the newest base */
+    bool failed_verification; /* and a verification wrote one of those */
     /* Of the newest manifest, if backup_list could read it. */
     struct backup_settings settings;
 };

@@ -31,7 +31,7 @@ int backup_put(struct objstore *store, const struct backup_envelope *envelope,
  * a segment, cannot be relied on up to the index `last`. It may exist already. */
 int backup_mark_needs_base(struct objstore *store,
                            const struct backup_object *object, uint64_t last,
-                           struct errmsg *msg);
+                           bool by_verification, struct errmsg *msg);
 
 struct backup_pruning {
     uint64_t cutoff_ms;

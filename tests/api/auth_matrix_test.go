@@ -332,8 +332,10 @@ func everyMethod(t *testing.T) []string {
 // auth on, and finds the answers to be etcd's. A method without a row fails.
 func TestAuthMatrix(t *testing.T) {
 	rows := matrixRows()
+	// etcd does not have these, so TestBackupNow checks who may call them.
+	own := []string{"chorad.Backup/History", "chorad.Backup/Now"}
 	for _, method := range everyMethod(t) {
-		if !slices.ContainsFunc(rows, func(r matrixRow) bool {
+		if !slices.Contains(own, method) && !slices.ContainsFunc(rows, func(r matrixRow) bool {
 			return r.method == method
 		}) {
 			t.Errorf("%s has no row: who may call it?", method)

@@ -84,8 +84,8 @@ func TestBackupNow(t *testing.T) {
 	if err == nil || !strings.Contains(err.Error(), "user name is empty") {
 		t.Errorf("History without a user: %v", err)
 	}
-	for _, body := range []string{"", "\x00\x00\x00\x00\x00\x00\x00\x01origin=1",
-		fmt.Sprintf("\x00\x00\x00\x00\x00\x00\x00\x01origin=1 %x=1", leaderID)} {
+	wanted := strings.Repeat("\x00\x00\x00\x00\x00\x00\x00\x01", 2)
+	for _, body := range []string{"", wanted + "origin=1", fmt.Sprintf("%sorigin=1 %x=1", wanted, leaderID)} {
 		response := succeeds(first.HTTP(time.Minute).Post(others[1].PeerURL+"/chorad/backup", "", strings.NewReader(body)))
 		response.Body.Close()
 		if response.StatusCode != 403 {

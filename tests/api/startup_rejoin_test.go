@@ -87,6 +87,14 @@ func swapFollowerVolumes(t *testing.T, cluster *harness.Cluster) (leads, a, b *h
 	launchMembers(t, a, b)
 	awaitStatusResponse(t, a)
 	awaitStatusResponse(t, b)
+	// If one of the two has won an election meanwhile, the other cannot hear it.
+	awaitCondition(t, leads, "it leads", func() bool {
+		current := leaderAmong(t, cluster.Members)
+		if current != leads {
+			_, _ = httpClient(t, current).MoveLeader(timeout(t), memberID(t, leads))
+		}
+		return current == leads
+	})
 	leadAt(t, cluster, leads)
 	return leads, a, b
 }

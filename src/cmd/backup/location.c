@@ -76,7 +76,8 @@ static void report_histories(const struct backup_location *location)
                   objstore_url(location->store), count);
     for (size_t i = count; i > 0; i--) {
         const struct backup_history *h = &catalog->histories[i - 1];
-        bool chosen = h == location->history;
+        bool chosen =
+            location->history != NULL && h->id == location->history->id;
 
         if (chosen || count - i < HISTORIES_REPORTED)
             (void)fprintf(

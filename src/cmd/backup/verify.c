@@ -166,7 +166,7 @@ static void ask_for_base(const struct verification *v,
 
     if (!v->location.options->backup.dry_run &&
         backup_mark_needs_base(v->location.store, &chain->base,
-                               chain->end.index, &msg) < 0)
+                               chain->end.index, true, &msg) < 0)
         (void)fprintf(stderr,
                       "Warning: cannot ask the leader for a new base: %s\n",
                       msg.text);

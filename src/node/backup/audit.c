@@ -172,11 +172,11 @@ static int audit_chain(struct log_job *job, const struct backup_history *h,
     /* The next leader could not see all of these reasons. */
     err = audit->needs_base && !h->needs_base
               ? backup_mark_needs_base(job->objstore, &chain->base,
-                                       job->shipped, msg)
+                                       job->shipped, false, msg)
               : 0;
     if (err < 0)
         return err;
-    if (h->needs_base && job->step != PLANNER_LOG_JOIN && !job->marked)
+    if (h->failed_verification && job->step != PLANNER_LOG_JOIN)
         err_set(&job->loss, 0, "`chorad backup verify` has found a problem");
     if (!h->needs_base && loss.text[0] != '\0')
         job->loss = loss;
@@ -221,7 +221,6 @@ int log_job_audit_listed(struct log_job *job, const struct backup_history *h,
         err = deny_replacement(job, msg);
     if (err < 0)
         return err;
-    job->marked = false;
     job->result.audit = audit;
     job->must_audit = false;
     return 0;

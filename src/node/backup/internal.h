@@ -54,7 +54,6 @@ struct log_job {
     struct backup_object unchecked[UNCHECKED_MAX]; /* own objects since then */
     size_t unchecked_count;
     struct audited_log audit;
-    bool marked; /* it has stored a needs-base marker since the latest audit */
     unsigned unread_manifests; /* in a row */
     bool is_encrypted; /* the history is known to be; input and output */
     bool must_audit;   /* no step succeeds until an audit has */

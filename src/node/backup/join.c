@@ -36,13 +36,6 @@ static int hash_wal_entries(const struct log_job *job,
     return ok ? err : err_set(msg, ERR_NOMEM, "cannot compute a SHA-256");
 }
 
-static int mark_segment(struct log_job *job,
-                        const struct backup_object *segment, struct errmsg *msg)
-{
-    job->marked = true;
-    return backup_mark_needs_base(job->objstore, segment, 0, msg);
-}
-
 /* A segment that cannot be compared counts as equal. One that is damaged, or that other
  * keys decrypt, needs a base. */
 static int compare_with_wal(struct log_job *job,
@@ -60,12 +53,12 @@ static int compare_with_wal(struct log_job *job,
                   LOG_STR("error", msg->text));
         job->loss = *msg;
         buf_close(&data);
-        return mark_segment(job, segment, msg);
+        return backup_mark_needs_base(job->objstore, segment, 0, false, msg);
     }
     if (err == 0)
         err = log_job_check_keys(job, &envelope, msg);
     if (err == 0 && envelope.keys != job->settings->keys)
-        err = mark_segment(job, segment, msg);
+        err = backup_mark_needs_base(job->objstore, segment, 0, false, msg);
     if (err == 0)
         err = hash_wal_entries(job, segment, sum, msg);
     if (err == 0)

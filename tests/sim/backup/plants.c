@@ -91,11 +91,13 @@ SIM_WRAP(int, log_job_audit, struct log_job *job, struct errmsg *msg)
 }
 
 SIM_WRAP(int, backup_mark_needs_base, struct objstore *store,
-         const struct backup_object *object, uint64_t last, struct errmsg *msg)
+         const struct backup_object *object, uint64_t last,
+         bool by_verification, struct errmsg *msg)
 {
     int err = damage_forgotten.on
                   ? 0
-                  : __real_backup_mark_needs_base(store, object, last, msg);
+                  : __real_backup_mark_needs_base(store, object, last,
+                                                  by_verification, msg);
 
     if (err == 0 && object->kind == BACKUP_SEGMENT)
         losses_note_evident(object);

@@ -146,7 +146,7 @@ static void ask_for_base(struct objstore *store, const struct backup_history *h,
 {
     struct errmsg msg;
 
-    if (backup_mark_needs_base(store, &r->base, r->end_index, &msg) < 0)
+    if (backup_mark_needs_base(store, &r->base, r->end_index, true, &msg) < 0)
         return;
     for (const struct backup_object *o = h->objects;
          o < h->objects + h->object_count; o++)

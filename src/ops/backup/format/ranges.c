@@ -138,7 +138,7 @@ bool backup_has_base(const struct backup_history *history, size_t i)
            objects[i - 1].time_ms == objects[i].time_ms;
 }
 
-static bool has_needs_base_marker(const struct backup_history *h)
+static void apply_needs_base_markers(struct backup_history *h)
 {
     const struct backup_object *base = &backup_newest_chain(h)->base;
 
@@ -146,9 +146,10 @@ static bool has_needs_base_marker(const struct backup_history *h)
          o < h->objects + h->object_count; o++)
         if (o->kind == BACKUP_NEEDS_BASE &&
             (o->last > base->first ||
-             (o->first == base->first && o->time_ms == base->time_ms)))
-            return true;
-    return false;
+             (o->first == base->first && o->time_ms == base->time_ms))) {
+            h->needs_base = true;
+            h->failed_verification |= o->revision != 0;
+        }
 }
 
 void backup_find_ranges(struct backup_history *h)
@@ -177,7 +178,8 @@ void backup_find_ranges(struct backup_history *h)
                 i + 1 == h->object_count || !backup_has_base(h, i + 1);
     }
     close_range(&scan, NULL);
-    h->needs_base = h->chain_count > 0 && has_needs_base_marker(h);
+    if (h->chain_count > 0)
+        apply_needs_base_markers(h);
     if (h->range_count == 1 && h->ranges[0].gap == BACKUP_GAP_EXPIRED)
         h->ranges[0].gap = BACKUP_GAP_MISSING;
     /* No segment follows these holes, so the log has not got there yet. */

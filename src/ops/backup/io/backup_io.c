@@ -96,13 +96,14 @@ int backup_put(struct objstore *store, const struct backup_envelope *envelope,
 
 int backup_mark_needs_base(struct objstore *store,
                            const struct backup_object *object, uint64_t last,
-                           struct errmsg *msg)
+                           bool by_verification, struct errmsg *msg)
 {
     struct backup_envelope marker = {.object = *object};
     int err;
 
     marker.object.kind = BACKUP_NEEDS_BASE;
     marker.object.encrypted = false;
+    marker.object.revision = by_verification ? object->revision : 0;
     marker.object.first = object->last;
     marker.object.last = last > object->last ? last : object->last;
     err = backup_put(store, &marker, msg);
