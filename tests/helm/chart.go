@@ -31,6 +31,7 @@ type release struct {
 	name, namespace string
 	values          string           // YAML, as in a file given with --values
 	existing        []runtime.Object // what the chart's lookups find
+	reused          string           // YAML that replaces the chart's defaults, as with --reuse-values
 }
 
 // GetClientFor implements engine.ClientProvider.
@@ -44,6 +45,11 @@ func (r release) render() ([]runtime.Object, error) {
 	chart, err := loader.Load(chartDir)
 	if err != nil {
 		return nil, err
+	}
+	if r.reused != "" {
+		if chart.Values, err = loader.LoadValues(strings.NewReader(r.reused)); err != nil {
+			return nil, err
+		}
 	}
 	given, err := loader.LoadValues(strings.NewReader(r.values))
 	if err != nil {

@@ -2,6 +2,7 @@ package helm
 
 import (
 	"os"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -183,6 +184,20 @@ func TestChartRestoreSettings(t *testing.T) {
 	}
 }
 
+// helm upgrade --reuse-values keeps the old chart's defaults, so every newer value is missing.
+func TestChartUpgradeReusesValues(t *testing.T) {
+	released := readFile(t, "testdata/values-27240440.yaml")
+	for _, values := range []string{"", "serviceAccount: {name: existing}", "serviceAccount: {create: true, annotations: {a: b}}",
+		"serviceAccount: {create: true}", "backup: {url: 's3://b'}\nrestore: {toRevision: 5}"} {
+		r := release{name: "store", namespace: "apps", values: values}
+		want := mustRender(t, r)
+		r.reused = released
+		if got := mustRender(t, r); !reflect.DeepEqual(got, want) {
+			t.Errorf("%q: got %v, want %v", values, got, want)
+		}
+	}
+}
+
 func TestChartRefusesMistakes(t *testing.T) {
 	installed := mustRender(t, release{name: "store", namespace: "apps"})
 	ofType[*appsv1.StatefulSet](installed)[0].Namespace = "apps"
@@ -197,10 +212,10 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"serviceAccount: {annotations: {a: b}}": "needs serviceAccount.create",
 		"tolerations: [{keys: a}]":              "unknown field",
 	} {
-		_, err := release{"store", "apps", values, installed}.render()
+		_, err := release{"store", "apps", values, installed, ""}.render()
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", values, err, want)
 		}
 	}
-	mustRender(t, release{"store", "apps", "quota: 1000000000", installed})
+	mustRender(t, release{"store", "apps", "quota: 1000000000", installed, ""})
 }

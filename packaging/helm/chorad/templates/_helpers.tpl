@@ -58,9 +58,10 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
-{{/* Empty for the namespace's default account. */}}
+{{/* Empty for the namespace's default account. After --reuse-values, the map can be missing. */}}
 {{- define "chorad.serviceAccount" -}}
-{{ .Values.serviceAccount.name | default (ternary (include "chorad.name" .) "" .Values.serviceAccount.create) }}
+{{- $account := .Values.serviceAccount | default dict -}}
+{{ $account.name | default (ternary "" (include "chorad.name" .) (not $account.create)) }}
 {{- end }}
 
 {{- define "chorad.claimSpec" -}}

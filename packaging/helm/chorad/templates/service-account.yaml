@@ -1,10 +1,11 @@
-{{- if .Values.serviceAccount.create }}
+{{- $account := .Values.serviceAccount | default dict }}
+{{- if $account.create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "chorad.serviceAccount" . | quote }}
   labels: {{- include "chorad.labels" . | nindent 4 }}
-  annotations: {{ toJson .Values.serviceAccount.annotations }}
-{{- else if .Values.serviceAccount.annotations }}
+  annotations: {{ $account.annotations | default dict | toJson }}
+{{- else if $account.annotations }}
 {{- fail "serviceAccount.annotations needs serviceAccount.create, because the chart does not change an existing account" }}
 {{- end }}
