@@ -53,6 +53,19 @@ func TestBackupS3Roles(t *testing.T) {
 	}
 }
 
+func TestBackupCommandsAcceptServerBooleans(t *testing.T) {
+	t.Parallel()
+	for code, values := range map[int]string{1: "1 t T TRUE true True 0 f F FALSE false False", 128: "yes tRUE"} {
+		for _, value := range strings.Fields(values) {
+			got := harness.Command(t, harness.Patience(), "", []string{"ETCD_BACKUP_S3_UNCONDITIONAL_WRITES=" + value},
+				harness.Chorad(t), "backup", "list", "--backup-url", "file://"+harness.TempDir(t))
+			if got.Code != code { // 1: the location is empty
+				t.Errorf("%s: want status %d, got %+v", value, code, got)
+			}
+		}
+	}
+}
+
 func TestBackupS3UnconditionalWrites(t *testing.T) {
 	t.Parallel()
 	a := newS3Archive(t)

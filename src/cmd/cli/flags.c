@@ -205,6 +205,20 @@ int flags_read_bump(const struct options *options, uint64_t *bump,
     return 0;
 }
 
+/* Accepts the spellings of Go's strconv.ParseBool, as the server does. */
+static bool take_bool(const char *text, bool *out)
+{
+    static const char *const words[] = {"1",    "t",     "T",     "true",
+                                        "True", "TRUE",  "0",     "f",
+                                        "F",    "false", "False", "FALSE"};
+
+    *out = strspn(text, "1tT") > 0;
+    for (size_t i = 0; i < sizeof(words) / sizeof(words[0]); i++)
+        if (strcmp(text, words[i]) == 0)
+            return true;
+    return false;
+}
+
 static bool take_flag_value(const struct flag_info *info,
                             struct options *options, const char *value)
 {
@@ -222,15 +236,10 @@ static bool take_flag_value(const struct flag_info *info,
         list->items[list->count++] = value;
         return true;
     }
-    if (info->type == FLAG_IS_BOOL) {
-        /* With or without a value, as etcdutl's flags are. */
-        bool off = value != NULL &&
-                   (strcmp(value, "false") == 0 || strcmp(value, "0") == 0);
-
-        *(bool *)option_field(info, options) = !off;
-        return value == NULL || off || strcmp(value, "true") == 0 ||
-               strcmp(value, "1") == 0;
-    }
+    /* With or without a value, as etcdutl's flags are. */
+    if (info->type == FLAG_IS_BOOL)
+        return take_bool(value != NULL ? value : "true",
+                         option_field(info, options));
     number = option_field(info, options);
     return flags_parse_number(value, number) &&
            (info->type == FLAG_IS_NUMBER || *number > 0);
