@@ -55,6 +55,24 @@ func TestBackupKeyRotation(t *testing.T) {
 	}
 }
 
+// As after sudo -u, the command inherits descriptors whose files it may not open.
+func TestBackupKeyFromInheritedDescriptor(t *testing.T) {
+	t.Parallel()
+	file, recipient := newAgeKey(t)
+	a := newArchive(t)
+	idleMember(t, a, "--backup-encrypt-to", recipient).Kill()
+	command := []string{harness.Chorad(t), "backup", "verify", "--dry-run", "--backup-url", "file://" + string(a)}
+	if os.Geteuid() == 0 {
+		command = append([]string{"setpriv", "--bounding-set=-dac_override,-dac_read_search"}, command...)
+	}
+	for _, name := range []string{"-", "/dev/stdin", "/dev/fd/3", "/proc/self/fd/3"} {
+		script := `cat "$0" | { chmod 0 /dev/stdin && "$@" --backup-identity-file ` + name + ` 3<&0; }`
+		if got := harness.Command(t, time.Minute, "", nil, "sh", append([]string{"-c", script, file}, command...)...); got.Code != 0 {
+			t.Errorf("%s: %+v", name, got)
+		}
+	}
+}
+
 func TestBackupRefusesPlaintextInEncryptedHistory(t *testing.T) {
 	t.Parallel()
 	file, recipient := newAgeKey(t)

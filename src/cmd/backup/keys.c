@@ -4,25 +4,68 @@
 #include "chorad/base/file.h"
 
 #include <errno.h>
+#include <limits.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
 #define KEY_FILE_MAX ((size_t)1 << 20)
+#define READ_BYTES 4096
 
 /* A pipe can be read only once, and age inherits no descriptors. */
-static bool needs_copy(const char *path, const struct stat *st)
+static bool needs_copy(const char *path)
 {
-    return !S_ISREG(st->st_mode) || strncmp(path, "/dev/", 5) == 0 ||
-           strncmp(path, "/proc/", 6) == 0;
+    struct stat st;
+
+    return strncmp(path, "/dev/", 5) == 0 || strncmp(path, "/proc/", 6) == 0 ||
+           (stat(path, &st) == 0 && !S_ISREG(st.st_mode));
+}
+
+/* Returns the descriptor that `path` names, or -1. After a change of user, the process
+ * can read an inherited descriptor, but may not open its file again. */
+static int inherited_descriptor(const char *path)
+{
+    static const char *const folders[] = {"/dev/fd/", "/proc/self/fd/"};
+    uint64_t fd;
+
+    if (strcmp(path, "/dev/stdin") == 0)
+        return STDIN_FILENO;
+    for (size_t i = 0; i < sizeof(folders) / sizeof(folders[0]); i++)
+        if (strncmp(path, folders[i], strlen(folders[i])) == 0 &&
+            flags_parse_number(path + strlen(folders[i]), &fd) && fd <= INT_MAX)
+            return (int)fd;
+    return -1;
+}
+
+static int read_key(const char *path, struct buf *key, struct errmsg *msg)
+{
+    struct pollfd in = {.fd = inherited_descriptor(path), .events = POLLIN};
+
+    if (in.fd < 0)
+        return file_read(path, KEY_FILE_MAX, key, msg);
+    while (key->len <= KEY_FILE_MAX) {
+        ssize_t n = read(in.fd, buf_reserve(key, READ_BYTES), READ_BYTES);
+
+        if (n == 0)
+            return 0;
+        if (n > 0)
+            key->len += (size_t)n;
+        else if (errno == EAGAIN || errno == EINTR)
+            (void)poll(&in, 1, -1);
+        else
+            return err_errno(msg, errno, "read %s", path);
+    }
+    return err_set(msg, ERR_TOOBIG, "%s exceeds the limit of %zu bytes", path,
+                   KEY_FILE_MAX);
 }
 
 /* The copy has no name on any disk, and ends with this process. */
 static int copy_to_memory(const char *path, int *fd, struct errmsg *msg)
 {
     struct buf key = {0};
-    int err = file_read(path, KEY_FILE_MAX, &key, msg);
+    int err = read_key(path, &key, msg);
 
     if (err == 0 && key.len == 0)
         err =
@@ -41,18 +84,15 @@ static int add_key(struct backup_keys *keys, const char *path,
                    struct errmsg *msg)
 {
     size_t i = keys->count++;
-    struct stat st;
     int err;
 
     keys->fds[i] = -1;
     if (strcasestr(path, "AGE-SECRET-KEY-") != NULL)
         return err_set(msg, ERR_INVALID,
                        "give the name of a file, not the key itself");
-    if (stat(path, &st) != 0 || access(path, R_OK) != 0)
-        return err_errno(msg, errno, "%s", path);
-    if (!needs_copy(path, &st)) {
+    if (!needs_copy(path)) {
         keys->paths[i] = mem_strdup(path);
-        return 0;
+        return access(path, R_OK) == 0 ? 0 : err_errno(msg, errno, "%s", path);
     }
     err = copy_to_memory(path, &keys->fds[i], msg);
     keys->paths[i] = mem_printf("/proc/%d/fd/%d", (int)getpid(), keys->fds[i]);
