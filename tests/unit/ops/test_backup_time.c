@@ -5,6 +5,7 @@
 #include <stdarg.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #include <cmocka.h>
 
@@ -34,6 +35,8 @@ static void test_ages(void **state)
 
     (void)state;
     expect_time("10 minutes ago", "2026-12-31T11:50:00.000Z");
+    expect_time("10 Minutes ago", "2026-12-31T11:50:00.000Z");
+    expect_time("1 DAY 2 HOURS AGO", "2026-12-30T10:00:00.000Z");
     expect_time("2 hours ago", "2026-12-31T10:00:00.000Z");
     expect_time("1 day ago", "2026-12-30T12:00:00.000Z");
     expect_time("1 week 1 min 30 secs ago", "2026-12-24T11:58:30.000Z");
@@ -61,12 +64,43 @@ static void test_local_times(void **state)
     expect_time("2026-07-31T12:00:05.25", "2026-07-31T10:00:05.250Z");
     expect_time("2026-07-31T12:00Z", "2026-07-31T12:00:00.000Z");
     expect_time("2026-12-31 13:01", "it is now 2026-12-31T13:00:00.000+0100");
+    expect_time("2026-01-31 12:00 UTC", "2026-01-31T12:00:00.000Z");
+    expect_time("2026-01-31 12:00:05utc", "2026-01-31T12:00:05.000Z");
+    expect_time("2026-01-31 12:00 UTC+1", "invalid time");
+    expect_time("26-01-31 12:00", "invalid time");
+    expect_time("26-01-31T12:00:00Z", "invalid time");
     expect_time("2026-02-30 12:00", "invalid time");
     expect_time("2026-07-31 12:00.5", "invalid time");
     expect_time("2026-07-31 12:00:", "invalid time");
     expect_time("2026-07-31 12:00 EST", "invalid time");
     assert_string_equal(backup_local_time_text(NOW_MS).text,
                         "2026-12-31T13:00:00.000+0100 (CET)");
+}
+
+static void test_zone_that_cannot_be_loaded(void **state)
+{
+    static const char *const unknown[] = {"Europe/Berlin", ":CET", "Etc/GMT+1",
+                                          "/dev/null", "/"};
+    static const char *const utc[] = {"", ":", "UTC", "Etc/UTC", "WET0"};
+
+    (void)state;
+    assert_int_equal(setenv("TZDIR", "/nonexistent", 1), 0);
+    for (size_t i = 0; i < sizeof(unknown) / sizeof(unknown[0]); i++) {
+        assert_int_equal(setenv("TZ", unknown[i], 1), 0);
+        expect_time("2026-01-31 12:00", "add an offset");
+        expect_time("2026-01-31 12:00+01:00", "2026-01-31T11:00:00.000Z");
+        expect_time("15m", "2026-12-31T11:45:00.000Z");
+    }
+    for (size_t i = 0; i < sizeof(utc) / sizeof(utc[0]); i++) {
+        assert_int_equal(setenv("TZ", utc[i], 1), 0);
+        expect_time("2026-01-31 12:00", "2026-01-31T12:00:00.000Z");
+    }
+    assert_int_equal(unsetenv("TZDIR"), 0);
+    assert_int_equal(setenv("TZ", ":Europe/Berlin", 1), 0);
+    expect_time("2026-01-31 12:00",
+                access("/usr/share/zoneinfo/Europe/Berlin", R_OK) == 0
+                    ? "2026-01-31T11:00:00.000Z"
+                    : "add an offset");
 }
 
 static void test_daylight_saving_changes(void **state)
@@ -92,6 +126,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_ages),
         cmocka_unit_test(test_local_times),
+        cmocka_unit_test(test_zone_that_cannot_be_loaded),
         cmocka_unit_test(test_daylight_saving_changes),
     };
 

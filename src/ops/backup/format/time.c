@@ -2,14 +2,20 @@
 #include "chorad/backup.h"
 
 #include "chorad/base/duration.h"
+#include "chorad/base/file.h"
 #include "chorad/base/units.h"
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 #include <time.h>
 
 #define DAY_S ((time_t)24 * 60 * 60)
+#define ZONE_FILE_MAX ((size_t)1 << 20)
+/* A name of three letters or more, or one in angle brackets, and then an offset. */
+#define POSIX_RULE "@([A-Za-z][A-Za-z]+([A-Za-z])|<*>)?([-+])[0-9]*"
 
 static struct backup_name format_time(const struct tm *tm, uint64_t time_ms,
                                       const char *zone)
@@ -65,11 +71,11 @@ static const struct time_word {
 
 static const struct time_word *find_time_word(const char *at, size_t len)
 {
-    if (len > 2 && at[len - 1] == 's')
+    if (len > 2 && tolower((unsigned char)at[len - 1]) == 's')
         len--;
     for (size_t i = 0; i < sizeof(time_words) / sizeof(time_words[0]); i++)
         if (strlen(time_words[i].name) == len &&
-            memcmp(time_words[i].name, at, len) == 0)
+            strncasecmp(time_words[i].name, at, len) == 0)
             return &time_words[i];
     return NULL;
 }
@@ -106,7 +112,8 @@ static bool parse_age(const char *text, int64_t *ns)
     *ns = 0;
     do
         at = take_age_term(at, ns);
-    while (at != NULL && *at != '\0' && (has_sign || strcmp(at, "ago") != 0));
+    while (at != NULL && *at != '\0' &&
+           (has_sign || strcasecmp(at, "ago") != 0));
     *ns = -*ns;
     return at != NULL;
 }
@@ -132,7 +139,9 @@ static const char *take_clock_time(const char *text, int64_t *ms)
     const char *at = strptime(text, "%Y-%m-%d", &tm);
     int day = tm.tm_mday;
 
-    if (at == NULL || (*at != 'T' && *at != 't' && *at != ' '))
+    /* %Y also reads a year of fewer than four digits. */
+    if (at == NULL || tm.tm_year + 1900 < 1000 ||
+        (*at != 'T' && *at != 't' && *at != ' '))
         return NULL;
     at = strptime(at + 1, "%H:%M", &tm);
     *ms = 0;
@@ -149,9 +158,34 @@ static bool subtract_zone(const char *at, int64_t *ms)
 {
     struct tm zone = {0};
 
+    if (strcasecmp(at + strspn(at, " "), "UTC") == 0)
+        return true;
     at = *at == 'z' ? at + 1 : strptime(at, "%z", &zone);
     *ms -= zone.tm_gmtoff * 1000;
     return at != NULL && *at == '\0';
+}
+
+/* The C library silently uses UTC unless `zone` is a POSIX rule, such as CET-1, or names
+ * a zone file. */
+static bool zone_is_loadable(const char *zone)
+{
+    const char *folder = getenv("TZDIR");
+    struct buf file = {0};
+    char *path;
+    bool loadable;
+
+    if (zone[0] == '\0' || strcmp(zone, "UTC") == 0 ||
+        strcmp(zone, "Etc/UTC") == 0 ||
+        fnmatch(POSIX_RULE, zone, FNM_EXTMATCH) == 0)
+        return true;
+    if (folder == NULL || folder[0] == '\0')
+        folder = "/usr/share/zoneinfo";
+    path = mem_printf("%s/%s", zone[0] == '/' ? "" : folder, zone);
+    loadable = file_read(path, ZONE_FILE_MAX, &file, NULL) == 0 &&
+               file.len > 4 && memcmp(file.data, "TZif", 4) == 0;
+    buf_close(&file);
+    free(path);
+    return loadable;
 }
 
 /* mktime would guess at a change of the offset. This tries the offsets of the day before
@@ -164,7 +198,14 @@ static int subtract_local_zone(const char *text, int64_t *ms,
                           local_time_at(clock + DAY_S)};
     char offsets[2][8];
     bool fits[2];
+    const char *zone = getenv("TZ");
 
+    if (zone != NULL && !zone_is_loadable(zone + (zone[0] == ':')))
+        return err_set(msg, ERR_INVALID,
+                       "cannot load the time zone TZ=%.60s for the local time "
+                       "%.60s: add an offset such as +01:00 or UTC, or correct "
+                       "TZ and install tzdata",
+                       zone, text);
     for (int i = 0; i < 2; i++) {
         long offset = sides[i].tm_gmtoff;
 
