@@ -2,7 +2,9 @@
  * a real server does not produce on demand. tests/api uses a real server. */
 #include "s3_script.h"
 
+#include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 #define RANGE(range, headers, body)                                            \
     HTTP(206, "Content-Range: bytes " range "\r\n" headers, body)
@@ -129,6 +131,31 @@ static void test_permanent_failures_are_explained(void **state)
     }
 }
 
+static void test_profile_region_that_the_server_refuses(void **state)
+{
+    const char *const refusals[] = {
+        S3_ERROR(400, "AuthorizationHeaderMalformed"),
+        HTTP(301, "x-amz-bucket-region: us-east-1\r\n", "")};
+    char path[] = "/tmp/chorad-config-XXXXXX";
+    int fd = mkstemp(path);
+
+    (void)state;
+    assert_true(dprintf(fd, "[default]\nregion = other\n") > 0);
+    assert_int_equal(close(fd), 0);
+    assert_int_equal(setenv("AWS_CONFIG_FILE", path, 1), 0);
+    for (size_t i = 0; i < 2; i++) {
+        START(refusals[i], HTTP(200, "", ""));
+        assert_int_equal(put(), 0);
+        assert_contains(finish(), "/other/s3/");
+        assert_contains(requests, "/us-east-1/s3/");
+        start((struct objstore_options){.region = "other"}, STEPS(refusals[i]));
+        assert_int_equal(put(), ERR_IO);
+        (void)finish();
+    }
+    assert_int_equal(unlink(path), 0);
+    assert_int_equal(unsetenv("AWS_CONFIG_FILE"), 0);
+}
+
 static void test_silent_server(void **state)
 {
     (void)state;
@@ -234,6 +261,7 @@ int main(void)
         cmocka_unit_test(test_unconditional_write_checks_the_name_first),
         cmocka_unit_test(test_only_a_conditional_write_suggests_the_flag),
         cmocka_unit_test(test_permanent_failures_are_explained),
+        cmocka_unit_test(test_profile_region_that_the_server_refuses),
         cmocka_unit_test(test_silent_server),
         cmocka_unit_test(test_read_resumes),
         cmocka_unit_test(test_read_refuses_a_wrong_continuation),

@@ -68,6 +68,9 @@ static void test_credentials_files(void **state)
         "[p]\naws_access_key_id: id\naws_secret_access_key:a#b=",
         "[ p ]\naws_session_token =\n "
         "aws_access_key_id=id\n\taws_secret_access_key=a#b=",
+        "[p]\nregion =\n  aws_access_key_id=id\n  aws_secret_access_key=a#b=",
+        "aws_access_key_id=id\naws_secret_access_key=a#b=\naws_security_token="
+        "x",
         "export AWS_ACCESS_KEY_ID='id'\rAWS_SECRET_ACCESS_KEY=\"a#b=\"\r",
         ("[default]\naws_session_token=x\n[profile p]\naws_access_key_id=id\n"
          "aws_secret_access_key=a#b=\n;aws_session_token=x\n[q]\naws_access_"

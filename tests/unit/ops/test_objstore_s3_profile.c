@@ -1,9 +1,11 @@
 /* Tests which settings, keys and roles the AWS files and variables select. Nothing here
  * opens a store, so AWS's real addresses are only compared. */
 #include "chorad/base/file.h"
+#include "chorad/base/log.h"
 #include "ops/backup/objstore/s3_config.h"
 #include "s3_script.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -20,7 +22,8 @@ static int enter_home(void **state)
     options = (struct objstore_options){0};
     strcpy(home, "/tmp/chorad-profile-XXXXXX");
     return mkdtemp(home) == NULL || chdir(home) != 0 || clearenv() != 0 ||
-           setenv("HOME", home, 1) != 0 || file_make_dirs(".aws", NULL) < 0;
+           setenv("HOME", home, 1) != 0 || file_make_dirs(".aws", NULL) < 0 ||
+           log_set_outputs((const char *[]){"log"}, 1, NULL) < 0;
 }
 
 static int remove_home(void **state)
@@ -51,6 +54,23 @@ static void assert_url(const char *want)
     if (configure() < 0)
         fail_msg("%s", msg.text);
     assert_string_equal(config.bucket_url, want);
+}
+
+/* The home directory replaces the "%s" in `want`. */
+static void assert_logged_once(const char *want)
+{
+    const char *mark = strstr(want, "%s");
+    char *text =
+        mem_printf("%.*s%s%s", (int)(mark - want), want, home, mark + 2);
+    struct buf log = {0};
+
+    assert_int_equal(file_read("log", 1 << 20, &log, &msg), 0);
+    buf_append(&log, "", 1);
+    assert_contains((char *)log.data, text);
+    assert_null(strstr(strstr((char *)log.data, text) + 1, text));
+    assert_null(strstr((char *)log.data, "hidden"));
+    buf_close(&log);
+    free(text);
 }
 
 static void test_region_precedence(void **state)
@@ -85,13 +105,16 @@ static void test_endpoint_precedence(void **state)
     (void)state;
     write_text(".aws/config", "[default]\n  endpoint_url: http://a:1\n  s3 =\n "
                               "   endpoint_url = http://x\n"
-                              "    region = x\n  ca_bundle = /dev/null\n" KEYS(
+                              "    region = x\n  ca_bundle = ~/ca.pem\n" KEYS(
                                   "id") "[services s]\ns3 =\n\n  # a comment\n "
                                         " endpoint_url = http://b:2\n"
                                         "sqs =\n  endpoint_url = http://x\n");
+    write_text("ca.pem", "-----BEGIN CERTIFICATE-----\n");
     assert_url("http://a:1/b");
+    assert_url("http://a:1/b");
+    assert_logged_once("%s/.aws/config: endpoint_url = http://a:1");
     assert_string_equal(config.region, "us-east-1");
-    assert_string_equal(config.ca_file, "/dev/null");
+    assert_contains(config.ca_file, home);
     write_text(".aws/credentials", "[default]\nservices = s\n");
     assert_url("http://b:2/b");
     set("AWS_IGNORE_CONFIGURED_ENDPOINT_URLS", "True");
@@ -164,6 +187,73 @@ static void test_missing_keys_are_explained(void **state)
     assert_int_equal(file_write_atomic(".aws/config", "[\0d\0", 4, 0600, &msg),
                      0);
     assert_refused(".aws/config: the file is binary or UTF-16");
+}
+
+static void test_unusable_profile_settings_are_skipped(void **state)
+{
+    (void)state;
+    write_text(".aws/credentials", "[default]\n" KEYS("id") "region = a b\n");
+    write_text(".aws/config", "[default]\nca_bundle = gone.pem\n"
+                              "endpoint_url = http://user:hidden@a\n");
+    assert_url("https://b.s3.us-east-1.amazonaws.com");
+    assert_null(config.ca_file);
+    assert_logged_once("%s/.aws/credentials: \\\"a b\\\" is not an S3 region");
+    assert_logged_once("%s/.aws/config: the S3 endpoint must");
+    assert_logged_once("%s/.aws/config: ca_bundle: open gone.pem");
+    write_text("gone.pem", "");
+    assert_url("https://b.s3.us-east-1.amazonaws.com");
+    assert_null(config.ca_file);
+}
+
+static void test_utf16_files_matter_only_for_keys(void **state)
+{
+    (void)state;
+    assert_int_equal(file_write_atomic(".aws/config", "[\0d\0", 4, 0600, &msg),
+                     0);
+    write_text(".aws/credentials", "[default]\n" KEYS("home"));
+    assert_key_id("home");
+    assert_logged_once("%s/.aws/config: the file is binary or UTF-16");
+    assert_int_equal(rename(".aws/config", ".aws/credentials"), 0);
+    write_text(".aws/config", "[default]\n" KEYS("config"));
+    assert_refused(".aws/credentials: the file is binary or UTF-16");
+    set("AWS_ACCESS_KEY_ID", "variable");
+    set("AWS_SECRET_ACCESS_KEY", "hidden");
+    assert_key_id("variable");
+}
+
+static void test_default_keys_precede_aws_default_profile(void **state)
+{
+    (void)state;
+    set("AWS_DEFAULT_PROFILE", "work");
+    write_text(".aws/credentials", "[work]\n" KEYS("work"));
+    assert_key_id("work");
+    write_text(".aws/credentials",
+               "[default]\n" KEYS("home") "[work]\n" KEYS("work"));
+    assert_key_id("home");
+    assert_logged_once("AWS_DEFAULT_PROFILE: %s/.aws/credentials has keys");
+    write_text("flag", "[default]\n" KEYS("flag"));
+    options.credentials_file = "flag";
+    assert_key_id("flag");
+}
+
+static void test_errors_name_the_source(void **state)
+{
+    (void)state;
+    options.instance_role = true;
+    write_text(".aws/config", "[default]\nec2_metadata_service_endpoint = a\n");
+    assert_refused(".aws/config: ");
+    write_text(".aws/config", "[default]\nweb_identity_token_file = t\n");
+    assert_refused(".aws/config: a web identity token");
+    write_text(".aws/config", "[default]\nsource_profile = a\n");
+    assert_refused(".aws/config: ");
+    set("AWS_ENDPOINT_URL", "a");
+    assert_refused("AWS_ENDPOINT_URL: the S3 endpoint");
+    options.endpoint = "a";
+    assert_refused("--backup-s3-endpoint: the S3 endpoint");
+    set("AWS_CA_BUNDLE", "gone.pem");
+    assert_refused("AWS_CA_BUNDLE: cannot read");
+    set("AWS_DEFAULT_REGION", "a b");
+    assert_refused("AWS_DEFAULT_REGION: \"a b\"");
 }
 
 static void assert_role(enum s3_role_kind kind, const char *url)
@@ -256,6 +346,10 @@ int main(void)
         IN_HOME(test_endpoint_precedence),
         IN_HOME(test_key_precedence),
         IN_HOME(test_missing_keys_are_explained),
+        IN_HOME(test_unusable_profile_settings_are_skipped),
+        IN_HOME(test_utf16_files_matter_only_for_keys),
+        IN_HOME(test_default_keys_precede_aws_default_profile),
+        IN_HOME(test_errors_name_the_source),
         IN_HOME(test_instance_role_needs_the_option),
         IN_HOME(test_container_urls),
         IN_HOME(test_role_precedence),

@@ -56,8 +56,9 @@ struct s3_response {
 
 /* The settings and limits of one HTTP exchange. */
 struct s3_channel {
-    const char *ca_file; /* NULL for the system's CAs */
-    size_t body_max;     /* a longer response is CURLE_WRITE_ERROR */
+    const char *ca_file;   /* NULL for the system's CAs */
+    bool keeps_system_cas; /* in addition to `ca_file` */
+    size_t body_max;       /* a longer response is CURLE_WRITE_ERROR */
     uint32_t extra_wait_ms;
     bool best_effort; /* use a short timeout */
     bool no_proxy;

@@ -52,6 +52,8 @@ int s3_attempt(struct objstore *store, const struct s3_request *request,
     struct s3_message message = {
         .method = request->method, .url = url, .body = request->body};
     const struct s3_channel channel = {.ca_file = config->ca_file,
+                                       .keeps_system_cas =
+                                           config->keeps_system_cas,
                                        .body_max = S3_BODY_MAX,
                                        .extra_wait_ms = request->extra_wait_ms,
                                        .best_effort = request->best_effort};

@@ -41,28 +41,36 @@ static int check_profile(const struct s3_profile *profile, struct errmsg *msg)
         "source_profile", "credential_source", "credential_process",
         "sso_account_id", "login_session"};
 
+    if (profile->config.err == ERR_MALFORMED)
+        return err_set(msg, ERR_INVALID, "no S3 credentials: %s",
+                       profile->config.msg.text);
     if (strcmp(profile->name, "default") != 0 &&
         !is_given(s3_profile_get(profile, NULL, NULL)))
         return err_set(msg, ERR_INVALID,
                        "no S3 credentials: profile [%s] is not in %s or %s; "
-                       "check AWS_PROFILE and that the files are readable",
+                       "check AWS_PROFILE, AWS_DEFAULT_PROFILE and that the "
+                       "files are readable",
                        profile->name, profile->credentials.path,
                        profile->config.path);
-    for (size_t i = 0; i < sizeof(unsupported) / sizeof(unsupported[0]); i++)
-        if (is_given(s3_profile_get(profile, NULL, unsupported[i])))
-            return err_set(msg, ERR_INVALID,
-                           "no S3 credentials: chorad does not support %s in "
-                           "profile [%s]; set the variables that \"aws "
-                           "configure export-credentials --format env\" prints",
-                           unsupported[i], profile->name);
+    for (size_t i = 0; i < sizeof(unsupported) / sizeof(unsupported[0]); i++) {
+        struct s3_value value = s3_profile_find(profile, NULL, unsupported[i]);
+
+        if (is_given(value.text))
+            return err_set(
+                msg, ERR_INVALID,
+                "no S3 credentials: %s: chorad does not support %s in "
+                "profile [%s]; set the variables that \"aws "
+                "configure export-credentials --format env\" prints",
+                value.source, unsupported[i], profile->name);
+    }
     return 0;
 }
 
 static int report_no_credentials(const struct s3_profile *profile,
                                  struct errmsg *msg)
 {
-    char *cause = profile->unreadable.text[0] != '\0'
-                      ? mem_strdup(profile->unreadable.text)
+    char *cause = profile->credentials.err < 0
+                      ? mem_strdup(profile->credentials.msg.text)
                       : mem_printf("%s: profile [%s] has no keys",
                                    profile->credentials.path, profile->name);
     int err = err_set(msg, ERR_INVALID,
@@ -88,7 +96,8 @@ int s3_choose_credentials(struct s3_config *config,
     if (is_given(
             s3_setting(NULL, "AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY")))
         return use_keys(&config->keys, NULL, NULL, msg);
-    if (file_has_keys(&profile->credentials, profile->name))
+    if (profile->credentials.err == ERR_MALFORMED ||
+        file_has_keys(&profile->credentials, profile->name))
         return use_keys(&config->keys, &profile->credentials, profile->name,
                         msg);
     err = check_profile(profile, msg);

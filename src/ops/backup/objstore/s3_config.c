@@ -10,6 +10,7 @@
 #define DNS_CHARS "abcdefghijklmnopqrstuvwxyz0123456789-"
 #define NAME_CHARS DNS_CHARS "ABCDEFGHIJKLMNOPQRSTUVWXYZ._"
 #define BUCKET_PLACEHOLDER "{bucket}"
+#define DEFAULT_REGION "us-east-1"
 
 static bool consists_of(const char *text, size_t max, const char *chars)
 {
@@ -32,83 +33,122 @@ static int set_custom_bucket_url(struct s3_config *config, char *endpoint,
                                  const char *bucket, struct errmsg *msg)
 {
     const char *placeholder;
+    char *url;
 
     for (size_t len = strlen(endpoint); len > 0 && endpoint[len - 1] == '/';)
         endpoint[--len] = '\0';
     placeholder = strstr(endpoint, BUCKET_PLACEHOLDER);
     if (placeholder != NULL)
-        config->bucket_url =
-            mem_printf("%.*s%s%s", (int)(placeholder - endpoint), endpoint,
-                       bucket, placeholder + strlen(BUCKET_PLACEHOLDER));
+        url = mem_printf("%.*s%s%s", (int)(placeholder - endpoint), endpoint,
+                         bucket, placeholder + strlen(BUCKET_PLACEHOLDER));
     else
-        config->bucket_url = mem_printf("%s/%s", endpoint, bucket);
+        url = mem_printf("%s/%s", endpoint, bucket);
+    if ((objstore_has_prefix(endpoint, "https://") ||
+         objstore_has_prefix(endpoint, "http://")) &&
+        consists_of(url, 1024, NAME_CHARS ":/[]")) {
+        config->bucket_url = url;
+        return 0;
+    }
+    free(url);
     /* The endpoint is not quoted: it may contain a password. */
-    if (!(objstore_has_prefix(endpoint, "https://") ||
-          objstore_has_prefix(endpoint, "http://")) ||
-        !consists_of(config->bucket_url, 1024, NAME_CHARS ":/[]"))
-        return err_set(
-            msg, ERR_INVALID,
-            "the S3 endpoint must have the form https://host[:port] or "
-            "http://host[:port], without a user name or a query");
-    return 0;
+    return err_set(msg, ERR_INVALID,
+                   "the S3 endpoint must have the form https://host[:port] or "
+                   "http://host[:port], without a user name or a query");
 }
 
 static int set_bucket_url(struct s3_config *config, const char *bucket,
                           const char *option, const struct s3_profile *profile,
                           struct errmsg *msg)
 {
-    char *endpoint = s3_setting(option, NULL, NULL);
+    struct s3_value endpoint = {s3_setting(option, NULL, NULL),
+                                "--backup-s3-endpoint", false};
     int err = 0;
 
-    if (endpoint == NULL)
+    if (endpoint.text == NULL)
         endpoint = s3_profile_endpoint(profile, "s3", "AWS_ENDPOINT_URL_S3");
-    if (!consists_of(bucket, 255, NAME_CHARS) || bucket[0] == '.')
-        err = err_set(
-            msg, ERR_INVALID,
-            "the URL must have the form s3://bucket/prefix; the endpoint and "
-            "the credentials are separate settings");
-    else if (endpoint != NULL)
-        err = set_custom_bucket_url(config, endpoint, bucket, msg);
-    else
+    if (endpoint.text != NULL)
+        err = s3_value_settle(
+            &endpoint,
+            set_custom_bucket_url(config, endpoint.text, bucket, msg), msg);
+    if (endpoint.text == NULL) {
         config->bucket_url = aws_bucket_url(bucket, config->region);
-    free(endpoint);
+        config->default_region_url = aws_bucket_url(bucket, DEFAULT_REGION);
+    } else if (endpoint.is_from_file) {
+        (void)err_set(msg, 0, "%s: endpoint_url = %s", endpoint.source,
+                      endpoint.text);
+        s3_warn_once("using the S3 endpoint of an AWS profile; set "
+                     "--backup-s3-endpoint to confirm or change it",
+                     msg->text);
+    }
+    free(endpoint.text);
     return err;
 }
 
+static int set_region(struct s3_config *config, const char *option,
+                      const struct s3_profile *profile, struct errmsg *msg)
+{
+    struct s3_value region = {s3_setting(option, NULL, NULL),
+                              "--backup-s3-region", false};
+    int err = 0;
+
+    if (region.text == NULL)
+        region = (struct s3_value){s3_setting(NULL, "AWS_REGION", NULL),
+                                   "AWS_REGION", false};
+    if (region.text == NULL)
+        region = s3_profile_find(profile, "AWS_DEFAULT_REGION", "region");
+    if (region.text != NULL && !consists_of(region.text, 64, NAME_CHARS))
+        err = err_set(msg, ERR_INVALID,
+                      "\"%s\" is not an S3 region such as us-east-1",
+                      region.text);
+    err = s3_value_settle(&region, err, msg);
+    config->region =
+        region.text != NULL ? region.text : mem_strdup(DEFAULT_REGION);
+    if (region.is_from_file && strcmp(config->region, DEFAULT_REGION) != 0)
+        config->region_file = mem_strdup(region.source);
+    return err;
+}
+
+static int set_ca_file(struct s3_config *config, const char *option,
+                       const struct s3_profile *profile, struct errmsg *msg)
+{
+    struct s3_value ca = {s3_setting(option, NULL, NULL), "--backup-s3-ca-file",
+                          false};
+
+    if (ca.text == NULL)
+        ca = s3_profile_ca(profile);
+    config->ca_file = ca.text;
+    config->keeps_system_cas = ca.is_from_file;
+    if (ca.text != NULL && access(ca.text, R_OK) != 0)
+        return err_set(msg, ERR_INVALID,
+                       "%s: cannot read the S3 CA file %s: %s", ca.source,
+                       ca.text, strerror(errno));
+    return 0;
+}
+
 static int set_location(struct s3_config *config, const char *location,
-                        const struct objstore_options *options,
-                        const struct s3_profile *profile, struct errmsg *msg)
+                        const char *endpoint, const struct s3_profile *profile,
+                        struct errmsg *msg)
 {
     size_t bucket_len = strcspn(location, "/");
     const char *prefix =
         location + bucket_len + strspn(location + bucket_len, "/");
-    char *bucket;
+    char *bucket = mem_printf("%.*s", (int)bucket_len, location);
     int err;
 
     config->key_prefix =
         mem_printf("%s%s", prefix, prefix[0] != '\0' ? "/" : "");
-    if (config->ca_file == NULL)
-        config->ca_file = s3_profile_get(profile, "AWS_CA_BUNDLE", "ca_bundle");
-    if (config->region == NULL)
-        config->region =
-            s3_profile_get(profile, "AWS_DEFAULT_REGION", "region");
-    if (config->region == NULL)
-        config->region = mem_strdup("us-east-1");
-    if (!consists_of(config->region, 64, NAME_CHARS))
-        return err_set(msg, ERR_INVALID,
-                       "\"%s\" is not an S3 region such as us-east-1",
-                       config->region);
     if (strchr(prefix, '?') != NULL ||
         (prefix[0] != '\0' && !objstore_name_is_valid(prefix)))
-        return err_set(msg, ERR_INVALID,
-                       "the prefix in s3://bucket/prefix must not contain "
-                       "\"?\", \"//\" or a "
-                       "component that starts with \".\"");
-    if (config->ca_file != NULL && access(config->ca_file, R_OK) != 0)
-        return err_set(msg, ERR_INVALID, "cannot read the S3 CA file %s: %s",
-                       config->ca_file, strerror(errno));
-    bucket = mem_printf("%.*s", (int)bucket_len, location);
-    err = set_bucket_url(config, bucket, options->endpoint, profile, msg);
+        err = err_set(msg, ERR_INVALID,
+                      "the prefix in s3://bucket/prefix must not contain "
+                      "\"?\", \"//\" or a component that starts with \".\"");
+    else if (!consists_of(bucket, 255, NAME_CHARS) || bucket[0] == '.')
+        err = err_set(
+            msg, ERR_INVALID,
+            "the URL must have the form s3://bucket/prefix; the endpoint and "
+            "the credentials are separate settings");
+    else
+        err = set_bucket_url(config, bucket, endpoint, profile, msg);
     free(bucket);
     return err;
 }
@@ -118,22 +158,49 @@ int s3_config_init(struct s3_config *config, const char *location,
 {
     char *file = s3_setting(options->credentials_file, NULL, NULL);
     struct s3_profile profile;
-    int err = s3_profile_load(&profile, file, msg);
+    struct errmsg cause; /* warnings need one, and `msg` can be NULL */
+    int err;
 
     *config = (struct s3_config){
-        .region = s3_setting(options->region, "AWS_REGION", NULL),
-        .ca_file = s3_setting(options->ca_file, NULL, NULL),
         .unconditional_writes = options->unconditional_writes,
         .retry_ms = options->retry_ms > 0 ? options->retry_ms : 30000,
         .stall_ms = options->stall_ms > 0 ? options->stall_ms : 15000,
     };
+    s3_profile_load(&profile, file);
+    err = set_region(config, options->region, &profile, &cause);
     if (err == 0)
-        err = set_location(config, location, options, &profile, msg);
+        err = set_ca_file(config, options->ca_file, &profile, &cause);
     if (err == 0)
-        err = s3_choose_credentials(config, &profile, options, msg);
+        err =
+            set_location(config, location, options->endpoint, &profile, &cause);
+    if (err == 0)
+        err = s3_choose_credentials(config, &profile, options, &cause);
     s3_profile_close(&profile);
     free(file);
-    return err;
+    return err < 0 ? err_set(msg, err, "%s", cause.text) : 0;
+}
+
+bool s3_config_drop_profile_region(struct s3_config *config)
+{
+    struct s3_value region = {config->region, config->region_file, true};
+    struct errmsg msg;
+
+    if (config->region_file == NULL)
+        return false;
+    (void)s3_value_settle(
+        &region,
+        err_set(&msg, ERR_INVALID,
+                "the S3 server refuses region %s; using " DEFAULT_REGION,
+                region.text),
+        &msg);
+    config->region = mem_strdup(DEFAULT_REGION);
+    free(config->region_file);
+    config->region_file = NULL;
+    if (config->default_region_url != NULL) {
+        free(config->bucket_url);
+        config->bucket_url = mem_strdup(config->default_region_url);
+    }
+    return true;
 }
 
 void s3_config_close(struct s3_config *config)
@@ -141,6 +208,8 @@ void s3_config_close(struct s3_config *config)
     free(config->bucket_url);
     free(config->key_prefix);
     free(config->region);
+    free(config->region_file);
+    free(config->default_region_url);
     free(config->ca_file);
     s3_role_close(&config->role);
     free(config->keys.path);

@@ -9,7 +9,11 @@ struct s3_config {
     char *bucket_url; /* "https://bucket.host" or "https://host/bucket" */
     char *key_prefix; /* "" or "prefix/" */
     char *region;
-    char *ca_file; /* may be NULL */
+    char *region_file; /* that set a region other than the default, or NULL */
+    char *
+        default_region_url; /* bucket_url in that region; NULL with an endpoint */
+    char *ca_file;          /* may be NULL */
+    bool keeps_system_cas;
     struct s3_role role;
     struct s3_keys keys; /* used with S3_ROLE_NONE */
     bool unconditional_writes;
@@ -21,6 +25,10 @@ struct s3_config {
 int s3_config_init(struct s3_config *config, const char *location,
                    const struct objstore_options *options, struct errmsg *msg);
 void s3_config_close(struct s3_config *config);
+
+/* Returns to the default region after the server has refused the current one. False
+ * unless that came from a profile. */
+bool s3_config_drop_profile_region(struct s3_config *config);
 
 /* The last step of s3_config_init. It reads files, but opens no connection. */
 int s3_choose_credentials(struct s3_config *config,

@@ -40,7 +40,9 @@ int s3_credentials_parse(struct s3_credentials *credentials, struct s3_ini ini,
         s3_ini_get(ini, "profile", profile, "aws_access_key_id"),
         s3_ini_get(ini, "profile", profile, "aws_secret_access_key"),
         s3_ini_get(ini, "profile", profile, "aws_session_token")};
-    if (credentials->token == NULL)
+    /* The old name of the token. Only temporary keys need one, and others fail with it. */
+    if (credentials->token == NULL && credentials->key_id != NULL &&
+        strncmp(credentials->key_id, "ASIA", 4) == 0)
         credentials->token =
             s3_ini_get(ini, "profile", profile, "aws_security_token");
     err = s3_credentials_check(credentials, msg);

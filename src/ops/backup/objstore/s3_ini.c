@@ -95,19 +95,20 @@ static const char *match_setting(char *line, size_t indent,
     char *value = line;
     const char *key =
         skip_keyword(strip_blanks(strsep(&value, "=:")), "export");
+    /* A credential is never nested and has no nested settings. */
+    bool is_credential = strncasecmp(key, "aws_", 4) == 0;
 
     if (value == NULL)
         return NULL;
     value = strip_quotes(value);
-    if (parent->name != NULL && indent > parent->indent) {
+    if (!is_credential && parent->name != NULL && indent > parent->indent) {
         size_t len = strlen(parent->name);
 
         if (strncasecmp(name, parent->name, len) != 0 || name[len] != '.')
             return NULL;
         name += len + 1;
     } else {
-        /* An empty aws_session_token has no nested settings. */
-        bool nests = value[0] == '\0' && strncasecmp(key, "aws_", 4) != 0;
+        bool nests = value[0] == '\0' && !is_credential;
 
         *parent = (struct ini_parent){nests ? key : NULL, indent};
     }

@@ -7,6 +7,8 @@
 #include <strings.h>
 
 #define FILE_BYTES_MAX ((size_t)1 << 20)
+#define CA_BYTES_MAX ((size_t)16 << 20)
+#define PEM_MARK "CERTIFICATE-----"
 
 char *s3_setting(const char *option, const char *variable,
                  const char *fallback_variable)
@@ -46,40 +48,70 @@ char *s3_file_get(const struct s3_file *file, const char *profile,
     return s3_ini_get(s3_file_ini(file), "profile", profile, name);
 }
 
-/* Expands "~/", which a systemd unit or a pod leaves as it is. */
+/* Expands "~/", which a systemd unit or a pod leaves as it is. Frees `path`. */
+static char *expand_home(char *path)
+{
+    const char *home = getenv("HOME");
+    char *expanded = home != NULL && strncmp(path, "~/", 2) == 0
+                         ? mem_printf("%s%s", home, path + 1)
+                         : mem_strdup(path);
+
+    free(path);
+    return expanded;
+}
+
 static char *locate_file(const char *variable, const char *usual_path)
 {
     char *given = s3_setting(NULL, variable, NULL);
-    const char *path = given != NULL ? given : usual_path;
-    const char *home = getenv("HOME");
-    char *located = home != NULL && strncmp(path, "~/", 2) == 0
-                        ? mem_printf("%s%s", home, path + 1)
-                        : mem_strdup(path);
 
-    free(given);
-    return located;
+    return expand_home(given != NULL ? given : mem_strdup(usual_path));
 }
 
-int s3_profile_load(struct s3_profile *profile, const char *credentials_file,
-                    struct errmsg *msg)
+static void load_file(struct s3_file *file)
 {
-    char *name = s3_setting(NULL, "AWS_PROFILE", "AWS_DEFAULT_PROFILE");
-    struct errmsg config_msg;
+    file->err = s3_file_read(file, &file->msg);
+    if (file->err < 0)
+        file->text.len = 0;
+    if (file->err < 0 && file->err != ERR_NOTFOUND)
+        s3_warn_once("ignoring an AWS file", file->msg.text);
+}
 
+/* AWS_DEFAULT_PROFILE is often left over, so it never replaces the default keys. */
+static char *choose_profile(const struct s3_file *credentials)
+{
+    char *name = s3_setting(NULL, "AWS_PROFILE", NULL);
+    char *key_id;
+    struct errmsg msg;
+
+    if (name != NULL)
+        return name;
+    name = s3_setting(NULL, "AWS_DEFAULT_PROFILE", NULL);
+    key_id = s3_file_get(credentials, "default", "aws_access_key_id");
+    if (name != NULL && key_id != NULL && strcmp(name, "default") != 0) {
+        (void)err_set(&msg, 0,
+                      "AWS_DEFAULT_PROFILE: %s has keys for the default "
+                      "profile; set AWS_PROFILE to use another",
+                      credentials->path);
+        s3_warn_once(S3_IGNORING_SETTING, msg.text);
+        free(name);
+        name = NULL;
+    }
+    free(key_id);
+    return name != NULL ? name : mem_strdup("default");
+}
+
+void s3_profile_load(struct s3_profile *profile, const char *credentials_file)
+{
     *profile = (struct s3_profile){
-        .name = name != NULL ? name : mem_strdup("default"),
         .credentials.path = credentials_file != NULL
                                 ? mem_strdup(credentials_file)
                                 : locate_file("AWS_SHARED_CREDENTIALS_FILE",
                                               "~/.aws/credentials"),
         .config = {locate_file("AWS_CONFIG_FILE", "~/.aws/config"), true},
     };
-    if (s3_file_read(&profile->credentials, &profile->unreadable) ==
-        ERR_MALFORMED)
-        return err_set(msg, ERR_INVALID, "%s", profile->unreadable.text);
-    if (s3_file_read(&profile->config, &config_msg) == ERR_MALFORMED)
-        return err_set(msg, ERR_INVALID, "%s", config_msg.text);
-    return 0;
+    load_file(&profile->credentials);
+    load_file(&profile->config);
+    profile->name = choose_profile(&profile->credentials);
 }
 
 void s3_profile_close(struct s3_profile *profile)
@@ -91,16 +123,22 @@ void s3_profile_close(struct s3_profile *profile)
     buf_close(&profile->config.text);
 }
 
+struct s3_value s3_profile_find(const struct s3_profile *profile,
+                                const char *variable, const char *name)
+{
+    const struct s3_file *files[] = {&profile->credentials, &profile->config};
+    struct s3_value value = {s3_setting(NULL, variable, NULL), variable, false};
+
+    for (size_t i = 0; i < 2 && value.text == NULL; i++)
+        value = (struct s3_value){s3_file_get(files[i], profile->name, name),
+                                  files[i]->path, true};
+    return value;
+}
+
 char *s3_profile_get(const struct s3_profile *profile, const char *variable,
                      const char *name)
 {
-    char *value = s3_setting(NULL, variable, NULL);
-
-    if (value == NULL)
-        value = s3_file_get(&profile->credentials, profile->name, name);
-    if (value == NULL)
-        value = s3_file_get(&profile->config, profile->name, name);
-    return value;
+    return s3_profile_find(profile, variable, name).text;
 }
 
 bool s3_profile_is(const struct s3_profile *profile, const char *variable,
@@ -113,13 +151,16 @@ bool s3_profile_is(const struct s3_profile *profile, const char *variable,
     return equal;
 }
 
-char *s3_profile_endpoint(const struct s3_profile *profile, const char *service,
-                          const char *variable)
+struct s3_value s3_profile_endpoint(const struct s3_profile *profile,
+                                    const char *service, const char *variable)
 {
-    char *url = s3_setting(NULL, variable, "AWS_ENDPOINT_URL");
+    struct s3_value url = {s3_setting(NULL, variable, NULL), variable, false};
     char *section;
 
-    if (url != NULL ||
+    if (url.text == NULL)
+        url = (struct s3_value){s3_setting(NULL, "AWS_ENDPOINT_URL", NULL),
+                                "AWS_ENDPOINT_URL", false};
+    if (url.text != NULL ||
         s3_profile_is(profile, "AWS_IGNORE_CONFIGURED_ENDPOINT_URLS",
                       "ignore_configured_endpoint_urls", "true"))
         return url;
@@ -127,10 +168,32 @@ char *s3_profile_endpoint(const struct s3_profile *profile, const char *service,
     if (section != NULL) {
         char *name = mem_printf("%s.endpoint_url", service);
 
-        url = s3_ini_get(s3_file_ini(&profile->config), "services", section,
-                         name);
+        url = (struct s3_value){s3_ini_get(s3_file_ini(&profile->config),
+                                           "services", section, name),
+                                profile->config.path, true};
         free(name);
         free(section);
     }
-    return url != NULL ? url : s3_profile_get(profile, NULL, "endpoint_url");
+    return url.text != NULL ? url
+                            : s3_profile_find(profile, NULL, "endpoint_url");
+}
+
+struct s3_value s3_profile_ca(const struct s3_profile *profile)
+{
+    struct s3_value ca = s3_profile_find(profile, "AWS_CA_BUNDLE", "ca_bundle");
+    struct buf pem = {0};
+    struct errmsg msg;
+    int err;
+
+    if (ca.text == NULL || !ca.is_from_file)
+        return ca;
+    ca.text = expand_home(ca.text);
+    err = file_read(ca.text, CA_BYTES_MAX, &pem, &msg);
+    if (err == 0 &&
+        memmem(pem.data, pem.len, PEM_MARK, strlen(PEM_MARK)) == NULL)
+        err = err_set(&msg, ERR_INVALID, "%s has no PEM certificate", ca.text);
+    if (err < 0)
+        (void)s3_value_settle(&ca, err_wrap(&msg, err, "ca_bundle"), &msg);
+    buf_close(&pem);
+    return ca;
 }

@@ -6,25 +6,25 @@
 
 #include "chorad/base/err.h"
 #include "s3_ini.h"
+#include "s3_value.h"
 
 struct s3_file {
     char *path;
     bool is_config;
     struct buf text;
+    int err; /* why s3_profile_load skipped it, or 0 */
+    struct errmsg msg;
 };
 
 struct s3_profile {
     char *name;
     struct s3_file credentials;
     struct s3_file config;
-    struct errmsg unreadable; /* why the credentials file was skipped, or "" */
 };
 
-/* Reads both files. As the AWS tools do, it skips one that cannot be read.
- * `credentials_file` replaces the usual one, and may be NULL. Close `profile` even after
- * ERR_INVALID. */
-int s3_profile_load(struct s3_profile *profile, const char *credentials_file,
-                    struct errmsg *msg);
+/* Reads both files, and skips one that is unusable. `credentials_file` replaces the usual
+ * one, and may be NULL. */
+void s3_profile_load(struct s3_profile *profile, const char *credentials_file);
 void s3_profile_close(struct s3_profile *profile);
 
 /* Reads `file->path` into `file->text`. ERR_MALFORMED if it is not text. */
@@ -40,13 +40,18 @@ char *s3_file_get(const struct s3_file *file, const char *profile,
 char *s3_setting(const char *option, const char *variable,
                  const char *fallback_variable);
 /* Returns the environment variable, which may be NULL, or else the profile's `name`. */
+struct s3_value s3_profile_find(const struct s3_profile *profile,
+                                const char *variable, const char *name);
+/* Returns only its text. */
 char *s3_profile_get(const struct s3_profile *profile, const char *variable,
                      const char *name);
 /* Compares that setting with `value`, ignoring case. */
 bool s3_profile_is(const struct s3_profile *profile, const char *variable,
                    const char *name, const char *value);
 /* Returns the custom endpoint of a service, such as "s3" with AWS_ENDPOINT_URL_S3. */
-char *s3_profile_endpoint(const struct s3_profile *profile, const char *service,
-                          const char *variable);
+struct s3_value s3_profile_endpoint(const struct s3_profile *profile,
+                                    const char *service, const char *variable);
+/* Returns AWS_CA_BUNDLE, or else the profile's ca_bundle if that has certificates. */
+struct s3_value s3_profile_ca(const struct s3_profile *profile);
 
 #endif

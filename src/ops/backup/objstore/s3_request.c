@@ -57,6 +57,16 @@ static bool may_reject_condition(const struct s3_response *response)
              strcasestr(response->document.message, "If-None-Match") != NULL));
 }
 
+/* Servers report a signature for another region with this code, or name their region. */
+static bool refuses_region(const struct s3_config *config,
+                           const struct s3_response *response)
+{
+    return response->bucket_region[0] != '\0'
+               ? strcmp(response->bucket_region, config->region) != 0
+               : response->status == 400 &&
+                     code_is(response, "AuthorizationHeaderMalformed");
+}
+
 /* Returns advice for the operator, or "", in memory that the caller frees. */
 static char *make_advice(const struct s3_config *config,
                          const struct s3_request *request,
@@ -171,7 +181,7 @@ static int get_credentials(struct objstore *store, bool best_effort,
 static int try_request(struct objstore *store, const struct s3_request *request,
                        struct s3_response *response, struct errmsg *msg)
 {
-    const struct s3_config *config = &store->s3->config;
+    struct s3_config *config = &store->s3->config;
     struct s3_credentials credentials;
     int err = get_credentials(store, request->best_effort, &credentials, msg);
 
@@ -182,6 +192,9 @@ static int try_request(struct objstore *store, const struct s3_request *request,
         err = s3_attempt(store, request, &credentials, response, msg);
     if (err == 0)
         err = check_response(config, request, &credentials, response, msg);
+    if (err == ERR_IO && refuses_region(config, response) &&
+        s3_config_drop_profile_region(config))
+        err = ERR_AGAIN;
     if (err == ERR_IO && config->role.kind != S3_ROLE_NONE &&
         (response->status == 400 || response->status == 403)) {
         bool expired = code_is(response, "ExpiredToken");

@@ -12,7 +12,7 @@
     "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-._:[]"
 
 /* The URL is not quoted: it may contain a password. */
-static int check_role_url(const char *url, const char *setting,
+static int check_role_url(const char *url, const char *source,
                           struct errmsg *msg)
 {
     if (objstore_has_prefix(url, "http://") ||
@@ -24,8 +24,9 @@ static int check_role_url(const char *url, const char *setting,
             return 0;
     }
     return err_set(msg, ERR_INVALID,
-                   "%s must be an http:// or https:// URL without a user name",
-                   setting);
+                   "%s: the role's endpoint must be an http:// or https:// URL "
+                   "without a user name",
+                   source);
 }
 
 int s3_role_find_web_identity(struct s3_role *role,
@@ -33,8 +34,11 @@ int s3_role_find_web_identity(struct s3_role *role,
                               const char *region, const char *s3_ca_file,
                               struct errmsg *msg)
 {
-    role->token_file = s3_profile_get(profile, "AWS_WEB_IDENTITY_TOKEN_FILE",
-                                      "web_identity_token_file");
+    struct s3_value token_file = s3_profile_find(
+        profile, "AWS_WEB_IDENTITY_TOKEN_FILE", "web_identity_token_file");
+    struct s3_value url;
+
+    role->token_file = token_file.text;
     if (role->token_file == NULL)
         return 0;
     role->kind = S3_ROLE_WEB_IDENTITY;
@@ -43,18 +47,20 @@ int s3_role_find_web_identity(struct s3_role *role,
         s3_profile_get(profile, "AWS_ROLE_SESSION_NAME", "role_session_name");
     if (role->session_name == NULL)
         role->session_name = mem_strdup("chorad");
-    role->url = s3_profile_endpoint(profile, "sts", "AWS_ENDPOINT_URL_STS");
+    url = s3_profile_endpoint(profile, "sts", "AWS_ENDPOINT_URL_STS");
+    role->url = url.text;
     /* --backup-s3-ca-file is for private servers, and would not verify Amazon's STS. */
-    role->ca_file = role->url != NULL
-                        ? s3_setting(s3_ca_file, NULL, NULL)
-                        : s3_profile_get(profile, "AWS_CA_BUNDLE", "ca_bundle");
+    role->ca_file = role->url != NULL ? s3_setting(s3_ca_file, NULL, NULL)
+                                      : s3_profile_ca(profile).text;
     if (role->url == NULL)
         role->url =
             mem_printf("https://sts.%s.%s", region, s3_aws_domain(region));
     if (role->arn == NULL)
-        return err_set(msg, ERR_INVALID,
-                       "a web identity token needs a role: set AWS_ROLE_ARN");
-    return check_role_url(role->url, "the STS endpoint", msg);
+        return err_set(
+            msg, ERR_INVALID,
+            "%s: a web identity token needs a role: set AWS_ROLE_ARN",
+            token_file.source);
+    return check_role_url(role->url, url.source, msg);
 }
 
 /* True for loopback, and for the agents of ECS and EKS. */
@@ -91,7 +97,7 @@ int s3_role_find_container(struct s3_role *role,
     if (role->url == NULL)
         return 0;
     role->kind = S3_ROLE_CONTAINER;
-    role->ca_file = s3_profile_get(profile, "AWS_CA_BUNDLE", "ca_bundle");
+    role->ca_file = s3_profile_ca(profile).text;
     role->token_file =
         s3_setting(NULL, "AWS_CONTAINER_AUTHORIZATION_TOKEN_FILE", NULL);
     role->token = s3_setting(NULL, "AWS_CONTAINER_AUTHORIZATION_TOKEN", NULL);
@@ -110,14 +116,16 @@ int s3_role_use_instance(struct s3_role *role, const struct s3_profile *profile,
                          struct errmsg *msg)
 {
     const char *disabled = getenv("AWS_EC2_METADATA_DISABLED");
+    struct s3_value url;
 
     role->kind = S3_ROLE_INSTANCE;
     if (disabled != NULL && strcasecmp(disabled, "true") == 0)
         return err_set(msg, ERR_INVALID,
                        "no S3 credentials: --backup-s3-instance-role needs "
                        "instance metadata; unset AWS_EC2_METADATA_DISABLED");
-    role->url = s3_profile_get(profile, "AWS_EC2_METADATA_SERVICE_ENDPOINT",
-                               "ec2_metadata_service_endpoint");
+    url = s3_profile_find(profile, "AWS_EC2_METADATA_SERVICE_ENDPOINT",
+                          "ec2_metadata_service_endpoint");
+    role->url = url.text;
     if (role->url == NULL)
         role->url = mem_strdup(
             s3_profile_is(profile, "AWS_EC2_METADATA_SERVICE_ENDPOINT_MODE",
@@ -126,7 +134,7 @@ int s3_role_use_instance(struct s3_role *role, const struct s3_profile *profile,
                 : "http://169.254.169.254");
     if (role->url[strlen(role->url) - 1] == '/')
         role->url[strlen(role->url) - 1] = '\0';
-    return check_role_url(role->url, "AWS_EC2_METADATA_SERVICE_ENDPOINT", msg);
+    return check_role_url(role->url, url.source, msg);
 }
 
 void s3_role_close(struct s3_role *role)

@@ -51,7 +51,7 @@ static bool set_connection_options(struct s3 *s3,
            (!channel->no_proxy || SET(CURLOPT_PROXY, "")) &&
            (channel->ca_file == NULL ||
             (SET(CURLOPT_CAINFO, channel->ca_file) &&
-             SET(CURLOPT_CAPATH, (char *)NULL)));
+             (channel->keeps_system_cas || SET(CURLOPT_CAPATH, (char *)NULL))));
 }
 
 static bool set_request_options(struct s3 *s3, const struct s3_message *message,
@@ -170,10 +170,11 @@ int s3_transport_error(const struct s3_response *response, struct errmsg *msg)
     switch (response->transport) {
     case CURLE_PEER_FAILED_VERIFICATION:
     case CURLE_SSL_CACERT_BADFILE:
-        return err_set(msg, ERR_IO,
-                       "%s: check the endpoint's host name and the CA file "
-                       "(AWS_CA_BUNDLE)",
-                       text);
+        return err_set(
+            msg, ERR_IO,
+            "%s: check the endpoint's host name and the CA file "
+            "(--backup-s3-ca-file, AWS_CA_BUNDLE or the profile's ca_bundle)",
+            text);
     case CURLE_WRITE_ERROR:
         return err_set(msg, ERR_IO, "the response exceeds %zu bytes",
                        response->body_max);
