@@ -128,10 +128,10 @@ static void s3_close(struct objstore *store)
 {
     struct s3 *s3 = store->s3;
 
-    if (s3->easy != NULL)
+    if (s3->easy != NULL) {
         libcurl.curl_easy_cleanup(s3->easy);
-    if (s3->multi != NULL)
-        (void)libcurl.curl_multi_cleanup(s3->multi);
+        (void)s3_pool_close_one();
+    }
     s3_config_close(&s3->config);
     free(s3);
 }
@@ -159,8 +159,7 @@ int objstore_s3_open(struct objstore *store,
     if (err < 0)
         return err;
     s3->easy = libcurl.curl_easy_init();
-    s3->multi = libcurl.curl_multi_init();
-    if (s3->easy == NULL || s3->multi == NULL)
+    if (s3->easy == NULL)
         return err_set(msg, ERR_NOMEM, "cannot create a libcurl handle");
     return 0;
 }

@@ -18,7 +18,7 @@
 
 struct s3 {
     struct s3_config config;
-    CURLM *multi; /* keeps the connection between requests */
+    CURLM *multi; /* from the pool, during a transfer */
     CURL *easy;
 };
 
@@ -63,6 +63,17 @@ struct s3_channel {
     bool best_effort; /* use a short timeout */
     bool no_proxy;
 };
+
+/* Returns a multi handle, with an idle connection if there is one. NULL without memory or
+ * descriptors. All pool functions are safe on any thread. */
+CURLM *s3_pool_take(void);
+void s3_pool_return(CURLM *multi);
+/* Each store calls it when it closes, so no connection outlives the stores. False if
+ * none is idle. */
+bool s3_pool_close_one(void);
+/* Closes the idle connections, because a request waits. If they may have blocked a new
+ * connection, the next requests close theirs too. */
+void s3_pool_unblock(bool is_new_connection);
 
 /* Sends `message` and stores the outcome in `response`, except for the document. Fails
  * only if the store is canceled. */

@@ -11,6 +11,8 @@
 /* A transfer that is slower than 16 kB/s on average times out. */
 #define MIN_BYTES_PER_MS 16
 #define BEST_EFFORT_MS 2000
+/* After this long without progress, the server may have queued the connection. */
+#define QUEUED_MS 1000
 
 static size_t on_response_data(char *data, size_t size, size_t n, void *arg)
 {
@@ -83,6 +85,14 @@ static uint64_t bytes_exchanged(struct s3 *s3,
     return (uint64_t)sent + response->body.len;
 }
 
+static bool has_new_connection(struct s3 *s3)
+{
+    long count = 0;
+
+    (void)libcurl.curl_easy_getinfo(s3->easy, CURLINFO_NUM_CONNECTS, &count);
+    return count > 0;
+}
+
 static CURLcode run_transfer(struct objstore *store,
                              const struct s3_channel *channel,
                              struct s3_response *response)
@@ -114,6 +124,8 @@ static CURLcode run_transfer(struct objstore *store,
         if (now_ms - progress_ms > stall_ms ||
             now_ms - start_ms > 2 * stall_ms + bytes / MIN_BYTES_PER_MS)
             return CURLE_OPERATION_TIMEDOUT;
+        if (now_ms - progress_ms > QUEUED_MS)
+            s3_pool_unblock(has_new_connection(s3));
         if (libcurl.curl_multi_poll(s3->multi, NULL, 0, S3_POLL_MS, NULL) !=
             CURLM_OK)
             return CURLE_FAILED_INIT;
@@ -140,7 +152,8 @@ int s3_transfer(struct objstore *store, const struct s3_message *message,
 
     response->body_max = channel->body_max;
     response->transport = CURLE_FAILED_INIT;
-    if (set_connection_options(s3, channel) &&
+    s3->multi = s3_pool_take();
+    if (s3->multi != NULL && set_connection_options(s3, channel) &&
         set_request_options(s3, message, headers, response) &&
         libcurl.curl_multi_add_handle(s3->multi, s3->easy) == CURLM_OK) {
         response->transport = run_transfer(store, channel, response);
@@ -155,6 +168,7 @@ int s3_transfer(struct objstore *store, const struct s3_message *message,
         (void)libcurl.curl_multi_remove_handle(s3->multi, s3->easy);
     }
     libcurl.curl_easy_reset(s3->easy);
+    s3_pool_return(s3->multi);
     libcurl.curl_slist_free_all(headers);
     return response->transport == CURLE_OK
                ? 0
