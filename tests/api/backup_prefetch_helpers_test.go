@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -14,6 +15,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -22,8 +24,9 @@ import (
 
 type distantStore struct {
 	archive
-	segments   []string
-	listedSize int64 // replaces each segment's size in the listing, unless it is 0
+	segments    []string
+	listedSize  int64    // replaces each segment's size in the listing, unless it is 0
+	understated []string // segments that are listed with 1 byte
 	// Runs before the response for segments[i]. A status other than 0 replaces the object.
 	before func(i int, r *http.Request) (status int)
 	env    []string
@@ -43,12 +46,44 @@ func newDistantStore(t *testing.T, a archive) *distantStore {
 	return d
 }
 
+// limitConnections moves the store to a server that serves that many connections until
+// they close. The others wait. It returns the number of requests that a client abandoned.
+func (d *distantStore) limitConnections(t *testing.T, limit int) *atomic.Int64 {
+	var abandoned atomic.Int64
+	var served sync.Map // by the client's address
+	workers := make(chan struct{}, limit)
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, ok := served.Load(r.RemoteAddr); !ok {
+			select {
+			case workers <- struct{}{}:
+				served.Store(r.RemoteAddr, true)
+			case <-r.Context().Done():
+				abandoned.Add(1)
+				return
+			}
+		}
+		d.ServeHTTP(w, r)
+	}))
+	server.Config.ConnState = func(c net.Conn, state http.ConnState) {
+		if state == http.StateClosed && served.CompareAndDelete(c.RemoteAddr().String(), true) {
+			<-workers
+		}
+	}
+	server.Start()
+	t.Cleanup(server.Close)
+	d.env = (&harness.S3{Endpoint: server.URL}).Env("ETCD_BACKUP_URL=s3://bucket")
+	return &abandoned
+}
+
 func (d *distantStore) list(w http.ResponseWriter) {
 	fmt.Fprint(w, "<ListBucketResult><IsTruncated>false</IsTruncated>")
 	for _, name := range d.objects("") {
 		size := succeeds(os.Stat(d.path(name))).Size()
 		if d.listedSize != 0 && strings.HasSuffix(name, ".log") {
 			size = d.listedSize
+		}
+		if slices.Contains(d.understated, name) {
+			size = 1
 		}
 		fmt.Fprintf(w, "<Contents><Key>%s</Key><Size>%d</Size></Contents>", name, size)
 	}

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -51,7 +52,7 @@ func TestPrefetch(t *testing.T) {
 			}
 		})
 	}
-	for size, concurrent := range map[int64]int{1: concurrentSegments, 10 << 20: 3 + 1, 1 << 40: 1} {
+	for size, concurrent := range map[int64]int{1: concurrentSegments, 6 << 20: 3 + 1, 1 << 40: 1} {
 		t.Run(fmt.Sprint("listed size ", size), func(t *testing.T) {
 			d := newDistantStore(t, a)
 			d.listedSize = size
@@ -87,6 +88,20 @@ func TestPrefetch(t *testing.T) {
 		}
 		restoresAll(t, d)
 	})
+	for _, limit := range []int{1, 8} {
+		t.Run(fmt.Sprint("server with ", limit, " connections"), func(t *testing.T) {
+			d := newDistantStore(t, a)
+			abandoned := d.limitConnections(t, limit)
+			d.before = func(int, *http.Request) int {
+				time.Sleep(10 * time.Millisecond) // so that the requests overlap
+				return 0
+			}
+			restoresAll(t, d)
+			if n := abandoned.Load(); n != 0 {
+				t.Fatalf("%d requests timed out", n)
+			}
+		})
+	}
 	// Segment 5 is damaged and slow, 6 is missing, and the later ones never arrive.
 	t.Run("first error", func(t *testing.T) {
 		d := newDistantStore(t, a.copyTo(newArchive(t)))
@@ -111,6 +126,39 @@ func TestPrefetch(t *testing.T) {
 			t.Fatal(requests)
 		}
 	})
+}
+
+func TestPrefetchResumesAfterFailures(t *testing.T) {
+	t.Parallel()
+	const failing, late = 10, 300
+	a, _, _ := segmentedMember(t, 1)
+	a.appendSegments(t, late+concurrentSegments, 1, 0)
+	d := newDistantStore(t, a)
+	d.understated = d.segments[:failing] // only a prefetch is limited to the listed size
+	d.before = func(i int, _ *http.Request) int {
+		if i == late && !harness.Eventually(harness.Patience(), func() bool {
+			requests, _ := d.seen()
+			return requests[late+concurrentSegments-2] > 0
+		}) {
+			t.Error("the replay did not return to 32 segments in advance")
+		}
+		return 0
+	}
+	d.chorad(t, 0, "backup", "verify", "--dry-run")
+}
+
+// The kernel counts a fault for each page of a new buffer.
+func TestPrefetchReusesBuffers(t *testing.T) {
+	t.Parallel()
+	const segments, size = 200, 4 << 20
+	a, _, _ := segmentedMember(t, 1)
+	a.appendSegments(t, segments, 1, size)
+	cmd := exec.Command(harness.Chorad(t), "backup", "verify", "--dry-run", "--backup-url", "file://"+string(a))
+	cmd.Env = []string{"MALLOC_MMAP_THRESHOLD_=4000000", "MALLOC_TRIM_THRESHOLD_=67108864"} // malloc keeps no such buffer
+	succeeds(cmd.Output())
+	if faults := cmd.ProcessState.SysUsage().(*syscall.Rusage).Minflt; faults > int64(segments*size/os.Getpagesize()/2) {
+		t.Errorf("%d page faults for %d segments", faults, segments)
+	}
 }
 
 func TestPrefetchDecrypts(t *testing.T) {

@@ -79,8 +79,8 @@ void loaded_segment_close(struct loaded_segment *segment);
  * after `last_index` are not prefetched. */
 struct prefetch *prefetch_open(const struct replay *replay,
                                uint64_t last_index);
-/* Loads `object`, which must be the next of these segments in the history's array. Close
- * `out` after an error too. */
+/* Loads `object`, which must be the next of these segments in the history's array. `out`
+ * is zeroed or the previous segment. Close it at the end, after an error too. */
 int prefetch_take(struct prefetch *p, const struct backup_object *object,
                   struct loaded_segment *out, struct errmsg *msg);
 /* Cancels the downloads and waits for the threads. */

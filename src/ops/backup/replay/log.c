@@ -238,8 +238,8 @@ int replay_segments(struct replay *replay, struct backup_target target,
                       at->index - start + SEGMENT_COST * segments++, total,
                       replay->status.entries);
         err = replay_segment(&r, object, msg);
-        loaded_segment_close(&r.current);
     }
+    loaded_segment_close(&r.current);
     prefetch_close(r.prefetch);
     buf_close(&r.digests);
     return err;

@@ -3,7 +3,10 @@
  * Each prefetched segment has a slot and a thread. The slot belongs to that thread until
  * the replay joins it. A thread reports no error: it leaves the step undone, and the
  * replay performs it when it needs the segment. Errors are therefore those of a
- * sequential replay, and a segment that exceeds a limit needs no special case. */
+ * sequential replay, and a segment that exceeds a limit needs no special case.
+ *
+ * The buffers of a replayed segment pass to the next slot that starts, because new ones
+ * would cost a page fault for each page. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -12,9 +15,11 @@
 #include <stdlib.h>
 
 #define SLOTS_MAX 32
-/* A download starts only within the first limit, so that memory is left to unpack it. */
-#define DOWNLOAD_BYTES_MAX ((uint64_t)32 << 20)
-#define HELD_BYTES_MAX ((uint64_t)64 << 20)
+/* A failure halves the number of slots, and this many segments without one add a slot. */
+#define SEGMENTS_PER_SLOT 8
+#define CREDIT_MAX ((size_t)SLOTS_MAX * SEGMENTS_PER_SLOT)
+/* With zstd's buffers and the free memory of malloc's arenas, that is about 70 MiB. */
+#define HELD_BYTES_MAX ((uint64_t)40 << 20)
 /* byte_source_read_all asks for this much beyond the end of the data. */
 #define READ_SLACK_BYTES ((size_t)128 << 10)
 
@@ -34,28 +39,43 @@ struct prefetch {
     uint64_t last_index;
     const struct backup_object *next; /* the first one not yet considered */
     _Atomic uint64_t held_bytes;
-    /* A ring of `width` slots, of which `count` are in use from `head` on. */
+    /* A ring, of which `count` slots are in use from `head` on. */
     struct prefetch_slot slots[SLOTS_MAX];
-    size_t width;
     size_t head;
     size_t count;
+    size_t credit; /* SEGMENTS_PER_SLOT for each slot that may be in use */
 };
 
 /* ---- a slot's thread ---- */
 
-/* Allocates the buffer whole, because growth would copy it several times. */
-static bool reserve_slot_bytes(struct prefetch_slot *slot, struct buf *buf,
-                               uint64_t bytes, uint64_t limit)
+static bool charge_slot(struct prefetch_slot *slot, uint64_t bytes)
 {
     _Atomic uint64_t *held = &slot->prefetch->held_bytes;
     uint64_t before = atomic_load(held);
 
     do {
-        if (bytes > limit || before > limit - bytes)
+        if (bytes > HELD_BYTES_MAX - before)
             return false;
     } while (!atomic_compare_exchange_weak(held, &before, before + bytes));
     slot->bytes += bytes;
-    (void)buf_reserve(buf, bytes + READ_SLACK_BYTES);
+    return true;
+}
+
+/* Empties `buf` and makes it hold `bytes`. It is allocated whole, because growth would
+ * copy it several times. The slot must have been charged for its capacity. */
+static bool fit_slot_buffer(struct prefetch_slot *slot, struct buf *buf,
+                            uint64_t bytes)
+{
+    buf->len = 0;
+    if (bytes > HELD_BYTES_MAX)
+        return false;
+    bytes += READ_SLACK_BYTES;
+    if (bytes <= buf->cap)
+        return true;
+    if (!charge_slot(slot, bytes - buf->cap))
+        return false;
+    buf_close(buf);
+    (void)buf_reserve(buf, bytes);
     return true;
 }
 
@@ -74,8 +94,7 @@ static void *run_prefetch(void *arg)
                             &segment->envelope, &msg);
     segment->is_read = err == 0;
     if (err == 0 &&
-        reserve_slot_bytes(slot, &segment->entries,
-                           segment->envelope.plain_size, HELD_BYTES_MAX))
+        fit_slot_buffer(slot, &segment->entries, segment->envelope.plain_size))
         err = loaded_segment_unpack(slot->prefetch->replay, segment, &msg);
     slot->failed = err < 0;
     return NULL;
@@ -83,23 +102,43 @@ static void *run_prefetch(void *arg)
 
 /* ---- the replay's thread ---- */
 
+/* Takes the buffer, unless it is much too large. */
+static struct buf take_spare_buffer(struct buf *spare, uint64_t bytes)
+{
+    struct buf taken = {0};
+
+    if (spare->cap / 8 <= bytes + READ_SLACK_BYTES) {
+        taken = *spare;
+        *spare = (struct buf){0};
+    }
+    return taken;
+}
+
 /* False if memory, descriptors or threads are short. */
-static bool start_slot(struct prefetch *p, const struct backup_object *object)
+static bool start_slot(struct prefetch *p, const struct backup_object *object,
+                       struct loaded_segment *previous)
 {
     const struct replay_config *config = &p->replay->config;
-    struct prefetch_slot *slot = &p->slots[(p->head + p->count) % p->width];
+    struct prefetch_slot *slot = &p->slots[(p->head + p->count) % SLOTS_MAX];
+    struct loaded_segment *segment = &slot->segment;
+    /* The true size is known only after the download. */
+    uint64_t plain_size = previous->envelope.plain_size;
     struct errmsg msg;
 
     *slot = (struct prefetch_slot){
         .prefetch = p, .store = slot->store, .object = object};
-    if (!reserve_slot_bytes(slot, &slot->segment.stored, object->size,
-                            DOWNLOAD_BYTES_MAX))
-        return false;
-    if ((slot->store == NULL &&
+    segment->stored = take_spare_buffer(&previous->stored, object->size);
+    segment->entries = take_spare_buffer(&previous->entries, plain_size);
+    /* The second charge is for the copy that an S3 stream holds. */
+    if (!charge_slot(slot, segment->stored.cap + segment->entries.cap) ||
+        !charge_slot(slot, object->size) ||
+        !fit_slot_buffer(slot, &segment->stored, object->size) ||
+        !fit_slot_buffer(slot, &segment->entries, plain_size) ||
+        (slot->store == NULL &&
          config->open_objects(config->arg, &slot->store, &msg) < 0) ||
         pthread_create(&slot->thread, NULL, run_prefetch, slot) != 0) {
         p->held_bytes -= slot->bytes;
-        loaded_segment_close(&slot->segment);
+        loaded_segment_close(segment);
         return false;
     }
     p->count++;
@@ -107,18 +146,19 @@ static bool start_slot(struct prefetch *p, const struct backup_object *object)
 }
 
 static void start_slots_after(struct prefetch *p,
-                              const struct backup_object *object)
+                              const struct backup_object *object,
+                              struct loaded_segment *previous)
 {
     const struct backup_history *history = p->replay->config.history;
     const struct backup_object *end = history->objects + history->object_count;
 
     if (p->count == 0)
         p->next = object + 1;
-    for (; p->count < p->width && p->next < end &&
+    for (; p->count < p->credit / SEGMENTS_PER_SLOT && p->next < end &&
            p->next->first <= p->last_index;
          p->next++)
         if (p->next->kind == BACKUP_SEGMENT && p->next->last > p->after_index &&
-            !start_slot(p, p->next))
+            !start_slot(p, p->next, previous))
             return;
 }
 
@@ -127,18 +167,17 @@ static bool join_first_slot(struct prefetch *p, struct loaded_segment *out)
 {
     struct prefetch_slot *slot = &p->slots[p->head];
 
-    CHECK(p->width > 0);
     CHECK(pthread_join(slot->thread, NULL) == 0);
     *out = slot->segment;
     p->held_bytes -= slot->bytes;
-    p->head = (p->head + 1) % p->width;
+    p->head = (p->head + 1) % SLOTS_MAX;
     p->count--;
     return !slot->failed;
 }
 
 static void discard_slots(struct prefetch *p)
 {
-    for (size_t i = 0; i < p->width; i++)
+    for (size_t i = 0; i < SLOTS_MAX; i++)
         if (p->slots[i].store != NULL)
             objstore_cancel(p->slots[i].store);
     while (p->count > 0) {
@@ -147,7 +186,7 @@ static void discard_slots(struct prefetch *p)
         (void)join_first_slot(p, &unused);
         loaded_segment_close(&unused);
     }
-    for (size_t i = 0; i < p->width; i++) {
+    for (size_t i = 0; i < SLOTS_MAX; i++) {
         objstore_close(p->slots[i].store);
         p->slots[i].store = NULL;
     }
@@ -161,23 +200,29 @@ struct prefetch *prefetch_open(const struct replay *replay, uint64_t last_index)
     p->replay = replay;
     p->after_index = replay->status.at.index;
     p->last_index = last_index;
-    p->width = SLOTS_MAX;
+    p->credit = CREDIT_MAX;
     return p;
 }
 
 int prefetch_take(struct prefetch *p, const struct backup_object *object,
                   struct loaded_segment *out, struct errmsg *msg)
 {
+    struct loaded_segment previous = *out;
+    bool ok;
+
     CHECK(p->count == 0 || p->slots[p->head].object == object);
     *out = (struct loaded_segment){0};
-    if (p->count == 0 || join_first_slot(p, out)) {
-        start_slots_after(p, object);
-        if (loaded_segment_finish(p->replay, object, out, msg) == 0)
-            return 0;
+    ok = p->count == 0 || join_first_slot(p, out);
+    if (ok)
+        start_slots_after(p, object, &previous);
+    loaded_segment_close(&previous);
+    if (ok && loaded_segment_finish(p->replay, object, out, msg) == 0) {
+        p->credit += p->credit < CREDIT_MAX;
+        return 0;
     }
     /* Concurrency may have caused the failure, so the second attempt runs alone. */
     discard_slots(p);
-    p->width /= 2;
+    p->credit /= 2;
     return loaded_segment_finish(p->replay, object, out, msg);
 }
 
