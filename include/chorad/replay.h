@@ -7,7 +7,7 @@
  *
  * Other threads download and unpack up to 32 segments in advance. Their errors are never
  * reported: the caller's thread reads such a segment again if it needs it. Besides the
- * store's index, memory holds the current segment, 64 MiB of prefetched ones, the buffers
+ * store's index, memory holds the current segment, 40 MiB of prefetched ones, the buffers
  * of their streams, and a bounded number of unflushed writes. */
 #ifndef CHORAD_REPLAY_H
 #define CHORAD_REPLAY_H

@@ -230,7 +230,14 @@ int log_job_audit(struct log_job *job, struct errmsg *msg)
 {
     struct backup_catalog catalog = {0};
     int err = list_from(job, job->audit.from, &catalog, msg);
+    const struct backup_chain *chain =
+        backup_newest_chain(backup_catalog_find(&catalog, job->history));
 
+    /* Another leader's late segment may start before the listed part. */
+    if (err == 0 && chain != NULL && chain->end.index < job->shipped) {
+        backup_catalog_close(&catalog);
+        err = log_job_list_recent(job, &catalog, msg);
+    }
     if (err == 0)
         err = log_job_audit_listed(
             job, backup_catalog_find(&catalog, job->history), msg);

@@ -212,7 +212,7 @@ int log_job_mark_conflict(struct log_job *job, struct errmsg *msg);
 
 /* ---- audit.c: the log job's thread ---- */
 
-/* Lists the bases, and the log around and after the newest one, for a join. */
+/* Lists the bases, and the log around and after the newest one, without relying on an earlier audit. */
 int log_job_list_recent(struct log_job *job, struct backup_catalog *catalog,
                         struct errmsg *msg);
 /* Both set the audit in the job's result, and `loss`. `history` may be NULL. */

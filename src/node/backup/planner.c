@@ -14,10 +14,10 @@
 #define LOG_BYTES_PER_DB_BYTE 2
 #define MAINTENANCES_PER_BASE_INTERVAL 6
 /* Audits are this many segment intervals apart, but at most this long. A long log extends
- * the pause, so that a page of 1,000 names is listed for four intervals at most. */
+ * the pause, so that a page of 1,000 names is listed every 8 s at most. */
 #define AUDIT_INTERVALS 15
 #define AUDIT_PAUSE_MAX_NS (5 * NS_PER_MIN)
-#define AUDIT_OBJECTS_PER_INTERVAL 250
+#define AUDIT_PAUSE_PER_OBJECT_NS (8 * NS_PER_MS)
 #define REQUESTED_AUDIT_PAUSE_NS NS_PER_S
 
 static uint64_t retry_due_ns(const struct planner *p, unsigned shift,
@@ -147,14 +147,13 @@ static void delay_base(struct planner *p, uint64_t now_ns)
 static uint64_t audit_pause_ns(const struct planner *p, uint64_t objects)
 {
     uint64_t pause_ns = p->base_interval_ns / MAINTENANCES_PER_BASE_INTERVAL;
-    uint64_t unit_ns = AUDIT_PAUSE_MAX_NS / AUDIT_INTERVALS;
 
-    if (unit_ns > p->segment_interval_ns)
-        unit_ns = p->segment_interval_ns;
-    if (pause_ns > AUDIT_INTERVALS * unit_ns)
-        pause_ns = AUDIT_INTERVALS * unit_ns;
-    if (pause_ns < objects * unit_ns / AUDIT_OBJECTS_PER_INTERVAL)
-        pause_ns = objects * unit_ns / AUDIT_OBJECTS_PER_INTERVAL;
+    if (pause_ns > AUDIT_PAUSE_MAX_NS)
+        pause_ns = AUDIT_PAUSE_MAX_NS;
+    if (pause_ns / AUDIT_INTERVALS > p->segment_interval_ns)
+        pause_ns = AUDIT_INTERVALS * p->segment_interval_ns;
+    if (pause_ns < objects * AUDIT_PAUSE_PER_OBJECT_NS)
+        pause_ns = objects * AUDIT_PAUSE_PER_OBJECT_NS;
     return pause_ns;
 }
 

@@ -172,7 +172,10 @@ static void check_keys(const struct backup_claim *claim,
     struct objstore *store = backup_store_open();
     struct buf data = {0};
 
-    for (size_t i = 0; chain != NULL && i < h->object_count; i++) {
+    /* A later base is a later leader's. */
+    for (size_t i = 0; chain != NULL && chain->base.first <= claim->index &&
+                       i < h->object_count;
+         i++) {
         const struct backup_object *o = &h->objects[i];
         struct backup_envelope envelope;
         struct errmsg msg;
