@@ -1,6 +1,4 @@
 /* Groups the names of a listing into histories, and chooses the default one. */
-#include "chorad/backup.h"
-
 #include "ranges.h"
 
 #include <stdlib.h>
