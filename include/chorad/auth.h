@@ -219,6 +219,10 @@ int auth_user_roles(const struct auth *auth, struct bytes name,
                     auth_name_cb visit, void *arg);
 bool auth_user_has(const struct auth *auth, struct bytes name,
                    struct bytes role);
+/* A peer certificate is revoked while a role has this prefix and then its common name.
+ * Roles are replicated, only root can change them, and every release can store them. */
+#define AUTH_REVOKED_PEER_PREFIX "revoked-peer:"
+bool auth_peer_is_revoked(const struct auth *auth, const char *common_name);
 /* Visits the role's permissions in stored order. For the root role it reports read and
  * write access to all keys. ERR_ROLE_NOT_FOUND. */
 int auth_role_permissions(

@@ -115,6 +115,8 @@ struct peers_config {
      * its port refuses connections. Not called if a proxy may be in between.
      * Optional. */
     void (*died)(void *arg, uint64_t id);
+    /* Reports that a member has opened a stream to this one. Optional. */
+    void (*dialed)(void *arg);
     void (*snapshot_sent)(void *arg, uint64_t id, bool ok);
     /* Returns whether to exchange Raft messages with a member that presented
      * `identity` (see peers_set_identity; "" if it has none). Called before any
@@ -122,6 +124,9 @@ struct peers_config {
     bool (*admit)(void *arg, uint64_t id, const char *identity);
     /* Returns true if the id belongs to a removed member. */
     bool (*is_removed)(void *arg, uint64_t id);
+    /* Optional. Returns whether to refuse every request that comes with a certificate of
+     * this common name. */
+    bool (*is_revoked)(void *arg, const char *common_name);
     /* Optional. Returns whether `identity` is known to belong to this member's history,
      * which is more than `admit` requires. */
     bool (*is_related)(void *arg, const char *identity);

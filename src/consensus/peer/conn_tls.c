@@ -94,6 +94,14 @@ const char *conn_tls_ended(struct conn *conn, const char *why)
     return why;
 }
 
+const char *conn_common_name(const struct conn *conn)
+{
+    const struct tls_identity *identity =
+        conn->tls != NULL ? tls_identity(conn->tls->session) : NULL;
+
+    return identity != NULL ? identity->common_name : NULL;
+}
+
 /* ---- writing ------------------------------------------------------------- */
 
 void conn_tls_put(void *arg, struct bytes ciphertext)

@@ -122,6 +122,40 @@ static bool is_related(const struct inbound *inbound)
                               http1_value(&inbound->reader, WIRE_IDENTITY));
 }
 
+static void refuse_removed(struct inbound *inbound, uint64_t from)
+{
+    if (inbound_may_complain(inbound))
+        log_warn("rejected stream from remote peer because it was removed",
+                 LOG_HEX("remote-peer-id-from", from));
+    inbound_refuse(inbound, 410,
+                   is_related(inbound) ? WIRE_REMOVED_VERIFIED : WIRE_REMOVED);
+}
+
+/* A member that was down during its removal must still learn of it, and exit. */
+static bool check_certificate(struct inbound *inbound)
+{
+    const struct peers_config *config = &inbound->peers->config;
+    const char *name = conn_common_name(inbound->conn);
+    uint64_t from;
+
+    if (name == NULL || config->is_revoked == NULL ||
+        !config->is_revoked(config->arg, name))
+        return true;
+    if (path_behind(inbound, "/raft/stream/") != NULL &&
+        wire_check_sender(&inbound->peers->self, &inbound->reader) == 0 &&
+        wire_parse_id(http1_value(&inbound->reader, WIRE_FROM), &from) &&
+        config->is_removed(config->arg, from)) {
+        refuse_removed(inbound, from);
+        return false;
+    }
+    if (inbound_may_complain(inbound))
+        log_warn("rejected peer request because its certificate is revoked",
+                 LOG_STR("common-name", name),
+                 LOG_STR("remote-peer-address", conn_remote(inbound->conn)));
+    inbound_refuse(inbound, 401, "the peer certificate is revoked");
+    return false;
+}
+
 static bool check_method(struct inbound *inbound, const char *method)
 {
     if (strcmp(http1_method(&inbound->reader), method) == 0)
@@ -202,12 +236,7 @@ static void judge_stream(struct inbound *inbound)
     if (!check_identity(inbound))
         return;
     if (peers->config.is_removed(peers->config.arg, from)) {
-        if (inbound_may_complain(inbound))
-            log_warn("rejected stream from remote peer because it was removed",
-                     LOG_HEX("remote-peer-id-from", from));
-        inbound_refuse(inbound, 410,
-                       is_related(inbound) ? WIRE_REMOVED_VERIFIED
-                                           : WIRE_REMOVED);
+        refuse_removed(inbound, from);
         return;
     }
     peer = peers_find_member(peers, from);
@@ -256,6 +285,8 @@ void inbound_judge(struct inbound *inbound)
     /* Decided by the head alone, before a byte of the body is taken. */
     inbound->body_max = INBOUND_BODY_MAX;
     inbound->bodies_max = INBOUND_BODIES_MAX;
+    if (!check_certificate(inbound))
+        return;
     if (path_is(inbound, "/raft"))
         judge_post(inbound, INBOUND_MESSAGE);
     else if (path_is(inbound, "/raft/snapshot"))

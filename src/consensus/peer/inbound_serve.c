@@ -144,8 +144,11 @@ static void serve_snapshot(struct inbound *inbound)
 
 static void serve_stream(struct inbound *inbound)
 {
+    const struct peers_config *config = &inbound->peers->config;
     struct stream_writer *writer = inbound->writer;
 
+    if (config->dialed != NULL)
+        config->dialed(config->arg);
     /* The answer is the stream itself. */
     stream_writer_attach(writer, inbound_hand_over(inbound));
 }

@@ -3,6 +3,7 @@
 
 #include "chorad/base/log.h"
 #include "perm_order.h"
+#include <stdlib.h>
 #include <string.h>
 
 static struct role *find_role(const struct auth *auth, struct bytes name)
@@ -179,6 +180,15 @@ void auth_roles(const struct auth *auth, auth_name_cb visit, void *arg)
 {
     for (size_t i = 0; i < auth->roles.n; i++)
         visit(arg, auth->roles.items[i]->name);
+}
+
+bool auth_peer_is_revoked(const struct auth *auth, const char *common_name)
+{
+    char *name = mem_printf(AUTH_REVOKED_PEER_PREFIX "%s", common_name);
+    bool revoked = find_role(auth, bytes_of_string(name)) != NULL;
+
+    free(name);
+    return revoked;
 }
 
 int auth_role_permissions(
