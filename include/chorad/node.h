@@ -240,6 +240,8 @@ struct lessor *node_lessor(struct node *node);
 struct cluster *node_cluster(struct node *node);
 /* Returns whether this member advertises none of its registered peer URLs. */
 bool node_peer_url_differs(const struct node *node);
+/* Returns why the other members cannot dial this one, with the remedy, or NULL. */
+const char *node_peer_listener_mismatch(const struct node *node);
 
 /* Returns whether `cost` more bytes fit within the store's quota. Any thread. */
 bool node_within_quota(const struct node *node, uint64_t cost);

@@ -37,6 +37,9 @@ struct node_config {
     const char *const *peer_urls; /* advertised; NULL-terminated */
     /* peer_urls is the default, so it is not compared with the registered URLs. */
     bool peer_urls_unset;
+    /* The peer listeners accept only TLS, or only plain text. */
+    bool peer_listens_tls_only;
+    bool peer_listens_plain_only;
     const char *const *client_urls; /* advertised; NULL-terminated */
     /* The URLs of this member's console, which other members pass on to
      * browsers. NULL-terminated, or NULL. */

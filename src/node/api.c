@@ -189,6 +189,11 @@ bool node_peer_url_differs(const struct node *node)
     return node->members.url_unregistered;
 }
 
+const char *node_peer_listener_mismatch(const struct node *node)
+{
+    return members_listener_mismatch(&node->members);
+}
+
 bool node_is_learner(const struct node *node)
 {
     return atomic_load_explicit(&node->members.is_learner,

@@ -71,6 +71,7 @@ struct members {
     struct heard_member heard[IDENTITY_MEMBERS_MAX];
     size_t heard_count;
     bool url_unregistered;
+    bool was_dialed; /* another member has opened a stream since startup */
 
     uint64_t leader_seen_ns;
     uint64_t quorum_log_ns;      /* when a lost quorum may be logged again */
@@ -133,6 +134,8 @@ bool members_is_silent(const struct members *members, uint64_t id);
 void members_refuse_clients(struct members *members, const char *reason);
 /* Called on every tick. `published`: this startup's attributes have been applied. */
 void members_check_standing(struct members *members, bool published);
+/* Returns why the other members cannot dial this one, with the remedy, or NULL. */
+const char *members_listener_mismatch(const struct members *members);
 
 /* ---- peers.c: the peer transport ---- */
 

@@ -294,3 +294,10 @@ func requireWritesContinue(t *testing.T, at *harness.Server) {
 		putOnce(t, at, "continued")
 	}
 }
+
+func requireNoError(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}

@@ -45,6 +45,11 @@ bool urls_equal(const struct url_list *a, const struct url_list *b);
 char *urls_join(const struct url_list *urls, const char *prefix);
 void urls_close(struct url_list *urls);
 
+static inline bool url_has_tls(const struct url *url)
+{
+    return url->scheme == URL_HTTPS || url->scheme == URL_UNIXS;
+}
+
 static inline bool url_is_unix(const struct url *url)
 {
     return url->scheme == URL_UNIX || url->scheme == URL_UNIXS;

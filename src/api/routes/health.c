@@ -296,6 +296,7 @@ static void conclude_read_probes(struct inquiry *inquiry, int err)
 {
     struct node *node = node_of(inquiry);
     const char *refusal = node_refusal(node);
+    const char *mismatch = node_peer_listener_mismatch(node);
 
     if (refusal != NULL) {
         refuse_probes(inquiry, refusal);
@@ -305,6 +306,10 @@ static void conclude_read_probes(struct inquiry *inquiry, int err)
     if (node_writes_are_stalled(node))
         inquiry->results.errors[PROBE_LINEARIZABLE_READ] =
             "writes are stalled; check the disks of the members";
+    if (mismatch != NULL) {
+        inquiry->results.errors[PROBE_LINEARIZABLE_READ] = mismatch;
+        err = 0; /* the read's own error would hide the cause */
+    }
     if (alarms_active(node_alarms(node), ALARM_CORRUPT))
         inquiry->results.errors[PROBE_DATA_CORRUPTION] =
             "alarm activated: CORRUPT";

@@ -147,11 +147,6 @@ void client_ports_free(struct client_ports *ports)
 
 /* ---- sockets -------------------------------------------------------------- */
 
-static bool has_tls(const struct url *url)
-{
-    return url->scheme == URL_HTTPS || url->scheme == URL_UNIXS;
-}
-
 static bool is_same_address(const struct url *a, const struct url *b)
 {
     return url_is_unix(a) == url_is_unix(b) && a->port == b->port &&
@@ -218,8 +213,8 @@ static int listen_on_url(struct client_ports *ports,
             return err;
         ports->n++;
     }
-    port->secure = port->secure || has_tls(url);
-    port->plain = port->plain || !has_tls(url);
+    port->secure = port->secure || url_has_tls(url);
+    port->plain = port->plain || !url_has_tls(url);
     return 0;
 }
 
@@ -237,7 +232,7 @@ static int listen_on_urls(struct client_ports *ports,
 
         if (err < 0)
             return err;
-        if (has_tls(url))
+        if (url_has_tls(url))
             log_info("serving client traffic securely",
                      LOG_STR("traffic", names[traffic]),
                      LOG_STR("address", url->text));

@@ -20,9 +20,8 @@ int app_listen_for_peers(const struct config *config,
 {
     for (size_t i = 0; i < config->listen_peer_urls.n; i++) {
         const struct url *url = &config->listen_peer_urls.items[i];
-        bool has_tls = url->scheme == URL_HTTPS || url->scheme == URL_UNIXS;
         int err = listeners_add(listeners, url->text,
-                                has_tls ? &secure : &plain, msg);
+                                url_has_tls(url) ? &secure : &plain, msg);
 
         if (err < 0)
             return err;

@@ -24,11 +24,6 @@ static const struct certificates_kind members = {
     .crl_flag = "peer-crl-file",
 };
 
-static bool is_secure(const struct url *url)
-{
-    return url->scheme == URL_HTTPS || url->scheme == URL_UNIXS;
-}
-
 /* As etcd does, for http URLs only. */
 static void warn_of_plain_peer(const struct config_tls *tls,
                                const struct url *url, bool certificate)
@@ -58,7 +53,7 @@ static int check_peer_urls(const struct config *c,
         if (url->scheme == URL_HTTP)
             warn_of_plain_peer(&c->peer_tls, url,
                                settings->cert_file[0] != '\0');
-        if (!is_secure(url))
+        if (!url_has_tls(url))
             continue;
         *secure = true;
         address = url_authority(url);

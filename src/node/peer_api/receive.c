@@ -129,6 +129,20 @@ static void on_removal_verified(void *arg)
     members_removed_self(api->members, true);
 }
 
+static void on_dialed(void *arg)
+{
+    const struct peer_api *api = arg;
+
+    api->members->was_dialed = true;
+}
+
+static bool on_asked_if_revoked(void *arg, const char *common_name)
+{
+    const struct peer_api *api = arg;
+
+    return auth_peer_is_revoked(api->domain->auth, common_name);
+}
+
 void peer_api_serve(struct peer_api *api, struct peers_config *config)
 {
     config->routes = peer_api_routes;
@@ -138,10 +152,12 @@ void peer_api_serve(struct peer_api *api, struct peers_config *config)
     config->snapshot_received = on_snapshot;
     config->unreachable = on_unreachable;
     config->died = on_died;
+    config->dialed = on_dialed;
     config->snapshot_sent = on_snapshot_sent;
     config->admit = on_admit;
     config->is_related = on_asked_if_related;
     config->is_removed = on_asked_if_removed;
+    config->is_revoked = on_asked_if_revoked;
     config->removed = on_self_removed;
     config->removal_verified = on_removal_verified;
     config->arg = api;
