@@ -272,6 +272,28 @@ struct tls_request {
 int tls_issue(const struct tls_request *request, const struct tls_pair *ca,
               struct tls_pair *out, struct errmsg *msg);
 
+/* Times are seconds since 1970. */
+struct tls_validity {
+    int64_t from_s;
+    int64_t until_s;
+};
+
+struct tls_cert_facts {
+    struct tls_validity validity;
+    bool is_ca;
+    bool signed_by_ca;
+};
+
+/* Describes the first certificate of the PEM text `cert`, and its relation to `ca`. */
+int tls_inspect(struct bytes cert, const struct tls_pair *ca,
+                struct tls_cert_facts *out, struct errmsg *msg);
+
+/* Appends a copy of the first certificate in `cert`, signed by `ca` for a new period. It
+ * keeps the public key, the names and the uses. */
+int tls_renew(struct bytes cert, const struct tls_pair *ca,
+              struct tls_validity validity, struct buf *out,
+              struct errmsg *msg);
+
 /* Creates the self-signed certificate of --auto-tls, with etcd's properties, as
  * <dir>/cert.pem and <dir>/key.pem, unless both exist and are valid for 30 more
  * days. Also creates `dir`, and logs the new files. Call it at startup and once

@@ -14,6 +14,12 @@ uint64_t clock_boot_ns(void);
 /* Wall clock, nanoseconds since 1970. */
 uint64_t clock_wall_ns(void);
 
+/* The same in seconds. */
+static inline int64_t clock_wall_s(void)
+{
+    return (int64_t)(clock_wall_ns() / 1000000000);
+}
+
 /* Fills `out` with random bytes from the kernel; aborts on failure. */
 void random_bytes(void *out, size_t len);
 uint64_t random_u64(void);

@@ -16,7 +16,7 @@
  * identity.c  extracts the names in a certificate
  * names.c     matches those names
  * reason.c    translates OpenSSL's errors to etcd's messages
- * issue.c     creates certificates
+ * issue.c     creates and renews certificates
  * auto.c      creates the certificates of --auto-tls */
 #ifndef CHORAD_TLS_INTERNAL_H
 #define CHORAD_TLS_INTERNAL_H

@@ -120,11 +120,11 @@ static void add_hosts(X509 *cert, const struct tls_list *hosts)
     GENERAL_NAMES_free(names);
 }
 
-static void set_times(X509 *cert, const struct tls_request *request)
+static void set_times(X509 *cert, struct tls_validity validity)
 {
-    CHECK(ASN1_TIME_set(X509_getm_notBefore(cert), (time_t)request->from_s) !=
+    CHECK(ASN1_TIME_set(X509_getm_notBefore(cert), (time_t)validity.from_s) !=
           NULL);
-    CHECK(ASN1_TIME_set(X509_getm_notAfter(cert), (time_t)request->until_s) !=
+    CHECK(ASN1_TIME_set(X509_getm_notAfter(cert), (time_t)validity.until_s) !=
           NULL);
 }
 
@@ -149,7 +149,7 @@ static int fill_cert(X509 *cert, EVP_PKEY *key,
     CHECK(X509_set_pubkey(cert, key) == 1);
     CHECK(X509_set_issuer_name(cert, X509_get_subject_name(signer)) == 1);
     set_serial(cert);
-    set_times(cert, request);
+    set_times(cert, (struct tls_validity){request->from_s, request->until_s});
     X509V3_set_ctx(&ctx, signer, cert, NULL, NULL, 0);
     add_uses(cert, &ctx, request->uses);
     add_extension(cert, &ctx, NID_subject_key_identifier, "hash");
@@ -195,6 +195,23 @@ static const EVP_MD *digest_for(EVP_PKEY *signer)
                          : EVP_sha256();
 }
 
+static int parse_ca(const struct tls_pair *ca, struct pair *out,
+                    struct errmsg *msg)
+{
+    struct pem_file cert = {"CA certificate",
+                            bytes_of(ca->cert.data, ca->cert.len)};
+    struct pem_file key = {"CA key", bytes_of(ca->key.data, ca->key.len)};
+
+    return pair_parse(out, cert, key, msg);
+}
+
+static int sign_cert(X509 *cert, EVP_PKEY *signer, struct errmsg *msg)
+{
+    return X509_sign(cert, signer, digest_for(signer)) == 0
+               ? reason_set(msg, "cannot sign the certificate")
+               : 0;
+}
+
 int issue_on_curve(const struct tls_request *request, const struct tls_pair *ca,
                    const char *curve, struct tls_pair *out, struct errmsg *msg)
 {
@@ -206,18 +223,13 @@ int issue_on_curve(const struct tls_request *request, const struct tls_pair *ca,
 
     CHECK(cert != NULL && key != NULL);
     if (ca != NULL) {
-        struct pem_file cert_file = {"CA certificate",
-                                     bytes_of(ca->cert.data, ca->cert.len)};
-        struct pem_file key_file = {"CA key",
-                                    bytes_of(ca->key.data, ca->key.len)};
-
-        err = pair_parse(&issuer, cert_file, key_file, msg);
+        err = parse_ca(ca, &issuer, msg);
         signer = issuer.key;
     }
     if (err == 0)
         err = fill_cert(cert, key, request, ca != NULL ? &issuer : NULL, msg);
-    if (err == 0 && X509_sign(cert, signer, digest_for(signer)) == 0)
-        err = reason_set(msg, "cannot sign the certificate");
+    if (err == 0)
+        err = sign_cert(cert, signer, msg);
     if (err == 0)
         pair_to_pem(cert, key, out);
     pair_close(&issuer);
@@ -230,4 +242,81 @@ int tls_issue(const struct tls_request *request, const struct tls_pair *ca,
               struct tls_pair *out, struct errmsg *msg)
 {
     return issue_on_curve(request, ca, "P-256", out, msg);
+}
+
+/* ---- renewal ------------------------------------------------------------- */
+
+/* The caller frees *out, which is NULL after an error. */
+static int parse_first_cert(struct bytes text, X509 **out, struct errmsg *msg)
+{
+    STACK_OF(X509) *certs = sk_X509_new_null();
+    int err;
+
+    CHECK(certs != NULL);
+    err = pem_read_authorities((struct pem_file){"certificate", text}, certs,
+                               msg);
+    *out = err == 0 ? sk_X509_shift(certs) : NULL;
+    sk_X509_pop_free(certs, X509_free);
+    return err;
+}
+
+int tls_inspect(struct bytes cert, const struct tls_pair *ca,
+                struct tls_cert_facts *out, struct errmsg *msg)
+{
+    struct pair issuer = {0};
+    X509 *parsed;
+    int err = parse_first_cert(cert, &parsed, msg);
+
+    if (err == 0)
+        err = parse_ca(ca, &issuer, msg);
+    if (err == 0)
+        *out = (struct tls_cert_facts){
+            .validity = {time_from_asn1(X509_get0_notBefore(parsed)),
+                         time_from_asn1(X509_get0_notAfter(parsed))},
+            .is_ca = X509_check_ca(parsed) != 0,
+            .signed_by_ca = X509_verify(parsed, issuer.key) == 1};
+    ERR_clear_error();
+    pair_close(&issuer);
+    X509_free(parsed);
+    return err;
+}
+
+static void set_issuer(X509 *cert, X509 *issuer)
+{
+    int at = X509_get_ext_by_NID(cert, NID_authority_key_identifier, -1);
+    X509V3_CTX ctx;
+
+    CHECK(X509_set_issuer_name(cert, X509_get_subject_name(issuer)) == 1);
+    if (at >= 0)
+        X509_EXTENSION_free(X509_delete_ext(cert, at));
+    X509V3_set_ctx(&ctx, issuer, cert, NULL, NULL, 0);
+    if (X509_get0_subject_key_id(issuer) != NULL &&
+        X509_get_version(cert) == VERSION_3)
+        add_extension(cert, &ctx, NID_authority_key_identifier, "keyid");
+}
+
+int tls_renew(struct bytes cert, const struct tls_pair *ca,
+              struct tls_validity validity, struct buf *out, struct errmsg *msg)
+{
+    struct pair issuer = {0};
+    X509 *copy;
+    int err = parse_first_cert(cert, &copy, msg);
+
+    if (err == 0)
+        err = parse_ca(ca, &issuer, msg);
+    if (err == 0) {
+        set_issuer(copy, issuer.cert);
+        set_serial(copy);
+        set_times(copy, validity);
+        err = sign_cert(copy, issuer.key, msg);
+    }
+    if (err == 0) {
+        BIO *bio = BIO_new(BIO_s_mem());
+
+        CHECK(bio != NULL && PEM_write_bio_X509(bio, copy) == 1);
+        take_bio(bio, out);
+    }
+    pair_close(&issuer);
+    X509_free(copy);
+    return err;
 }
