@@ -244,6 +244,8 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     bool force_new_cluster;
     bool bootstrap_require_all;
     bool auto_rejoin;
+    char *cluster_dir;
+    struct url_list listen_join_urls;
     bool auto_repair;
     uint64_t auto_repair_limit;
     int64_t scrub_interval_ns;

@@ -20,7 +20,7 @@ QUICK = ["TestAuth", "TestAuthEtcdctl", "TestCluster", "TestDifferential", "Test
 BACKGROUND_JOBS = ["TestUploadBasesUnderLoad", "TestRestoreReplaysEveryKindOfEntry",
                    "TestRepairUnderLoad", "TestRejoinLostDirectory", "TestTracingPhases",
                    "TestOverloadDropsAndReleases", "TestPinYieldsToQuota",
-                   "TestLargeRevisionCompacted"]
+                   "TestLargeRevisionCompacted", "TestManagedTokens"]
 UNDER_ASAN = ["TestDifferential$", "TestBadInput", "TestHTTP", "TestRecipes$", "TestWaitingStop",
               "TestWidePrefix", "TestAuthMatrix", "TestAuthOwnKey",
               "TestStartupRolledBackMemberRejoins", "TestStartupEmptyMemberServesNothing",

@@ -6,5 +6,7 @@
 
 /* Returns an `enum exit_code`. */
 int certs_run(const struct options *options);
+int certs_renew_run(const struct options *options);
+int certs_client_run(const struct options *options);
 
 #endif

@@ -45,9 +45,23 @@ struct backup_options {
     bool dry_run;
 };
 
+/* The flags of the `chorad cluster` commands that set up hosts. */
+struct cluster_options {
+    const char *dir;
+    const char *name;
+    const char *host;
+    const char *timeout;
+    const char *cert_lifetime;
+    const char *ttl;
+    const char *token_file;
+    uint64_t port;
+    bool dry_run;
+};
+
 /* Every flag of every command; commands name those they take. */
 struct options {
     struct backup_options backup;
+    struct cluster_options cluster;
     const char *data_dir;
     const char *wal_dir;
     const char *to;
@@ -58,6 +72,7 @@ struct options {
     const char *write_out;
     const char *map_size; /* accepted for etcdutl compatibility */
     const char *out;
+    const char *ca_dir;
     const char *members;
     const char *host;
     const char *endpoints;
@@ -98,7 +113,7 @@ enum flag {
     F_RESTORE = 1 << 6, /* hash check, revision */
     F_PROGRESS = 1 << 7,
     F_HELP = 1 << 8,
-    F_CERTS = 1 << 9, /* folder, members, hosts, days */
+    F_CERTS = 1 << 9, /* folder, days */
     F_RECOVER_APPLY = 1 << 10,
     F_CONNECTION = 1 << 11, /* etcdctl's, each with its ETCDCTL_ variable */
     F_TARGET = 1 << 12,     /* --to-revision, --to-time */
@@ -112,6 +127,12 @@ enum flag {
     F_PRUNE = 1 << 20,
     F_DRY_RUN = 1 << 21,
     F_TIMEOUT = 1 << 22,
+    F_CERTS_MEMBERS = 1 << 23,
+    F_CERTS_CLIENT = 1 << 24,
+    F_SITE = 1 << 25, /* --dir */
+    F_INIT = 1 << 26,
+    F_INVITE = 1 << 27,
+    F_JOIN = 1 << 28,
 };
 
 struct flag_info {

@@ -4,6 +4,7 @@
 
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
+#include "chorad/enroll.h"
 #include "chorad/json.h"
 #include "chorad/peer.h"
 #include "discover_dns.h"
@@ -351,6 +352,41 @@ static int read_initial(const struct config *config,
     return err < 0 ? err : add_members(config, start, msg);
 }
 
+/* The settings describe the cluster as it was at this host's setup. Once the file of peers
+ * exists, it replaces them, and the member never founds a cluster. */
+static int read_managed(const struct config *config,
+                        struct cluster_start *start, struct errmsg *msg)
+{
+    static char existing[] = "existing";
+    struct config current = *config; /* a shallow copy */
+    struct buf peers = {0};
+    int err = enroll_file_read(config->cluster_dir, ENROLL_PEERS, &peers, msg);
+
+    if (err == ERR_NOTFOUND) {
+        err = read_initial(config, start, msg);
+    } else if (err == 0 && peers.len == 0) {
+        err =
+            err_set(msg, ERR_INVALID,
+                    "this host ran the cluster's only member, but %s holds no "
+                    "data. Mount the volume or restore a backup. To start an "
+                    "empty cluster instead, set it up again with \"chorad "
+                    "cluster init\"",
+                    config->data_dir);
+    } else if (err == 0) {
+        char *prefix = mem_printf("%s=", config->name);
+        char *own = urls_join(&config->initial_advertise_peer_urls, prefix);
+
+        current.initial_cluster = mem_printf("%s,%s", own, (char *)peers.data);
+        current.initial_cluster_state = existing;
+        err = read_initial(&current, start, msg);
+        free(current.initial_cluster);
+        free(own);
+        free(prefix);
+    }
+    buf_close(&peers);
+    return err;
+}
+
 int app_initial_cluster(const struct config *config,
                         struct cluster_start *start, struct errmsg *msg)
 {
@@ -359,6 +395,8 @@ int app_initial_cluster(const struct config *config,
     struct config discovered = *config;
     int err;
 
+    if (config->cluster_dir[0] != '\0')
+        return read_managed(config, start, msg);
     if (discovery->srv[0] == '\0' && discovery->endpoints.n == 0)
         return read_initial(config, start, msg);
     if (discovery->endpoints.n > 0) {

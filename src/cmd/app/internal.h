@@ -6,6 +6,7 @@
 #include "chorad/app.h"
 #include "client_server.h"
 #include "loop_timing.h"
+#include "managed.h"
 #include "signals.h"
 #include "standby.h"
 
@@ -26,6 +27,7 @@ struct app {
     struct standby standby; /* serves the client ports until the node is open */
     struct certificates *client_tls; /* NULL: no URL has TLS */
     struct certificates *peer_tls;
+    struct managed *managed; /* NULL without a --cluster-dir */
     struct listeners *listeners;
     const char **peer_urls;
     const char **client_urls;

@@ -6,31 +6,25 @@
  *
  * A later run with the same folder adds members, signed by the authority that
  * is there. */
-#include "cmd/certs.h"
+#include "internal.h"
 
-#include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/quote.h"
-#include "chorad/base/units.h"
-#include "chorad/tls.h"
+#include "chorad/pki.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
 #define DAY_S ((int64_t)24 * 3600)
-/* A clock that is a little behind shall take them, too. */
-#define EARLIER_S 300
 #define DAYS_MAX 36500
-#define FILE_MAX_BYTES ((size_t)1 << 20)
 #define HOSTS_MAX 64
 
 struct certs {
     const char *out;
     struct tls_list members;
     struct tls_list hosts;
-    int64_t now_s;
-    int64_t until_s;
+    int64_t lifetime_s;
     struct tls_pair ca;
     struct errmsg *msg;
 };
@@ -59,107 +53,71 @@ static int split_names(char *text, const char *flag, struct tls_list *out,
     return 0;
 }
 
-/* ---- files --------------------------------------------------------------- */
-
-static int refuse_present(const char *path, struct errmsg *msg)
-{
-    return file_exists(path)
-               ? err_set(msg, ERR_EXISTS,
-                         "%s already exists; remove it or choose another --out",
-                         path)
-               : 0;
-}
-
-/* Before anything is written, so that nothing is left half done. */
-static int check_absent(const struct certs *certs)
-{
-    int err = 0;
-
-    for (size_t i = 0; i < certs->members.n && err == 0; i++) {
-        char *path = mem_printf("%s/%s", certs->out, certs->members.items[i]);
-
-        err = refuse_present(path, certs->msg);
-        free(path);
-    }
-    return err;
-}
-
-/* The key first: a certificate without one would be taken for whole. */
-static int write_issued(const struct certs *certs, const char *name,
-                        const struct tls_pair *pair)
-{
-    char *key = mem_printf("%s/%s.key", certs->out, name);
-    char *cert = mem_printf("%s/%s.pem", certs->out, name);
-    int err = refuse_present(key, certs->msg);
-
-    if (err == 0)
-        err = refuse_present(cert, certs->msg);
-    if (err == 0)
-        err = file_write_atomic(key, pair->key.data, pair->key.len, 0600,
-                                certs->msg);
-    if (err == 0)
-        err = file_write_atomic(cert, pair->cert.data, pair->cert.len, 0644,
-                                certs->msg);
-    free(key);
-    free(cert);
-    return err;
-}
-
 /* ---- certificates -------------------------------------------------------- */
 
-static int issue_ca(struct certs *certs)
+int certs_lifetime(const struct options *options, int64_t *lifetime_s,
+                   struct errmsg *msg)
 {
-    /* It outlives what it signs: renewing it means to touch every machine. */
-    const struct tls_request request = {
-        .common_name = "chorad CA",
-        .uses = TLS_USE_CA,
-        .from_s = certs->now_s - EARLIER_S,
-        .until_s = certs->now_s + 10 * (certs->until_s - certs->now_s),
-    };
-    int err = tls_issue(&request, NULL, &certs->ca, certs->msg);
-
-    return err == 0 ? write_issued(certs, "ca", &certs->ca) : err;
+    if (options->days == 0 || options->days > DAYS_MAX)
+        return err_set(msg, ERR_INVALID, "--days must be from 1 to %d",
+                       DAYS_MAX);
+    *lifetime_s = (int64_t)options->days * DAY_S;
+    return 0;
 }
 
-static int read_ca(struct certs *certs, const char *cert, const char *key)
+bool certs_has_file(const char *dir, const char *name, const char *extension)
 {
-    int err = file_read(cert, FILE_MAX_BYTES, &certs->ca.cert, certs->msg);
+    char *path = mem_printf("%s/%s.%s", dir, name, extension);
+    bool exists = file_exists(path);
 
-    return err == 0 ? file_read(key, FILE_MAX_BYTES, &certs->ca.key, certs->msg)
-                    : err;
+    free(path);
+    return exists;
 }
 
 static int find_ca(struct certs *certs)
 {
-    char *cert = mem_printf("%s/ca.pem", certs->out);
-    char *key = mem_printf("%s/ca.key", certs->out);
-    int err = file_exists(cert) || file_exists(key) ? read_ca(certs, cert, key)
-                                                    : issue_ca(certs);
+    /* It outlives what it signs: renewing it means to touch every machine. */
+    struct tls_validity period = pki_period(10 * certs->lifetime_s);
+    const struct tls_request request = {
+        .common_name = "chorad CA",
+        .uses = TLS_USE_CA,
+        .from_s = period.from_s,
+        .until_s = period.until_s,
+    };
+    int err = 0;
 
-    free(cert);
-    free(key);
-    return err;
+    if (!certs_has_file(certs->out, "ca", "pem") &&
+        !certs_has_file(certs->out, "ca", "key"))
+        err = pki_issue(certs->out, "ca", &request, NULL, certs->msg);
+    return err < 0 ? err : pki_read(certs->out, "ca", &certs->ca, certs->msg);
 }
 
+/* Keeps an existing certificate, whose key may have been moved to its host. */
 static int issue_cert(const struct certs *certs, const char *file,
                       const char *common_name, const struct tls_list *hosts)
 {
+    struct tls_validity period = pki_period(certs->lifetime_s);
     /* Members call each other with what they show to callers, and etcd's
      * gateway calls its own member. */
     const struct tls_request request = {
         .common_name = common_name,
         .hosts = *hosts,
         .uses = hosts->n > 0 ? TLS_USE_SERVER | TLS_USE_CLIENT : TLS_USE_CLIENT,
-        .from_s = certs->now_s - EARLIER_S,
-        .until_s = certs->until_s,
+        .from_s = period.from_s,
+        .until_s = period.until_s,
     };
-    struct tls_pair pair = {0};
-    int err = tls_issue(&request, &certs->ca, &pair, certs->msg);
 
-    if (err == 0)
-        err = write_issued(certs, file, &pair);
-    tls_pair_close(&pair);
-    return err;
+    if (certs_has_file(certs->out, file, "pem")) {
+        (void)fprintf(stderr, "Kept %s/%s.pem with its names and expiry.\n",
+                      certs->out, file);
+        return 0;
+    }
+    if (certs_has_file(certs->out, file, "key"))
+        return err_set(certs->msg, ERR_EXISTS,
+                       "%s/%s.key exists without its certificate; remove it or "
+                       "choose another --out",
+                       certs->out, file);
+    return pki_issue(certs->out, file, &request, &certs->ca, certs->msg);
 }
 
 /* Its own name, what --host says, and with localhost the addresses of that. */
@@ -202,27 +160,15 @@ static int issue_member(const struct certs *certs, char *member)
     return err;
 }
 
-static int issue_client(const struct certs *certs)
-{
-    const struct tls_list nowhere = {0};
-    char *cert = mem_printf("%s/client.pem", certs->out);
-    int err =
-        file_exists(cert) ? 0 : issue_cert(certs, "client", "client", &nowhere);
-
-    free(cert);
-    return err;
-}
-
 static int issue_all(struct certs *certs)
 {
-    int err = check_absent(certs);
+    const struct tls_list no_hosts = {0};
+    int err = file_make_dirs(certs->out, certs->msg);
 
-    if (err == 0)
-        err = file_make_dirs(certs->out, certs->msg);
     if (err == 0)
         err = find_ca(certs);
     if (err == 0)
-        err = issue_client(certs);
+        err = issue_cert(certs, "client", "client", &no_hosts);
     for (size_t i = 0; i < certs->members.n && err == 0; i++)
         err = issue_member(certs, certs->members.items[i]);
     return err;
@@ -276,22 +222,18 @@ int certs_run(const struct options *options)
     char *hosts[HOSTS_MAX];
     char *member_text = mem_strdup(options->members);
     char *host_text = mem_strdup(options->host);
-    int64_t now_s = (int64_t)(clock_wall_ns() / NS_PER_S);
     struct certs certs = {
         .out = options->out,
         .members = {members, 0},
         .hosts = {hosts, 0},
-        .now_s = now_s,
-        .until_s = now_s + (int64_t)options->days * DAY_S,
         .msg = &msg,
     };
     int err = split_names(member_text, "members", &certs.members, &msg);
 
     if (err == 0)
         err = split_names(host_text, "host", &certs.hosts, &msg);
-    if (err == 0 && (options->days == 0 || options->days > DAYS_MAX))
-        err =
-            err_set(&msg, ERR_INVALID, "--days must be from 1 to %d", DAYS_MAX);
+    if (err == 0)
+        err = certs_lifetime(options, &certs.lifetime_s, &msg);
     if (err == 0)
         err = issue_all(&certs);
     if (err == 0)

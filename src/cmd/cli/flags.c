@@ -53,14 +53,47 @@ const struct flag_info tool_flags[] = {
     {F_PROGRESS, "progress", 0, FLAG_IS_BOOL, AT(progress), NULL, NULL,
      "Print progress periodically. A terminal always shows a progress bar."},
     {F_CERTS, "out", 0, FLAG_IS_TEXT, AT(out), "DIR", "certs",
-     "Output directory. It is created if necessary."},
-    {F_CERTS, "members", 0, FLAG_IS_TEXT, AT(members), "NAME,...", "default",
-     "Host names at which the members reach each other."},
-    {F_CERTS, "host", 0, FLAG_IS_TEXT, AT(host), "HOST,...", "localhost",
+     "Directory of the certificates."},
+    {F_CERTS_MEMBERS, "members", 0, FLAG_IS_TEXT, AT(members), "NAME,...",
+     "default", "Host names at which the members reach each other."},
+    {F_CERTS_MEMBERS, "host", 0, FLAG_IS_TEXT, AT(host), "HOST,...",
+     "localhost",
      "Additional host names and addresses at which clients reach the\n"
      "members."},
     {F_CERTS, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
-     "Validity in days. The CA is valid ten times as long."},
+     "Validity in days. A new CA is valid ten times as long."},
+    {F_CERTS_CLIENT, "ca-dir", 0, FLAG_IS_TEXT, AT(ca_dir), "DIR", NULL,
+     "Directory of ca.pem and ca.key. The default is --out if it has them, or\n"
+     "else /etc/chorad/cluster."},
+    {F_INIT | F_JOIN, "name", 0, FLAG_IS_TEXT, AT(cluster.name), "NAME", NULL,
+     "Name of this member. For init, the default is the host's name. For "
+     "join,\n"
+     "it is the token's name, and any other is refused."},
+    {F_INIT | F_JOIN, "host", 0, FLAG_IS_TEXT, AT(cluster.host), "HOST,...",
+     NULL,
+     "Name or address at which others reach this host, then more names for "
+     "its\n"
+     "certificates. The default is the address of the default route for init,\n"
+     "and the address from which this host reaches the cluster for join."},
+    {F_INIT | F_JOIN, "port", 0, FLAG_IS_NUMBER, AT(cluster.port), "N", "2379",
+     "Client port. The next three ports serve peers, metrics and joins."},
+    {F_INIT | F_JOIN, "timeout", 0, FLAG_IS_TEXT, AT(cluster.timeout),
+     "DURATION", "10m", "How long to wait for the cluster and the service."},
+    {F_INIT, "cert-lifetime", 0, FLAG_IS_TEXT, AT(cluster.cert_lifetime),
+     "DURATION", "8760h",
+     "Validity of the members' certificates. Each is renewed after half of "
+     "it."},
+    {F_INIT, "dry-run", 0, FLAG_IS_BOOL, AT(cluster.dry_run), NULL, NULL,
+     "Check the host and print the settings, but change nothing."},
+    {F_INVITE, "ttl", 0, FLAG_IS_TEXT, AT(cluster.ttl), "DURATION", "1h",
+     "How long the token is valid."},
+    {F_JOIN, "token-file", 0, FLAG_IS_TEXT, AT(cluster.token_file), "FILE",
+     NULL, "File that holds the token."},
+    {F_SITE, "dir", 0, FLAG_IS_TEXT, AT(cluster.dir), "DIR", NULL,
+     "Keep the member's settings, certificates and data in this directory, "
+     "and\n"
+     "do not use systemd. By default, they are in /etc/default/chorad,\n"
+     "/etc/chorad and /var/lib/chorad."},
     {F_RECOVER_APPLY, "confirm", 0, FLAG_IS_BOOL, AT(confirm), NULL, NULL,
      "Apply the plan. Without this flag, the command is a dry run."},
     {F_RECOVER_APPLY, "bump-revision", 0, FLAG_IS_TEXT,
@@ -169,7 +202,7 @@ const struct flag_info tool_flags[] = {
 };
 const size_t tool_flag_count = sizeof(tool_flags) / sizeof(tool_flags[0]);
 
-#define FLAGS_MAX 64
+#define FLAGS_MAX 96
 
 static char program[] = "chorad";
 

@@ -123,6 +123,19 @@ static int check_logging(struct config *config, struct errmsg *msg)
     return 0;
 }
 
+static int check_join_urls(const struct config *config, struct errmsg *msg)
+{
+    const struct url_list *urls = &config->listen_join_urls;
+
+    for (size_t i = 0; i < urls->n; i++)
+        if (urls->items[i].scheme != URL_HTTPS ||
+            config->cluster_dir[0] == '\0')
+            return err_set(msg, ERR_INVALID,
+                           "--listen-join-urls requires https URLs and a "
+                           "--cluster-dir");
+    return check_bind_urls(urls, msg);
+}
+
 static int check_urls(const struct config *config, struct errmsg *msg)
 {
     if (check_bind_urls(&config->listen_peer_urls, msg) < 0 ||
@@ -130,6 +143,7 @@ static int check_urls(const struct config *config, struct errmsg *msg)
         check_bind_urls(&config->listen_client_http_urls, msg) < 0 ||
         check_bind_urls(&config->listen_metrics_urls, msg) < 0 ||
         check_bind_urls(&config->listen_console_urls, msg) < 0 ||
+        check_join_urls(config, msg) < 0 ||
         check_host_urls(&config->initial_advertise_peer_urls,
                         "--initial-advertise-peer-urls", "\"host:port\"",
                         msg) < 0 ||

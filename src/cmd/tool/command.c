@@ -7,6 +7,7 @@
 #include "cmd/backup_now.h"
 #include "cmd/certs.h"
 #include "cmd/check.h"
+#include "cmd/cluster.h"
 #include "cmd/defrag.h"
 #include "cmd/doctor.h"
 #include "cmd/export.h"
@@ -19,6 +20,39 @@
 #include <string.h>
 
 const struct command tool_commands[] = {
+    {"cluster init", "", 0, 0, F_INIT | F_SITE,
+     "set up this host as the first member, with TLS and authentication",
+     "Creates the CAs, the certificates and the settings, and starts the\n"
+     "service. Without systemd, it prints the command that starts the member.\n"
+     "It refuses a host that already has settings or data.",
+     cluster_init_run},
+    {"cluster invite", "<name>", 1, 1, F_INVITE | F_SITE,
+     "print a token with which one host can join under that name",
+     "Run it on a member, which must keep running until the host has joined.\n"
+     "It replaces this member's earlier token for the name.",
+     cluster_invite_run},
+    {"cluster invitations", "", 0, 0, F_SITE,
+     "list the invitations that this member has issued", NULL,
+     cluster_invitations_run},
+    {"cluster revoke", "<name>", 1, 1, F_SITE,
+     "revoke the token that this member has issued for a name", NULL,
+     cluster_revoke_run},
+    {"cluster join", "[<token>]", 0, 1, F_JOIN | F_SITE,
+     "set up this host as a further member",
+     "Gets the CAs, creates the certificates and the settings, and starts the\n"
+     "member as a learner, which becomes a voter once it has caught up. "
+     "Without\n"
+     "a token or --token-file, it reads the token from standard input. If the\n"
+     "command is interrupted, run it again.",
+     cluster_join_run},
+    {"cluster remove", "<name>", 1, 1, F_SITE,
+     "remove a member and revoke its certificates",
+     "Run it on a running member. It moves the leadership first, and refuses\n"
+     "if the remaining voters have no quorum. The name can also be a member "
+     "ID.\n"
+     "If the command is interrupted, run it again. Exit status: 0 success,\n"
+     "1 failure, 3 the member was removed but had no registered certificate.",
+     cluster_remove_run},
     {"snapshot status", "<file>", 1, 1, F_WRITE_OUT | F_PROGRESS,
      "verify a snapshot file and print its summary",
      "Verifies every page and the trailing checksum. Prints the hash,\n"
@@ -135,7 +169,18 @@ const struct command tool_commands[] = {
      "the root role. Exit status: 0 no problems, 1 the checks could not run,\n"
      "3 warnings, 4 critical problems.",
      doctor_run},
-    {"certs", "", 0, 0, F_CERTS, "generate TLS certificates for a cluster",
+    {"certs renew", "", 0, 0, F_CERTS,
+     "renew all certificates that the CA in a directory has signed",
+     "Each certificate keeps its key and all its names. Exit status: 0 "
+     "success,\n"
+     "1 failure, 3 some files were skipped.",
+     certs_renew_run},
+    {"certs client", "<user>", 1, 1, F_CERTS | F_CERTS_CLIENT,
+     "issue a client certificate that identifies a user",
+     "Writes USER.pem and USER.key, and a copy of ca.pem, to --out.",
+     certs_client_run},
+    {"certs", "", 0, 0, F_CERTS | F_CERTS_MEMBERS,
+     "generate TLS certificates for a cluster",
      "Generates a CA, a server and a peer certificate for each member, and\n"
      "one client certificate, then prints the settings that use them.\n"
      "Existing files are kept: run it again with new member names to add\n"

@@ -50,6 +50,17 @@ func (b *Background) Kill() {
 	<-b.done
 }
 
+// Stop sends SIGTERM, and reports whether the program exited within the limit.
+func (b *Background) Stop(limit time.Duration) bool {
+	_ = b.cmd.Process.Signal(syscall.SIGTERM)
+	select {
+	case <-b.done:
+		return true
+	case <-time.After(limit):
+		return false
+	}
+}
+
 // Output is what it has printed so far.
 func (b *Background) Output() string {
 	b.mu.Lock()

@@ -118,13 +118,12 @@ static void nothing_is_written_over(void **state)
     assert_int_equal(run_certs("etcd1", "localhost"), 0);
     (void)snprintf(path, sizeof(path), "%s/etcd1/server.key", place.out);
     assert_int_equal(file_read(path, 10000, &before, NULL), 0);
-    assert_int_equal(run_certs("etcd0,etcd1", "localhost"), 1);
+    assert_int_equal(run_certs("etcd0,etcd1", "localhost"), 0);
     assert_int_equal(file_read(path, 10000, &after, NULL), 0);
     assert_int_equal(bytes_cmp(bytes_of(before.data, before.len),
                                bytes_of(after.data, after.len)),
                      0);
-    (void)snprintf(path, sizeof(path), "%s/etcd0", place.out);
-    assert_false(file_exists(path));
+    assert_connects("etcd0/peer", "etcd1/peer", "etcd1", "etcd0");
     /* Half an authority isn't made whole by another one. */
     (void)snprintf(path, sizeof(path), "%s/ca.key", place.out);
     assert_int_equal(unlink(path), 0);

@@ -1,0 +1,34 @@
+/* Keeps certificates and keys as files. The pair NAME in a directory consists of NAME.pem
+ * and NAME.key. All functions block on disk I/O, and replace each file atomically. */
+#ifndef CHORAD_PKI_H
+#define CHORAD_PKI_H
+
+#include "chorad/tls.h"
+
+/* Certificates start this much earlier, for hosts whose clocks lag. */
+#define PKI_BACKDATE_S 300
+#define PKI_FILE_MAX_BYTES ((size_t)1 << 20)
+
+/* Returns the period of a certificate that is issued now. */
+struct tls_validity pki_period(int64_t lifetime_s);
+
+/* Close `out` even after an error. */
+int pki_read(const char *dir, const char *name, struct tls_pair *out,
+             struct errmsg *msg);
+int pki_write(const char *dir, const char *name, const struct tls_pair *pair,
+              struct errmsg *msg);
+
+/* Creates a key and a certificate, and writes them. Without `ca`, it is self-signed. */
+int pki_issue(const char *dir, const char *name,
+              const struct tls_request *request, const struct tls_pair *ca,
+              struct errmsg *msg);
+
+/* Describes the certificate file at `path`. */
+int pki_inspect(const char *path, const struct tls_pair *ca,
+                struct tls_cert_facts *out, struct errmsg *msg);
+/* Replaces the certificate file at `path`. Its key stays the same, so a reader never sees a
+ * certificate and a key that do not match. */
+int pki_renew(const char *path, const struct tls_pair *ca, int64_t lifetime_s,
+              struct errmsg *msg);
+
+#endif

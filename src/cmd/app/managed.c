@@ -1,0 +1,306 @@
+/* Runs the work of a managed member on short-lived threads. It blocks on the disk and on
+ * unauthenticated connections, so it must not occupy the node's thread pool. */
+#include "managed.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/clock.h"
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+#include "chorad/base/log_rate.h"
+#include "chorad/base/units.h"
+#include "chorad/enroll_admin.h"
+
+#include <inttypes.h>
+#include <pthread.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+#define TICK_MS 250
+#define CHECK_EVERY_NS (5 * NS_PER_S)
+#define WARN_EVERY_NS NS_PER_MIN
+#define CALL_TIMEOUT_NS ((int64_t)(10 * NS_PER_S))
+/* The join port serves this many connections at once, and starts five per second. */
+#define JOIN_THREADS 8
+#define JOIN_EVERY_NS (200 * NS_PER_MS)
+
+struct managed_job {
+    struct managed *managed;
+    void (*run)(struct managed_job *job);
+    pthread_t thread;
+    bool joinable;
+    atomic_bool running;
+    int fd; /* of a connection to the join port */
+};
+
+/* The membership, as the loop last saw it. */
+struct membership_view {
+    struct buf peers; /* the content of the file; has a NUL unless unknown */
+    struct buf endpoints; /* the client URLs of the voters */
+    uint64_t learner_id;  /* 0: this member votes */
+};
+
+struct managed {
+    const struct config *config;
+    const char *dir;
+    struct enroll_host host;
+    struct node *node;
+    uv_timer_t timer;
+    atomic_bool stopping;
+    struct managed_job joins[JOIN_THREADS];
+    uint64_t join_due_ns;
+
+    /* The fields below belong to `check` while it runs. */
+    struct managed_job check;
+    uint64_t check_due_ns;
+    struct membership_view view;
+    uint64_t renew_warning_ns;
+    uint64_t peers_warning_ns;
+    uint64_t setup_warning_ns;
+};
+
+/* ---- threads ---- */
+
+static void *run_managed_job(void *arg)
+{
+    struct managed_job *job = arg;
+
+    (void)pthread_setname_np(pthread_self(), "managed");
+    job->run(job);
+    atomic_store(&job->running, false);
+    return NULL;
+}
+
+static void join_managed_job(struct managed_job *job)
+{
+    if (job->joinable)
+        CHECK(pthread_join(job->thread, NULL) == 0);
+    job->joinable = false;
+}
+
+/* The job must not be running. Returns false if no thread is available. */
+static bool start_managed_job(struct managed *managed, struct managed_job *job,
+                              void (*run)(struct managed_job *job))
+{
+    join_managed_job(job);
+    job->managed = managed;
+    job->run = run;
+    atomic_store(&job->running, true);
+    job->joinable =
+        pthread_create(&job->thread, NULL, run_managed_job, job) == 0;
+    if (!job->joinable)
+        atomic_store(&job->running, false);
+    return job->joinable;
+}
+
+/* ---- the join port ---- */
+
+static void serve_joiner(struct managed_job *job)
+{
+    enroll_serve(job->managed->dir, job->fd);
+}
+
+static void on_joiner(void *arg, int fd)
+{
+    struct managed *managed = arg;
+    struct managed_job *job = NULL;
+
+    for (size_t i = 0; i < JOIN_THREADS; i++)
+        if (!atomic_load(&managed->joins[i].running))
+            job = &managed->joins[i];
+    if (job != NULL && log_rate_is_due(&managed->join_due_ns, clock_mono_ns(),
+                                       JOIN_EVERY_NS)) {
+        job->fd = fd;
+        if (start_managed_job(managed, job, serve_joiner))
+            return;
+    }
+    (void)close(fd);
+}
+
+/* ---- the periodic check ---- */
+
+static void warn_rarely(uint64_t *due_ns, const char *text,
+                        const struct errmsg *msg)
+{
+    if (log_rate_is_due(due_ns, clock_mono_ns(), WARN_EVERY_NS))
+        log_warn(text, LOG_STR("error", msg->text));
+}
+
+static void renew_certificates(struct managed *managed)
+{
+    struct errmsg msg = {""};
+
+    if (enroll_renew(managed->dir, &managed->host, &msg) < 0)
+        warn_rarely(&managed->renew_warning_ns,
+                    "failed to check or renew a certificate; will retry", &msg);
+}
+
+static int record_peers(const struct managed *managed, struct errmsg *msg)
+{
+    const char *peers = (const char *)managed->view.peers.data;
+    struct buf recorded = {0};
+    int err = enroll_file_read(managed->dir, ENROLL_PEERS, &recorded, msg);
+
+    if (err < 0 || strcmp((const char *)recorded.data, peers) != 0)
+        err = enroll_file_write(managed->dir, ENROLL_PEERS, peers, msg);
+    buf_close(&recorded);
+    return err;
+}
+
+static int finish_setup(struct managed *managed, struct errmsg *msg)
+{
+    const struct enroll_admin_config config = {
+        .dir = managed->dir,
+        .endpoints = (const char *)managed->view.endpoints.data,
+        .timeout_ns = CALL_TIMEOUT_NS,
+        .canceled = &managed->stopping};
+    char *pending = mem_printf("%s/" ENROLL_PENDING, managed->dir);
+    struct enroll_admin *admin;
+    int err = enroll_admin_open(&config, &admin, msg);
+
+    if (err == 0)
+        err =
+            enroll_finish(admin, &managed->host, managed->view.learner_id, msg);
+    if (err == 0)
+        err = file_remove_durably(pending, msg);
+    if (err == 0)
+        log_info("finished the member's setup");
+    enroll_admin_close(admin);
+    free(pending);
+    return err;
+}
+
+/* The peers are recorded before the setup ends: from then on, an emptied data directory must
+ * not found a new cluster. */
+static void check_cluster_dir(struct managed_job *job)
+{
+    struct managed *managed = job->managed;
+    struct errmsg msg = {""};
+
+    renew_certificates(managed);
+    if (managed->view.peers.len == 0)
+        return;
+    if (record_peers(managed, &msg) < 0) {
+        warn_rarely(&managed->peers_warning_ns,
+                    "failed to record the peers; will retry", &msg);
+    } else if (enroll_file_exists(managed->dir, ENROLL_PENDING) &&
+               finish_setup(managed, &msg) < 0) {
+        warn_rarely(&managed->setup_warning_ns,
+                    "the member's setup is not finished; will retry", &msg);
+        managed->check_due_ns = clock_mono_ns() + NS_PER_S;
+    }
+}
+
+static void view_membership(struct node *node, struct membership_view *view)
+{
+    uint64_t self = node_status(node).member_id;
+    size_t count;
+    const struct cluster_member *all =
+        cluster_members(node_cluster(node), &count);
+
+    for (const struct cluster_member *m = all; m < all + count; m++) {
+        for (char **url = m->peer_urls; m->id != self && *url != NULL; url++)
+            buf_printf(&view->peers, "%s%" PRIx64 "=%s",
+                       view->peers.len > 0 ? "," : "", m->id, *url);
+        for (char **url = m->client_urls; !m->is_learner && *url != NULL; url++)
+            buf_printf(&view->endpoints, "%s,", *url);
+    }
+    buf_append(&view->peers, "", 1);
+    buf_append(&view->endpoints, "", 1);
+    view->learner_id = node_is_voter(node) ? 0 : self;
+}
+
+static void close_view(struct membership_view *view)
+{
+    buf_close(&view->peers);
+    buf_close(&view->endpoints);
+}
+
+static void on_managed_tick(uv_timer_t *timer)
+{
+    struct managed *managed = timer->data;
+    const struct buf *before = &managed->view.peers;
+    struct membership_view view = {0};
+
+    if (atomic_load(&managed->check.running))
+        return;
+    /* Until then the membership may be old or incomplete. */
+    if (node_status(managed->node).is_ready)
+        view_membership(managed->node, &view);
+    if (bytes_cmp(bytes_of(before->data, before->len),
+                  bytes_of(view.peers.data, view.peers.len)) != 0)
+        managed->check_due_ns = 0;
+    close_view(&managed->view);
+    managed->view = view;
+    if (log_rate_is_due(&managed->check_due_ns, clock_mono_ns(),
+                        CHECK_EVERY_NS))
+        (void)start_managed_job(managed, &managed->check, check_cluster_dir);
+}
+
+/* ---- startup and shutdown ---- */
+
+int managed_open(const struct config *config, struct managed **out,
+                 struct errmsg *msg)
+{
+    struct enroll_host host;
+    int err;
+
+    *out = NULL;
+    if (config->cluster_dir[0] == '\0')
+        return 0;
+    err = enroll_host_read(config->cluster_dir, &host, msg);
+    if (err < 0)
+        return err_wrap(msg, err, "--cluster-dir");
+    if (strcmp(host.name, config->name) != 0)
+        return err_set(msg, ERR_INVALID,
+                       "--cluster-dir belongs to the member %s; set --name to "
+                       "that, because its certificates are registered under it",
+                       host.name);
+    *out = mem_zalloc(sizeof(**out));
+    (*out)->config = config;
+    (*out)->dir = config->cluster_dir;
+    (*out)->host = host;
+    renew_certificates(*out);
+    return 0;
+}
+
+int managed_start(struct managed *managed, struct node *node, uv_loop_t *loop,
+                  struct listeners *listeners, struct errmsg *msg)
+{
+    const struct listener_target target = {on_joiner, managed};
+
+    if (managed == NULL)
+        return 0;
+    for (size_t i = 0; i < managed->config->listen_join_urls.n; i++) {
+        const char *url = managed->config->listen_join_urls.items[i].text;
+        int err = listeners_add(listeners, url, &target, msg);
+
+        if (err < 0)
+            return err;
+        log_info("serving join requests", LOG_STR("address", url));
+    }
+    managed->node = node;
+    managed->timer.data = managed;
+    CHECK(uv_timer_init(loop, &managed->timer) == 0);
+    CHECK(uv_timer_start(&managed->timer, on_managed_tick, TICK_MS, TICK_MS) ==
+          0);
+    return 0;
+}
+
+void managed_stop(struct managed *managed)
+{
+    if (managed == NULL)
+        return;
+    atomic_store(&managed->stopping, true);
+    uv_close((uv_handle_t *)&managed->timer, NULL);
+}
+
+void managed_close(struct managed *managed)
+{
+    if (managed == NULL)
+        return;
+    for (size_t i = 0; i < JOIN_THREADS; i++)
+        join_managed_job(&managed->joins[i]);
+    join_managed_job(&managed->check);
+    close_view(&managed->view);
+    free(managed);
+}

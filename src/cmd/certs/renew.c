@@ -1,0 +1,108 @@
+/* Implements "chorad certs renew", which signs the certificates of a directory again. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/pki.h"
+
+#include <errno.h>
+#include <fts.h>
+#include <stdlib.h>
+#include <string.h>
+
+struct renewal {
+    struct tls_pair ca;
+    int64_t lifetime_s;
+    size_t renewed;
+    size_t skipped;
+};
+
+static int renew_file(struct renewal *renewal, const char *path,
+                      struct errmsg *msg)
+{
+    struct tls_cert_facts facts;
+    struct errmsg why = {"another CA has signed it"};
+    int err = pki_inspect(path, &renewal->ca, &facts, &why);
+
+    if (err == 0 && facts.is_ca)
+        return 0;
+    if (err < 0 || !facts.signed_by_ca) {
+        (void)fprintf(stderr, "Skipped %s: %s.\n", path, why.text);
+        renewal->skipped++;
+        return 0;
+    }
+    err = pki_renew(path, &renewal->ca, renewal->lifetime_s, msg);
+    if (err == 0) {
+        (void)printf("Renewed %s\n", path);
+        renewal->renewed++;
+    }
+    return err;
+}
+
+static int compare_entries(const FTSENT **a, const FTSENT **b)
+{
+    return strcmp((*a)->fts_name, (*b)->fts_name);
+}
+
+static int renew_tree(struct renewal *renewal, const char *dir,
+                      struct errmsg *msg)
+{
+    char *roots[] = {mem_strdup(dir), NULL};
+    FTS *tree = fts_open(roots, FTS_COMFOLLOW | FTS_PHYSICAL | FTS_NOCHDIR,
+                         compare_entries);
+    const FTSENT *entry;
+    int err = tree == NULL ? err_errno(msg, errno, "cannot list %s", dir) : 0;
+
+    while (err == 0 && (entry = fts_read(tree)) != NULL) {
+        const char *extension = strrchr(entry->fts_name, '.');
+
+        if (entry->fts_info == FTS_DNR || entry->fts_info == FTS_ERR ||
+            entry->fts_info == FTS_NS)
+            err = err_errno(msg, entry->fts_errno, "cannot read %s",
+                            entry->fts_path);
+        else if (entry->fts_info == FTS_F && extension != NULL &&
+                 strcmp(extension, ".pem") == 0)
+            err = renew_file(renewal, entry->fts_path, msg);
+    }
+    if (tree != NULL)
+        (void)fts_close(tree);
+    free(roots[0]);
+    return err;
+}
+
+/* A certificate stops working when its CA expires. */
+static int check_ca_lasts(const struct renewal *renewal, struct errmsg *msg)
+{
+    const struct buf *cert = &renewal->ca.cert;
+    struct tls_cert_facts facts;
+    int err =
+        tls_inspect(bytes_of(cert->data, cert->len), &renewal->ca, &facts, msg);
+
+    if (err == 0 &&
+        facts.validity.until_s < clock_wall_s() + renewal->lifetime_s)
+        return err_set(msg, ERR_INVALID,
+                       "the CA expires before the renewed certificates would; "
+                       "pass fewer --days, or replace the CA");
+    return err;
+}
+
+int certs_renew_run(const struct options *options)
+{
+    struct errmsg msg = {""};
+    struct renewal renewal = {0};
+    int err = certs_lifetime(options, &renewal.lifetime_s, &msg);
+
+    if (err == 0)
+        err = pki_read(options->out, "ca", &renewal.ca, &msg);
+    if (err == 0)
+        err = check_ca_lasts(&renewal, &msg);
+    if (err == 0)
+        err = renew_tree(&renewal, options->out, &msg);
+    if (err == 0 && renewal.renewed == 0)
+        err = err_set(&msg, ERR_NOTFOUND, "%s holds no certificate of its CA",
+                      options->out);
+    tls_pair_close(&renewal.ca);
+    if (err < 0)
+        return tool_fail(&msg);
+    (void)puts("The keys are unchanged. Copy each certificate to its host.");
+    return renewal.skipped > 0 ? EXIT_DAMAGED : EXIT_OK;
+}

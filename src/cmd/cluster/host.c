@@ -1,0 +1,153 @@
+/* Reads the flags that describe a new host, and writes its record and certificates. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/duration.h"
+#include "chorad/base/units.h"
+
+#include <errno.h>
+#include <netdb.h>
+#include <stdlib.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+/* The address, the host's name and three loopback names. */
+#define ADDED_NAMES 5
+
+int cluster_read_duration(const char *flag, const char *text, int64_t min_s,
+                          int64_t *out_s, struct errmsg *msg)
+{
+    int64_t ns = 0;
+    int err = duration_parse(text, &ns);
+
+    *out_s = ns / (int64_t)NS_PER_S;
+    if (err == 0 && *out_s >= min_s && *out_s <= ENROLL_CA_LIFETIME_S)
+        return 0;
+    return err_set(
+        msg, ERR_INVALID,
+        "invalid value \"%.40s\" for %s: expected a duration such as "
+        "30m or 720h, from %ds to ten years",
+        text, flag, (int)min_s);
+}
+
+static void add_host_name(struct new_host *new, const char *name)
+{
+    for (size_t i = 0; i < new->name_count; i++)
+        if (strcmp(new->names[i], name) == 0)
+            return;
+    if (name[0] != '\0')
+        (void)snprintf(new->names[new->name_count++], ENROLL_ADDRESS_SIZE, "%s",
+                       name);
+}
+
+static int read_host_flag(struct new_host *new, const char *flag,
+                          struct errmsg *msg)
+{
+    char *text = mem_strdup(flag);
+    char *rest = text;
+    int err = 0;
+
+    for (const char *name; err == 0 && (name = strsep(&rest, ",")) != NULL;) {
+        err = new->name_count == HOST_NAMES_MAX - ADDED_NAMES
+                  ? err_set(msg, ERR_INVALID, "too many names")
+                  : enroll_check_address(name, msg);
+        if (err == 0)
+            add_host_name(new, name);
+    }
+    free(text);
+    new->has_address = true;
+    memcpy(new->host.address, new->names[0], ENROLL_ADDRESS_SIZE);
+    return err < 0 ? err_wrap(msg, err, "--host") : 0;
+}
+
+int new_host_read(struct new_host *out, const struct options *options,
+                  struct errmsg *msg)
+{
+    const struct cluster_options *flags = &options->cluster;
+    int64_t timeout_s;
+    int err =
+        cluster_read_duration("--timeout", flags->timeout, 1, &timeout_s, msg);
+
+    if (err < 0)
+        return err;
+    if (flags->port > UINT16_MAX || !enroll_port_is_valid((int64_t)flags->port))
+        return err_set(msg, ERR_INVALID, "--port must be from 1 to %d",
+                       UINT16_MAX - ENROLL_JOIN_PORT);
+    *out = (struct new_host){.host.port = (int)flags->port,
+                             .deadline_ns = clock_mono_ns() +
+                                            (uint64_t)timeout_s * NS_PER_S};
+    return flags->host != NULL ? read_host_flag(out, flags->host, msg) : 0;
+}
+
+void new_host_system_name(char out[ENROLL_ADDRESS_SIZE])
+{
+    if (gethostname(out, ENROLL_ADDRESS_SIZE) != 0 ||
+        enroll_check_address(out, NULL) < 0)
+        out[0] = '\0';
+}
+
+const char *new_host_listen_address(const struct enroll_host *host)
+{
+    const char *address = host->address;
+    bool is_loopback = (strncmp(address, "127.", 4) == 0 &&
+                        address[strspn(address, "0123456789.")] == '\0') ||
+                       strcmp(address, "::1") == 0 ||
+                       strcmp(address, "localhost") == 0;
+
+    return is_loopback ? address : "0.0.0.0";
+}
+
+static bool port_is_taken(const char *address, int port)
+{
+    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
+    struct addrinfo *found;
+    char service[16];
+    const int on = 1;
+    bool taken;
+    int fd;
+
+    (void)snprintf(service, sizeof(service), "%d", port);
+    if (getaddrinfo(address, service, &hints, &found) != 0)
+        return false;
+    fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    taken = fd >= 0 &&
+            setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
+            bind(fd, found->ai_addr, found->ai_addrlen) != 0 &&
+            errno == EADDRINUSE;
+    if (fd >= 0)
+        (void)close(fd);
+    freeaddrinfo(found);
+    return taken;
+}
+
+int new_host_check_ports(const struct enroll_host *host, struct errmsg *msg)
+{
+    for (int port = host->port; port <= host->port + ENROLL_JOIN_PORT; port++)
+        if (port_is_taken(new_host_listen_address(host), port))
+            return err_set(msg, ERR_BUSY,
+                           "port %d is in use, perhaps by etcd or chorad; stop "
+                           "that program, or choose another --port",
+                           port);
+    return 0;
+}
+
+int new_host_save(struct new_host *new, const struct site *site,
+                  struct errmsg *msg)
+{
+    char system_name[ENROLL_ADDRESS_SIZE];
+    char *names[HOST_NAMES_MAX];
+    int err = enroll_host_write(site->dir, &new->host, msg);
+
+    new_host_system_name(system_name);
+    add_host_name(new, new->host.address);
+    add_host_name(new, system_name);
+    add_host_name(new, "localhost");
+    add_host_name(new, "127.0.0.1");
+    add_host_name(new, "::1");
+    for (size_t i = 0; i < new->name_count; i++)
+        names[i] = new->names[i];
+    return err < 0
+               ? err
+               : enroll_issue(site->dir, &new->host,
+                              &(struct tls_list){names, new->name_count}, msg);
+}

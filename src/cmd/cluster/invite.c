@@ -1,0 +1,125 @@
+/* Implements "chorad cluster invite", "invitations" and "revoke". */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+
+#include <stdlib.h>
+#include <time.h>
+
+#define TIME_TEXT_SIZE 32
+
+static const char *format_utc(int64_t time_s, char out[TIME_TEXT_SIZE])
+{
+    time_t time = (time_t)time_s;
+    struct tm tm;
+
+    if (gmtime_r(&time, &tm) == NULL ||
+        strftime(out, TIME_TEXT_SIZE, "%Y-%m-%dT%H:%M:%SZ", &tm) == 0)
+        return "never";
+    return out;
+}
+
+static int check_name_is_free(struct enroll_admin *admin, const char *name,
+                              struct errmsg *msg)
+{
+    const Etcdserverpb__MemberListResponse *list;
+    int err = enroll_admin_members(admin, &list, msg);
+
+    for (size_t i = 0; err == 0 && i < list->n_members; i++)
+        if (strcmp(list->members[i]->name, name) == 0)
+            err = err_set(msg, ERR_EXISTS,
+                          "%s is already a member. To replace it, run \"chorad "
+                          "cluster remove %s\" first",
+                          name, name);
+    return err;
+}
+
+int cluster_invite_run(const struct options *options)
+{
+    const char *name = options->args[0];
+    struct errmsg msg = {""};
+    struct enroll_admin *admin = NULL;
+    struct enroll_token token;
+    struct site site;
+    char expiry[TIME_TEXT_SIZE];
+    char *text;
+    int64_t ttl_s;
+    int err;
+
+    if (enroll_check_name(name, &msg) < 0 ||
+        cluster_read_duration("--ttl", options->cluster.ttl, 1, &ttl_s, &msg) <
+            0)
+        return tool_misuse(msg.text);
+    err = site_open_member(&site, options, &admin, &msg);
+    if (err == 0)
+        err = check_name_is_free(admin, name, &msg);
+    if (err == 0)
+        err =
+            enroll_invite(site.dir, name, clock_wall_s() + ttl_s, &token, &msg);
+    enroll_admin_close(admin);
+    site_close(&site);
+    if (err < 0)
+        return tool_fail(&msg);
+    (void)fprintf(stderr,
+                  "Pass this token to \"chorad cluster join\" on %s. It works "
+                  "once, until %s,\nand gives full access to the cluster.\n",
+                  name, format_utc(clock_wall_s() + ttl_s, expiry));
+    text = enroll_token_format(&token);
+    (void)puts(text);
+    free(text);
+    return EXIT_OK;
+}
+
+static void print_invitation(const char *name,
+                             const struct enroll_invitation *invitation)
+{
+    const char *state =
+        invitation->expires_s <= clock_wall_s() ? "expired" : "open";
+    char expiry[TIME_TEXT_SIZE];
+
+    (void)printf("%-20s %-8s %s\n", name,
+                 invitation->claim_digest[0] != '\0' ? "used" : state,
+                 format_utc(invitation->expires_s, expiry));
+}
+
+int cluster_invitations_run(const struct options *options)
+{
+    struct errmsg msg = {""};
+    struct site site;
+    int err = site_open_member(&site, options, NULL, &msg);
+
+    if (err == 0) {
+        (void)printf("%-20s %-8s %s\n", "NAME", "STATE", "EXPIRES");
+        err = enroll_list_invitations(site.dir, print_invitation, &msg);
+    }
+    site_close(&site);
+    return err < 0 ? tool_fail(&msg) : EXIT_OK;
+}
+
+int cluster_revoke_run(const struct options *options)
+{
+    const char *name = options->args[0];
+    struct errmsg msg = {""};
+    struct site site;
+    int err;
+
+    if (enroll_check_name(name, &msg) < 0)
+        return tool_misuse(msg.text);
+    err = site_open_member(&site, options, NULL, &msg);
+    if (err == 0) {
+        err = enroll_revoke_invitation(site.dir, name, &msg);
+        if (err == ERR_NOTFOUND)
+            (void)err_set(&msg, err,
+                          "this host has no invitation for %s; run the command "
+                          "on the host that printed the token",
+                          name);
+    }
+    site_close(&site);
+    if (err < 0)
+        return tool_fail(&msg);
+    (void)printf(
+        "The token for %s no longer works. A host that has already used "
+        "it keeps its access.\n",
+        name);
+    return EXIT_OK;
+}

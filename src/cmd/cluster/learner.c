@@ -1,0 +1,146 @@
+/* Adds a joining host to the cluster as a learner, and issues its certificates. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <time.h>
+
+#define ADD_PAUSE_NS (500 * NS_PER_MS)
+
+static bool has_peer_url(const Etcdserverpb__Member *member, const char *url)
+{
+    for (size_t i = 0; i < member->n_peerurls; i++)
+        if (strcmp(member->peerurls[i], url) == 0)
+            return true;
+    return false;
+}
+
+/* Finds the member at this host's peer URL. ERR_NOTFOUND: it has to be added. */
+static int find_own_member(struct join *join,
+                           const Etcdserverpb__MemberListResponse *list,
+                           uint64_t *id, struct errmsg *msg)
+{
+    const struct enroll_host *host = &join->new.host;
+    bool was_added = host->identity[0] != '\0';
+    int err = ERR_NOTFOUND;
+
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Etcdserverpb__Member *member = list->members[i];
+        bool is_here = has_peer_url(member, join->peer_url);
+
+        if (is_here &&
+            (was_added || (member->islearner && member->name[0] == '\0'))) {
+            *id = member->id;
+            err = 0;
+        } else if (is_here || strcmp(member->name, host->name) == 0) {
+            return err_set(
+                msg, ERR_EXISTS,
+                "the member %s (%" PRIx64 ") already has this name or "
+                "the peer URL %s. Remove it with \"chorad cluster "
+                "remove\" or correct --host, and run this command again",
+                member->name, member->id, join->peer_url);
+        }
+    }
+    if (err == 0 || !was_added)
+        return err;
+    (void)err_set(msg, ERR_EXISTS, "the cluster has removed %s", host->name);
+    return site_advise_reset(&join->site, msg);
+}
+
+/* ERR_AGAIN: the cluster cannot accept a learner yet, or the list must be read again. */
+static int request_learner(struct join *join, struct errmsg *msg)
+{
+    Etcdserverpb__MemberAddRequest request =
+        ETCDSERVERPB__MEMBER_ADD_REQUEST__INIT;
+    int err;
+
+    request.peerurls = &join->peer_url;
+    request.n_peerurls = 1;
+    request.islearner = true;
+    err = enroll_admin_call(join->admin, "Cluster/MemberAdd", &request.base,
+                            NULL, NULL, msg);
+    if (err == 0 || err == ERR_PEER_URL_EXISTS)
+        return 0;
+    if (err == ERR_TOO_MANY_LEARNERS)
+        return err_set(
+            msg, ERR_AGAIN,
+            "another host is joining; start its member, or remove it");
+    if (err == ERR_DEADLINE || err == ERR_NOT_ENOUGH_STARTED)
+        return err_wrap(msg, ERR_AGAIN,
+                        "a member may be down; start it, or remove it");
+    return err;
+}
+
+static int record_other_members(const struct join *join,
+                                const Etcdserverpb__MemberListResponse *list,
+                                uint64_t self, struct errmsg *msg)
+{
+    struct buf peers = {0};
+    int err;
+
+    for (size_t i = 0; i < list->n_members; i++) {
+        const Etcdserverpb__Member *member = list->members[i];
+
+        for (size_t j = 0; member->id != self && j < member->n_peerurls; j++)
+            buf_printf(&peers, "%s%" PRIx64 "=%s", peers.len > 0 ? "," : "",
+                       member->id, member->peerurls[j]);
+    }
+    buf_append(&peers, "", 1);
+    err = enroll_file_write(join->site.dir, ENROLL_PEERS, (char *)peers.data,
+                            msg);
+    buf_close(&peers);
+    return err;
+}
+
+static int become_learner(struct join *join, struct errmsg *msg)
+{
+    struct enroll_host *host = &join->new.host;
+    const Etcdserverpb__MemberListResponse *list;
+    struct errmsg reported = {""};
+    uint64_t id = 0;
+    int err;
+
+    while ((err = enroll_admin_members(join->admin, &list, msg)) == 0 &&
+           (err = find_own_member(join, list, &id, msg)) == ERR_NOTFOUND) {
+        err = request_learner(join, msg);
+        if (err == 0)
+            continue;
+        if (err != ERR_AGAIN || clock_mono_ns() >= join->new.deadline_ns)
+            return err_wrap(msg, err, "cannot add %s to the cluster",
+                            host->name);
+        if (strcmp(reported.text, msg->text) != 0)
+            (void)fprintf(stderr, "Waiting: %s\n", msg->text);
+        reported = *msg;
+        (void)nanosleep(&(struct timespec){.tv_nsec = ADD_PAUSE_NS}, NULL);
+    }
+    if (err == 0 && host->identity[0] == '\0')
+        enroll_identity(host->name, id, host->identity);
+    return err < 0 ? err : record_other_members(join, list, id, msg);
+}
+
+int join_enter_cluster(struct join *join, struct errmsg *msg)
+{
+    const struct enroll_host *host = &join->new.host;
+    char *endpoint = enroll_url(join->token.address, join->token.port);
+    const struct enroll_admin_config config = {.dir = join->site.dir,
+                                               .endpoints = endpoint,
+                                               .timeout_ns =
+                                                   CLUSTER_CALL_TIMEOUT_NS};
+    int err = enroll_admin_open(&config, &join->admin, msg);
+
+    join->peer_url = enroll_url(host->address, host->port + ENROLL_PEER_PORT);
+    if (err == 0)
+        err = become_learner(join, msg);
+    /* Before the certificates exist, so that a removal finds and revokes them. */
+    if (err == 0)
+        err = enroll_register(join->admin, host, msg);
+    if (err == 0)
+        err = new_host_save(&join->new, &join->site, msg);
+    enroll_admin_close(join->admin);
+    free(join->peer_url);
+    free(endpoint);
+    return err;
+}

@@ -1,0 +1,184 @@
+/* Locates, creates and guards the files of the member on this host. */
+#include "internal.h"
+
+#include "chorad/base/check.h"
+#include "chorad/base/file.h"
+#include "chorad/base/quote.h"
+#include "chorad/data_dir.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <pwd.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#define SERVICE_USER "chorad"
+
+static void use_system_paths(struct site *site)
+{
+    site->root = mem_strdup("/etc/chorad");
+    site->settings = mem_strdup("/etc/default/chorad");
+    site->data_dir = mem_strdup("/var/lib/chorad");
+    /* The directory is the test of sd_booted(3). The package creates the user. */
+    site->has_service =
+        file_exists("/run/systemd/system") && getpwnam(SERVICE_USER) != NULL;
+}
+
+static int use_own_paths(struct site *site, const char *dir, struct errmsg *msg)
+{
+    char *cwd = dir[0] == '/' ? NULL : getcwd(NULL, 0);
+
+    site->root = cwd != NULL ? mem_printf("%s/%s", cwd, dir) : mem_strdup(dir);
+    site->settings = mem_printf("%s/chorad.env", site->root);
+    site->data_dir = mem_printf("%s/data", site->root);
+    free(cwd);
+    /* The shell, systemd and Docker have no common way to quote these. */
+    if (dir[0] == '\0' || site->root[0] != '/' ||
+        strpbrk(site->root, "'\\") != NULL ||
+        !quote_is_printable(bytes_of_string(site->root)))
+        return err_set(msg, ERR_INVALID,
+                       "--dir must be a path without apostrophes, backslashes "
+                       "and control characters");
+    return 0;
+}
+
+int site_open(struct site *site, const struct options *options,
+              struct errmsg *msg)
+{
+    int err = 0;
+
+    *site = (struct site){.lock_fd = -1};
+    if (options->cluster.dir == NULL)
+        use_system_paths(site);
+    else
+        err = use_own_paths(site, options->cluster.dir, msg);
+    site->dir = mem_printf("%s/cluster", site->root);
+    site->etcdctl_env = mem_printf("%s/etcdctl.env", site->root);
+    return err;
+}
+
+void site_close(struct site *site)
+{
+    site_leave();
+    if (site->lock_fd >= 0)
+        (void)close(site->lock_fd);
+    free(site->root);
+    free(site->dir);
+    free(site->etcdctl_env);
+    free(site->settings);
+    free(site->data_dir);
+}
+
+int site_advise_reset(const struct site *site, struct errmsg *msg)
+{
+    struct errmsg cause = *msg;
+
+    return err_set(
+        msg, ERR_EXISTS,
+        "%s. To set this host up again, stop its member, remove it "
+        "from its cluster, and move away %s, %s, %s and the data in %s",
+        cause.text, site->dir, site->etcdctl_env, site->settings,
+        site->data_dir);
+}
+
+static int check_path_unused(const struct site *site, const char *path,
+                             struct errmsg *msg)
+{
+    bool exists;
+    int err = file_check_exists(path, &exists, msg);
+
+    if (err < 0 || !exists)
+        return err;
+    (void)err_set(msg, ERR_EXISTS, "%s already exists", path);
+    return site_advise_reset(site, msg);
+}
+
+int site_check_unused(const struct site *site, struct errmsg *msg)
+{
+    int err = check_path_unused(
+        site, data_path(site->data_dir, DATA_MEMBER).text, msg);
+
+    if (err == 0)
+        err = check_path_unused(site, site->etcdctl_env, msg);
+    return err < 0 ? err : settings_check_unused(site, msg);
+}
+
+int site_create(const struct site *site, struct errmsg *msg)
+{
+    const struct passwd *user =
+        site->has_service ? getpwnam(SERVICE_USER) : NULL;
+    bool had_root = file_exists(site->root);
+    int err = file_make_dirs(site->root, msg);
+
+    if (err == 0 && !had_root && chmod(site->root, 0755) != 0)
+        err = err_errno(msg, errno, "chmod %s", site->root);
+    if (err == 0 && mkdir(site->dir, 0700) != 0)
+        err = err_errno(msg, errno, "mkdir %s", site->dir);
+    if (err == 0 && user != NULL &&
+        lchown(site->dir, user->pw_uid, user->pw_gid) != 0)
+        err = err_errno(msg, errno, "chown %s", site->dir);
+    if (err == 0)
+        err = file_sync_dir(site->root, msg);
+    if (err < 0 && err != ERR_EXISTS && geteuid() != 0)
+        return err_wrap(msg, err, "run this as root, or choose a --dir");
+    return err;
+}
+
+int site_lock(struct site *site, struct errmsg *msg)
+{
+    site->lock_fd = open(site->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (site->lock_fd < 0)
+        return err_errno(msg, errno, "open %s", site->dir);
+    if (flock(site->lock_fd, LOCK_EX | LOCK_NB) != 0)
+        return err_set(msg, ERR_BUSY,
+                       "another command is setting up %s; wait for it",
+                       site->dir);
+    return 0;
+}
+
+int site_enter(const struct site *site, struct errmsg *msg)
+{
+    struct stat status;
+
+    if (stat(site->dir, &status) != 0)
+        return err_errno(msg, errno, "stat %s", site->dir);
+    if (geteuid() == 0 &&
+        (setegid(status.st_gid) != 0 || seteuid(status.st_uid) != 0))
+        return err_errno(msg, errno, "cannot act as the owner of %s",
+                         site->dir);
+    return 0;
+}
+
+void site_leave(void)
+{
+    CHECK(seteuid(getuid()) == 0);
+    CHECK(setegid(getgid()) == 0);
+}
+
+int site_open_member(struct site *site, const struct options *options,
+                     struct enroll_admin **admin, struct errmsg *msg)
+{
+    struct enroll_admin_config config = {.timeout_ns = CLUSTER_CALL_TIMEOUT_NS};
+    struct enroll_host host;
+    char *url;
+    int err = site_open(site, options, msg);
+
+    if (err == 0)
+        err = site_enter(site, msg);
+    if (err == 0)
+        err = enroll_host_read(site->dir, &host, msg);
+    if (err < 0)
+        return err_wrap(msg, err,
+                        "run this as root on a host that \"chorad cluster "
+                        "init\" or \"join\" has set up, with the same --dir");
+    if (admin == NULL)
+        return 0;
+    url = enroll_url(host.address, host.port);
+    config.dir = site->dir;
+    config.endpoints = url;
+    err = enroll_admin_open(&config, admin, msg);
+    free(url);
+    return err;
+}

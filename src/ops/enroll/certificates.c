@@ -1,0 +1,106 @@
+/* Creates the CAs of a managed cluster, and issues and renews a host's certificates. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/file.h"
+#include "chorad/base/log.h"
+#include "chorad/pki.h"
+
+#include <stdlib.h>
+
+/* Each certificate has only the uses that it needs. In particular, the server's cannot log
+ * in, and only a member can impersonate the join port. */
+static const struct leaf {
+    const char *name;
+    const char *ca;
+    unsigned uses;
+} leaves[] = {
+    {"server", "ca", TLS_USE_SERVER},
+    {"admin", "ca", TLS_USE_CLIENT},
+    {"peer", "peer-ca", TLS_USE_SERVER | TLS_USE_CLIENT},
+};
+#define LEAF_COUNT (sizeof(leaves) / sizeof(leaves[0]))
+
+int enroll_create_cas(const char *dir, struct errmsg *msg)
+{
+    struct tls_validity period = pki_period(ENROLL_CA_LIFETIME_S);
+    struct tls_request request = {.common_name = "chorad client CA",
+                                  .uses = TLS_USE_CA,
+                                  .from_s = period.from_s,
+                                  .until_s = period.until_s};
+    int err = pki_issue(dir, "ca", &request, NULL, msg);
+
+    request.common_name = "chorad peer CA";
+    return err < 0 ? err : pki_issue(dir, "peer-ca", &request, NULL, msg);
+}
+
+int enroll_issue(const char *dir, const struct enroll_host *host,
+                 const struct tls_list *hosts, struct errmsg *msg)
+{
+    struct tls_validity period = pki_period(host->lifetime_s);
+    int err = 0;
+
+    for (size_t i = 0; i < LEAF_COUNT && err == 0; i++) {
+        const struct leaf *leaf = &leaves[i];
+        struct tls_request request = {.common_name = host->identity,
+                                      .uses = leaf->uses,
+                                      .from_s = period.from_s,
+                                      .until_s = period.until_s};
+        char *path = mem_printf("%s/%s.pem", dir, leaf->name);
+        struct tls_pair ca = {0};
+
+        if ((leaf->uses & TLS_USE_SERVER) != 0)
+            request.hosts = *hosts;
+        err = pki_read(dir, leaf->ca, &ca, msg);
+        if (err == 0 && !file_exists(path))
+            err = pki_issue(dir, leaf->name, &request, &ca, msg);
+        tls_pair_close(&ca);
+        free(path);
+    }
+    return err;
+}
+
+/* A certificate that is not yet valid was issued while the clock was ahead. */
+static bool is_due(const struct tls_cert_facts *facts, int64_t lifetime_s)
+{
+    int64_t now_s = clock_wall_s();
+
+    return !facts->signed_by_ca || now_s < facts->validity.from_s ||
+           facts->validity.until_s - now_s < lifetime_s / 2;
+}
+
+static int renew_leaf(const char *dir, const struct leaf *leaf,
+                      int64_t lifetime_s, struct errmsg *msg)
+{
+    char *path = mem_printf("%s/%s.pem", dir, leaf->name);
+    struct tls_pair ca = {0};
+    struct tls_cert_facts facts;
+    int err = pki_read(dir, leaf->ca, &ca, msg);
+
+    if (err == 0)
+        err = pki_inspect(path, &ca, &facts, msg);
+    if (err == 0 && is_due(&facts, lifetime_s)) {
+        err = pki_renew(path, &ca, lifetime_s, msg);
+        if (err == 0)
+            log_info("renewed a certificate", LOG_STR("file", path));
+    }
+    if (err < 0)
+        (void)err_wrap(msg, err, "%s", path);
+    tls_pair_close(&ca);
+    free(path);
+    return err;
+}
+
+int enroll_renew(const char *dir, const struct enroll_host *host,
+                 struct errmsg *msg)
+{
+    int result = 0;
+
+    for (size_t i = 0; i < LEAF_COUNT; i++) {
+        int err = renew_leaf(dir, &leaves[i], host->lifetime_s, msg);
+
+        if (err < 0)
+            result = err;
+    }
+    return result;
+}

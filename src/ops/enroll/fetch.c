@@ -1,0 +1,140 @@
+/* Gets the CAs from the join port of the inviting member. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/units.h"
+
+#include <netdb.h>
+#include <stdio.h>
+#include <time.h>
+
+#define EXCHANGE_TIMEOUT_NS (10 * NS_PER_S)
+#define RESPONSE_MAX_BYTES ((size_t)256 << 10)
+/* The member closes connections beyond its rate limit. */
+#define RETRY_FOR_NS (10 * NS_PER_S)
+#define RETRY_PAUSE_NS (250 * NS_PER_MS)
+
+struct join_exchange {
+    const struct enroll_token *token;
+    const char *ca_file; /* NULL: the server is not verified */
+    struct enroll_request request;
+    char source[ENROLL_ADDRESS_SIZE];
+    struct buf response;
+};
+
+static void note_source(int fd, char out[ENROLL_ADDRESS_SIZE])
+{
+    struct sockaddr_storage address;
+    socklen_t len = sizeof(address);
+
+    if (getsockname(fd, (struct sockaddr *)&address, &len) == 0)
+        (void)getnameinfo((struct sockaddr *)&address, len, out,
+                          ENROLL_ADDRESS_SIZE, NULL, 0, NI_NUMERICHOST);
+}
+
+static int exchange_once(struct join_exchange *x, struct tls *tls,
+                         struct errmsg *msg)
+{
+    const struct enroll_token *token = x->token;
+    struct line_conn conn = {0};
+    struct buf line = {0};
+    int err =
+        line_dial(&conn, token->address, token->port + ENROLL_JOIN_PORT, msg);
+
+    if (err < 0)
+        return err;
+    note_source(conn.fd, x->source);
+    conn.deadline_ns = clock_mono_ns() + EXCHANGE_TIMEOUT_NS;
+    conn.session = tls_connect(tls, token->address, clock_wall_s());
+    enroll_request_encode(&x->request, &line);
+    x->response.len = 0;
+    err = line_handshake(&conn, msg);
+    if (err == 0)
+        err = line_send(&conn, &line, msg);
+    if (err == 0)
+        err = line_receive(&conn, RESPONSE_MAX_BYTES, &x->response, msg);
+    line_close(&conn);
+    buf_close(&line);
+    return err;
+}
+
+static int exchange_lines(struct join_exchange *x, struct errmsg *msg)
+{
+    const struct tls_settings settings = {.trusted_ca_file = x->ca_file,
+                                          .skip_server_verify =
+                                              x->ca_file == NULL,
+                                          .client_only = true,
+                                          .min_version = "TLS1.3"};
+    uint64_t deadline_ns = clock_mono_ns() + RETRY_FOR_NS;
+    struct tls *tls;
+    int err = tls_open(&settings, clock_wall_s(), &tls, msg);
+
+    if (err < 0)
+        return err;
+    while ((err = exchange_once(x, tls, msg)) == ERR_IO &&
+           clock_mono_ns() < deadline_ns)
+        (void)nanosleep(&(struct timespec){.tv_nsec = RETRY_PAUSE_NS}, NULL);
+    tls_close(tls);
+    if (err == 0)
+        return 0;
+    return err_wrap(msg, err,
+                    "cannot use the join port %d of %s; check that member and "
+                    "its server log, the firewall, and both clocks",
+                    x->token->port + ENROLL_JOIN_PORT, x->token->address);
+}
+
+static bool has_fingerprint(const struct buf *ca,
+                            const struct enroll_token *token)
+{
+    char digest[ENROLL_HEX_SIZE];
+
+    enroll_digest(bytes_of(ca->data, ca->len), digest);
+    return strcmp(digest, token->fingerprint) == 0;
+}
+
+int enroll_fetch_ca(const struct enroll_token *token, struct buf *ca,
+                    char source[ENROLL_ADDRESS_SIZE], struct errmsg *msg)
+{
+    struct join_exchange x = {.token = token};
+    struct enroll_grant grant = {0};
+    int err = exchange_lines(&x, msg);
+
+    /* The server is not verified yet, so its own error text is not shown. */
+    if (err == 0 &&
+        (enroll_grant_decode(bytes_of(x.response.data, x.response.len), &grant,
+                             NULL) < 0 ||
+         !has_fingerprint(&grant.ca.cert, token)))
+        err =
+            err_set(msg, ERR_INVALID,
+                    "the server at %s does not have the CA that the token "
+                    "names, so the secret was not sent. It belongs to another "
+                    "cluster, or its ca.pem has changed; get a new token",
+                    token->address);
+    if (err == 0)
+        buf_append(ca, grant.ca.cert.data, grant.ca.cert.len);
+    memcpy(source, x.source, ENROLL_ADDRESS_SIZE);
+    enroll_grant_close(&grant);
+    buf_close(&x.response);
+    return err;
+}
+
+int enroll_fetch_grant(const struct enroll_token *token, struct bytes ca,
+                       const char *claim, struct enroll_grant *out,
+                       struct errmsg *msg)
+{
+    struct memory_file ca_file = {.fd = -1};
+    struct join_exchange x = {.token = token, .ca_file = ca_file.path};
+    int err = memory_file_open(&ca_file, ca, msg);
+
+    memcpy(x.request.name, token->name, sizeof(x.request.name));
+    memcpy(x.request.secret, token->secret, sizeof(x.request.secret));
+    (void)snprintf(x.request.claim, sizeof(x.request.claim), "%s", claim);
+    if (err == 0)
+        err = exchange_lines(&x, msg);
+    if (err == 0)
+        err = enroll_grant_decode(bytes_of(x.response.data, x.response.len),
+                                  out, msg);
+    memory_file_close(&ca_file);
+    buf_close(&x.response);
+    return err;
+}

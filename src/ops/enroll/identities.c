@@ -1,0 +1,168 @@
+/* Registers and revokes the identities of hosts, as users and roles of the cluster. A call
+ * can execute twice, so each accepts the error that a repetition causes. */
+#include "chorad/enroll_admin.h"
+
+#include "chorad/auth.h"
+#include "rpc_auth.pb-c.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define IDENTITY_PREFIX "member:%s:"
+
+void enroll_identity(const char *name, uint64_t id,
+                     char out[ENROLL_IDENTITY_SIZE])
+{
+    (void)snprintf(out, ENROLL_IDENTITY_SIZE, IDENTITY_PREFIX "%" PRIx64, name,
+                   id);
+}
+
+static int call_repeatably(struct enroll_admin *admin, const char *method,
+                           const ProtobufCMessage *request, int repeated_err,
+                           struct errmsg *msg)
+{
+    int err = enroll_admin_call(admin, method, request, NULL, NULL, msg);
+
+    if (err == 0 || err == repeated_err)
+        return 0;
+    return err_wrap(msg, err, "%s", method);
+}
+
+static int add_role_once(struct enroll_admin *admin, const char *name,
+                         struct errmsg *msg)
+{
+    Etcdserverpb__AuthRoleAddRequest request =
+        ETCDSERVERPB__AUTH_ROLE_ADD_REQUEST__INIT;
+
+    request.name = (char *)(uintptr_t)name;
+    return call_repeatably(admin, "Auth/RoleAdd", &request.base,
+                           ERR_ROLE_EXISTS, msg);
+}
+
+/* An empty password allows only certificates. */
+static int add_administrator(struct enroll_admin *admin, const char *name,
+                             const char *password, struct errmsg *msg)
+{
+    Etcdserverpb__AuthUserAddRequest add =
+        ETCDSERVERPB__AUTH_USER_ADD_REQUEST__INIT;
+    Etcdserverpb__AuthUserGrantRoleRequest grant =
+        ETCDSERVERPB__AUTH_USER_GRANT_ROLE_REQUEST__INIT;
+    Authpb__UserAddOptions options = AUTHPB__USER_ADD_OPTIONS__INIT;
+    int err;
+
+    options.no_password = password[0] == '\0';
+    add.name = (char *)(uintptr_t)name;
+    add.password = (char *)(uintptr_t)password;
+    add.options = &options;
+    grant.user = add.name;
+    grant.role = (char *)(uintptr_t) "root";
+    err =
+        call_repeatably(admin, "Auth/UserAdd", &add.base, ERR_USER_EXISTS, msg);
+    return err < 0 ? err
+                   : call_repeatably(admin, "Auth/UserGrantRole", &grant.base,
+                                     0, msg);
+}
+
+/* The user goes last, because a repetition finds the identity by it. */
+static int revoke_identity(struct enroll_admin *admin, char *identity,
+                           struct errmsg *msg)
+{
+    Etcdserverpb__AuthUserDeleteRequest request =
+        ETCDSERVERPB__AUTH_USER_DELETE_REQUEST__INIT;
+    char *role = mem_printf(AUTH_REVOKED_PEER_PREFIX "%s", identity);
+    int err = add_role_once(admin, role, msg);
+
+    free(role);
+    request.name = identity;
+    return err < 0 ? err
+                   : call_repeatably(admin, "Auth/UserDelete", &request.base,
+                                     ERR_USER_NOT_FOUND, msg);
+}
+
+int enroll_revoke_identities(struct enroll_admin *admin, const char *name,
+                             const char *keep, size_t *count,
+                             struct errmsg *msg)
+{
+    const Etcdserverpb__AuthUserListRequest request =
+        ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
+    char *prefix = mem_printf(IDENTITY_PREFIX, name);
+    ProtobufCMessage *response = NULL;
+    int err = enroll_admin_call(
+        admin, "Auth/UserList", &request.base,
+        &etcdserverpb__auth_user_list_response__descriptor, &response, msg);
+    const Etcdserverpb__AuthUserListResponse *list = (const void *)response;
+
+    *count = 0;
+    for (size_t i = 0; err == 0 && i < list->n_users; i++) {
+        char *user = list->users[i];
+
+        if (strncmp(user, prefix, strlen(prefix)) != 0 ||
+            (keep != NULL && strcmp(user, keep) == 0))
+            continue;
+        err = revoke_identity(admin, user, msg);
+        (*count)++;
+    }
+    free(prefix);
+    return err;
+}
+
+int enroll_is_registered(struct enroll_admin *admin, const char *identity,
+                         bool *exists, struct errmsg *msg)
+{
+    Etcdserverpb__AuthUserGetRequest request =
+        ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    int err;
+
+    request.name = (char *)(uintptr_t)identity;
+    err = enroll_admin_call(admin, "Auth/UserGet", &request.base, NULL, NULL,
+                            msg);
+    *exists = err == 0;
+    return err == ERR_USER_NOT_FOUND ? 0 : err;
+}
+
+int enroll_register(struct enroll_admin *admin, const struct enroll_host *host,
+                    struct errmsg *msg)
+{
+    size_t count;
+    int err = add_administrator(admin, host->identity, "", msg);
+
+    return err < 0 ? err
+                   : enroll_revoke_identities(admin, host->name, host->identity,
+                                              &count, msg);
+}
+
+/* A user without a password can never get one, so root gets a random one. */
+static int enable_authentication(struct enroll_admin *admin, struct errmsg *msg)
+{
+    const Etcdserverpb__AuthEnableRequest request =
+        ETCDSERVERPB__AUTH_ENABLE_REQUEST__INIT;
+    char password[ENROLL_HEX_SIZE];
+    int err = add_role_once(admin, "root", msg);
+
+    enroll_random(password);
+    if (err == 0)
+        err = add_administrator(admin, "root", password, msg);
+    return err < 0 ? err
+                   : call_repeatably(admin, "Auth/AuthEnable", &request.base, 0,
+                                     msg);
+}
+
+int enroll_finish(struct enroll_admin *admin, const struct enroll_host *host,
+                  uint64_t learner_id, struct errmsg *msg)
+{
+    Etcdserverpb__MemberPromoteRequest promote =
+        ETCDSERVERPB__MEMBER_PROMOTE_REQUEST__INIT;
+    int err = 0;
+
+    promote.id = learner_id;
+    /* First, so that the retries of a lagging learner write nothing else. */
+    if (learner_id != 0)
+        err = call_repeatably(admin, "Cluster/MemberPromote", &promote.base,
+                              ERR_NOT_LEARNER, msg);
+    if (err == 0)
+        err = enroll_register(admin, host, msg);
+    if (err == 0 && host->is_founder)
+        err = enable_authentication(admin, msg);
+    return err;
+}

@@ -1,0 +1,62 @@
+/* Declares what the files of the enroll module share. */
+#ifndef CHORAD_ENROLL_INTERNAL_H
+#define CHORAD_ENROLL_INTERNAL_H
+
+#include "chorad/enroll.h"
+
+/* ---- token.c ---- */
+
+bool enroll_is_hex(const char *text);
+
+/* ---- codec.c: each encoder appends one line, and a NUL that `len` does not count ---- */
+
+void enroll_host_encode(const struct enroll_host *host, struct buf *out);
+void enroll_invitation_encode(const struct enroll_invitation *invitation,
+                              struct buf *out);
+void enroll_request_encode(const struct enroll_request *request,
+                           struct buf *out);
+/* With `refusal`, encodes only that. */
+void enroll_grant_encode(const struct enroll_grant *grant, const char *refusal,
+                         struct buf *out);
+
+/* ---- files.c ---- */
+
+/* A file that has a path but no directory entry. Initialize `fd` to -1. */
+struct memory_file {
+    int fd;
+    char path[32];
+};
+int memory_file_open(struct memory_file *file, struct bytes content,
+                     struct errmsg *msg);
+void memory_file_close(struct memory_file *file);
+
+/* ---- invitations.c ---- */
+
+/* Durably binds the invitation to the request's claim. ERR_PERMISSION_DENIED with a reason
+ * for the joiner. */
+int enroll_redeem(const char *dir, const struct enroll_request *request,
+                  struct errmsg *msg);
+
+/* ---- line.c: lines of text over TLS, on a non-blocking socket ---- */
+
+struct line_conn {
+    int fd;
+    struct tls_session *session;
+    uint64_t deadline_ns; /* for the whole connection */
+    struct buf out;       /* ciphertext to send */
+    struct bytes in;      /* unread ciphertext, in `chunk` */
+    uint8_t chunk[4096];
+};
+
+/* Sets `fd`, or -1 after an error. */
+int line_dial(struct line_conn *conn, const char *address, int port,
+              struct errmsg *msg);
+int line_handshake(struct line_conn *conn, struct errmsg *msg);
+int line_send(struct line_conn *conn, const struct buf *line,
+              struct errmsg *msg);
+/* Appends at most `max` bytes, which end with a newline. */
+int line_receive(struct line_conn *conn, size_t max, struct buf *line,
+                 struct errmsg *msg);
+void line_close(struct line_conn *conn);
+
+#endif

@@ -1,0 +1,202 @@
+/* Keeps invitations as files on the inviting host. The commands and the member share them,
+ * and lock their directory for every access. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/file.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <openssl/crypto.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <time.h>
+#include <unistd.h>
+
+/* The suffix keeps a name that ends with ".tmp" apart from file_write_atomic's files. */
+#define SUFFIX ".json"
+#define LOCK_ATTEMPTS 200
+#define LOCK_PAUSE_NS 10000000
+
+struct invitations {
+    char *dir;
+    char *path; /* of the named invitation */
+    int lock_fd;
+};
+
+/* Call unlock_invitations even after an error. The wait is bounded, because a stopped
+ * command must not block the member's shutdown. */
+static int lock_invitations(struct invitations *all, const char *dir,
+                            const char *name, struct errmsg *msg)
+{
+    int err;
+
+    all->dir = mem_printf("%s/invitations", dir);
+    all->path = mem_printf("%s/%s" SUFFIX, all->dir, name);
+    all->lock_fd = -1;
+    err = file_make_dirs(all->dir, msg);
+    if (err < 0)
+        return err;
+    all->lock_fd = open(all->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    for (int i = 0; all->lock_fd >= 0 && i < LOCK_ATTEMPTS; i++) {
+        if (flock(all->lock_fd, LOCK_EX | LOCK_NB) == 0)
+            return 0;
+        (void)nanosleep(&(struct timespec){.tv_nsec = LOCK_PAUSE_NS}, NULL);
+    }
+    return err_errno(msg, errno, "lock %s", all->dir);
+}
+
+static void unlock_invitations(struct invitations *all)
+{
+    if (all->lock_fd >= 0)
+        (void)close(all->lock_fd);
+    free(all->dir);
+    free(all->path);
+}
+
+static int read_invitation(const char *dir, const char *name,
+                           struct enroll_invitation *out, struct errmsg *msg)
+{
+    char *file = mem_printf("%s" SUFFIX, name);
+    struct buf text = {0};
+    int err = enroll_file_read(dir, file, &text, msg);
+
+    if (err == 0 &&
+        enroll_invitation_decode(bytes_of(text.data, text.len), out) < 0)
+        err = err_set(msg, ERR_CORRUPT,
+                      "%s/%s is damaged; invite that name again, or revoke it",
+                      dir, file);
+    buf_close(&text);
+    free(file);
+    return err;
+}
+
+static int write_invitation(const struct invitations *all,
+                            const struct enroll_invitation *invitation,
+                            struct errmsg *msg)
+{
+    struct buf text = {0};
+    int err;
+
+    enroll_invitation_encode(invitation, &text);
+    err = file_write_atomic(all->path, text.data, text.len, 0600, msg);
+    buf_close(&text);
+    return err;
+}
+
+int enroll_invite(const char *dir, const char *name, int64_t expires_s,
+                  struct enroll_token *out, struct errmsg *msg)
+{
+    struct enroll_invitation invitation = {.expires_s = expires_s};
+    struct invitations all;
+    struct enroll_host host;
+    struct buf ca = {0};
+    int err = lock_invitations(&all, dir, name, msg);
+
+    if (err == 0)
+        err = enroll_host_read(dir, &host, msg);
+    if (err == 0)
+        err = enroll_file_read(dir, "ca.pem", &ca, msg);
+    if (err == 0) {
+        (void)snprintf(out->name, sizeof(out->name), "%s", name);
+        memcpy(out->address, host.address, sizeof(out->address));
+        out->port = host.port;
+        enroll_digest(bytes_of(ca.data, ca.len), out->fingerprint);
+        enroll_random(out->secret);
+        enroll_digest(bytes_of_string(out->secret), invitation.secret_digest);
+        err = write_invitation(&all, &invitation, msg);
+    }
+    unlock_invitations(&all);
+    buf_close(&ca);
+    return err;
+}
+
+int enroll_revoke_invitation(const char *dir, const char *name,
+                             struct errmsg *msg)
+{
+    struct invitations all;
+    int err = lock_invitations(&all, dir, name, msg);
+
+    if (err == 0 && unlink(all.path) != 0)
+        err = err_errno(msg, errno, "remove %s", all.path);
+    if (err == 0)
+        err = file_sync_dir(all.dir, msg);
+    unlock_invitations(&all);
+    return err;
+}
+
+int enroll_list_invitations(const char *dir,
+                            void (*visit)(const char *name,
+                                          const struct enroll_invitation *),
+                            struct errmsg *msg)
+{
+    struct invitations all;
+    struct dirent **entries = NULL;
+    int err = lock_invitations(&all, dir, "", msg);
+    int count = err == 0 ? scandir(all.dir, &entries, NULL, alphasort) : 0;
+
+    if (count < 0)
+        err = err_errno(msg, errno, "list %s", all.dir);
+    for (int i = 0; i < count; i++) {
+        char *suffix = strrchr(entries[i]->d_name, '.');
+        struct enroll_invitation invitation;
+
+        if (err == 0 && suffix != NULL && strcmp(suffix, SUFFIX) == 0) {
+            *suffix = '\0';
+            err =
+                read_invitation(all.dir, entries[i]->d_name, &invitation, msg);
+            if (err == 0)
+                visit(entries[i]->d_name, &invitation);
+        }
+        free(entries[i]);
+    }
+    free(entries);
+    unlock_invitations(&all);
+    return err;
+}
+
+static bool has_digest(const char *text, const char digest[ENROLL_HEX_SIZE])
+{
+    char actual[ENROLL_HEX_SIZE];
+
+    enroll_digest(bytes_of_string(text), actual);
+    return CRYPTO_memcmp(actual, digest, ENROLL_HEX_SIZE) == 0;
+}
+
+/* Without the secret, a caller learns nothing about the invitation. */
+static const char *find_refusal(const struct enroll_invitation *invitation,
+                                const struct enroll_request *request)
+{
+    if (!has_digest(request->secret, invitation->secret_digest))
+        return "the token is wrong, revoked, replaced or for another name";
+    if (clock_wall_s() >= invitation->expires_s)
+        return "the token has expired";
+    if (invitation->claim_digest[0] != '\0' &&
+        !has_digest(request->claim, invitation->claim_digest))
+        return "another host has already used the token";
+    return NULL;
+}
+
+int enroll_redeem(const char *dir, const struct enroll_request *request,
+                  struct errmsg *msg)
+{
+    struct enroll_invitation invitation = {0};
+    struct invitations all;
+    int err = lock_invitations(&all, dir, request->name, msg);
+
+    if (err == 0)
+        err = read_invitation(all.dir, request->name, &invitation, msg);
+    /* No secret has the empty digest of a missing invitation. */
+    if (err == 0 || err == ERR_NOTFOUND) {
+        const char *refusal = find_refusal(&invitation, request);
+
+        enroll_digest(bytes_of_string(request->claim), invitation.claim_digest);
+        err = refusal != NULL
+                  ? err_set(msg, ERR_PERMISSION_DENIED, "%s", refusal)
+                  : write_invitation(&all, &invitation, msg);
+    }
+    unlock_invitations(&all);
+    return err;
+}

@@ -1,0 +1,163 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+func parseCertificate(t *testing.T, text []byte) *x509.Certificate {
+	t.Helper()
+	block, _ := pem.Decode(text)
+	cert, err := x509.ParseCertificate(block.Bytes)
+	requireNoError(t, err)
+	return cert
+}
+
+// servedSerial completes a handshake, and returns the serial number of the server's certificate.
+func servedSerial(address string, config *tls.Config) (string, error) {
+	conn, err := tls.Dial("tcp", address, config)
+	if err != nil {
+		return "", err
+	}
+	defer conn.Close()
+	return conn.ConnectionState().PeerCertificates[0].SerialNumber.String(), nil
+}
+
+func TestManagedRenewal(t *testing.T) {
+	t.Parallel()
+	hosts := startManaged(t, 3, "--cert-lifetime", "2m")
+	off := hosts[0].add("off")
+	off.member.Kill()
+	before := parseCertificate(t, hosts[1].read("peer.pem"))
+	lasting := hosts[0].client(hosts...)
+	serials := map[string]map[string]bool{}
+	deadline := time.Now().Add(5 * time.Minute)
+	for round, done := 0, false; !done; round++ {
+		if time.Now().After(deadline) {
+			t.Fatalf("the ports served only these certificates: %v", serials)
+		}
+		done = true
+		for _, h := range hosts {
+			requireNoError(t, managedPut(lasting, fmt.Sprint("key", round)))
+			fresh := h.client(h)
+			requireNoError(t, managedPut(fresh, "kept"))
+			fresh.Close()
+			for offset, config := range []*tls.Config{h.tls("ca", "admin"), h.tls("peer-ca", "peer")} {
+				address := h.port(offset)
+				serial, err := servedSerial(address, config)
+				requireNoError(t, err)
+				if serials[address] == nil {
+					serials[address] = map[string]bool{}
+				}
+				serials[address][serial] = true
+				done = done && len(serials[address]) > 3
+			}
+		}
+		time.Sleep(100 * time.Millisecond)
+	}
+	after := parseCertificate(t, hosts[1].read("peer.pem"))
+	if fmt.Sprint(before.Subject, before.DNSNames, before.IPAddresses, before.ExtKeyUsage) !=
+		fmt.Sprint(after.Subject, after.DNSNames, after.IPAddresses, after.ExtKeyUsage) {
+		t.Error("the renewal changed the certificate's names or uses")
+	}
+	if parseCertificate(t, off.read("peer.pem")).NotAfter.After(time.Now()) {
+		t.Fatal("the stopped member's certificate has not expired")
+	}
+	off.launch()
+	requireManaged(t, "kept", append(hosts, off)...)
+}
+
+// TestManagedReplacesCAs follows "Replace the CAs" in docs/security.md.
+func TestManagedReplacesCAs(t *testing.T) {
+	t.Parallel()
+	hosts := startManaged(t, 2)
+	requireNoError(t, managedPut(hosts[0].client(hosts[0]), "kept"))
+	source := newManagedHost(t, "unused")
+	source.run("init", "--name", "unused")
+	old := map[string][]byte{"ca": hosts[0].read("ca.pem"), "peer-ca": hosts[0].read("peer-ca.pem")}
+	for step := range 3 {
+		for _, h := range hosts {
+			h.member.Kill()
+			for ca, previous := range old {
+				next := source.read(ca + ".pem")
+				bundle := [][]byte{slices.Concat(previous, next), slices.Concat(next, previous), next}
+				requireNoError(t, os.WriteFile(h.file(ca+".pem"), bundle[step], 0o644))
+				if step == 1 {
+					requireNoError(t, os.WriteFile(h.file(ca+".key"), source.read(ca+".key"), 0o600))
+				}
+			}
+			h.restart()
+		}
+	}
+	requireManaged(t, "kept", append(hosts, hosts[1].add("m3"))...)
+}
+
+func TestCertsRenewAndClient(t *testing.T) {
+	t.Parallel()
+	m1 := startManaged(t, 1)[0]
+	dir := filepath.Join(harness.TempDir(t), "certs")
+	certs := func(code int, args ...string) {
+		t.Helper()
+		r := harness.Command(t, time.Minute, "", nil, harness.Chorad(t),
+			append(append([]string{"certs"}, args...), "--out", dir)...)
+		if r.Code != code {
+			t.Fatalf("certs %v: exit code %d\n%s%s", args, r.Code, r.Stdout, r.Stderr)
+		}
+	}
+	read := func(name string) []byte {
+		data, err := os.ReadFile(filepath.Join(dir, name))
+		requireNoError(t, err)
+		return data
+	}
+	certs(0, "--members", "m1", "--host", "db.example,10.0.0.7", "--days", "10")
+	certs(0, "client", "app", "--days", "10")
+	certs(1, "client", "app")
+	certs(1, "client", "other", "--ca-dir", m1.file(""))
+	requireNoError(t, os.WriteFile(filepath.Join(dir, "foreign.pem"), m1.read("admin.pem"), 0o644))
+	names := []string{"client", "app", "m1/server", "m1/peer"}
+	before := map[string]*x509.Certificate{}
+	for _, name := range names {
+		before[name] = parseCertificate(t, read(name+".pem"))
+	}
+	ca := read("ca.pem")
+	certs(1, "renew", "--days", "101")
+	certs(3, "renew", "--days", "50")
+	if !bytes.Equal(read("ca.pem"), ca) || !bytes.Equal(read("foreign.pem"), m1.read("admin.pem")) {
+		t.Error("renew changed the CA, or signed another CA's certificate")
+	}
+	for name, old := range before {
+		pair, err := tls.X509KeyPair(read(name+".pem"), read(name+".key"))
+		requireNoError(t, err)
+		cert := pair.Leaf
+		requireNoError(t, cert.CheckSignatureFrom(parseCertificate(t, ca)))
+		if time.Until(cert.NotAfter) < 49*24*time.Hour || cert.SerialNumber.Cmp(old.SerialNumber) == 0 ||
+			fmt.Sprint(cert.Subject, cert.DNSNames, cert.IPAddresses, cert.ExtKeyUsage) !=
+				fmt.Sprint(old.Subject, old.DNSNames, old.IPAddresses, old.ExtKeyUsage) {
+			t.Errorf("%s: %v %v %v until %v", name, cert.Subject, cert.DNSNames, cert.IPAddresses, cert.NotAfter)
+		}
+	}
+
+	// An application's certificate has the permissions of its user.
+	dir = m1.file("")
+	certs(0, "client", "app")
+	app := m1.client(m1)
+	_, err := app.UserAdd(context.Background(), "app", "password")
+	requireNoError(t, err)
+	requireNoError(t, os.Rename(m1.file("app.key"), m1.file("admin.key")))
+	requireNoError(t, os.Rename(m1.file("app.pem"), m1.file("admin.pem")))
+	if err := managedPut(m1.client(m1), "key"); err == nil || !strings.Contains(err.Error(), "permission denied") {
+		t.Errorf("a put by a user without roles: %v", err)
+	}
+}

@@ -1,0 +1,153 @@
+package api
+
+import (
+	"context"
+	"crypto/tls"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"chorad.tests/api/harness"
+)
+
+func TestManagedInitOverwritesNothing(t *testing.T) {
+	t.Parallel()
+	h := newManagedHost(t, "m1")
+	if out := h.run("init", "--name", "m1", "--dry-run"); !strings.Contains(out,
+		"ETCD_AUTO_REJOIN=true") || pathExists(h.dir) {
+		t.Fatalf("the dry run created %s, or printed no settings:\n%s", h.dir, out)
+	}
+	for _, name := range []string{"chorad.env", "etcdctl.env", "data/member/x", "cluster/x"} {
+		path := filepath.Join(h.dir, name)
+		requireNoError(t, os.MkdirAll(filepath.Dir(path), 0o700))
+		requireNoError(t, os.WriteFile(path, []byte("# comment\r\nETCD_NAME=old\r\n"), 0o600))
+		unchanged := keepsFiles(t, path)
+		h.fails("already", "init", "--name", "m1")
+		unchanged()
+		requireNoError(t, os.RemoveAll(h.dir))
+	}
+	h.run("init", "--name", "m1")
+	h.finishSetup()
+	h.fails("already exists", "init", "--name", "m1")
+	other := newManagedHost(t, "m2")
+	other.address = h.address
+	other.fails("is in use", "init", "--name", "m2")
+
+	status, err := h.client(h).AuthStatus(context.Background())
+	if err != nil || !status.Enabled {
+		t.Fatalf("authentication is not enabled: %v", err)
+	}
+	requireNoError(t, managedPut(h.client(h), "key"))
+	h.fails("only voter", "remove", "m1")
+
+	// The settings still describe a new cluster.
+	h.member.Kill()
+	requireNoError(t, os.RemoveAll(filepath.Join(h.dir, "data")))
+	h.launch()
+	h.awaitLog("this host ran the cluster's only member")
+}
+
+// peerStatus returns the status of GET /members on the peer port, or 0 if TLS fails.
+func peerStatus(at *managedHost, config *tls.Config) int {
+	client := http.Client{Timeout: harness.Patience(),
+		Transport: &http.Transport{TLSClientConfig: config, DisableKeepAlives: true}}
+	response, err := client.Get("https://" + at.port(1) + "/members")
+	if err != nil {
+		return 0
+	}
+	defer response.Body.Close()
+	return response.StatusCode
+}
+
+func TestManagedReplace(t *testing.T) {
+	t.Parallel()
+	hosts := startManaged(t, 3)
+	m1, m2, m3 := hosts[0], hosts[1], hosts[2]
+	requireNoError(t, managedPut(m1.client(m1), "kept"))
+	for pair, want := range map[string]int{"peer": 200, "admin": 0, "server": 0} {
+		if got := peerStatus(m2, m1.tls("peer-ca", pair)); got != want {
+			t.Errorf("the peer port returned %d for %s.pem, want %d", got, pair, want)
+		}
+	}
+	m2.fails("already a member", "invite", "m3")
+	m2.fails("no member is named", "remove", "m33")
+
+	// The founder knew no other member when its settings were written.
+	m1.member.Kill()
+	requireNoError(t, os.RemoveAll(filepath.Join(m1.dir, "data")))
+	m1.launch()
+	requireManaged(t, "kept", m1, m2, m3)
+
+	m1.member.Kill()
+	m2.fails("no quorum", "remove", "m3")
+	m2.run("remove", "m1")
+	replacement := m3.add("m1")
+	requireManaged(t, "kept", replacement, m2, m3)
+	for _, at := range []*managedHost{replacement, m2, m3} {
+		if got := peerStatus(at, m1.tls("peer-ca", "peer")); got != 401 {
+			t.Errorf("%s returned %d for a revoked peer certificate", at.name, got)
+		}
+		if err := managedPut(m1.client(at), "key"); err == nil {
+			t.Errorf("%s accepted the removed host's admin certificate", at.name)
+		}
+	}
+	m1.launch()
+	m1.awaitLog("permanently removed")
+}
+
+func TestManagedRemovesLeader(t *testing.T) {
+	t.Parallel()
+	hosts := startManaged(t, 2)
+	ctx := context.Background()
+	status, err := hosts[0].client(hosts[0]).Status(ctx, "https://"+hosts[0].port(0))
+	requireNoError(t, err)
+	leader, other := hosts[0], hosts[1]
+	if status.Leader != status.Header.MemberId {
+		leader, other = other, leader
+	}
+	requireNoError(t, managedPut(leader.client(leader), "kept"))
+	leader.run("remove", leader.name)
+	leader.awaitLog("permanently removed")
+	log := leader.member.Output()
+	if at := strings.Index(log, "leadership transfer finished"); at < 0 ||
+		at > strings.Index(log, "permanently removed") {
+		t.Errorf("the leader did not hand over before its removal:\n%s", log)
+	}
+	requireManaged(t, "kept", other)
+	other.fails("no member is named", "remove", leader.name)
+}
+
+func TestManagedJoinResumes(t *testing.T) {
+	t.Parallel()
+	m1 := startManaged(t, 1)[0]
+	requireNoError(t, managedPut(m1.client(m1), "kept"))
+	m2 := newManagedHost(t, "m2")
+	token := m1.invite("m2")
+	m2.run("join", token)
+	// Each round leaves the files that an earlier interruption would have left.
+	var missing []string
+	for _, names := range [][]string{
+		{}, {"../chorad.env"}, {"../etcdctl.env", "peer.pem"},
+		{"peer.key", "admin.pem", "admin.key", "server.pem", "server.key"},
+		{"peers", "host.json"}, {"peer-ca.pem", "peer-ca.key", "ca.pem", "ca.key"},
+	} {
+		missing = append(missing, names...)
+		for _, name := range missing {
+			requireNoError(t, os.Remove(m2.file(name)))
+		}
+		m2.run("join", token)
+	}
+
+	// A host that never starts blocks the next one until it is removed.
+	m3 := newManagedHost(t, "m3")
+	third := m1.invite("m3")
+	m3.fails("another host is joining", "join", third, "--timeout", "1s")
+	m1.run("remove", "m2")
+	m2.fails("the cluster has removed m2", "join", token)
+	m3.run("join", third)
+	m3.finishSetup()
+	m3.fails("already set up", "join", third)
+	requireManaged(t, "kept", m1, m3)
+}
