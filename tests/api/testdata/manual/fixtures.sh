@@ -64,6 +64,62 @@ raise_corrupt_alarm() {
         etcdctl auth enable"
 }
 
+# Writes through m1 until writes_continued.
+start_writes() {
+    ssh m1 '. /etc/chorad/etcdctl.env
+        while [ ! -e stop ]; do
+            etcdctl put /written 1 >>written 2>>failed || echo failed >>failed
+            sleep 0.1
+        done' &
+    writer=$!
+}
+
+writes_continued() {
+    ssh m1 touch stop
+    wait "$writer"
+    ssh m1 'cat failed; [ -s written ] && ! grep -qx failed failed'
+}
+
+# managed_voters N: checks the membership without waiting, because the commands wait.
+managed_voters() {
+    on m1 ". /etc/chorad/etcdctl.env
+        [ \$(etcdctl member list | grep -c ', started, .*, false\$') = $1 ]
+        etcdctl endpoint health --cluster
+        etcdctl auth disable --user root:wrong 2>&1 || true"
+    printed 'authentication failed'
+}
+
+# new_hosts HOST...: returns the hosts to their state after the installation.
+new_hosts() {
+    local host
+    for host in "$@"; do
+        ssh "$host" "systemctl stop chorad
+            rm -rf /etc/chorad /var/lib/chorad /etc/systemd ~/* '$SANDBOX/$host/variables'
+            cp '$REPOSITORY/packaging/default/chorad' /etc/default"
+    done
+}
+
+# Three members of etcd 3.5, with the files of Debian's package.
+debian_etcd_cluster() {
+    local host
+    for host in m1 m2 m3; do
+        ssh $host "echo etcd:x:$SERVICE_UID:$SERVICE_UID::/: >>/etc/passwd
+            echo etcd:x:$SERVICE_UID: >>/etc/group
+            printf '%s\n' ETCD_INITIAL_CLUSTER=m1=http://m1:2380,m2=http://m2:2380,m3=http://m3:2380 \
+                ETCD_LISTEN_CLIENT_URLS=http://0.0.0.0:2379 ETCD_LISTEN_PEER_URLS=http://0.0.0.0:2380 \
+                ETCD_ADVERTISE_CLIENT_URLS=http://$host:2379 ETCD_LISTEN_METRICS_URLS=http://127.0.0.1:2381 \
+                ETCD_INITIAL_ADVERTISE_PEER_URLS=http://$host:2380 >/etc/default/etcd
+            install -d -o etcd /var/lib/etcd
+            set -a; . /etc/default/etcd
+            [ $SERVICE_UID = 0 ] || drop='setpriv --reuid etcd --regid $SERVICE_UID --clear-groups'
+            \$drop etcd-3.5 --name $host --data-dir /var/lib/etcd/default \
+                >>'$SANDBOX/$host/service.log' 2>&1 </dev/null &
+            echo \$! >'$SANDBOX/$host/service.pid'"
+    done
+    on admin 'export ETCDCTL_ENDPOINTS=http://m1:2379,http://m2:2379,http://m3:2379'
+    voters 3
+}
+
 # Three control-plane nodes with kubeadm's manifest, file layout and etcd 3.5.
 kubeadm_cluster() {
     local i certs=$SANDBOX/certs pki

@@ -1,7 +1,7 @@
 #!/bin/bash
-# Creates the hosts admin, m1, m2 and m3 and runs the steps of one manual page.
+# Creates the hosts admin and m1 to m4 and runs the steps of one manual page.
 # TestManual starts it in new network, mount and PID namespaces. Each host has
-# its own address, host name, /etc, /var/lib and home directory.
+# its own address, host name, /etc, /run, /var/lib and home directory.
 # shellcheck disable=SC2029 # ssh commands are meant to expand on the calling host
 set -euo pipefail
 [ $$ -eq 1 ] || { echo "sandbox.sh must be started by TestManual" >&2; exit 2; }
@@ -30,7 +30,7 @@ install_program() {
 # create_host NAME ADDRESS
 create_host() {
     local dir=$SANDBOX/$1 pid
-    mkdir -p "$dir"/{etc/default,etc/alternatives,lib,home}
+    mkdir -p "$dir"/{etc/default,etc/alternatives,lib,home,run/systemd/system}
     cp -P /etc/alternatives/awk "$dir/etc/alternatives"
     cp /etc/ld.so.cache "$dir/etc"
     cp "$SANDBOX"/{hosts,passwd,group} "$REPOSITORY/packaging/default/chorad" "$dir/etc"
@@ -38,7 +38,8 @@ create_host() {
     echo 'hosts: files' >"$dir/etc/nsswitch.conf"
     mkfifo "$dir/ready"
     unshare --net --mount --uts bash -c "
-        hostname $1 && mount --bind '$dir/etc' /etc && mount --bind '$dir/lib' /var/lib
+        hostname $1 && mount --bind '$dir/etc' /etc && mount --bind '$dir/lib' /var/lib &&
+            mount --bind '$dir/run' /run
         echo \$? >'$dir/ready'
         exec sleep infinity" &
     pid=$!
@@ -115,12 +116,13 @@ install_program etcd-3.7 "$NEW_ETCD"
 for name in ssh scp systemctl journalctl kubelet apt apt-get; do
     install -m 755 "$here/stand-in.sh" "$SANDBOX/bin/$name"
 done
-printf '%s\n' '127.0.0.1 localhost' '10.0.0.1 m1' '10.0.0.2 m2' '10.0.0.3 m3' >"$SANDBOX/hosts"
+printf '%s\n' '127.0.0.1 localhost' '10.0.0.1 m1' '10.0.0.2 m2' '10.0.0.3 m3' '10.0.0.4 m4' \
+    >"$SANDBOX/hosts"
 printf '%s\n' 'root:x:0:0::/:' "chorad:x:$SERVICE_UID:$SERVICE_UID::/:" >"$SANDBOX/passwd"
 printf '%s\n' 'root:x:0:' "chorad:x:$SERVICE_UID:" >"$SANDBOX/group"
 ip link add lan up type bridge
 create_host admin 10.0.0.9
-for i in 1 2 3; do create_host m$i 10.0.0.$i; done
+for i in 1 2 3 4; do create_host m$i 10.0.0.$i; done
 
 # shellcheck source=/dev/null
 . "$here/fixtures.sh"

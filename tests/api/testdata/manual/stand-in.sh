@@ -63,7 +63,7 @@ stop_service() {
 run_systemctl() {
     case $* in
     'start chorad' | 'enable --now chorad') start_service ;;
-    'stop chorad' | 'disable --now chorad') stop_service ;;
+    'stop chorad' | 'disable --now chorad' | 'disable --now etcd') stop_service ;;
     'restart chorad') stop_service; start_service ;;
     'kill --signal HUP chorad') kill -HUP "$(cat "$state/service.pid")" ;;
     daemon-reload) ;;
