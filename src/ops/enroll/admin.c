@@ -1,9 +1,9 @@
 /* Opens a gRPC client that has a temporary certificate of the user root. */
-#include "chorad/enroll_admin.h"
+#include "internal.h"
 
 #include "chorad/client.h"
+#include "chorad/enroll_admin.h"
 #include "chorad/pki.h"
-#include "internal.h"
 #include "rpc_auth.pb-c.h"
 
 #include <stdlib.h>

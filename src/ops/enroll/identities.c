@@ -1,8 +1,9 @@
 /* Registers and revokes the identities of hosts, as users and roles of the cluster. A call
  * can execute twice, so each accepts the error that a repetition causes. */
-#include "chorad/enroll_admin.h"
+#include "internal.h"
 
 #include "chorad/auth.h"
+#include "chorad/enroll_admin.h"
 #include "rpc_auth.pb-c.h"
 
 #include <inttypes.h>
