@@ -90,13 +90,24 @@ static bool is_older(const struct backup_object *a,
     return a->first != b->first ? a->first < b->first : a->time_ms < b->time_ms;
 }
 
+int log_job_yield_to_other_keys(const struct log_job *job, bool keys_differ,
+                                struct errmsg *msg)
+{
+    /* Its last segment could overlap the successor's base, which would then need both keys. */
+    if (!job->leads && keys_differ)
+        return err_set(msg, ERR_STOPPED, "another leader uses other keys");
+    return 0;
+}
+
 int log_job_check_keys(struct log_job *job,
                        const struct backup_envelope *envelope,
                        struct errmsg *msg)
 {
-    /* Its last segment could overlap the successor's base, which would then need both keys. */
-    if (!job->leads && envelope->keys != job->settings->keys)
-        return err_set(msg, ERR_STOPPED, "another leader uses other keys");
+    int err = log_job_yield_to_other_keys(
+        job, envelope->keys != job->settings->keys, msg);
+
+    if (err < 0)
+        return err;
     job->is_encrypted |= envelope->object.encrypted;
     return log_job_refuse_plaintext(job, msg);
 }
@@ -167,8 +178,9 @@ static int audit_chain(struct log_job *job, const struct backup_history *h,
     err = log_job_check_keys(job, &manifest, msg);
     if (err < 0)
         return err;
-    audit->needs_base = h->needs_base || loss.text[0] != '\0' ||
-                        manifest.keys != job->settings->keys;
+    log.has_other_keys = manifest.keys != job->settings->keys;
+    audit->needs_base =
+        h->needs_base || loss.text[0] != '\0' || log.has_other_keys;
     /* The next leader could not see all of these reasons. */
     err = audit->needs_base && !h->needs_base
               ? backup_mark_needs_base(job->objstore, &chain->base,

@@ -26,8 +26,9 @@ struct audited_log {
     struct backup_object base; /* zeroed: none */
     uint64_t
         from; /* no segment that the chain needs starts before this index */
-    uint64_t bytes;    /* of the segments that end after the base */
-    bool is_truncated; /* one of them is too small for a segment */
+    uint64_t bytes;      /* of the segments that end after the base */
+    bool has_other_keys; /* the base is not for this member's recipients */
+    bool is_truncated;   /* one of them is too small for a segment */
 };
 
 /* Ships segments. It belongs to its thread while that runs. */
@@ -222,6 +223,9 @@ int log_job_audit_listed(struct log_job *job,
                          struct errmsg *msg);
 /* ERR_INVALID if the history is encrypted and this member has no recipients. */
 int log_job_refuse_plaintext(const struct log_job *job, struct errmsg *msg);
+/* ERR_STOPPED if the keys differ and this member no longer leads. */
+int log_job_yield_to_other_keys(const struct log_job *job, bool keys_differ,
+                                struct errmsg *msg);
 /* The same after learning from this object. ERR_STOPPED if
  * it has other recipients and this member no longer leads. */
 int log_job_check_keys(struct log_job *job,

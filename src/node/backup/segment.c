@@ -188,6 +188,8 @@ static int check_and_ship(struct log_job *job, struct errmsg *msg)
         err = log_job_check(job, msg);
     if (err == 0 && job->must_audit)
         err = log_job_audit(job, msg);
+    if (err == 0)
+        err = log_job_yield_to_other_keys(job, job->audit.has_other_keys, msg);
     if (err == 0 && job->shipped < job->commit.index)
         err = ship_segment(job, msg);
     if (err == 0 && checks && job->checked < job->shipped)
