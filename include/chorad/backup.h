@@ -351,6 +351,12 @@ int backup_time_parse(const char *text, uint64_t now_ms, uint64_t *time_ms,
 /* Rounds up, because a retention of 0 keeps everything. */
 uint64_t backup_retention_ms(uint64_t retention_ns);
 
+/* Returns whether the recorded retention lets a leader prune the chain that starts at that
+ * index, now or soon. Such a chain must get no new verification marker: the leader may have
+ * listed the history already, and would delete segments that the marker names. */
+bool backup_chain_is_expiring(const struct backup_history *history,
+                              uint64_t base_index, uint64_t now_ms);
+
 /* Lists the objects that are not needed to restore any time from `cutoff_ms` on. The
  * newest chain and the verified part of the newest verified chain always stay, and so does
  * a whole history that has a newer format or needs a base. Delete them in the given order and stop at the

@@ -146,9 +146,12 @@ static int write_verified_markers(const struct verification *v,
     const struct backup_object *markers = (const void *)v->markers.data;
 
     for (size_t i = v->markers.len / sizeof(*markers); i > 0; i--) {
-        int err = backup_put(
-            v->location.store,
-            &(struct backup_envelope){.object = markers[i - 1]}, msg);
+        const struct backup_envelope marker = {.object = markers[i - 1]};
+        int err =
+            backup_chain_is_expiring(v->location.history, marker.object.first,
+                                     clock_wall_ns() / NS_PER_MS)
+                ? 0
+                : backup_put(v->location.store, &marker, msg);
 
         if (err < 0 && err != ERR_EXISTS)
             return err_wrap(

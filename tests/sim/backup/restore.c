@@ -174,7 +174,8 @@ void restore_verify(struct objstore *store,
         r.err = reaches_next ? replay_to_base(replay, chain + 1, &r.msg)
                              : replay_run(replay, target, &r.msg);
     finish_restore(&r, replay, &config);
-    if (r.err == 0)
+    if (r.err == 0 && !backup_chain_is_expiring(history, chain->base.first,
+                                                clock_wall_ns() / SIM_MS))
         put_verified_marker(store, &r);
     else if (r.err == ERR_CORRUPT && chain == backup_newest_chain(history))
         ask_for_base(store, history, &r);

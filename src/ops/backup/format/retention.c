@@ -35,6 +35,17 @@ static struct kept choose_kept(const struct backup_history *h,
     return kept;
 }
 
+bool backup_chain_is_expiring(const struct backup_history *history,
+                              uint64_t base_index, uint64_t now_ms)
+{
+    uint64_t retention_ms = history->settings.retention_ms;
+    /* The margin is for the leader's clock and the marker's upload. */
+    uint64_t age_ms = retention_ms - retention_ms / 8;
+
+    return retention_ms > 0 && age_ms < now_ms &&
+           base_index < choose_kept(history, now_ms - age_ms).from;
+}
+
 /* A later marker of the same base replaces this one. */
 static bool is_superseded(const struct backup_history *h, size_t i)
 {
