@@ -124,8 +124,8 @@ struct peers_config {
     bool (*admit)(void *arg, uint64_t id, const char *identity);
     /* Returns true if the id belongs to a removed member. */
     bool (*is_removed)(void *arg, uint64_t id);
-    /* Optional. Returns whether to refuse every request that comes with a certificate of
-     * this common name. */
+    /* Optional. Returns whether a certificate of this common name is revoked. Its
+     * requests are refused, and so are new connections to a server that presents it. */
     bool (*is_revoked)(void *arg, const char *common_name);
     /* Optional. Returns whether `identity` is known to belong to this member's history,
      * which is more than `admit` requires. */

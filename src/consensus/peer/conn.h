@@ -60,9 +60,9 @@ void conn_close(struct conn *conn, void (*then)(void *arg), void *arg);
 /* "127.0.0.1:2380", for log lines. Never NULL. */
 const char *conn_remote(const struct conn *conn);
 
-/* Returns the common name of the peer's verified certificate, or NULL. Call it only after
- * the handshake. */
-const char *conn_common_name(const struct conn *conn);
+/* Returns the common name of the peer's certificate if that is revoked, or else NULL. Call
+ * it only after the handshake. A connection to such a server fails by itself. */
+const char *conn_revoked_name(const struct conn *conn);
 
 /* Identifies the end that dialed: its TCP port, or its process id on a Unix socket;
  * 0 if unknown. `dialed` specifies whether that is the local end. Both ends get the

@@ -94,12 +94,16 @@ const char *conn_tls_ended(struct conn *conn, const char *why)
     return why;
 }
 
-const char *conn_common_name(const struct conn *conn)
+const char *conn_revoked_name(const struct conn *conn)
 {
+    const struct net_tls *all = conn->net->tls;
     const struct tls_identity *identity =
         conn->tls != NULL ? tls_identity(conn->tls->session) : NULL;
 
-    return identity != NULL ? identity->common_name : NULL;
+    return identity != NULL && all->is_revoked != NULL &&
+                   all->is_revoked(all->arg, identity->common_name)
+               ? identity->common_name
+               : NULL;
 }
 
 /* ---- writing ------------------------------------------------------------- */

@@ -19,6 +19,9 @@
 /* The TLS state shared by all connections of one loop. Created by net_tls_new. */
 struct net_tls {
     struct tls *tls;
+    /* Optional; see struct peers_config. */
+    bool (*is_revoked)(void *arg, const char *common_name);
+    void *arg;
     uint64_t handshake_ms;
     uint8_t *plain;      /* plaintext of one socket read */
     struct list waiting; /* handshakes that wait for a worker */

@@ -169,6 +169,8 @@ static void check_remote(struct conn_tls *t)
 
     if (t->host == NULL && remote_ip(t->conn, ip, sizeof(ip)))
         err = tls_check_address(t->session, ip, NULL, &msg);
+    if (t->host != NULL && conn_revoked_name(t->conn) != NULL)
+        err = err_set(&msg, ERR_INVALID, "the peer certificate is revoked");
     if (err == 0) {
         open_session(t);
     } else if (err == ERR_AGAIN) {

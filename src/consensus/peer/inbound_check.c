@@ -135,11 +135,10 @@ static void refuse_removed(struct inbound *inbound, uint64_t from)
 static bool check_certificate(struct inbound *inbound)
 {
     const struct peers_config *config = &inbound->peers->config;
-    const char *name = conn_common_name(inbound->conn);
+    const char *name = conn_revoked_name(inbound->conn);
     uint64_t from;
 
-    if (name == NULL || config->is_revoked == NULL ||
-        !config->is_revoked(config->arg, name))
+    if (name == NULL)
         return true;
     if (path_behind(inbound, "/raft/stream/") != NULL &&
         wire_check_sender(&inbound->peers->self, &inbound->reader) == 0 &&

@@ -217,8 +217,11 @@ struct peers *peers_open(const struct peers_config *config)
     set_limits(peers);
     set_identity(peers);
     net_init(&peers->net, config->loop);
-    if (config->tls != NULL)
+    if (config->tls != NULL) {
         peers->net.tls = net_tls_new(config->tls);
+        peers->net.tls->is_revoked = config->is_revoked;
+        peers->net.tls->arg = config->arg;
+    }
     err = uv_prepare_init(config->loop, &peers->before_poll);
     CHECK(err == 0);
     peers->before_poll.data = peers;
