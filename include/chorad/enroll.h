@@ -156,6 +156,9 @@ int enroll_grant_decode(struct bytes text, struct enroll_grant *out,
                         struct errmsg *msg);
 void enroll_grant_close(struct enroll_grant *grant);
 
+/* Connects a non-blocking TCP socket within a few seconds. *out is -1 after an error. */
+int enroll_dial(const char *address, int port, int *out, struct errmsg *msg);
+
 /* Serves one non-blocking connection to the join port within a few seconds, logs the
  * result, and closes `fd`. */
 void enroll_serve(const char *dir, int fd);

@@ -39,11 +39,11 @@ int enroll_admin_members(struct enroll_admin *admin,
 
 void enroll_identity(const char *name, uint64_t id,
                      char out[ENROLL_IDENTITY_SIZE]);
-/* Sets *exists to whether the identity is registered. */
-int enroll_is_registered(struct enroll_admin *admin, const char *identity,
-                         bool *exists, struct errmsg *msg);
+/* Finds the name under which a member has joined. Empty if it has no registered identity. */
+int enroll_joined_name(struct enroll_admin *admin, uint64_t id,
+                       char out[ENROLL_NAME_SIZE], struct errmsg *msg);
 /* Makes the host's identity a user with the root role, and revokes other identities of the
- * same member name. Idempotent. */
+ * same member name. Idempotent. ERR_PERMISSION_DENIED: the identity is revoked. */
 int enroll_register(struct enroll_admin *admin, const struct enroll_host *host,
                     struct errmsg *msg);
 /* Revokes the certificates of all registered identities of that member name, except `keep`,

@@ -240,6 +240,8 @@ struct lessor *node_lessor(struct node *node);
 struct cluster *node_cluster(struct node *node);
 /* Returns whether this member advertises none of its registered peer URLs. */
 bool node_peer_url_differs(const struct node *node);
+/* Returns whether another member has connected to this one since startup. */
+bool node_was_dialed(const struct node *node);
 /* Returns why the other members cannot dial this one, with the remedy, or NULL. */
 const char *node_peer_listener_mismatch(const struct node *node);
 

@@ -128,7 +128,7 @@ enum flag {
     F_DRY_RUN = 1 << 21,
     F_TIMEOUT = 1 << 22,
     F_CERTS_MEMBERS = 1 << 23,
-    F_CERTS_CLIENT = 1 << 24,
+    F_CA_DIR = 1 << 24,
     F_SITE = 1 << 25, /* --dir */
     F_INIT = 1 << 26,
     F_INVITE = 1 << 27,

@@ -189,6 +189,11 @@ bool node_peer_url_differs(const struct node *node)
     return node->members.url_unregistered;
 }
 
+bool node_was_dialed(const struct node *node)
+{
+    return node->members.was_dialed;
+}
+
 const char *node_peer_listener_mismatch(const struct node *node)
 {
     return members_listener_mismatch(&node->members);

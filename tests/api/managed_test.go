@@ -3,10 +3,12 @@ package api
 import (
 	"context"
 	"crypto/tls"
+	"fmt"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -144,10 +146,78 @@ func TestManagedJoinResumes(t *testing.T) {
 	m3 := newManagedHost(t, "m3")
 	third := m1.invite("m3")
 	m3.fails("another host is joining", "join", third, "--timeout", "1s")
-	m1.run("remove", "m2")
+	list, err := m1.client(m1).MemberList(context.Background())
+	requireNoError(t, err)
+	for _, member := range list.Members {
+		if member.IsLearner {
+			m1.run("remove", fmt.Sprintf("%x", member.ID))
+		}
+	}
+	if managedPut(m2.client(m1), "key") == nil {
+		t.Error("a host that was removed by its ID can still write")
+	}
 	m2.fails("the cluster has removed m2", "join", token)
 	m3.run("join", third)
 	m3.finishSetup()
-	m3.fails("already set up", "join", third)
-	requireManaged(t, "kept", m1, m3)
+	m3.run("join", third)
+
+	// The abandoned join must not take over a new host of the same name and address.
+	successor := newManagedHost(t, "m2")
+	successor.address = m2.address
+	successor.run("join", m1.invite("m2"))
+	successor.finishSetup()
+	m2.fails("revoked its certificates", "join", token)
+	requireManaged(t, "kept", m1, successor, m3)
+}
+
+func TestManagedJoinNeedsReachableHost(t *testing.T) {
+	t.Parallel()
+	m1 := startManaged(t, 1)[0]
+	requireNoError(t, managedPut(m1.client(m1), "kept"))
+	_, err := m1.client(m1).AuthDisable(context.Background())
+	requireNoError(t, err)
+	m2 := newManagedHost(t, "m2")
+	token := m1.invite("m2")
+	m2.run("join", token)
+	if r := m2.try("", "join", token); !strings.Contains(r.Stderr, "authentication is disabled") {
+		t.Errorf("join did not warn: %s", r.Stderr)
+	}
+	// As behind a firewall, nothing accepts connections at the registered peer URL.
+	command := m2.command
+	m2.command = strings.Replace(command, "exec ",
+		"ETCD_LISTEN_PEER_URLS=https://"+m2.port(10)+"; exec ", 1)
+	m2.launch()
+	m2.awaitLog("no member has connected to this one")
+	m2.member.Kill()
+	m2.command = command
+	m2.finishSetup()
+	requireManaged(t, "kept", m1, m2)
+
+	// A revoked certificate does not work as a server's either.
+	_, err = m1.client(m1).RoleAdd(context.Background(),
+		"revoked-peer:"+parseCertificate(t, m2.read("peer.pem")).Subject.CommonName)
+	requireNoError(t, err)
+	m2.member.Kill()
+	m2.launch()
+	m1.awaitLog(`"error":"the peer certificate is revoked"`)
+}
+
+func TestManagedConcurrentRemovals(t *testing.T) {
+	t.Parallel()
+	hosts := startManaged(t, 4)
+	m1 := hosts[0]
+	// The members remove nothing until they have been connected for five seconds.
+	added := newManagedHost(t, "unstarted")
+	added.run("join", m1.invite("unstarted"))
+	m1.run("remove", "unstarted")
+	hosts[3].member.Signal(syscall.SIGSTOP)
+	defer hosts[3].member.Kill()
+	codes := make(chan int)
+	for _, name := range []string{"m2", "m3"} {
+		go func() { codes <- m1.try("", "remove", name).Code }()
+	}
+	if first, second := <-codes, <-codes; first+second != 1 {
+		t.Errorf("exit codes %d and %d, but exactly one removal is safe", first, second)
+	}
+	requireNoError(t, managedPut(m1.client(m1), "key"))
 }

@@ -37,6 +37,7 @@ struct membership_view {
     struct buf peers; /* the content of the file; has a NUL unless unknown */
     struct buf endpoints; /* the client URLs of the voters */
     uint64_t learner_id;  /* 0: this member votes */
+    bool was_dialed;
 };
 
 struct managed {
@@ -157,6 +158,13 @@ static int finish_setup(struct managed *managed, struct errmsg *msg)
     struct enroll_admin *admin;
     int err = enroll_admin_open(&config, &admin, msg);
 
+    /* A learner catches up over its own connections, even if no member can reach it. */
+    if (err == 0 && managed->view.learner_id != 0 && !managed->view.was_dialed)
+        err = err_set(msg, ERR_AGAIN,
+                      "no member has connected to this one yet; check the "
+                      "firewall for port %d of %s",
+                      managed->host.port + ENROLL_PEER_PORT,
+                      managed->host.address);
     if (err == 0)
         err =
             enroll_finish(admin, &managed->host, managed->view.learner_id, msg);
@@ -206,6 +214,7 @@ static void view_membership(struct node *node, struct membership_view *view)
     }
     buf_append(&view->peers, "", 1);
     buf_append(&view->endpoints, "", 1);
+    view->was_dialed = node_was_dialed(node);
     view->learner_id = node_is_voter(node) ? 0 : self;
 }
 

@@ -101,16 +101,23 @@ void app_on_removed(void *arg)
 
     if (app->stopping)
         return;
-    log_error("the member has been permanently removed from the cluster; its "
-              "data-dir must be removed",
-              LOG_STR("data-dir", app->config->data_dir),
-              LOG_STR("remedy",
-                      "it was removed by `etcdctl member remove`, `chorad "
-                      "recover` or --force-new-cluster; to use this machine "
-                      "again, empty the data directory and run `etcdctl member "
-                      "add`. After a recovery, --auto-rejoin adds it instead. "
-                      "If the recovery was a mistake, keep this data and "
-                      "rebuild the cluster from it with `chorad recover`"));
+    log_error(
+        "the member has been permanently removed from the cluster; its "
+        "data-dir must be removed",
+        LOG_STR("data-dir", app->config->data_dir),
+        LOG_STR(
+            "remedy",
+            app->managed != NULL
+                ? "to use this host again, erase its data, settings and "
+                  "cluster directory, and run `chorad cluster join` with a "
+                  "new token. After a recovery, empty only the data directory, "
+                  "unless it may hold writes that you need"
+                : "it was removed by `etcdctl member remove`, `chorad "
+                  "recover` or --force-new-cluster; to use this machine "
+                  "again, empty the data directory and run `etcdctl member "
+                  "add`. After a recovery, --auto-rejoin adds it instead. "
+                  "If the recovery was a mistake, keep this data and "
+                  "rebuild the cluster from it with `chorad recover`"));
     /* As in etcd, only a startup fails; a running member just stops. */
     app->exit_status = app->was_ready ? 0 : 1;
     begin_stop(app);

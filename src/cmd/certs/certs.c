@@ -10,6 +10,7 @@
 
 #include "chorad/base/file.h"
 #include "chorad/base/quote.h"
+#include "chorad/enroll.h"
 #include "chorad/pki.h"
 
 #include <stdio.h>
@@ -72,6 +73,23 @@ bool certs_has_file(const char *dir, const char *name, const char *extension)
 
     free(path);
     return exists;
+}
+
+int certs_read_ca(const struct options *options, struct tls_pair *ca,
+                  struct errmsg *msg)
+{
+    const char *dir = options->ca_dir;
+    int err;
+
+    if (dir == NULL)
+        dir = certs_has_file(options->out, "ca", "key") ? options->out
+                                                        : ENROLL_DEFAULT_DIR;
+    err = pki_read(dir, "ca", ca, msg);
+    if (err < 0)
+        return err_wrap(msg, err,
+                        "cannot read the CA; run this as root on a member, or "
+                        "pass the directory of ca.key as --ca-dir");
+    return 0;
 }
 
 static int find_ca(struct certs *certs)

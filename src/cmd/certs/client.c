@@ -2,7 +2,6 @@
 #include "internal.h"
 
 #include "chorad/base/file.h"
-#include "chorad/enroll.h"
 #include "chorad/pki.h"
 
 #include <stdlib.h>
@@ -44,23 +43,6 @@ static int copy_ca_cert(const char *dir, const struct buf *cert,
     return err;
 }
 
-static int read_client_ca(const struct options *options, struct tls_pair *ca,
-                          struct errmsg *msg)
-{
-    const char *dir = options->ca_dir;
-    int err;
-
-    if (dir == NULL)
-        dir = certs_has_file(options->out, "ca", "key") ? options->out
-                                                        : ENROLL_DEFAULT_DIR;
-    err = pki_read(dir, "ca", ca, msg);
-    if (err < 0)
-        return err_wrap(msg, err,
-                        "cannot read the CA; run this as root on a member, or "
-                        "pass the directory of ca.key as --ca-dir");
-    return 0;
-}
-
 int certs_client_run(const struct options *options)
 {
     const char *user = options->args[0];
@@ -78,7 +60,7 @@ int certs_client_run(const struct options *options)
     if (err == 0)
         err = check_user(dir, user, &msg);
     if (err == 0)
-        err = read_client_ca(options, &ca, &msg);
+        err = certs_read_ca(options, &ca, &msg);
     if (err == 0)
         err = file_make_dirs(dir, &msg);
     if (err == 0)
@@ -88,8 +70,9 @@ int certs_client_run(const struct options *options)
     tls_pair_close(&ca);
     if (err < 0)
         return tool_fail(&msg);
-    (void)printf("Wrote %s.pem and %s.key to %s, beside ca.pem. They identify "
-                 "the user %s.\n",
-                 user, user, dir, user);
+    (void)printf(
+        "Wrote %s.pem and %s.key to %s, with a copy of ca.pem. They identify "
+        "the user %s.\n",
+        user, user, dir, user);
     return EXIT_OK;
 }

@@ -92,7 +92,7 @@ int certs_renew_run(const struct options *options)
     int err = certs_lifetime(options, &renewal.lifetime_s, &msg);
 
     if (err == 0)
-        err = pki_read(options->out, "ca", &renewal.ca, &msg);
+        err = certs_read_ca(options, &renewal.ca, &msg);
     if (err == 0)
         err = check_ca_lasts(&renewal, &msg);
     if (err == 0)

@@ -62,7 +62,7 @@ const struct flag_info tool_flags[] = {
      "members."},
     {F_CERTS, "days", 0, FLAG_IS_NUMBER, AT(days), "N", "365",
      "Validity in days. A new CA is valid ten times as long."},
-    {F_CERTS_CLIENT, "ca-dir", 0, FLAG_IS_TEXT, AT(ca_dir), "DIR", NULL,
+    {F_CA_DIR, "ca-dir", 0, FLAG_IS_TEXT, AT(ca_dir), "DIR", NULL,
      "Directory of ca.pem and ca.key. The default is --out if it has them, or\n"
      "else /etc/chorad/cluster."},
     {F_INIT | F_JOIN, "name", 0, FLAG_IS_TEXT, AT(cluster.name), "NAME", NULL,

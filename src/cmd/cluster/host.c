@@ -5,10 +5,7 @@
 #include "chorad/base/duration.h"
 #include "chorad/base/units.h"
 
-#include <errno.h>
-#include <netdb.h>
 #include <stdlib.h>
-#include <sys/socket.h>
 #include <unistd.h>
 
 /* The address, the host's name and three loopback names. */
@@ -95,40 +92,6 @@ const char *new_host_listen_address(const struct enroll_host *host)
                        strcmp(address, "localhost") == 0;
 
     return is_loopback ? address : "0.0.0.0";
-}
-
-static bool port_is_taken(const char *address, int port)
-{
-    const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
-    struct addrinfo *found;
-    char service[16];
-    const int on = 1;
-    bool taken;
-    int fd;
-
-    (void)snprintf(service, sizeof(service), "%d", port);
-    if (getaddrinfo(address, service, &hints, &found) != 0)
-        return false;
-    fd = socket(found->ai_family, SOCK_STREAM | SOCK_CLOEXEC, 0);
-    taken = fd >= 0 &&
-            setsockopt(fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0 &&
-            bind(fd, found->ai_addr, found->ai_addrlen) != 0 &&
-            errno == EADDRINUSE;
-    if (fd >= 0)
-        (void)close(fd);
-    freeaddrinfo(found);
-    return taken;
-}
-
-int new_host_check_ports(const struct enroll_host *host, struct errmsg *msg)
-{
-    for (int port = host->port; port <= host->port + ENROLL_JOIN_PORT; port++)
-        if (port_is_taken(new_host_listen_address(host), port))
-            return err_set(msg, ERR_BUSY,
-                           "port %d is in use, perhaps by etcd or chorad; stop "
-                           "that program, or choose another --port",
-                           port);
-    return 0;
 }
 
 int new_host_save(struct new_host *new, const struct site *site,

@@ -59,13 +59,17 @@ int new_host_read(struct new_host *out, const struct options *options,
 void new_host_system_name(char out[ENROLL_ADDRESS_SIZE]);
 /* Returns the address to listen on. Borrowed. */
 const char *new_host_listen_address(const struct enroll_host *host);
-int new_host_check_ports(const struct enroll_host *host, struct errmsg *msg);
 /* Writes host.json and the certificates. */
 int new_host_save(struct new_host *new, const struct site *site,
                   struct errmsg *msg);
 /* Parses a flag's duration, which must be at least `min_s`. */
 int cluster_read_duration(const char *flag, const char *text, int64_t min_s,
                           int64_t *out_s, struct errmsg *msg);
+
+/* ---- ports.c ---- */
+
+/* Fails if a port is taken, or if the address does not lead to this host. */
+int new_host_check_ports(const struct enroll_host *host, struct errmsg *msg);
 
 /* ---- learner.c ---- */
 
@@ -79,6 +83,12 @@ struct join {
 
 /* Needs the CAs in the cluster directory. Idempotent. */
 int join_enter_cluster(struct join *join, struct errmsg *msg);
+
+/* ---- removal_lock.c ---- */
+
+/* Excludes other `cluster remove` commands in the whole cluster, for a limited time. */
+int removal_lock(struct enroll_admin *admin, struct errmsg *msg);
+void removal_unlock(struct enroll_admin *admin);
 
 /* ---- settings.c ---- */
 

@@ -33,6 +33,12 @@ static int read_token_file(const char *path, struct enroll_token *token,
     }
     if (file != stdin)
         (void)fclose(file);
+    if (len == 0)
+        return err_set(
+            msg, ERR_INVALID,
+            "no token was given; get one with \"chorad cluster "
+            "invite\". If this host's member has already started, it "
+            "finishes its setup by itself");
     return enroll_token_parse(bytes_of(text, len), token, msg);
 }
 
@@ -152,20 +158,17 @@ static int resume_join(struct join *join, struct errmsg *msg)
     buf_close(&ca);
     if (err < 0)
         return err;
-    if (saved.is_founder || !enroll_file_exists(site->dir, ENROLL_PENDING))
-        err = err_set(msg, ERR_EXISTS, "this host is already set up as %s",
-                      saved.name);
-    else if (strcmp(saved.name, join->token.name) != 0 ||
-             strcmp(fingerprint, join->token.fingerprint) != 0)
+    if (strcmp(saved.name, join->token.name) != 0 ||
+        strcmp(fingerprint, join->token.fingerprint) != 0)
         err = err_set(msg, ERR_EXISTS,
-                      "this host has begun to join as %s, but the token is for "
-                      "another name or cluster",
+                      "this host is set up as %s, but the token is for another "
+                      "name or cluster",
                       saved.name);
     else if (saved.identity[0] != '\0' && join->new.has_address &&
              (strcmp(saved.address, host->address) != 0 ||
               saved.port != host->port))
         err = err_set(msg, ERR_EXISTS,
-                      "this host has begun to join with --host %s --port %d",
+                      "this host is set up with --host %s --port %d",
                       saved.address, saved.port);
     if (err < 0)
         return site_advise_reset(site, msg);
@@ -175,7 +178,7 @@ static int resume_join(struct join *join, struct errmsg *msg)
         saved.port = host->port;
     }
     *host = saved;
-    return 0;
+    return saved.identity[0] == '\0' ? new_host_check_ports(host, msg) : 0;
 }
 
 int cluster_join_run(const struct options *options)

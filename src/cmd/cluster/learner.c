@@ -3,6 +3,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
+#include "rpc_auth.pb-c.h"
 
 #include <inttypes.h>
 #include <stdlib.h>
@@ -30,12 +31,13 @@ static int find_own_member(struct join *join,
     for (size_t i = 0; i < list->n_members; i++) {
         const Etcdserverpb__Member *member = list->members[i];
         bool is_here = has_peer_url(member, join->peer_url);
+        bool has_name = strcmp(member->name, host->name) == 0;
+        bool is_new = member->islearner && member->name[0] == '\0';
 
-        if (is_here &&
-            (was_added || (member->islearner && member->name[0] == '\0'))) {
+        if (is_here && (is_new || (was_added && has_name))) {
             *id = member->id;
             err = 0;
-        } else if (is_here || strcmp(member->name, host->name) == 0) {
+        } else if (is_here || has_name) {
             return err_set(
                 msg, ERR_EXISTS,
                 "the member %s (%" PRIx64 ") already has this name or "
@@ -67,7 +69,8 @@ static int request_learner(struct join *join, struct errmsg *msg)
     if (err == ERR_TOO_MANY_LEARNERS)
         return err_set(
             msg, ERR_AGAIN,
-            "another host is joining; start its member, or remove it");
+            "another host is joining; start its member, or pass the learner's "
+            "ID from \"etcdctl member list\" to \"chorad cluster remove\"");
     if (err == ERR_DEADLINE || err == ERR_NOT_ENOUGH_STARTED)
         return err_wrap(msg, ERR_AGAIN,
                         "a member may be down; start it, or remove it");
@@ -121,6 +124,26 @@ static int become_learner(struct join *join, struct errmsg *msg)
     return err < 0 ? err : record_other_members(join, list, id, msg);
 }
 
+/* An operator or a restore can have disabled it. */
+static int warn_without_authentication(struct enroll_admin *admin,
+                                       struct errmsg *msg)
+{
+    const Etcdserverpb__AuthStatusRequest request =
+        ETCDSERVERPB__AUTH_STATUS_REQUEST__INIT;
+    ProtobufCMessage *response;
+    int err = enroll_admin_call(admin, "Auth/AuthStatus", &request.base,
+                                &etcdserverpb__auth_status_response__descriptor,
+                                &response, msg);
+
+    if (err == 0 &&
+        !((const Etcdserverpb__AuthStatusResponse *)response)->enabled)
+        (void)fputs(
+            "Warning: authentication is disabled, so every client "
+            "certificate gives full access. See \"etcdctl auth enable\".\n",
+            stderr);
+    return err;
+}
+
 int join_enter_cluster(struct join *join, struct errmsg *msg)
 {
     const struct enroll_host *host = &join->new.host;
@@ -137,6 +160,10 @@ int join_enter_cluster(struct join *join, struct errmsg *msg)
     /* Before the certificates exist, so that a removal finds and revokes them. */
     if (err == 0)
         err = enroll_register(join->admin, host, msg);
+    if (err == ERR_PERMISSION_DENIED)
+        err = site_advise_reset(&join->site, msg);
+    if (err == 0)
+        err = warn_without_authentication(join->admin, msg);
     if (err == 0)
         err = new_host_save(&join->new, &join->site, msg);
     enroll_admin_close(join->admin);

@@ -12,9 +12,11 @@
 
 struct removal {
     struct site site;
-    struct enroll_admin *local; /* owns `list` */
+    struct enroll_admin *local;  /* owns `list` */
+    struct enroll_admin *others; /* the remaining voters, or NULL */
     const Etcdserverpb__MemberListResponse *list;
     const Etcdserverpb__Member *target; /* NULL: no member has the name */
+    char name[ENROLL_NAME_SIZE]; /* the target's, even if it is given by ID */
 
     /* The voters other than the target. */
     size_t voters;
@@ -33,21 +35,23 @@ static int find_target(struct removal *removal, const char *name,
 
     for (size_t i = 0; err == 0 && i < removal->list->n_members; i++) {
         const Etcdserverpb__Member *member = removal->list->members[i];
-        char identity[ENROLL_IDENTITY_SIZE];
-        bool matches;
+        char known[ENROLL_NAME_SIZE];
+        char id[ENROLL_NAME_SIZE];
 
-        enroll_identity(name, member->id, identity);
-        matches = strcmp(member->name, name) == 0 ||
-                  strcmp(strrchr(identity, ':') + 1, name) == 0;
-        if (member->name[0] == '\0' && !matches)
-            err = enroll_is_registered(removal->local, identity, &matches, msg);
-        if (matches && removal->target != NULL)
+        (void)snprintf(id, sizeof(id), "%" PRIx64, member->id);
+        (void)snprintf(known, sizeof(known), "%s", member->name);
+        if (known[0] == '\0')
+            err = enroll_joined_name(removal->local, member->id, known, msg);
+        if (err < 0 || (strcmp(known, name) != 0 && strcmp(id, name) != 0))
+            continue;
+        if (removal->target != NULL)
             return err_set(msg, ERR_INVALID,
                            "several members are named %s; pass an ID from "
                            "\"etcdctl member list\"",
                            name);
-        if (matches)
-            removal->target = member;
+        removal->target = member;
+        if (known[0] != '\0')
+            memcpy(removal->name, known, sizeof(known));
     }
     return err;
 }
@@ -142,9 +146,12 @@ static int hand_over_leadership(const struct removal *removal,
     return 0;
 }
 
-/* Sets *others to a client of the remaining voters, since the local member may leave. */
-static int remove_target(struct removal *removal, struct enroll_admin **others,
-                         struct errmsg *msg)
+static struct enroll_admin *remaining_client(const struct removal *removal)
+{
+    return removal->others != NULL ? removal->others : removal->local;
+}
+
+static int remove_target(struct removal *removal, struct errmsg *msg)
 {
     Etcdserverpb__MemberRemoveRequest request =
         ETCDSERVERPB__MEMBER_REMOVE_REQUEST__INIT;
@@ -155,47 +162,44 @@ static int remove_target(struct removal *removal, struct enroll_admin **others,
         err = hand_over_leadership(removal, msg);
     if (err == 0)
         err = connect_to(removal, (const char *)removal->healthy_urls.data,
-                         CLUSTER_CALL_TIMEOUT_NS, others, msg);
+                         CLUSTER_CALL_TIMEOUT_NS, &removal->others, msg);
     if (err < 0)
         return err;
-    err = enroll_admin_call(*others, "Cluster/MemberRemove", &request.base,
-                            NULL, NULL, msg);
+    err = enroll_admin_call(removal->others, "Cluster/MemberRemove",
+                            &request.base, NULL, NULL, msg);
     /* An attempt whose response was lost may have removed it. */
     return err == ERR_MEMBER_NOT_FOUND ? 0 : err;
 }
 
 /* Revocation comes last: a quorum of the old members may need the target. */
-static int remove_and_revoke(struct removal *removal, const char *name,
+static int remove_and_revoke(struct removal *removal, const char *given,
                              size_t *revoked, struct errmsg *msg)
 {
-    struct enroll_admin *others = NULL;
-    int err = find_target(removal, name, msg);
+    const char *name = removal->name;
+    int err;
 
+    (void)snprintf(removal->name, sizeof(removal->name), "%s", given);
+    err = find_target(removal, given, msg);
     if (err == 0 && removal->target != NULL) {
-        if (removal->target->name[0] != '\0')
-            name = removal->target->name;
-        err = remove_target(removal, &others, msg);
-        if (err == 0)
-            (void)printf("Removed %s (%" PRIx64 ").\n", name,
-                         removal->target->id);
-        else
-            (void)err_wrap(msg, err, "cannot remove %s", name);
-    }
-    if (err == 0) {
-        err = enroll_revoke_identities(others != NULL ? others : removal->local,
-                                       name, NULL, revoked, msg);
+        err = remove_target(removal, msg);
         if (err < 0)
-            (void)err_wrap(msg, err,
-                           "cannot revoke the certificates of %s; run this "
-                           "command again on a remaining member",
-                           name);
+            return err_wrap(msg, err, "cannot remove %s", name);
+        (void)printf("Removed %s (%" PRIx64 ").\n", name, removal->target->id);
     }
-    if (err == 0 && removal->target == NULL && *revoked == 0)
-        err =
-            err_set(msg, ERR_NOTFOUND,
-                    "no member is named %s; see \"etcdctl member list\"", name);
-    enroll_admin_close(others);
-    return err;
+    if (err < 0)
+        return err;
+    err = enroll_revoke_identities(remaining_client(removal), name, NULL,
+                                   revoked, msg);
+    if (err < 0)
+        return err_wrap(msg, err,
+                        "cannot revoke the certificates; run \"chorad cluster "
+                        "remove %s\" on a remaining member",
+                        name);
+    if (removal->target == NULL && *revoked == 0)
+        return err_set(msg, ERR_NOTFOUND,
+                       "no member is named %s; see \"etcdctl member list\"",
+                       name);
+    return 0;
 }
 
 int cluster_remove_run(const struct options *options)
@@ -209,7 +213,12 @@ int cluster_remove_run(const struct options *options)
         return tool_misuse(msg.text);
     err = site_open_member(&removal.site, options, &removal.local, &msg);
     if (err == 0)
+        err = removal_lock(removal.local, &msg);
+    if (err == 0) {
         err = remove_and_revoke(&removal, options->args[0], &revoked, &msg);
+        removal_unlock(remaining_client(&removal));
+    }
+    enroll_admin_close(removal.others);
     enroll_admin_close(removal.local);
     buf_close(&removal.healthy_urls);
     site_close(&removal.site);

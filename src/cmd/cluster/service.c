@@ -88,9 +88,8 @@ int service_start_member(const struct site *site, const struct new_host *new,
     if (err < 0)
         return err;
     if (site->has_service)
-        (void)printf(
-            "%s is a voting member at %s, with TLS and authentication.\n",
-            new->host.name, new->host.address);
+        (void)printf("%s is a voting member at %s.\n", new->host.name,
+                     new->host.address);
     print_word("To use etcdctl here, run:\n  . ", site->etcdctl_env, "\n");
     return 0;
 }

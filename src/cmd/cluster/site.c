@@ -77,8 +77,9 @@ int site_advise_reset(const struct site *site, struct errmsg *msg)
 
     return err_set(
         msg, ERR_EXISTS,
-        "%s. To set this host up again, stop its member, remove it "
-        "from its cluster, and move away %s, %s, %s and the data in %s",
+        "%s. To set this host up again, first stop its member and "
+        "remove it from its cluster, if there is one. Then move away "
+        "%s, %s, %s and the data in %s",
         cause.text, site->dir, site->etcdctl_env, site->settings,
         site->data_dir);
 }

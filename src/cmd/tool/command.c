@@ -169,13 +169,13 @@ const struct command tool_commands[] = {
      "the root role. Exit status: 0 no problems, 1 the checks could not run,\n"
      "3 warnings, 4 critical problems.",
      doctor_run},
-    {"certs renew", "", 0, 0, F_CERTS,
-     "renew all certificates that the CA in a directory has signed",
+    {"certs renew", "", 0, 0, F_CERTS | F_CA_DIR,
+     "renew all certificates in a directory that the CA has signed",
      "Each certificate keeps its key and all its names. Exit status: 0 "
      "success,\n"
      "1 failure, 3 some files were skipped.",
      certs_renew_run},
-    {"certs client", "<user>", 1, 1, F_CERTS | F_CERTS_CLIENT,
+    {"certs client", "<user>", 1, 1, F_CERTS | F_CA_DIR,
      "issue a client certificate that identifies a user",
      "Writes USER.pem and USER.key, and a copy of ca.pem, to --out.",
      certs_client_run},

@@ -38,8 +38,8 @@ static int exchange_once(struct join_exchange *x, struct tls *tls,
     const struct enroll_token *token = x->token;
     struct line_conn conn = {0};
     struct buf line = {0};
-    int err =
-        line_dial(&conn, token->address, token->port + ENROLL_JOIN_PORT, msg);
+    int err = enroll_dial(token->address, token->port + ENROLL_JOIN_PORT,
+                          &conn.fd, msg);
 
     if (err < 0)
         return err;

@@ -81,18 +81,28 @@ static int revoke_identity(struct enroll_admin *admin, char *identity,
                                      ERR_USER_NOT_FOUND, msg);
 }
 
-int enroll_revoke_identities(struct enroll_admin *admin, const char *name,
-                             const char *keep, size_t *count,
-                             struct errmsg *msg)
+static int list_users(struct enroll_admin *admin,
+                      const Etcdserverpb__AuthUserListResponse **out,
+                      struct errmsg *msg)
 {
     const Etcdserverpb__AuthUserListRequest request =
         ETCDSERVERPB__AUTH_USER_LIST_REQUEST__INIT;
-    char *prefix = mem_printf(IDENTITY_PREFIX, name);
     ProtobufCMessage *response = NULL;
     int err = enroll_admin_call(
         admin, "Auth/UserList", &request.base,
         &etcdserverpb__auth_user_list_response__descriptor, &response, msg);
-    const Etcdserverpb__AuthUserListResponse *list = (const void *)response;
+
+    *out = (const void *)response;
+    return err;
+}
+
+int enroll_revoke_identities(struct enroll_admin *admin, const char *name,
+                             const char *keep, size_t *count,
+                             struct errmsg *msg)
+{
+    const Etcdserverpb__AuthUserListResponse *list;
+    char *prefix = mem_printf(IDENTITY_PREFIX, name);
+    int err = list_users(admin, &list, msg);
 
     *count = 0;
     for (size_t i = 0; err == 0 && i < list->n_users; i++) {
@@ -108,26 +118,52 @@ int enroll_revoke_identities(struct enroll_admin *admin, const char *name,
     return err;
 }
 
-int enroll_is_registered(struct enroll_admin *admin, const char *identity,
-                         bool *exists, struct errmsg *msg)
+int enroll_joined_name(struct enroll_admin *admin, uint64_t id,
+                       char out[ENROLL_NAME_SIZE], struct errmsg *msg)
 {
-    Etcdserverpb__AuthUserGetRequest request =
-        ETCDSERVERPB__AUTH_USER_GET_REQUEST__INIT;
+    const Etcdserverpb__AuthUserListResponse *list;
+    int err = list_users(admin, &list, msg);
+
+    for (size_t i = 0; err == 0 && i < list->n_users; i++) {
+        char identity[ENROLL_IDENTITY_SIZE];
+
+        if (sscanf(list->users[i], "member:%40[^:]", out) != 1)
+            continue;
+        enroll_identity(out, id, identity);
+        if (strcmp(identity, list->users[i]) == 0)
+            return 0;
+    }
+    out[0] = '\0';
+    return err;
+}
+
+static int check_not_revoked(struct enroll_admin *admin,
+                             const struct enroll_host *host, struct errmsg *msg)
+{
+    Etcdserverpb__AuthRoleGetRequest request =
+        ETCDSERVERPB__AUTH_ROLE_GET_REQUEST__INIT;
     int err;
 
-    request.name = (char *)(uintptr_t)identity;
-    err = enroll_admin_call(admin, "Auth/UserGet", &request.base, NULL, NULL,
+    request.role = mem_printf(AUTH_REVOKED_PEER_PREFIX "%s", host->identity);
+    err = enroll_admin_call(admin, "Auth/RoleGet", &request.base, NULL, NULL,
                             msg);
-    *exists = err == 0;
-    return err == ERR_USER_NOT_FOUND ? 0 : err;
+    free(request.role);
+    if (err == 0)
+        return err_set(
+            msg, ERR_PERMISSION_DENIED,
+            "the cluster has removed this %s and revoked its certificates",
+            host->name);
+    return err == ERR_ROLE_NOT_FOUND ? 0 : err;
 }
 
 int enroll_register(struct enroll_admin *admin, const struct enroll_host *host,
                     struct errmsg *msg)
 {
     size_t count;
-    int err = add_administrator(admin, host->identity, "", msg);
+    int err = check_not_revoked(admin, host, msg);
 
+    if (err == 0)
+        err = add_administrator(admin, host->identity, "", msg);
     return err < 0 ? err
                    : enroll_revoke_identities(admin, host->name, host->identity,
                                               &count, msg);

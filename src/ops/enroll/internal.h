@@ -48,9 +48,6 @@ struct line_conn {
     uint8_t chunk[4096];
 };
 
-/* Sets `fd`, or -1 after an error. */
-int line_dial(struct line_conn *conn, const char *address, int port,
-              struct errmsg *msg);
 int line_handshake(struct line_conn *conn, struct errmsg *msg);
 int line_send(struct line_conn *conn, const struct buf *line,
               struct errmsg *msg);

@@ -39,31 +39,30 @@ static int connect_socket(int fd, const struct addrinfo *to, struct errmsg *msg)
     return failure != 0 ? err_errno(msg, failure, "connect") : err;
 }
 
-int line_dial(struct line_conn *conn, const char *address, int port,
-              struct errmsg *msg)
+int enroll_dial(const char *address, int port, int *out, struct errmsg *msg)
 {
     const struct addrinfo hints = {.ai_socktype = SOCK_STREAM};
     struct addrinfo *found;
     char service[16];
     int code;
 
-    conn->fd = -1;
+    *out = -1;
     (void)snprintf(service, sizeof(service), "%d", port);
     code = getaddrinfo(address, service, &hints, &found);
     if (code != 0)
         return err_set(msg, ERR_IO, "%s", gai_strerror(code));
-    for (const struct addrinfo *to = found; to != NULL && conn->fd < 0;
+    for (const struct addrinfo *to = found; to != NULL && *out < 0;
          to = to->ai_next) {
         int fd = socket(to->ai_family,
                         SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
 
         if (connect_socket(fd, to, msg) == 0)
-            conn->fd = fd;
+            *out = fd;
         else if (fd >= 0)
             (void)close(fd);
     }
     freeaddrinfo(found);
-    return conn->fd >= 0 ? 0 : ERR_IO;
+    return *out >= 0 ? 0 : ERR_IO;
 }
 
 static void queue_ciphertext(void *arg, struct bytes ciphertext)

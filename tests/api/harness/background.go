@@ -50,9 +50,12 @@ func (b *Background) Kill() {
 	<-b.done
 }
 
+// Signal sends a signal, unless the program has exited.
+func (b *Background) Signal(signal syscall.Signal) { _ = b.cmd.Process.Signal(signal) }
+
 // Stop sends SIGTERM, and reports whether the program exited within the limit.
 func (b *Background) Stop(limit time.Duration) bool {
-	_ = b.cmd.Process.Signal(syscall.SIGTERM)
+	b.Signal(syscall.SIGTERM)
 	select {
 	case <-b.done:
 		return true
