@@ -1,0 +1,32 @@
+/* Declares the retry loop of "cluster resize" and "cluster enable-auth". */
+#ifndef CHORAD_CMD_RESIZE_INTERNAL_H
+#define CHORAD_CMD_RESIZE_INTERNAL_H
+
+#include "cmd/connection.h"
+
+struct admin {
+    struct tool_connection connection;
+    const char *endpoint; /* of the current attempt */
+    bool
+        keeps_endpoint; /* an attempt sets it if the next should use the same */
+    struct arena arena; /* holds the responses of the current attempt */
+    struct errmsg msg;
+};
+
+/* Sends a request to one client URL, with a response of that type. `response` may be NULL. */
+int admin_call(struct admin *admin, const char *url, struct client_call call,
+               void *response);
+
+/* Repeats `attempt`, at each of --endpoints in turn, until it returns 0 or --timeout
+ * expires. ERR_CANCELED and rejected credentials end it at once. ERR_INVALID: bad flags.
+ * `admin` starts zeroed, and afterwards holds only the error message. */
+int admin_repeat(struct admin *admin, const struct options *options,
+                 int (*attempt)(struct admin *admin, void *arg), void *arg);
+
+/* Makes SIGTERM end the process. The first process of a container ignores it by default. */
+void admin_exit_on_sigterm(void);
+
+/* Prints the reason if it differs from *reported, and sleeps before the next attempt. */
+void admin_pause(const struct errmsg *reason, struct errmsg *reported);
+
+#endif
