@@ -184,8 +184,9 @@ chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
 chorad_module(cmd_doctor cmd_check doctor curl_client DIR doctor HEADERS cmd/doctor.h)
 chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
+chorad_module(cmd_resize cmd_backup peer DIR resize HEADERS cmd/resize.h)
 chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
-  cmd_cluster cmd_doctor undo app)
+  cmd_cluster cmd_doctor cmd_resize undo app)
 
 if(EXISTS ${CMAKE_SOURCE_DIR}/src/cmd/main.c)
   add_executable(chorad src/cmd/main.c)

@@ -86,6 +86,7 @@ struct options {
     const char *timeout;
     const char *prefix;
     const char *to_time;
+    const char *start_empty_after;
     uint64_t to_revision;
     uint64_t until_revision;
     uint64_t days;
@@ -96,6 +97,8 @@ struct options {
     bool progress;
     bool confirm;
     bool insecure_skip_tls_verify;
+    bool remove_only;
+    bool best_effort;
     bool overwrite;
     bool yes;
     bool help;
@@ -133,6 +136,8 @@ enum flag {
     F_INIT = 1 << 26,
     F_INVITE = 1 << 27,
     F_JOIN = 1 << 28,
+    F_RESIZE = 1 << 29,
+    F_START = 1 << 30,
 };
 
 struct flag_info {

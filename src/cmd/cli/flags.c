@@ -170,10 +170,17 @@ const struct flag_info tool_flags[] = {
      "How far back a restore stays possible; 0 keeps everything. The default\n"
      "is ETCD_BACKUP_RETENTION, or else the retention that the members\n"
      "recorded, or else 168h."},
+    {F_RESIZE, "remove-only", 0, FLAG_IS_BOOL, AT(remove_only), NULL, NULL,
+     "Remove the surplus members, but add and promote none."},
+    {F_RESIZE, "best-effort", 0, FLAG_IS_BOOL, AT(best_effort), NULL, NULL,
+     "Only warn if the membership cannot be read."},
+    {F_START, "start-empty-after", 0, FLAG_IS_TEXT, AT(start_empty_after), "ID",
+     NULL,
+     "Allow a new, empty cluster while this is the backup's newest history."},
     {F_DRY_RUN, "dry-run", 0, FLAG_IS_BOOL, AT(backup.dry_run), NULL, NULL,
      "Change nothing in the backup location."},
     {F_TIMEOUT, "timeout", 0, FLAG_IS_TEXT, AT(timeout), "DURATION", "1h",
-     "How long to wait for the backup."},
+     "How long to wait for the result."},
     {F_REPORT_OUT, "write-out", 'w', FLAG_IS_TEXT, AT(write_out), "simple|json",
      "simple", "Output format."},
     {F_CONNECTION, "endpoints", 0, FLAG_IS_TEXT, AT(endpoints), "URL,...",

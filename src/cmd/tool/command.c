@@ -13,6 +13,7 @@
 #include "cmd/export.h"
 #include "cmd/hashkv.h"
 #include "cmd/recover.h"
+#include "cmd/resize.h"
 #include "cmd/snapshot.h"
 #include "cmd/undo.h"
 
@@ -53,6 +54,26 @@ const struct command tool_commands[] = {
      "If the command is interrupted, run it again. Exit status: 0 success,\n"
      "1 failure, 3 the member was removed but had no registered certificate.",
      cluster_remove_run},
+    {"cluster resize", "<size> <peer URL>", 1, INT_MAX,
+     F_RESIZE | F_TIMEOUT | F_CONNECTION,
+     "add or remove numbered members, such as the pods of the Helm chart",
+     "The URL has {} in place of a member's number: http://store-{}:2380.\n"
+     "Members 0 to size - 1 become voters, one at a time, and must be started\n"
+     "with \"chorad cluster start\". Higher numbers are removed, if the other\n"
+     "voters have a quorum. If the command is interrupted, run it again.",
+     resize_run},
+    {"cluster start", "-- <server flag>...", 1, INT_MAX, F_START,
+     "run a member that \"chorad cluster resize\" may add or remove",
+     "It waits while a running cluster does not list the member, and moves\n"
+     "the data of an earlier member to lost/ before it joins. It creates no\n"
+     "new cluster if --backup-url holds a backup. Every member needs\n"
+     "--auto-rejoin and --bootstrap-require-all.",
+     guarded_start_run},
+    {"cluster enable-auth", "", 0, 0, F_TIMEOUT | F_CONNECTION,
+     "create the user root and enable authentication",
+     "Pass --user root and the new password. If authentication is already\n"
+     "enabled, the command only checks the password.",
+     enable_auth_run},
     {"snapshot status", "<file>", 1, 1, F_WRITE_OUT | F_PROGRESS,
      "verify a snapshot file and print its summary",
      "Verifies every page and the trailing checksum. Prints the hash,\n"
