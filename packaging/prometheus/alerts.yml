@@ -25,6 +25,21 @@ groups:
         annotations:
           summary: "Half or more of the members of {{ $labels.job }} cannot be scraped."
           runbook: docs/monitoring.md#choradmajoritydown
+      # Service discovery drops a deleted or unscheduled pod, which leaves no `up` of 0.
+      - alert: ChoradMemberAbsent
+        expr: max by (job) (sum by (job, instance) (etcd_network_known_peers)) > count by (job) (up)
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has more members than scrape targets."
+          runbook: docs/monitoring.md#choradmemberabsent
+      - alert: ChoradMetricsAbsent
+        expr: absent(up{job=~".*(chorad|etcd).*"})
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Prometheus has no scrape target for any member."
+          runbook: docs/monitoring.md#choradmetricsabsent
       - alert: ChoradLeaderChanges
         expr: max by (job) (increase(etcd_server_leader_changes_seen_total[15m])) > 4
         for: 5m

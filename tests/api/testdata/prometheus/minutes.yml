@@ -39,6 +39,32 @@ tests:
         exp_samples: []
       - {expr: *ChoradMajorityDown, eval_time: 4m, exp_samples: [{labels: '{job="chorad"}', value: 1}]}
       - {expr: *ChoradMajorityDown, eval_time: 6m, exp_samples: []}
+  # A removed member, which has the value 0, is not absent.
+  - name: ChoradMemberAbsent
+    interval: 1m
+    input_series:
+      - {series: 'etcd_network_known_peers{job="chorad", instance="a", Remote="a"}', values: 1x30}
+      - {series: 'etcd_network_known_peers{job="chorad", instance="a", Remote="b"}', values: 1x19 0x10}
+      - {series: 'up{job="chorad", instance="a"}', values: 1x30}
+      - {series: 'up{job="chorad", instance="b"}', values: 1x9 stale}
+    promql_expr_test:
+      - expr: &ChoradMemberAbsent 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradMemberAbsent", alertstate="firing"})'
+        eval_time: 14m
+        exp_samples: []
+      - {expr: *ChoradMemberAbsent, eval_time: 16m, exp_samples: [{labels: '{job="chorad"}', value: 1}]}
+      - {expr: *ChoradMemberAbsent, eval_time: 21m, exp_samples: []}
+  # Another job's targets do not count.
+  - name: ChoradMetricsAbsent
+    interval: 1m
+    input_series:
+      - {series: 'up{job="chorad", instance="a"}', values: 1x9 stale _x9 1x5}
+      - {series: 'up{job="web", instance="w"}', values: 1x30}
+    promql_expr_test:
+      - expr: &ChoradMetricsAbsent 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradMetricsAbsent", alertstate="firing"})'
+        eval_time: 14m
+        exp_samples: []
+      - {expr: *ChoradMetricsAbsent, eval_time: 16m, exp_samples: [{labels: '{}', value: 1}]}
+      - {expr: *ChoradMetricsAbsent, eval_time: 22m, exp_samples: []}
   # A rolling restart causes up to three changes.
   - name: ChoradLeaderChanges
     interval: 1m
