@@ -34,7 +34,7 @@ ENV = {"CHORAD": str(CHORAD), "TOOLS": str(TOOLS)}
 API_OPTIONS = ["-timeout", "30m", "-parallel", "4"]
 API = Package("api", ROOT / "tests/api", ENV, API_OPTIONS)
 CONSOLE = Package("console", ROOT / "tests/console", ENV, ["-timeout", "15m", "-parallel", "3"])
-HELM = Package("kubernetes", ROOT / "tests/helm", ENV)
+HELM = Package("kubernetes", ROOT / "tests/helm", ENV, ["-parallel", "5"])
 
 
 def _ready(ctx: Context, step: str) -> bool:

@@ -12,9 +12,11 @@ import (
 
 	"helm.sh/helm/v4/pkg/chart/common"
 	"helm.sh/helm/v4/pkg/chart/common/util"
+	chartv2 "helm.sh/helm/v4/pkg/chart/v2"
 	"helm.sh/helm/v4/pkg/chart/v2/loader"
 	"helm.sh/helm/v4/pkg/engine"
 	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/runtime"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"k8s.io/apimachinery/pkg/runtime/serializer"
@@ -24,14 +26,20 @@ import (
 	"k8s.io/client-go/kubernetes/scheme"
 )
 
-const chartDir = "../../packaging/helm/chorad"
+const (
+	chartDir    = "../../packaging/helm/chorad"
+	oldChartDir = "testdata/chart-27240440"
+)
 
 // release is one `helm install` or `helm upgrade`.
 type release struct {
 	name, namespace string
 	values          string           // YAML, as in a file given with --values
 	existing        []runtime.Object // what the chart's lookups find
-	reused          string           // YAML that replaces the chart's defaults, as with --reuse-values
+	revision        int
+	old             bool     // the chart of oldChartDir
+	reuse           bool     // that chart's defaults replace this one's, as with --reuse-values
+	aliases         []string // the chart is a dependency of another one, under these names
 }
 
 // GetClientFor implements engine.ClientProvider.
@@ -40,22 +48,45 @@ func (r release) GetClientFor(apiVersion, kind string) (dynamic.NamespaceableRes
 	return fake.NewSimpleDynamicClient(scheme.Scheme, r.existing...).Resource(resource), true, nil
 }
 
-// render validates the values and returns the objects of the release.
-func (r release) render() ([]runtime.Object, error) {
-	chart, err := loader.Load(chartDir)
+func (r release) load() (*chartv2.Chart, error) {
+	old, err := loader.Load(oldChartDir)
 	if err != nil {
 		return nil, err
 	}
-	if r.reused != "" {
-		if chart.Values, err = loader.LoadValues(strings.NewReader(r.reused)); err != nil {
+	chart := old
+	if !r.old {
+		if chart, err = loader.Load(chartDir); err != nil {
 			return nil, err
 		}
+	}
+	if r.reuse {
+		chart.Values = old.Values
+	}
+	if r.aliases == nil {
+		return chart, nil
+	}
+	parent := &chartv2.Chart{Metadata: &chartv2.Metadata{Name: "parent"}, Values: map[string]any{}}
+	for _, alias := range r.aliases {
+		// Helm applies an alias in the same way.
+		dependency, metadata := *chart, *chart.Metadata
+		metadata.Name, dependency.Metadata = alias, &metadata
+		parent.AddDependency(&dependency)
+	}
+	return parent, nil
+}
+
+// render validates the values and returns the objects of the release, including its hooks.
+func (r release) render() ([]runtime.Object, error) {
+	chart, err := r.load()
+	if err != nil {
+		return nil, err
 	}
 	given, err := loader.LoadValues(strings.NewReader(r.values))
 	if err != nil {
 		return nil, err
 	}
-	values, err := util.ToRenderValues(chart, given, common.ReleaseOptions{Name: r.name, Namespace: r.namespace}, nil)
+	values, err := util.ToRenderValues(chart, given,
+		common.ReleaseOptions{Name: r.name, Namespace: r.namespace, Revision: r.revision}, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -72,12 +103,16 @@ func (r release) render() ([]runtime.Object, error) {
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", name, err)
 		}
+		for _, object := range decoded {
+			object.(interface{ SetNamespace(string) }).SetNamespace(r.namespace)
+		}
 		objects = append(objects, decoded...)
 	}
 	return objects, nil
 }
 
 // decode reads YAML documents into Kubernetes' API types. Unknown and duplicate fields are errors.
+// Custom resources stay unstructured.
 func decode(text string) ([]runtime.Object, error) {
 	decoder := serializer.NewCodecFactory(scheme.Scheme, serializer.EnableStrict).UniversalDeserializer()
 	documents := yaml.NewYAMLReader(bufio.NewReader(strings.NewReader(text)))
@@ -89,10 +124,14 @@ func decode(text string) ([]runtime.Object, error) {
 		} else if err != nil {
 			return nil, err
 		}
-		if strings.TrimSpace(string(document)) == "" {
+		if strings.Trim(string(document), "- \n") == "" {
 			continue
 		}
 		object, _, err := decoder.Decode(document, nil, nil)
+		if runtime.IsNotRegisteredError(err) {
+			custom := &unstructured.Unstructured{}
+			object, err = custom, yaml.UnmarshalStrict(document, &custom.Object)
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -26,8 +26,21 @@ image: {repository: example.test/chorad, tag: "1.0", pullSecrets: [pull]}
 storage: {size: 40Gi, className: ssd}
 quota: 8589934592
 compactionRetention: 0
-tls: {clientSecret: client, peerSecret: peer}
+tls: {clientSecret: client, peerSecret: peer, clientIssuer: {name: clients}, peerIssuer: {name: peers, kind: ClusterIssuer}}
 backup: {url: "s3://bucket/a: b", credentialsSecret: s3, encryptTo: age1key, region: eu-west-1, instanceRole: true}
+auth: {rootPasswordSecret: root}
+metrics: {serviceMonitor: true, prometheusRule: true, labels: {release: monitoring}}
+service: {type: LoadBalancer, labels: {tier: db}, annotations: {internal: "true"}, extraSpec: {loadBalancerSourceRanges: [10.0.0.0/8]}}
+networkPolicy: {clientsFrom: [{podSelector: {matchLabels: {app: web}}}], extraIngress: [{ports: [{port: 9000}]}]}
+commonLabels: {team: a, app.kubernetes.io/name: ignored}
+podLabels: {mesh: "off", app.kubernetes.io/instance: ignored}
+topologySpreadConstraints: [{maxSkew: 1, topologyKey: zone, whenUnsatisfiable: DoNotSchedule}]
+runAsUser: 1000680000
+runAsGroup: 0
+fsGroup: auto
+extraEnv: [{name: HTTPS_PROXY, value: proxy}]
+extraVolumes: [{name: ca, configMap: {name: ca}}]
+extraVolumeMounts: [{name: ca, mountPath: /ca}]
 serviceAccount: {create: true, annotations: {eks.amazonaws.com/role-arn: "arn:aws:iam::1:role/r"}}
 console: {enabled: true}
 antiAffinity: {required: false, topologyKey: topology.kubernetes.io/zone}
@@ -186,12 +199,13 @@ func TestChartRestoreSettings(t *testing.T) {
 
 // helm upgrade --reuse-values keeps the old chart's defaults, so every newer value is missing.
 func TestChartUpgradeReusesValues(t *testing.T) {
-	released := readFile(t, "testdata/values-27240440.yaml")
 	for _, values := range []string{"", "serviceAccount: {name: existing}", "serviceAccount: {create: true, annotations: {a: b}}",
-		"serviceAccount: {create: true}", "backup: {url: 's3://b'}\nrestore: {toRevision: 5}"} {
+		"serviceAccount: {create: true}", "backup: {url: 's3://b'}\nrestore: {toRevision: 5}",
+		"tls: {clientSecret: a}", "restore: {snapshotClaim: a}", "networkPolicy: {clientsFrom: [{podSelector: {}}]}",
+		"tls: {clientSecret: a, requireClientCertificate: false}", "service: {labels: {a: b}}"} {
 		r := release{name: "store", namespace: "apps", values: values}
 		want := mustRender(t, r)
-		r.reused = released
+		r.reuse = true
 		if got := mustRender(t, r); !reflect.DeepEqual(got, want) {
 			t.Errorf("%q: got %v, want %v", values, got, want)
 		}
@@ -199,11 +213,21 @@ func TestChartUpgradeReusesValues(t *testing.T) {
 }
 
 func TestChartRefusesMistakes(t *testing.T) {
-	installed := mustRender(t, release{name: "store", namespace: "apps"})
-	ofType[*appsv1.StatefulSet](installed)[0].Namespace = "apps"
+	installed := mustRender(t, release{name: "store", namespace: "apps", old: true})
 	for values, want := range map[string]string{
-		"replicas: 2":                           "replicas",
-		"replicas: 1":                           "cannot change replicas from 3 to 1",
+		"replicas: 2":          "replicas",
+		"tls: {peerSecret: a}": "cannot change the peer URLs",
+		"clusterDomain: other": "cannot change the peer URLs",
+		"clusterDomain: other\nrestore: {snapshotClaim: a, checkOnly: true}": "cannot change the peer URLs",
+		"nameOverride: db":                       "cannot rename store to store-db",
+		"fullnameOverride: db":                   "cannot rename store to db",
+		"runAsUser: 0":                           "runAsUser",
+		"restore: {toTime: 15m}":                 "toTime",
+		"restore: {toRevision: 5, latest: true}": "only one of",
+		"restore: {checkOnly: true}":             "needs a target",
+		"tls: {clientIssuer: {name: a}}":         "needs tls.clientSecret",
+		"metrics: {prometheusRule: true}":        "needs metrics.serviceMonitor",
+		"backup: {url: 's3://b', encryptTo: a, verifySchedule: '@daily'}": "needs restore.identitySecret",
 		"replicaCount: 3":                       "replicaCount",
 		"tls: {clientSecrets: a}":               "clientSecrets",
 		"backup: {url: 'file:///data'}":         "s3://",
@@ -212,10 +236,13 @@ func TestChartRefusesMistakes(t *testing.T) {
 		"serviceAccount: {annotations: {a: b}}": "needs serviceAccount.create",
 		"tolerations: [{keys: a}]":              "unknown field",
 	} {
-		_, err := release{"store", "apps", values, installed, ""}.render()
+		_, err := release{name: "store", namespace: "apps", values: values, existing: installed}.render()
 		if err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: error %v, want %q", values, err, want)
 		}
 	}
-	mustRender(t, release{"store", "apps", "quota: 1000000000", installed, ""})
+	for _, values := range []string{"quota: 1000000000", "fullnameOverride: store", "tls: {clientSecret: a}",
+		"tls: {peerSecret: a}\nrestore: {snapshotClaim: a}"} {
+		mustRender(t, release{name: "store", namespace: "apps", values: values, existing: installed})
+	}
 }

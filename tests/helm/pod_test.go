@@ -56,7 +56,7 @@ type node struct {
 	t       *testing.T
 	domain  string // the network's name, which Docker's DNS appends to container names
 	dir     string
-	secrets map[string]map[string]string
+	secrets map[string]map[string]string // and ConfigMaps
 }
 
 func newNode(t *testing.T, domain string, options ...string) *node {
@@ -104,6 +104,10 @@ func (n *node) volume(pod *corev1.Pod, name string) string {
 		return dir
 	}
 	dir := n.t.TempDir()
+	if source.EmptyDir != nil {
+		must(n.t, os.Chmod(dir, 0o777))
+		return dir
+	}
 	must(n.t, os.Chmod(dir, 0o755))
 	for key, content := range n.secrets[source.Secret.SecretName] {
 		must(n.t, os.WriteFile(dir+"/"+key, []byte(content), os.FileMode(*source.Secret.DefaultMode)))
@@ -121,7 +125,13 @@ func (n *node) environment(pod *corev1.Pod) map[string]string {
 	}
 	for _, variable := range pod.Spec.Containers[0].Env {
 		variables[variable.Name] = variable.Value
-		if variable.ValueFrom != nil && variable.ValueFrom.FieldRef.FieldPath == "metadata.name" {
+		switch from := variable.ValueFrom; {
+		case from == nil:
+		case from.SecretKeyRef != nil:
+			variables[variable.Name] = n.secrets[from.SecretKeyRef.Name][from.SecretKeyRef.Key]
+		case from.ConfigMapKeyRef != nil:
+			variables[variable.Name] = n.secrets[from.ConfigMapKeyRef.Name][from.ConfigMapKeyRef.Key]
+		case from.FieldRef.FieldPath == "metadata.name":
 			variables[variable.Name] = pod.Name
 		}
 	}

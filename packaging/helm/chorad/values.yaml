@@ -1,5 +1,11 @@
-# The number of members. It cannot be changed after the installation.
+# The number of members: 1, 3, 5 or 7. An upgrade adds or removes them one at a time.
 replicas: 3
+
+# The objects are named after the release. In a subchart or with nameOverride, their
+# name is RELEASE-CHART. An installed release cannot be renamed.
+nameOverride: ""
+fullnameOverride: ""
+commonLabels: {} # of all objects and pods
 
 # Build it with: docker build --target minimal -f docker/Dockerfile .
 image:
@@ -8,7 +14,7 @@ image:
   pullPolicy: IfNotPresent
   pullSecrets: [] # names of Secrets
 
-clusterDomain: cluster.local
+clusterDomain: cluster.local # part of the stored peer URLs
 
 storage:
   size: 10Gi # at least four times the quota, plus 1 GiB for the WAL
@@ -25,7 +31,34 @@ resources:
 # that port uses TLS and requires a certificate that ca.crt has signed.
 tls:
   clientSecret: ""
-  peerSecret: ""
+  peerSecret: "" # cannot be added or removed after the installation
+  requireClientCertificate: true # false: clients need only ca.crt
+  # With an issuerRef such as {name: ca, kind: Issuer}, cert-manager creates the Secret.
+  clientIssuer: {}
+  peerIssuer: {}
+
+auth:
+  # A Secret whose `password` becomes that of the user root. Enables authentication.
+  rootPasswordSecret: ""
+
+service: # for clients
+  type: ClusterIP
+  annotations: {}
+  labels: {}
+  extraSpec: {} # other fields, such as loadBalancerSourceRanges
+
+# Only members reach the peer port.
+networkPolicy:
+  enabled: true
+  clientsFrom: [] # sources for the client port and the console; all if empty
+  metricsFrom: [] # sources for the metrics port; all if empty
+  extraIngress: [] # more rules
+
+# These need the Prometheus operator, which selects them by their labels.
+metrics:
+  serviceMonitor: false
+  prometheusRule: false
+  labels: {}
 
 backup:
   url: "" # s3://bucket/prefix; backups are off if empty
@@ -35,18 +68,26 @@ backup:
   credentialsSecret: ""
   instanceRole: false # use the node's EC2 role if there are no other credentials
   encryptTo: "" # an age public key
+  # No empty cluster is created over a backup, unless this is its newest history's ID.
+  startEmptyAfter: ""
+  verifySchedule: "" # such as "17 3 * * *": a CronJob runs `chorad backup verify`
 
-# The account of the members and the restore Jobs, for IRSA or EKS Pod Identity.
+# The account of the members and the backup Jobs, for IRSA or EKS Pod Identity.
 serviceAccount:
   create: false
-  name: "" # if empty: the release's name with `create`, otherwise the namespace's default
+  name: "" # if empty: the objects' name with `create`, otherwise the namespace's default
   annotations: {} # of the created account
 
-# With a revision, the chart stops the members and restores the backup into new volumes.
+# With one of the four targets, the chart stops the members and restores into new volumes.
 restore:
   toRevision: 0
+  toTime: "" # such as 2026-01-31T12:00:00Z
+  latest: false
+  snapshotClaim: "" # a PersistentVolumeClaim that holds a snapshot of etcd or chorad
+  snapshotPath: snapshot.db # in that claim
+  checkOnly: false # true: the members keep running, and a failed trial fails the upgrade
   history: "" # an ID from `chorad backup list`, if the location has several histories
-  identitySecret: "" # a Secret whose `identity` is the age private key
+  identitySecret: "" # a Secret whose `identity` is the age private key; also for verifySchedule
 
 console:
   enabled: false # on port 8080 of each pod
@@ -59,6 +100,18 @@ nodeSelector: {}
 tolerations: []
 priorityClassName: ""
 podAnnotations: {}
+podLabels: {}
+topologySpreadConstraints: [] # the members are the default labelSelector
+
+# "auto" leaves an ID to the platform, as OpenShift requires.
+runAsUser: 2379
+runAsGroup: 2379
+fsGroup: 2379
+
+# For the members and the backup Jobs.
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
 
 # Other flags of the server, such as --auto-defrag.
 extraArgs: []

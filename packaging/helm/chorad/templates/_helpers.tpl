@@ -1,10 +1,14 @@
-{{/* A StatefulSet's name can have 52 characters, and a restore Job's needs 10 more. */}}
-{{- define "chorad.name" -}}
-{{ .Release.Name | trunc 52 | trimSuffix "-" }}
+{{/* The name of a Job or a CronJob: (list $ suffix). A CronJob's can have 52 characters. */}}
+{{- define "chorad.jobName" -}}
+{{- $name := (first .).Name }}
+{{- if gt (len $name) 35 }}
+{{- $name = printf "%s-%s" (trunc 28 $name) (sha256sum $name | trunc 6) }}
+{{- end }}
+{{- $name }}-{{ last . }}
 {{- end }}
 
 {{- define "chorad.selector" -}}
-app.kubernetes.io/name: chorad
+app.kubernetes.io/name: {{ quote .App }}
 app.kubernetes.io/instance: {{ .Release.Name | quote }}
 {{- end }}
 
@@ -13,42 +17,60 @@ app.kubernetes.io/instance: {{ .Release.Name | quote }}
 app.kubernetes.io/component: member
 {{- end }}
 
+{{/* The members' anti-affinity would keep a pod with their name label off their nodes. */}}
+{{- define "chorad.jobSelector" -}}
+app.kubernetes.io/name: {{ .App }}-job
+app.kubernetes.io/instance: {{ .Release.Name | quote }}
+{{- end }}
+
+{{/* An object's labels, with more from a map: (list $ map). The chart's own take priority. */}}
+{{- define "chorad.labelsWith" -}}
+{{- $root := first . }}
+{{- $own := dict "app.kubernetes.io/version" $root.Chart.AppVersion "app.kubernetes.io/managed-by" $root.Release.Service }}
+{{- merge $own (include "chorad.selector" $root | fromYaml) (last . | default dict) ($root.Values.commonLabels | default dict) | toJson }}
+{{- end }}
+
 {{- define "chorad.labels" -}}
-{{ include "chorad.selector" . }}
-app.kubernetes.io/version: {{ .Chart.AppVersion | quote }}
-app.kubernetes.io/managed-by: {{ .Release.Service }}
+{{ include "chorad.labelsWith" (list . dict) }}
+{{- end }}
+
+{{/* A pod's labels: (list $ "name of a selector template"). */}}
+{{- define "chorad.podLabels" -}}
+{{- $root := first . }}
+{{- merge (include (last .) $root | fromYaml) ($root.Values.podLabels | default dict) ($root.Values.commonLabels | default dict) | toJson }}
 {{- end }}
 
 {{/* The DNS domain of the members' pods. */}}
 {{- define "chorad.domain" -}}
-{{ include "chorad.name" . }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
+{{ .Name }}-peers.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end }}
 
 {{- define "chorad.clientScheme" -}}
 {{ if .Values.tls.clientSecret }}https{{ else }}http{{ end }}
 {{- end }}
 
-{{- define "chorad.peerScheme" -}}
-{{ if .Values.tls.peerSecret }}https{{ else }}http{{ end }}
+{{/* A member's peer URL: (list $ name). */}}
+{{- define "chorad.peerURL" -}}
+{{ if (first .).Values.tls.peerSecret }}https{{ else }}http{{ end }}://{{ last . }}.{{ include "chorad.domain" (first .) }}:2380
 {{- end }}
 
 {{- define "chorad.initialCluster" -}}
 {{- range $i := until (int .Values.replicas) }}
-{{- $member := printf "%s-%d" (include "chorad.name" $) $i }}
-{{- if $i }},{{ end }}{{ $member }}={{ include "chorad.peerScheme" $ }}://{{ $member }}.{{ include "chorad.domain" $ }}:2380
+{{- $member := printf "%s-%d" $.Name $i }}
+{{- if $i }},{{ end }}{{ $member }}={{ include "chorad.peerURL" (list $ $member) }}
 {{- end }}
 {{- end }}
 
-{{/* The flags that identify the member $(MEMBER), for the server and for a restore. */}}
+{{/* The flags that identify $(MEMBER) in $(MEMBERS), for the server and for a restore. */}}
 {{- define "chorad.memberArgs" -}}
 - --name=$(MEMBER)
 - --data-dir=/var/lib/chorad/data
-- --initial-advertise-peer-urls={{ include "chorad.peerScheme" . }}://$(MEMBER).{{ include "chorad.domain" . }}:2380
-- --initial-cluster={{ include "chorad.initialCluster" . }}
+- --initial-advertise-peer-urls={{ include "chorad.peerURL" (list . "$(MEMBER)") }}
+- --initial-cluster=$(MEMBERS)
 - --initial-cluster-token={{ include "chorad.domain" . }}
 {{- end }}
 
-{{/* The S3 flags, for the server and for a restore. */}}
+{{/* The S3 flags, for the server and for the backup Jobs. */}}
 {{- define "chorad.s3Args" -}}
 {{- with .Values.backup.region }}
 - {{ print "--backup-s3-region=" . | quote }}
@@ -58,10 +80,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{- end }}
 {{- end }}
 
-{{/* Empty for the namespace's default account. After --reuse-values, the map can be missing. */}}
+{{/* Empty for the namespace's default account. */}}
 {{- define "chorad.serviceAccount" -}}
-{{- $account := .Values.serviceAccount | default dict -}}
-{{ $account.name | default (ternary "" (include "chorad.name" .) (not $account.create)) }}
+{{ .Values.serviceAccount.name | default (ternary "" .Name (not .Values.serviceAccount.create)) }}
 {{- end }}
 
 {{- define "chorad.claimSpec" -}}
@@ -74,56 +95,9 @@ resources:
     storage: {{ quote .Values.storage.size }}
 {{- end }}
 
-{{/* The pod settings that members and restore Jobs share. */}}
-{{- define "chorad.pod" -}}
-# EKS mounts a separate token for a role.
-automountServiceAccountToken: false
-{{- with include "chorad.serviceAccount" . }}
-serviceAccountName: {{ quote . }}
-{{- end }}
-# A Service named etcd would otherwise add ETCD_* variables, which are settings.
-enableServiceLinks: false
-securityContext:
-  runAsNonRoot: true
-  runAsUser: 2379
-  runAsGroup: 2379
-  fsGroup: 2379
-  fsGroupChangePolicy: OnRootMismatch
-  seccompProfile: {type: RuntimeDefault}
-{{- $term := dict "topologyKey" .Values.antiAffinity.topologyKey "labelSelector" (dict "matchLabels" (include "chorad.selector" . | fromYaml)) }}
-affinity:
-  podAntiAffinity:
-    {{- if .Values.antiAffinity.required }}
-    requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]
-    {{- else }}
-    preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ toJson $term }}}]
-    {{- end }}
-nodeSelector: {{ toJson .Values.nodeSelector }}
-tolerations: {{ toJson .Values.tolerations }}
-{{- with .Values.priorityClassName }}
-priorityClassName: {{ quote . }}
-{{- end }}
-{{- with .Values.image.pullSecrets }}
-imagePullSecrets:
-  {{- range . }}
-  - name: {{ quote . }}
-  {{- end }}
-{{- end }}
-{{- end }}
-
-{{/* The container settings that members and restore Jobs share. */}}
-{{- define "chorad.container" -}}
-image: {{ printf "%s:%s" .Values.image.repository (.Values.image.tag | default .Chart.AppVersion) | quote }}
-imagePullPolicy: {{ .Values.image.pullPolicy }}
-command: [/usr/local/bin/chorad]
-resources: {{ toJson .Values.resources }}
-terminationMessagePolicy: FallbackToLogsOnError
-securityContext:
-  allowPrivilegeEscalation: false
-  readOnlyRootFilesystem: true
-  capabilities: {drop: [ALL]}
-{{- with .Values.backup.credentialsSecret }}
-envFrom:
-  - secretRef: {name: {{ quote . }}}
+{{/* The items of a list that may be missing, each on a new line. */}}
+{{- define "chorad.items" -}}
+{{- range . }}
+- {{ toJson . }}
 {{- end }}
 {{- end }}

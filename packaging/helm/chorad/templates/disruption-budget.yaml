@@ -1,8 +1,9 @@
+{{- include "chorad.load" . }}
 apiVersion: policy/v1
 kind: PodDisruptionBudget
 metadata:
-  name: {{ include "chorad.name" . }}
-  labels: {{- include "chorad.labels" . | nindent 4 }}
+  name: {{ .Name }}
+  labels: {{ include "chorad.labels" . }}
 spec:
   maxUnavailable: 1
   selector:

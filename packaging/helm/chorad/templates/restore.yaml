@@ -1,12 +1,86 @@
-{{- /* One Job per member restores the backup into the claim that the StatefulSet will use. */}}
-{{- if .Values.restore.toRevision }}
+{{- include "chorad.load" . }}
+
+{{- /* The pod that restores a member into the volume `data`: (list $ member source). */}}
+{{- define "chorad.restorePod" -}}
+{{- $member := index . 1 }}
+{{- $data := last . }}
+{{- with first . }}
+{{- $r := .Values.restore }}
+{{- include "chorad.backupPod" . }}
+restartPolicy: Never
+containers:
+  - name: restore
+    {{- include "chorad.dataContainer" . | nindent 4 }}
+    env:
+      - {name: MEMBER, value: {{ quote $member }}}
+      - {name: MEMBERS, value: {{ include "chorad.initialCluster" . | quote }}}
+      {{- include "chorad.items" .Values.extraEnv | indent 6 }}
+    args:
+      {{- if $r.snapshotClaim }}
+      - snapshot
+      - restore
+      - {{ print "/snapshot/" $r.snapshotPath | quote }}
+      - --bump-revision=1000000000
+      - --mark-compacted
+      {{- else }}
+      - backup
+      - restore
+      {{- include "chorad.readBackupArgs" . | nindent 6 }}
+      {{- with int64 $r.toRevision }}
+      - --to-revision={{ . }}
+      {{- end }}
+      {{- with $r.toTime }}
+      - --to-time={{ . }}
+      {{- end }}
+      {{- with $r.history }}
+      - --history={{ . }}
+      {{- end }}
+      {{- end }}
+      {{- include "chorad.memberArgs" . | nindent 6 }}
+    volumeMounts:
+      {{- include "chorad.readBackupMounts" . | nindent 6 }}
+      {{- if $r.snapshotClaim }}
+      - {name: snapshot, mountPath: /snapshot, readOnly: true}
+      {{- end }}
+volumes:
+  - {{ set $data "name" "data" | toJson }}
+  {{- with $r.snapshotClaim }}
+  - name: snapshot
+    persistentVolumeClaim: {claimName: {{ quote . }}, readOnly: true}
+  {{- end }}
+  {{- include "chorad.readBackupVolumes" . | indent 2 }}
+{{- end }}
+{{- end }}
+
+{{- if .Values.restore.checkOnly }}
+# A complete restore into a temporary directory. The Job stays, so that its log can be read.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "chorad.jobName" (list . "restore-check") }}
+  labels: {{ include "chorad.labels" . }}
+  annotations: {helm.sh/hook: pre-upgrade, helm.sh/hook-weight: "-1"}
+spec:
+  backoffLimit: 0
+  ttlSecondsAfterFinished: 3600
+  template:
+    metadata:
+      labels: {{ include "chorad.podLabels" (list . "chorad.jobSelector") }}
+    spec:
+      {{- include "chorad.restorePod" (list . (print .Name "-0") (dict "emptyDir" dict)) | nindent 6 }}
+{{- end }}
+
+{{- /* One Job per member restores into the claim that the StatefulSet will use. */}}
+{{- if .Restoring }}
 {{- range $i := until (int .Values.replicas) }}
-{{- $member := printf "%s-%d" (include "chorad.name" $) $i }}
+{{- $member := printf "%s-%d" $.Name $i }}
+{{- $claim := print "data-" $member }}
+{{- $pod := include "chorad.restorePod" (list $ $member (dict "persistentVolumeClaim" (dict "claimName" $claim))) }}
 ---
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
-  name: data-{{ $member }}
+  name: {{ $claim }}
   labels: {{- include "chorad.memberSelector" $ | nindent 4 }}
   # The claim must outlive the restore.
   annotations: {helm.sh/resource-policy: keep}
@@ -15,45 +89,16 @@ spec: {{- include "chorad.claimSpec" $ | nindent 2 }}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  name: {{ include "chorad.name" $ }}-restore-{{ $i }}
-  labels: {{- include "chorad.labels" $ | nindent 4 }}
+  {{- /* A Job cannot be changed, so a corrected target needs another name. */}}
+  name: {{ include "chorad.jobName" (list $ (printf "restore-%d-%s" $i (sha256sum $pod | trunc 6))) }}
+  labels: {{ include "chorad.labelsWith" (list $ (dict "app.kubernetes.io/component" "restore")) }}
 spec:
   backoffLimit: 2
   template:
     metadata:
-      labels: {{- include "chorad.selector" $ | nindent 8 }}
+      labels: {{ include "chorad.podLabels" (list $ "chorad.selector") }}
     spec:
-      {{- include "chorad.pod" $ | nindent 6 }}
-      restartPolicy: Never
-      containers:
-        - name: restore
-          {{- include "chorad.container" $ | nindent 10 }}
-          env:
-            - {name: MEMBER, value: {{ quote $member }}}
-          args:
-            - backup
-            - restore
-            - {{ required "restore.toRevision needs backup.url" $.Values.backup.url | print "--backup-url=" | quote }}
-            - --to-revision={{ int64 $.Values.restore.toRevision }}
-            {{- with $.Values.restore.history }}
-            - --history={{ . }}
-            {{- end }}
-            {{- include "chorad.memberArgs" $ | nindent 12 }}
-            {{- include "chorad.s3Args" $ | indent 12 }}
-            {{- if $.Values.restore.identitySecret }}
-            - --backup-identity-file=/age/identity
-            {{- end }}
-          volumeMounts:
-            - {name: data, mountPath: /var/lib/chorad}
-            {{- if $.Values.restore.identitySecret }}
-            - {name: age, mountPath: /age, readOnly: true}
-            {{- end }}
-      volumes:
-        - name: data
-          persistentVolumeClaim: {claimName: data-{{ $member }}}
-        {{- with $.Values.restore.identitySecret }}
-        - name: age
-          secret: {secretName: {{ quote . }}, defaultMode: 0440}
-        {{- end }}
+      {{- $pod | nindent 6 }}
+      {{- include "chorad.placement" $ | nindent 6 }}
 {{- end }}
 {{- end }}

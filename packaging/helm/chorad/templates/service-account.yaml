@@ -1,10 +1,11 @@
-{{- $account := .Values.serviceAccount | default dict }}
+{{- include "chorad.load" . }}
+{{- $account := .Values.serviceAccount }}
 {{- if $account.create }}
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: {{ include "chorad.serviceAccount" . | quote }}
-  labels: {{- include "chorad.labels" . | nindent 4 }}
+  labels: {{ include "chorad.labels" . }}
   annotations: {{ $account.annotations | default dict | toJson }}
 {{- else if $account.annotations }}
 {{- fail "serviceAccount.annotations needs serviceAccount.create, because the chart does not change an existing account" }}

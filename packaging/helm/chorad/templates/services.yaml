@@ -1,10 +1,16 @@
+{{- include "chorad.load" . }}
 # Clients reach the ready members through this Service.
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "chorad.name" . }}
-  labels: {{- include "chorad.labels" . | nindent 4 }}
+  name: {{ .Name }}
+  labels: {{ include "chorad.labelsWith" (list . .Values.service.labels) }}
+  annotations: {{ .Values.service.annotations | default dict | toJson }}
 spec:
+  type: {{ .Values.service.type }}
+  {{- with .Values.service.extraSpec }}
+  {{- toYaml . | nindent 2 }}
+  {{- end }}
   selector: {{- include "chorad.memberSelector" . | nindent 4 }}
   ports:
     - {name: client, port: 2379, targetPort: client}
@@ -13,8 +19,8 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ include "chorad.name" . }}-peers
-  labels: {{- include "chorad.labels" . | nindent 4 }}
+  name: {{ .Name }}-peers
+  labels: {{ include "chorad.labelsWith" (list . (dict "app.kubernetes.io/component" "peers")) }}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true

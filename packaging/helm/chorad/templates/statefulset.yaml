@@ -1,18 +1,33 @@
-{{- $name := include "chorad.name" . }}
+{{- include "chorad.load" . }}
 {{- $client := include "chorad.clientScheme" . }}
-{{- /* The members are stored in the data. Other pods would not join, and fewer pods lose the quorum. */}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 | int }}
-{{- if and $running (ne $running (int .Values.replicas)) (not .Values.restore.toRevision) }}
-{{- fail (printf "cannot change replicas from %d to %d, because the chart does not add or remove members. Keep the value, or restore a backup with the new size." $running (int .Values.replicas)) }}
+{{- $flag := "--initial-advertise-peer-urls=" }}
+{{- $url := include "chorad.peerURL" (list . "$(MEMBER)") }}
+{{- range dig "spec" "template" "spec" "containers" list .Installed }}
+{{- $stored := regexFind (print $flag "[^ ]+") (join " " .args) | trimPrefix $flag }}
+{{- if and $stored (ne $stored $url) (not $.Restoring) }}
+{{- fail (printf "cannot change the peer URLs from %s to %s, because they are stored in the data. Keep tls.peerSecret and clusterDomain as they were, or change them while you restore a backup." $stored $url) }}
 {{- end }}
+{{- end }}
+# These settings are outside the pod template, so that a change restarts no member. A
+# container reads them whenever it starts, even while a rolling update is stuck.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ .Name }}-members
+  labels: {{ include "chorad.labels" . }}
+data:
+  members: {{ include "chorad.initialCluster" . | quote }}
+  startEmptyAfter: {{ .Values.backup.startEmptyAfter | default "none" | quote }}
+---
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
-  name: {{ $name }}
-  labels: {{- include "chorad.labels" . | nindent 4 }}
+  name: {{ .Name }}
+  labels: {{ include "chorad.labels" . }}
+  annotations: {chorad/chart: {{ quote .Chart.Name }}}
 spec:
-  replicas: {{ if .Values.restore.toRevision }}0{{ else }}{{ int .Values.replicas }}{{ end }}
-  serviceName: {{ $name }}-peers
+  replicas: {{ if .Restoring }}0{{ else }}{{ int .Values.replicas }}{{ end }}
+  serviceName: {{ .Name }}-peers
   # No member is ready without a quorum, so the pods must start together.
   podManagementPolicy: Parallel
   minReadySeconds: 5
@@ -20,21 +35,31 @@ spec:
     matchLabels: {{- include "chorad.memberSelector" . | nindent 6 }}
   template:
     metadata:
-      labels: {{- include "chorad.memberSelector" . | nindent 8 }}
+      labels: {{ include "chorad.podLabels" (list . "chorad.memberSelector") }}
       annotations: {{ toJson .Values.podAnnotations }}
     spec:
-      {{- include "chorad.pod" . | nindent 6 }}
+      {{- include "chorad.backupPod" . | nindent 6 }}
+      {{- include "chorad.placement" . | nindent 6 }}
       # A clean shutdown writes the index checkpoint, which shortens the next startup.
       terminationGracePeriodSeconds: 60
       containers:
         - name: chorad
-          {{- include "chorad.container" . | nindent 10 }}
+          {{- include "chorad.dataContainer" . | nindent 10 }}
           env:
             - name: MEMBER
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
+            - name: MEMBERS
+              valueFrom: {configMapKeyRef: {name: {{ .Name }}-members, key: members}}
+            - name: START_EMPTY_AFTER
+              valueFrom: {configMapKeyRef: {name: {{ .Name }}-members, key: startEmptyAfter}}
+            {{- include "chorad.items" .Values.extraEnv | indent 12 }}
           args:
+            - cluster
+            - start
+            - --start-empty-after=$(START_EMPTY_AFTER)
+            - --
             {{- include "chorad.memberArgs" . | nindent 12 }}
-            - --listen-peer-urls={{ include "chorad.peerScheme" . }}://0.0.0.0:2380
+            - --listen-peer-urls={{ if .Values.tls.peerSecret }}https{{ else }}http{{ end }}://0.0.0.0:2380
             - --listen-client-urls={{ $client }}://0.0.0.0:2379
             - --advertise-client-urls={{ $client }}://$(MEMBER).{{ include "chorad.domain" . }}:2379
             - --listen-metrics-urls=http://0.0.0.0:2381
@@ -48,8 +73,10 @@ spec:
             {{- if .Values.tls.clientSecret }}
             - --cert-file=/tls/client/tls.crt
             - --key-file=/tls/client/tls.key
+            {{- if .Values.tls.requireClientCertificate }}
             - --trusted-ca-file=/tls/client/ca.crt
             - --client-cert-auth
+            {{- end }}
             {{- end }}
             {{- if .Values.tls.peerSecret }}
             - --peer-cert-file=/tls/peer/tls.crt
@@ -95,6 +122,7 @@ spec:
             {{- if .Values.tls.peerSecret }}
             - {name: peer-tls, mountPath: /tls/peer, readOnly: true}
             {{- end }}
+            {{- include "chorad.items" .Values.extraVolumeMounts | indent 12 }}
       volumes:
         {{- with .Values.tls.clientSecret }}
         - name: client-tls
@@ -104,6 +132,7 @@ spec:
         - name: peer-tls
           secret: {secretName: {{ quote . }}, defaultMode: 0440}
         {{- end }}
+        {{- include "chorad.items" .Values.extraVolumes | indent 8 }}
   volumeClaimTemplates:
     - metadata: {name: data}
       spec: {{- include "chorad.claimSpec" . | nindent 8 }}

@@ -1,0 +1,94 @@
+{{- include "chorad.load" . }}
+
+{{- /* A Job's pod that runs a command against the members: (list $ args). */}}
+{{- define "chorad.adminPod" -}}
+{{- $args := last . }}
+{{- with first . }}
+{{- $endpoints := list }}
+{{- range $i := until (int .Values.replicas) }}
+{{- $endpoints = append $endpoints (printf "%s://%s-%d.%s:2379" (include "chorad.clientScheme" (first $)) (first $).Name $i (include "chorad.domain" (first $))) }}
+{{- end -}}
+metadata:
+  labels: {{ include "chorad.podLabels" (list . "chorad.jobSelector") }}
+spec:
+  {{- include "chorad.pod" . | nindent 2 }}
+  restartPolicy: Never
+  containers:
+    - name: {{ first $args }}
+      {{- include "chorad.container" . | nindent 6 }}
+      resources: {requests: {cpu: 50m, memory: 128Mi}, limits: {cpu: 500m, memory: 128Mi}}
+      args: {{ prepend $args "cluster" | toJson }}
+      env:
+        - {name: ETCDCTL_ENDPOINTS, value: {{ join "," $endpoints | quote }}}
+        {{- with .Values.auth.rootPasswordSecret }}
+        - {name: ETCDCTL_USER, value: root}
+        - name: ETCDCTL_PASSWORD
+          valueFrom: {secretKeyRef: {name: {{ quote . }}, key: password}}
+        {{- end }}
+        {{- if .Values.tls.clientSecret }}
+        - {name: ETCDCTL_CACERT, value: /tls/ca.crt}
+        {{- if .Values.tls.requireClientCertificate }}
+        - {name: ETCDCTL_CERT, value: /tls/tls.crt}
+        - {name: ETCDCTL_KEY, value: /tls/tls.key}
+        {{- end }}
+      volumeMounts:
+        - {name: client-tls, mountPath: /tls, readOnly: true}
+  volumes:
+    - name: client-tls
+      secret: {secretName: {{ quote .Values.tls.clientSecret }}, defaultMode: 0440}
+        {{- end }}
+{{- end }}
+{{- end }}
+
+{{- if not .Restoring }}
+{{- $size := int .Values.replicas }}
+{{- $installed := dig "spec" "replicas" 0 .Installed | int }}
+{{- $resize := list "resize" (toString $size) (include "chorad.peerURL" (list . (print .Name "-{}"))) }}
+
+{{- /*
+Hooks remove members while their pods still run. A rollback uses the hooks as they were
+rendered for the older revision, so each revision has one. It must not block the rollback
+of a cluster that is down.
+*/}}
+{{- $hooks := dict "pre-rollback" (list "--best-effort" "--timeout=1m") }}
+{{- if gt $installed $size }}
+{{- $_ := set $hooks "pre-upgrade" (list "--timeout=4m") }}
+{{- end }}
+{{- range $event, $flags := $hooks }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: {{ include "chorad.jobName" (list $ $event) }}
+  labels: {{ include "chorad.labels" $ }}
+  annotations:
+    helm.sh/hook: {{ $event }}
+    helm.sh/hook-delete-policy: before-hook-creation,hook-succeeded
+spec:
+  backoffLimit: 0
+  template: {{- include "chorad.adminPod" (list $ (concat $resize (list "--remove-only") $flags)) | nindent 4 }}
+{{- end }}
+
+{{- /*
+These are not hooks: with --wait, Helm would first wait for new pods, which are ready only
+once they are members. If the size stays, a password that the chart lacks is no failure.
+*/}}
+{{- $jobs := dict "resize" $resize }}
+{{- if .Values.auth.rootPasswordSecret }}
+{{- $_ := set $jobs "auth" (list "enable-auth") }}
+{{- else if or (not $installed) (eq $installed $size) }}
+{{- $_ := set $jobs "resize" (append $resize "--best-effort") }}
+{{- end }}
+{{- range $task, $args := $jobs }}
+{{- $pod := include "chorad.adminPod" (list $ $args) }}
+---
+apiVersion: batch/v1
+kind: Job
+metadata:
+  {{- /* A new name replaces the earlier Job, and runs it again. */}}
+  name: {{ include "chorad.jobName" (list $ (printf "%s-%s" $task (print $.Release.Revision $pod | sha256sum | trunc 8))) }}
+  labels: {{ include "chorad.labelsWith" (list $ (dict "app.kubernetes.io/component" $task)) }}
+spec:
+  template: {{- $pod | nindent 4 }}
+{{- end }}
+{{- end }}
