@@ -94,7 +94,7 @@ int completion_run(const struct options *options)
     (void)puts("    'snapshot ') words='status restore' ;;");
     (void)puts("    'backup ') words='list verify restore prune now' ;;");
     (void)puts("    'cluster ') words='init invite invitations revoke join "
-               "remove' ;;");
+               "remove resize start enable-auth' ;;");
     (void)puts("    'recover ') words='inspect plan apply' ;;");
     (void)fputs("    ' ') words='", stdout);
     print_words();
