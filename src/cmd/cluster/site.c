@@ -162,7 +162,7 @@ int site_open_member(struct site *site, const struct options *options,
                      struct enroll_admin **admin, struct errmsg *msg)
 {
     struct enroll_admin_config config = {.timeout_ns = CLUSTER_CALL_TIMEOUT_NS};
-    struct enroll_host host;
+    struct enroll_host host = {0};
     char *url;
     int err = site_open(site, options, msg);
 

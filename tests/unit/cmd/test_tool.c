@@ -71,7 +71,7 @@ static void completion_knows_commands_and_flags(void **state)
     const char *script = tool_must(*state, "completion bash");
 
     assert_non_null(strstr(script, "'snapshot restore '*) words=' --data-dir"));
-    assert_non_null(strstr(script, "' ') words=' snapshot backup hashkv"));
+    assert_non_null(strstr(script, "' ') words=' cluster snapshot backup"));
     assert_non_null(strstr(script, " --initial-cluster-state"));
 }
 
