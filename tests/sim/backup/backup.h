@@ -125,6 +125,8 @@ uint64_t claims_restorable_index(void);
 bool claims_expired(uint64_t history, uint64_t index);
 /* Must be called when a leader counts a loss. */
 void claims_note_loss(const char *loss);
+/* Called when the running process has stored a needs-base marker. */
+void claims_note_marker(void);
 void claims_judge(void);
 
 /* ---- state.c ---- */

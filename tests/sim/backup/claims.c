@@ -3,7 +3,8 @@
  * until retention allows pruning it or a fault removes or damages an object.
  *
  * A new claim may ignore only the losses since the start of the audit that the status names,
- * and damage that keeps an object's name and is not known to the cluster. */
+ * and damage that keeps an object's name and is not known to the cluster. It may also
+ * ignore a deposed leader's keys, if that has stored its marker since the same audit. */
 #include "backup.h"
 
 #include "chorad/base/check.h"
@@ -30,6 +31,7 @@ static uint64_t restorable_index;
 static struct backup_catalog unharmed;
 static uint64_t cutoff_ms; /* the latest that any pruning can have used */
 static char *violation;    /* the first one */
+static uint64_t deposed_marker_ns;
 
 bool claims_ok(const struct life *life, struct backup_status *status)
 {
@@ -224,7 +226,8 @@ static void judge_new_claim(struct backup_claim claim,
     if (!claim.is_of_leader)
         return;
     restorable_index = is_true ? claim.index : 0;
-    if (is_true && backup_keys_differ() && losses_latest_ns() == 0)
+    if (is_true && backup_keys_differ() && losses_latest_ns() == 0 &&
+        deposed_marker_ns <= claim.audited_ns)
         check_keys(&claim, actual);
 }
 
@@ -241,6 +244,12 @@ static void check_no_false_damage(const struct backup_catalog *actual)
                 backup_describe_gap(&h->ranges[r], &msg) < 0)
                 violation = mem_printf("nothing was lost, but %s", msg.text);
     }
+}
+
+void claims_note_marker(void)
+{
+    if (sim.life != member_leader())
+        deposed_marker_ns = sim.now_ns;
 }
 
 void claims_note_loss(const char *loss)

@@ -101,6 +101,8 @@ SIM_WRAP(int, backup_mark_needs_base, struct objstore *store,
 
     if (err == 0 && object->kind == BACKUP_SEGMENT)
         losses_note_evident(object);
+    if (err == 0 && !by_verification)
+        claims_note_marker();
     return err;
 }
 
