@@ -184,7 +184,7 @@ chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
 chorad_module(cmd_doctor cmd_check doctor curl_client DIR doctor HEADERS cmd/doctor.h)
 chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
-chorad_module(cmd_resize cmd_backup peer DIR resize HEADERS cmd/resize.h)
+chorad_module(cmd_resize enroll cmd_backup peer DIR resize HEADERS cmd/resize.h)
 chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
   cmd_cluster cmd_doctor cmd_resize undo app)
 

@@ -64,7 +64,7 @@ func (i *installation) runPod(name string, spec corev1.PodSpec) (string, error) 
 // runJobs runs the hooks for an event, or with "" the other Jobs.
 func (i *installation) runJobs(objects []runtime.Object, event string) (logs string, err error) {
 	for _, job := range ofType[*batchv1.Job](objects) {
-		if err == nil && job.Annotations["helm.sh/hook"] == event {
+		if err == nil && slices.Contains(strings.Split(job.Annotations["helm.sh/hook"], ","), event) {
 			var log string
 			log, err = i.runPod(job.Name, job.Spec.Template.Spec)
 			logs += log + "\n"

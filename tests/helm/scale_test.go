@@ -126,7 +126,7 @@ func TestChartScales(t *testing.T) {
 	i.apply(three, "pre-install")
 	w := startWriter(i)
 
-	mustContain(t, i.upgrade("replicas: 5"), "done: add the learner", "done: promote")
+	mustContain(t, i.upgrade("replicas: 5"), "added the learner", "promoted ")
 	w.check(i, 5)
 
 	// A member that must leave is the leader.
@@ -156,7 +156,7 @@ func TestChartScales(t *testing.T) {
 	i.startMember(i.pods[2])
 	awaitReady(t, i.pods...)
 
-	mustContain(t, i.upgrade("replicas: 3"), "done: move the leadership", "done: remove")
+	mustContain(t, i.upgrade("replicas: 3"), "moved the leadership", "removed http")
 	w.check(i, 3)
 
 	// The volumes of the removed members remain.
@@ -167,7 +167,7 @@ func TestChartScales(t *testing.T) {
 	// The pods that stay after `kubectl scale` have a quorum, and the upgrade has no hook.
 	i.scale(3)
 	i.store(three)
-	mustContain(t, i.upgrade(""), "done: remove")
+	mustContain(t, i.upgrade(""), "removed http")
 	w.check(i, 3)
 
 	// Without its hook, this rollback would leave one of three members.
@@ -181,6 +181,9 @@ func TestChartScales(t *testing.T) {
 	mustContain(t, i.upgrade(""), "Warning: the membership is unchanged")
 	if log, err := i.runJobs(i.next("replicas: 1"), "pre-upgrade"); err == nil || !strings.Contains(log, "auth.rootPasswordSecret") {
 		t.Errorf("the hook did not ask for the password: %s", log)
+	}
+	if log, err := i.runJobs(i.next("replicas: 1"), "pre-rollback"); err == nil || !strings.Contains(log, "Shrink the cluster first") {
+		t.Errorf("a rollback without the password would break the quorum: %s", log)
 	}
 }
 
@@ -219,9 +222,12 @@ func TestChartWithMissingPods(t *testing.T) {
 	jobs := ofType[*batchv1.Job](seven)
 	growing := &corev1.Pod{ObjectMeta: jobs[1].ObjectMeta, Spec: jobs[1].Spec.Template.Spec}
 	i.start(growing)
-	i.awaitLog(growing, "done: add the learner")
+	i.awaitLog(growing, "added the learner")
 	i.awaitLog(growing, "cannot promote")
 	i.release.existing = seven
-	mustContain(t, i.upgrade("image: {tag: minimal}\nreplicas: 5"), "done: remove")
+	mustContain(t, i.upgrade("image: {tag: minimal}\nreplicas: 5"), "removed http")
 	i.awaitLog(growing, "was removed during this run")
+	if limit := jobs[1].Spec.BackoffLimit; limit == nil || *limit != 0 {
+		t.Error("Kubernetes would run the earlier Job again")
+	}
 }

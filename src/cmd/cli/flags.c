@@ -173,7 +173,8 @@ const struct flag_info tool_flags[] = {
     {F_RESIZE, "remove-only", 0, FLAG_IS_BOOL, AT(remove_only), NULL, NULL,
      "Remove the surplus members, but add and promote none."},
     {F_RESIZE, "best-effort", 0, FLAG_IS_BOOL, AT(best_effort), NULL, NULL,
-     "Only warn if the membership cannot be read."},
+     "Warn and exit with status 0 if the membership cannot be read, unless a\n"
+     "surplus member is running."},
     {F_START, "start-empty-after", 0, FLAG_IS_TEXT, AT(start_empty_after), "ID",
      NULL,
      "Allow a new, empty cluster while this is the backup's newest history."},

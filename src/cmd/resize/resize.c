@@ -8,12 +8,15 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
+#include "chorad/base/url.h"
+#include "chorad/enroll.h"
 #include "cmd/resize.h"
 #include "rpc_cluster.pb-c.h"
 #include "rpc_maintenance.pb-c.h"
 
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define NUMBERS_MAX 16
 /* A rejoin removes a member and adds it again well within this time. */
@@ -81,11 +84,10 @@ static int read_numbered_members(struct admin *admin, struct resize *r)
 
 /* Reports the result of a change. Another attempt follows in any case. */
 static int report_change(struct admin *admin, int err, const char *change,
-                         const char *url)
+                         const char *done, const char *url)
 {
-    return err < 0
-               ? err_wrap(&admin->msg, err, "cannot %s %s yet", change, url)
-               : err_set(&admin->msg, ERR_AGAIN, "done: %s %s", change, url);
+    return err < 0 ? err_wrap(&admin->msg, err, "cannot %s %s yet", change, url)
+                   : err_set(&admin->msg, ERR_AGAIN, "%s %s", done, url);
 }
 
 static int make_voter(struct admin *admin, struct resize *r, size_t n)
@@ -101,7 +103,7 @@ static int make_voter(struct admin *admin, struct resize *r, size_t n)
         err = admin_call(admin, admin->endpoint,
                          CLUSTER_CALL("MemberPromote", member_promote, promote),
                          NULL);
-        return report_change(admin, err, "promote", r->urls[n]);
+        return report_change(admin, err, "promote", "promoted", r->urls[n]);
     }
     /* Adding it again could undo a run that is shrinking the cluster. */
     if (r->listed_ns[n] != 0 &&
@@ -118,7 +120,8 @@ static int make_voter(struct admin *admin, struct resize *r, size_t n)
     add.islearner = true;
     err = admin_call(admin, admin->endpoint,
                      CLUSTER_CALL("MemberAdd", member_add, add), NULL);
-    return report_change(admin, err, "add the learner", r->urls[n]);
+    return report_change(admin, err, "add the learner", "added the learner",
+                         r->urls[n]);
 }
 
 /* Returns the leader that the member follows, or 0 if it has none or does not respond. */
@@ -183,12 +186,12 @@ static int remove_surplus(struct admin *admin, const struct resize *r)
         move.targetid = staying->id;
         err = admin_call(admin, surplus->clienturls[0], move_call, NULL);
         return report_change(admin, err, "move the leadership from",
-                             surplus->peerurls[0]);
+                             "moved the leadership from", surplus->peerurls[0]);
     }
     remove.id = surplus->id;
     err = admin_call(admin, staying->clienturls[0],
                      CLUSTER_CALL("MemberRemove", member_remove, remove), NULL);
-    return report_change(admin, err, "remove", surplus->peerurls[0]);
+    return report_change(admin, err, "remove", "removed", surplus->peerurls[0]);
 }
 
 static int attempt_resize(struct admin *admin, void *arg)
@@ -216,6 +219,36 @@ static int attempt_resize(struct admin *admin, void *arg)
     return 0;
 }
 
+/* Needs no credentials and no quorum. All members have the first endpoint's client port. */
+static bool member_is_running(const char *peer_url, const char *endpoints)
+{
+    const char *colon = memrchr(endpoints, ':', strcspn(endpoints, ","));
+    struct url url;
+    int fd = -1;
+
+    if (colon == NULL || url_parse(&url, peer_url, NULL) < 0)
+        return false;
+    if (enroll_dial(url.host, (int)strtol(colon + 1, NULL, 10), &fd, NULL) == 0)
+        (void)close(fd);
+    url_close(&url);
+    return fd >= 0;
+}
+
+/* Success would let Helm stop a pod that may still count for the quorum. */
+static int tolerate_unread_members(struct admin *admin, const struct resize *r,
+                                   const char *endpoints)
+{
+    if (r->size < NUMBERS_MAX && member_is_running(r->urls[r->size], endpoints))
+        return err_wrap(
+            &admin->msg, ERR_BUSY,
+            "%s is running, and cannot be removed. Shrink the cluster "
+            "first (in Helm, upgrade with replicas=%zu)",
+            r->urls[r->size], r->size);
+    (void)fprintf(stderr, "Warning: the membership is unchanged: %s\n",
+                  admin->msg.text);
+    return 0;
+}
+
 int resize_run(const struct options *options)
 {
     const char *pattern = options->args[options->n_args - 1];
@@ -234,14 +267,12 @@ int resize_run(const struct options *options)
         r.urls[n] = mem_printf("%.*s%zu%s", (int)(mark - pattern), pattern, n,
                                mark + strlen(NUMBER_MARK));
     err = admin_repeat(&admin, options, attempt_resize, &r);
+    if (err < 0 && err != ERR_INVALID && options->best_effort &&
+        !r.has_read_members)
+        err = tolerate_unread_members(&admin, &r, options->endpoints);
     for (size_t n = 0; n < NUMBERS_MAX; n++)
         free(r.urls[n]);
     if (err == ERR_INVALID)
         return tool_misuse(admin.msg.text);
-    if (err < 0 && options->best_effort && !r.has_read_members) {
-        (void)fprintf(stderr, "Warning: the membership is unchanged: %s\n",
-                      admin.msg.text);
-        return EXIT_OK;
-    }
     return err < 0 ? tool_fail(&admin.msg) : EXIT_OK;
 }

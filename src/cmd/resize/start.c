@@ -1,7 +1,7 @@
 /* Implements "chorad cluster start", which lets all members run with the flags of a
  * founder, whenever they were added. It decides from the WAL and the other members:
  *
- *   seat                          with a WAL                without one
+ *   membership state              with a WAL                without one
  *   used                          start                     start, and rejoin
  *   none, or a new learner,       start: the peer may lag,  wait
  *     at a peer without quorum      and need this vote
@@ -18,7 +18,7 @@
 #include "chorad/wal.h"
 #include "cmd/backup.h"
 #include "cmd/resize.h"
-#include "seat.h"
+#include "own_state.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -112,18 +112,18 @@ static int move_earlier_data(struct guarded_start *s, uint64_t learner_id)
 }
 
 /* A member that joins must name exactly the current members. */
-static void add_join_flags(struct guarded_start *s, const struct seat *seat)
+static void add_join_flags(struct guarded_start *s, const struct own_state *own)
 {
     struct buf flag = {0};
 
-    for (size_t i = 0; i < seat->members.n; i++) {
-        const struct cluster_member *m = &seat->members.members[i];
+    for (size_t i = 0; i < own->members.n; i++) {
+        const struct cluster_member *m = &own->members.members[i];
 
         for (char **url = m->peer_urls; *url != NULL; url++) {
             buf_printf(&flag, "%s", flag.len == 0 ? "--initial-cluster=" : ",");
-            if (m == seat->self || m->name[0] != '\0')
+            if (m == own->self || m->name[0] != '\0')
                 buf_printf(&flag, "%s=%s",
-                           m == seat->self ? s->config.name : m->name, *url);
+                           m == own->self ? s->config.name : m->name, *url);
             else
                 buf_printf(&flag, "%" PRIx64 "=%s", m->id, *url);
         }
@@ -135,7 +135,8 @@ static void add_join_flags(struct guarded_start *s, const struct seat *seat)
 }
 
 /* ERR_AGAIN: wait. */
-static int prepare_for_seat(struct guarded_start *s, const struct seat *seat)
+static int prepare_for_state(struct guarded_start *s,
+                             const struct own_state *own)
 {
     const struct config *c = &s->config;
     bool has_wal = false;
@@ -144,22 +145,22 @@ static int prepare_for_seat(struct guarded_start *s, const struct seat *seat)
 
     if (err < 0)
         return err;
-    if (seat->state == SEAT_UNKNOWN)
+    if (own->state == OWN_STATE_UNKNOWN)
         return has_wal || c->backup.url[0] == '\0' ? 0 : check_no_backup(s);
-    if (seat->state == SEAT_USED) {
+    if (own->state == OWN_STATE_USED) {
         add_server_flag(s, "--initial-cluster-state=existing");
         return 0;
     }
-    if ((seat->self != NULL && !seat->self->is_learner) ||
-        (has_wal && !seat->is_current))
+    if ((own->self != NULL && !own->self->is_learner) ||
+        (has_wal && !own->is_current))
         return 0;
-    if (seat->self == NULL || !seat->is_current)
+    if (own->self == NULL || !own->is_current)
         return err_set(&s->msg, ERR_AGAIN,
                        "waiting until the cluster has a quorum and \"chorad "
                        "cluster resize\" adds this member (in Helm, set "
                        "replicas and read the log of the resize Job)");
-    add_join_flags(s, seat);
-    return has_wal ? move_earlier_data(s, seat->self->id) : 0;
+    add_join_flags(s, own);
+    return has_wal ? move_earlier_data(s, own->self->id) : 0;
 }
 
 static int prepare_start(struct guarded_start *s)
@@ -167,12 +168,12 @@ static int prepare_start(struct guarded_start *s)
     struct errmsg reported = {""};
 
     for (;;) {
-        struct seat seat;
-        int err = seat_ask(&s->config, &seat, &s->msg);
+        struct own_state own;
+        int err = own_state_ask(&s->config, &own, &s->msg);
 
         if (err == 0)
-            err = prepare_for_seat(s, &seat);
-        cluster_list_close(&seat.members);
+            err = prepare_for_state(s, &own);
+        cluster_list_close(&own.members);
         if (err != ERR_AGAIN)
             return err;
         admin_pause(&s->msg, &reported);

@@ -78,10 +78,14 @@ release exists, and another name would abandon its volumes. A StatefulSet's name
 {{- end }}
 {{- $name = $installed.metadata.name }}
 {{- $app = get $installed.spec.selector.matchLabels "app.kubernetes.io/name" }}
-{{- else if and (not $overridden) (ne $name $bare) (eq $app "chorad") }}
-{{- /* An uninstalled release leaves its claims. */}}
+{{- else if and (not $overridden) (ne $name $bare) }}
+{{- /* An uninstalled release leaves its claims. They do not show which alias they belong to. */}}
 {{- if eq (lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $bare) | dig "metadata" "labels" "app.kubernetes.io/name" "") "chorad" }}
+{{- if eq $app "chorad" }}
 {{- $name = $bare }}
+{{- else if not (lookup "apps/v1" "StatefulSet" .Release.Namespace $bare) }}
+{{- fail (printf "the volumes of an earlier StatefulSet %s exist. To use them for %s, set fullnameOverride=%s and nameOverride=chorad. To start on new volumes, set fullnameOverride=%s." $bare $app $bare $name) }}
+{{- end }}
 {{- end }}
 {{- end }}
 {{- $_ := set . "Name" $name }}

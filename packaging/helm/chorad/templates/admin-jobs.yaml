@@ -47,8 +47,8 @@ spec:
 
 {{- /*
 Hooks remove members while their pods still run. A rollback uses the hooks as they were
-rendered for the older revision, so each revision has one. It must not block the rollback
-of a cluster that is down.
+rendered for the older revision, so each revision has one. It must not block a rollback
+that keeps the size, even if the cluster is down or its credentials have changed.
 */}}
 {{- $hooks := dict "pre-rollback" (list "--best-effort" "--timeout=1m") }}
 {{- if gt $installed $size }}
@@ -89,6 +89,10 @@ metadata:
   name: {{ include "chorad.jobName" (list $ (printf "%s-%s" $task (print $.Release.Revision $pod | sha256sum | trunc 8))) }}
   labels: {{ include "chorad.labelsWith" (list $ (dict "app.kubernetes.io/component" $task)) }}
 spec:
+  {{- if eq $task "resize" }}
+  {{- /* Helm keeps the Job of a failed upgrade. A retry would undo the next upgrade's size. */}}
+  backoffLimit: 0
+  {{- end }}
   template: {{- $pod | nindent 4 }}
 {{- end }}
 {{- end }}

@@ -59,7 +59,7 @@ kind: Job
 metadata:
   name: {{ include "chorad.jobName" (list . "restore-check") }}
   labels: {{ include "chorad.labels" . }}
-  annotations: {helm.sh/hook: pre-upgrade, helm.sh/hook-weight: "-1"}
+  annotations: {helm.sh/hook: "pre-install,pre-upgrade", helm.sh/hook-weight: "-1"}
 spec:
   backoffLimit: 0
   ttlSecondsAfterFinished: 3600
@@ -89,8 +89,8 @@ spec: {{- include "chorad.claimSpec" $ | nindent 2 }}
 apiVersion: batch/v1
 kind: Job
 metadata:
-  {{- /* A Job cannot be changed, so a corrected target needs another name. */}}
-  name: {{ include "chorad.jobName" (list $ (printf "restore-%d-%s" $i (sha256sum $pod | trunc 6))) }}
+  {{- /* A Job cannot be changed or run again, so each upgrade needs another name. */}}
+  name: {{ include "chorad.jobName" (list $ (printf "restore-%d-%s" $i (print $.Release.Revision $pod | sha256sum | trunc 6))) }}
   labels: {{ include "chorad.labelsWith" (list $ (dict "app.kubernetes.io/component" "restore")) }}
 spec:
   backoffLimit: 2

@@ -5,7 +5,7 @@
 {{- range dig "spec" "template" "spec" "containers" list .Installed }}
 {{- $stored := regexFind (print $flag "[^ ]+") (join " " .args) | trimPrefix $flag }}
 {{- if and $stored (ne $stored $url) (not $.Restoring) }}
-{{- fail (printf "cannot change the peer URLs from %s to %s, because they are stored in the data. Keep tls.peerSecret and clusterDomain as they were, or change them while you restore a backup." $stored $url) }}
+{{- fail (printf "cannot change the peer URLs from %s to %s, because they are stored in the data. Keep tls.peerSecret and clusterDomain as they were, or change them in the upgrade that restores a backup, after its check." $stored $url) }}
 {{- end }}
 {{- end }}
 # These settings are outside the pod template, so that a change restarts no member. A
