@@ -10,6 +10,7 @@
 
 #define MAGIC 0xBEEFC0DEu
 #define VERSION 1u
+#define INTEGER_KEYS 0x08u /* MDB_INTEGERKEY */
 #define PROGRESS_PAGES 1024
 
 void verify_blame(struct verify *v, const char *fmt, ...)
@@ -102,6 +103,10 @@ int verify_metas(struct verify *v)
         return verify_damaged(v,
                               "meta: the main database has invalid flags %#x",
                               v->meta.main.flags);
+    /* LMDB aborts at its first write with others. The high byte has options of the file. */
+    if ((v->meta.free.flags & 0xffu) != INTEGER_KEYS)
+        return verify_damaged(v, "meta: the free list has invalid flags %#x",
+                              v->meta.free.flags);
     if (v->meta.last_page < 1 || v->meta.last_page >= v->meta.map_bytes / bytes)
         return verify_damaged(v, "meta: invalid last page number %" PRIu64,
                               v->meta.last_page);

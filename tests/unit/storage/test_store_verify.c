@@ -290,18 +290,20 @@ static void flags_of_the_directory_are_checked(void **state)
     fill(f, 50);
     close_store(f);
     assert_int_equal(file_read(path, SIZE_MAX, &file, NULL), 0);
-    for (unsigned bit = 0; bit < 16; bit++) {
+    /* The main database's 16 flags, then the free list's 8. */
+    for (unsigned bit = 0; bit < 24; bit++) {
         uint8_t flag = (uint8_t)(1u << bit % 8);
+        size_t at = bit < 16 ? 92 + bit / 8 : 44;
 
         for (unsigned meta = 0; meta < 2; meta++) {
-            file.data[meta * 4096 + 92 + bit / 8] ^= flag;
+            file.data[meta * 4096 + at] ^= flag;
             write_file(path, &file);
             found += verify(f, &p, NULL) != 0;
-            file.data[meta * 4096 + 92 + bit / 8] ^= flag;
+            file.data[meta * 4096 + at] ^= flag;
         }
     }
     /* Of the two metas the newer one counts. */
-    assert_int_equal(found, 16);
+    assert_int_equal(found, 24);
     write_file(path, &file);
     buf_close(&file);
     free(path);
