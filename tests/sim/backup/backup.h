@@ -127,6 +127,9 @@ bool claims_expired(uint64_t history, uint64_t index);
 void claims_note_loss(const char *loss);
 /* Called when the running process has stored a needs-base marker. */
 void claims_note_marker(void);
+/* Counts the verification markers that are being uploaded, or arrived after their chain began
+ * to expire. With the simulation's retention of seconds, an upload can outlast its margin. */
+void claims_count_late_verification(int change);
 void claims_judge(void);
 
 /* ---- state.c ---- */

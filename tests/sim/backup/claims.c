@@ -32,6 +32,7 @@ static struct backup_catalog unharmed;
 static uint64_t cutoff_ms; /* the latest that any pruning can have used */
 static char *violation;    /* the first one */
 static uint64_t deposed_marker_ns;
+static int late_verifications;
 
 bool claims_ok(const struct life *life, struct backup_status *status)
 {
@@ -241,6 +242,8 @@ static void check_no_false_damage(const struct backup_catalog *actual)
 
         for (size_t r = 0; r < h->range_count && violation == NULL; r++)
             if (h->ranges[r].gap == BACKUP_GAP_MISSING &&
+                (late_verifications == 0 ||
+                 h->ranges[r].after_gap.kind != BACKUP_VERIFIED) &&
                 backup_describe_gap(&h->ranges[r], &msg) < 0)
                 violation = mem_printf("nothing was lost, but %s", msg.text);
     }
@@ -250,6 +253,11 @@ void claims_note_marker(void)
 {
     if (sim.life != member_leader())
         deposed_marker_ns = sim.now_ns;
+}
+
+void claims_count_late_verification(int change)
+{
+    late_verifications += change;
 }
 
 void claims_note_loss(const char *loss)

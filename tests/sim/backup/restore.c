@@ -127,7 +127,16 @@ int restore_target(struct objstore *store, const struct backup_history *history,
     return 0;
 }
 
-static void put_verified_marker(struct objstore *store, const struct restore *r)
+static bool is_expiring(const struct backup_history *history,
+                        const struct restore *r)
+{
+    return backup_chain_is_expiring(history, r->base.first,
+                                    clock_wall_ns() / SIM_MS);
+}
+
+static void put_verified_marker(struct objstore *store,
+                                const struct backup_history *history,
+                                const struct restore *r)
 {
     const struct backup_envelope marker = {
         .object = {.kind = BACKUP_VERIFIED,
@@ -138,7 +147,12 @@ static void put_verified_marker(struct objstore *store, const struct restore *r)
                    .time_ms = clock_wall_ns() / SIM_MS}};
     struct errmsg msg;
 
+    if (is_expiring(history, r))
+        return;
+    claims_count_late_verification(1);
     (void)backup_put(store, &marker, &msg);
+    if (!is_expiring(history, r))
+        claims_count_late_verification(-1);
 }
 
 static void ask_for_base(struct objstore *store, const struct backup_history *h,
@@ -174,9 +188,8 @@ void restore_verify(struct objstore *store,
         r.err = reaches_next ? replay_to_base(replay, chain + 1, &r.msg)
                              : replay_run(replay, target, &r.msg);
     finish_restore(&r, replay, &config);
-    if (r.err == 0 && !backup_chain_is_expiring(history, chain->base.first,
-                                                clock_wall_ns() / SIM_MS))
-        put_verified_marker(store, &r);
+    if (r.err == 0)
+        put_verified_marker(store, history, &r);
     else if (r.err == ERR_CORRUPT && chain == backup_newest_chain(history))
         ask_for_base(store, history, &r);
 }
