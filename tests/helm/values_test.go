@@ -88,6 +88,21 @@ func TestChartNames(t *testing.T) {
 	}
 }
 
+func TestChartAliasKeepsOldVolumes(t *testing.T) {
+	claim := &corev1.PersistentVolumeClaim{ObjectMeta: metav1.ObjectMeta{Name: "data-store-0", Namespace: "apps",
+		Labels: map[string]string{"app.kubernetes.io/name": "chorad"}}}
+	r := release{name: "store", namespace: "apps", aliases: []string{"db"}, existing: []runtime.Object{claim}}
+	_, err := r.render()
+	if err == nil {
+		t.Fatal("an alias starts on new volumes beside those of an earlier installation")
+	}
+	mustContain(t, err.Error(), "fullnameOverride=store and nameOverride=chorad")
+	r.values = "db: {fullnameOverride: store, nameOverride: chorad}"
+	if name := ofType[*appsv1.StatefulSet](mustRender(t, r))[0].Name; name != "store" {
+		t.Errorf("the advice gives the name %s", name)
+	}
+}
+
 func TestChartUpgradeKeepsObjects(t *testing.T) {
 	for _, r := range []release{{}, {values: "tls: {peerSecret: a}\nstorage: {className: b}"},
 		{aliases: []string{"chorad"}}, {aliases: []string{"db"}}} {
