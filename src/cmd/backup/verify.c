@@ -139,26 +139,34 @@ static bool is_pruned(const struct verification *v,
                ERR_NOTFOUND;
 }
 
-/* Newest first, so that retention never holds on to an older chain. */
+/* Newest first, so that retention never holds on to an older chain. The bases are listed
+ * again, because a verification can outlast the retention. */
 static int write_verified_markers(const struct verification *v,
                                   struct errmsg *msg)
 {
     const struct backup_object *markers = (const void *)v->markers.data;
+    uint64_t id = v->location.history->id;
+    struct backup_catalog bases = {0};
+    int err = backup_list(v->location.store,
+                          backup_prefix_of(id, BACKUP_BASE).text, &bases, msg);
+    const struct backup_history *current = backup_catalog_find(&bases, id);
 
-    for (size_t i = v->markers.len / sizeof(*markers); i > 0; i--) {
+    if (err == 0 && current == NULL)
+        err = err_set(msg, ERR_NOTFOUND, "the history's bases are gone");
+    for (size_t i = v->markers.len / sizeof(*markers); err == 0 && i > 0; i--) {
         const struct backup_envelope marker = {.object = markers[i - 1]};
-        int err =
-            backup_chain_is_expiring(v->location.history, marker.object.first,
-                                     clock_wall_ns() / NS_PER_MS)
-                ? 0
-                : backup_put(v->location.store, &marker, msg);
 
-        if (err < 0 && err != ERR_EXISTS)
-            return err_wrap(
-                msg, err,
-                "failed to record the verification (--dry-run verifies "
-                "without write access)");
+        if (!backup_chain_is_expiring(current, marker.object.first,
+                                      clock_wall_ns() / NS_PER_MS))
+            err = backup_put(v->location.store, &marker, msg);
+        if (err == ERR_EXISTS)
+            err = 0;
     }
+    backup_catalog_close(&bases);
+    if (err < 0)
+        return err_wrap(msg, err,
+                        "failed to record the verification (--dry-run verifies "
+                        "without write access)");
     return 0;
 }
 
