@@ -128,7 +128,8 @@ void claims_note_loss(const char *loss);
 /* Called when the running process has stored a needs-base marker. */
 void claims_note_marker(void);
 /* Counts the verification markers that are being uploaded, or arrived after their chain began
- * to expire. With the simulation's retention of seconds, an upload can outlast its margin. */
+ * to expire on some clock. With the simulation's retention of seconds, a slow upload or a clock
+ * that is ahead can exceed the margin. */
 void claims_count_late_verification(int change);
 void claims_judge(void);
 

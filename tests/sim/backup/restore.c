@@ -127,13 +127,6 @@ int restore_target(struct objstore *store, const struct backup_history *history,
     return 0;
 }
 
-static bool is_expiring(const struct backup_history *history,
-                        const struct restore *r)
-{
-    return backup_chain_is_expiring(history, r->base.first,
-                                    clock_wall_ns() / SIM_MS);
-}
-
 static void put_verified_marker(struct objstore *store,
                                 const struct backup_history *history,
                                 const struct restore *r)
@@ -145,13 +138,18 @@ static void put_verified_marker(struct objstore *store,
                    .last = r->reached.index,
                    .revision = r->reached.revision,
                    .time_ms = clock_wall_ns() / SIM_MS}};
+    uint64_t retention_ms = history->settings.retention_ms;
     struct errmsg msg;
 
-    if (is_expiring(history, r))
+    if (backup_chain_is_expiring(history, r->base.first, marker.object.time_ms))
         return;
     claims_count_late_verification(1);
     (void)backup_put(store, &marker, &msg);
-    if (!is_expiring(history, r))
+    /* Unlike the command, this does not list again, so it can miss a base after the head. */
+    if (!backup_chain_is_expiring(history, r->base.first,
+                                  timeline_latest_ms()) &&
+        (retention_ms == 0 ||
+         history->head.time_ms + retention_ms > timeline_latest_ms()))
         claims_count_late_verification(-1);
 }
 
