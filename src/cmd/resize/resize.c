@@ -238,12 +238,13 @@ static bool member_is_running(const char *peer_url, const char *endpoints)
 static int tolerate_unread_members(struct admin *admin, const struct resize *r,
                                    const char *endpoints)
 {
-    if (r->size < NUMBERS_MAX && member_is_running(r->urls[r->size], endpoints))
-        return err_wrap(
-            &admin->msg, ERR_BUSY,
-            "%s is running, and cannot be removed. Shrink the cluster "
-            "first (in Helm, upgrade with replicas=%zu)",
-            r->urls[r->size], r->size);
+    for (size_t n = r->size; n < NUMBERS_MAX; n++)
+        if (member_is_running(r->urls[n], endpoints))
+            return err_wrap(&admin->msg, ERR_BUSY,
+                            "%s is running, and cannot be removed. Shrink the "
+                            "cluster first, while it has a quorum (in Helm, "
+                            "upgrade with replicas=%zu)",
+                            r->urls[n], r->size);
     (void)fprintf(stderr, "Warning: the membership is unchanged: %s\n",
                   admin->msg.text);
     return 0;

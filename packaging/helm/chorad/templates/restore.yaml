@@ -59,7 +59,7 @@ kind: Job
 metadata:
   name: {{ include "chorad.jobName" (list . "restore-check") }}
   labels: {{ include "chorad.labels" . }}
-  annotations: {helm.sh/hook: "pre-install,pre-upgrade", helm.sh/hook-weight: "-1"}
+  annotations: {helm.sh/hook: "post-install,pre-upgrade", helm.sh/hook-weight: "-1"}
 spec:
   backoffLimit: 0
   ttlSecondsAfterFinished: 3600
