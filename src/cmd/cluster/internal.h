@@ -86,8 +86,10 @@ int join_enter_cluster(struct join *join, struct errmsg *msg);
 
 /* ---- removal_lock.c ---- */
 
-/* Excludes other `cluster remove` commands in the whole cluster, for a limited time. */
-int removal_lock(struct enroll_admin *admin, struct errmsg *msg);
+/* Excludes other `cluster remove` commands in the whole cluster, for a limited time. During
+ * an alarm it succeeds without the lock. */
+int removal_lock(struct enroll_admin *admin, bool *is_locked,
+                 struct errmsg *msg);
 void removal_unlock(struct enroll_admin *admin);
 
 /* ---- settings.c ---- */

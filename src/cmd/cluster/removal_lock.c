@@ -14,7 +14,8 @@
 #define LOCK_TTL_S 60
 #define LOCK_PAUSE_NS (250 * NS_PER_MS)
 
-int removal_lock(struct enroll_admin *admin, struct errmsg *msg)
+int removal_lock(struct enroll_admin *admin, bool *is_locked,
+                 struct errmsg *msg)
 {
     Etcdserverpb__LeaseGrantRequest request =
         ETCDSERVERPB__LEASE_GRANT_REQUEST__INIT;
@@ -28,6 +29,7 @@ int removal_lock(struct enroll_admin *admin, struct errmsg *msg)
     for (bool first = true; err == 0; first = false) {
         err = enroll_admin_call(admin, "Lease/LeaseGrant", &request.base, NULL,
                                 NULL, msg);
+        *is_locked = err == 0;
         /* An alarm forbids leases, and the removal may be its remedy. */
         if (err == 0 || err == ERR_NO_SPACE || err == ERR_CORRUPT_CLUSTER)
             return 0;

@@ -163,8 +163,11 @@ static int remove_target(struct removal *removal, struct errmsg *msg)
     if (err == 0)
         err = connect_to(removal, (const char *)removal->healthy_urls.data,
                          CLUSTER_CALL_TIMEOUT_NS, &removal->others, msg);
-    if (err < 0)
+    if (err < 0) {
+        enroll_admin_close(removal->others);
+        removal->others = NULL;
         return err;
+    }
     err = enroll_admin_call(removal->others, "Cluster/MemberRemove",
                             &request.base, NULL, NULL, msg);
     /* An attempt whose response was lost may have removed it. */
@@ -207,16 +210,18 @@ int cluster_remove_run(const struct options *options)
     struct errmsg msg = {""};
     struct removal removal = {0};
     size_t revoked = 0;
+    bool is_locked = false;
     int err;
 
     if (enroll_check_name(options->args[0], &msg) < 0)
         return tool_misuse(msg.text);
     err = site_open_member(&removal.site, options, &removal.local, &msg);
     if (err == 0)
-        err = removal_lock(removal.local, &msg);
+        err = removal_lock(removal.local, &is_locked, &msg);
     if (err == 0) {
         err = remove_and_revoke(&removal, options->args[0], &revoked, &msg);
-        removal_unlock(remaining_client(&removal));
+        if (is_locked)
+            removal_unlock(remaining_client(&removal));
     }
     enroll_admin_close(removal.others);
     enroll_admin_close(removal.local);

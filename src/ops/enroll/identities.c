@@ -149,10 +149,10 @@ static int check_not_revoked(struct enroll_admin *admin,
                             msg);
     free(request.role);
     if (err == 0)
-        return err_set(
-            msg, ERR_PERMISSION_DENIED,
-            "the cluster has removed this %s and revoked its certificates",
-            host->name);
+        return err_set(msg, ERR_PERMISSION_DENIED,
+                       "the cluster has removed the member %s and revoked its "
+                       "certificates",
+                       host->name);
     return err == ERR_ROLE_NOT_FOUND ? 0 : err;
 }
 
