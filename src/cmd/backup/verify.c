@@ -153,6 +153,10 @@ static int write_verified_markers(const struct verification *v,
 
     if (err == 0 && current == NULL)
         err = err_set(msg, ERR_NOTFOUND, "the history's bases are gone");
+    /* The second listing may have failed to read the retention. */
+    for (size_t i = 0; i < bases.history_count; i++)
+        if (!bases.histories[i].settings.recorded)
+            bases.histories[i].settings = v->location.history->settings;
     for (size_t i = v->markers.len / sizeof(*markers); err == 0 && i > 0; i--) {
         const struct backup_envelope marker = {.object = markers[i - 1]};
 

@@ -103,7 +103,7 @@ int verify_metas(struct verify *v)
         return verify_damaged(v,
                               "meta: the main database has invalid flags %#x",
                               v->meta.main.flags);
-    /* LMDB aborts at its first write with others. The high byte has options of the file. */
+    /* LMDB aborts at its first write with any other flags. The high byte has file options. */
     if ((v->meta.free.flags & 0xffu) != INTEGER_KEYS)
         return verify_damaged(v, "meta: the free list has invalid flags %#x",
                               v->meta.free.flags);
