@@ -127,10 +127,11 @@ bool claims_expired(uint64_t history, uint64_t index);
 void claims_note_loss(const char *loss);
 /* Called when the running process has stored a needs-base marker. */
 void claims_note_marker(void);
-/* Counts the verification markers that are being uploaded, or arrived after their chain began
+/* Sets whether the marker of that base is being uploaded, or arrived after its chain began
  * to expire on some clock. With the simulation's retention of seconds, a slow upload or a clock
- * that is ahead can exceed the margin. */
-void claims_count_late_verification(int change);
+ * that is ahead can exceed the margin. Clearing undoes the latest call. */
+void claims_set_late_verification(const struct backup_object *base,
+                                  bool is_late);
 void claims_judge(void);
 
 /* ---- state.c ---- */

@@ -32,7 +32,7 @@ static struct backup_catalog unharmed;
 static uint64_t cutoff_ms; /* the latest that any pruning can have used */
 static char *violation;    /* the first one */
 static uint64_t deposed_marker_ns;
-static int late_verifications;
+static struct buf late_bases; /* of struct backup_object */
 
 bool claims_ok(const struct life *life, struct backup_status *status)
 {
@@ -232,6 +232,17 @@ static void judge_new_claim(struct backup_claim claim,
         check_keys(&claim, actual);
 }
 
+static bool is_late_marker(const struct backup_object *object)
+{
+    const struct backup_object *late = (const void *)late_bases.data;
+
+    for (size_t i = 0; i < late_bases.len / sizeof(*late); i++)
+        if (late[i].history == object->history &&
+            late[i].first == object->first)
+            return object->kind == BACKUP_VERIFIED;
+    return false;
+}
+
 /* Neither retention nor a change of the leader may look like a loss. */
 static void check_no_false_damage(const struct backup_catalog *actual)
 {
@@ -242,8 +253,7 @@ static void check_no_false_damage(const struct backup_catalog *actual)
 
         for (size_t r = 0; r < h->range_count && violation == NULL; r++)
             if (h->ranges[r].gap == BACKUP_GAP_MISSING &&
-                (late_verifications == 0 ||
-                 h->ranges[r].after_gap.kind != BACKUP_VERIFIED) &&
+                !is_late_marker(&h->ranges[r].after_gap) &&
                 backup_describe_gap(&h->ranges[r], &msg) < 0)
                 violation = mem_printf("nothing was lost, but %s", msg.text);
     }
@@ -255,9 +265,13 @@ void claims_note_marker(void)
         deposed_marker_ns = sim.now_ns;
 }
 
-void claims_count_late_verification(int change)
+void claims_set_late_verification(const struct backup_object *base,
+                                  bool is_late)
 {
-    late_verifications += change;
+    if (is_late)
+        buf_append(&late_bases, base, sizeof(*base));
+    else
+        late_bases.len -= sizeof(*base);
 }
 
 void claims_note_loss(const char *loss)

@@ -143,14 +143,14 @@ static void put_verified_marker(struct objstore *store,
 
     if (backup_chain_is_expiring(history, r->base.first, marker.object.time_ms))
         return;
-    claims_count_late_verification(1);
+    claims_set_late_verification(&r->base, true);
     (void)backup_put(store, &marker, &msg);
     /* Unlike the command, this does not list again, so it can miss a base after the head. */
     if (!backup_chain_is_expiring(history, r->base.first,
                                   timeline_latest_ms()) &&
         (retention_ms == 0 ||
          history->head.time_ms + retention_ms > timeline_latest_ms()))
-        claims_count_late_verification(-1);
+        claims_set_late_verification(&r->base, false);
 }
 
 static void ask_for_base(struct objstore *store, const struct backup_history *h,
