@@ -84,6 +84,12 @@ bool node_writes_are_stalled(const struct node *n)
     return false;
 }
 
+const char *node_peer_listener_mismatch(const struct node *n)
+{
+    (void)n;
+    return NULL;
+}
+
 bool node_is_voter(const struct node *n)
 {
     (void)n;
