@@ -29,4 +29,9 @@ void admin_exit_on_sigterm(void);
 /* Prints the reason if it differs from *reported, and sleeps before the next attempt. */
 void admin_pause(const struct errmsg *reason, struct errmsg *reported);
 
+/* Returns one of the peer URLs whose host accepts a connection on the first endpoint's port,
+ * or NULL. Needs no credentials and no quorum. */
+const char *find_running_member(char *const *peer_urls, size_t count,
+                                const char *endpoints);
+
 #endif

@@ -8,15 +8,12 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
-#include "chorad/base/url.h"
-#include "chorad/enroll.h"
 #include "cmd/resize.h"
 #include "rpc_cluster.pb-c.h"
 #include "rpc_maintenance.pb-c.h"
 
 #include <stdlib.h>
 #include <string.h>
-#include <unistd.h>
 
 #define NUMBERS_MAX 16
 /* A rejoin removes a member and adds it again well within this time. */
@@ -219,32 +216,19 @@ static int attempt_resize(struct admin *admin, void *arg)
     return 0;
 }
 
-/* Needs no credentials and no quorum. All members have the first endpoint's client port. */
-static bool member_is_running(const char *peer_url, const char *endpoints)
-{
-    const char *colon = memrchr(endpoints, ':', strcspn(endpoints, ","));
-    struct url url;
-    int fd = -1;
-
-    if (colon == NULL || url_parse(&url, peer_url, NULL) < 0)
-        return false;
-    if (enroll_dial(url.host, (int)strtol(colon + 1, NULL, 10), &fd, NULL) == 0)
-        (void)close(fd);
-    url_close(&url);
-    return fd >= 0;
-}
-
 /* Success would let Helm stop a pod that may still count for the quorum. */
 static int tolerate_unread_members(struct admin *admin, const struct resize *r,
                                    const char *endpoints)
 {
-    for (size_t n = r->size; n < NUMBERS_MAX; n++)
-        if (member_is_running(r->urls[n], endpoints))
-            return err_wrap(&admin->msg, ERR_BUSY,
-                            "%s is running, and cannot be removed. Shrink the "
-                            "cluster first, while it has a quorum (in Helm, "
-                            "upgrade with replicas=%zu)",
-                            r->urls[n], r->size);
+    const char *running = find_running_member(r->urls + r->size,
+                                              NUMBERS_MAX - r->size, endpoints);
+
+    if (running != NULL)
+        return err_wrap(&admin->msg, ERR_BUSY,
+                        "%s is running, and cannot be removed. Shrink the "
+                        "cluster first, while it has a quorum (in Helm, "
+                        "upgrade with replicas=%zu)",
+                        running, r->size);
     (void)fprintf(stderr, "Warning: the membership is unchanged: %s\n",
                   admin->msg.text);
     return 0;
