@@ -1,7 +1,8 @@
-/* Recognizes network file systems by the magic numbers of statfs(2). */
+/* Reads the type and the size of a file system with statfs(2). */
 #include "chorad/base/file_system.h"
 
 #include <linux/magic.h>
+#include <math.h>
 #include <stddef.h>
 #include <stdint.h>
 #include <sys/vfs.h>
@@ -21,4 +22,15 @@ bool file_system_is_network(const char *path)
         if ((uint32_t)fs.f_type == network[i])
             return true;
     return false;
+}
+
+struct file_system_space file_system_space(const char *path)
+{
+    struct statfs fs;
+
+    if (statfs(path, &fs) != 0 || fs.f_blocks == 0)
+        return (struct file_system_space){NAN, NAN};
+    return (struct file_system_space){
+        .free = (double)fs.f_bavail * (double)fs.f_frsize,
+        .size = (double)fs.f_blocks * (double)fs.f_frsize};
 }

@@ -298,6 +298,8 @@ struct engine_metrics {
     struct metric *failed;
     struct metric *read_failed;
     struct metric *read_slow;
+    struct metric *disk_stall;
+    struct metric *recent_sync;
 };
 
 struct engine {

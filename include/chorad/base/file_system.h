@@ -1,4 +1,4 @@
-/* Identifies the kind of file system that holds a path. */
+/* Describes the file system that holds a path. */
 #ifndef CHORAD_BASE_FILE_SYSTEM_H
 #define CHORAD_BASE_FILE_SYSTEM_H
 
@@ -7,5 +7,14 @@
 /* Whether it is NFS, SMB, CephFS or a similar one. False if the path does not exist,
  * and for FUSE, which can be either local or remote. May block. */
 bool file_system_is_network(const char *path);
+
+/* In bytes; NAN if the file system does not report them. */
+struct file_system_space {
+    double free; /* for a user without privileges */
+    double size;
+};
+
+/* May block. */
+struct file_system_space file_system_space(const char *path);
 
 #endif

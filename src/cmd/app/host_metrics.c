@@ -1,9 +1,14 @@
-/* Registers the metrics that describe the release, the settings and the host. */
+/* Registers the metrics that describe the release and the host. */
 #include "host_metrics.h"
 
+#include "chorad/base/file.h"
 #include "chorad/base/file_system.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/usage.h"
+
+#include <limits.h>
+#include <stdlib.h>
+#include <string.h>
 
 static double read_anonymous_memory(void *arg)
 {
@@ -14,6 +19,48 @@ static double read_anonymous_memory(void *arg)
 static void set_host_gauge(const char *name, const char *help, double value)
 {
     metric_set(metric_gauge(name, help, NULL, 0), value);
+}
+
+static double read_disk_free(void *path)
+{
+    return file_system_space(path).free;
+}
+
+static double read_disk_size(void *path)
+{
+    return file_system_space(path).size;
+}
+
+/* statfs can hang on a network file system, and it runs under the registry's lock. */
+static void open_disk_metrics(const char *directory, char *path)
+{
+    const struct metric_label label = {"directory", directory};
+
+    if (file_system_is_network(path))
+        return;
+    metric_read(METRIC_GAUGE, "chorad_disk_free_bytes",
+                "Free space on the file system of the directory.", &label, 1,
+                (struct metric_source){read_disk_free, path});
+    metric_read(METRIC_GAUGE, "chorad_disk_size_bytes",
+                "Size of the file system of the directory.", &label, 1,
+                (struct metric_source){read_disk_size, path});
+}
+
+/* systemd sets STATE_DIRECTORY for the package's unit. A variable cannot override a flag
+ * or a configuration file. */
+static bool is_packaged_service(const struct config *config)
+{
+    const char *state = getenv("STATE_DIRECTORY");
+    struct buf arguments = {0};
+    bool packaged =
+        state != NULL && strcmp(state, "/var/lib/chorad") == 0 &&
+        config->config_file[0] == '\0' &&
+        file_read("/proc/self/cmdline", PATH_MAX, &arguments, NULL) == 0 &&
+        arguments.len > 0 &&
+        strnlen((char *)arguments.data, arguments.len) + 1 == arguments.len;
+
+    buf_close(&arguments);
+    return packaged;
 }
 
 void host_metrics_open(const struct config *config)
@@ -34,6 +81,13 @@ void host_metrics_open(const struct config *config)
                    "1 if the data or the WAL is on a network file system.",
                    file_system_is_network(config->data_dir) ||
                        file_system_is_network(config->wal_dir));
+    set_host_gauge("chorad_packaged_service",
+                   "1 if the package's systemd unit runs this member, and all "
+                   "its settings are variables.",
+                   is_packaged_service(config));
+    open_disk_metrics("data", config->data_dir);
+    open_disk_metrics("wal", config->wal_dir[0] != '\0' ? config->wal_dir
+                                                        : config->data_dir);
     metric_read(METRIC_GAUGE, "chorad_memory_anonymous_bytes",
                 "Resident memory that is not backed by a file.", NULL, 0,
                 (struct metric_source){.read = read_anonymous_memory});

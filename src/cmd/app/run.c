@@ -15,6 +15,7 @@
 #include "peer_tls.h"
 #include "repair_phase.h"
 #include "restart.h"
+#include "setting_metrics.h"
 #include "settings.h"
 
 #include <errno.h>
@@ -208,6 +209,7 @@ static int open_member(struct app *app, struct errmsg *msg)
     app->services = open_services(app);
     config_gates_metrics(&app->config->gates);
     host_metrics_open(c);
+    setting_metrics_open(c);
     return open_ports(app, msg);
 }
 

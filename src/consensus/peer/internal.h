@@ -148,6 +148,7 @@ struct death {
 
 struct peer_metrics {
     struct metric *active;
+    struct metric *streams;
     struct metric *disconnected;
     struct metric *sent_bytes;
     struct metric *received_bytes;

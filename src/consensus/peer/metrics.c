@@ -41,6 +41,9 @@ void metrics_of_peer(struct peer_metrics *m, uint64_t local, uint64_t id)
     m->active =
         metric_gauge("etcd_network_active_peers",
                      "The current number of active peer connections.", both, 2);
+    m->streams = metric_gauge(
+        "chorad_peer_dialed_streams",
+        "Open streams that this member has dialed at the peer's URL.", one, 1);
     m->disconnected =
         metric_counter("etcd_network_disconnected_peers_total",
                        "The total number of disconnected peers.", both, 2);

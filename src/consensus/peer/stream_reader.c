@@ -47,6 +47,8 @@ static void drop_stream_reader(struct stream_reader *reader)
         conn_close(reader->conn, NULL, NULL);
     reader->dial = NULL;
     reader->conn = NULL;
+    if (reader->streaming)
+        metric_add(reader->peer->metrics.streams, -1);
     reader->streaming = false;
 }
 
@@ -162,6 +164,7 @@ static int on_stream_head(void *arg)
         return ERR_INVALID;
     /* The body of this answer never ends: frames follow. */
     reader->streaming = true;
+    metric_add(peer->metrics.streams, 1);
     reader->logged[0] = '\0';
     net_timer_stop(&peer->peers->net, &reader->attempt);
     reader->direct =

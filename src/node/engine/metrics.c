@@ -87,6 +87,14 @@ void engine_metrics_open(struct engine *engine)
         "The total number of pending read indexes not in sync with leader's "
         "or timed out read index requests.",
         NULL, 0);
+    m->disk_stall = metric_gauge(
+        "chorad_disk_stall_seconds",
+        "Time for which the current WAL write has run, or for which the "
+        "database has blocked writes.",
+        NULL, 0);
+    m->recent_sync =
+        metric_gauge("chorad_wal_recent_sync_seconds",
+                     "The shorter of the last two WAL syncs.", NULL, 0);
     for (size_t i = 0; i < sizeof(gauges) / sizeof(gauges[0]); i++)
         metric_read(METRIC_GAUGE, gauges[i].name, gauges[i].help, NULL, 0,
                     (struct metric_source){gauges[i].read, engine});

@@ -206,6 +206,9 @@ void engine_check_stall(struct engine *engine, uint64_t now_ns)
                  stall->stall_ns > stall_limit_ns(engine));
     atomic_store(&engine->status.commit_is_stalled,
                  commit_stall_ns(engine, now_ns) > stall_limit_ns(engine));
+    metric_set(engine->metrics.disk_stall, (double)stall->stall_ns / NS_PER_S);
+    metric_set(engine->metrics.recent_sync,
+               (double)wal_writer_usual_sync_ns(engine->writer) / NS_PER_S);
     excuse_syncing_followers(engine);
     check_leader(engine);
 }

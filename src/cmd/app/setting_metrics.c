@@ -1,0 +1,120 @@
+/* Exports settings as labels. /metrics needs no login, so no setting here may hold a
+ * secret. Each value is valid for its flag, and equal settings have equal values. */
+#include "setting_metrics.h"
+
+#include "chorad/base/metrics.h"
+#include "chorad/base/units.h"
+
+#include <inttypes.h>
+#include <stdlib.h>
+#include <string.h>
+
+static void export_text(const char *flag, const char *value)
+{
+    const struct metric_label labels[] = {{"flag", flag}, {"value", value}};
+
+    metric_set(metric_gauge("chorad_setting_info",
+                            "Always 1; the labels are a flag and its value.",
+                            labels, 2),
+               1);
+}
+
+static void export_and_free(const char *flag, char *value)
+{
+    export_text(flag, value);
+    free(value);
+}
+
+static void export_bool(const char *flag, bool value)
+{
+    export_text(flag, value ? "true" : "false");
+}
+
+static void export_number(const char *flag, uint64_t value)
+{
+    export_and_free(flag, mem_printf("%" PRIu64, value));
+}
+
+static char *seconds_text(int64_t ns)
+{
+    return mem_printf("%.12gs", (double)ns / NS_PER_S);
+}
+
+static void export_location(const char *flag, const char *url)
+{
+    int len = (int)strlen(url);
+
+    while (len > 0 && url[len - 1] == '/')
+        len--;
+    export_and_free(flag, mem_printf("%.*s", len, url));
+}
+
+static void export_backup(const struct config_backup *backup)
+{
+    bool uses_s3 = strncmp(backup->url, "s3:", 3) == 0;
+    struct buf keys = {0};
+
+    for (size_t i = 0; i < backup->encrypt_to.n; i++)
+        buf_printf(&keys, "%s%s", i > 0 ? "," : "",
+                   backup->encrypt_to.items[i]);
+    buf_append(&keys, "", 1);
+    export_location("backup-url", backup->url);
+    if (backup->url[0] != '\0') {
+        /* Startup refuses an endpoint with a password, but only if it is used. */
+        export_location("backup-s3-endpoint",
+                        uses_s3 ? backup->s3_endpoint : "");
+        export_text("backup-encrypt-to", (char *)keys.data);
+        export_and_free("backup-retention", seconds_text(backup->retention_ns));
+    }
+    buf_close(&keys);
+}
+
+static void export_compaction(const struct config *c)
+{
+    bool by_revision = c->compaction_mode == CONFIG_COMPACT_REVISION;
+
+    export_text("auto-compaction-mode", by_revision ? "revision" : "periodic");
+    if (c->compaction_mode == CONFIG_COMPACT_PERIODIC)
+        export_and_free("auto-compaction-retention",
+                        seconds_text(c->compaction_retention));
+    else
+        export_number("auto-compaction-retention",
+                      by_revision ? (uint64_t)c->compaction_retention : 0);
+}
+
+static void export_addresses(const struct config *c)
+{
+    export_and_free("listen-client-urls",
+                    urls_join(&c->listen_client_urls, ""));
+    export_and_free("listen-client-http-urls",
+                    urls_join(&c->listen_client_http_urls, ""));
+    export_and_free("listen-console-urls",
+                    urls_join(&c->listen_console_urls, ""));
+    export_and_free("listen-peer-urls", urls_join(&c->listen_peer_urls, ""));
+    export_and_free("initial-advertise-peer-urls",
+                    urls_join(&c->initial_advertise_peer_urls, ""));
+    export_text("initial-cluster", c->initial_cluster);
+    export_text("discovery-srv", c->discovery.srv);
+    export_text("cluster-dir", c->cluster_dir);
+}
+
+void setting_metrics_open(const struct config *c)
+{
+    export_number("heartbeat-interval", c->heartbeat_interval_ms);
+    export_number("election-timeout", c->election_timeout_ms);
+    export_number("max-request-bytes", c->max_request_bytes);
+    export_number("max-txn-ops", c->max_txn_ops);
+    export_bool("pre-vote", c->pre_vote);
+    export_bool("strict-reconfig-check", c->strict_reconfig_check);
+    export_bool("auto-rejoin", c->auto_rejoin);
+    export_bool("auto-repair", c->auto_repair);
+    export_bool("auto-defrag", c->auto_defrag);
+    export_bool("client-cert-auth", c->client_tls.client_cert_auth);
+    export_bool("peer-client-cert-auth", c->peer_tls.client_cert_auth);
+    export_bool("unsafe-no-fsync", c->unsafe_no_fsync);
+    export_bool("force-new-cluster", c->force_new_cluster);
+    export_text("cert-file", c->client_tls.cert_file);
+    export_compaction(c);
+    export_backup(&c->backup);
+    export_addresses(c);
+}
