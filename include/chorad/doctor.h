@@ -29,6 +29,30 @@
     X(CERT_EXPIRY, "chorad_tls_certificate_expiry_seconds", MIN, "")           \
     X(CLIENT_CAS, "chorad_tls_certificate_expiry_seconds", COUNT,              \
       "flag=\"--trusted-ca-file\"")                                            \
+    X(CA_EXPIRY, "chorad_tls_certificate_expiry_seconds", MIN, "-ca-file\"")   \
+    X(CRL_EXPIRY, "chorad_tls_certificate_expiry_seconds", MIN, "-crl-file\"") \
+    X(IS_LEADER, "etcd_server_is_leader", MAX, "")                             \
+    X(APPLIED, "etcd_server_proposals_applied_total", MAX, "")                 \
+    X(KEYS, "etcd_debugging_mvcc_keys_total", MAX, "")                         \
+    X(REVISION, "etcd_debugging_mvcc_current_revision", MAX, "")               \
+    X(COMPACTED, "etcd_debugging_mvcc_compact_revision", MAX, "")              \
+    X(DIALED_STREAMS, "chorad_peer_dialed_streams", MAX, "")                   \
+    X(PACKAGED, "chorad_packaged_service", MAX, "")                            \
+    X(DATA_FREE, "chorad_disk_free_bytes", MAX, "\"data\"")                    \
+    X(DATA_DISK, "chorad_disk_size_bytes", MAX, "\"data\"")                    \
+    X(WAL_FREE, "chorad_disk_free_bytes", MAX, "\"wal\"")                      \
+    X(WAL_DISK, "chorad_disk_size_bytes", MAX, "\"wal\"")                      \
+    X(DISK_STALL, "chorad_disk_stall_seconds", MAX, "")                        \
+    X(RECENT_SYNC, "chorad_wal_recent_sync_seconds", MAX, "")                  \
+    X(REPAIRING, "chorad_store_repair_in_progress", MAX, "")                   \
+    X(REPAIRED_AT, "chorad_store_last_repair_timestamp_seconds", MAX, "")      \
+    X(REJOINING, "chorad_rejoin_in_progress", MAX, "")                         \
+    X(REJOINS, "chorad_rejoin_completed_total", MAX, "")                       \
+    X(STORE_DAMAGE, "chorad_store_damage_found_total", MAX, "")                \
+    X(WAL_DAMAGE, "chorad_scrub_findings_total", MAX, "\"wal\"")               \
+    X(BACKUP_OK, "chorad_backup_ok", MAX, "")                                  \
+    X(BACKUP_BASE, "chorad_backup_last_base_timestamp_seconds", MAX, "")       \
+    X(BACKUP_FAILURES, "chorad_backup_failures_total", MAX, "")                \
     X(BACKUP_ENABLED, "chorad_backup_enabled", MAX, "")                        \
     X(BACKUP_LAG, "chorad_backup_lag_seconds", MAX, "")                        \
     X(BACKUP_VERIFIED, "chorad_backup_last_verification_timestamp_seconds",    \
@@ -49,15 +73,26 @@ struct doctor_text {
 /* Truncates, and replaces other bytes with a question mark. Accepts NULL. */
 struct doctor_text doctor_text_of(const char *text);
 
+/* The facts that are not numbers: a member's settings by flag name, and the peers that it
+ * is connected to. Each is a line feed and NAME=VALUE in printable ASCII. One that does not
+ * fit is left out. */
+struct doctor_details {
+    char text[4096];
+};
+
 struct doctor_member {
     uint64_t id;
-    struct doctor_text name;     /* "": it has never started */
-    struct doctor_text endpoint; /* for the commands in remedies */
-    struct doctor_text version;  /* "": unknown */
+    struct doctor_text name;      /* "": it has never started */
+    struct doctor_text endpoint;  /* for the commands in remedies */
+    struct doctor_text peer_urls; /* as registered, separated by commas */
+    struct doctor_text
+        advertised_peer_urls;   /* from its settings; "": unknown */
+    struct doctor_text version; /* "": unknown */
     /* Why it is not reachable, or why facts are missing. */
     struct doctor_text error;
     bool learner;
-    bool reachable;
+    bool reachable; /* it serves requests */
+    bool in_ca_dir; /* the cluster's `ca_dir` has its certificates */
     /* Set by doctor_add_url: URLs that other hosts can reach, or "". */
     struct doctor_text public_url;
     struct doctor_text plain_client_url;
@@ -72,11 +107,12 @@ struct doctor_member {
     double clock_max_s;
     /* In the units of the metrics; NAN: unknown. A quantile is a lower bound. */
     double facts[DOCTOR_FACT_COUNT];
+    struct doctor_details details;
 };
 
 enum doctor_auth { DOCTOR_AUTH_UNKNOWN, DOCTOR_AUTH_OFF, DOCTOR_AUTH_ON };
 
-/* About 120 kB. Zeroed memory is an empty cluster. */
+/* About 420 kB. Zeroed memory is an empty cluster. */
 struct doctor_cluster {
     struct doctor_member members[DOCTOR_MEMBERS_MAX];
     size_t member_count;
@@ -85,8 +121,15 @@ struct doctor_cluster {
     enum doctor_auth auth;
     bool nospace_alarm;
     bool corrupt_alarm;
+    uint64_t commit_index; /* read before the members' facts; 0: unknown */
     int64_t hash_revision;
-    struct doctor_text no_hashes; /* why hashes are missing */
+    struct doctor_text no_hashes; /* why HashKV failed; "": it was not called */
+    /* How the collector connects. The texts are borrowed, and may be NULL. */
+    const char *
+        etcdctl_variables; /* " NAME=WORD" for each flag that etcdctl needs too */
+    const char *ca_dir;    /* made by "chorad certs", with the CA's key */
+    double client_cert_expiry_s; /* Unix time; 0: no certificate */
+    bool client_cert_in_ca_dir;
     /* For a data directory, whose member is the only reachable one. */
     bool offline;
     struct doctor_text data_dir;
@@ -109,23 +152,36 @@ void doctor_clear_facts(double facts[DOCTOR_FACT_COUNT]);
 /* Combines one series into the facts that come from its metric. `facts` is an array of
  * DOCTOR_FACT_COUNT doubles. A callback for metrics_visit. */
 void doctor_add_reading(void *facts, const struct metric_reading *reading);
-/* Replaces the facts with those in a page of Prometheus's text format. Ignores
+/* The same for a struct doctor_details. */
+void doctor_add_detail(void *details, const struct metric_reading *reading);
+/* Stores untrusted details, which may be NULL, and adds the URLs that the member listens
+ * on. */
+void doctor_set_details(struct doctor_member *member, const char *text);
+/* Replaces the facts and details with those in a page of Prometheus's text format. Ignores
  * lines that it cannot read. */
-void doctor_read_metrics(double facts[DOCTOR_FACT_COUNT], struct bytes page);
+void doctor_read_metrics(struct doctor_member *member, struct bytes page);
 /* The chorad release that the page names, or "". */
 struct doctor_text doctor_read_release(struct bytes page);
-/* The metrics that the facts come from, followed by NULL. */
+/* The metrics of the facts in their order, then those of the details, then NULL. */
 extern const char *const doctor_metric_names[];
 
 /* ---- findings ---- */
 
-enum doctor_severity { DOCTOR_OK, DOCTOR_WARNING, DOCTOR_CRITICAL };
+enum doctor_severity {
+    DOCTOR_OK,
+    DOCTOR_INCOMPLETE, /* no findings, but a check has failed to run */
+    DOCTOR_WARNING,
+    DOCTOR_CRITICAL,
+};
 
 /* Adds these fields to `out`, and returns the worst severity:
  *
- *   status    "ok", "warning" or "critical"
+ *   status    "ok", "incomplete", "warning" or "critical"
  *   findings  [{severity, check, member?, problem, remedy, command}], worst first
- *   skipped   [{check, reason, members}] */
+ *   skipped   [{check, reason, members, failed}]
+ *
+ * `command` is "" unless a command solves the problem as it is printed. `failed` is false
+ * if this kind of server or examination can never supply the facts. */
 enum doctor_severity doctor_diagnose(const struct doctor_cluster *cluster,
                                      struct json_object *out);
 

@@ -55,6 +55,7 @@ struct member_status {
     const char *console_urls[MEMBER_STATUS_URLS_MAX + 1]; /* ends with NULL */
     bool has_facts;
     double facts[DOCTOR_FACT_COUNT]; /* NAN: unknown */
+    const char *details;             /* the text of a struct doctor_details */
     bool peer_url_unregistered;
     enum defrag_claim defrag;
     bool has_backup;

@@ -284,7 +284,8 @@ struct tls_cert_facts {
     bool signed_by_ca;
 };
 
-/* Describes the first certificate of the PEM text `cert`, and its relation to `ca`. */
+/* Describes the first certificate of the PEM text `cert`, and its relation to `ca`,
+ * which may be NULL. */
 int tls_inspect(struct bytes cert, const struct tls_pair *ca,
                 struct tls_cert_facts *out, struct errmsg *msg);
 

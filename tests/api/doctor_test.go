@@ -21,8 +21,10 @@ import (
 	"chorad.tests/api/harness"
 )
 
+type finding struct{ Severity, Check, Member, Problem, Remedy, Command string }
+
 type diagnosis struct {
-	Findings []struct{ Severity, Check, Member, Problem, Remedy, Command string }
+	Findings []finding
 	Skipped  []struct{ Check, Reason string }
 	code     int
 }
@@ -42,21 +44,23 @@ func diagnose(t *testing.T, args ...string) (d diagnosis) {
 	return d
 }
 
-// want takes patterns for "SEVERITY CHECK MEMBER: PROBLEM $ COMMAND".
+// has takes a pattern for "SEVERITY CHECK MEMBER: PROBLEM $ COMMAND".
+func (d diagnosis) has(pattern string) bool {
+	return slices.ContainsFunc(d.Findings, func(f finding) bool {
+		return regexp.MustCompile(pattern).MatchString(fmt.Sprintf("%s %s %s: %s $ %s",
+			f.Severity, f.Check, f.Member, f.Problem, f.Command))
+	})
+}
+
 func (d diagnosis) want(t *testing.T, code int, patterns ...string) {
 	t.Helper()
-	var all []string
-	for _, f := range d.Findings {
-		all = append(all, fmt.Sprintf("%s %s %s: %s $ %s", f.Severity, f.Check,
-			f.Member, f.Problem, f.Command))
-	}
 	for _, pattern := range patterns {
-		if !slices.ContainsFunc(all, regexp.MustCompile(pattern).MatchString) {
-			t.Errorf("no finding matches %q:\n%s", pattern, strings.Join(all, "\n"))
+		if !d.has(pattern) {
+			t.Errorf("no finding matches %q: %+v", pattern, d)
 		}
 	}
 	if d.code != code {
-		t.Errorf("exit code %d, want %d:\n%s", d.code, code, strings.Join(all, "\n"))
+		t.Errorf("exit code %d, want %d: %+v", d.code, code, d)
 	}
 }
 
@@ -97,24 +101,26 @@ func TestDoctorSoundCluster(t *testing.T) {
 	client := httpClient(t, cluster.Members[0])
 	revision := undoLab{t: t, client: client}.put("key", "value")
 	sameHashes(t, cluster)
-	// The first round-trip probe may be missing, and a poll may time out.
+	// The first backup may be missing, and a poll may time out.
 	var d diagnosis
 	if !harness.Eventually(harness.Patience(), func() bool {
 		d = diagnose(t, "--endpoints", cluster.Members[1].Endpoint)
-		d.want(t, 0)
-		return d.skipped() == "" || t.Failed()
+		return d.code == 0 && d.skipped() == ""
 	}) || !harness.Eventually(harness.Patience(), func() bool {
 		d = askConsole()
 		return len(d.Findings) == 0 && d.skipped() == "hashes"
 	}) {
 		t.Errorf("%+v", d)
 	}
+	if text := mustTool(t, doctorArgs("--endpoints", cluster.Members[1].Endpoint)...); text != "No problems found.\n" {
+		t.Error(text)
+	}
 	if headRevision(t, client) != revision {
 		t.Error("doctor has written a key")
 	}
 
 	stopped := cluster.Members[2]
-	if d = diagnose(t, "--data-dir", stopped.DataDir); !strings.Contains(d.skipped(), "integrity") {
+	if d = diagnose(t, "--data-dir", stopped.DataDir); d.code != 1 || !strings.Contains(d.skipped(), "integrity") {
 		t.Errorf("a directory in use: %+v", d)
 	}
 	if _, err := stopped.Stop(syscall.SIGTERM, time.Minute); err != nil {
@@ -126,13 +132,13 @@ func TestDoctorSoundCluster(t *testing.T) {
 	})
 	d.want(t, 3, `warning quorum m3: .*2 of 3 voters respond`)
 	if text := mustTool(t, "doctor", "--data-dir", stopped.DataDir); strings.Contains(text, "integrity") ||
-		!strings.HasSuffix(text, "No problems found.\n") {
+		!strings.Contains(text, "\nThe checks that apply found nothing.") {
 		t.Error(text)
 	}
 	segments, _ := filepath.Glob(stopped.DataDir + "/member/wal/*.wal")
 	flip(t, segments[0], 100)
 	diagnose(t, "--data-dir", stopped.DataDir).want(t, 4,
-		`critical integrity : The data is damaged: .* \$ chorad check --data-dir /`)
+		`critical integrity : The data is damaged: `)
 }
 
 // faultyHost returns an environment with slow WAL syncs and a clock that is
@@ -217,18 +223,19 @@ func TestDoctorPlantedProblems(t *testing.T) {
 	sameHashes(t, cluster)
 
 	planted := []string{
-		`warning quorum [0-9a-f]+: .*3 of 4 voters respond.* \$ systemctl start chorad`,
-		`warning tolerance : Voting members: 4\..* \$ etcdctl member add`,
-		`critical alarms : The NOSPACE .* \$ .*etcdctl alarm disarm`,
-		`warning versions : .*etcd 3\.7.* \$ apt-get install`,
-		`quota m1: The database takes .* of the 4\.0 MB quota.* \$ echo ETCD_QUOTA_BACKEND_BYTES=\d+`,
-		`fsync m2: .*more than \d+ ms.* \$ .*ETCD_ELECTION_TIMEOUT=\d+`,
-		`warning clock m2: .*at least 3[56]\d\d\.\d s.* \$ timedatectl`,
-		`warning descriptors m1: .*limit is 1024\. \$ systemctl edit chorad`,
-		`warning certificates m1: .*expires in 5\.0 days\. \$ chorad certs .* m1`,
-		`warning tls : http://m1.invalid:2379 has no TLS.* \$ chorad certs`,
-		`warning authentication : .* \$ .*etcdctl auth enable`,
-		`warning backup : .*disabled on 2 of 2 .* \$ echo ETCD_BACKUP_URL=`,
+		`warning quorum [0-9a-f]+: .*3 of 4 voters respond.* \$ .*etcdctl member remove`,
+		`warning tolerance : Voting members: 4\.`,
+		`critical alarms : The NOSPACE `,
+		`warning versions : .*etcd 3\.7`,
+		`quota m1: The database takes .* of the 4\.0 MB quota`,
+		`warning settings m1: It runs with --quota-backend-bytes=4000000,`,
+		`fsync m2: .*more than \d+ ms`,
+		`warning clock m2: .*at least 3[56]\d\d\.\d s`,
+		`warning descriptors m1: .*limit is 1024\. \$ $`,
+		`warning certificates m1: .*expires in 5\.0 days\. \$ $`,
+		`warning tls : http://m1.invalid:2379 has no TLS`,
+		`warning authentication : `,
+		`warning backup : .*disabled on 2 of 2 `,
 	}
 	endpoints := strings.Join(cluster.Endpoints(), ",")
 	diagnose(t, "--endpoints", endpoints).want(t, 4, planted...)
@@ -257,7 +264,7 @@ func TestDoctorHashesAndQuorum(t *testing.T) {
 	}
 	m1 := cluster.Members[0]
 	diagnose(t, "--endpoints", m1.Endpoint).want(t, 4, fmt.Sprintf(
-		`critical hashes m3: .*differs from 2 of 3 .* \$ etcdctl member remove %x`, id))
+		`critical hashes m3: .*differs from 2 of 3 .* \$ .*etcdctl member remove %x`, id))
 
 	client := httpClient(t, m1)
 	_, err1 := client.UserAdd(timeout(t), "root", "x")
@@ -276,7 +283,7 @@ func TestDoctorHashesAndQuorum(t *testing.T) {
 		got = tool(t, "doctor", "--endpoints", m1.Endpoint, "--user", "root:x",
 			"--command-timeout", "1s")
 		return got.Code == 4 && strings.Contains(got.Stdout, "CRITICAL quorum") &&
-			strings.Contains(got.Stdout, "$ chorad recover inspect")
+			strings.Contains(got.Stdout, "chorad recover inspect")
 	}) {
 		t.Errorf("%+v", got)
 	}
@@ -287,11 +294,30 @@ func TestDoctorHashesAndQuorum(t *testing.T) {
 	}
 }
 
+// The diverging member is removed, and its replacement is promoted.
+func TestDoctorReplacesDivergingMember(t *testing.T) {
+	t.Parallel()
+	cluster, _ := strangeMember(t)
+	mustCall(t)(nil, cluster.Run())
+	cure(t, "hashes", "--endpoints", cluster.Members[0].Endpoint)
+	cluster.Forget(cluster.Members[2])
+	learner := cluster.Join("")
+	client := httpClient(t, cluster.Members[0])
+	if !harness.Eventually(harness.Patience(), func() bool {
+		_, err := client.MemberAddAsLearner(timeout(t), []string{learner.PeerURL})
+		return err == nil
+	}) {
+		t.Fatal("the learner was not added")
+	}
+	mustCall(t)(nil, learner.Run())
+	cure(t, "tolerance", "--endpoints", cluster.Members[0].Endpoint)
+}
+
 // TestDoctorSecured examines one member with TLS and authentication.
 func TestDoctorSecured(t *testing.T) {
 	t.Parallel()
 	for name, skipped := range map[string]string{"chorad": "",
-		"etcd": "memory file-system backup"} {
+		"etcd": "repair disk stall memory file-system unsafe settings rejoin backup"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			program := harness.Chorad(t)

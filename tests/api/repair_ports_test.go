@@ -140,8 +140,18 @@ func TestRepairKeepsPortsOpen(t *testing.T) {
 		t.Errorf("another member's console shows %v", row)
 	}
 
+	args := []string{"--cacert", cluster.files.path("ca.pem"), "--cert", cluster.files.path("client.pem"),
+		"--key", cluster.files.path("client.key"), "--user", "root:secret", "--endpoints"}
+	for _, s := range []*harness.Server{other, victim} {
+		d := awaitFinding(t, "warning repair .*is repairing it", append(args, s.Endpoint)...)
+		if d.has("quorum") {
+			t.Errorf("the doctor treats the member as down: %+v", d)
+		}
+	}
+
 	throttled.Store(false)
 	awaitRepairs(t, victim, 1)
+	awaitFinding(t, "warning repair m3: The member repaired damage", append(args, other.Endpoint)...)
 	requireRepairedValue(t, httpClient(t, victim), "key")
 	requireRejoinMetric(t, victim, "chorad_store_repair_in_progress 0")
 	cluster.requireAuth(t, victim)

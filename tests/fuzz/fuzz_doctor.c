@@ -17,6 +17,7 @@ static struct doctor_member *add_member(const char *text)
 
     member->reachable = true;
     doctor_add_url(member, text, false);
+    doctor_add_url(member, text, true);
     return member;
 }
 
@@ -31,10 +32,15 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     cluster.member_count = 0;
     cluster.auth = DOCTOR_AUTH_OFF;
     scraped = add_member(text);
-    doctor_read_metrics(scraped->facts, input);
+    doctor_read_metrics(scraped, input);
     scraped->version = doctor_read_release(input);
-    if (member_status_decode(input, &status) == 0)
-        memcpy(add_member(text)->facts, status.facts, sizeof(status.facts));
+    if (member_status_decode(input, &status) == 0) {
+        struct doctor_member *polled = add_member(text);
+
+        memcpy(polled->facts, status.facts, sizeof(status.facts));
+        doctor_set_details(polled, status.details);
+    }
+    doctor_set_details(add_member("m3"), text);
     (void)doctor_diagnose(&cluster, report);
     /* json-c would escape a control character in this way. */
     CHECK(strstr(text, "u00") != NULL ||

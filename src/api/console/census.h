@@ -29,7 +29,8 @@ struct census {
     size_t n;
     struct alarm alarms[CENSUS_ALARMS_MAX];
     size_t n_alarms;
-    uint64_t began_ms; /* Unix time */
+    uint64_t began_ms;     /* Unix time */
+    uint64_t commit_index; /* this member's, when the poll began */
 };
 
 /* Adds the findings of chorad/doctor.h to the response, as "doctor". */

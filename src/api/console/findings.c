@@ -28,6 +28,8 @@ static void read_chorad_status(struct doctor_member *member,
     set_member_version(member, "chorad",
                        status->release != NULL ? status->release : "0.1.0");
     memcpy(member->facts, status->facts, sizeof(member->facts));
+    member->facts[DOCTOR_REPAIRING] = status->repairing;
+    doctor_set_details(member, status->details);
     if (status->has_facts && isnan(member->facts[DOCTOR_CLIENT_CAS]))
         member->facts[DOCTOR_CLIENT_CAS] = 0;
     member->has_clock = its_s > 0;
@@ -50,8 +52,7 @@ static void add_census_member(struct doctor_cluster *cluster,
     doctor_add_urls(member, listed->client_urls, listed->peer_urls);
     if (!polled->reachable)
         member->error = doctor_text_of("no response on its peer URL");
-    if (polled->status.repairing)
-        member->error = doctor_text_of("it is repairing its database");
+
     if (polled->has_status) {
         read_chorad_status(member, &polled->status,
                            (double)census->began_ms / 1000, cluster->now_s);
@@ -71,8 +72,7 @@ void census_add_findings(struct job *job, const struct census *census)
     cluster = mem_zalloc(sizeof(*cluster));
     cluster->now_s = (double)clock_wall_ns() / NS_PER_S;
     cluster->auth = auth_enabled(auth) ? DOCTOR_AUTH_ON : DOCTOR_AUTH_OFF;
-    cluster->no_hashes =
-        doctor_text_of("hashing reads all keys, so only chorad doctor does it");
+    cluster->commit_index = census->commit_index;
     for (size_t i = 0; i < census->n && i < DOCTOR_MEMBERS_MAX; i++)
         add_census_member(cluster, census, i);
     for (size_t i = 0; i < census->n_alarms; i++) {

@@ -10,18 +10,13 @@ static void take_status(struct collector *c, struct probe *probe,
 {
     const Etcdserverpb__StatusResponse *status = probe->status;
     struct doctor_cluster *cluster = c->cluster;
-    double *facts = member->facts;
 
     probe->member = member;
     member->reachable = true;
     member->endpoint = doctor_text_of(probe->url);
     member->error = doctor_text_of("");
-    doctor_scrape(c->connection, member);
-    facts[DOCTOR_HAS_LEADER] = status->leader != 0;
-    facts[DOCTOR_DB_SIZE] = (double)status->dbsize;
-    facts[DOCTOR_DB_IN_USE] = (double)status->dbsizeinuse;
-    if (status->dbsizequota != 0)
-        facts[DOCTOR_QUOTA] = (double)status->dbsizequota;
+    if (status->raftindex > cluster->commit_index)
+        cluster->commit_index = status->raftindex;
     /* The Alarm RPC would need a quorum. */
     for (size_t i = 0; i < status->n_errors; i++) {
         cluster->nospace_alarm |= strstr(status->errors[i], "NOSPACE") != NULL;
@@ -30,6 +25,36 @@ static void take_status(struct collector *c, struct probe *probe,
     if (cluster->hash_revision == 0 ||
         status->header->revision < cluster->hash_revision)
         cluster->hash_revision = status->header->revision;
+}
+
+/* The status stands in for metrics that cannot be read. */
+static void read_facts(struct collector *c, const struct probe *probe)
+{
+    const Etcdserverpb__StatusResponse *status = probe->status;
+    double *facts = probe->member->facts;
+
+    doctor_scrape(c->connection, probe->member);
+    if (isnan(facts[DOCTOR_HAS_LEADER]))
+        facts[DOCTOR_HAS_LEADER] = status->leader != 0;
+    facts[DOCTOR_DB_SIZE] = (double)status->dbsize;
+    facts[DOCTOR_DB_IN_USE] = (double)status->dbsizeinuse;
+    if (isnan(facts[DOCTOR_QUOTA]) && status->dbsizequota != 0)
+        facts[DOCTOR_QUOTA] = (double)status->dbsizequota;
+}
+
+/* A member that repairs its store or waits to rejoin refuses requests, but serves its
+ * metrics. Anything else at that URL may be another server. */
+static void read_standby_facts(struct collector *c, const char *url,
+                               struct doctor_member *member)
+{
+    static const enum doctor_fact wanted[] = {
+        DOCTOR_REPAIRING, DOCTOR_REJOINING, DOCTOR_STORE_DAMAGE};
+    struct doctor_member found = {.endpoint = doctor_text_of(url)};
+
+    doctor_scrape(c->connection, &found);
+    for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
+        if (found.facts[wanted[i]] > 0)
+            member->facts[wanted[i]] = found.facts[wanted[i]];
 }
 
 static bool is_plain_url(const char *url)
@@ -69,11 +94,19 @@ static void reach_member(struct collector *c, const struct probe *first,
             take_status(c, probe, member);
             continue;
         }
+        if (probe->err < 0 && probe->err != ERR_DEADLINE)
+            read_standby_facts(c, url, member);
         (void)err_set(&why, ERR_IO, "%s: %s", url,
                       probe->err < 0 ? probe->msg.text
                                      : "another member responds there");
         member->error = doctor_text_of(why.text);
     }
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return strcmp((*(Etcdserverpb__Member *const *)a)->name,
+                  (*(Etcdserverpb__Member *const *)b)->name);
 }
 
 static int read_members(struct collector *c, struct probe *first)
@@ -83,6 +116,9 @@ static int read_members(struct collector *c, struct probe *first)
 
     if (err < 0)
         return err;
+    if (list->n_members > 0)
+        qsort(list->members, list->n_members, sizeof(Etcdserverpb__Member *),
+              compare_names);
     for (size_t i = 0; i < list->n_members && i < DOCTOR_MEMBERS_MAX; i++) {
         const Etcdserverpb__Member *listed = list->members[i];
         struct doctor_member *member =
@@ -120,16 +156,19 @@ static void examine_members(struct collector *c)
 {
     bool all_scraped = true;
 
-    for (size_t i = 0; i < c->probe_count; i++)
-        all_scraped &= c->probes[i].member == NULL ||
-                       c->probes[i].member->error.text[0] == '\0';
+    for (size_t i = 0; i < c->probe_count; i++) {
+        if (c->probes[i].member == NULL)
+            continue;
+        read_facts(c, &c->probes[i]);
+        all_scraped &= c->probes[i].member->error.text[0] == '\0';
+    }
     for (size_t i = 0; i < c->probe_count; i++) {
         struct doctor_member *member = c->probes[i].member;
 
         if (member == NULL)
             continue;
         name_version(&c->probes[i], all_scraped);
-        if (c->cluster->member_count > 1)
+        if (c->cluster->member_count > 1 || c->cluster->corrupt_alarm)
             probe_hash(c, &c->probes[i]);
         if (c->cluster->auth == DOCTOR_AUTH_OFF &&
             member->public_url.text[0] != '\0' &&
@@ -138,7 +177,8 @@ static void examine_members(struct collector *c)
     }
 }
 
-/* A login needs a leader, but the metrics still show that there is none. */
+/* A login needs a leader, but the metrics still show that there is none, or that the member
+ * is repairing or rejoining. */
 static int examine_without_login(struct collector *c, struct errmsg *msg)
 {
     struct doctor_cluster *cluster = c->cluster;
@@ -155,7 +195,8 @@ static int examine_without_login(struct collector *c, struct errmsg *msg)
         if (member->facts[DOCTOR_HAS_LEADER] > 0)
             return err_set(msg, ERR_IO, "cannot examine %s: %s", probe->url,
                            probe->msg.text);
-        if (!member->reachable)
+        if (!member->reachable && !(member->facts[DOCTOR_REPAIRING] > 0) &&
+            !(member->facts[DOCTOR_REJOINING] > 0))
             cluster->member_count--;
     }
     cluster->members_unknown = true;

@@ -1,5 +1,5 @@
 /* Collects the facts of "chorad doctor" from a data directory. */
-#include "doctor.h"
+#include "internal.h"
 
 #include "chorad/alarm.h"
 #include "chorad/base/file.h"
@@ -41,7 +41,13 @@ static void add_directory(const struct place *place,
                           struct doctor_cluster *cluster)
 {
     struct doctor_member *self = doctor_add_member(cluster, 0, place->data_dir);
+    struct file_system_space data = file_system_space(place->data_dir);
+    struct file_system_space wal = file_system_space(place->wal_dir);
 
+    self->facts[DOCTOR_DATA_FREE] = data.free;
+    self->facts[DOCTOR_DATA_DISK] = data.size;
+    self->facts[DOCTOR_WAL_FREE] = wal.free;
+    self->facts[DOCTOR_WAL_DISK] = wal.size;
     self->learner = true;
     self->reachable = true;
     self->facts[DOCTOR_NETWORK_FS] = file_system_is_network(place->data_dir) ||

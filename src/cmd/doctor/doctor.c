@@ -1,5 +1,5 @@
 /* Implements "chorad doctor": collects the facts and prints the findings. */
-#include "doctor.h"
+#include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
@@ -14,13 +14,15 @@ static const char *report_text(const struct json_object *item, const char *name)
 static void print_finding(const struct json_object *finding)
 {
     const char *member = report_text(finding, "member");
+    const char *command = report_text(finding, "command");
     bool critical = strcmp(report_text(finding, "severity"), "critical") == 0;
 
     (void)printf(
-        "%s %s%s%s: %s\n  %s\n  $ %s\n\n", critical ? "CRITICAL" : "WARNING",
+        "%s %s%s%s: %s\n  %s\n%s%s%s\n", critical ? "CRITICAL" : "WARNING",
         report_text(finding, "check"), member != NULL ? " on " : "",
         member != NULL ? member : "", report_text(finding, "problem"),
-        report_text(finding, "remedy"), report_text(finding, "command"));
+        report_text(finding, "remedy"), command[0] != '\0' ? "  $ " : "",
+        command, command[0] != '\0' ? "\n" : "");
 }
 
 static void print_skipped(const struct json_object *skipped)
@@ -34,6 +36,29 @@ static void print_skipped(const struct json_object *skipped)
             "%s%s", i == 0 ? " on " : ", ",
             json_object_get_string(json_object_array_get_idx(members, i)));
     (void)printf(": %s\n", report_text(skipped, "reason"));
+}
+
+static void print_summary(size_t findings, const struct json_object *skipped)
+{
+    size_t count = json_object_array_length(skipped);
+    bool failed = false;
+
+    for (size_t i = 0; i < count; i++)
+        failed |= json_object_get_boolean(
+            json_member(json_object_array_get_idx(skipped, i), "failed",
+                        json_type_boolean));
+    if (findings > 0)
+        (void)printf(
+            "%zu problem%s found.%s\n", findings, findings == 1 ? "" : "s",
+            failed ? " Some checks could not run, so there may be more." : "");
+    else if (failed)
+        (void)puts(
+            "Incomplete: some checks could not run. The others found nothing.");
+    else if (count > 0)
+        (void)puts("The checks that apply found nothing. Those above are not "
+                   "possible here.");
+    else
+        (void)puts("No problems found.");
 }
 
 static void print_diagnosis(const struct json_object *report)
@@ -50,15 +75,14 @@ static void print_diagnosis(const struct json_object *report)
         (void)puts("Not checked:");
     for (size_t i = 0; i < json_object_array_length(skipped); i++)
         print_skipped(json_object_array_get_idx(skipped, i));
-    if (count == 0)
-        (void)puts("No problems found.");
-    else
-        (void)printf("%zu problem%s found.\n", count, count == 1 ? "" : "s");
+    print_summary(count, skipped);
 }
 
-static int diagnose_and_print(struct doctor_cluster *cluster, bool json)
+static int diagnose_and_print(struct doctor_cluster *cluster,
+                              const struct options *options)
 {
     static const int codes[] = {[DOCTOR_OK] = EXIT_OK,
+                                [DOCTOR_INCOMPLETE] = EXIT_FAILED,
                                 [DOCTOR_WARNING] = EXIT_DAMAGED,
                                 [DOCTOR_CRITICAL] = EXIT_CRITICAL};
     struct json_object *report = json_object_new_object();
@@ -66,7 +90,7 @@ static int diagnose_and_print(struct doctor_cluster *cluster, bool json)
 
     cluster->now_s = (double)clock_wall_ns() / NS_PER_S;
     worst = doctor_diagnose(cluster, report);
-    if (json)
+    if (strcmp(options->write_out, "json") == 0)
         (void)puts(json_object_to_json_string_ext(
             report, JSON_C_TO_STRING_NOSLASHESCAPE));
     else
@@ -75,37 +99,51 @@ static int diagnose_and_print(struct doctor_cluster *cluster, bool json)
     return codes[worst];
 }
 
-static int collect_facts(const struct options *options,
-                         struct doctor_cluster *cluster)
+static int examine_directory(const struct options *options,
+                             struct doctor_cluster *cluster)
 {
-    struct tool_connection connection;
     struct errmsg msg = {""};
-    int code = EXIT_OK;
 
-    if (options->data_dir != NULL || options->wal_dir != NULL)
-        return doctor_collect_directory(options, cluster, &msg) < 0
-                   ? tool_fail(&msg)
-                   : EXIT_OK;
-    if (tool_connection_init(&connection, options, &msg) < 0)
-        code = tool_misuse(msg.text);
-    else if (doctor_collect_cluster(&connection, cluster, &msg) < 0)
-        code = tool_fail(&msg);
-    tool_connection_close(&connection);
-    return code;
+    if (doctor_collect_directory(options, cluster, &msg) < 0)
+        return tool_fail(&msg);
+    return diagnose_and_print(cluster, options);
+}
+
+static int examine_cluster(const struct options *options,
+                           struct tool_connection *connection,
+                           struct doctor_cluster *cluster)
+{
+    struct errmsg msg = {""};
+    int err;
+
+    if (tool_connection_init(connection, options, &msg) < 0)
+        return tool_misuse(msg.text);
+    err = doctor_collect_cluster(connection, cluster, &msg);
+    doctor_collect_client(connection, options, cluster);
+    if (err == 0)
+        return diagnose_and_print(cluster, options);
+    /* A TLS alert often arrives only as a closed connection. */
+    if (cluster->client_cert_expiry_s > 0 &&
+        cluster->client_cert_expiry_s < (double)clock_wall_s())
+        (void)err_wrap(&msg, err,
+                       "the client certificate %s has expired; renew it",
+                       options->cert);
+    return tool_fail(&msg);
 }
 
 int doctor_run(const struct options *options)
 {
+    struct tool_connection connection = {0};
     struct doctor_cluster *cluster;
     int code;
 
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
     cluster = mem_zalloc(sizeof(*cluster));
-    code = collect_facts(options, cluster);
-    if (code == EXIT_OK)
-        code = diagnose_and_print(cluster,
-                                  strcmp(options->write_out, "json") == 0);
+    code = options->data_dir != NULL || options->wal_dir != NULL
+               ? examine_directory(options, cluster)
+               : examine_cluster(options, &connection, cluster);
+    tool_connection_close(&connection);
     free(cluster);
     return code;
 }

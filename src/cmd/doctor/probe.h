@@ -2,7 +2,7 @@
 #ifndef CHORAD_CMD_DOCTOR_PROBE_H
 #define CHORAD_CMD_DOCTOR_PROBE_H
 
-#include "doctor.h"
+#include "internal.h"
 #include "rpc_cluster.pb-c.h"
 #include "rpc_maintenance.pb-c.h"
 

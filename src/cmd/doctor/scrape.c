@@ -1,5 +1,5 @@
 /* Collects the facts of "chorad doctor" that a member serves over HTTP. */
-#include "doctor.h"
+#include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
@@ -40,7 +40,7 @@ static void take_scrape(struct doctor_member *member,
     struct bytes page = bytes_of(result->body.data, result->body.len);
     double now_s = (double)clock_wall_ns() / NS_PER_S;
 
-    doctor_read_metrics(member->facts, page);
+    doctor_read_metrics(member, page);
     member->version = doctor_read_release(page);
     if (result->certificate_expiry_s > 0)
         member->facts[DOCTOR_CERT_EXPIRY] =

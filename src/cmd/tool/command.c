@@ -187,7 +187,7 @@ const struct command tool_commands[] = {
      "diagnose a running cluster or a data directory, and suggest remedies",
      "Examines every member of a chorad or etcd cluster, or with --data-dir a\n"
      "stopped member. It changes nothing. With authentication, the user needs\n"
-     "the root role. Exit status: 0 no problems, 1 the checks could not run,\n"
+     "the root role. Exit status: 0 no problems, 1 a check could not run,\n"
      "3 warnings, 4 critical problems.",
      doctor_run},
     {"certs renew", "", 0, 0, F_CERTS | F_CA_DIR,

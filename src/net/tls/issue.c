@@ -267,14 +267,14 @@ int tls_inspect(struct bytes cert, const struct tls_pair *ca,
     X509 *parsed;
     int err = parse_first_cert(cert, &parsed, msg);
 
-    if (err == 0)
+    if (err == 0 && ca != NULL)
         err = parse_ca(ca, &issuer, msg);
     if (err == 0)
         *out = (struct tls_cert_facts){
             .validity = {time_from_asn1(X509_get0_notBefore(parsed)),
                          time_from_asn1(X509_get0_notAfter(parsed))},
             .is_ca = X509_check_ca(parsed) != 0,
-            .signed_by_ca = X509_verify(parsed, issuer.key) == 1};
+            .signed_by_ca = ca != NULL && X509_verify(parsed, issuer.key) == 1};
     ERR_clear_error();
     pair_close(&issuer);
     X509_free(parsed);

@@ -28,6 +28,7 @@ void members_put_status(const struct members *members, struct buf *out)
     const struct engine_status *raft = &members->engine->status;
     const char *const *urls = members->config->console_urls;
     struct store_size size = store_size(domain->store);
+    struct doctor_details details = {""};
     struct member_status status = {
         .version = CLUSTER_API_VERSION,
         .release = CHORAD_VERSION,
@@ -52,6 +53,8 @@ void members_put_status(const struct members *members, struct buf *out)
         status.console_urls[i] = urls[i];
     doctor_clear_facts(status.facts);
     metrics_visit(doctor_metric_names, doctor_add_reading, status.facts);
+    metrics_visit(doctor_metric_names, doctor_add_detail, &details);
+    status.details = details.text;
     if (members->backup_status != NULL)
         status.backup = members->backup_status(members->backup_arg);
     member_status_encode(&status, out);

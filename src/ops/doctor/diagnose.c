@@ -1,7 +1,6 @@
 /* Runs every rule, and collects the findings and the skipped checks as JSON. */
 #include "internal.h"
 
-#include "chorad/base/quote.h"
 #include "chorad/base/size.h"
 
 #include <inttypes.h>
@@ -9,8 +8,6 @@
 #include <stdarg.h>
 #include <stdio.h>
 #include <stdlib.h>
-
-#define TEXT_BYTES 1024
 
 enum scope {
     EACH_MEMBER = 1, /* runs once for each reachable member */
@@ -25,33 +22,49 @@ static const struct rule {
 } rules[] = {
     {"quorum", rule_quorum, NEEDS_RUNNING},
     {"tolerance", rule_tolerance, 0},
+    {"peers", rule_peers, EACH_MEMBER | NEEDS_RUNNING},
     {"integrity", rule_integrity, NEEDS_DIRECTORY},
-    {"alarms", rule_alarms, 0},
+    {"repair", rule_repair, NEEDS_RUNNING},
+    {"alarms", rule_nospace_alarm, 0},
+    {"alarms", rule_corrupt_alarm, 0},
     {"hashes", rule_hashes, NEEDS_RUNNING},
     {"versions", rule_versions, NEEDS_RUNNING},
+    {"disk", rule_disk, EACH_MEMBER},
     {"quota", rule_quota, EACH_MEMBER | NEEDS_RUNNING},
     {"fragmentation", rule_fragmentation, EACH_MEMBER},
+    {"stall", rule_stall, EACH_MEMBER | NEEDS_RUNNING},
+    {"lag", rule_lag, EACH_MEMBER | NEEDS_RUNNING},
     {"fsync", rule_fsync, EACH_MEMBER | NEEDS_RUNNING},
     {"round-trip", rule_round_trip, EACH_MEMBER | NEEDS_RUNNING},
     {"clock", rule_clock, EACH_MEMBER | NEEDS_RUNNING},
     {"descriptors", rule_descriptors, EACH_MEMBER | NEEDS_RUNNING},
     {"memory", rule_memory, EACH_MEMBER | NEEDS_RUNNING},
     {"file-system", rule_file_system, EACH_MEMBER},
+    {"unsafe", rule_unsafe, EACH_MEMBER | NEEDS_RUNNING},
+    {"settings", rule_settings, EACH_MEMBER | NEEDS_RUNNING},
+    {"rejoin", rule_rejoin, EACH_MEMBER | NEEDS_RUNNING},
     {"certificates", rule_certificates, EACH_MEMBER | NEEDS_RUNNING},
+    {"client-certificate", rule_client_certificate, 0},
     {"tls", rule_tls, 0},
     {"authentication", rule_authentication, NEEDS_RUNNING},
     {"backup", rule_backup, NEEDS_RUNNING},
 };
 
-static const char *const severity_names[] = {"ok", "warning", "critical"};
+static const char *const severity_names[] = {"ok", "incomplete", "warning",
+                                             "critical"};
 
 const char *diagnosis_format(struct diagnosis *d, const char *format, ...)
 {
-    char *text = arena_alloc(&d->arena, TEXT_BYTES);
     va_list args;
+    size_t size;
+    char *text;
 
     va_start(args, format);
-    (void)vsnprintf(text, TEXT_BYTES, format, args);
+    size = (size_t)vsnprintf(NULL, 0, format, args) + 1;
+    va_end(args);
+    text = arena_alloc(&d->arena, size);
+    va_start(args, format);
+    (void)vsnprintf(text, size, format, args);
     va_end(args);
     return text;
 }
@@ -63,19 +76,6 @@ const char *diagnosis_size(struct diagnosis *d, double bytes)
 
     free(size);
     return text;
-}
-
-const char *diagnosis_shell_word(struct diagnosis *d,
-                                 const struct doctor_text *text)
-{
-    struct buf word = {0};
-    const char *copy;
-
-    quote_shell_word(&word, bytes_of_string(text->text));
-    buf_append(&word, "", 1);
-    copy = arena_dup(&d->arena, word.data, word.len);
-    buf_close(&word);
-    return copy;
 }
 
 const char *diagnosis_name(struct diagnosis *d,
@@ -102,7 +102,8 @@ void diagnosis_report(struct diagnosis *d, struct finding finding)
         add_text_field(item, "member", diagnosis_name(d, d->member));
     add_text_field(item, "problem", finding.problem);
     add_text_field(item, "remedy", finding.remedy);
-    add_text_field(item, "command", finding.command);
+    add_text_field(item, "command",
+                   finding.command != NULL ? finding.command : "");
     json_object_array_add(d->findings[finding.severity], item);
 }
 
@@ -115,7 +116,7 @@ static bool has_text_field(const struct json_object *object, const char *name,
 }
 
 /* Members that skip a check for the same reason share one entry. */
-void diagnosis_skip(struct diagnosis *d, const char *reason)
+static void add_skipped(struct diagnosis *d, const char *reason, bool failed)
 {
     size_t count = json_object_array_length(d->skipped);
     struct json_object *item =
@@ -127,6 +128,7 @@ void diagnosis_skip(struct diagnosis *d, const char *reason)
         add_text_field(item, "check", d->check);
         add_text_field(item, "reason", reason);
         json_object_object_add(item, "members", json_object_new_array());
+        json_object_object_add(item, "failed", json_object_new_boolean(failed));
         json_object_array_add(d->skipped, item);
     }
     if (d->member != NULL)
@@ -135,18 +137,39 @@ void diagnosis_skip(struct diagnosis *d, const char *reason)
             json_object_new_string(diagnosis_name(d, d->member)));
 }
 
+void diagnosis_fail(struct diagnosis *d, const char *reason)
+{
+    d->incomplete = true;
+    add_skipped(d, reason, true);
+}
+
+void diagnosis_skip(struct diagnosis *d, const char *reason)
+{
+    add_skipped(d, reason, false);
+}
+
+static bool lacks_metric(struct diagnosis *d, const char *metric)
+{
+    if (d->cluster->unverified.text[0] != '\0')
+        diagnosis_fail(d, d->cluster->unverified.text);
+    else if (d->member->error.text[0] != '\0')
+        diagnosis_fail(d, d->member->error.text);
+    else
+        diagnosis_skip(
+            d, diagnosis_format(d, "the metric %s is not available", metric));
+    return false;
+}
+
 bool diagnosis_knows(struct diagnosis *d, enum doctor_fact fact)
 {
-    if (!isnan(d->member->facts[fact]))
-        return true;
-    if (d->cluster->offline)
-        diagnosis_skip(d, d->cluster->unverified.text);
-    else if (d->member->error.text[0] != '\0')
-        diagnosis_skip(d, d->member->error.text);
-    else
-        diagnosis_skip(d, diagnosis_format(d, "the metric %s is not available",
-                                           doctor_metric_names[fact]));
-    return false;
+    return !isnan(d->member->facts[fact]) ||
+           lacks_metric(d, doctor_metric_names[fact]);
+}
+
+bool diagnosis_knows_settings(struct diagnosis *d)
+{
+    return diagnosis_setting(d, d->member, "auto-rejoin") != NULL ||
+           lacks_metric(d, SETTING_METRIC);
 }
 
 static void run_rule(struct diagnosis *d, const struct rule *rule)
@@ -189,6 +212,8 @@ enum doctor_severity doctor_diagnose(const struct doctor_cluster *cluster,
         worst = DOCTOR_CRITICAL;
     else if (json_object_array_length(warnings) > 0)
         worst = DOCTOR_WARNING;
+    else if (d.incomplete)
+        worst = DOCTOR_INCOMPLETE;
     for (size_t i = 0; i < json_object_array_length(warnings); i++)
         json_object_array_add(
             all, json_object_get(json_object_array_get_idx(warnings, i)));

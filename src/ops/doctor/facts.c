@@ -1,7 +1,8 @@
 /* Builds the list of members to diagnose. */
-#include "chorad/doctor.h"
+#include "internal.h"
 
 #include <stdio.h>
+#include <stdlib.h>
 
 struct doctor_text doctor_text_of(const char *text)
 {
@@ -32,21 +33,24 @@ static bool has_url_prefix(const char *text, const char *prefix)
     return strncmp(text, prefix, strlen(prefix)) == 0;
 }
 
-static bool is_loopback_host(const char *host)
+bool doctor_is_local_url(const char *url)
 {
+    const char *host;
+
+    if (!has_url_prefix(url, "http://") && !has_url_prefix(url, "https://"))
+        return true;
+    host = strchr(url, '/') + 2;
     if (has_url_prefix(host, "127."))
         return strchr(":/", host[strspn(host, "0123456789.")]) != NULL;
     return has_url_prefix(host, "localhost:") || has_url_prefix(host, "[::1]");
 }
 
-void doctor_add_url(struct doctor_member *member, const char *url, bool peer)
+void doctor_add_exposure(struct doctor_member *member, const char *url,
+                         bool peer)
 {
     bool plain = has_url_prefix(url, "http://");
 
-    if (!peer && member->endpoint.text[0] == '\0')
-        member->endpoint = doctor_text_of(url);
-    if ((!plain && !has_url_prefix(url, "https://")) ||
-        is_loopback_host(strchr(url, '/') + 2))
+    if (doctor_is_local_url(url))
         return;
     if (!peer)
         member->public_url = doctor_text_of(url);
@@ -54,6 +58,20 @@ void doctor_add_url(struct doctor_member *member, const char *url, bool peer)
         member->plain_peer_url = doctor_text_of(url);
     else if (plain)
         member->plain_client_url = doctor_text_of(url);
+}
+
+void doctor_add_url(struct doctor_member *member, const char *url, bool peer)
+{
+    char *list = member->peer_urls.text;
+
+    if (peer) {
+        list = mem_printf("%s%s%s", list, list[0] != '\0' ? "," : "", url);
+        member->peer_urls = doctor_text_of(list);
+        free(list);
+    } else if (member->endpoint.text[0] == '\0') {
+        member->endpoint = doctor_text_of(url);
+    }
+    doctor_add_exposure(member, url, peer);
 }
 
 void doctor_add_urls(struct doctor_member *member, char *const *client_urls,

@@ -1,12 +1,10 @@
-/* Declares the rules of the doctor and the functions that record their results. */
+/* Declares the rules of the doctor and the functions that they share. */
 #ifndef CHORAD_DOCTOR_INTERNAL_H
 #define CHORAD_DOCTOR_INTERNAL_H
 
 #include "chorad/doctor.h"
 
-/* The settings file that the systemd service and the manual use. */
-#define SETTINGS_FILE "/etc/default/chorad"
-#define THEN_RESTART " >> " SETTINGS_FILE " && systemctl restart chorad"
+#define DAY_S 86400.0
 
 struct diagnosis {
     const struct doctor_cluster *cluster;
@@ -14,56 +12,192 @@ struct diagnosis {
     const struct doctor_member *member; /* NULL: the whole cluster */
     struct json_object *findings[DOCTOR_CRITICAL + 1];
     struct json_object *skipped;
-    struct arena arena;
+    bool incomplete;
+    struct arena arena; /* has every text that these functions return */
 };
 
 struct finding {
     enum doctor_severity severity;
     const char *problem; /* with the measured value */
     const char *remedy;
-    const char *command;
+    const char
+        *command; /* NULL unless it solves the problem as it is printed */
 };
 
-/* Both apply to the current check and member. */
+/* ---- diagnose.c: results, for the current check and member ---- */
+
 void diagnosis_report(struct diagnosis *d, struct finding finding);
+/* The check could not run this time, which makes the diagnosis incomplete. */
+void diagnosis_fail(struct diagnosis *d, const char *reason);
+/* This kind of server or examination never supplies the facts for the check. */
 void diagnosis_skip(struct diagnosis *d, const char *reason);
-
-/* Whether the current member has the fact. If not, the check is skipped. */
+/* Whether the member has the fact, or reports its settings. If not, these record why. */
 bool diagnosis_knows(struct diagnosis *d, enum doctor_fact fact);
+bool diagnosis_knows_settings(struct diagnosis *d);
 
-/* These texts live as long as the diagnosis. */
 const char *diagnosis_format(struct diagnosis *d, const char *format, ...)
     __attribute__((format(printf, 2, 3)));
 const char *diagnosis_size(struct diagnosis *d, double bytes);
-const char *diagnosis_shell_word(struct diagnosis *d,
-                                 const struct doctor_text *text);
-
 /* The name, or the ID of a member that has never started. */
 const char *diagnosis_name(struct diagnosis *d,
                            const struct doctor_member *member);
 
-/* cluster_rules.c */
+/* ---- facts.c ---- */
+
+/* Whether only its own host can reach the URL. */
+bool doctor_is_local_url(const char *url);
+/* Records a URL that is advertised or listened on, if other hosts can reach it. */
+void doctor_add_exposure(struct doctor_member *member, const char *url,
+                         bool peer);
+
+/* ---- details.c ---- */
+
+#define SETTING_METRIC "chorad_setting_info"
+#define ACTIVE_PEER_METRIC "etcd_network_active_peers"
+#define DETAIL_METRICS SETTING_METRIC, ACTIVE_PEER_METRIC
+
+/* Returns the value of a flag, or NULL if the member did not report it. */
+const char *diagnosis_setting(struct diagnosis *d,
+                              const struct doctor_member *member,
+                              const char *flag);
+bool diagnosis_setting_is(struct diagnosis *d,
+                          const struct doctor_member *member, const char *flag,
+                          const char *value);
+
+enum peer_link { LINK_UNKNOWN, LINK_UP, LINK_DOWN };
+/* Whether `from` is connected to the peer URL of `to`. */
+enum peer_link doctor_link(const struct doctor_member *from,
+                           const struct doctor_member *to);
+
+/* ---- compare.c ---- */
+
+struct difference {
+    const char
+        *text; /* a sentence; NULL if the member agrees with most others */
+    const struct doctor_member
+        *usual; /* has the value of a majority; may be NULL */
+};
+
+/* Compares one or two flags of the current member with those of the others. */
+struct difference diagnosis_difference(struct diagnosis *d,
+                                       const char *const flags[2]);
+
+/* Lists are separated by commas. `item` ends at its first comma. `list` may be NULL. */
+bool doctor_list_has(const char *list, const char *item);
+/* Ignores the order. */
+bool doctor_lists_equal(const char *a, const char *b);
+
+/* ---- sets.c ---- */
+
+/* Bit i stands for the cluster's members[i]. */
+typedef uint64_t member_set;
+typedef bool (*member_test)(const struct diagnosis *d,
+                            const struct doctor_member *member);
+
+member_set set_where(const struct diagnosis *d, member_test test);
+member_set set_of(const struct diagnosis *d,
+                  const struct doctor_member *member);
+size_t set_count(member_set set);
+/* Removes the first member from the set and returns it, or NULL if the set is empty. */
+const struct doctor_member *set_take(const struct diagnosis *d,
+                                     member_set *set);
+/* "m1, m2" */
+const char *set_names(struct diagnosis *d, member_set set);
+/* The members whose link to `to` is in that state. */
+member_set set_linked(const struct diagnosis *d, const struct doctor_member *to,
+                      enum peer_link link);
+
+bool member_exists(const struct diagnosis *d,
+                   const struct doctor_member *member);
+bool member_votes(const struct diagnosis *d,
+                  const struct doctor_member *member);
+bool member_responds(const struct diagnosis *d,
+                     const struct doctor_member *member);
+bool member_has_leader(const struct diagnosis *d,
+                       const struct doctor_member *member);
+/* It is repairing its store or rejoining. */
+bool member_recovers(const struct diagnosis *d,
+                     const struct doctor_member *member);
+bool member_is_stalled(const struct diagnosis *d,
+                       const struct doctor_member *member);
+bool member_lags(const struct diagnosis *d, const struct doctor_member *member);
+/* It advertises another peer URL than the registered one. */
+bool member_is_misregistered(const struct doctor_member *member);
+/* It has a leader, keeps up, and every running member reaches it. */
+bool member_is_sound(const struct diagnosis *d,
+                     const struct doctor_member *member);
+/* etcd does not export its election timeout, so its default is assumed. */
+double member_election_timeout_s(const struct doctor_member *member);
+
+/* ---- remedy.c: each returns NULL if no command would work ---- */
+
+/* Quotes the text as one word for a shell. */
+const char *remedy_word(struct diagnosis *d, const char *text);
+/* The host name or address in the member's peer URL. */
+const char *remedy_host(struct diagnosis *d,
+                        const struct doctor_member *member);
+/* Runs etcdctl commands against the voters in the set that have a leader. */
+const char *remedy_etcdctl(struct diagnosis *d, member_set set,
+                           const char *script);
+/* Runs a script as root on the host of each member in turn. */
+const char *remedy_on_hosts(struct diagnosis *d, member_set set,
+                            const char *script);
+/* Appends "ETCD_FLAG=value" to the script that remedy_change_settings takes. The first
+ * script is "". Passes NULL on. */
+const char *remedy_add_setting(struct diagnosis *d, const char *script,
+                               const char *flag, const char *value);
+
+/* Complete a finding whose remedy restarts these members. If that could cost the quorum,
+ * they say so. Otherwise they add a command that runs the script, which may be NULL, and
+ * restarts the members one at a time. */
+struct finding remedy_restart(struct diagnosis *d, struct finding finding,
+                              member_set set, const char *script);
+struct finding remedy_change_settings(struct diagnosis *d,
+                                      struct finding finding, member_set set,
+                                      const char *script);
+
+/* ---- rules ---- */
+
+/* quorum_rules.c */
 void rule_quorum(struct diagnosis *d);
 void rule_tolerance(struct diagnosis *d);
-void rule_versions(struct diagnosis *d);
-void rule_hashes(struct diagnosis *d);
-void rule_alarms(struct diagnosis *d);
-void rule_clock(struct diagnosis *d);
+void rule_peers(struct diagnosis *d);
+void rule_lag(struct diagnosis *d);
 
-/* member_rules.c */
+/* integrity_rules.c */
 void rule_integrity(struct diagnosis *d);
+void rule_repair(struct diagnosis *d);
+void rule_hashes(struct diagnosis *d);
+void rule_corrupt_alarm(struct diagnosis *d);
+
+/* space_rules.c */
+void rule_nospace_alarm(struct diagnosis *d);
+void rule_disk(struct diagnosis *d);
 void rule_quota(struct diagnosis *d);
 void rule_fragmentation(struct diagnosis *d);
+
+/* host_rules.c */
+void rule_stall(struct diagnosis *d);
 void rule_fsync(struct diagnosis *d);
 void rule_round_trip(struct diagnosis *d);
+void rule_clock(struct diagnosis *d);
 void rule_descriptors(struct diagnosis *d);
 void rule_memory(struct diagnosis *d);
 void rule_file_system(struct diagnosis *d);
 
-/* protection_rules.c */
+/* settings_rules.c */
+void rule_versions(struct diagnosis *d);
+void rule_settings(struct diagnosis *d);
+void rule_unsafe(struct diagnosis *d);
+void rule_rejoin(struct diagnosis *d);
+
+/* security_rules.c */
 void rule_certificates(struct diagnosis *d);
+void rule_client_certificate(struct diagnosis *d);
 void rule_tls(struct diagnosis *d);
 void rule_authentication(struct diagnosis *d);
+
+/* backup_rules.c */
 void rule_backup(struct diagnosis *d);
 
 #endif

@@ -4,7 +4,7 @@
  * A quantile is the highest bucket bound that a share of the samples exceeds.
  * It also needs a minimum number of such samples, so that a few outliers soon
  * after startup are not taken for a slow disk or network. */
-#include "chorad/doctor.h"
+#include "internal.h"
 
 #include <math.h>
 #include <stdlib.h>
@@ -18,7 +18,8 @@ const char *const doctor_metric_names[] = {
 #define X(name, metric, combine, label) metric,
     DOCTOR_FACTS(X)
 #undef X
-        NULL};
+        DETAIL_METRICS,
+    NULL};
 
 static const struct {
     enum combine combine;
@@ -121,6 +122,7 @@ static bool add_bucket(struct buckets *buckets, struct metric_reading *sample)
 }
 
 static void read_metric_line(double facts[DOCTOR_FACT_COUNT],
+                             struct doctor_details *details,
                              struct buckets *buckets, char *line)
 {
     struct metric_reading sample = {0};
@@ -135,14 +137,16 @@ static void read_metric_line(double facts[DOCTOR_FACT_COUNT],
             return;
     }
     doctor_add_reading(facts, &sample);
+    doctor_add_detail(details, &sample);
 }
 
-void doctor_read_metrics(double facts[DOCTOR_FACT_COUNT], struct bytes page)
+void doctor_read_metrics(struct doctor_member *member, struct bytes page)
 {
+    struct doctor_details details = {""};
     struct buckets buckets = {0};
     char line[LINE_BYTES_MAX];
 
-    doctor_clear_facts(facts);
+    doctor_clear_facts(member->facts);
     for (size_t at = 0; at < page.len;) {
         const uint8_t *start = page.data + at;
         const uint8_t *end = memchr(start, '\n', page.len - at);
@@ -153,8 +157,9 @@ void doctor_read_metrics(double facts[DOCTOR_FACT_COUNT], struct bytes page)
             continue;
         memcpy(line, start, len);
         line[len] = '\0';
-        read_metric_line(facts, &buckets, line);
+        read_metric_line(member->facts, &details, &buckets, line);
     }
+    doctor_set_details(member, details.text);
 }
 
 struct doctor_text doctor_read_release(struct bytes page)

@@ -95,6 +95,7 @@ static void encode_running(struct json_writer *w,
     json_write_strings(w, "console_urls", status->console_urls);
     if (status->has_facts)
         encode_facts(w, status->facts);
+    encode_text(w, "details", status->details);
     if (status->peer_url_unregistered)
         json_write_bool(w, "peer_url_unregistered", true);
     encode_text(w, "defrag", defrag_names[status->defrag]);
@@ -215,6 +216,7 @@ int member_status_decode(struct bytes body, struct member_status *status)
                 status->console_urls);
     status->has_facts = facts != NULL;
     decode_facts(facts, status->facts);
+    status->details = decode_text(json, "details");
     status->peer_url_unregistered = decode_flag(json, "peer_url_unregistered");
     for (enum defrag_claim claim = DEFRAG_WANTED; claim <= DEFRAG_CLAIMED;
          claim++)

@@ -4,6 +4,7 @@
 #include <math.h>
 #include <setjmp.h>
 #include <stdarg.h>
+#include <stdio.h>
 
 #include <cmocka.h>
 
@@ -15,27 +16,81 @@ static struct doctor_member *const m1 = &cluster.members[0];
 static struct doctor_member *const m2 = &cluster.members[1];
 static struct doctor_member *const m3 = &cluster.members[2];
 
+/* The first value of a setting counts, so `changes` overrides the rest. */
+static void set_details(struct doctor_member *m, const char *changes)
+{
+    char text[1024];
+
+    (void)snprintf(
+        text, sizeof(text),
+        "%s\ndialed-1=\ndialed-2=\ndialed-3=\nauto-rejoin=true\nmax-txn-ops=128"
+        "\nheartbeat-interval=100\nelection-timeout=1000\nclient-cert-auth=true"
+        "\ninitial-cluster=m1=https://m1:2380,m2=https://m2:2380,m3=https://"
+        "m3:2380"
+        "\ninitial-advertise-peer-urls=%s\ncluster-dir=\ndiscovery-srv="
+        "\nbackup-url=s3://b\nbackup-s3-endpoint=\nbackup-encrypt-to=a,b",
+        changes, m->peer_urls.text);
+    doctor_set_details(m, text);
+}
+
+/* The other members lose their connections to it. */
+static void stop(struct doctor_member *m)
+{
+    char link[16];
+
+    (void)snprintf(link, sizeof(link), "dialed-%d", (int)m->id);
+    for (size_t i = 0; i < 3; i++) {
+        char *found = strstr(cluster.members[i].details.text, link);
+
+        if (found != NULL)
+            *found = '_';
+    }
+    m->reachable = m->has_hash = m->has_clock = false;
+    doctor_clear_facts(m->facts);
+    doctor_set_details(m, "");
+}
+
 static void make_sound(void)
 {
     static const char *const names[] = {"m1", "m2", "m3"};
     static const double facts[DOCTOR_FACT_COUNT] = {
-        [DOCTOR_HAS_LEADER] = 1,         [DOCTOR_DB_SIZE] = 300e6,
-        [DOCTOR_DB_IN_USE] = 300e6,      [DOCTOR_QUOTA] = 1e9,
-        [DOCTOR_ELECTION_TIMEOUT] = 1,   [DOCTOR_MAX_FDS] = 10000,
-        [DOCTOR_MEMORY_LIMIT] = 1e9,     [DOCTOR_CERT_EXPIRY] = 90 * DAY_S,
-        [DOCTOR_CLIENT_CAS] = 1,         [DOCTOR_BACKUP_ENABLED] = 1,
-        [DOCTOR_STARTED] = NOW_S - DAY_S};
+        [DOCTOR_HAS_LEADER] = 1,
+        [DOCTOR_DB_SIZE] = 300e6,
+        [DOCTOR_DB_IN_USE] = 300e6,
+        [DOCTOR_QUOTA] = 1e9,
+        [DOCTOR_ELECTION_TIMEOUT] = 1,
+        [DOCTOR_MAX_FDS] = 10000,
+        [DOCTOR_MEMORY_LIMIT] = 1e9,
+        [DOCTOR_CERT_EXPIRY] = 90 * DAY_S,
+        [DOCTOR_CLIENT_CAS] = 1,
+        [DOCTOR_BACKUP_ENABLED] = 1,
+        [DOCTOR_STARTED] = NOW_S - DAY_S,
+        [DOCTOR_CA_EXPIRY] = NAN,
+        [DOCTOR_CRL_EXPIRY] = NAN,
+        [DOCTOR_DATA_FREE] = 5e9,
+        [DOCTOR_DATA_DISK] = 10e9,
+        [DOCTOR_WAL_FREE] = 5e9,
+        [DOCTOR_WAL_DISK] = 10e9,
+        [DOCTOR_BACKUP_OK] = 1,
+        [DOCTOR_PACKAGED] = 1,
+        [DOCTOR_APPLIED] = 9000};
 
     memset(&cluster, 0, sizeof(cluster));
     cluster.now_s = NOW_S;
     cluster.auth = DOCTOR_AUTH_OFF;
+    cluster.commit_index = 9000;
     for (size_t i = 0; i < 3; i++) {
         struct doctor_member *m = doctor_add_member(&cluster, i + 1, names[i]);
+        char url[32];
 
+        (void)snprintf(url, sizeof(url), "https://%s:2380", names[i]);
         m->reachable = m->has_hash = m->has_clock = true;
         m->version = doctor_text_of("chorad 1");
         doctor_add_url(m, "https://m:2379", false);
+        doctor_add_url(m, url, true);
         memcpy(m->facts, facts, sizeof(facts));
+        m->facts[DOCTOR_IS_LEADER] = m == m2;
+        set_details(m, "");
     }
 }
 
@@ -76,6 +131,25 @@ static void expect(const char *want)
     make_sound();
 }
 
+/* Each text must be in the report's JSON, or must not if it begins with "!". Resets the
+ * cluster. */
+#define EXPECT_TEXT(...) expect_text((const char *const[]){__VA_ARGS__, NULL})
+static void expect_text(const char *const *texts)
+{
+    struct json_object *report = json_object_new_object();
+    const char *json;
+
+    (void)doctor_diagnose(&cluster, report);
+    json =
+        json_object_to_json_string_ext(report, JSON_C_TO_STRING_NOSLASHESCAPE);
+    for (; *texts != NULL; texts++)
+        if ((strstr(json, *texts + (**texts == '!')) != NULL) ==
+            (**texts == '!'))
+            fail_msg("expected %s in %s", *texts, json);
+    json_object_put(report);
+    make_sound();
+}
+
 static void judges_single_facts(void **state)
 {
     static const struct {
@@ -83,10 +157,26 @@ static void judges_single_facts(void **state)
         double value;
         const char *want;
     } cases[] = {
-        {DOCTOR_QUOTA, 380e6, ""},
-        {DOCTOR_QUOTA, -1, ""},
-        {DOCTOR_QUOTA, 370e6, "warning quota m2"},
-        {DOCTOR_QUOTA, 310e6, "critical quota m2"},
+        {DOCTOR_QUOTA, 380e6, "warning settings m2"},
+        {DOCTOR_QUOTA, -1, "warning settings m2"},
+        {DOCTOR_QUOTA, 370e6, "warning quota m2 warning settings m2"},
+        {DOCTOR_QUOTA, 310e6, "critical quota m2 warning settings m2"},
+        {DOCTOR_DATA_FREE, 730e6, ""},
+        {DOCTOR_DATA_FREE, 720e6, "warning disk m2"},
+        {DOCTOR_DATA_FREE, 60e6, "critical disk m2"},
+        {DOCTOR_WAL_FREE, 510e6, ""},
+        {DOCTOR_WAL_FREE, 490e6, "warning disk m2"},
+        {DOCTOR_DISK_STALL, 0.9, ""},
+        {DOCTOR_DISK_STALL, 1.1, "critical stall m2"},
+        {DOCTOR_RECENT_SYNC, 0.3, "warning stall m2"},
+        {DOCTOR_APPLIED, 4000, ""},
+        {DOCTOR_APPLIED, 3999, "warning lag m2"},
+        {DOCTOR_REPAIRED_AT, NOW_S - 2 * DAY_S, ""},
+        {DOCTOR_REPAIRED_AT, NOW_S - 60, "warning repair m2"},
+        {DOCTOR_REJOINING, 1, "warning repair m2"},
+        {DOCTOR_STORE_DAMAGE, 1, "critical repair m2"},
+        {DOCTOR_WAL_DAMAGE, 1, "warning repair m2"},
+        {DOCTOR_BACKUP_OK, 0, "warning backup m2"},
         {DOCTOR_QUOTA, NAN, "quota"},
         {DOCTOR_DB_IN_USE, 151e6, ""},
         {DOCTOR_DB_IN_USE, 149e6, "warning fragmentation m2"},
@@ -125,8 +215,9 @@ static void compares_members(void **state)
     (void)state;
     make_sound();
     m1->hash = 1;
+    expect("critical hashes m1");
     m3->learner = true;
-    expect("critical hashes m1 warning tolerance");
+    expect("warning tolerance");
     m1->hash = 1;
     m2->hash = 2;
     expect("critical hashes m1 critical hashes m2 critical hashes m3");
@@ -141,11 +232,116 @@ static void compares_members(void **state)
     m2->facts[DOCTOR_ELECTION_TIMEOUT] = 2;
     expect("");
     doctor_add_url(m1, "http://127.0.0.1:2379", false);
-    doctor_add_url(m1, "http://[::1]:2380", true);
+    set_details(m1, "\nlisten-peer-urls=http://[::1]:2380");
     doctor_add_url(m1, "unix://socket:0", false);
     expect("");
-    doctor_add_url(m1, "http://127.0.0.1.example:2380", true);
+    set_details(m1, "\nlisten-peer-urls=http://127.0.0.1.example:2380");
     expect("warning tls");
+    memset(strstr(m2->details.text, "dialed-1"), '_', 1);
+    expect("warning peers m1");
+    set_details(m1, "\ninitial-advertise-peer-urls=https://m2:2380");
+    set_details(m2, "\ninitial-advertise-peer-urls=https://m1:2380");
+    EXPECT_TEXT("belongs to m2", "!ssh", "!; etcdctl");
+}
+
+static void compares_settings(void **state)
+{
+    static const char *const cases[][2] = {
+        {"\nmax-txn-ops=5", "warning settings m1"},
+        {"\nauto-rejoin=false", "warning settings m1"},
+        {"\nunsafe-no-fsync=true", "critical unsafe m1"},
+        {"\nforce-new-cluster=true", "warning unsafe m1"},
+        {"\nbackup-url=s3://c", "warning backup m1"},
+        {"\nbackup-encrypt-to=b,a", ""},
+        {"\nbackup-encrypt-to=a", "warning backup m1"},
+        {"\nbackup-encrypt-to=", "warning backup m1"},
+        {"\nlisten-client-urls=http://[::1]:1,https://0.0.0.0:2", ""},
+        {"\nlisten-client-urls=http://[::1]:1,http://0.0.0.0:2",
+         "warning tls warning authentication"},
+        {"\ninitial-cluster=m1=https://m1:2380", "warning rejoin m1"},
+        {"\ninitial-cluster=m2=https://m2:2380", "warning rejoin m1"},
+        {"\ninitial-cluster=m1=https://m1:2380\ncluster-dir=/c", ""},
+        {"\ninitial-advertise-peer-urls=https://m9:2380",
+         "warning peers m1 warning rejoin m1"},
+        {"\ninitial-advertise-peer-urls=http://localhost:2380",
+         "warning rejoin m1"},
+    };
+
+    (void)state;
+    make_sound();
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        set_details(m1, cases[i][0]);
+        expect(cases[i][1]);
+    }
+}
+
+static void restarts_only_a_sound_cluster(void **state)
+{
+    (void)state;
+    make_sound();
+    set_details(m1, "\nelection-timeout=2000");
+    EXPECT_TEXT("ssh root@m1 '(echo; echo ETCD_HEARTBEAT_INTERVAL=100; echo "
+                "ETCD_ELECTION_TIMEOUT=1000) >>");
+    m1->facts[DOCTOR_MAX_FDS] = m1->facts[DOCTOR_FSYNC] = 1;
+    stop(m3);
+    EXPECT_TEXT("!systemctl restart", "First solve the problem of m3",
+                "systemctl start chorad");
+    m1->facts[DOCTOR_MAX_FDS] = 1;
+    m2->facts[DOCTOR_DISK_STALL] = 5;
+    EXPECT_TEXT("!systemctl restart", "First solve the problem of m2");
+    m1->facts[DOCTOR_MAX_FDS] = 1;
+    m1->facts[DOCTOR_PACKAGED] = 0;
+    EXPECT_TEXT("descriptors", "!systemctl");
+    set_details(m1, "\nclient-cert-auth=false");
+    EXPECT_TEXT("--client-cert-auth=false, but m2, m3", "!systemctl");
+    set_details(m2, "\nmax-txn-ops=$(reboot)");
+    set_details(m3, "\nmax-txn-ops=$(reboot)");
+    EXPECT_TEXT("--max-txn-ops=128", "!systemctl");
+    set_details(m2, "\nmax-txn-ops=2");
+    set_details(m3, "\nmax-txn-ops=3");
+    EXPECT_TEXT("--max-txn-ops=128", "!systemctl");
+}
+
+static void removes_and_disarms_only_when_safe(void **state)
+{
+    (void)state;
+    make_sound();
+    stop(m2);
+    stop(m3);
+    m1->facts[DOCTOR_HAS_LEADER] = 0;
+    EXPECT_TEXT("!member remove", "for host in m2 m3; do");
+    stop(m3);
+    m3->facts[DOCTOR_REPAIRING] = 1;
+    EXPECT_TEXT("is repairing", "!member remove", "!systemctl");
+    m3->reachable = false;
+    EXPECT_TEXT("It is running", "!member remove", "!systemctl");
+    stop(m3);
+    m1->hash = 1;
+    EXPECT_TEXT("No majority", "!; etcdctl member remove");
+    cluster.corrupt_alarm = true;
+    EXPECT_TEXT("etcdctl alarm disarm");
+    cluster.corrupt_alarm = true;
+    m3->hash = 1;
+    EXPECT_TEXT("etcdctl member remove 3", "!etcdctl alarm disarm");
+    cluster.corrupt_alarm = true;
+    m3->facts[DOCTOR_REVISION] = 1;
+    EXPECT_TEXT("!etcdctl alarm disarm");
+    m1->facts[DOCTOR_DB_IN_USE] = m1->facts[DOCTOR_DATA_FREE] = 100e6;
+    EXPECT_TEXT("First free disk space on m1", "!etcdctl defrag");
+}
+
+static void reports_checks_that_did_not_run(void **state)
+{
+    (void)state;
+    make_sound();
+    m1->facts[DOCTOR_DATA_FREE] = NAN;
+    EXPECT_TEXT("\"status\":\"ok\"", "\"failed\":false");
+    m1->facts[DOCTOR_DATA_FREE] = NAN;
+    m1->error = doctor_text_of("cannot read /metrics");
+    EXPECT_TEXT("\"status\":\"incomplete\"", "\"failed\":true");
+    m1->has_hash = false;
+    cluster.no_hashes = doctor_text_of("HashKV timed out");
+    EXPECT_TEXT("\"status\":\"incomplete\"");
 }
 
 static void reads_metrics(void **state)
@@ -168,10 +364,10 @@ static void reads_metrics(void **state)
         "etcd_network_peer_round_trip_time_seconds_bucket{To=\"b\",le=\"4\"} "
         "0\n"
         "etcd_network_peer_round_trip_time_seconds_bucket{le=\"+Inf\"} 2";
-    double facts[DOCTOR_FACT_COUNT];
+    const double *facts = m1->facts;
 
     (void)state;
-    doctor_read_metrics(facts, bytes_of_string(page));
+    doctor_read_metrics(m1, bytes_of_string(page));
     assert_true(isnan(facts[DOCTOR_MAX_FDS]) && isnan(facts[DOCTOR_OPEN_FDS]));
     assert_true(facts[DOCTOR_QUOTA] == 2147483648.0);
     assert_true(facts[DOCTOR_CERT_EXPIRY] == 50);
@@ -183,11 +379,13 @@ static void reads_metrics(void **state)
 static void registry_and_page_give_the_same_facts(void **state)
 {
     const struct metric_label ca = {"flag", "--trusted-ca-file"};
+    const struct metric_label setting[] = {{"flag", "listen-peer-urls"},
+                                           {"value", "http://0.0.0.0:1"}};
     struct metric_histogram *fsyncs =
         metric_histogram_exp("etcd_disk_wal_fsync_duration_seconds", "",
                              (struct metric_steps){0.001, 2, 14}, NULL, 0);
     double read[DOCTOR_FACT_COUNT];
-    double parsed[DOCTOR_FACT_COUNT];
+    struct doctor_details details = {""};
     struct buf page = {0};
 
     (void)state;
@@ -195,13 +393,17 @@ static void registry_and_page_give_the_same_facts(void **state)
         metric_observe(fsyncs, i < 80 ? 0.0005 : 0.05);
     metric_set(
         metric_gauge("chorad_tls_certificate_expiry_seconds", "", &ca, 1), 50);
+    metric_set(metric_gauge("chorad_setting_info", "", setting, 2), 1);
+    metrics_visit(doctor_metric_names, doctor_add_detail, &details);
     doctor_clear_facts(read);
     metrics_visit(doctor_metric_names, doctor_add_reading, read);
     metrics_print(&page);
-    doctor_read_metrics(parsed, bytes_of(page.data, page.len));
+    doctor_read_metrics(m1, bytes_of(page.data, page.len));
     assert_true(read[DOCTOR_FSYNC] == 0.032);
     assert_true(read[DOCTOR_CLIENT_CAS] == 1);
-    assert_memory_equal(read, parsed, sizeof(read));
+    assert_memory_equal(read, m1->facts, sizeof(read));
+    assert_string_equal(details.text, m1->details.text);
+    assert_string_equal(m1->plain_peer_url.text, "http://0.0.0.0:1");
     buf_close(&page);
 }
 
@@ -210,6 +412,10 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(judges_single_facts),
         cmocka_unit_test(compares_members),
+        cmocka_unit_test(compares_settings),
+        cmocka_unit_test(restarts_only_a_sound_cluster),
+        cmocka_unit_test(removes_and_disarms_only_when_safe),
+        cmocka_unit_test(reports_checks_that_did_not_run),
         cmocka_unit_test(reads_metrics),
         cmocka_unit_test(registry_and_page_give_the_same_facts),
     };

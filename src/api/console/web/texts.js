@@ -612,7 +612,10 @@ export const texts = {
   },
   doctor: {
     title: "Diagnosis",
-    count: (/** @type {number} */ n) => (n ? `${n} problem${n === 1 ? "" : "s"} found` : "No problems found"),
+    count: (/** @type {number} */ n) => `${n} problem${n === 1 ? "" : "s"} found`,
+    sound: "No problems found",
+    partial: "The checks that apply found nothing",
+    incomplete: "Incomplete: some checks could not run",
     subject: (/** @type {string} */ check, /** @type {string[]} */ members) => (members.length ? `${check} on ${members.join(", ")}` : check),
     critical: "Critical",
     warning: "Warning",

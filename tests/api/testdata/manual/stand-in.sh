@@ -39,7 +39,7 @@ unit_values() {
 
 # Returns when the member is ready, as Type=notify does.
 start_service() {
-    local user settings lines drop=()
+    local user settings lines files drop=()
     ! running || return 0
     user=$(unit_values User | tail -n 1)
     install -d -o "$user" -m 700 /var/lib/chorad
@@ -47,8 +47,12 @@ start_service() {
     [ "$(id -u "$user")" = 0 ] || drop=(setpriv --reuid "$user" --regid "$user" --clear-groups)
     touch "$state/service.log"
     lines=$(wc -l <"$state/service.log")
-    env -C / "${settings[@]}" "${drop[@]}" chorad >>"$state/service.log" 2>&1 </dev/null &
+    files=$(unit_values LimitNOFILE | tail -n 1)
+    [ "$files" -le "$(ulimit -Hn)" ] || files=$(ulimit -Hn)
+    prlimit --nofile="$files" "${drop[@]}" env -C / STATE_DIRECTORY=/var/lib/chorad "${settings[@]}" \
+        chorad >>"$state/service.log" 2>&1 </dev/null &
     echo $! >"$state/service.pid"
+    [ "${1-}" != --no-block ] || return 0
     until grep -q 'ready to serve client requests' <(tail -n +$((lines + 1)) "$state/service.log"); do
         running || fail "chorad exited: $(tail -n 1 "$state/service.log")"
         sleep 0.1
@@ -63,6 +67,7 @@ stop_service() {
 run_systemctl() {
     case $* in
     'start chorad' | 'enable --now chorad') start_service ;;
+    'start --no-block chorad') start_service --no-block ;;
     'stop chorad' | 'disable --now chorad' | 'disable --now etcd') stop_service ;;
     'restart chorad') stop_service; start_service ;;
     'kill --signal HUP chorad') kill -HUP "$(cat "$state/service.pid")" ;;

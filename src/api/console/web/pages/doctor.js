@@ -6,7 +6,7 @@ import { texts } from "../texts.js";
 /**
  * @typedef {{severity: string, check: string, member?: string, problem: string, remedy: string, command: string}} Finding
  * @typedef {{check: string, reason: string, members: string[]}} Skipped
- * @typedef {{findings: Finding[], skipped: Skipped[]}} Diagnosis
+ * @typedef {{status: string, findings: Finding[], skipped: Skipped[]}} Diagnosis
  */
 
 const t = texts.doctor;
@@ -20,7 +20,7 @@ function row({ severity, check, member, problem, remedy, command }) {
     m("div", [
       m("p", [m("b", `${subject}: `), problem]),
       m("p.dim", remedy),
-      m("p", [
+      command !== "" && m("p", [
         m("code", command), " ",
         m("button.plain", { "aria-label": texts.inRow(texts.copy, subject), onclick: () => copy(command) }, texts.copy),
       ]),
@@ -29,9 +29,17 @@ function row({ severity, check, member, problem, remedy, command }) {
 }
 
 /** @param {Diagnosis} diagnosis */
-export function doctor({ findings, skipped }) {
+function summary({ status, findings, skipped }) {
+  if (findings.length > 0) return t.count(findings.length);
+  if (status === "incomplete") return t.incomplete;
+  return skipped.length > 0 ? t.partial : t.sound;
+}
+
+/** @param {Diagnosis} diagnosis */
+export function doctor(diagnosis) {
+  const { findings, skipped } = diagnosis;
   return m("section.doctor", [
-    m("header", [m("h1", t.title), m("span.dim", t.count(findings.length))]),
+    m("header", [m("h1", t.title), m("span.dim", summary(diagnosis))]),
     findings.length > 0 && m("ul", findings.map(row)),
     skipped.length > 0 && m("details.dim", [
       m("summary", t.skipped),

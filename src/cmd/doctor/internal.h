@@ -1,6 +1,6 @@
 /* Declares how "chorad doctor" collects its facts. */
-#ifndef CHORAD_CMD_DOCTOR_DOCTOR_H
-#define CHORAD_CMD_DOCTOR_DOCTOR_H
+#ifndef CHORAD_CMD_DOCTOR_INTERNAL_H
+#define CHORAD_CMD_DOCTOR_INTERNAL_H
 
 #include "chorad/doctor.h"
 #include "cmd/connection.h"
@@ -10,6 +10,12 @@
  * among them. An error means that no member could be examined. */
 int doctor_collect_cluster(const struct tool_connection *connection,
                            struct doctor_cluster *cluster, struct errmsg *msg);
+
+/* Adds the facts about the client's own settings, after those of the cluster. Their texts
+ * belong to the connection. */
+void doctor_collect_client(struct tool_connection *connection,
+                           const struct options *options,
+                           struct doctor_cluster *cluster);
 
 /* Reads the data directory that the options name. */
 int doctor_collect_directory(const struct options *options,

@@ -1,0 +1,142 @@
+/* Implements the rule for continuous backups. Only the leader uploads, and any member can
+ * become the leader. */
+#include "internal.h"
+
+#include <math.h>
+
+#define BACKUP_LAG_MAX_S 60
+#define BACKUP_UNVERIFIED_MAX_S (7 * DAY_S)
+#define SEE_LEADER                                                             \
+    "The leader's server log and the console give the reason. Check the "      \
+    "location, its free space and its credentials."
+
+static bool takes_backups(const struct diagnosis *d,
+                          const struct doctor_member *member)
+{
+    (void)d;
+    return member->facts[DOCTOR_BACKUP_ENABLED] == 1;
+}
+
+static void report_backup(struct diagnosis *d, enum doctor_severity severity,
+                          const char *problem, const char *remedy)
+{
+    diagnosis_report(d, (struct finding){severity, problem, remedy, NULL});
+}
+
+static const char *backup_url_of(struct diagnosis *d,
+                                 const struct doctor_member *member)
+{
+    const char *url = diagnosis_setting(d, member, "backup-url");
+
+    return url != NULL ? url : "URL";
+}
+
+static void check_backup_settings(struct diagnosis *d)
+{
+    static const char *const flags[][2] = {{"backup-url", "backup-s3-endpoint"},
+                                           {"backup-encrypt-to"},
+                                           {"backup-retention"}};
+
+    for (size_t i = 0; i < sizeof(flags) / sizeof(flags[0]); i++) {
+        struct finding finding = {
+            DOCTOR_WARNING, diagnosis_difference(d, flags[i]).text,
+            "Use the same value on every member. Otherwise the backup changes "
+            "with the leader.",
+            NULL};
+
+        if (finding.problem != NULL)
+            diagnosis_report(
+                d, remedy_restart(d, finding, set_of(d, d->member), NULL));
+    }
+}
+
+/* The failures count since startup, so they only explain a state that is not ok. */
+static void check_backup_state(struct diagnosis *d)
+{
+    const double *facts = d->member->facts;
+
+    if (!(facts[DOCTOR_IS_LEADER] > 0) ||
+        !diagnosis_knows(d, DOCTOR_BACKUP_OK) || facts[DOCTOR_BACKUP_OK] > 0)
+        return;
+    if (facts[DOCTOR_BACKUP_FAILURES] > 0)
+        report_backup(d, DOCTOR_CRITICAL,
+                      diagnosis_format(d,
+                                       "The backup at %s is failing, and %s.",
+                                       backup_url_of(d, d->member),
+                                       facts[DOCTOR_BACKUP_BASE] > 0
+                                           ? "may not be restorable"
+                                           : "no base is known"),
+                      SEE_LEADER);
+    else
+        report_backup(
+            d, DOCTOR_WARNING,
+            diagnosis_format(d,
+                             "The leader has not confirmed that the backup at "
+                             "%s can be restored.",
+                             backup_url_of(d, d->member)),
+            "After a startup or an election, wait until it has checked the "
+            "location or uploaded a base. If this lasts, read its server log.");
+}
+
+static void check_backup_age(struct diagnosis *d, member_set enabled)
+{
+    const struct doctor_member *member;
+    const char *url = NULL;
+    double lag_s = 0;
+    double verified_s = 0;
+    double started_s = d->cluster->now_s;
+    double unverified_s;
+
+    while ((member = set_take(d, &enabled)) != NULL) {
+        lag_s = fmax(lag_s, member->facts[DOCTOR_BACKUP_LAG]);
+        verified_s = fmax(verified_s, member->facts[DOCTOR_BACKUP_VERIFIED]);
+        started_s = fmin(started_s, member->facts[DOCTOR_STARTED]);
+        url = backup_url_of(d, member);
+    }
+    unverified_s =
+        d->cluster->now_s - (verified_s > 0 ? verified_s : started_s);
+    if (lag_s > BACKUP_LAG_MAX_S)
+        report_backup(
+            d, DOCTOR_CRITICAL,
+            diagnosis_format(
+                d, "The writes of the last %.0f s are not backed up.", lag_s),
+            SEE_LEADER);
+    if (url != NULL && unverified_s > BACKUP_UNVERIFIED_MAX_S)
+        report_backup(
+            d, DOCTOR_WARNING,
+            diagnosis_format(d,
+                             "The backup has not been verified for %.0f days.",
+                             unverified_s / DAY_S),
+            diagnosis_format(
+                d,
+                "Once a week, run \"chorad backup verify --backup-url %s\" on "
+                "a host with the credentials and keys.",
+                remedy_word(d, url)));
+}
+
+void rule_backup(struct diagnosis *d)
+{
+    member_set rest = set_where(d, member_responds);
+    member_set enabled = rest & set_where(d, takes_backups);
+    member_set disabled = 0;
+    struct finding finding = {DOCTOR_WARNING, NULL,
+                              "Set the same --backup-url on every member.",
+                              NULL};
+
+    while ((d->member = set_take(d, &rest)) != NULL) {
+        if (takes_backups(d, d->member)) {
+            check_backup_state(d);
+            check_backup_settings(d);
+        } else if (diagnosis_knows(d, DOCTOR_BACKUP_ENABLED)) {
+            disabled |= set_of(d, d->member);
+        }
+    }
+    check_backup_age(d, enabled);
+    if (disabled == 0)
+        return;
+    finding.problem = diagnosis_format(
+        d, "Continuous backup is disabled on %zu of %zu members: %s.",
+        set_count(disabled), set_count(enabled | disabled),
+        set_names(d, disabled));
+    diagnosis_report(d, remedy_restart(d, finding, disabled, NULL));
+}

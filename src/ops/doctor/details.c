@@ -1,0 +1,131 @@
+/* Stores and looks up the facts that come from the labels of metrics. */
+#include "internal.h"
+
+#include <inttypes.h>
+#include <math.h>
+#include <stdio.h>
+
+/* labels: a="x",b="y". Returns an empty value if the label is missing. */
+static struct bytes label_value(const char *labels, const char *start)
+{
+    const char *value = strstr(labels, start);
+
+    value = value != NULL ? value + strlen(start) : "";
+    return bytes_of(value, strcspn(value, "\""));
+}
+
+static void append_detail(struct doctor_details *details, const char *prefix,
+                          struct bytes name, struct bytes value)
+{
+    size_t used = strlen(details->text);
+    size_t room = sizeof(details->text) - used;
+
+    if ((size_t)snprintf(details->text + used, room, "\n%s%.*s=%.*s", prefix,
+                         (int)name.len, (const char *)name.data, (int)value.len,
+                         (const char *)value.data) >= room)
+        details->text[used] = '\0';
+}
+
+/* The series of a former peer stay with the value 0, so those are left out. */
+void doctor_add_detail(void *details, const struct metric_reading *reading)
+{
+    const struct bytes none = bytes_of_string("");
+    const char *labels = reading->labels;
+
+    if (reading->value <= 0)
+        return;
+    if (strcmp(reading->name, SETTING_METRIC) == 0)
+        append_detail(details, "", label_value(labels, "flag=\""),
+                      label_value(labels, "value=\""));
+    else if (strcmp(reading->name, ACTIVE_PEER_METRIC) == 0)
+        append_detail(details, "active-", label_value(labels, "Remote=\""),
+                      none);
+    else if (strcmp(reading->name,
+                    doctor_metric_names[DOCTOR_DIALED_STREAMS]) == 0)
+        append_detail(details, "dialed-", label_value(labels, "To=\""), none);
+}
+
+static char *find_detail(struct arena *arena,
+                         const struct doctor_member *member, const char *name)
+{
+    char start[64];
+    const char *value;
+    char *copy;
+    size_t len;
+
+    (void)snprintf(start, sizeof(start), "\n%s=", name);
+    value = strstr(member->details.text, start);
+    if (value == NULL)
+        return NULL;
+    value += strlen(start);
+    len = strcspn(value, "\n");
+    copy = arena_dup(arena, value, len + 1);
+    copy[len] = '\0';
+    return copy;
+}
+
+static void add_listen_urls(struct doctor_member *member, const char *flag,
+                            bool peer)
+{
+    struct arena arena = {0};
+    char *rest = find_detail(&arena, member, flag);
+
+    while (rest != NULL)
+        doctor_add_exposure(member, strsep(&rest, ","), peer);
+    arena_close(&arena);
+}
+
+void doctor_set_details(struct doctor_member *member, const char *text)
+{
+    struct arena arena = {0};
+    char *c = member->details.text;
+
+    (void)snprintf(c, sizeof(member->details.text), "%s",
+                   text != NULL ? text : "");
+    for (; *c != '\0'; c++)
+        if (*c != '\n' && (*c < ' ' || *c > '~'))
+            *c = '?';
+    add_listen_urls(member, "listen-console-urls", false);
+    add_listen_urls(member, "listen-client-http-urls", false);
+    add_listen_urls(member, "listen-client-urls", false);
+    add_listen_urls(member, "listen-peer-urls", true);
+    member->advertised_peer_urls = doctor_text_of(
+        find_detail(&arena, member, "initial-advertise-peer-urls"));
+    arena_close(&arena);
+}
+
+/* etcd reports its quota too, and the metric shows the default as a number. */
+const char *diagnosis_setting(struct diagnosis *d,
+                              const struct doctor_member *member,
+                              const char *flag)
+{
+    double quota = member->facts[DOCTOR_QUOTA];
+
+    if (strcmp(flag, "quota-backend-bytes") == 0 && !isnan(quota))
+        return diagnosis_format(d, "%.0f", quota > 0 ? quota : -1);
+    return find_detail(&d->arena, member, flag);
+}
+
+bool diagnosis_setting_is(struct diagnosis *d,
+                          const struct doctor_member *member, const char *flag,
+                          const char *value)
+{
+    const char *found = diagnosis_setting(d, member, flag);
+
+    return found != NULL && strcmp(found, value) == 0;
+}
+
+/* A peer also counts as active if only it can dial, so chorad's own metric is preferred. */
+enum peer_link doctor_link(const struct doctor_member *from,
+                           const struct doctor_member *to)
+{
+    bool is_exact = !isnan(from->facts[DOCTOR_DIALED_STREAMS]);
+    char line[32];
+
+    if (from == to ||
+        (!is_exact && strstr(from->details.text, "\nactive-") == NULL))
+        return LINK_UNKNOWN;
+    (void)snprintf(line, sizeof(line), "\n%s-%" PRIx64 "=",
+                   is_exact ? "dialed" : "active", to->id);
+    return strstr(from->details.text, line) != NULL ? LINK_UP : LINK_DOWN;
+}

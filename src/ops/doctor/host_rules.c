@@ -1,0 +1,209 @@
+/* Implements the rules for one member's disk, network, clock and limits. */
+#include "internal.h"
+
+#include <math.h>
+
+/* etcd logs a warning from the same difference on. */
+#define CLOCK_SKEW_MAX_S 1.0
+#define DESCRIPTORS_WARNING 0.7
+#define DESCRIPTORS_MIN 4096
+#define MEMORY_WARNING 0.8
+#define DROP_INS "/etc/systemd/system/chorad.service.d"
+
+/* The histogram of rule_fsync hides a recent slowdown of a long-running member. */
+void rule_stall(struct diagnosis *d)
+{
+    const double *facts = d->member->facts;
+    bool stalled = member_is_stalled(d, d->member);
+
+    if (!diagnosis_knows(d, DOCTOR_DISK_STALL) ||
+        !(stalled ||
+          facts[DOCTOR_RECENT_SYNC] > member_election_timeout_s(d->member) / 4))
+        return;
+    diagnosis_report(
+        d,
+        (struct finding){
+            stalled ? DOCTOR_CRITICAL : DOCTOR_WARNING,
+            stalled
+                ? diagnosis_format(
+                      d, "A write to its disk has been stalled for %.1f s.",
+                      facts[DOCTOR_DISK_STALL])
+                : diagnosis_format(
+                      d, "Its last two WAL syncs each took at least %.0f ms.",
+                      1000 * facts[DOCTOR_RECENT_SYNC]),
+            "Check the disk, and what else uses it, for example with dmesg and "
+            "iostat. A restart does not help.",
+            NULL});
+}
+
+/* Reports a latency above 1/ratio of the election timeout. */
+static void check_latency(struct diagnosis *d, enum doctor_fact fact,
+                          double ratio, const char *what, const char *remedy)
+{
+    double latency_ms = 1000 * d->member->facts[fact];
+    double timeout_ms = 1000 * member_election_timeout_s(d->member);
+    /* The true latency is below the next bucket bound, which is twice as high. */
+    double enough_ms = fmin(ceil(2 * latency_ms * ratio / 1000) * 1000, 50000);
+    const char *heartbeat = diagnosis_format(d, "%.0f", enough_ms / 10);
+    const char *election = diagnosis_format(d, "%.0f", enough_ms);
+    struct finding finding = {.severity = latency_ms * 2 > timeout_ms
+                                              ? DOCTOR_CRITICAL
+                                              : DOCTOR_WARNING};
+
+    if (!diagnosis_knows(d, fact) || latency_ms * ratio <= timeout_ms)
+        return;
+    finding.problem = diagnosis_format(
+        d,
+        "Since startup, %s took more than %.0f ms. The election timeout is "
+        "%s%.0f ms.",
+        what, latency_ms,
+        isnan(d->member->facts[DOCTOR_ELECTION_TIMEOUT]) ? "assumed to be "
+                                                         : "",
+        timeout_ms);
+    finding.remedy =
+        diagnosis_format(d,
+                         "%s Until then, set --heartbeat-interval=%s and "
+                         "--election-timeout=%s on every member.",
+                         remedy, heartbeat, election);
+    diagnosis_report(
+        d,
+        remedy_change_settings(
+            d, finding, set_where(d, member_exists),
+            remedy_add_setting(
+                d, remedy_add_setting(d, "", "heartbeat-interval", heartbeat),
+                "election-timeout", election)));
+}
+
+void rule_fsync(struct diagnosis *d)
+{
+    check_latency(d, DOCTOR_FSYNC, 20, "over 1% of the WAL fsyncs",
+                  "Move the WAL to a faster or dedicated disk.");
+}
+
+void rule_round_trip(struct diagnosis *d)
+{
+    if (d->cluster->member_count > 1)
+        check_latency(d, DOCTOR_PEER_RTT, 10, "most round trips to a peer",
+                      "Move the members closer together.");
+}
+
+/* The least by which the two clocks can differ; negative if they may agree. */
+static double clock_gap_s(const struct doctor_member *a,
+                          const struct doctor_member *b)
+{
+    return a->clock_min_s > b->clock_min_s ? a->clock_min_s - b->clock_max_s
+                                           : b->clock_min_s - a->clock_max_s;
+}
+
+/* A slow response widens the bounds, so load cannot cause a finding. */
+void rule_clock(struct diagnosis *d)
+{
+    size_t others = 0;
+    size_t apart = 0;
+    double gap_s = 0;
+
+    if (!d->member->has_clock) {
+        if (d->member->error.text[0] != '\0')
+            diagnosis_fail(d, d->member->error.text);
+        else
+            diagnosis_skip(d, "the member did not report its time");
+        return;
+    }
+    for (size_t i = 0; i < d->cluster->member_count; i++) {
+        const struct doctor_member *other = &d->cluster->members[i];
+
+        if (other == d->member || !other->has_clock)
+            continue;
+        others++;
+        if (clock_gap_s(d->member, other) > CLOCK_SKEW_MAX_S) {
+            gap_s = clock_gap_s(d->member, other);
+            apart++;
+        }
+    }
+    if (2 * apart <= others)
+        return;
+    diagnosis_report(
+        d, (struct finding){
+               DOCTOR_WARNING,
+               diagnosis_format(d,
+                                "Its clock differs from another member's by "
+                                "at least %.1f s.",
+                                gap_s),
+               "Synchronize the host's clock, for example with \"timedatectl "
+               "set-ntp true\". Certificates, tokens and the times in backups "
+               "depend on it.",
+               NULL});
+}
+
+/* The count of descriptors is only as recent as the last scrape. systemd reads drop-in
+ * files in the order of their names. */
+void rule_descriptors(struct diagnosis *d)
+{
+    const double *facts = d->member->facts;
+    double used = fmax(facts[DOCTOR_OPEN_FDS], facts[DOCTOR_CONNECTIONS]);
+    double limit = facts[DOCTOR_MAX_FDS];
+    double enough = fmax(4 * used, 4 * DESCRIPTORS_MIN);
+    struct finding finding = {
+        DOCTOR_WARNING,
+        diagnosis_format(
+            d, "The process uses %.0f file descriptors, and its limit is %.0f.",
+            used, limit),
+        diagnosis_format(d,
+                         "Each client connection needs one. Raise the limit to "
+                         "%.0f, and restart the member.",
+                         enough),
+        NULL};
+
+    if (!diagnosis_knows(d, DOCTOR_MAX_FDS) ||
+        !diagnosis_knows(d, DOCTOR_OPEN_FDS) ||
+        (limit >= DESCRIPTORS_MIN && used <= DESCRIPTORS_WARNING * limit))
+        return;
+    diagnosis_report(
+        d, remedy_restart(
+               d, finding, set_of(d, d->member),
+               diagnosis_format(
+                   d,
+                   "mkdir -p " DROP_INS
+                   " && printf \"[Service]\\nLimitNOFILE=%.0f\\n\" > " DROP_INS
+                   "/zz-descriptors.conf && systemctl daemon-reload",
+                   enough)));
+}
+
+void rule_memory(struct diagnosis *d)
+{
+    double used = d->member->facts[DOCTOR_MEMORY];
+    double limit = d->member->facts[DOCTOR_MEMORY_LIMIT];
+
+    if (!diagnosis_knows(d, DOCTOR_MEMORY_LIMIT) ||
+        !diagnosis_knows(d, DOCTOR_MEMORY) || used <= MEMORY_WARNING * limit)
+        return;
+    diagnosis_report(
+        d,
+        (struct finding){
+            DOCTOR_WARNING,
+            diagnosis_format(
+                d,
+                "The process uses %s of anonymous memory, and its limit is %s.",
+                diagnosis_size(d, used), diagnosis_size(d, limit)),
+            "Add memory to the host or container, or raise MemoryMax of the "
+            "service. The member reads the limit at startup.",
+            NULL});
+}
+
+void rule_file_system(struct diagnosis *d)
+{
+    if (!diagnosis_knows(d, DOCTOR_NETWORK_FS) ||
+        d->member->facts[DOCTOR_NETWORK_FS] == 0)
+        return;
+    diagnosis_report(
+        d, remedy_restart(
+               d,
+               (struct finding){
+                   DOCTOR_CRITICAL,
+                   "The data or the WAL is on a network file system, where "
+                   "locks and memory maps are not reliable.",
+                   "Stop the member, move its directories to a local disk or "
+                   "block device, and set --data-dir and --wal-dir.",
+                   NULL},
+               set_of(d, d->member), NULL));
+}

@@ -1,0 +1,137 @@
+/* Selects members by their state. */
+#include "internal.h"
+
+/* etcd refuses proposals while it is this many entries behind its own commit index. */
+#define LAG_MAX_ENTRIES 5000
+#define DEFAULT_PEER_URL "http://localhost:2380"
+
+_Static_assert(DOCTOR_MEMBERS_MAX <= 64,
+               "a member_set has one bit for each member");
+
+member_set set_of(const struct diagnosis *d, const struct doctor_member *member)
+{
+    return (member_set)1 << (member - d->cluster->members);
+}
+
+member_set set_where(const struct diagnosis *d, member_test test)
+{
+    member_set set = 0;
+
+    for (size_t i = 0; i < d->cluster->member_count; i++)
+        set |= (member_set)test(d, &d->cluster->members[i]) << i;
+    return set;
+}
+
+member_set set_linked(const struct diagnosis *d, const struct doctor_member *to,
+                      enum peer_link link)
+{
+    member_set set = 0;
+
+    for (size_t i = 0; i < d->cluster->member_count; i++)
+        set |= (member_set)(doctor_link(&d->cluster->members[i], to) == link)
+               << i;
+    return d->cluster->members_unknown ? 0 : set;
+}
+
+size_t set_count(member_set set)
+{
+    return (size_t)__builtin_popcountll(set);
+}
+
+const struct doctor_member *set_take(const struct diagnosis *d, member_set *set)
+{
+    const struct doctor_member *first;
+
+    if (*set == 0)
+        return NULL;
+    first = &d->cluster->members[__builtin_ctzll(*set)];
+    *set &= *set - 1;
+    return first;
+}
+
+const char *set_names(struct diagnosis *d, member_set set)
+{
+    const char *names = "";
+
+    while (set != 0)
+        names =
+            diagnosis_format(d, "%s%s%s", names, names[0] != '\0' ? ", " : "",
+                             diagnosis_name(d, set_take(d, &set)));
+    return names;
+}
+
+bool member_exists(const struct diagnosis *d,
+                   const struct doctor_member *member)
+{
+    (void)d;
+    (void)member;
+    return true;
+}
+
+bool member_votes(const struct diagnosis *d, const struct doctor_member *member)
+{
+    (void)d;
+    return !member->learner;
+}
+
+bool member_responds(const struct diagnosis *d,
+                     const struct doctor_member *member)
+{
+    (void)d;
+    return member->reachable;
+}
+
+bool member_has_leader(const struct diagnosis *d,
+                       const struct doctor_member *member)
+{
+    (void)d;
+    return member->facts[DOCTOR_HAS_LEADER] > 0;
+}
+
+bool member_recovers(const struct diagnosis *d,
+                     const struct doctor_member *member)
+{
+    (void)d;
+    return member->facts[DOCTOR_REPAIRING] > 0 ||
+           member->facts[DOCTOR_REJOINING] > 0;
+}
+
+double member_election_timeout_s(const struct doctor_member *member)
+{
+    double timeout_s = member->facts[DOCTOR_ELECTION_TIMEOUT];
+
+    return timeout_s > 0 ? timeout_s : 1;
+}
+
+bool member_is_stalled(const struct diagnosis *d,
+                       const struct doctor_member *member)
+{
+    (void)d;
+    return member->facts[DOCTOR_DISK_STALL] > member_election_timeout_s(member);
+}
+
+bool member_lags(const struct diagnosis *d, const struct doctor_member *member)
+{
+    return member->facts[DOCTOR_APPLIED] + LAG_MAX_ENTRIES <
+           (double)d->cluster->commit_index;
+}
+
+/* The default URL says nothing about a member that has not set one. */
+bool member_is_misregistered(const struct doctor_member *member)
+{
+    const char *advertised = member->advertised_peer_urls.text;
+    const char *registered = member->peer_urls.text;
+
+    return advertised[0] != '\0' && registered[0] != '\0' &&
+           strcmp(advertised, DEFAULT_PEER_URL) != 0 &&
+           !doctor_lists_equal(advertised, registered);
+}
+
+bool member_is_sound(const struct diagnosis *d,
+                     const struct doctor_member *member)
+{
+    return member->reachable && member_has_leader(d, member) &&
+           !member_recovers(d, member) && !member_is_stalled(d, member) &&
+           !member_lags(d, member) && !member_is_misregistered(member) &&
+           set_linked(d, member, LINK_DOWN) == 0;
+}

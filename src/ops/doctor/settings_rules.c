@@ -1,0 +1,181 @@
+/* Implements the rules for the members' releases and settings. */
+#include "internal.h"
+
+/* Flags that need the same value on every member. Those in one row are valid only together.
+ * `is_free_standing`: the value of other members can be copied without their files, mounts
+ * or credentials, and without weakening security. */
+static const struct shared_setting {
+    const char *flags[2];
+    bool is_free_standing;
+} shared_settings[] = {
+    {{"heartbeat-interval", "election-timeout"}, true},
+    {{"auto-compaction-mode", "auto-compaction-retention"}, true},
+    {{"quota-backend-bytes"}, true},
+    {{"max-request-bytes"}, true},
+    {{"max-txn-ops"}, true},
+    {{"pre-vote"}, true},
+    {{"strict-reconfig-check"}, true},
+    {{"auto-rejoin"}, true},
+    {{"auto-repair"}, true},
+    {{"auto-defrag"}, true},
+    {{"client-cert-auth"}, false},
+    {{"peer-client-cert-auth"}, false},
+};
+
+void rule_versions(struct diagnosis *d)
+{
+    const struct doctor_member *first = NULL;
+
+    for (size_t i = 0; i < d->cluster->member_count; i++) {
+        const struct doctor_member *member = &d->cluster->members[i];
+
+        if (member->version.text[0] == '\0')
+            continue;
+        if (first == NULL)
+            first = member;
+        if (strcmp(first->version.text, member->version.text) == 0)
+            continue;
+        diagnosis_report(
+            d, (struct finding){
+                   DOCTOR_WARNING,
+                   diagnosis_format(
+                       d, "%s runs %s, but %s runs %s.",
+                       diagnosis_name(d, first), first->version.text,
+                       diagnosis_name(d, member), member->version.text),
+                   "Finish the upgrade or migration, one member at a time.",
+                   NULL});
+        return;
+    }
+    if (first == NULL)
+        diagnosis_fail(d, "no member reported its version");
+}
+
+static void check_shared_setting(struct diagnosis *d,
+                                 const struct shared_setting *setting)
+{
+    struct difference difference = diagnosis_difference(d, setting->flags);
+    const char *script =
+        setting->is_free_standing && difference.usual != NULL ? "" : NULL;
+    struct finding finding = {
+        DOCTOR_WARNING, difference.text,
+        "Use the same value on every member. Otherwise the result depends on "
+        "which member leads or serves a request.",
+        NULL};
+
+    if (difference.text == NULL)
+        return;
+    for (size_t i = 0; i < 2 && setting->flags[i] != NULL && script != NULL;
+         i++)
+        script = remedy_add_setting(
+            d, script, setting->flags[i],
+            diagnosis_setting(d, difference.usual, setting->flags[i]));
+    diagnosis_report(
+        d, remedy_change_settings(d, finding, set_of(d, d->member), script));
+}
+
+void rule_settings(struct diagnosis *d)
+{
+    (void)diagnosis_knows_settings(d);
+    for (size_t i = 0; i < sizeof(shared_settings) / sizeof(shared_settings[0]);
+         i++)
+        check_shared_setting(d, &shared_settings[i]);
+}
+
+static void check_unsafe_flag(struct diagnosis *d, const char *flag,
+                              enum doctor_severity severity, const char *risk)
+{
+    struct finding finding = {
+        severity, diagnosis_format(d, "--%s is set, so %s.", flag, risk),
+        "Remove the setting, and restart the member.", NULL};
+
+    if (diagnosis_setting_is(d, d->member, flag, "true"))
+        diagnosis_report(d, remedy_change_settings(
+                                d, finding, set_of(d, d->member),
+                                remedy_add_setting(d, "", flag, "false")));
+}
+
+void rule_unsafe(struct diagnosis *d)
+{
+    (void)diagnosis_knows_settings(d);
+    check_unsafe_flag(d, "unsafe-no-fsync", DOCTOR_CRITICAL,
+                      "a power failure can lose acknowledged writes");
+    check_unsafe_flag(
+        d, "force-new-cluster", DOCTOR_WARNING,
+        "a startup with another data directory can remove all other members");
+}
+
+/* Returns the member's entries for --initial-cluster, each after a comma. */
+static const char *initial_entries(struct diagnosis *d,
+                                   const struct doctor_member *member)
+{
+    char *rest = arena_dup(&d->arena, member->peer_urls.text,
+                           sizeof(member->peer_urls.text));
+    const char *entries = "";
+
+    while (rest != NULL)
+        entries =
+            diagnosis_format(d, "%s,%s=%s", entries, diagnosis_name(d, member),
+                             strsep(&rest, ","));
+    return entries;
+}
+
+/* Returns why the member could not find its place with an empty data directory, or NULL. */
+static const char *rejoin_obstacle(struct diagnosis *d)
+{
+    const struct doctor_member *member = d->member;
+    const char *advertised = member->advertised_peer_urls.text;
+    const char *initial = diagnosis_setting(d, member, "initial-cluster");
+    member_set others = set_where(d, member_exists) & ~set_of(d, member);
+    const struct doctor_member *other;
+
+    if (advertised[0] != '\0' &&
+        !doctor_lists_equal(advertised, member->peer_urls.text))
+        return diagnosis_format(d, "it advertises %s, but is registered at %s",
+                                advertised, member->peer_urls.text);
+    if (initial == NULL ||
+        !diagnosis_setting_is(d, member, "cluster-dir", "") ||
+        !diagnosis_setting_is(d, member, "discovery-srv", ""))
+        return NULL;
+    if (!doctor_list_has(initial, initial_entries(d, member) + 1))
+        return "--initial-cluster does not list its own name and peer URL";
+    while ((other = set_take(d, &others)) != NULL)
+        if (strstr(initial,
+                   diagnosis_format(d, "=%.*s",
+                                    (int)strcspn(other->peer_urls.text, ","),
+                                    other->peer_urls.text)) != NULL)
+            return NULL;
+    return "--initial-cluster lists no other current member";
+}
+
+void rule_rejoin(struct diagnosis *d)
+{
+    member_set rest = set_where(d, member_exists);
+    struct finding finding = {.severity = DOCTOR_WARNING};
+    const char *initial = "";
+    const char *obstacle;
+    const char *script;
+
+    if (!diagnosis_knows_settings(d) || d->cluster->member_count < 2 ||
+        d->cluster->members_unknown ||
+        !diagnosis_setting_is(d, d->member, "auto-rejoin", "true"))
+        return;
+    obstacle = rejoin_obstacle(d);
+    if (obstacle == NULL)
+        return;
+    while (rest != 0)
+        initial = diagnosis_format(d, "%s%s", initial,
+                                   initial_entries(d, set_take(d, &rest)));
+    finding.problem = diagnosis_format(
+        d, "If it loses its data, it cannot rejoin: %s.", obstacle);
+    finding.remedy = diagnosis_format(
+        d,
+        "Set --initial-advertise-peer-urls=%s, --initial-cluster=%s and "
+        "--initial-cluster-state=existing.",
+        d->member->peer_urls.text, initial + 1);
+    script = remedy_add_setting(d, "", "initial-advertise-peer-urls",
+                                d->member->peer_urls.text);
+    script = remedy_add_setting(d, script, "initial-cluster", initial + 1);
+    script = remedy_add_setting(d, script, "initial-cluster-state", "existing");
+    diagnosis_report(
+        d, remedy_change_settings(d, finding, set_of(d, d->member), script));
+}

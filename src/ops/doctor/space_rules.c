@@ -1,0 +1,208 @@
+/* Implements the rules for the size of the database, its quota and its disk. */
+#include "internal.h"
+
+#include <math.h>
+
+#define QUOTA_WARNING 0.8
+#define QUOTA_CRITICAL 0.95
+#define FRAGMENTATION_MIN_BYTES 100e6
+#define DISK_FREE_WARNING 0.05
+/* The WAL allocates its files whole, and needs one more than it writes to. */
+#define WAL_FILE_BYTES 64e6
+
+static bool lacks_room_for_defrag(const struct diagnosis *d,
+                                  const struct doctor_member *member)
+{
+    (void)d;
+    return member->facts[DOCTOR_DATA_FREE] <
+           member->facts[DOCTOR_DB_IN_USE] + WAL_FILE_BYTES;
+}
+
+/* Adds the command, unless a disk is too full for the copy that it makes. */
+static struct finding with_defrag(struct diagnosis *d, struct finding finding,
+                                  member_set set, const char *command)
+{
+    member_set full = set & set_where(d, lacks_room_for_defrag);
+
+    if (full != 0)
+        finding.remedy = diagnosis_format(d, "First free disk space on %s. %s",
+                                          set_names(d, full), finding.remedy);
+    else
+        finding.command = command;
+    return finding;
+}
+
+/* Before the first compaction, every key also has one revision that stays. */
+static bool has_history(const double *facts)
+{
+    return facts[DOCTOR_COMPACTED] > 0
+               ? facts[DOCTOR_REVISION] > facts[DOCTOR_COMPACTED]
+               : facts[DOCTOR_REVISION] - 1 > facts[DOCTOR_KEYS];
+}
+
+/* All members store the same data, so the remedy covers them all. The compaction fails if
+ * another has overtaken it, which must not stop the rest. */
+static struct finding with_quota_remedy(struct diagnosis *d,
+                                        struct finding finding,
+                                        const struct doctor_member *member)
+{
+    const double *facts = member->facts;
+    member_set all = set_where(d, member_exists);
+    bool alarm = d->cluster->nospace_alarm;
+    const char *defrag = alarm && !d->cluster->corrupt_alarm
+                             ? "etcdctl defrag && etcdctl alarm disarm"
+                             : "etcdctl defrag";
+    const char *quota = diagnosis_format(
+        d, "%.0f", 2 * fmax(facts[DOCTOR_DB_SIZE], facts[DOCTOR_QUOTA]));
+    bool compacts_itself =
+        diagnosis_setting(d, member, "auto-compaction-retention") != NULL &&
+        !diagnosis_setting_is(d, member, "auto-compaction-retention", "0");
+
+    if (facts[DOCTOR_QUOTA] <= 0 ||
+        facts[DOCTOR_DB_SIZE] <= QUOTA_WARNING * facts[DOCTOR_QUOTA]) {
+        finding.remedy = "There is enough room now. Disarm the alarm.";
+        finding.command = d->cluster->corrupt_alarm
+                              ? NULL
+                              : remedy_etcdctl(d, all, "etcdctl alarm disarm");
+        return finding;
+    }
+    if (facts[DOCTOR_DB_IN_USE] < QUOTA_WARNING * facts[DOCTOR_QUOTA]) {
+        finding.remedy = "Defragment the members to return their free pages.";
+    } else if (has_history(facts) && (alarm || !compacts_itself)) {
+        finding.remedy = "Compact the history and defragment. This discards "
+                         "all old revisions. To prevent a recurrence, set "
+                         "--auto-compaction-retention or raise the quota.";
+        defrag = diagnosis_format(d, "etcdctl compaction --physical %.0f; %s",
+                                  facts[DOCTOR_REVISION], defrag);
+    } else {
+        finding.remedy =
+            diagnosis_format(d,
+                             "Delete keys, or set --quota-backend-bytes=%s on "
+                             "every member. Then run the doctor again.",
+                             quota);
+        return remedy_change_settings(
+            d, finding, all,
+            remedy_add_setting(d, "", "quota-backend-bytes", quota));
+    }
+    return with_defrag(d, finding, all, remedy_etcdctl(d, all, defrag));
+}
+
+static const struct doctor_member *find_fullest(const struct diagnosis *d)
+{
+    member_set rest = set_where(d, member_responds);
+    const struct doctor_member *fullest = NULL;
+    const struct doctor_member *member;
+    double most = -INFINITY;
+
+    while ((member = set_take(d, &rest)) != NULL) {
+        double used =
+            member->facts[DOCTOR_DB_SIZE] / member->facts[DOCTOR_QUOTA];
+
+        if (used > most) {
+            most = used;
+            fullest = member;
+        }
+    }
+    return fullest;
+}
+
+void rule_nospace_alarm(struct diagnosis *d)
+{
+    const struct doctor_member *fullest = find_fullest(d);
+    struct finding finding = {DOCTOR_CRITICAL,
+                              "The NOSPACE alarm is active, so the cluster "
+                              "accepts only reads and deletes.",
+                              "Compact the history and defragment, or raise "
+                              "the quota. Then disarm the alarm.",
+                              NULL};
+
+    if (d->cluster->members_unknown)
+        diagnosis_fail(d, "the alarm list is not available");
+    if (d->cluster->nospace_alarm)
+        diagnosis_report(d, fullest != NULL
+                                ? with_quota_remedy(d, finding, fullest)
+                                : finding);
+}
+
+void rule_quota(struct diagnosis *d)
+{
+    double quota = d->member->facts[DOCTOR_QUOTA];
+    double size = d->member->facts[DOCTOR_DB_SIZE];
+    struct finding finding = {.severity = size > QUOTA_CRITICAL * quota
+                                              ? DOCTOR_CRITICAL
+                                              : DOCTOR_WARNING};
+
+    if (!diagnosis_knows(d, DOCTOR_QUOTA) ||
+        !diagnosis_knows(d, DOCTOR_DB_SIZE) || quota <= 0 ||
+        size <= QUOTA_WARNING * quota)
+        return;
+    finding.problem = diagnosis_format(
+        d, "The database takes %s, which is %.0f%% of the %s quota.",
+        diagnosis_size(d, size), 100 * size / quota, diagnosis_size(d, quota));
+    diagnosis_report(d, with_quota_remedy(d, finding, d->member));
+}
+
+void rule_fragmentation(struct diagnosis *d)
+{
+    double size = d->member->facts[DOCTOR_DB_SIZE];
+    double unused = size - d->member->facts[DOCTOR_DB_IN_USE];
+    member_set self = set_of(d, d->member);
+    struct finding finding = {DOCTOR_WARNING, NULL,
+                              "Defragment the member, or set --auto-defrag.",
+                              NULL};
+
+    if (!diagnosis_knows(d, DOCTOR_DB_SIZE) ||
+        !diagnosis_knows(d, DOCTOR_DB_IN_USE) ||
+        unused < FRAGMENTATION_MIN_BYTES || unused < size / 2)
+        return;
+    finding.problem =
+        diagnosis_format(d, "%s of the %s database is unused.",
+                         diagnosis_size(d, unused), diagnosis_size(d, size));
+    diagnosis_report(
+        d, with_defrag(
+               d, finding, self,
+               d->cluster->offline
+                   ? diagnosis_format(d, "chorad defrag --data-dir %s",
+                                      remedy_word(d, d->cluster->data_dir.text))
+                   : remedy_etcdctl(d, self, "etcdctl defrag")));
+}
+
+/* Returns whether there was a finding. `copies` is the room for copies of the database. */
+static bool check_disk(struct diagnosis *d, const char *name, double free_bytes,
+                       double size, double copies)
+{
+    double needed = fmax(copies + 2 * WAL_FILE_BYTES, DISK_FREE_WARNING * size);
+    bool critical = free_bytes < WAL_FILE_BYTES;
+
+    if (free_bytes >= needed)
+        return false;
+    diagnosis_report(
+        d,
+        (struct finding){
+            critical ? DOCTOR_CRITICAL : DOCTOR_WARNING,
+            diagnosis_format(
+                d, "The disk of the %s has %s of %s free, and should have %s.",
+                name, diagnosis_size(d, free_bytes), diagnosis_size(d, size),
+                diagnosis_size(d, needed)),
+            "Free space or enlarge the file system. The member exits when its "
+            "disk is full, and a repair needs twice the database's size. Never "
+            "delete WAL files. Only member/kv.damaged and lost/ in the data "
+            "directory may be deleted.",
+            NULL});
+    return true;
+}
+
+/* A repair needs two copies of the database. Usually both directories are on one disk. */
+void rule_disk(struct diagnosis *d)
+{
+    const double *facts = d->member->facts;
+    bool reported =
+        diagnosis_knows(d, DOCTOR_DATA_FREE) &&
+        check_disk(d, "data directory", facts[DOCTOR_DATA_FREE],
+                   facts[DOCTOR_DATA_DISK], 2 * fmax(facts[DOCTOR_DB_SIZE], 0));
+
+    if (!isnan(facts[DOCTOR_WAL_FREE]) &&
+        !(reported && facts[DOCTOR_WAL_DISK] == facts[DOCTOR_DATA_DISK]))
+        (void)check_disk(d, "WAL", facts[DOCTOR_WAL_FREE],
+                         facts[DOCTOR_WAL_DISK], 0);
+}

@@ -1,0 +1,123 @@
+package api
+
+// Tests that the doctor's commands work as printed, and that its advice fits the situation.
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+
+	"chorad.tests/api/harness"
+)
+
+// TestDoctorRemedies runs the scenarios of testdata/manual/doctor.sh on the manual's hosts.
+func TestDoctorRemedies(t *testing.T) {
+	t.Parallel()
+	for _, scenario := range []string{"quorum", "settings", "space", "certificates"} {
+		t.Run(scenario, func(t *testing.T) {
+			t.Parallel()
+			script := &manualScript{t: t, dir: harness.Memory(t)}
+			fmt.Fprintf(&script.text, "install %q \"$SANDBOX\"\n", faultLibrary(t))
+			if scenario == "space" {
+				script.text.WriteString("small_quota\n")
+			}
+			script.add("docs/clustering.md", "set-up-three-hosts-with-tls-and-authentication")
+			fmt.Fprintf(&script.text, ". \"$here/doctor.sh\"\nscenario_%s\n", scenario)
+			script.run()
+		})
+	}
+}
+
+// cure waits for a command for the check, pastes it into a shell, and waits until the
+// finding is gone.
+func cure(t *testing.T, check string, args ...string) {
+	t.Helper()
+	bin := harness.TempDir(t)
+	for name, path := range map[string]string{"etcdctl": harness.Tool(t, "etcdctl"), "chorad": harness.Chorad(t)} {
+		mustCall(t)(nil, os.Symlink(path, filepath.Join(bin, name)))
+	}
+	var d diagnosis
+	var got harness.Result
+	find := func() int {
+		d = diagnose(t, args...)
+		return slices.IndexFunc(d.Findings, func(f finding) bool { return f.Check == check })
+	}
+	if !harness.Eventually(harness.Patience(), func() bool {
+		i := find()
+		if i < 0 || d.Findings[i].Command == "" {
+			return false
+		}
+		got = harness.Command(t, time.Minute, "", []string{"PATH=" + bin}, "/bin/sh", "-c", d.Findings[i].Command)
+		return got.Code == 0
+	}) || !harness.Eventually(harness.Patience(), func() bool { return find() < 0 }) {
+		t.Fatalf("%s: %+v\nthe command: %+v", check, d.Findings, got)
+	}
+}
+
+// awaitFinding returns the first diagnosis that has the pattern of diagnosis.want.
+func awaitFinding(t *testing.T, pattern string, args ...string) (d diagnosis) {
+	t.Helper()
+	if !harness.Eventually(harness.Patience(), func() bool {
+		d = diagnose(t, args...)
+		return d.has(pattern)
+	}) {
+		t.Fatalf("no finding matches %q: %+v", pattern, d)
+	}
+	return d
+}
+
+// The commands must carry the TLS flags that the doctor was given.
+func TestDoctorCuresAlarmAndFragmentation(t *testing.T) {
+	t.Parallel()
+	f := newTLSFiles(t)
+	s := startTLS(t, harness.Chorad(t), f.args()...)
+	args := []string{"--endpoints", s.Endpoint, "--cacert", f.path("ca.pem"),
+		"--cert", f.path("client.pem"), "--key", f.path("client.key")}
+	client := clientWithTLS(t, f.client("client"), s.Endpoint)
+	var revision int64
+	for range 110 {
+		response, err := client.Put(timeout(t), "key", strings.Repeat("x", 1<<20))
+		mustCall(t)(response, err)
+		revision = response.Header.Revision
+	}
+	mustCall(t)(client.Compact(timeout(t), revision))
+	cure(t, "fragmentation", args...)
+	mustCall(t)(pb.NewMaintenanceClient(client.ActiveConnection()).Alarm(timeout(t),
+		&pb.AlarmRequest{Action: pb.AlarmRequest_ACTIVATE, Alarm: pb.AlarmType_CORRUPT, MemberID: 1}))
+	cure(t, "alarms", args...)
+	mustCall(t)(client.Put(timeout(t), "key", ""))
+}
+
+func TestDoctorBackup(t *testing.T) {
+	t.Parallel()
+	dir := harness.TempDir(t)
+	mustCall(t)(nil, os.WriteFile(dir+"/file", nil, 0o600))
+	cluster := harness.NewCluster(t, harness.Options{}, three...)
+	for _, s := range cluster.Members {
+		s.SetArgs("--backup-url", "file://"+dir+"/file/backup")
+	}
+	cluster.Members[2].SetArgs("--backup-url", "file://"+dir+"/file/other/")
+	mustCall(t)(nil, cluster.Run())
+	awaitFinding(t, `critical backup m.: The backup at file://.* is failing, and no base is known`,
+		"--endpoints", cluster.Members[0].Endpoint).want(t, 4,
+		`warning backup m3: It runs with --backup-url=\S*/other .*, but m., m. with --backup-url=\S*/backup `)
+}
+
+func TestDoctorStalledDisk(t *testing.T) {
+	t.Parallel()
+	cluster, slow := startWithDelay(t, "wal", 6*time.Second)
+	first := leader(t, cluster)
+	victim := cluster.Others(first)[0]
+	slow(victim, true)
+	defer slow(victim, false)
+	client := httpClient(t, first)
+	mustCall(t)(client.Put(timeout(t), "key", ""))
+	awaitFinding(t, "critical stall "+victim.Name+`: .* stalled for .* \$ $`,
+		"--endpoints", first.Endpoint, "--command-timeout", "1s")
+}

@@ -1,0 +1,118 @@
+# shellcheck shell=bash
+# shellcheck disable=SC2029 # ssh commands are meant to expand on the calling host
+# Plants problems in the manual's example cluster, runs the commands that the doctor prints
+# for them, and checks that the findings go away. TestDoctorRemedies calls the scenarios.
+
+diagnose() {
+    on admin 'chorad doctor >report || true; cat report'
+}
+
+# finds PATTERN: waits for a finding, and stores its lines in the file "finding".
+finds() {
+    at "doctor.sh: $1"
+    eventually has_finding "$1"
+}
+
+has_finding() {
+    diagnose
+    awk -v RS= -v pattern="^(WARNING|CRITICAL) $1" '$0 ~ pattern { print; exit }' \
+        "$SANDBOX/output" >"$SANDBOX/finding"
+    [ -s "$SANDBOX/finding" ]
+}
+
+has_command() {
+    has_finding "$1" && sed -n 's/^  \$ //p' "$SANDBOX/finding" | grep . >"$SANDBOX/remedy.sh"
+}
+
+lacks_finding() {
+    ! has_finding "$1" && printed '^(No problems found|[0-9]+ problems? found)\.$'
+}
+
+# cures PATTERN: pastes the finding's command. A membership change may have to be repeated.
+cures() {
+    at "doctor.sh: $1"
+    eventually has_command "$1"
+    retry "$SANDBOX/remedy.sh" admin
+    eventually lacks_finding "$1"
+}
+
+# configure HOST SETTING...: the last line has no line feed, as some editors save it.
+configure() {
+    ssh "$1" "printf '\n%s' ${*:2} >>/etc/default/chorad && systemctl restart chorad"
+}
+
+id_of() {
+    on admin "etcdctl member list | awk -F ', ' '\$3 == \"$1\" { print \$1 }'"
+}
+
+scenario_quorum() {
+    local id
+    id=$(id_of m3)
+    configure m1 ETCD_MAX_TXN_OPS=5
+    ssh m3 systemctl stop chorad
+    finds 'settings on m1: .*First solve the problem of m3'
+    [ "$(grep -c restart.chorad "$SANDBOX/output")" = 0 ]
+    cures 'quorum on m3'
+    cures 'settings on m1'
+
+    ssh m2 systemctl stop chorad
+    ssh m3 systemctl stop chorad
+    finds 'quorum: No member'
+    [ "$(grep -c 'member remove' "$SANDBOX/output")" = 0 ]
+    cures 'quorum: No member'
+
+    eventually on admin "etcdctl member update $id --peer-urls https://m3:2390"
+    cures 'peers on m3: .*https://m3:2390'
+    eventually on admin 'etcdctl member add m4 --learner --peer-urls https://m4:2380'
+    cures 'quorum on [0-9a-f]+: .*never started'
+}
+
+scenario_settings() {
+    local host
+    configure m2 ETCD_UNSAFE_NO_FSYNC=true ETCD_ELECTION_TIMEOUT=3000 ETCD_HEARTBEAT_INTERVAL=600
+    cures 'unsafe on m2'
+    cures 'settings on m2: .*--election-timeout=3000'
+
+    ssh m1 'mkdir -p /etc/systemd/system/chorad.service.d
+        echo LimitNOFILE=1024 >/etc/systemd/system/chorad.service.d/override.conf'
+    for host in m1 m2; do configure $host ETCD_AUTO_REJOIN=true; done
+    configure m3 ETCD_AUTO_REJOIN=true ETCD_INITIAL_CLUSTER=m3=https://m3:2380
+    cures 'descriptors on m1'
+    cures 'rejoin on m3'
+    ssh m3 'systemctl stop chorad; rm -r /var/lib/chorad/member; systemctl start chorad'
+    voters 3
+    finds 'repair on m3: .*has rejoined'
+
+    configure m2 "LD_PRELOAD=$SANDBOX/libfaultio.so" FAULTIO_MATCH=.wal FAULTIO_OP=fsync \
+        FAULTIO_NTH=1 FAULTIO_STICKY=1 FAULTIO_DELAY_MS=70
+    on admin 'for i in {1..20}; do etcdctl put /slow 1; sleep 0.08; done'
+    cures 'fsync on m2'
+}
+
+# The settings of small_quota must be in place.
+scenario_space() {
+    exceed_quota
+    cures 'alarms: The NOSPACE.*Compact'
+    eventually lacks_finding quota
+    on admin "for i in {1..7}; do head -c 490000 /dev/zero | etcdctl put /live\$i; done
+        etcdctl compaction --physical \$(etcdctl put /small 1 -w fields | awk '/Revision/ { print \$3 }')"
+    cures 'quota on m1: .*--quota-backend-bytes'
+
+    ssh m3 'systemctl stop chorad
+        mv /var/lib/chorad /var/lib/moved
+        mkdir /var/lib/chorad
+        mount -t tmpfs -o size=500m tmpfs /var/lib/chorad
+        cp -a /var/lib/moved/. /var/lib/chorad
+        systemctl start chorad'
+    eventually lacks_finding disk
+    ssh m3 "fallocate -l \$((\$(df -B1 --output=avail /var/lib/chorad | tail -n 1) - 5000000)) /var/lib/chorad/filler"
+    finds 'disk on m3: .*data directory has [0-9.]+ MB of 524 MB free'
+    printed '^CRITICAL disk'
+}
+
+scenario_certificates() {
+    on admin 'chorad certs renew --out certs --days 5; scp certs/m2/*.pem root@m2:/etc/chorad/'
+    ssh m2 systemctl kill --signal HUP chorad
+    cures 'client-certificate: .*expires in 5.0 days'
+    cures 'certificates on m2: .*expires in 5.0 days'
+}
