@@ -169,8 +169,11 @@ struct mvcc_budget {
 void mvcc_reader_bound(struct mvcc_reader *reader, struct mvcc_budget *budget);
 
 enum mvcc_want {
-    MVCC_COUNT,   /* nothing is visited */
-    MVCC_KEYS,    /* from the index alone: record, lease and value are empty */
+    MVCC_COUNT, /* nothing is visited */
+    MVCC_KEYS,  /* from the index alone: record and lease are empty */
+    /* As MVCC_KEYS, with the lease. The index has it for a key's newest revision, so only
+     * the records of older revisions are read. */
+    MVCC_LEASES,
     MVCC_RECORDS, /* with the stored record */
     /* As MVCC_RECORDS for the first `bytes` bytes of records. Later records are only
      * measured, from the index: `record` has a length but no data. */
@@ -200,6 +203,7 @@ struct mvcc_kv {
     int64_t create_rev;
     int64_t mod_rev;
     int64_t version;
+    int64_t lease;       /* only with MVCC_LEASES */
     struct bytes record; /* the encoded mvccpb.KeyValue */
 };
 

@@ -10,9 +10,9 @@
 #define RANGE_KVS 2
 
 /* Append one element of kvs. range_put_kv uses the record if there is one;
- * range_put_bare uses the index's fields and `lease`, without a value. */
+ * range_put_bare uses the other fields, without a value. */
 void range_put_kv(struct buf *out, const struct mvcc_kv *kv);
-void range_put_bare(struct buf *out, const struct mvcc_kv *kv, int64_t lease);
+void range_put_bare(struct buf *out, const struct mvcc_kv *kv);
 /* Returns the number of bytes that range_put_kv appends. */
 size_t range_kv_size(const struct mvcc_kv *kv);
 
@@ -42,7 +42,6 @@ void query_remainder_add(struct query_remainder *rest,
 struct sorted_kv {
     struct mvcc_kv kv;
     struct bytes value;
-    int64_t lease;
     size_t position; /* in key order: decides ties */
     bool tied;       /* range_by_value.c: equal to the previous item so far */
 };

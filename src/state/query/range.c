@@ -31,21 +31,21 @@ void apply_put_header(struct buf *out, const struct apply_header *header)
     out->len += (size_t)(p - start);
 }
 
-static size_t index_kv_size(const struct mvcc_kv *kv, int64_t lease)
+static size_t index_kv_size(const struct mvcc_kv *kv)
 {
     return pb_bytes_size(KV_KEY, kv->key) +
            pb_u64_size(KV_CREATE, (uint64_t)kv->create_rev) +
            pb_u64_size(KV_MOD, (uint64_t)kv->mod_rev) +
            pb_u64_size(KV_VERSION, (uint64_t)kv->version) +
-           pb_u64_size(KV_LEASE, (uint64_t)lease);
+           pb_u64_size(KV_LEASE, (uint64_t)kv->lease);
 }
 
-void range_put_bare(struct buf *out, const struct mvcc_kv *kv, int64_t lease)
+void range_put_bare(struct buf *out, const struct mvcc_kv *kv)
 {
     uint64_t create = (uint64_t)kv->create_rev;
     uint64_t mod = (uint64_t)kv->mod_rev;
     uint64_t version = (uint64_t)kv->version;
-    size_t size = index_kv_size(kv, lease);
+    size_t size = index_kv_size(kv);
     uint8_t *at = buf_reserve(out, size + 16);
 
     at = pb_put_len(at, RANGE_KVS, size);
@@ -53,7 +53,7 @@ void range_put_bare(struct buf *out, const struct mvcc_kv *kv, int64_t lease)
     at = pb_put_u64(at, KV_CREATE, create);
     at = pb_put_u64(at, KV_MOD, mod);
     at = pb_put_u64(at, KV_VERSION, version);
-    at = pb_put_u64(at, KV_LEASE, (uint64_t)lease);
+    at = pb_put_u64(at, KV_LEASE, (uint64_t)kv->lease);
     out->len = (size_t)(at - out->data);
 }
 
@@ -62,12 +62,12 @@ void range_put_kv(struct buf *out, const struct mvcc_kv *kv)
     if (kv->record.len > 0)
         encode_bytes(out, RANGE_KVS, kv->record);
     else
-        range_put_bare(out, kv, 0);
+        range_put_bare(out, kv);
 }
 
 size_t range_kv_size(const struct mvcc_kv *kv)
 {
-    size_t len = kv->record.len > 0 ? kv->record.len : index_kv_size(kv, 0);
+    size_t len = kv->record.len > 0 ? kv->record.len : index_kv_size(kv);
 
     return len + pb_len_size(RANGE_KVS, len);
 }
@@ -229,8 +229,6 @@ bool range_in_key_order(const Etcdserverpb__RangeRequest *req)
            req->sort_order != ETCDSERVERPB__RANGE_REQUEST__SORT_ORDER__DESCEND;
 }
 
-/* Keys alone come from the index, which doesn't know their leases: etcd 3.7
- * leaves these out as well. */
 static enum mvcc_want what_to_read(const Etcdserverpb__RangeRequest *req)
 {
     bool by_value =
@@ -238,7 +236,7 @@ static enum mvcc_want what_to_read(const Etcdserverpb__RangeRequest *req)
 
     if (req->count_only)
         return MVCC_COUNT;
-    return req->keys_only && !by_value ? MVCC_KEYS : MVCC_RECORDS;
+    return req->keys_only && !by_value ? MVCC_LEASES : MVCC_RECORDS;
 }
 
 struct mvcc_range range_of(const Etcdserverpb__RangeRequest *req)

@@ -58,7 +58,7 @@ static int copy_window(void *arg, const struct mvcc_kv *kv)
         rest.len = pass->window;
     pass->item->value =
         bytes_of(arena_dup(&pass->arena, rest.data, rest.len), rest.len);
-    pass->item->lease = fields.lease;
+    pass->item->kv.lease = fields.lease;
     return 0;
 }
 

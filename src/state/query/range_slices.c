@@ -51,7 +51,7 @@ static int visit_slice(void *arg, const struct mvcc_kv *kv)
     } else {
         struct buf made = {0};
 
-        range_put_bare(&made, kv, 0);
+        range_put_bare(&made, kv);
         put_slice_part(slice, bytes_of(made.data, made.len));
         buf_close(&made);
     }

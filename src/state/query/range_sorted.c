@@ -43,7 +43,7 @@ int sorted_kvs_add(void *arg, const struct mvcc_kv *kv)
     if (mvcc_decode(item->kv.record, &fields) < 0)
         return ERR_CORRUPT;
     item->value = fields.value;
-    item->lease = fields.lease;
+    item->kv.lease = fields.lease;
     return 0;
 }
 
@@ -100,7 +100,7 @@ void sorted_kvs_put(struct sorted_kvs *kvs, size_t n, struct buf *out)
 
         /* The record may have been read only to sort by its value. */
         if (kvs->req->keys_only)
-            range_put_bare(out, &item->kv, item->lease);
+            range_put_bare(out, &item->kv);
         else
             range_put_kv(out, &item->kv);
     }
@@ -188,13 +188,13 @@ static int put_measured(const struct view *view, struct sorted_kvs *kvs,
         const struct mvcc_kv *kv = &kvs->items[i].kv;
 
         one.key = kv->key;
-        /* These keys have their leases, which a rest does not encode. */
+        /* A rest would encode the whole record, which was measured for sorting. */
         if (by_value && kvs->req->keys_only)
-            range_put_bare(out, kv, kvs->items[i].lease);
+            range_put_bare(out, kv);
         else if (rest != NULL &&
                  (rest->keys > 0 || out->len + range_kv_size(kv) > rest->max))
             query_remainder_add(rest, kv);
-        else if (one.want == MVCC_KEYS)
+        else if (one.want == MVCC_LEASES)
             range_put_kv(out, kv);
         else
             err = view->range(view->source, &one, visit_sorted_record, out,

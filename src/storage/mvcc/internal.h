@@ -97,10 +97,12 @@ struct hit {
     int64_t main;
     int64_t created;
     int64_t version;
+    int64_t lease;
     size_t key_at; /* in reader->keys */
     size_t key_len;
     struct bytes record; /* data NULL: it is in the store, or only measured */
     uint32_t sub;
+    bool read; /* its record is needed */
 };
 
 struct mvcc_reader {

@@ -101,52 +101,83 @@ static bool take_whole(size_t *whole, size_t bytes)
     return fits;
 }
 
-/* ---- one key --------------------------------------------------------- */
+/* ---- hits ---- */
 
-/* `record`: what the tail has of it, if anything. */
-static int visit_found(struct mvcc_reader *reader,
-                       const struct mvcc_range *range, int64_t rev,
-                       const struct item_rev *found, struct bytes record,
-                       struct visitor visitor)
+/* Takes from the index and the tail what `want` needs of a revision of the item. Call
+ * it under the hold of the lock that found the revision: later, the record may be on
+ * disk only. */
+static struct hit make_hit(const struct mvcc *mvcc, const struct item *item,
+                           const struct item_rev *rev, enum mvcc_want want,
+                           size_t *whole)
 {
-    size_t whole = whole_bytes(range);
-    struct mvcc_kv kv = {.key = range->key,
-                         .create_rev = found->created,
-                         .mod_rev = found->main,
-                         .version = found->version,
-                         .record = record};
-    int err;
+    struct hit hit = {.main = rev->main,
+                      .sub = rev->sub,
+                      .created = rev->created,
+                      .version = rev->version};
 
-    if (range->want != MVCC_KEYS && !take_whole(&whole, found->bytes)) {
-        kv.record = bytes_of(NULL, found->bytes);
-        return visitor.visit(visitor.arg, &kv);
+    if (want == MVCC_LEASES) {
+        hit.read = rev->main != item->main || rev->sub != item->sub;
+        hit.lease = hit.read ? 0 : item_lease(item);
+    } else if (wants_records(want)) {
+        hit.read = take_whole(whole, rev->bytes);
+        hit.record.len = rev->bytes;
     }
-    if (range->want == MVCC_KEYS || record.data != NULL) {
-        err = spend_record(reader, record);
-        return err < 0 ? err : visitor.visit(visitor.arg, &kv);
-    }
-    err = store_read_begin(reader->store);
-    if (err < 0)
-        return err;
-    err = record_from_store(reader, found->main, found->sub, rev, &kv.record);
-    if (err == 0)
-        err = spend_record(reader, kv.record);
-    if (err == 0)
-        err = visitor.visit(visitor.arg, &kv);
-    store_read_end(reader->store);
-    return err;
+    if (hit.read)
+        hit.record = bytes_of(from_tail(mvcc, rev).data, rev->bytes);
+    return hit;
 }
+
+/* Begins a store transaction if the hit needs one and *reading is false. The caller
+ * ends it. */
+static int load_hit(struct mvcc_reader *reader, struct hit *hit, int64_t rev,
+                    bool *reading)
+{
+    int err = 0;
+
+    if (hit->read && hit->record.data == NULL) {
+        err = *reading ? 0 : store_read_begin(reader->store);
+        if (err < 0)
+            return err;
+        *reading = true;
+        err = record_from_store(reader, hit->main, hit->sub, rev, &hit->record);
+    }
+    return err < 0 ? err : spend_record(reader, hit->record);
+}
+
+static int visit_hit(const struct hit *hit, struct bytes key,
+                     enum mvcc_want want, struct visitor visitor)
+{
+    struct mvcc_kv kv = {.key = key,
+                         .create_rev = hit->created,
+                         .mod_rev = hit->main,
+                         .version = hit->version,
+                         .lease = hit->lease,
+                         .record = hit->record};
+    struct mvcc_fields fields;
+
+    if (want == MVCC_LEASES && hit->read) {
+        if (mvcc_decode(hit->record, &fields) < 0)
+            return ERR_CORRUPT;
+        kv.lease = fields.lease;
+        kv.record = bytes_of(NULL, 0);
+    }
+    return visitor.visit(visitor.arg, &kv);
+}
+
+/* ---- one key --------------------------------------------------------- */
 
 static int range_one(struct mvcc_reader *reader, const struct mvcc_range *range,
                      int64_t rev, struct visitor visitor, int64_t *count)
 {
     struct mvcc *mvcc = reader->mvcc;
-    struct bytes record = bytes_of(NULL, 0);
+    size_t whole = whole_bytes(range);
     struct item_rev found;
     const struct item *item;
+    struct hit hit = {0};
     struct item room;
+    bool reading = false;
     bool live;
-    int err = 0;
+    int err;
 
     /* From here to the exit the tail's records stay in memory, with the lock or
      * without. */
@@ -162,18 +193,18 @@ static int range_one(struct mvcc_reader *reader, const struct mvcc_range *range,
      * one key. */
     item = index_find(&mvcc->index, range->key, &room);
     live = item != NULL && item_live_within(item, rev, range->changes, &found);
-    /* Under the same hold of the lock as the index: later the record may be on
-     * disk only. */
-    if (live && wants_records(range->want))
-        record = from_tail(mvcc, &found);
+    if (live)
+        hit = make_hit(mvcc, item, &found, range->want, &whole);
     pthread_rwlock_unlock(&mvcc->lock);
 
-    if (live && range->want != MVCC_COUNT)
-        err = visit_found(reader, range, rev, &found, record, visitor);
+    err = load_hit(reader, &hit, rev, &reading);
+    if (err == 0 && live && range->want != MVCC_COUNT)
+        err = visit_hit(&hit, range->key, range->want, visitor);
+    if (reading)
+        store_read_end(reader->store);
     reader_exit(reader);
     *count = live;
-    fiber_spend(
-        1 + (live && wants_records(range->want) ? found.bytes / KEY_BYTES : 0));
+    fiber_spend(1 + hit.record.len / KEY_BYTES);
     return err;
 }
 
@@ -196,31 +227,22 @@ struct walk {
     bool resumed;
     bool done;
     size_t n_hits;
-    size_t n_whole; /* the first so many come with their records */
-    size_t n_seen;  /* keys looked at for all hits */
+    size_t n_read; /* hits whose records are needed */
+    size_t n_seen; /* keys looked at for all hits */
 };
 
 static void add_hit(struct walk *walk, const struct index_cursor *cursor,
-                    const struct item_rev *rev)
+                    const struct item *item, const struct item_rev *rev)
 {
     struct mvcc_reader *reader = walk->reader;
     struct hit *hit = &reader->hits[walk->n_hits++];
 
-    *hit = (struct hit){.main = rev->main,
-                        .sub = rev->sub,
-                        .created = rev->created,
-                        .version = rev->version,
-                        .key_at = reader->keys.len};
+    *hit = make_hit(reader->mvcc, item, rev, walk->want, &walk->whole);
+    hit->key_at = reader->keys.len;
     index_key(cursor, &reader->keys);
     hit->key_len = reader->keys.len - hit->key_at;
     walk->left--;
-    if (!wants_records(walk->want))
-        return;
-    if (take_whole(&walk->whole, rev->bytes)) {
-        hit->record = from_tail(reader->mvcc, rev);
-        walk->n_whole++;
-    }
-    hit->record.len = rev->bytes;
+    walk->n_read += hit->read;
 }
 
 static bool is_within(const struct walk *walk, struct bytes key)
@@ -292,7 +314,7 @@ static void collect(struct walk *walk)
     unsigned dead = 0;
 
     walk->n_hits = 0;
-    walk->n_whole = 0;
+    walk->n_read = 0;
     walk->n_seen = 0;
     reader->keys.len = 0;
     index_seek(&reader->mvcc->index, walk->key, walk->resumed, walk->end,
@@ -320,7 +342,7 @@ static void collect(struct walk *walk)
         dead = 0;
         walk->count += !walk->counted;
         if (walk->left > 0)
-            add_hit(walk, &cursor, &rev);
+            add_hit(walk, &cursor, item, &rev);
     }
     walk->done = has_enough(walk);
     if (walk->done)
@@ -345,26 +367,12 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
     int err = 0;
 
     for (size_t i = 0; i < walk->n_hits && err == 0; i++) {
-        const struct hit *hit = &reader->hits[i];
-        struct mvcc_kv kv = {.key = hit_key(reader, hit),
-                             .create_rev = hit->created,
-                             .mod_rev = hit->main,
-                             .version = hit->version,
-                             .record = hit->record};
+        struct hit *hit = &reader->hits[i];
 
-        if (i < walk->n_whole && kv.record.data == NULL) {
-            /* One transaction for all of the chunk that isn't in the tail. */
-            if (!reading)
-                err = store_read_begin(reader->store);
-            reading = reading || err == 0;
-            if (err == 0)
-                err = record_from_store(reader, hit->main, hit->sub, walk->rev,
-                                        &kv.record);
-        }
+        /* One transaction for all of the chunk that isn't in the tail. */
+        err = load_hit(reader, hit, walk->rev, &reading);
         if (err == 0)
-            err = spend_record(reader, kv.record);
-        if (err == 0)
-            err = visitor.visit(visitor.arg, &kv);
+            err = visit_hit(hit, hit_key(reader, hit), walk->want, visitor);
     }
     if (reading)
         store_read_end(reader->store);
@@ -431,7 +439,7 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
         reader->hits = mem_alloc(CHUNK_HITS * sizeof(*reader->hits));
     while (err == 0 && !walk.done) {
         err = walk_chunk(&walk, visitor);
-        fiber_spend(walk.n_seen + walk.n_whole);
+        fiber_spend(walk.n_seen + walk.n_read);
     }
     *count = walk.count;
     return err;

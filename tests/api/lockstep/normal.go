@@ -125,11 +125,15 @@ func difference(request proto.Message, a, b *Side, x, y Answer) string {
 	}
 	for i := range x.Messages {
 		m, n := a.normal(x.Messages[i]), b.normal(y.Messages[i])
+		eachRange(request, m, dropLeases)
+		eachRange(request, n, dropLeases)
 		if proto.Equal(m, n) {
 			continue
 		}
-		loosenTies(request, m)
-		loosenTies(request, n)
+		if _, streamed := m.(*pb.RangeStreamResponse); !streamed {
+			eachRange(request, m, loosenTies)
+			eachRange(request, n, loosenTies)
+		}
 		if !proto.Equal(m, n) {
 			return "the answers differ: " + firstDifference(m, n)
 		}
@@ -137,22 +141,26 @@ func difference(request proto.Message, a, b *Side, x, y Answer) string {
 	return ""
 }
 
-// loosenTies puts the keys of sorted ranges whose sort fields are equal into
-// one order: etcd's own order among them is arbitrary.
-func loosenTies(request, reply proto.Message) {
+type rangeVisitor func(*pb.RangeRequest, *pb.RangeResponse)
+
+// eachRange visits the ranges of a response with their requests.
+func eachRange(request, reply proto.Message, visit rangeVisitor) {
 	switch r := request.(type) {
 	case *pb.RangeRequest:
-		if m, ok := reply.(*pb.RangeResponse); ok {
-			loosenRange(r, m)
+		switch m := reply.(type) {
+		case *pb.RangeResponse:
+			visit(r, m)
+		case *pb.RangeStreamResponse:
+			visit(r, m.GetRangeResponse())
 		}
 	case *pb.TxnRequest:
 		if m, ok := reply.(*pb.TxnResponse); ok {
-			loosenTxn(r, m)
+			eachTxnRange(r, m, visit)
 		}
 	}
 }
 
-func loosenTxn(request *pb.TxnRequest, reply *pb.TxnResponse) {
+func eachTxnRange(request *pb.TxnRequest, reply *pb.TxnResponse, visit rangeVisitor) {
 	ops := request.Failure
 	if reply.Succeeded {
 		ops = request.Success
@@ -163,18 +171,29 @@ func loosenTxn(request *pb.TxnRequest, reply *pb.TxnResponse) {
 	for i, op := range ops {
 		if r := op.GetRequestRange(); r != nil {
 			if m := reply.Responses[i].GetResponseRange(); m != nil {
-				loosenRange(r, m)
+				visit(r, m)
 			}
 		}
 		if r := op.GetRequestTxn(); r != nil {
 			if m := reply.Responses[i].GetResponseTxn(); m != nil {
-				loosenTxn(r, m)
+				eachTxnRange(r, m, visit)
 			}
 		}
 	}
 }
 
-func loosenRange(request *pb.RangeRequest, reply *pb.RangeResponse) {
+// dropLeases removes the leases that chorad returns for a keys-only range and etcd 3.7 omits.
+func dropLeases(request *pb.RangeRequest, reply *pb.RangeResponse) {
+	if request.KeysOnly && request.SortTarget != pb.RangeRequest_VALUE {
+		for _, kv := range reply.GetKvs() {
+			kv.Lease = 0
+		}
+	}
+}
+
+// loosenTies puts the keys of sorted ranges whose sort fields are equal into
+// one order: etcd's own order among them is arbitrary.
+func loosenTies(request *pb.RangeRequest, reply *pb.RangeResponse) {
 	field := sortField(request.SortTarget)
 	if field == nil {
 		return

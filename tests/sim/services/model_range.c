@@ -50,15 +50,11 @@ static int compare_kvs(const void *pa, const void *pb, void *arg)
     return order < 0 ? -1 : 1;
 }
 
-/* etcd 3.7 reports the lease only if it had to read the record for sorting. */
-static Mvccpb__KeyValue *without_value(const Etcdserverpb__RangeRequest *req,
-                                       const Mvccpb__KeyValue *kv)
+static Mvccpb__KeyValue *without_value(const Mvccpb__KeyValue *kv)
 {
     Mvccpb__KeyValue *copy = arena_dup(&message_arena, kv, sizeof(*kv));
 
     copy->value = (ProtobufCBinaryData){0};
-    if (req->sort_target != ETCDSERVERPB__RANGE_REQUEST__SORT_TARGET__VALUE)
-        copy->lease = 0;
     return copy;
 }
 
@@ -82,6 +78,6 @@ Etcdserverpb__RangeResponse *model_range(const Etcdserverpb__RangeRequest *req,
     if (out->more)
         out->n_kvs = (size_t)req->limit;
     for (size_t i = 0; req->keys_only && i < out->n_kvs; i++)
-        out->kvs[i] = without_value(req, out->kvs[i]);
+        out->kvs[i] = without_value(out->kvs[i]);
     return out;
 }

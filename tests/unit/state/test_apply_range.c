@@ -94,14 +94,26 @@ static void test_rows(void **state)
     }
 }
 
+/* At the rows' past revisions, each key has another lease than it has now. */
+static void fill_with_leases(struct env *env)
+{
+    grant(env, 9);
+    grant(env, -7);
+    put_lease(env, "a", "9", 9);
+    put(env, "b", "5");
+    put_lease(env, "c", "7", 9);
+    put_lease(env, "d", "1", -7);
+    put_lease(env, "c", "6", -7);
+    put(env, "a", "8");
+    put_lease(env, "b", "5", 9);
+}
+
 /* The same without values: the same order, and all other fields. */
 static void test_keys_only(void **state)
 {
     struct env *env = *state;
 
-    grant(env, 9);
-    fill(env);
-    put_lease(env, "b", "5", 9);
+    fill_with_leases(env);
     for (size_t i = 0; i < sizeof(rows) / sizeof(rows[0]); i++) {
         Etcdserverpb__RangeRequest req;
         Etcdserverpb__RangeResponse *full;
@@ -123,6 +135,7 @@ static void test_keys_only(void **state)
             assert_int_equal(keys->kvs[j]->create_revision,
                              full->kvs[j]->create_revision);
             assert_int_equal(keys->kvs[j]->version, full->kvs[j]->version);
+            assert_int_equal(keys->kvs[j]->lease, full->kvs[j]->lease);
         }
     }
 }
@@ -259,7 +272,7 @@ static void test_slices(void **state)
 
     memset(long_value, 'v', 5000);
     long_value[5000] = '\0';
-    fill(env);
+    fill_with_leases(env);
     put(env, "b", long_value);
     put(env, "b2", "");
     free(long_value);

@@ -136,12 +136,61 @@ static void test_deleted_keys_are_passed_over(void **state)
     free(e);
 }
 
+static int sum_leases(void *arg, const struct mvcc_kv *kv)
+{
+    assert_int_equal(kv->record.len, 0);
+    *(int64_t *)arg += kv->lease;
+    return 0;
+}
+
+/* Checks the lease of "k", alone and in a range, and whether its record was read. */
+static void assert_lease(struct kv *kv, struct mvcc_range range, int64_t lease,
+                         bool reads)
+{
+    range.key = text("k");
+    range.want = MVCC_LEASES;
+    for (int many = 0; many < 2; many++) {
+        struct mvcc_budget budget = {.keys = 100, .bytes = 1000};
+        struct mvcc_range_result result;
+        int64_t sum = 0;
+
+        range.end = text(many ? "l" : "");
+        mvcc_reader_bound(kv->reader, &budget);
+        assert_int_equal(
+            mvcc_range(kv->reader, &range, sum_leases, &sum, &result), 0);
+        mvcc_reader_bound(kv->reader, NULL);
+        assert_int_equal(sum, lease);
+        assert_int_equal(budget.bytes < 1000, reads);
+    }
+}
+
+static void test_only_older_leases_need_records(void **state)
+{
+    struct kv *kv = *state;
+
+    mvcc_txn_begin(kv->mvcc);
+    mvcc_txn_put(kv->mvcc, text("k"), text("v"), 5);
+    assert_int_equal(mvcc_txn_end(kv->mvcc), 2);
+    mvcc_txn_begin(kv->mvcc);
+    mvcc_txn_put(kv->mvcc, text("k"), text("v"), 6);
+    mvcc_txn_put(kv->mvcc, text("k"), text("v"), 7);
+    assert_int_equal(mvcc_txn_end(kv->mvcc), 3);
+    kv_mark(kv);
+    for (int flushed = 0; flushed < 2; flushed++) {
+        assert_lease(kv, (struct mvcc_range){0}, 7, false);
+        assert_lease(kv, (struct mvcc_range){.rev = 2}, 5, true);
+        assert_lease(kv, (struct mvcc_range){.rev = 2, .changes = 1}, 6, true);
+        kv_flush(kv);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         KV_TEST(test_past_is_bounded_by_bytes),
         KV_TEST(test_change_list_is_bounded),
         KV_TEST(test_deleted_keys_are_passed_over),
+        KV_TEST(test_only_older_leases_need_records),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
