@@ -79,7 +79,8 @@ static double read_quota(void *arg)
 {
     const struct domain *domain = arg;
 
-    return (double)domain->quota_bytes;
+    /* As in etcd. With 0, the alerts that divide by it would fire. */
+    return domain->quota_bytes > 0 ? (double)domain->quota_bytes : -1;
 }
 
 static double read_nospace(void *arg)

@@ -1,5 +1,8 @@
 # Prometheus alert rules for chorad. Scrape each cluster as one job whose name contains
 # "chorad" or "etcd". The `runbook` annotation names the manual's section for the alert.
+#
+# increase() misses the events before a counter's first sample. The rules for rare events
+# therefore use the whole value of a counter that is new: `X unless X offset ...`.
 groups:
   - name: chorad-availability
     rules:
@@ -78,13 +81,14 @@ groups:
         annotations:
           summary: "The p99 of WAL syncs on {{ $labels.instance }} is above 50 ms."
           runbook: docs/monitoring.md#choradslowfsync
+      # A member without a quota reports -1, or 0 in older releases.
       # The lower bound keeps the first load of a new cluster from firing the forecast.
       - alert: ChoradQuotaForecast
         expr: |
-          etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.8
+          etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.8
           or
           (
-            etcd_mvcc_db_total_size_in_bytes / etcd_server_quota_backend_bytes > 0.25
+            etcd_mvcc_db_total_size_in_bytes / (etcd_server_quota_backend_bytes > 0) > 0.25
             and
             predict_linear(etcd_mvcc_db_total_size_in_bytes[2h], 4 * 3600) > etcd_server_quota_backend_bytes
           )
@@ -103,7 +107,11 @@ groups:
   - name: chorad-integrity
     rules:
       - alert: ChoradHashMismatch
-        expr: sum by (job) (increase(chorad_hash_mismatches_total[1h])) > 0
+        expr: |
+          sum by (job) (
+            (chorad_hash_mismatches_total > 0 unless chorad_hash_mismatches_total offset 1h)
+            or increase(chorad_hash_mismatches_total[1h])
+          ) > 0
         labels: {severity: critical}
         annotations:
           summary: "Members of {{ $labels.job }} had different hashes within the last hour."
@@ -134,9 +142,15 @@ groups:
           runbook: docs/monitoring.md#choradscruboverdue
       - alert: ChoradPeerRefused
         expr: |
-          increase(chorad_peer_identity_conflicts_total[10m]) > 0
+          (
+            (chorad_peer_identity_conflicts_total > 0 unless chorad_peer_identity_conflicts_total offset 10m)
+            or increase(chorad_peer_identity_conflicts_total[10m])
+          ) > 0
           or
-          sum without (reason) (increase(chorad_peer_refused_messages_total[10m])) > 0
+          sum without (reason) (
+            (chorad_peer_refused_messages_total > 0 unless chorad_peer_refused_messages_total offset 10m)
+            or increase(chorad_peer_refused_messages_total[10m])
+          ) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.instance }} refused a peer or its messages."
@@ -158,13 +172,21 @@ groups:
           summary: "The backup of {{ $labels.job }} has been failing or without a usable base for 30 minutes."
           runbook: docs/monitoring.md#choradbackupnotok
       - alert: ChoradBackupGap
-        expr: sum by (job) (increase(chorad_backup_gaps_total[1h])) > 0
+        expr: |
+          sum by (job) (
+            (chorad_backup_gaps_total > 0 unless chorad_backup_gaps_total offset 1h)
+            or increase(chorad_backup_gaps_total[1h])
+          ) > 0
         labels: {severity: warning}
         annotations:
           summary: "The backup of {{ $labels.job }} has a new range that cannot be restored."
           runbook: docs/monitoring.md#choradbackupgap
       - alert: ChoradBackupConflict
-        expr: sum by (job) (increase(chorad_backup_conflicts_total[1h])) > 0
+        expr: |
+          sum by (job) (
+            (chorad_backup_conflicts_total > 0 unless chorad_backup_conflicts_total offset 1h)
+            or increase(chorad_backup_conflicts_total[1h])
+          ) > 0
         labels: {severity: critical}
         annotations:
           summary: "Another cluster writes to the backup of {{ $labels.job }}."

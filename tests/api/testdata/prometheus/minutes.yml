@@ -142,6 +142,10 @@ tests:
     input_series:
       - {series: 'etcd_mvcc_db_total_size_in_bytes{job="chorad", instance="a"}', values: 850x20 300x5}
       - {series: 'etcd_server_quota_backend_bytes{job="chorad", instance="a"}', values: 1000x30}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="chorad", instance="no quota"}', values: 850+5x30}
+      - {series: 'etcd_server_quota_backend_bytes{job="chorad", instance="no quota"}', values: -1x30}
+      - {series: 'etcd_mvcc_db_total_size_in_bytes{job="chorad", instance="older"}', values: 850+5x30}
+      - {series: 'etcd_server_quota_backend_bytes{job="chorad", instance="older"}', values: 0x30}
     promql_expr_test:
       - expr: &ChoradQuotaForecast 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradQuotaForecast", alertstate="firing"})'
         eval_time: 15m
@@ -209,7 +213,7 @@ tests:
     interval: 1m
     input_series:
       - {series: 'chorad_peer_identity_conflicts_total{job="chorad", instance="a"}', values: 0x4 1x50}
-      - {series: 'chorad_peer_refused_messages_total{job="chorad", instance="a", reason="commit"}', values: 1x24 2x30}
+      - {series: 'chorad_peer_refused_messages_total{job="chorad", instance="a", reason="commit"}', values: _x25 1x19 2x20}
     promql_expr_test:
       - expr: &ChoradPeerRefused 'sum without (alertname, alertstate, severity) (ALERTS{alertname="ChoradPeerRefused", alertstate="firing"})'
         eval_time: 4m
@@ -218,6 +222,20 @@ tests:
       - {expr: *ChoradPeerRefused, eval_time: 20m, exp_samples: []}
       - {expr: *ChoradPeerRefused, eval_time: 26m, exp_samples: [{labels: '{job="chorad", instance="a"}', value: 1}]}
       - {expr: *ChoradPeerRefused, eval_time: 40m, exp_samples: []}
+      - {expr: *ChoradPeerRefused, eval_time: 47m, exp_samples: [{labels: '{job="chorad", instance="a"}', value: 1}]}
+  # An event before the first scrape fires once, although the counter never rises.
+  - name: first sample
+    interval: 1m
+    input_series:
+      - {series: 'chorad_peer_identity_conflicts_total{job="chorad", instance="a"}', values: _x5 1x70}
+      - {series: 'chorad_hash_mismatches_total{job="chorad", instance="a"}', values: _x5 1x70}
+      - {series: 'chorad_backup_gaps_total{job="chorad", instance="a"}', values: _x5 1x70}
+      - {series: 'chorad_backup_conflicts_total{job="chorad", instance="a"}', values: _x5 1x70}
+    promql_expr_test:
+      - expr: &first 'count(ALERTS{alertname=~"Chorad(PeerRefused|HashMismatch|BackupGap|BackupConflict)", alertstate="firing"})'
+        eval_time: 6m
+        exp_samples: [{labels: '{}', value: 4}]
+      - {expr: *first, eval_time: 70m, exp_samples: []}
   - name: ChoradBackupLag
     interval: 1m
     input_series:
