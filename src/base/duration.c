@@ -1,12 +1,16 @@
-/* Formats and parses durations in Go's syntax. */
+/* Formats and parses durations in Go's syntax, and with days and weeks. */
 #include "chorad/base/duration.h"
 
 #include "chorad/base/err.h"
+#include "chorad/base/mem.h"
 #include "chorad/base/units.h"
 
+#include <ctype.h>
 #include <stdbool.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 /* "12.345" for n/scale, without zeros at the end. */
 static char *put_decimal(char *p, uint64_t n, uint64_t scale)
@@ -164,5 +168,62 @@ int duration_parse(const char *text, int64_t *ns)
     if (sum > (uint64_t)INT64_MAX && !negative)
         return ERR_INVALID;
     *ns = negative ? (int64_t)(0 - sum) : (int64_t)sum;
+    return 0;
+}
+
+/* The units that Go's durations lack. Each can end with an "s". */
+static const struct time_word {
+    const char *name;
+    const char *unit;
+    int64_t factor;
+} time_words[] = {
+    {"sec", "s", 1}, {"second", "s", 1}, {"min", "m", 1}, {"minute", "m", 1},
+    {"hr", "h", 1},  {"hour", "h", 1},   {"d", "h", 24},  {"day", "h", 24},
+    {"w", "h", 168}, {"week", "h", 168},
+};
+
+static const struct time_word *find_time_word(const char *at, size_t len)
+{
+    if (len > 2 && tolower((unsigned char)at[len - 1]) == 's')
+        len--;
+    for (size_t i = 0; i < sizeof(time_words) / sizeof(time_words[0]); i++)
+        if (strlen(time_words[i].name) == len &&
+            strncasecmp(time_words[i].name, at, len) == 0)
+            return &time_words[i];
+    return NULL;
+}
+
+const char *duration_add_term(const char *at, int64_t *ns)
+{
+    size_t digits = strspn(at, "0123456789.");
+    const char *unit = at + digits + strspn(at + digits, " ");
+    size_t len = strcspn(unit, "0123456789. ");
+    const struct time_word *word = find_time_word(unit, len);
+    char *term = word != NULL
+                     ? mem_printf("%.*s%s", (int)digits, at, word->unit)
+                     : mem_printf("%.*s%.*s", (int)digits, at, (int)len, unit);
+    int64_t part = 0;
+    int err = duration_parse(term, &part);
+
+    free(term);
+    if (err < 0 || digits == 0 || len == 0 ||
+        __builtin_mul_overflow(part, word != NULL ? word->factor : 1, &part) ||
+        __builtin_add_overflow(*ns, part, ns))
+        return NULL;
+    return unit + len + strspn(unit + len, " ");
+}
+
+int duration_parse_days(const char *text, int64_t *ns)
+{
+    int64_t sum = 0;
+
+    if (duration_parse(text, ns) == 0)
+        return 0;
+    do
+        text = duration_add_term(text, &sum);
+    while (text != NULL && *text != '\0');
+    if (text == NULL)
+        return ERR_INVALID;
+    *ns = sum;
     return 0;
 }

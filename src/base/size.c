@@ -1,7 +1,13 @@
-/* Formats sizes in human-readable units. */
+/* Formats and parses sizes in human-readable units. */
 #include "chorad/base/size.h"
 
+#include "chorad/base/err.h"
 #include "chorad/base/mem.h"
+
+#include <ctype.h>
+#include <stdlib.h>
+#include <string.h>
+#include <strings.h>
 
 char *size_text(uint64_t bytes)
 {
@@ -18,4 +24,37 @@ char *size_text(uint64_t bytes)
     if (unit > 0 && value < 10)
         return mem_printf("%.1f %s", value, units[unit]);
     return mem_printf("%.0f %s", value, units[unit]);
+}
+
+/* Returns 0 for an unknown unit. "G" alone is one: tools disagree on its meaning. */
+static uint64_t size_unit(const char *unit)
+{
+    uint64_t decimal = 1;
+    uint64_t binary = 1;
+
+    for (const char *prefix = "kmgt"; *prefix != '\0'; prefix++) {
+        decimal *= 1000;
+        binary *= 1024;
+        if (tolower((unsigned char)unit[0]) != *prefix)
+            continue;
+        if (strcasecmp(unit + 1, "ib") == 0 || strcasecmp(unit + 1, "i") == 0)
+            return binary;
+        return strcasecmp(unit + 1, "b") == 0 ? decimal : 0;
+    }
+    return strcasecmp(unit, "b") == 0;
+}
+
+int size_parse(const char *text, uint64_t *bytes)
+{
+    const char *after = text + strspn(text, "0123456789.");
+    uint64_t unit = size_unit(after + strspn(after, " "));
+    char *end;
+    long double size = strtold(text, &end) * (long double)unit + 0.5L;
+
+    if (end == text || end != after || unit == 0)
+        return ERR_INVALID;
+    if (size >= 0x1p63L)
+        return ERR_TOOBIG;
+    *bytes = (uint64_t)size;
+    return 0;
 }

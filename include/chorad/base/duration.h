@@ -18,4 +18,13 @@ size_t duration_format(char out[DURATION_TEXT_SIZE], int64_t ns);
  * text and on overflow; *ns is then unchanged. */
 int duration_parse(const char *text, int64_t *ns);
 
+/* As duration_parse, for chorad's own settings. Without a sign, it also accepts days,
+ * weeks, blanks and words: "7d", "1w 12h", "90 minutes". */
+int duration_parse_days(const char *text, int64_t *ns);
+#define DURATION_EXAMPLES "30s, 10m, 12h or 7d"
+
+/* Adds one number with any of those units to *ns. Returns the text after it and after
+ * any blanks, or NULL if it is invalid or overflows. */
+const char *duration_add_term(const char *at, int64_t *ns);
+
 #endif

@@ -58,49 +58,6 @@ struct backup_name backup_local_time_text(uint64_t time_ms)
 
 /* ---- durations ---- */
 
-/* The units that Go's durations lack. Each can end with an "s". */
-static const struct time_word {
-    const char *name;
-    const char *unit;
-    int64_t factor;
-} time_words[] = {
-    {"sec", "s", 1}, {"second", "s", 1}, {"min", "m", 1}, {"minute", "m", 1},
-    {"hr", "h", 1},  {"hour", "h", 1},   {"d", "h", 24},  {"day", "h", 24},
-    {"w", "h", 168}, {"week", "h", 168},
-};
-
-static const struct time_word *find_time_word(const char *at, size_t len)
-{
-    if (len > 2 && tolower((unsigned char)at[len - 1]) == 's')
-        len--;
-    for (size_t i = 0; i < sizeof(time_words) / sizeof(time_words[0]); i++)
-        if (strlen(time_words[i].name) == len &&
-            strncasecmp(time_words[i].name, at, len) == 0)
-            return &time_words[i];
-    return NULL;
-}
-
-/* Adds one number with its unit to *ns, and skips the blanks after it. */
-static const char *take_age_term(const char *at, int64_t *ns)
-{
-    size_t digits = strspn(at, "0123456789.");
-    const char *unit = at + digits + strspn(at + digits, " ");
-    size_t len = strcspn(unit, "0123456789. ");
-    const struct time_word *word = find_time_word(unit, len);
-    char *term = word != NULL
-                     ? mem_printf("%.*s%s", (int)digits, at, word->unit)
-                     : mem_printf("%.*s%.*s", (int)digits, at, (int)len, unit);
-    int64_t part = 0;
-    int err = duration_parse(term, &part);
-
-    free(term);
-    if (err < 0 || digits == 0 || len == 0 ||
-        __builtin_mul_overflow(part, word != NULL ? word->factor : 1, &part) ||
-        __builtin_add_overflow(*ns, part, ns))
-        return NULL;
-    return unit + len + strspn(unit + len, " ");
-}
-
 /* Reads "-15m", "15m" or "15 minutes ago" as a negative duration. */
 static bool parse_age(const char *text, int64_t *ns)
 {
@@ -111,7 +68,7 @@ static bool parse_age(const char *text, int64_t *ns)
         return true;
     *ns = 0;
     do
-        at = take_age_term(at, ns);
+        at = duration_add_term(at, ns);
     while (at != NULL && *at != '\0' &&
            (has_sign || strcasecmp(at, "ago") != 0));
     *ns = -*ns;
