@@ -143,7 +143,7 @@ int cluster_start_finish(struct cluster_start *start, const char *self);
 typedef bool (*cluster_same_urls_cb)(void *arg, char *const *a, char *const *b,
                                      struct errmsg *why);
 /* Adopts the member ids and cluster id of a running cluster, matching members by their
- * peer URLs. ERR_INVALID, with etcd's message, if the members do not match. */
+ * peer URLs. ERR_INVALID, with the differences, if the members do not match. */
 int cluster_start_join(struct cluster_start *start,
                        const struct cluster_list *running, uint64_t cluster_id,
                        cluster_same_urls_cb same_urls, void *arg,

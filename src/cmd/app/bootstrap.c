@@ -10,7 +10,6 @@
 #include "discover_dns.h"
 #include "discover_service.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
@@ -207,34 +206,6 @@ static bool mean_same_urls(void *arg, char *const *a, char *const *b,
                             (const char *const *)(uintptr_t)b, NULL, why);
 }
 
-static void print_urls(struct buf *out, char *const *urls)
-{
-    for (size_t i = 0; urls[i] != NULL; i++)
-        buf_printf(out, "%s%s", i ? " " : "", urls[i]);
-}
-
-/* As Go prints the cluster. */
-static char *cluster_text(const struct cluster_list *list, uint64_t cluster_id)
-{
-    struct buf out = {0};
-
-    buf_printf(&out, "{ClusterID:%" PRIx64 " Members:[", cluster_id);
-    for (size_t i = 0; i < list->n; i++) {
-        const struct cluster_member *m = &list->members[i];
-
-        buf_printf(&out, "%s&{ID:%" PRIx64 " RaftAttributes:{PeerURLs:[",
-                   i ? " " : "", m->id);
-        print_urls(&out, m->peer_urls);
-        buf_printf(&out, "] IsLearner:%s} Attributes:{Name:%s ClientURLs:[",
-                   m->is_learner ? "true" : "false", m->name);
-        print_urls(&out, m->client_urls);
-        buf_printf(&out, "]}}");
-    }
-    buf_printf(&out, "] RemovedMemberIDs:[]}");
-    buf_append(&out, "", 1);
-    return (char *)out.data;
-}
-
 static int check_learners_fit(const struct config *config,
                               const struct cluster_list *list,
                               struct errmsg *msg)
@@ -246,7 +217,9 @@ static int check_learners_fit(const struct config *config,
     return learners <= config->max_learners
                ? 0
                : err_set(msg, ERR_TOO_MANY_LEARNERS,
-                         "membership: too many learner members in cluster");
+                         "membership: too many learner members in cluster; "
+                         "set --max-learners as on the other members, or "
+                         "promote a learner");
 }
 
 static int take_running(const struct config *config,
@@ -257,12 +230,7 @@ static int take_running(const struct config *config,
     int err = cluster_start_join(start, running, cluster_id, mean_same_urls,
                                  NULL, msg);
 
-    if (err == 0)
-        return check_learners_fit(config, running, msg);
-    char *text = cluster_text(running, cluster_id);
-    err_wrap(msg, err, "error validating peerURLs %s", text);
-    free(text);
-    return err;
+    return err < 0 ? err : check_learners_fit(config, running, msg);
 }
 
 /* Asks one member after the other until a list fits. ERR_NOTFOUND: none responds. */
@@ -270,9 +238,11 @@ static int ask_members(const struct config *config, struct tls *tls,
                        struct cluster_start *start, struct errmsg *msg)
 {
     const char **urls = other_urls(start);
-    int err =
-        err_set(msg, ERR_NOTFOUND,
-                "could not retrieve cluster information from the given URLs");
+    int err = err_set(
+        msg, ERR_NOTFOUND,
+        "could not retrieve cluster information from the given URLs; check "
+        "that --initial-cluster lists a running member, and the peer TLS "
+        "settings");
 
     for (const char **url = urls; *url != NULL && err < 0; url++) {
         struct cluster_list list = {0};
@@ -302,8 +272,10 @@ int app_join_cluster(const struct config *config, struct tls *tls,
     if (err == ERR_NOTFOUND)
         return err_wrap(msg, err, "cannot fetch cluster info from peer urls");
     if (err == 0 && !is_compatible(tls, start))
-        err = err_set(msg, ERR_UNSUPPORTED,
-                      "incompatible with current running cluster");
+        err = err_set(
+            msg, ERR_UNSUPPORTED,
+            "incompatible with current running cluster; no member reported a "
+            "cluster version that this release supports");
     return err;
 }
 

@@ -154,13 +154,15 @@ static int refuse_startup(const struct boot *boot,
         *msg = boot->cause;
         return ERR_CORRUPT;
     }
-    return err_set(msg, ERR_EXISTS,
-                   "member %" PRIx64
-                   " has already been bootstrapped, but its data directory is "
-                   "empty: run `etcdctl member remove %" PRIx64
-                   "` and `etcdctl member add`, then start with "
-                   "--initial-cluster-state=existing",
-                   id, id);
+    return err_set(
+        msg, ERR_EXISTS,
+        "member %" PRIx64
+        " has already been bootstrapped, but its data directory is "
+        "empty: run `etcdctl member remove %" PRIx64
+        "` and `etcdctl member add`, then start with "
+        "--initial-cluster-state=existing. If this is a new member, correct "
+        "--name and its URL in --initial-cluster instead",
+        id, id);
 }
 
 /* The last action of a startup. */

@@ -63,18 +63,6 @@ int cluster_start_finish(struct cluster_start *start, const char *self)
     return start->self != 0 ? 0 : ERR_NOTFOUND;
 }
 
-/* "[http://a:1 http://b:1]", as Go prints a list. */
-static char *urls_as_go_prints(char *const *urls)
-{
-    struct buf text = {0};
-
-    buf_printf(&text, "[");
-    for (size_t i = 0; urls[i] != NULL; i++)
-        buf_printf(&text, "%s%s", i ? " " : "", urls[i]);
-    buf_append(&text, "]", 2);
-    return (char *)text.data;
-}
-
 static int compare_started(const void *a, const void *b)
 {
     uint64_t x = ((const struct cluster_member *)a)->id;
@@ -83,16 +71,69 @@ static int compare_started(const void *a, const void *b)
     return x < y ? -1 : x > y;
 }
 
-static int fail_unmatched(const struct cluster_member *running,
-                          const struct errmsg *why, struct errmsg *msg)
+/* Finds a member by a peer URL, or else by its name. This asks no name server, which
+ * would be retried for a long time for a host that is gone. */
+static const struct cluster_member *counterpart(const struct cluster_list *list,
+                                                const struct cluster_member *of)
 {
-    char *urls = urls_as_go_prints(running->peer_urls);
+    const struct cluster_member *named = NULL;
 
-    err_set(msg, ERR_INVALID,
-            "PeerURLs: no match found for existing member (%" PRIx64
-            ", %s), last resolver error (%s)",
-            running->id, urls, why->text);
-    free(urls);
+    for (size_t i = 0; i < list->n; i++) {
+        const struct cluster_member *m = &list->members[i];
+
+        for (char **a = m->peer_urls; *a != NULL; a++)
+            for (char **b = of->peer_urls; *b != NULL; b++)
+                if (strcmp(*a, *b) == 0)
+                    return m;
+        if (strcmp(m->name, of->name) == 0)
+            named = m;
+    }
+    return named;
+}
+
+/* In the syntax of --initial-cluster. A member has no name before its first start. */
+static void print_difference(struct buf *out, const char *verb,
+                             const struct cluster_member *m)
+{
+    buf_printf(out, "; it %s ", verb);
+    for (size_t i = 0; m->peer_urls[i] != NULL; i++)
+        buf_printf(out, "%s%s=%s", i > 0 ? "," : "",
+                   m->name[0] != '\0' ? m->name : "NAME", m->peer_urls[i]);
+}
+
+/* `unmatched` is the id of a running member whose URLs are known to differ, or 0. */
+static int fail_mismatch(const struct cluster_start *start,
+                         const struct cluster_list *running, uint64_t unmatched,
+                         const char *why, struct errmsg *msg)
+{
+    const char *remedy = "List the members that \"etcdctl member list\" shows";
+    struct buf text = {0};
+
+    buf_printf(&text, "--initial-cluster does not match the running cluster");
+    for (size_t i = 0; i < running->n; i++) {
+        const struct cluster_member *m = &running->members[i];
+
+        if (m->id == unmatched || counterpart(&start->list, m) == NULL)
+            print_difference(&text, "lacks", m);
+    }
+    for (size_t i = 0; i < start->list.n; i++) {
+        const struct cluster_member *m = &start->list.members[i];
+        const struct cluster_member *other = counterpart(running, m);
+
+        if (other != NULL && other->id != unmatched)
+            continue;
+        print_difference(&text, "must not have", m);
+        if (m->id == start->self)
+            remedy =
+                "Add this member with \"etcdctl member add\" first, and use "
+                "the same peer URL in --initial-cluster and "
+                "--initial-advertise-peer-urls";
+    }
+    if (strstr(why, "failed to resolve") != NULL)
+        buf_printf(&text, " (%s)", why);
+    err_set(msg, ERR_INVALID, "%.*s. %s", (int)text.len,
+            (const char *)text.data, remedy);
+    buf_close(&text);
     return ERR_INVALID;
 }
 
@@ -108,7 +149,7 @@ int cluster_start_join(struct cluster_start *start,
      * the members are told apart here. The new member is among those that run:
      * MemberAdd comes before its start. */
     if (running->n != own->n)
-        return err_set(msg, ERR_INVALID, "member count is unequal");
+        return fail_mismatch(start, running, 0, "", msg);
     for (size_t i = 0; i < running->n; i++) {
         const struct cluster_member *member = &running->members[i];
         struct errmsg why = {""};
@@ -120,7 +161,7 @@ int cluster_start_join(struct cluster_start *start,
                                         own->members[j].peer_urls, &why))
             j++;
         if (j == own->n)
-            return fail_unmatched(member, &why, msg);
+            return fail_mismatch(start, running, member->id, why.text, msg);
         if (own->members[j].id == self)
             start->self = member->id;
         own->members[j].id = member->id;

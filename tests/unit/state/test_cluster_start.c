@@ -123,35 +123,47 @@ static void test_join(void **state)
     cluster_list_close(&list);
 }
 
+#define MEMBER(id, name, url)                                                  \
+    "{\"id\":" #id ",\"name\":\"" name "\",\"peerURLs\":[\"" url "\"]}"
+#define M1 MEMBER(1, "m1", "http://127.0.0.1:21380")
+#define M2 MEMBER(2, "m2", "http://127.0.0.1:22380")
+#define M3 MEMBER(3, "", "http://127.0.0.1:23380")
+
+/* The joining member is m3. */
 static void test_join_other(void **state)
 {
-    struct cluster_start start = {0};
-    struct cluster_list two =
-        running("[{\"id\":7,\"peerURLs\":[\"http://127.0.0.1:23380\"]},"
-                "{\"id\":8,\"peerURLs\":[\"http://127.0.0.1:21380\"]}]");
-    struct cluster_list other =
-        running("[{\"id\":7,\"peerURLs\":[\"http://127.0.0.1:23380\"]},"
-                "{\"id\":8,\"peerURLs\":[\"http://127.0.0.1:21380\"]},"
-                "{\"id\":9,\"peerURLs\":[\"http://x:1\",\"http://y:1\"]}]");
-    struct errmsg msg;
+    static const char *const cases[][2] = {
+        {"[" M1 "," M2 "," M3 "," MEMBER(4, "m4", "http://x:1") "]",
+         "cluster; it lacks m4=http://x:1. List the members"},
+        {"[" M1 "," M3 "]",
+         "cluster; it must not have m2=http://127.0.0.1:22380. List"},
+        {"[" M1 "," M2 "]",
+         "cluster; it must not have m3=http://127.0.0.1:23380. Add this"},
+        {"[" M1 "," MEMBER(2, "m2", "http://x:1") "," M3 "]",
+         "cluster; it lacks m2=http://x:1; it must not have "
+         "m2=http://127.0.0.1:22380. List"},
+        {"[" M1 "," M2 "," MEMBER(3, "", "http://x:1") "]",
+         "cluster; it lacks NAME=http://x:1; it must not have "
+         "m3=http://127.0.0.1:23380. Add this"},
+    };
 
     (void)state;
-    add_three(&start);
-    assert_int_equal(cluster_start_finish(&start, "m3"), 0);
-    assert_int_equal(
-        cluster_start_join(&start, &two, 99, equal_texts, NULL, &msg),
-        ERR_INVALID);
-    assert_string_equal(msg.text, "member count is unequal");
-    assert_int_equal(
-        cluster_start_join(&start, &other, 99, equal_texts, NULL, &msg),
-        ERR_INVALID);
-    assert_non_null(strstr(msg.text,
-                           "PeerURLs: no match found for existing member (9, "
-                           "[http://x:1 http://y:1]), last resolver error ("));
-    assert_false(start.join);
-    cluster_start_close(&start);
-    cluster_list_close(&two);
-    cluster_list_close(&other);
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        struct cluster_list list = running(cases[i][0]);
+        struct cluster_start start = {0};
+        struct errmsg msg;
+
+        add_three(&start);
+        assert_int_equal(cluster_start_finish(&start, "m3"), 0);
+        assert_int_equal(
+            cluster_start_join(&start, &list, 99, equal_texts, NULL, &msg),
+            ERR_INVALID);
+        if (strstr(msg.text, cases[i][1]) == NULL)
+            fail_msg("case %zu: %s", i, msg.text);
+        assert_false(start.join);
+        cluster_start_close(&start);
+        cluster_list_close(&list);
+    }
 }
 
 int main(void)
