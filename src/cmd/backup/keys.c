@@ -2,6 +2,7 @@
 #include "cmd/backup.h"
 
 #include "chorad/base/file.h"
+#include "chorad/base/trim.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -62,40 +63,42 @@ static int read_key(const char *path, struct buf *key, struct errmsg *msg)
 }
 
 /* The copy has no name on any disk, and ends with this process. */
-static int copy_to_memory(const char *path, int *fd, struct errmsg *msg)
+static int copy_to_memory(const char *path, const struct buf *key, int *fd,
+                          struct errmsg *msg)
 {
-    struct buf key = {0};
-    int err = read_key(path, &key, msg);
-
-    if (err == 0 && key.len == 0)
-        err =
-            err_set(msg, ERR_INVALID,
-                    "%s is empty: check the program that writes the key", path);
-    if (err == 0) {
-        *fd = memfd_create("identity", MFD_CLOEXEC);
-        err = *fd < 0 ? err_errno(msg, errno, "copy %s", path)
-                      : file_write_all(*fd, key.data, key.len, msg);
-    }
-    buf_close(&key);
-    return err;
+    if (key->len == 0)
+        return err_set(msg, ERR_INVALID,
+                       "%s is empty: check the program that writes the key",
+                       path);
+    *fd = memfd_create("identity", MFD_CLOEXEC);
+    return *fd < 0 ? err_errno(msg, errno, "copy %s", path)
+                   : file_write_all(*fd, key->data, key->len, msg);
 }
 
 static int add_key(struct backup_keys *keys, const char *path,
                    struct errmsg *msg)
 {
     size_t i = keys->count++;
+    struct buf key = {0};
+    size_t len;
     int err;
 
     keys->fds[i] = -1;
     if (strcasestr(path, "AGE-SECRET-KEY-") != NULL)
         return err_set(msg, ERR_INVALID,
                        "give the name of a file, not the key itself");
-    if (!needs_copy(path)) {
-        keys->paths[i] = mem_strdup(path);
-        return access(path, R_OK) == 0 ? 0 : err_errno(msg, errno, "%s", path);
-    }
-    err = copy_to_memory(path, &keys->fds[i], msg);
-    keys->paths[i] = mem_printf("/proc/%d/fd/%d", (int)getpid(), keys->fds[i]);
+    err = read_key(path, &key, msg);
+    len = key.len;
+    if (err == 0 && len >= 2 && memcmp(key.data, "\xff\xfe", 2) == 0)
+        err = err_set(msg, ERR_INVALID, "%s is UTF-16: save it as UTF-8", path);
+    /* age refuses a key with blanks around it. */
+    trim_lines(&key);
+    if (err == 0 && (key.len != len || needs_copy(path)))
+        err = copy_to_memory(path, &key, &keys->fds[i], msg);
+    keys->paths[i] = keys->fds[i] < 0 ? mem_strdup(path)
+                                      : mem_printf("/proc/%d/fd/%d",
+                                                   (int)getpid(), keys->fds[i]);
+    buf_close(&key);
     return err;
 }
 

@@ -3,6 +3,7 @@
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/trim.h"
 
 #include <arpa/inet.h>
 #include <ctype.h>
@@ -105,10 +106,9 @@ char *enroll_token_format(const struct enroll_token *token)
 static bool strip_token(struct bytes text, char out[TOKEN_SIZE])
 {
     size_t len = 0;
-    size_t at =
-        text.len >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0 ? 3 : 0;
 
-    for (; at < text.len; at++) {
+    text = trim_text(text);
+    for (size_t at = 0; at < text.len; at++) {
         if (text.data[at] == '\0' || len == TOKEN_SIZE - 1)
             return false;
         if (!isspace(text.data[at]))

@@ -2,6 +2,7 @@
 #include "jwt.h"
 
 #include "chorad/base/file.h"
+#include "chorad/base/trim.h"
 #include <openssl/decoder.h>
 #include <openssl/err.h>
 #include <openssl/pem.h>
@@ -86,6 +87,7 @@ static int load_key(const struct jwt_method *method, const char *option,
         return err;
     if (private)
         file_check_key_mode(path);
+    trim_lines(&file);
     pem = bytes_of(file.data, file.len);
     *out =
         decode_key(pem, type, private ? EVP_PKEY_KEYPAIR : EVP_PKEY_PUBLIC_KEY);
@@ -93,7 +95,7 @@ static int load_key(const struct jwt_method *method, const char *option,
     if (*out == NULL && !private)
         *out = decode_certificate(pem, type);
     ERR_clear_error();
-    OPENSSL_cleanse(file.data, file.len);
+    OPENSSL_cleanse(file.data, file.cap);
     buf_close(&file);
     if (*out != NULL)
         return 0;

@@ -65,6 +65,7 @@ static void test_credentials_files(void **state)
         "[p]\naws_access_key_id=id\naws_secret_access_key=a#b=",
         "\xef\xbb\xbf[p] \r\nAWS_Access_Key_Id = id "
         "\r\n\r\naws_secret_access_key = a#b= # new\r\n",
+        "aws_access_key_id=\u200bid\naws_secret_access_key=a#b=\u00a0",
         "[p]\naws_access_key_id: id\naws_secret_access_key:a#b=",
         "[ p ]\naws_session_token =\n "
         "aws_access_key_id=id\n\taws_secret_access_key=a#b=",
@@ -78,7 +79,7 @@ static void test_credentials_files(void **state)
     };
     const char *const invalid[] = {
         "", "[q]\naws_access_key_id=id\naws_secret_access_key=hidden",
-        "aws_access_key_id=id\naws_secret_access_key=hidden\xc2\xa0"};
+        "aws_access_key_id=id\naws_secret_access_key=hidden\xc2\xa0x"};
     struct s3_credentials got;
 
     (void)state;

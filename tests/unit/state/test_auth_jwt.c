@@ -424,6 +424,24 @@ static void test_settings_that_are_taken(void **state)
     auth_tokens_close(tokens);
 }
 
+static void test_a_pasted_key_is_read(void **state)
+{
+    const struct keys *k = *state;
+    FILE *in = fopen(k->ed, "r");
+    char path[64];
+    char line[128];
+    FILE *out;
+
+    (void)snprintf(path, sizeof(path), "%s/pasted", k->dir);
+    out = fopen(path, "w");
+    while (fgets(line, sizeof(line), in) != NULL)
+        (void)fprintf(out, "\ufeff  %.*s \r\n", (int)strlen(line) - 1, line);
+    assert_int_equal(fclose(in), 0);
+    assert_int_equal(fclose(out), 0);
+    jwt_close(open_jwt("EdDSA", path, k->ed_pub));
+    assert_int_equal(remove(path), 0);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -438,6 +456,7 @@ int main(void)
         cmocka_unit_test(test_before_and_after),
         cmocka_unit_test(test_settings_that_are_refused),
         cmocka_unit_test(test_settings_that_are_taken),
+        cmocka_unit_test(test_a_pasted_key_is_read),
     };
 
     return cmocka_run_group_tests(tests, make_keys, remove_keys);

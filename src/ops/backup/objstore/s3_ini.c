@@ -1,6 +1,8 @@
 /* Parses the INI dialect of AWS's credentials and config files. */
 #include "s3_ini.h"
 
+#include "chorad/base/trim.h"
+
 #include <ctype.h>
 #include <stdlib.h>
 #include <strings.h>
@@ -13,12 +15,10 @@ struct ini_parent {
 
 static char *strip_blanks(char *text)
 {
-    size_t len;
+    struct bytes trimmed = trim_text(bytes_of_string(text));
 
-    while (isspace((unsigned char)*text))
-        text++;
-    for (len = strlen(text); len > 0 && isspace((unsigned char)text[len - 1]);)
-        text[--len] = '\0';
+    text += trimmed.data - (const uint8_t *)text;
+    text[trimmed.len] = '\0';
     return text;
 }
 
@@ -30,13 +30,8 @@ static char *copy_as_string(struct bytes text)
 
 char *s3_trimmed(struct bytes text)
 {
-    char *copy = copy_as_string(text);
-    const char *value = strip_blanks(copy);
-
-    if (value[0] != '\0')
-        return memmove(copy, value, strlen(value) + 1);
-    free(copy);
-    return NULL;
+    text = trim_text(text);
+    return text.len > 0 && text.data[0] != '\0' ? copy_as_string(text) : NULL;
 }
 
 /* A comment starts at the beginning of the line or after a blank. */
