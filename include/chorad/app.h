@@ -17,6 +17,10 @@ int app_run(const struct config *config);
  * output cannot be opened. */
 int app_log_setup(const struct config *config, struct errmsg *msg);
 
+/* Logs the first line of `msg` as the field "error", and the rest as "advice". */
+void app_log_failure(enum log_level level, const char *text,
+                     const struct errmsg *msg);
+
 /* Logs the notes that were queued while the settings were read. */
 void app_log_notes(const struct config *config);
 

@@ -255,6 +255,7 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     /* options of the program itself */
     char *config_file;
     bool version;
+    const char *unknown_arg; /* the word of argv that is no flag, or NULL */
 
     /* Derived by config_check and config_settle. */
     struct log_rotation log_rotation; /* if enable_log_rotation */
@@ -275,7 +276,7 @@ enum config_action {
     CONFIG_RUN,
     CONFIG_PRINT_HELP,    /* config_print_help, exit 0 */
     CONFIG_PRINT_VERSION, /* config_print_version, exit 0 */
-    CONFIG_BAD_USAGE,     /* print message and usage on stderr, exit 2 */
+    CONFIG_BAD_USAGE,     /* print the message on stderr, exit 2 */
     CONFIG_BAD_SETTING,   /* log the message, exit 1 */
     CONFIG_NOT_SUPPORTED, /* print the message on stderr, exit 1 */
 };
@@ -285,10 +286,16 @@ void config_default(struct config *config);
 /* Frees what the settings own; safe on zeroed memory. */
 void config_close(struct config *config);
 
+/* Removes blanks, carriage returns and byte order marks around the values of the ETCD_*,
+ * ETCDCTL_* and AWS_* variables, in place. Passwords stay as they are, and so do values
+ * that name an existing file. */
+void config_trim_environment(char *const env[]);
+
 /* Reads flags and ETCD_* variables, or the YAML file that one of them names
  * (then all others are ignored), and checks them. `env` is an environ-like
  * list ending in NULL. `config` is initialised here in any case and has to be
- * closed. Reads that one file and nothing else.
+ * closed. Reads that one file and nothing else. The first line of `msg` is the
+ * error, in etcd's words where it has the same one; a second line is advice.
  * Source: etcd's configuration options. */
 enum config_action config_load(int argc, char *const argv[], char *const env[],
                                struct config *config, struct errmsg *msg);
@@ -355,11 +362,12 @@ bool config_gate(const struct config *config, enum config_gate gate);
 void config_gates_metrics(const struct config_gates *gates);
 
 void config_print_version(FILE *out);
-/* Prints the first lines of the help, which are also shown after an invalid flag. */
+/* Prints the first lines of the help. */
 void config_print_usage(FILE *out);
 void config_print_help(FILE *out);
-/* Prints the names of all flags, each as " --name". */
-void config_print_flag_names(FILE *out);
+/* Returns the name of the i-th current flag, or NULL after the last. *value describes
+ * its value: "DIR", "FILE", choices as in "a|b", "" for others, and NULL for a boolean. */
+const char *config_flag_name(size_t i, const char **value);
 
 /* Logs the settings that were given, by whichever source. */
 void config_log_settings(struct config *config);

@@ -14,7 +14,14 @@ bool tool_knows(int argc, char *argv[]);
  * etcdutl. `enum exit_code` in cmd/cli.h has the full list. */
 int tool_main(int argc, char *argv[]);
 
-/* Prints one line per command, for the program's help. */
-void tool_print_commands(FILE *out);
+/* Prints the usage, the commands and the server's flags. */
+void tool_print_help(FILE *out);
+
+/* Returns a sentence that names the command or the server flag that `word` resembles,
+ * or NULL. The caller frees it. */
+char *tool_suggest(const char *word);
+
+/* Prints on stderr that `word` is not a command, with a suggestion. */
+void tool_report_unknown(const char *word);
 
 #endif

@@ -170,6 +170,8 @@ struct command {
     int (*run)(const struct options *options);
 };
 
+bool flags_belongs(const struct command *command, const struct flag_info *info);
+
 /* Parses the arguments from argv[first] on. Prints an error and returns false if
  * they are invalid. */
 bool flags_read(const struct command *command, int argc, char *argv[],
@@ -177,6 +179,9 @@ bool flags_read(const struct command *command, int argc, char *argv[],
 
 /* Reads a decimal number without a sign. */
 bool flags_parse_number(const char *text, uint64_t *out);
+/* Reads the value of a duration flag, which must be at least `min_ns`. */
+int flags_read_duration(const char *flag, const char *text, int64_t min_ns,
+                        int64_t *ns, struct errmsg *msg);
 /* Checks --bump-revision and --mark-compacted of `backup restore` and `recover apply`.
  * *bump is 0 if it was not given. */
 int flags_read_bump(const struct options *options, uint64_t *bump,

@@ -27,7 +27,39 @@ static int reject_settings(const struct config *config,
                            const struct errmsg *msg)
 {
     app_log_notes(config);
-    log_warn("failed to verify flags", LOG_STR("error", msg->text));
+    app_log_failure(LOG_WARN, "failed to verify flags", msg);
+    return EXIT_SETTING;
+}
+
+static int refuse_usage(const struct config *config, const struct errmsg *msg)
+{
+    char *advice =
+        config->unknown_arg != NULL ? tool_suggest(config->unknown_arg) : NULL;
+
+    (void)fprintf(stderr, "%s\n", msg->text);
+    if (advice != NULL)
+        (void)fprintf(stderr, "%s\n", advice);
+    (void)fputs("\"chorad --help\" lists the commands and flags.\n", stderr);
+    free(advice);
+    return EXIT_USAGE;
+}
+
+/* A word without dashes is a mistyped command if it is the first, or if it resembles
+ * a command or a flag. Any other is logged, as in etcd. */
+static int refuse_settings(const struct config *config, const char *first,
+                           const struct errmsg *msg)
+{
+    const char *word = config->unknown_arg;
+    char *advice = word != NULL ? tool_suggest(word) : NULL;
+
+    if (word != NULL && word == first)
+        tool_report_unknown(word);
+    else if (advice != NULL)
+        (void)fprintf(stderr, "Error: \"%s\" is not a valid flag. %s\n", word,
+                      advice);
+    else
+        (void)reject_settings(config, msg);
+    free(advice);
     return EXIT_SETTING;
 }
 
@@ -47,26 +79,21 @@ static int start_member(struct config *config)
 }
 
 static int act_on_settings(enum config_action action, struct config *config,
-                           const struct errmsg *msg)
+                           const char *first, const struct errmsg *msg)
 {
     switch (action) {
     case CONFIG_RUN:
         return start_member(config);
     case CONFIG_PRINT_HELP:
-        config_print_usage(stderr);
-        (void)fputs("\nCommands:\n\n", stderr);
-        tool_print_commands(stderr);
-        config_print_help(stdout);
+        tool_print_help(stdout);
         return 0;
     case CONFIG_PRINT_VERSION:
         config_print_version(stdout);
         return 0;
     case CONFIG_BAD_USAGE:
-        (void)fprintf(stderr, "%s\n", msg->text);
-        config_print_usage(stderr);
-        return EXIT_USAGE;
+        return refuse_usage(config, msg);
     case CONFIG_BAD_SETTING:
-        return reject_settings(config, msg);
+        return refuse_settings(config, first, msg);
     case CONFIG_NOT_SUPPORTED:
         return refuse_start(msg);
     }
@@ -97,10 +124,11 @@ int main(int argc, char *argv[])
     fill_standard_streams();
     /* libuv reads it when the pool is first used. No other thread exists yet. */
     (void)setenv("UV_THREADPOOL_SIZE", NODE_POOL_THREADS, 1);
+    config_trim_environment(environ);
     if (tool_knows(argc, argv))
         return tool_main(argc, argv);
     action = config_load(argc, argv, environ, &config, &msg);
-    code = act_on_settings(action, &config, &msg);
+    code = act_on_settings(action, &config, argv[1], &msg);
     config_close(&config);
     return code;
 }

@@ -44,3 +44,18 @@ void app_log_notes(const struct config *config)
             log_write(note->level, __FILE__, __LINE__, note->msg, fields, n);
     }
 }
+
+void app_log_failure(enum log_level level, const char *text,
+                     const struct errmsg *msg)
+{
+    struct errmsg copy = *msg;
+    char *advice = copy.text;
+    const char *error = strsep(&advice, "\n");
+    const struct log_field fields[] = {
+        LOG_STR("error", error),
+        LOG_STR("advice", advice != NULL ? advice : "")};
+
+    if (level >= log_level())
+        log_write(level, __FILE__, __LINE__, text, fields,
+                  advice != NULL ? 2 : 1);
+}

@@ -269,9 +269,12 @@ int app_run(const struct config *config)
     app_check_dirs(config);
     CHECK(uv_loop_init(&app.loop) == 0);
     app_turns_start(&app.turns, &app.loop);
-    if (open_member(&app, &msg) < 0)
-        log_fatal(app.discovering ? "discovery failed" : "failed to start",
-                  LOG_STR("error", msg.text));
+    if (open_member(&app, &msg) < 0) {
+        app_log_failure(
+            LOG_FATAL, app.discovering ? "discovery failed" : "failed to start",
+            &msg);
+        log_fatal_exit();
+    }
     app_start_timers(&app);
     CHECK(uv_run(&app.loop, UV_RUN_DEFAULT) == 0);
     /* All else is closed: a signal may cut the rest short, but not before. */

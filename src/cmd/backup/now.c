@@ -4,7 +4,6 @@
 #include "cmd/backup.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/duration.h"
 #include "chorad/base/units.h"
 #include "chorad_backup.pb-c.h"
 #include "cmd/backup_now.h"
@@ -209,8 +208,9 @@ int backup_now_run(const struct options *options)
     int64_t timeout_ns;
     int code = EXIT_OK;
 
-    if (duration_parse(options->timeout, &timeout_ns) < 0 || timeout_ns <= 0)
-        return tool_misuse("--timeout must be a positive duration such as 10m");
+    if (flags_read_duration("--timeout", options->timeout, 1, &timeout_ns,
+                            &msg) < 0)
+        return tool_misuse(msg.text);
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
     if (tool_connection_init(&connection, options, &msg) < 0)

@@ -3,7 +3,6 @@
 #include "cmd/backup.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/duration.h"
 #include "chorad/base/size.h"
 #include "chorad/base/units.h"
 
@@ -27,11 +26,8 @@ static int read_retention(const struct options *options, uint64_t *retention_ms,
     *retention_ms = NOT_GIVEN;
     if (text == NULL || text[0] == '\0')
         return 0;
-    if (duration_parse(text, &ns) < 0 || ns < 0)
-        return err_set(msg, ERR_INVALID,
-                       "invalid --backup-retention \"%.40s\": use a duration "
-                       "such as 30m or 168h",
-                       text);
+    if (flags_read_duration("--backup-retention", text, 0, &ns, msg) < 0)
+        return ERR_INVALID;
     *retention_ms = backup_retention_ms((uint64_t)ns);
     return 0;
 }

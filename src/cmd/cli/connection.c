@@ -1,7 +1,7 @@
 /* Validates etcdctl's connection flags. */
 #include "cmd/connection.h"
 
-#include "chorad/base/duration.h"
+#include "chorad/base/trim.h"
 #include "chorad/base/units.h"
 
 #include <stdlib.h>
@@ -42,17 +42,6 @@ static int split_endpoints(struct tool_connection *connection, const char *text,
     return 0;
 }
 
-static int parse_timeout(const char *name, const char *text, int64_t *ns,
-                         struct errmsg *msg)
-{
-    if (duration_parse(text, ns) < 0 || *ns <= 0)
-        return err_set(msg, ERR_INVALID,
-                       "invalid value \"%s\" for %s: expected a positive "
-                       "duration such as 5s",
-                       text, name);
-    return 0;
-}
-
 static int read_user(struct tool_connection *connection,
                      const struct options *options, struct errmsg *msg)
 {
@@ -70,6 +59,11 @@ static int read_user(struct tool_connection *connection,
         return err_set(msg, ERR_INVALID,
                        "--user needs a password; pass --user NAME:PASSWORD or "
                        "--password, or set ETCDCTL_PASSWORD");
+    if (trim_text(bytes_of_string(password)).len != strlen(password))
+        (void)fputs("Warning: the password is used as given, including the "
+                    "blank, line break or carriage return at its start or "
+                    "end\n",
+                    stderr);
     connection->config.user = user;
     connection->config.password = copy_setting(connection, password);
     return 0;
@@ -89,11 +83,11 @@ int tool_connection_init(struct tool_connection *connection,
                    .max_response_bytes = RESPONSE_BYTES_MAX}};
     err = split_endpoints(connection, options->endpoints, msg);
     if (err == 0)
-        err = parse_timeout("--dial-timeout", options->dial_timeout,
-                            &connection->config.connect_timeout_ns, msg);
+        err = flags_read_duration("--dial-timeout", options->dial_timeout, 1,
+                                  &connection->config.connect_timeout_ns, msg);
     if (err == 0)
-        err = parse_timeout("--command-timeout", options->command_timeout,
-                            &connection->timeout_ns, msg);
+        err = flags_read_duration("--command-timeout", options->command_timeout,
+                                  1, &connection->timeout_ns, msg);
     if (err == 0 && options->user != NULL && options->user[0] != '\0')
         err = read_user(connection, options, msg);
     return err;

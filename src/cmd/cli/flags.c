@@ -2,6 +2,8 @@
 #include "cmd/cli.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/duration.h"
+#include "chorad/base/spelling.h"
 
 #include <ctype.h>
 #include <errno.h>
@@ -169,7 +171,7 @@ const struct flag_info tool_flags[] = {
      "DURATION", NULL,
      "How far back a restore stays possible; 0 keeps everything. The default\n"
      "is ETCD_BACKUP_RETENTION, or else the retention that the members\n"
-     "recorded, or else 168h."},
+     "recorded, or else 7d."},
     {F_RESIZE, "remove-only", 0, FLAG_IS_BOOL, AT(remove_only), NULL, NULL,
      "Remove the surplus members, but add and promote none."},
     {F_RESIZE, "best-effort", 0, FLAG_IS_BOOL, AT(best_effort), NULL, NULL,
@@ -212,8 +214,6 @@ const size_t tool_flag_count = sizeof(tool_flags) / sizeof(tool_flags[0]);
 
 #define FLAGS_MAX 96
 
-static char program[] = "chorad";
-
 static void *option_field(const struct flag_info *info, struct options *options)
 {
     return (char *)options + info->at;
@@ -226,6 +226,17 @@ bool flags_parse_number(const char *text, uint64_t *out)
     errno = 0;
     *out = strtoull(text, &end, 10);
     return errno == 0 && *text >= '0' && *text <= '9' && *end == '\0';
+}
+
+int flags_read_duration(const char *flag, const char *text, int64_t min_ns,
+                        int64_t *ns, struct errmsg *msg)
+{
+    if (duration_parse_days(text, ns) == 0 && *ns >= min_ns)
+        return 0;
+    return err_set(msg, ERR_INVALID,
+                   "invalid value \"%.40s\" for %s: expected a %sduration such "
+                   "as " DURATION_EXAMPLES ", up to 290 years",
+                   text, flag, min_ns > 0 ? "positive " : "");
 }
 
 int flags_read_bump(const struct options *options, uint64_t *bump,
@@ -286,6 +297,11 @@ static bool take_flag_value(const struct flag_info *info,
            (info->type == FLAG_IS_NUMBER || *number > 0);
 }
 
+bool flags_belongs(const struct command *command, const struct flag_info *info)
+{
+    return ((command->flags | F_HELP) & (unsigned)info->flag) != 0;
+}
+
 /* Those that the command takes, for getopt; *letters gets the short ones. */
 /* A flag that the command doesn't take is unknown to getopt, too. */
 static void make_table(const struct command *command, struct option *table,
@@ -298,7 +314,7 @@ static void make_table(const struct command *command, struct option *table,
     for (size_t i = 0; i < tool_flag_count; i++) {
         const struct flag_info *info = &tool_flags[i];
 
-        if (!((command->flags | F_HELP) & (unsigned)info->flag))
+        if (!flags_belongs(command, info))
             continue;
         table[n++] = (struct option){
             info->name,
@@ -362,6 +378,37 @@ static bool take_defaults(const struct command *command,
     return true;
 }
 
+/* Reports the error for which getopt has returned '?'. */
+static void report_bad_flag(const struct command *command, char *argv[])
+{
+    const struct flag_info *info = optopt != 0 ? find_flag(optopt) : NULL;
+    const char *word = argv[optind];
+    struct spelling search = {0};
+    char *typed;
+
+    if (info != NULL && flags_belongs(command, info)) {
+        (void)fprintf(stderr, "Error: --%s requires a value: %s\n", info->name,
+                      info->value);
+        return;
+    }
+    /* getopt has passed the word, unless it stopped at a letter inside it. */
+    if (optopt == 0 || word == NULL || word[0] != '-' || word[1] != optopt)
+        word = argv[optind - 1];
+    /* The value may be a password. */
+    typed = mem_printf("%.*s", (int)strcspn(word, "="), word);
+    search.typed = typed + strspn(typed, "-");
+    for (size_t i = 0; i < tool_flag_count; i++)
+        if (flags_belongs(command, &tool_flags[i]))
+            spelling_consider(&search, tool_flags[i].name,
+                              strlen(tool_flags[i].name));
+    (void)fprintf(stderr, "Error: unknown flag %s for \"chorad %s\".", typed,
+                  command->name);
+    if (search.name != NULL)
+        (void)fprintf(stderr, " Did you mean --%s?", search.name);
+    (void)fputc('\n', stderr);
+    free(typed);
+}
+
 bool flags_read(const struct command *command, int argc, char *argv[],
                 int first, struct options *options)
 {
@@ -375,14 +422,16 @@ bool flags_read(const struct command *command, int argc, char *argv[],
     /* getopt takes the word before the flags for the program's name. */
     argv += first - 1;
     argc -= first - 1;
-    argv[0] = program;
     /* glibc's way to make getopt begin anew, also with another table. */
     optind = 0;
+    opterr = 0;
     while ((c = getopt_long(argc, argv, letters, table, NULL)) != -1) {
         const struct flag_info *info = find_flag(c);
 
-        if (info == NULL)
+        if (info == NULL) {
+            report_bad_flag(command, argv);
             return false;
+        }
         if (!take_flag_value(info, options, optarg)) {
             (void)fprintf(
                 stderr, "Error: invalid value \"%s\" for --%s: expected %s\n",

@@ -15,16 +15,15 @@ int cluster_read_duration(const char *flag, const char *text, int64_t min_s,
                           int64_t *out_s, struct errmsg *msg)
 {
     int64_t ns = 0;
-    int err = duration_parse(text, &ns);
+    int err = duration_parse_days(text, &ns);
 
     *out_s = ns / (int64_t)NS_PER_S;
     if (err == 0 && *out_s >= min_s && *out_s <= ENROLL_CA_LIFETIME_S)
         return 0;
-    return err_set(
-        msg, ERR_INVALID,
-        "invalid value \"%.40s\" for %s: expected a duration such as "
-        "30m or 720h, from %ds to ten years",
-        text, flag, (int)min_s);
+    return err_set(msg, ERR_INVALID,
+                   "invalid value \"%.40s\" for %s: expected a duration such "
+                   "as " DURATION_EXAMPLES ", from %ds to ten years",
+                   text, flag, (int)min_s);
 }
 
 static void add_host_name(struct new_host *new, const char *name)

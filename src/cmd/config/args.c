@@ -73,6 +73,7 @@ static enum config_action read_argument(struct args *args, const char *text,
         if ((len == 4 && strncmp(text, "help", 4) == 0) ||
             (len == 1 && text[0] == 'h'))
             return CONFIG_PRINT_HELP;
+        config->unknown_arg = args->argv[args->next - 1];
         err_set(msg, ERR_INVALID, "flag provided but not defined: -%.*s",
                 (int)len, text);
         return CONFIG_BAD_USAGE;
@@ -120,7 +121,11 @@ enum config_action args_read(int argc, char *const argv[],
     if (args.next < argc) {
         char *quoted = quote_text(argv[args.next]);
 
-        err_set(msg, ERR_INVALID, "%s is not a valid flag", quoted);
+        config->unknown_arg = argv[args.next];
+        err_set(msg, ERR_INVALID,
+                "%s is not a valid flag\nA flag begins with --, and a boolean "
+                "flag takes its value after \"=\".",
+                quoted);
         free(quoted);
         return CONFIG_BAD_SETTING;
     }

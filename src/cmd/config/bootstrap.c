@@ -270,7 +270,8 @@ static int check_initial_members(const struct config *config,
     if (self == NULL)
         return err_set(msg, ERR_INVALID,
                        "couldn't find local name \"%s\" in the initial cluster "
-                       "configuration",
+                       "configuration\n--name must be one of the names in "
+                       "--initial-cluster.",
                        config->name);
     /* A member that joins has its URLs from those that run; they are compared
      * there. */

@@ -227,7 +227,10 @@ static int retention_error(const char *text, struct errmsg *msg)
     digits += strspn(text + digits, "0123456789.");
     bare = text[digits] == '\0' && strpbrk(text, "0123456789") != NULL;
     return err_set(
-        msg, ERR_INVALID, "error parsing CompactionRetention: time: %s \"%s\"",
+        msg, ERR_INVALID,
+        "error parsing CompactionRetention: time: %s \"%s\"\n"
+        "--auto-compaction-retention takes a whole number of hours or "
+        "revisions, or a duration such as " VALUE_DURATION_EXAMPLES ".",
         bare ? "missing unit in duration" : "invalid duration", text);
 }
 

@@ -4,13 +4,17 @@
 
 #include "chorad/base/mem.h"
 #include "chorad/base/quote.h"
+#include "chorad/base/spelling.h"
+#include "chorad/base/trim.h"
 #include "flags.h"
 #include "mistakes.h"
 #include "sources.h"
 
 #include <ctype.h>
+#include <fnmatch.h>
 #include <stdlib.h>
 #include <string.h>
+#include <unistd.h>
 
 #define PREFIX "ETCD_"
 
@@ -94,13 +98,13 @@ static void warn_unknown_variable(struct config *config, const char *name,
 {
     static const char text[] = "unrecognized environment variable";
     const struct flag *nearest = NULL;
-    size_t least = MISTAKE_UNRELATED;
+    size_t least = SPELLING_UNRELATED;
     char *suggestion;
 
     for (size_t i = 0; i < flag_count; i++) {
         const struct flag *flag = &flag_table[i];
         size_t distance =
-            mistake_distance(typed, flag->name, strlen(flag->name));
+            spelling_distance(typed, flag->name, strlen(flag->name));
 
         if (distance < least && flag->type != FLAG_IGNORED) {
             least = distance;
@@ -184,4 +188,34 @@ int env_read(char *const env[], struct config *config, struct errmsg *msg)
             check_damaged_name(config, *env);
     }
     return err;
+}
+
+/* Blanks can belong to a password. A member that has used a path with them must not
+ * start from another, empty directory. */
+static bool is_exact(const char *entry, const char *value)
+{
+    char *path = mem_printf(
+        "%s%s", value, fnmatch(PREFIX "NAME=*", entry, 0) == 0 ? ".etcd" : "");
+    bool exists = access(path, F_OK) == 0;
+
+    free(path);
+    return exists || fnmatch("*_PASSWORD=*", entry, 0) == 0 ||
+           fnmatch("*_USER=*:*", entry, 0) == 0;
+}
+
+void config_trim_environment(char *const env[])
+{
+    for (; *env != NULL; env++) {
+        char *value = *env + strcspn(*env, "=");
+        struct bytes trimmed;
+
+        if (fnmatch("@(ETCD|ETCDCTL|AWS)_*", *env, FNM_EXTMATCH) != 0 ||
+            *value++ != '=')
+            continue;
+        trimmed = trim_text(bytes_of_string(value));
+        if (trimmed.len == strlen(value) || is_exact(*env, value))
+            continue;
+        memmove(value, trimmed.data, trimmed.len);
+        value[trimmed.len] = '\0';
+    }
 }

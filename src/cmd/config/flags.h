@@ -18,6 +18,9 @@
     XX(U64, uint64_t)                                                          \
     XX(U32, uint32_t)                                                          \
     XX(DURATION, int64_t)                                                      \
+    XX(PERIOD, int64_t) /* chorad's own durations, which can be days */        \
+    XX(BYTES, uint64_t) /* chorad's own sizes, which can have a unit */        \
+    XX(MIB, uint64_t)   /* the same in MiB, rounded up */                      \
     XX(URLS, struct url_list)                                                  \
     XX(ORIGINS, struct config_strs) /* URLs or "*" */                          \
     XX(STRS, struct config_strs)    /* in the order given */                   \
@@ -95,7 +98,8 @@ void flag_swap(const struct flag *legacy, const struct flag *other,
 bool flag_is_bool(const struct flag *flag);
 
 /* Sets the field from text; ERR_INVALID with the text of Go's or etcd's
- * parser, the field then unchanged. Doesn't touch config->set. */
+ * parser, the field then unchanged. Doesn't touch config->set. For a number or a
+ * duration, a second line of the message gives the expected form. */
 int flag_set(const struct flag *flag, struct config *config, const char *text,
              struct errmsg *msg);
 

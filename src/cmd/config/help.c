@@ -2,7 +2,9 @@
 #include "gates.h"
 
 #include "chorad/config.h"
+#include "flags.h"
 
+#include <fnmatch.h>
 #include <string.h>
 #include <sys/utsname.h>
 
@@ -51,6 +53,9 @@ void config_print_usage(FILE *out)
         "\n"
         "  chorad [flags]\n"
         "    Run a member.\n"
+        "\n"
+        "  chorad <command> [flags]\n"
+        "    Run a command. \"chorad help <command>\" describes it.\n"
         "\n"
         "  chorad --version\n"
         "    Print the version.\n"
@@ -113,9 +118,31 @@ void config_print_help(FILE *out)
         print_entry(out, &entries[i]);
 }
 
-void config_print_flag_names(FILE *out)
+static const char *describe_value(const struct flag *flag)
 {
-    for (size_t i = 0; i < sizeof(entries) / sizeof(entries[0]); i++)
-        if (entries[i].def != NULL)
-            (void)fprintf(out, " --%s", entries[i].name);
+    static const char *const values[][2] = {
+        {"*-dir", "DIR"},
+        {"*-file", "FILE"},
+        {"discovery-@(cert|key|cacert)", "FILE"},
+        {"initial-cluster-state", "new|existing"},
+        {"auto-compaction-mode", "periodic|revision"},
+        {"tls-*-version", "TLS1.2|TLS1.3"},
+        {"metrics", "basic|extensive"},
+        {"log-level", "debug|info|warn|error|panic|fatal"},
+        {"log-format", "json|console"},
+        {"log-outputs", "default|stderr|stdout|systemd/journal"}};
+
+    for (size_t i = 0; i < sizeof(values) / sizeof(values[0]); i++)
+        if (fnmatch(values[i][0], flag->name, FNM_EXTMATCH) == 0)
+            return values[i][1];
+    return flag_is_bool(flag) ? NULL : "";
+}
+
+const char *config_flag_name(size_t i, const char **value)
+{
+    /* The legacy flags are the last ones of the table. */
+    if (i >= flag_count || flag_is_legacy(&flag_table[i]))
+        return NULL;
+    *value = describe_value(&flag_table[i]);
+    return flag_table[i].name;
 }

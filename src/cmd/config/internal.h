@@ -9,6 +9,10 @@
 
 #include "chorad/config.h"
 
+/* The form of etcd's durations, for messages. */
+#define VALUE_DURATION_EXAMPLES                                                \
+    "500ms, 30s, 10m or 168h; hours are the largest unit"
+
 /* As strconv.ParseUint(text, 0, bits) and ParseInt: base prefixes 0x, 0o, 0b
  * and 0, underscores between digits. ERR_INVALID if it is not a number,
  * ERR_TOOBIG if it is out of range. */

@@ -66,10 +66,13 @@ static struct log_field field_of(const struct flag *flag, struct config *config,
         return LOG_I64(name, *(const int64_t *)value);
     case FLAG_UINT:
     case FLAG_U64:
+    case FLAG_BYTES:
+    case FLAG_MIB:
         return LOG_U64(name, *(const uint64_t *)value);
     case FLAG_U32:
         return LOG_U64(name, *(const uint32_t *)value);
     case FLAG_DURATION:
+    case FLAG_PERIOD:
         return LOG_NS(name, *(const int64_t *)value);
     case FLAG_URLS:
         return url_field(name, value, arena);

@@ -1,40 +1,7 @@
-/* Detects likely typing mistakes in the names and values of settings. */
+/* Detects likely typing mistakes in the values of settings. */
 #include "mistakes.h"
 
-#include <ctype.h>
 #include <string.h>
-
-/* Longer than the name of any setting. */
-#define NAME_MAX_BYTES 80
-
-static int fold_name_char(char c)
-{
-    return c == '_' ? '-' : tolower((unsigned char)c);
-}
-
-size_t mistake_distance(const char *typed, const char *name, size_t len)
-{
-    size_t typed_len = strnlen(typed, NAME_MAX_BYTES + 1);
-    size_t row[NAME_MAX_BYTES + 1] = {0};
-
-    if (typed_len > NAME_MAX_BYTES || len > NAME_MAX_BYTES)
-        return MISTAKE_UNRELATED;
-    for (size_t j = 0; j <= len; j++)
-        row[j] = j;
-    for (size_t i = 0; i < typed_len; i++) {
-        size_t diagonal = row[0]++;
-
-        for (size_t j = 1; j <= len; j++) {
-            size_t replace = diagonal + (fold_name_char(typed[i]) !=
-                                         fold_name_char(name[j - 1]));
-            size_t insert = (row[j] < row[j - 1] ? row[j] : row[j - 1]) + 1;
-
-            diagonal = row[j];
-            row[j] = replace < insert ? replace : insert;
-        }
-    }
-    return row[len] <= 1 + typed_len / 3 ? row[len] : MISTAKE_UNRELATED;
-}
 
 static bool has_at_edge(const char *value, const char *const *marks)
 {

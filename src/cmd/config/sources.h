@@ -1,4 +1,4 @@
-/* Reads settings from the command line and the environment, without I/O. */
+/* Reads settings from the command line and the environment. */
 #ifndef CHORAD_CONFIG_SOURCES_H
 #define CHORAD_CONFIG_SOURCES_H
 

@@ -3,9 +3,9 @@
 #include "internal.h"
 
 #include "chorad/base/check.h"
+#include "chorad/base/spelling.h"
 #include "chorad/config.h"
 #include "flags.h"
-#include "mistakes.h"
 #include "yaml_tree.h"
 #include "yaml_value.h"
 
@@ -67,7 +67,7 @@ static void consider_key(struct suggestion *best, struct suggestion key,
     bool here = path != NULL && key.offset == section->len &&
                 strncmp(path, section->path, section->len) == 0;
 
-    if (distance == MISTAKE_UNRELATED)
+    if (distance == SPELLING_UNRELATED)
         return;
     key.cost = 2 * distance + !here;
     if (best->flag == NULL || key.cost < best->cost)
@@ -82,7 +82,7 @@ static struct suggestion nearest_key(const struct section *section,
 
     for (size_t i = 0; i < flag_count; i++) {
         const char *name = flag_table[i].name;
-        size_t by_name = mistake_distance(typed, name, strlen(name));
+        size_t by_name = spelling_distance(typed, name, strlen(name));
         const char *path = flag_key(&flag_table[i]);
         struct suggestion key = {.flag = &flag_table[i]};
 
@@ -92,14 +92,14 @@ static struct suggestion nearest_key(const struct section *section,
             key.offset = at;
             key.len = strcspn(path + at, ".");
             consider_key(&best, key, section,
-                         mistake_distance(typed, path + at, key.len));
+                         spelling_distance(typed, path + at, key.len));
             if (path[at + key.len] == '\0')
                 break;
         }
         consider_key(&best, key, section, by_name);
         if (path != NULL)
             consider_key(&best, key, section,
-                         mistake_distance(typed, path, strlen(path)));
+                         spelling_distance(typed, path, strlen(path)));
     }
     return best;
 }

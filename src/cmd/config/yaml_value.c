@@ -2,7 +2,6 @@
  * wrong type is an error. */
 #include "yaml_value.h"
 
-#include "chorad/base/duration.h"
 #include "chorad/base/units.h"
 #include "internal.h"
 #include "mistakes.h"
@@ -86,6 +85,11 @@ enum node_kind setting_kind(const struct tree_node *node)
     return read_yaml_number(node->text, number);
 }
 
+static bool is_duration(const struct flag *flag)
+{
+    return flag->type == FLAG_DURATION || flag->type == FLAG_PERIOD;
+}
+
 static enum node_kind kind_wanted(const struct flag *flag)
 {
     switch (flag->type) {
@@ -97,6 +101,9 @@ static enum node_kind kind_wanted(const struct flag *flag)
     case FLAG_U64:
     case FLAG_U32:
     case FLAG_DURATION:
+    case FLAG_PERIOD:
+    case FLAG_BYTES:
+    case FLAG_MIB:
         return KIND_NUMBER;
     case FLAG_STRS:
         return KIND_LIST;
@@ -176,13 +183,7 @@ static int take_text(const struct flag *flag, const struct tree_node *node,
         value_str(flag_field(flag, config), text);
         return 0;
     }
-    if (flag->type != FLAG_DURATION)
-        return flag_set(flag, config, text, why);
-    if (duration_parse(text, flag_field(flag, config)) < 0)
-        return err_set(why, ERR_INVALID,
-                       "expected a duration such as 30s or 10m, or an unquoted "
-                       "number of nanoseconds");
-    return 0;
+    return flag_set(flag, config, text, why);
 }
 
 static int take_yaml_number(const struct flag *flag,
@@ -197,7 +198,7 @@ static int take_yaml_number(const struct flag *flag,
         config_warn(config, "number is read as octal", "key", flag_key(flag),
                     "Line %zu: remove the leading zero for a decimal number.",
                     node->line);
-    if (flag->type != FLAG_DURATION)
+    if (!is_duration(flag))
         return flag_set(flag, config, text, why);
     if (value_int(text, ns) < 0)
         return err_set(why, ERR_INVALID, "value out of range");
@@ -215,12 +216,17 @@ int setting_read(const struct flag *flag, const struct tree_node *node,
 {
     enum node_kind wanted = kind_wanted(flag);
     enum node_kind kind = setting_kind(node);
+    bool has_unit =
+        is_duration(flag) || flag->type == FLAG_BYTES || flag->type == FLAG_MIB;
     struct errmsg why = {0};
     int err = 0;
 
     if (kind == KIND_NULL)
         return 0;
-    if (kind != wanted && !(flag->type == FLAG_DURATION && kind == KIND_STRING))
+    /* 1.5 lacks its unit, which the flag's own message explains. */
+    if (has_unit && kind == KIND_FRACTION)
+        kind = KIND_STRING;
+    if (kind != wanted && !(has_unit && kind == KIND_STRING))
         return setting_wrong_kind(flag_key(flag), node, wanted, msg);
     config->set[flag_index(flag)] = true;
     if (kind == KIND_LIST)

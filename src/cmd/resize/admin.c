@@ -2,7 +2,6 @@
 #include "internal.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/duration.h"
 #include "chorad/base/units.h"
 
 #include <signal.h>
@@ -94,11 +93,11 @@ int admin_repeat(struct admin *admin, const struct options *options,
                  int (*attempt)(struct admin *admin, void *arg), void *arg)
 {
     int64_t timeout_ns;
-    int err;
+    int err = flags_read_duration("--timeout", options->timeout, 1, &timeout_ns,
+                                  &admin->msg);
 
-    if (duration_parse(options->timeout, &timeout_ns) < 0 || timeout_ns <= 0)
-        return err_set(&admin->msg, ERR_INVALID,
-                       "--timeout must be a positive duration such as 10m");
+    if (err < 0)
+        return err;
     admin_exit_on_sigterm();
     err = tool_connection_init(&admin->connection, options, &admin->msg);
     if (err == 0)

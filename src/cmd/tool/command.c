@@ -3,6 +3,7 @@
 #include "internal.h"
 
 #include "chorad/base/log.h"
+#include "chorad/base/spelling.h"
 #include "cmd/backup.h"
 #include "cmd/backup_now.h"
 #include "cmd/certs.h"
@@ -19,6 +20,8 @@
 
 #include <limits.h>
 #include <string.h>
+
+static int help_run(const struct options *options);
 
 const struct command tool_commands[] = {
     {"cluster init", "", 0, 0, F_INIT | F_SITE,
@@ -208,35 +211,53 @@ const struct command tool_commands[] = {
      "certificates signed by the same CA. Keep ca.key secret, because it\n"
      "can sign new member and client certificates.",
      certs_run},
-    {"completion", "bash", 1, 1, 0, "print a shell completion script",
-     "To enable completion in the current shell, run:\n"
-     "  source <(chorad completion bash)",
+    {"completion", "bash|zsh|fish", 1, 1, 0, "print a shell completion script",
+     "To enable completion in the current shell, run one of:\n"
+     "  source <(chorad completion bash)\n"
+     "  source <(chorad completion zsh)\n"
+     "  chorad completion fish | source",
      completion_run},
+    {"version", "", 0, 0, 0, "print the version", NULL, version_run},
+    {"help", "[<command>]", 0, 2, 0, "print the help of chorad or of a command",
+     NULL, help_run},
 };
 const size_t tool_command_count =
     sizeof(tool_commands) / sizeof(tool_commands[0]);
 
-/* Does the command's name begin with these words? How many it has, or 0. */
-static int match_command(const struct command *command, int argc, char *argv[])
-{
-    const char *blank = strchr(command->name, ' ');
-    size_t len =
-        blank != NULL ? (size_t)(blank - command->name) : strlen(command->name);
-
-    if (argc < 2 || strlen(argv[1]) != len ||
-        strncmp(argv[1], command->name, len) != 0)
-        return 0;
-    if (blank == NULL)
-        return 1;
-    return argc > 2 && strcmp(argv[2], blank + 1) == 0 ? 2 : 0;
-}
-
 static bool command_begins(const struct command *command, const char *word)
 {
-    size_t len = strlen(word);
+    size_t len = strcspn(command->name, " ");
 
-    return strncmp(command->name, word, len) == 0 &&
-           (command->name[len] == ' ' || command->name[len] == '\0');
+    return strncmp(command->name, word, len) == 0 && word[len] == '\0';
+}
+
+const char *command_second_word(const struct command *command)
+{
+    const char *blank = strchr(command->name, ' ');
+
+    return blank != NULL ? blank + 1 : NULL;
+}
+
+/* Returns the command that the first one or two of `n` words name, or NULL. */
+static const struct command *find_command(int n, char *words[])
+{
+    bool has_second = n > 1 && words[1][0] != '-';
+    bool has_siblings =
+        false; /* "certs renw" is not "certs" with an argument */
+
+    for (size_t i = 0; i < tool_command_count; i++) {
+        const struct command *command = &tool_commands[i];
+        const char *second = command_second_word(command);
+
+        if (!command_begins(command, words[0]))
+            continue;
+        if (second != NULL)
+            has_siblings = true;
+        if (second != NULL ? has_second && strcmp(words[1], second) == 0
+                           : !(has_second && has_siblings))
+            return command;
+    }
+    return NULL;
 }
 
 /* How many words -w is in front, as etcd's documents have it:
@@ -276,13 +297,6 @@ static void move_format_back(int argc, char *argv[])
         argv[argc - n + i] = moved[i];
 }
 
-void tool_print_commands(FILE *out)
-{
-    for (size_t i = 0; i < tool_command_count; i++)
-        (void)fprintf(out, "  chorad %s\n    %s.\n\n", tool_commands[i].name,
-                      tool_commands[i].brief);
-}
-
 static const char *argument_rule(const struct command *command)
 {
     if (command->max_args == 0)
@@ -293,9 +307,9 @@ static const char *argument_rule(const struct command *command)
                                   : "requires at least one argument";
 }
 
-static int run_command(const struct command *command, int argc, char *argv[],
-                       int words)
+static int run_command(const struct command *command, int argc, char *argv[])
 {
+    int words = command_second_word(command) != NULL ? 2 : 1;
     struct options options;
 
     if (!flags_read(command, argc, argv, words + 1, &options)) {
@@ -316,37 +330,71 @@ static int run_command(const struct command *command, int argc, char *argv[],
     return command->run(&options);
 }
 
-/* "chorad snapshot" alone, or with a second word that isn't known. */
-static int report_commands(int argc, char *argv[])
+/* Handles words that name no command: lists the commands that begin with the first.
+ * `asked`: the user has asked for help. */
+static int list_family(int n, char *words[], bool asked)
 {
-    bool asked = argc > 2 &&
-                 (strcmp(argv[2], "--help") == 0 || strcmp(argv[2], "-h") == 0);
-    /* Help that was asked for is a result. */
-    FILE *out = asked ? stdout : stderr;
+    struct spelling search = {.typed = n > 1 ? words[1] : ""};
+    bool is_help = strcmp(search.typed, "--help") == 0 ||
+                   strcmp(search.typed, "-h") == 0 ||
+                   strcmp(search.typed, "help") == 0 || (asked && n == 1);
+    struct buf list = {0};
 
-    if (argc > 2 && !asked)
-        (void)fprintf(out, "Error: unknown command \"%s\" for \"chorad %s\"\n",
-                      argv[2], argv[1]);
-    for (size_t i = 0; i < tool_command_count; i++)
-        if (command_begins(&tool_commands[i], argv[1]))
-            (void)fprintf(out, "chorad %s %s\n    %s\n", tool_commands[i].name,
-                          tool_commands[i].args, tool_commands[i].brief);
-    return asked ? EXIT_OK : EXIT_BAD_USAGE;
+    for (size_t i = 0; i < tool_command_count; i++) {
+        const struct command *command = &tool_commands[i];
+        const char *second = command_second_word(command);
+
+        if (!command_begins(command, words[0]))
+            continue;
+        buf_printf(&list, "chorad %s %s\n    %s\n", command->name,
+                   command->args, command->brief);
+        if (second != NULL)
+            spelling_consider(&search, second, strlen(second));
+    }
+    if (list.len == 0) {
+        tool_report_unknown(words[0]);
+        return EXIT_BAD_USAGE;
+    }
+    if (n > 1 && !is_help) {
+        (void)fprintf(stderr,
+                      "Error: unknown command \"%s\" for \"chorad %s\".",
+                      words[1], words[0]);
+        if (search.name != NULL)
+            (void)fprintf(stderr, " Did you mean \"chorad %s %s\"?", words[0],
+                          search.name);
+        (void)fputc('\n', stderr);
+    }
+    (void)fwrite(list.data, 1, list.len, is_help ? stdout : stderr);
+    buf_close(&list);
+    return is_help ? EXIT_OK : EXIT_BAD_USAGE;
+}
+
+static int help_run(const struct options *options)
+{
+    const struct command *command;
+
+    if (options->n_args == 0) {
+        tool_print_help(stdout);
+        return EXIT_OK;
+    }
+    command = find_command(options->n_args, options->args);
+    if (command == NULL)
+        return list_family(options->n_args, options->args, true);
+    help_print(stdout, command);
+    return EXIT_OK;
 }
 
 int tool_main(int argc, char *argv[])
 {
+    const struct command *command;
+
     /* What the modules have to say of a start is of no interest here, and the
      * result may be read by a program. */
     log_set_level(LOG_WARN);
     log_set_json(false);
     if (argc > 2)
         move_format_back(argc, argv);
-    for (size_t i = 0; i < tool_command_count; i++) {
-        int words = match_command(&tool_commands[i], argc, argv);
-
-        if (words > 0)
-            return run_command(&tool_commands[i], argc, argv, words);
-    }
-    return report_commands(argc, argv);
+    command = find_command(argc - 1, argv + 1);
+    return command != NULL ? run_command(command, argc, argv)
+                           : list_family(argc - 1, argv + 1, false);
 }

@@ -1,17 +1,12 @@
-/* Generates help and shell completion from the command and flag tables. */
+/* Generates help and suggestions from the command and flag tables. */
 #include "internal.h"
 
 #include "chorad/base/mem.h"
+#include "chorad/base/spelling.h"
 #include "chorad/config.h"
 
 #include <stdlib.h>
 #include <string.h>
-
-static bool takes_flag(const struct command *command,
-                       const struct flag_info *info)
-{
-    return ((command->flags | F_HELP) & (unsigned)info->flag) != 0;
-}
 
 /* Each line of the text behind four blanks. */
 static void print_indented(FILE *out, const char *text)
@@ -46,68 +41,79 @@ void help_print(FILE *out, const struct command *command)
         (void)fprintf(out, "\n%s\n", command->help);
     (void)fputs("\nFlags:\n", out);
     for (size_t i = 0; i < tool_flag_count; i++)
-        if (takes_flag(command, &tool_flags[i]))
+        if (flags_belongs(command, &tool_flags[i]))
             print_flag(out, &tool_flags[i]);
 }
 
-/* ---- completion ---- */
+void tool_print_help(FILE *out)
+{
+    config_print_usage(out);
+    (void)fputs("\nCommands:\n", out);
+    for (size_t i = 0; i < tool_command_count; i++)
+        (void)fprintf(out, "  chorad %s\n    %s.\n", tool_commands[i].name,
+                      tool_commands[i].brief);
+    config_print_help(out);
+}
 
-static void print_flag_words(const struct command *command)
+int version_run(const struct options *options)
+{
+    (void)options;
+    config_print_version(stdout);
+    return EXIT_OK;
+}
+
+/* ---- suggestions ---- */
+
+static bool is_command_flag(const char *name)
 {
     for (size_t i = 0; i < tool_flag_count; i++)
-        if (takes_flag(command, &tool_flags[i]))
-            (void)printf(" --%s", tool_flags[i].name);
+        if (strcmp(tool_flags[i].name, name) == 0)
+            return true;
+    return false;
 }
 
-static void print_words(void)
+char *tool_suggest(const char *word)
 {
-    for (size_t i = 0; i < tool_command_count; i++) {
-        const char *name = tool_commands[i].name;
-        int len = (int)strcspn(name, " ");
-        const char *before = i > 0 ? tool_commands[i - 1].name : "";
+    const char *start = word + strspn(word, "-");
+    char *typed = mem_printf("%.*s", (int)strcspn(start, "="), start);
+    struct spelling command = {.typed = typed};
+    struct spelling flag = {.typed = typed};
+    const char *name;
+    const char *value;
+    char *text = NULL;
 
-        /* "snapshot" once, though it is the first word of two commands. */
-        if (strncmp(name, before, (size_t)len) != 0)
-            (void)printf(" %.*s", len, name);
+    for (size_t i = 0; i < tool_command_count; i++) {
+        name = tool_commands[i].name;
+        spelling_consider(&command, name, strcspn(name, " "));
+        spelling_consider(&command, name, strlen(name));
     }
+    for (size_t i = 0; (name = config_flag_name(i, &value)) != NULL; i++)
+        spelling_consider(&flag, name, strlen(name));
+    /* A word without dashes must be very close to a flag: "put" is not --log-outputs. */
+    if (start == word && flag.cost > SPELLING_ONE_ERROR)
+        flag.name = NULL;
+    /* In a tie between a command and a flag, the dashes decide. */
+    if (start != word && is_command_flag(typed))
+        text = mem_printf(
+            "--%s is a flag of a command, which must come first.%s%s%s", typed,
+            flag.name != NULL ? " For a member, did you mean --" : "",
+            flag.name != NULL ? flag.name : "", flag.name != NULL ? "?" : "");
+    else if (command.name != NULL &&
+             (flag.name == NULL || command.cost < flag.cost + (start == word)))
+        text = mem_printf("Did you mean \"chorad %.*s\"?", command.len,
+                          command.name);
+    else if (flag.name != NULL)
+        text = mem_printf("Did you mean --%s?", flag.name);
+    free(typed);
+    return text;
 }
 
-/* Where the words so far are a command: its flags; where the first word isn't
- * there yet: commands and the server's flags; behind those: its flags. A case
- * has to stand before those that would take it, too. */
-int completion_run(const struct options *options)
+void tool_report_unknown(const char *word)
 {
-    if (strcmp(options->args[0], "bash") != 0) {
-        (void)fprintf(
-            stderr, "Error: no completion for \"%s\"; only bash is supported\n",
-            options->args[0]);
-        return EXIT_BAD_USAGE;
-    }
-    (void)puts("_chorad() {\n"
-               "    local cur=${COMP_WORDS[COMP_CWORD]} words=\n"
-               "    case \"${COMP_WORDS[*]:1:COMP_CWORD-1} \" in");
-    for (size_t i = 0; i < tool_command_count; i++) {
-        (void)printf("    '%s '*) words='", tool_commands[i].name);
-        print_flag_words(&tool_commands[i]);
-        (void)puts("' ;;");
-    }
-    (void)puts("    'snapshot ') words='status restore' ;;");
-    (void)puts("    'backup ') words='list verify restore prune now' ;;");
-    (void)puts("    'cluster ') words='init invite invitations revoke join "
-               "remove resize start enable-auth' ;;");
-    (void)puts("    'recover ') words='inspect plan apply' ;;");
-    (void)fputs("    ' ') words='", stdout);
-    print_words();
-    (void)fputs(" --config-file --help --version", stdout);
-    config_print_flag_names(stdout);
-    (void)fputs("' ;;\n    -*) words=' --config-file", stdout);
-    config_print_flag_names(stdout);
-    (void)puts("' ;;\n"
-               "    esac\n"
-               "    COMPREPLY=($(compgen -W \"$words\" -- \"$cur\"))\n"
-               "    [[ $cur != -* ]] && [[ ${#COMPREPLY[@]} -eq 0 ]] &&\n"
-               "        COMPREPLY=($(compgen -f -- \"$cur\"))\n"
-               "}\n"
-               "complete -o filenames -F _chorad chorad");
-    return EXIT_OK;
+    char *advice = tool_suggest(word);
+
+    (void)fprintf(stderr, "Error: unknown command \"%s\". %s\n", word,
+                  advice != NULL ? advice
+                                 : "\"chorad help\" lists the commands.");
+    free(advice);
 }

@@ -8,7 +8,12 @@
 extern const struct command tool_commands[];
 extern const size_t tool_command_count;
 
+/* Returns "list" for "backup list", and NULL for a command of one word. In the table,
+ * a family's commands are adjacent, and the one without a second word is the last. */
+const char *command_second_word(const struct command *command);
+
 void help_print(FILE *out, const struct command *command);
+int version_run(const struct options *options);
 int completion_run(const struct options *options);
 
 #endif

@@ -26,6 +26,7 @@ static enum config_action load(struct fixture *f, const char *const *args,
 {
     char *argv[MAX_WORDS + 2] = {(char *)"chorad"};
     char *envp[MAX_WORDS + 1] = {NULL};
+    enum config_action action;
     int argc = 1;
 
     for (; *args != NULL; args++)
@@ -33,7 +34,10 @@ static enum config_action load(struct fixture *f, const char *const *args,
     for (int i = 0; env != NULL && env[i] != NULL; i++)
         envp[i] = (char *)env[i];
     f->msg.text[0] = '\0';
-    return config_load(argc, argv, envp, &f->config, &f->msg);
+    action = config_load(argc, argv, envp, &f->config, &f->msg);
+    /* The advice on the second line is not etcd's. */
+    f->msg.text[strcspn(f->msg.text, "\n")] = '\0';
+    return action;
 }
 
 #define WORDS(...) ((const char *const[]){__VA_ARGS__ __VA_OPT__(, ) NULL})

@@ -306,7 +306,7 @@ static void test_yaml_errors(void **state)
     static const char *const cases[][2] = {
         {"name: a\n# f\xfcr Test\n",
          "line 2: invalid leading UTF-8 octet; save"},
-        {"corrupt-check-time: soon", "expected a duration such as"},
+        {"corrupt-check-time: soon", "Expected a duration such as"},
         {"name: \"a\\0b\"", "NUL character"},
         {"a:\n\tb: 1", "not tabs"},
         {"name:\u00a0a\nb: 1", "non-breaking spaces"},
@@ -399,6 +399,73 @@ static void test_variable_warnings(void **state)
     assert_int_equal(config.n_warnings, 0);
 }
 
+static void test_units(void **state)
+{
+    static const struct {
+        const char *flag;
+        uint64_t bytes; /* 0: refused */
+    } sizes[] = {
+#define WAL "--backup-max-wal-bytes="
+        {WAL "8GiB", 8589934592}, {WAL "8gb", 8000000000},
+        {WAL "1.1 kB", 1100},     {WAL "512Mi", 536870912},
+        {WAL "0x10", 16},         {WAL "8G", 0},
+        {WAL "-1GB", 0},          {WAL "1,5GB", 0},
+        {WAL "1e3kB", 0},         {WAL "GB", 0},
+        {WAL "16777216TiB", 0},
+    };
+
+    (void)state;
+    for (size_t i = 0; i < COUNT(sizes); i++) {
+        enum config_action action = load(WORDS(sizes[i].flag), WORDS());
+
+        assert_int_equal(action == CONFIG_RUN ? config.backup.max_wal_bytes : 0,
+                         sizes[i].bytes);
+    }
+    assert_int_equal(load_yaml("memory-budget-megabytes: 1GiB\n"
+                               "auto-defrag-threshold-megabytes: 1kB\n"
+                               "backup-retention: 1w 1.5d\n"
+                               "scrub-interval: 5000000000\n"),
+                     CONFIG_RUN);
+    assert_int_equal(config.memory_budget_megabytes, 1024);
+    assert_int_equal(config.auto_defrag_threshold_megabytes, 1);
+    assert_int_equal(config.backup.retention_ns, SECOND_NS * 204 * 3600);
+    assert_int_equal(config.scrub_interval_ns, 5 * SECOND_NS);
+    assert_int_equal(load(WORDS(), WORDS("ETCD_SCRUB_INTERVAL=200000d")),
+                     CONFIG_BAD_SETTING);
+    expect("Expected a duration such as 30s, 10m, 12h or 7d");
+}
+
+static void test_trimmed_variables(void **state)
+{
+    static const char *const cases[][2] = {
+        {"ETCD_NAME=registry-a\r", "ETCD_NAME=registry-a"},
+        {"ETCDCTL_USER=\ufeff root\u00a0", "ETCDCTL_USER=root"},
+        {"AWS_REGION=\r", "AWS_REGION="},
+        {"ETCD_WAL_DIR=new\r", "ETCD_WAL_DIR=new"},
+        /* These stay as they are. */
+        {"ETCD_DATA_DIR=used\r"},
+        {"ETCD_NAME=old\r"},
+        {"ETCDCTL_PASSWORD=a "},
+        {"ETCDCTL_USER=root:a "},
+        {"PS1=$ "},
+        {"ETCD_NAME"},
+    };
+    char dir[] = "/tmp/chorad-config-XXXXXX";
+
+    (void)state;
+    assert_int_equal(chdir(mkdtemp(dir)), 0);
+    assert_int_equal(symlink(".", "used\r") | symlink(".", "old\r.etcd"), 0);
+    for (size_t i = 0; i < COUNT(cases); i++) {
+        char *env[] = {mem_strdup(cases[i][0]), NULL};
+
+        config_trim_environment(env);
+        assert_string_equal(env[0], cases[i][cases[i][1] != NULL]);
+        free(env[0]);
+    }
+    assert_int_equal(unlink("used\r") | unlink("old\r.etcd"), 0);
+    assert_int_equal(chdir("/") | rmdir(dir), 0);
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -412,6 +479,8 @@ int main(void)
         cmocka_unit_test(test_yaml_errors),
         cmocka_unit_test(test_yaml_limits),
         cmocka_unit_test(test_variable_warnings),
+        cmocka_unit_test(test_units),
+        cmocka_unit_test(test_trimmed_variables),
     };
 
     return cmocka_run_group_tests_name("config_existing", tests, NULL,

@@ -232,6 +232,8 @@ static void test_bootstrap(void **state)
 
         settle(&f, bootstraps[i].args, NULL);
         err = config_check_bootstrap(&f.config, &resolver, &f.msg);
+        /* The advice on the second line is not etcd's. */
+        f.msg.text[strcspn(f.msg.text, "\n")] = '\0';
         if (bootstraps[i].error == NULL && err < 0)
             fail_msg("%s: %s", bootstraps[i].args[0], f.msg.text);
         assert_string_equal(

@@ -171,7 +171,8 @@ static const struct {
     {"snapshot-count: 1.5\n", "config file line 1: \"snapshot-count\" must "
                               "be a number, not a fraction"},
     {"snapshot-count: -5\n", "config file line 1: invalid value for "
-                             "\"snapshot-count\": parse error"},
+                             "\"snapshot-count\": parse error\nExpected a "
+                             "whole number, in digits only."},
     {"max-concurrent-streams: 4294967296\n",
      "config file line 1: invalid value for \"max-concurrent-streams\": "
      "strconv.ParseUint: parsing \"4294967296\": value out of range"},

@@ -48,8 +48,8 @@ static void wrong_usage_is_refused(void **state)
                  "unsupported output format \"xml\"");
     assert_fails(f, "hashkv -w xml %", EXIT_BAD_USAGE, "\"xml\"");
     assert_fails(f, "snapshot status -w xml %", EXIT_BAD_USAGE, "\"xml\"");
-    assert_fails(f, "completion fish", EXIT_BAD_USAGE,
-                 "no completion for \"fish\"");
+    assert_fails(f, "completion tcsh", EXIT_BAD_USAGE,
+                 "no completion for \"tcsh\"");
 }
 
 static void help_lists_the_flags_of_a_command(void **state)
@@ -66,15 +66,6 @@ static void help_lists_the_flags_of_a_command(void **state)
     assert_non_null(strstr(help, "chorad snapshot status <file>\n"));
 }
 
-static void completion_knows_commands_and_flags(void **state)
-{
-    const char *script = tool_must(*state, "completion bash");
-
-    assert_non_null(strstr(script, "'snapshot restore '*) words=' --data-dir"));
-    assert_non_null(strstr(script, "' ') words=' cluster snapshot backup"));
-    assert_non_null(strstr(script, " --initial-cluster-state"));
-}
-
 static void every_command_is_in_the_programs_help(void **state)
 {
     char *text = NULL;
@@ -82,7 +73,7 @@ static void every_command_is_in_the_programs_help(void **state)
     FILE *out = open_memstream(&text, &len);
 
     (void)state;
-    tool_print_commands(out);
+    tool_print_help(out);
     assert_int_equal(fclose(out), 0);
     for (size_t i = 0; i < tool_command_count; i++)
         assert_non_null(strstr(text, tool_commands[i].name));
@@ -175,7 +166,6 @@ int main(void)
         TEST(what_is_no_command_is_a_members_start),
         TEST(wrong_usage_is_refused),
         TEST(help_lists_the_flags_of_a_command),
-        TEST(completion_knows_commands_and_flags),
         cmocka_unit_test(every_command_is_in_the_programs_help),
         TEST(results_are_printed_as_etcdutl_does),
         cmocka_unit_test(keys_are_told_apart),
