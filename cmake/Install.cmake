@@ -14,11 +14,17 @@ install(CODE "
   execute_process(COMMAND \"${CMAKE_SOURCE_DIR}/packaging/manuals\"
     \"${CMAKE_BINARY_DIR}/chorad\" \"${made}/man\" COMMAND_ERROR_IS_FATAL ANY)
   execute_process(COMMAND gzip -9nf -r \"${made}/man\" COMMAND_ERROR_IS_FATAL ANY)
-  execute_process(COMMAND \"${CMAKE_BINARY_DIR}/chorad\" completion bash
-    OUTPUT_FILE \"${made}/chorad.bash\" COMMAND_ERROR_IS_FATAL ANY)")
+  foreach(shell bash zsh fish)
+    execute_process(COMMAND \"${CMAKE_BINARY_DIR}/chorad\" completion \${shell}
+      OUTPUT_FILE \"${made}/chorad.\${shell}\" COMMAND_ERROR_IS_FATAL ANY)
+  endforeach()")
 install(DIRECTORY ${made}/man/ DESTINATION ${CMAKE_INSTALL_MANDIR}/man1)
 install(FILES ${made}/chorad.bash RENAME chorad
   DESTINATION ${CMAKE_INSTALL_DATADIR}/bash-completion/completions)
+install(FILES ${made}/chorad.zsh RENAME _chorad
+  DESTINATION ${CMAKE_INSTALL_DATADIR}/zsh/vendor-completions)
+install(FILES ${made}/chorad.fish
+  DESTINATION ${CMAKE_INSTALL_DATADIR}/fish/vendor_completions.d)
 
 # systemd has these folders below its own prefix only.
 install(FILES ${made}/chorad.service DESTINATION lib/systemd/system)
