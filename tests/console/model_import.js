@@ -127,6 +127,22 @@ async function values() {
   equal("an empty value", await omitted([keysOnly[0], kvs[1]], [keysOnly[2]]), [false, null, true]);
 }
 
+async function csvAssumptions() {
+  await reads("cp1252.csv", latin1("key;value\r\n/a;1\r\n/Zo\xeb;\x935 \x80\x94\r\n"), [["/a", "1"], ["/Zoë", "“5 €”"]],
+    { warning: /^The file is not UTF-8, so it is read as Windows-1252. Line 3 then has "Zoë"[^\n]*$/ });
+  const long = "x".repeat(300000);
+  await reads("late-cp1252.txt", latin1(`key,value\n/a,${long}\n/b,\xe9`), [["/a", long], ["/b", "é"]], { warning: /Windows-1252. Line 3/ });
+
+  const trimmed = { warning: /^Spaces before and after cells are removed[^\n]*$/ };
+  const two = [["/a", "Night shift"], ["/b", "2"]];
+  for (const delimiter of ",;\t|") await reads("padded.csv", "key, value\n/a, Night shift\n/b,2\n".replaceAll(",", delimiter), two, trimmed);
+  await reads("aligned.csv", " key | value \r\n /a  | Night shift \r\n /b  |\xa02\r\n", two, trimmed);
+  await reads("padded-rows.csv", "key,value\n/a, Night shift\n\n/b, 2\n", two, trimmed);
+  await reads("padded-quotes.csv", '"key", "value"\n"/a", "x, ""y""\n z" \n/b, \n', [["/a", 'x, "y"\n z'], ["/b", ""]], trimmed);
+  await reads("quoted-spaces.csv", 'key, value\n/a, " x "\n', [["/a", " x "]], { warning: /are removed.*\n.*line 2. The spaces are imported/ });
+  await reads("one-padded-row.csv", "key,value\n/a, x\n/b,2\n", [["/a", " x"], ["/b", "2"]], { warning: /^Some cells.*are imported/ });
+}
+
 async function incomplete() {
   await reads("--limit", JSON.stringify({ header, kvs: kvs.slice(0, 2), more: true, count: 3 }), THREE.slice(0, 2), { warning: /only 2 of 3 keys/ });
   await reads("--count-only", JSON.stringify({ header, count: 3 }), [], { warning: /only 0 of 3 keys/ });
@@ -155,7 +171,11 @@ async function refusals() {
     ["text between lines", rows[0] + "Error: context deadline exceeded\n", /^Line 2: invalid JSON.*found Error/],
     ["escape", '\r\n\r\n{"k":"a","v":"C:\\dir"}', /^Line 3: .*escape/],
     ["cp1252", latin1(rows[1] + rows[0]), /^Line 2: the text is not UTF-8/],
-    ["cp1252.csv", latin1("key,value\n/a,1\n/b,caf\xe9"), /^Line 3: the text is not UTF-8/],
+    ["cp1252.yaml", latin1("a: 1\nb: caf\xe9"), /^Line 2: the text is not UTF-8/],
+    ["mixed.csv", latin1("key,value\n/a,Zo\xc3\xab\n/b,Zo\xeb\n"), /^Line 3: the text is not UTF-8/],
+    ["bom-cp1252.csv", latin1("\xef\xbb\xbfkey,value\n/b,Zo\xeb\n"), /^Line 2: the text is not UTF-8/],
+    ["cp850.csv", latin1("key,value\n/a,M\x81ller\n"), /^Line 2: the text is not UTF-8/],
+    ["broken-utf16.csv", utf16("key,value\n/a,\ud800\n", true), /^Line 2: the text is not valid UTF-16/],
     ["plain etcdctl output", "/imp/a\none\n", /^Line 1: .*add -w json/],
     ["gzip", latin1("\x1f\x8b\x08\0"), /gzip/],
     ["sheet.xlsx", "PK\x03\x04", /save it as CSV/],
@@ -163,7 +183,7 @@ async function refusals() {
     ["no-header.csv", "/a,1\n", /^Line 1: the CSV header is missing/],
     ["extra-cell.csv", 'key,value\n/a,"1\n2"\n/b,x,y\n', /^Line 4: the header has 2 columns, but this row has 3/],
     ["open-quote.csv", 'key,value\n/a,1\n/b,"x\n/c,2\n', /^Line 3: a quoted cell/],
-    ["padded.csv", "key, value\n/a, 1\n", /^Line 2: .*spaces around the delimiter/],
+    ["padded-open-quote.csv", 'key, value\n/a, 1\n/b, "x\n', /^Line 3: a quoted cell/],
     ["after-quote.csv", 'key,value\n/a,"x"y\n', /^Line 2: a quoted cell/],
     ["syntax.yaml", "a: 1\nb: c: d\n", /^Line 2: invalid or unsupported YAML/],
     ["tag.yaml", "a: 1\nb: !secret x\n", /^Line 2: invalid or unsupported YAML/],
@@ -181,5 +201,5 @@ async function longFiles() {
 }
 
 test(async () => {
-  for (const part of [formats, prefixes, base64, values, incomplete, refusals, longFiles]) await part();
+  for (const part of [formats, prefixes, base64, values, csvAssumptions, incomplete, refusals, longFiles]) await part();
 });

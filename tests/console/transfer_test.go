@@ -187,6 +187,22 @@ func TestImportOver(t *testing.T) {
 	u.see(" changed\n")
 }
 
+// The preview names what it assumes about a CSV file, and shows the values that are then stored.
+func TestImportAssumptions(t *testing.T) {
+	m := shared(t)
+	u := visit(t, m, "#/keys")
+	u.importFile("Key, Value\r\n/assumed/owner, \xc9quipe de nuit\r\n")
+	u.click("Preview")
+	u.see("read as Windows-1252")
+	u.see("Spaces before and after cells are removed")
+	u.until(`document.querySelector(".diff.import .cut").textContent === "Équipe de nuit"`)
+	u.click("Import")
+	u.see("1 key imported")
+	if value, _ := m.get("/assumed/owner"); value != "Équipe de nuit" {
+		t.Errorf("the stored value is %q", value)
+	}
+}
+
 // More than 100 keys are overwritten only when their number is typed: Enter does no more
 // than the button.
 func TestImportCounted(t *testing.T) {

@@ -22,18 +22,38 @@ export function findHeader(text) {
 }
 
 /**
- * d3-dsv accepts an unclosed quote and drops the character after a closing one. Both lose data.
- * @param {string} text @param {string} delimiter @param {number} firstLine
+ * Whether spaces around cells are layout rather than data: the header has some, or every row
+ * has one after its first cell.
+ * @param {string} table @param {string} delimiter
  */
-function checkQuotes(text, delimiter, firstLine) {
-  const cell = new RegExp(`(?:"[^"]*(?:""[^"]*)*"|(?!")[^${delimiter}\\r\\n]*)(?:[${delimiter}\\r\\n]|$)`, "y");
-  for (let at = 0; at < text.length; at = cell.lastIndex) {
-    if (cell.test(text)) continue;
-    throw new FileError(
-      firstLine + countLineBreaks(text.slice(0, at)),
-      'a quoted cell is not closed, or has text after its closing quote. Write a quote inside a cell as "".',
-    );
+function isPadded(table, delimiter) {
+  const [header, ...rows] = table.split(/[\r\n]/).filter((row) => /[^\s,;|]/.test(row));
+  const padded = new RegExp(`^(?:"[^"]*"|[^"${delimiter}]*)[${delimiter}][^\\S${delimiter}]`);
+  return header.split(delimiter).some((name) => name !== name.trim()) || rows.every((row) => padded.test(row));
+}
+
+/**
+ * Prepares a table for d3-dsv, which knows no padding, accepts an unclosed quote, and drops the
+ * character after a closing one. Spaces inside quotes are always data.
+ * @param {string} table @param {string} delimiter @param {number} firstLine
+ */
+function checkAndTrim(table, delimiter, firstLine) {
+  const trim = isPadded(table, delimiter);
+  const ends = `${delimiter}\\r\\n`;
+  const pad = trim ? `[^\\S${ends}]*` : "";
+  const cell = new RegExp(`(?:${pad}("[^"]*(?:""[^"]*)*")${pad}|(?!${pad}")([^${ends}]*))([${ends}]|$)`, "y");
+  const parts = [];
+  for (let at = 0; at < table.length; at = cell.lastIndex) {
+    const [, quoted, plain, end] = cell.exec(table) ?? [];
+    if (end === undefined) {
+      throw new FileError(
+        firstLine + countLineBreaks(table.slice(0, at)),
+        'a quoted cell is not closed, or has text after its closing quote. Write a quote inside a cell as "".',
+      );
+    }
+    if (trim) parts.push((quoted ?? plain.trim()) + end);
   }
+  return trim ? parts.join("") : table;
 }
 
 /**
@@ -49,8 +69,9 @@ export function* csvItems(text, warn) {
     warn(`The text above the header in line ${header.line} is ignored.`);
   }
   const table = text.slice(header.at);
-  checkQuotes(table, delimiter, header.line);
-  const [head, ...rows] = dsvFormat(delimiter).parseRows(table);
+  const trimmed = checkAndTrim(table, delimiter, header.line);
+  if (trimmed !== table) warn("Spaces before and after cells are removed. To keep them, put the cell in double quotes.");
+  const [head, ...rows] = dsvFormat(delimiter).parseRows(trimmed);
   let [next, padded] = [header.line + 1, 0];
   for (const cells of rows) {
     const line = next;
@@ -65,9 +86,6 @@ export function* csvItems(text, warn) {
     const fields = names.map((name, i) => ({ name, line, kind: /** @type {const} */ ("string"), text: cells[i] }))
       .filter((field, i) => field.name || cells[i]);
     if (fields.some((field) => /^(key|value)$/i.test(field.name) && /^[ \t\xa0]|[ \t\xa0]$/.test(field.text))) padded ||= line;
-    if (padded && head.some((/** @type {string} */ name) => name !== name.trim())) {
-      throw new FileError(line, "the header and this row have spaces around the delimiter, which could be part of the data. Remove them.");
-    }
     yield { line, fields, place: "row" };
   }
   if (padded) warn(`Some cells start or end with a space, first in line ${padded}. The spaces are imported.`);

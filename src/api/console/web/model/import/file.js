@@ -3,7 +3,7 @@ import { show } from "../../core/bytes.js";
 import { csvItems, findHeader } from "./csv.js";
 import { jsonItems } from "./json.js";
 import { Records } from "./records.js";
-import { FileError, textPieces, wholeText } from "./text.js";
+import { FileError, firstPiece, textPieces, wholeText, windowsText } from "./text.js";
 
 /** @typedef {import("../../core/bytes.js").Bytes} Bytes */
 /**
@@ -42,15 +42,20 @@ export class ImportFile {
   /** @param {AbortSignal} [signal] */
   async #items(signal) {
     const { file, records } = this;
-    const { value: start = "" } = await textPieces(file, () => {}).next();
     const pieces = textPieces(file, (bytes) => {
       signal?.throwIfAborted();
       this.progress = bytes / file.size;
     });
-    const format = formatOf(file.name, start);
+    const format = formatOf(file.name, await firstPiece(file));
     if (format === "json") return jsonItems(pieces, () => { records.incomplete = true; });
-    if (format === "csv") return csvItems(await wholeText(pieces, "CSV", CSV_MAX_MIB), (text) => records.warnings.push(text));
-    return (await import("./yaml.js")).yamlItems(await wholeText(pieces, "YAML", YAML_MAX_MIB));
+    if (format === "yaml") return (await import("./yaml.js")).yamlItems(await wholeText(pieces, "YAML", YAML_MAX_MIB));
+    // JSON and YAML are Unicode by their specifications. CSV has no defined encoding.
+    const warn = (/** @type {string} */ warning) => records.warnings.push(warning);
+    return csvItems(await wholeText(pieces, "CSV", CSV_MAX_MIB).catch(async (error) => {
+      const text = error instanceof FileError && file.size <= CSV_MAX_MIB * 1024 * 1024 && await windowsText(file, warn);
+      if (!text) throw error;
+      return text;
+    }), warn);
   }
 
   /**

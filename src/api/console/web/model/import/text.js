@@ -1,4 +1,4 @@
-// Decodes an import file as UTF-8 or UTF-16, piece by piece, and defines the reader's error.
+// Decodes the text of an import file, piece by piece, and defines the reader's error.
 
 const PIECE_BYTES = 256 * 1024;
 
@@ -51,6 +51,9 @@ async function invalidLine(file, encoding, failedAt) {
   return line;
 }
 
+/** The first piece of the text, to recognize the format by. Invalid bytes are replaced. @param {Blob} file */
+export const firstPiece = async (file) => new TextDecoder(await encodingOf(file)).decode(await bytesAt(file, 0, PIECE_BYTES));
+
 /**
  * The file's text in pieces, without a byte order mark.
  * @param {Blob} file
@@ -88,5 +91,24 @@ export async function wholeText(pieces, format, limitMiB) {
       throw new Error(`A ${format} file can have at most ${limitMiB} MiB. Split the file, or convert it to JSON.`);
     }
   }
+  return text;
+}
+
+/**
+ * Reads a file that is not UTF-8 as Windows-1252, in which Excel saves CSV. Any bytes can be read
+ * that way, so this returns null on signs of another encoding: a zero byte, a byte that
+ * Windows-1252 does not define, or a valid UTF-8 character, which a damaged UTF-8 file has.
+ * @param {Blob} file
+ * @param {(warning: string) => void} warn
+ */
+export async function windowsText(file, warn) {
+  const bytes = await file.arrayBuffer();
+  const text = new TextDecoder("windows-1252").decode(bytes);
+  const asUtf8 = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+  if (text.includes("\0") || /[\x80-\x9f]|ï¿½/.test(text) || /[^\p{ASCII}\ufffd]/u.test(asUtf8)) return null;
+  const at = text.search(/\P{ASCII}/u);
+  const [word] = /[\p{L}\d]*\P{ASCII}[\p{L}\d]*/u.exec(text.slice(Math.max(0, at - 20), at + 20)) ?? [];
+  warn(`The file is not UTF-8, so it is read as Windows-1252. Line ${1 + countLineBreaks(text.slice(0, at))} then has "${word}". ` +
+    "If that is wrong, save the file as UTF-8.");
   return text;
 }
