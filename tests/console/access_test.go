@@ -74,7 +74,7 @@ func TestAccess(t *testing.T) {
 	a.to("#/keys")
 	a.see("2 keys")
 	a.click("Export")
-	if lines := saved(t, dir); len(lines) != 3 || lines[0]["k"] != "/hers/a" || lines[1]["k"] != "/seen/a" {
+	if lines := saved(t, dir, "keys"); len(lines) != 3 || lines[0]["k"] != "/hers/a" || lines[1]["k"] != "/seen/a" {
 		t.Errorf("alice has exported %v", lines)
 	}
 	a.importFile(`{"k":"/hers/b","v":"new"}` + "\n" + `{"k":"/others/a","v":"new"}` + "\n" + `{"k":"/seen/a","v":"new"}`)

@@ -15,10 +15,13 @@ import (
 )
 
 // saved gives the lines of a file that the browser saves in the folder.
-func saved(t *testing.T, dir string) []object {
+func saved(t *testing.T, dir, name string) []object {
 	t.Helper()
-	path := filepath.Join(dir, "keys.ndjson")
 	for end := time.Now().Add(20 * time.Second); ; time.Sleep(30 * time.Millisecond) {
+		path := ""
+		if found, _ := filepath.Glob(filepath.Join(dir, name+"-2???-??-??.ndjson")); len(found) > 0 {
+			path = found[0]
+		}
 		text, err := os.ReadFile(path)
 		if left, _ := filepath.Glob(filepath.Join(dir, "*.crdownload")); err == nil && len(text) > 0 && len(left) == 0 {
 			os.Remove(path)
@@ -60,7 +63,7 @@ func TestExport(t *testing.T) {
 	u.must(u.tab.Downloads(dir))
 	u.see("123 keys")
 	u.click("Export")
-	lines := saved(t, dir)
+	lines := saved(t, dir, "export")
 	if last := lines[len(lines)-1]; len(lines) != 124 || last["keys"] != 123.0 {
 		t.Fatalf("%d lines, the last is %v", len(lines), last)
 	}
@@ -78,9 +81,13 @@ func TestExport(t *testing.T) {
 	u.see("123 selected")
 	u.click("css:.foot [aria-haspopup=menu]")
 	u.click("Export selected")
-	if chosen := saved(t, dir); len(chosen) != 124 || fmt.Sprint(chosen[:123]) != fmt.Sprint(lines[:123]) || chosen[123]["keys"] != 123.0 {
+	if chosen := saved(t, dir, "export-selected"); len(chosen) != 124 || fmt.Sprint(chosen[:123]) != fmt.Sprint(lines[:123]) || chosen[123]["keys"] != 123.0 {
 		t.Errorf("the chosen ones differ: %d, the last is %v", len(chosen), chosen[len(chosen)-1])
 	}
+	u.to("#/keys?in=/export/../gr%C3%B6%C3%9Fe%22%0D%0A%FF.exe/")
+	u.see("No keys with prefix")
+	u.click("Export")
+	saved(t, dir, "export-größe-exe")
 }
 
 // importFile opens the dialog with a file in it.

@@ -88,7 +88,8 @@ void transfer_reply(struct job *job)
 {
     static const struct http_field fields[] = {
         {"content-type", "application/x-ndjson"},
-        {"content-disposition", "attachment; filename=\"keys.ndjson\""},
+        /* A filename here would override the one that the page chooses. */
+        {"content-disposition", "attachment"},
         {"cache-control", "no-store"},
     };
 

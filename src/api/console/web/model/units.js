@@ -34,13 +34,16 @@ export function span(seconds) {
 /** @param {number} ms since 1970 @param {number} [now] */
 export const ago = (ms, now = Date.now()) => span((now - ms) / 1000);
 
+const two = (/** @type {number} */ n) => String(n).padStart(2, "0");
+
+/** The local date, as 2026-03-01. @param {Date} at */
+export const day = (at) => `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
+
 /** @param {number} ms since 1970 */
 export function clock(ms) {
   const at = new Date(ms);
-  const two = (/** @type {number} */ n) => String(n).padStart(2, "0");
   const time = `${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())}`;
-  const day = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`;
-  return new Date().toDateString() === at.toDateString() ? time : `${day} ${time}`;
+  return new Date().toDateString() === at.toDateString() ? time : `${day(at)} ${time}`;
 }
 
 /**

@@ -356,7 +356,7 @@ const Foot = {
           texts.keys.delete + "…",
         ),
         menuButton([
-          { label: texts.transfer.exportSelected, run: doing(async () => (await many()).exportMany(rows(), Number(place.params.rev ?? 0))) },
+          { label: texts.transfer.exportSelected, run: doing(async () => (await many()).exportMany(rows(), shown(), Number(place.params.rev ?? 0))) },
           null,
           { label: texts.many.move + "…", off: fixed, run: doing(async () => (await many()).moveMany(rows(), false)) },
           { label: texts.copy + "…", off: fixed, run: doing(async () => (await many()).moveMany(rows(), true)) },

@@ -1,11 +1,12 @@
 // What is done to many keys at a time: moved, copied, put under a lease, exported.
 import m from "mithril";
 import { own } from "../core/api.js";
-import { named, read, show } from "../core/bytes.js";
+import { glimpse, named, read, show } from "../core/bytes.js";
 import { save, saveBlob } from "../core/save.js";
 import { below, exported, leased, renamed, renew } from "../model/bring.js";
 import { writeMany } from "../model/many.js";
 import { leaseOf } from "../model/write.js";
+import { day } from "../model/units.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
 import { complain, tell } from "../parts/notice.js";
 import { prefixFields } from "../parts/prefixes.js";
@@ -152,21 +153,29 @@ export async function moveFolder(prefix) {
   }
 }
 
+const NAME_MAX = 50; // characters, of up to 4 bytes each
+
+/** Only letters and digits of the prefix reach the file system. @param {string} prefix */
+function exportName(prefix, suffix = "") {
+  const words = glimpse(prefix).match(/[\p{L}\p{M}\p{N}]+/gu) ?? ["keys"];
+  return `${[...words.join("-")].slice(0, NAME_MAX).join("")}${suffix}-${day(new Date())}.ndjson`;
+}
+
 /** @param {string} prefix @param {number} rev */
 export async function exportFolder(prefix, rev) {
   try {
     const got = await own("ticket", { what: "keys", ...named("prefix", prefix), rev });
-    if (got) save("/console/v1/export?ticket=" + got.ticket, "keys.ndjson");
+    if (got) save("/console/v1/export?ticket=" + got.ticket, exportName(prefix));
     else complain(texts.lacks);
   } catch (error) {
     complain(error);
   }
 }
 
-/** @param {Row[]} rows @param {number} rev */
-export async function exportMany(rows, rev) {
+/** @param {Row[]} rows @param {string} prefix @param {number} rev */
+export async function exportMany(rows, prefix, rev) {
   try {
-    saveBlob(await exported(rows, rev), "keys.ndjson");
+    saveBlob(await exported(rows, rev), exportName(prefix, "-selected"));
   } catch (error) {
     complain(error);
   }
