@@ -50,6 +50,8 @@ func TestNoMatchOffersSearch(t *testing.T) {
 	u.click(`Search all keys and values for "größe&co"`)
 	u.see("1 found")
 	u.see("/nomatch/deep/größe&co/key")
+	u.to("#/keys?key=/nomatch/größe")
+	u.until(`document.title.startsWith("größe · Keys")`)
 }
 
 // The tree fits long names, scrolls to the open folder, and keeps the width that the user sets.

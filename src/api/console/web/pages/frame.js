@@ -2,6 +2,7 @@
 // URL names.
 import m from "mithril";
 import { link } from "../core/api.js";
+import { show } from "../core/bytes.js";
 import { consoleOf, learn, others } from "../core/consoles.js";
 import { later } from "../core/once.js";
 import { here, href, listen, place } from "../core/router.js";
@@ -123,7 +124,7 @@ const Told = {
 export const Frame = {
   view: () => {
     const page = pageOf(place.page);
-    document.title = `${place.params.key ? place.params.key.split("/").at(-1) + " · " : ""}${texts.pages[place.page] ?? place.page} · ${session.name ? session.name + " · " : ""}${texts.frame.product}`;
+    document.title = `${place.params.key ? show(place.params.key.split("/").at(-1)) + " · " : ""}${texts.pages[place.page] ?? place.page} · ${session.name ? session.name + " · " : ""}${texts.frame.product}`;
     return m(".frame", { class: state.reached ? "" : "offline" }, [
       m("button.skip", { onclick: skipToContent }, texts.frame.skip),
       m(Rail), m(Top, { reached: state.reached }), m(Told),
