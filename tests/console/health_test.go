@@ -58,6 +58,19 @@ func TestDegradedCluster(t *testing.T) {
 		u.see(banner)
 	}
 
+	// A repair is too short to watch, so the response is changed to that of a repairing member.
+	u.must(u.tab.Do(`{
+		const json = Response.prototype.json;
+		Response.prototype.json = async function () {
+			const body = await json.call(this);
+			for (const one of body.members ?? []) if (one.reachable === false) Object.assign(one, { role: "repairing", repair_percent: 0 });
+			return body;
+		};
+	}`, nil))
+	u.to("#/cluster")
+	u.see(victim.name() + " is repairing its database (0% received)")
+	u.until(`!document.querySelector(".degraded").innerText.includes("unreachable")`)
+
 	victim.again()
 	victim.await()
 	u.until(`document.querySelector(".top").innerText.includes("3 of 3 healthy") && !document.querySelector(".degraded")`)
@@ -91,6 +104,7 @@ func TestStandby(t *testing.T) {
 	u := visit(t, m, "#/keys")
 	u.expected = append([]string{"503"}, away...)
 	u.see("Unavailable: this member is waiting to rejoin the cluster")
+	u.until(`document.querySelector(".top .health").innerText === "unavailable"`)
 
 	m.kill()
 	m.arguments = append(m.arguments, "--initial-cluster-state=new", "--initial-cluster", alone)

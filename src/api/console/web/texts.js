@@ -72,6 +72,10 @@ export const texts = {
       if (spare < 0) return "this member cannot reach a quorum";
       return spare === 0 ? "one more failure stops writes" : `${spare + 1} more failures stop writes`;
     },
+    standby: "unavailable",
+    repairing: (/** @type {string} */ name, /** @type {number} */ percent) => (
+      `${name} is repairing its database (${percent}% received).`
+    ),
     down: (/** @type {string} */ name) => `${name} is unreachable.`,
     downSince: (/** @type {string} */ name, /** @type {string} */ time, /** @type {string} */ duration) => (
       `${name} has been unreachable since ${time} (${duration}).`

@@ -1,5 +1,6 @@
 // Shows the cluster's health: a summary for the top bar, and a banner while a member is down.
 import m from "mithril";
+import { link } from "../core/api.js";
 import { known } from "../core/consoles.js";
 import { href } from "../core/router.js";
 import { session } from "../core/session.js";
@@ -11,7 +12,7 @@ const t = texts.health;
 
 /** @param {boolean} reached whether this member responds @returns {[string, string]} color class and text */
 function summary(reached) {
-  if (!reached) return ["bad", texts.frame.noMember];
+  if (!reached) return ["bad", link.standby ? t.standby : texts.frame.noMember];
   if (!session.known) return ["", ""];
   if (session.leader === "0") return ["bad", t.noLeader];
   const { voters, healthy, spare, down } = healthOf(known.members);
@@ -29,7 +30,8 @@ export function healthSummary(reached) {
 }
 
 /** @param {import("../model/members.js").Member} member */
-function outage({ name, id: memberId, unreachable_since: since }) {
+function outage({ name, id: memberId, unreachable_since: since, repair_percent: percent }) {
+  if (percent !== undefined) return m("span[aria-live=off]", t.repairing(name || id(memberId), percent));
   if (!since) return t.down(name || id(memberId));
   // The duration changes with every poll, which a screen reader must not announce.
   return m("span[aria-live=off]", t.downSince(name || id(memberId), clock(since), ago(since, known.now)));
