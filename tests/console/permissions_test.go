@@ -25,4 +25,16 @@ func TestOwnPermissions(t *testing.T) {
 	u.until(`!/permission denied|hidden|New user/.test(document.body.innerText)`)
 	u.click("/app/…")
 	u.see("readable")
+
+	// An empty list says whether permissions are the cause.
+	for _, page := range []struct{ place, text string }{
+		{"keys?in=/hidden/", "No permission to read keys with prefix /hidden/"},
+		{"table?in=/app0", "No permission to read keys with prefix /app0"},
+		{"keys?in=/app/none/", "No keys with prefix /app/none/"},
+	} {
+		u.to("#/" + page.place)
+		u.see(page.text)
+	}
+	u.to("#/keys?in=/&rev=1")
+	u.see("No keys that you may read with prefix /")
 }

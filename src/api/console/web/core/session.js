@@ -1,6 +1,6 @@
 // Who uses the page, what they may, and which member and cluster answers.
 import { call, own, token, link } from "./api.js";
-import { unnamed } from "./bytes.js";
+import { prefixEnd, unnamed } from "./bytes.js";
 import { again } from "./shortcuts.js";
 
 /**
@@ -35,6 +35,24 @@ function covered(ranges, key) {
 export const mayWrite = (key) => !session.readOnly && covered(session.write, key);
 /** @param {string} key */
 export const mayRead = (key) => covered(session.read, key);
+
+/**
+ * How many of the possible keys with a prefix the user may read. The server merges adjacent ranges.
+ * @param {string} prefix
+ * @returns {"all" | "some" | "none"}
+ */
+export function readableUnder(prefix) {
+  if (session.root || !session.read || !session.user) return "all";
+  const isBefore = (/** @type {string} */ key, /** @type {string} */ end) => end === "\0" || key < end;
+  const [first, end] = [prefix || "\0", prefixEnd(prefix)];
+  for (const range of session.read) {
+    const from = unnamed(range, "k") ?? "";
+    const to = unnamed(range, "end") ?? from + "\0";
+    if (!isBefore(from, end) || !isBefore(first, to)) continue;
+    return from <= first && (to === "\0" || (end !== "\0" && end <= to)) ? "all" : "some";
+  }
+  return "none";
+}
 
 /**
  * The same where a change is to begin: without a leader none is taken, and what is being

@@ -208,7 +208,7 @@ export function Keys() {
     folder.failure ? m(
       ".empty.gap", [m("p.bad", texts.explain(folder.failure)), m("button", { onclick: again }, texts.retry)],
     )
-      : folder.loaded && !folder.items.length ? m(Empty)
+      : folder.loaded && !folder.items.length ? noMatch(shown())
         : m(List, {
           class: (isWide ? "wide" : "") + (folder.chosen.size ? " choosing" : ""), label: texts.keys.list,
           count: folder.items.length, cursor: folder.cursor,
@@ -327,17 +327,6 @@ const Head = {
       }),
     ]),
   ],
-};
-
-const Empty = {
-  view: () => {
-    const prefix = shown();
-    if (prefix) return noMatch(prefix);
-    return m(".empty.gap", [
-      m("h2", texts.keys.emptyStore), m("p.dim", texts.keys.emptyHow),
-      m("pre", "etcdctl put /app/greeting hello"),
-    ]);
-  },
 };
 
 const Foot = {
