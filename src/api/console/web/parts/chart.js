@@ -1,6 +1,7 @@
 // A small chart: lines over time, a cursor that all charts share, and the values there.
 import m from "mithril";
 import { isIsolated, smoothed } from "../model/smooth.js";
+import { timeTicks } from "../model/ticks.js";
 import { clock } from "../model/units.js";
 
 /**
@@ -12,13 +13,6 @@ import { clock } from "../model/units.js";
 export const cursor = { back: -1 };
 
 const minutes = (/** @type {number} */ ms) => clock(ms).slice(-8).replace(/:00$/, "");
-/** Moments that are round for people. @param {number} from @param {number} end */
-function round(from, end) {
-  const step = [30, 60, 300, 600, 3600, 7200].find((one) => (end - from) / one / 1000 <= 4) * 1000;
-  const ticks = [];
-  for (let at = Math.ceil(from / step) * step; at <= end; at += step) ticks.push({ value: at });
-  return ticks;
-}
 const colour = (/** @type {Element} */ of) => getComputedStyle(of).color;
 
 const PIXELS_PER_POINT = 3;
@@ -74,7 +68,7 @@ export function ChartOf() {
         x: {
           type: "linear", min: from, max: end, grid: { display: false },
           ticks: { color: dim, font, maxRotation: 0, align: "inner", callback: minutes },
-          afterBuildTicks: (/** @type {any} */ scale) => { scale.ticks = round(from, end); },
+          afterBuildTicks: (/** @type {any} */ scale) => { scale.ticks = timeTicks(from, end, scale.chart.width - AXIS_WIDTH); },
         },
         y: {
           position: "right", beginAtZero: true, suggestedMax: target ? target.value * 1.1 : unit.least,
