@@ -48,3 +48,5 @@ func TestImportFiles(t *testing.T) { runModel(t, "model_import.js") }
 func TestJSONValues(t *testing.T) { runModel(t, "model_json.js") }
 
 func TestChartSmoothing(t *testing.T) { runModel(t, "model_charts.js") }
+
+func TestTableColumns(t *testing.T) { runModel(t, "model_table.js") }

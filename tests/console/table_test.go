@@ -2,7 +2,9 @@ package console
 
 import (
 	"fmt"
+	"strings"
 	"testing"
+	"time"
 )
 
 // Services register what they can do: a row each, sorted by what is in their values, as
@@ -49,4 +51,49 @@ func TestTable(t *testing.T) {
 	u.until(first + `.includes("ns000/ ") && !` + first + `.includes("service")`)
 	u.click("css:#row-0")
 	u.see("3 keys")
+}
+
+// At 1280 px, the registry's names, titles, heartbeats, types and versions are whole and on the screen.
+func TestTableAtAGlance(t *testing.T) {
+	m := start(t)
+	register := func(name, title, ttl string) {
+		prefix := "/chora/capabilities/" + name + "/"
+		m.put(prefix+"metadata", fmt.Sprintf(`{"dc_identifier":%q,"dc_title":%q,"dc_description":%q}`, name, title, strings.Repeat("It does this. ", 9)))
+		m.put(prefix+"type", `"service"`)
+		m.put(prefix+"version", `"12.10.3"`)
+		m.put(prefix+"dependencies", `["chora.auth.api_gateway","chora.mail.event_stream"]`)
+		heartbeat := time.Now().Add(-3 * time.Hour).Format(`"2006-01-02T15:04:05.000000Z07:00"`)
+		m.call("/v3/kv/put", object{"key": encode(prefix + "health"), "value": encode(heartbeat), "lease": m.call("/v3/lease/grant", object{"TTL": ttl})["ID"]})
+	}
+	register("chora.billing.invoice_export", "Invoice export for accounting", "7170")
+	register("chora.devex.documentation_framework", "Documentation framework", "7170")
+	u := visit(t, m, "#/table?in=/chora/capabilities/")
+	u.until(`/^…billing.invoice_export\/ \[.*\] 3h 0m ago 1h 5\dm left Invoice export for accounting It does .* service 12.10.3$/
+		.test(document.querySelector("#row-0").innerText.replace(/\s+/g, " "))`)
+	u.see("Name chora.…")
+	u.until(`[...document.querySelectorAll(".item .cut")].every((one) => one.getBoundingClientRect().right < innerWidth &&
+		(one.scrollWidth <= one.clientWidth || /^(\[|It does)/.test(one.innerText)))`)
+	u.to("#/keys?in=/chora/capabilities/chora.billing.invoice_export/")
+	u.until(`/1h 5\dm left/.test(document.querySelector(".listing").innerText)`)
+}
+
+// The page asks only for the leases of the rows that it draws, however many it has loaded.
+func TestTableBoundsLeaseLookups(t *testing.T) {
+	m := start(t)
+	puts := []object{}
+	for i := range 120 {
+		lease := m.call("/v3/lease/grant", object{"TTL": "7170"})["ID"]
+		puts = append(puts, object{"request_put": object{"key": encode(fmt.Sprintf("/leased/%03d", i)), "lease": lease}})
+	}
+	m.call("/v3/kv/txn", object{"success": puts})
+	u := visit(t, m, "#/keys?in=/leased/none")
+	u.must(u.tab.Do(`{
+		const real = fetch;
+		window.asked = new Set();
+		window.fetch = (path, request) => (path.endsWith("timetolive") && asked.add(request.body), real(path, request));
+	}`, nil))
+	u.to("#/table?in=/leased/")
+	u.see("120 rows")
+	u.until(`[...document.querySelectorAll(".item")].every((row) => row.innerText.includes("m left"))`)
+	u.until(`asked.size === document.querySelectorAll(".item").length && asked.size < 60`)
 }

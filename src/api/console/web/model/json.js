@@ -136,7 +136,7 @@ export function members(text, cut) {
  * A text without its quotes, all else as it is.
  * @param {string} word
  */
-function plain(word) {
+export function plain(word) {
   try {
     return word.startsWith('"') ? JSON.parse(word) : word;
   } catch {

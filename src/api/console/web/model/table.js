@@ -2,12 +2,12 @@
 // each key in the folders, and for each member of values that are JSON objects.
 import { fromText, show, toText } from "../core/bytes.js";
 import { page } from "./folder.js";
-import { members } from "./json.js";
+import { members, plain } from "./json.js";
 import { folderOf } from "./listing.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
 /** @typedef {import("./listing.js").Item} Item */
-/** @typedef {{text: string, cut: boolean, members: Map<string, string> | null}} Cell */
+/** @typedef {{text: string, cut: boolean, members: Map<string, string> | null, lease?: string}} Cell */
 /** @typedef {{key: Bytes, folder: boolean, cells: Map<Bytes, Cell>, more: boolean, fresh?: boolean}} Row */
 
 const PAGE = 1000; // keys
@@ -18,11 +18,12 @@ const READ_ONE_BY_ONE = 20; // changed keys
 export const MOST = 2000; // rows
 
 /** @param {Item} item @returns {Cell} */
-function cellOf({ preview = "", size = 0 }) {
+function cellOf({ preview = "", size = 0, lease }) {
   const cut = size > preview.length;
   const text = toText(preview);
   return {
-    cut, text: text ?? [...preview.slice(0, 16)].map((c) => c.charCodeAt(0).toString(16).padStart(2, "0")).join(" "),
+    cut, lease,
+    text: text === null ? [...preview.slice(0, 16)].map((c) => c.charCodeAt(0).toString(16).padStart(2, "0")).join(" ") : plain(text),
     members: text === null ? null : members(text, cut),
   };
 }
@@ -179,18 +180,19 @@ export const columnName = (name) => show(name.replace(/^\./, ""));
 
 /**
  * What stands in a column; undefined for nothing, null where only more of the value than
- * was read would tell.
+ * was read would tell. `cell` is the key that it comes from.
  * @param {Row} row
  * @param {Bytes} name
+ * @returns {{text?: string | null, cell?: Cell}}
  */
-export function textIn({ cells }, name) {
+export function cellIn({ cells }, name) {
   const own = cells.get(name);
-  if (own) return own.text;
+  if (own) return { text: own.text, cell: own };
   for (let at = name.indexOf("."); at >= 0; at = name.indexOf(".", at + 1)) {
     const cell = cells.get(name.slice(0, at));
-    const found = cell?.members?.get(toText(name.slice(at + 1)) ?? "");
-    if (found !== undefined) return found;
-    if (cell?.members && cell.cut) return null;
+    const text = cell?.members?.get(toText(name.slice(at + 1)) ?? "");
+    if (text !== undefined) return { text, cell };
+    if (cell?.members && cell.cut) return { text: null, cell };
   }
-  return undefined;
+  return {};
 }

@@ -8,10 +8,10 @@ import { mayBegin, session } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
 import { Folder, MOST, lastPage } from "../model/folder.js";
 import { MAX_CHAIN, above, nameIn, onlyFolder } from "../model/listing.js";
-import { leaseHex } from "../model/change.js";
 import { number, size } from "../model/units.js";
 import { icon } from "../parts/icon.js";
 import { askFor } from "../parts/form.js";
+import { timeLeft } from "../parts/lease.js";
 import { List } from "../parts/list.js";
 import { menuButton } from "../parts/menu.js";
 import { noMatch } from "../parts/nomatch.js";
@@ -189,7 +189,7 @@ export function Keys() {
       m("span.right.dim", row.folder ? texts.keys.keysIn(row.keys, row.atLeast, true) : size(row.size)),
       m("span.right.dim", row.mod ? number(row.mod) : ""),
       m("span.right.dim.spare", row.version ? number(row.version) : ""),
-      m("span.right.dim.spare.cut", row.lease && row.lease !== "0" ? leaseHex(row.lease).slice(-6) : ""),
+      m("span.right.spare.cut", !row.gone && timeLeft(row.lease)),
     ]);
   };
 

@@ -3,8 +3,10 @@ import m from "mithril";
 import { watch } from "../core/live.js";
 import { here, href, place } from "../core/router.js";
 import { bind } from "../core/shortcuts.js";
+import { defaultColumns } from "../model/columns.js";
 import { above, nameIn } from "../model/listing.js";
-import { MOST, Table, columnName, textIn } from "../model/table.js";
+import { MOST, Table, cellIn, columnName } from "../model/table.js";
+import { layOut, rowCells } from "../parts/cells.js";
 import { icon } from "../parts/icon.js";
 import { askFor } from "../parts/form.js";
 import { List } from "../parts/list.js";
@@ -14,7 +16,7 @@ import { texts } from "../texts.js";
 /** @typedef {import("../model/table.js").Row} Row */
 
 const t = texts.table;
-const COLUMNS = 8; // until the user has chosen
+const [GAP_PX, EDGES_PX] = [12, 28]; // between columns; padding and scroll bar
 const order = new Intl.Collator(undefined, { numeric: true });
 
 /** Names in the URL, between commas. @param {string[]} names */
@@ -31,17 +33,19 @@ export default function TablePage() {
   let rows = [];
   /** @type {{name: string, main: boolean}[]} */
   let columns = [];
+  /** @type {import("../parts/cells.js").Column[]} */
+  let layout = [];
 
   /** The rows as they are to be seen. */
   const arrange = () => {
-    const { sort = "" } = place.params;
+    const { in: prefix = "", sort = "", cols } = place.params;
     const at = rows[cursor]?.key;
     const name = sort.replace(/^[-+]/, "");
     const turn = sort.startsWith("-") ? -1 : 1;
     columns = table.columns();
     rows = [...table.rows.values()].sort((a, b) => (a.key < b.key ? -1 : 1));
     if (sort) {
-      const by = new Map(rows.map((row) => [row, textIn(row, name)]));
+      const by = new Map(rows.map((row) => [row, cellIn(row, name).text]));
       rows.sort((a, b) => {
         const [x, y] = [by.get(a), by.get(b)];
         // Where there is nothing to sort by comes last, either way.
@@ -49,6 +53,7 @@ export default function TablePage() {
       });
     }
     cursor = at === undefined ? -1 : rows.findIndex((row) => row.key === at);
+    layout = layOut(rows, cols === undefined ? defaultColumns(columns, rows, prefix) : split(cols), prefix);
   };
   const change = () => {
     drawn ||= setTimeout(() => {
@@ -58,20 +63,21 @@ export default function TablePage() {
     }, 100);
   };
   const open = () => {
-    const { in: prefix = "", sep = "/", rev = "", sort = "" } = place.params;
+    const { in: prefix = "", sep = "/", rev = "", sort = "", cols } = place.params;
     const now = JSON.stringify([prefix, sep, rev]);
     if (now !== of) {
       of = now;
       table?.close();
       stop();
-      [rows, columns, cursor] = [[], [], -1];
+      sorted = "";
       const mine = table = new Table({ prefix, sep, rev: Number(rev) }, change);
       mine.more().then(() => {
         if (mine === table && !rev && mine.loaded) stop = watch([{ prefix }], mine.rev + 1, (event) => mine.take(event));
       });
     }
-    if (sort !== sorted) arrange();
-    sorted = sort;
+    const arrangement = JSON.stringify([sort, cols]);
+    if (arrangement !== sorted) arrange();
+    sorted = arrangement;
     // Sorted are all rows that there can be, not just the first.
     if (sort && table.next !== undefined && !table.full) table.more(MOST);
   };
@@ -79,15 +85,10 @@ export default function TablePage() {
     of = "";
     m.redraw();
   } });
+  const ticks = setInterval(m.redraw, 1000); // for the ages
 
-  const chosen = () => {
-    const { cols } = place.params;
-    if (cols !== undefined) return split(cols);
-    const main = columns.filter((one) => one.main);
-    return main.slice(0, COLUMNS).map((one) => one.name);
-  };
   const choose = () => {
-    const now = chosen();
+    const now = layout.slice(1).map((column) => column.name);
     askFor({
       title: t.columns, go: texts.apply, about: () => m("p.dim", t.columnsAbout),
       fields: columns.slice(0, 100).map(({ name }, i) => (
@@ -103,18 +104,15 @@ export default function TablePage() {
     folder ? href("keys", { in: key }) : href("keys", { in: place.params.in, key })
   );
 
-  const cell = (/** @type {Row} */ row, /** @type {string} */ name) => {
-    const text = textIn(row, name);
-    return text === null ? m("span.dim", { title: t.cut }, "…")
-      : m("span.cut", { title: text ?? false }, text ?? "");
-  };
-  const head = (/** @type {string} */ name) => {
+  const sharedPart = ({ shared }) => shared && m("span.mono", { title: shared }, ` ${shared}…`);
+  const head = (/** @type {import("../parts/cells.js").Column} */ column) => {
+    const { name, label } = column;
     const { sort = "" } = place.params;
     const [up, down] = [sort === "+" + name, sort === "-" + name];
-    return m("a.cut.start", {
+    return m("a.cut", {
       href: here({ sort: up ? "-" + name : down ? "" : "+" + name }), "aria-pressed": String(up || down),
       title: columnName(name) || t.value,
-    }, m("bdi[dir=ltr]", [columnName(name) || t.value, up ? " ↑" : down ? " ↓" : ""]));
+    }, [label, up ? " ↑" : down ? " ↓" : "", sharedPart(column)]);
   };
 
   return {
@@ -123,12 +121,13 @@ export default function TablePage() {
       stop();
       unbind();
       clearTimeout(drawn);
+      clearInterval(ticks);
     },
     view: () => {
       open();
       const { in: prefix = "", sep = "/" } = place.params;
-      const names = chosen();
-      const grid = `minmax(240px, 2fr) repeat(${names.length}, minmax(96px, ${names.length > 3 ? 1 : 2}fr))`;
+      const grid = layout.map(({ min, max }) => `minmax(${min}px, ${max}px)`).join(" ");
+      const width = layout.reduce((sum, { min }) => sum + min + GAP_PX, EDGES_PX);
       const folders = ["", ...above(prefix, sep), ...(prefix ? [prefix] : [])];
       return m(".column", [
         m(".bar", [
@@ -142,8 +141,10 @@ export default function TablePage() {
         ]),
         table.failure ? m(".empty.gap", m("p.bad[role=alert]", texts.explain(table.failure)))
           : table.loaded && !table.rows.size ? noMatch(prefix)
-            : m(".table", m(".across", { style: { minWidth: `${260 + names.length * 108}px` } }, [
-              m(".heads", { style: { gridTemplateColumns: grid } }, [m("span", texts.keys.name), names.map(head)]),
+            : m(".table", m(".across", { style: { minWidth: `${width}px` } }, [
+              m(".heads", { style: { gridTemplateColumns: grid } }, [
+                m("span.cut", [layout[0].label, sharedPart(layout[0])]), layout.slice(1).map(head),
+              ]),
               m(List, {
                 label: texts.pages.table, count: rows.length, cursor,
                 onmove: (/** @type {number} */ i) => { cursor = i; },
@@ -154,13 +155,7 @@ export default function TablePage() {
                   return m("a.item[role=option][tabindex=-1]", {
                     key: "=" + row.key, id: "row-" + i, href: where(row), style: { top, gridTemplateColumns: grid },
                     class: (i === cursor ? "cursor" : "") + (row.fresh ? " fresh" : ""),
-                  }, [
-                    m("span.name", { title: row.more ? t.more : nameIn(row.key, prefix) }, [
-                      row.folder && icon("folder", 14),
-                      m("span.cut", nameIn(row.key, prefix) + (row.more ? " …" : "")),
-                    ]),
-                    names.map((name) => cell(row, name)),
-                  ]);
+                  }, rowCells(row, layout, prefix));
                 },
               }),
             ])),

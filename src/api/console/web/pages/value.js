@@ -7,12 +7,13 @@ import { mayBegin, mayWrite } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
 import { leaseHex } from "../model/change.js";
 import { formsOf, pieceOf } from "../model/value.js";
-import { get, leaseLeft } from "../model/write.js";
-import { number, size, span } from "../model/units.js";
+import { get } from "../model/write.js";
+import { number, size } from "../model/units.js";
 import { Shown } from "../parts/code.js";
 import { Command, copy } from "../parts/command.js";
 import { Dialog, ask, dismiss } from "../parts/dialog.js";
 import { icon } from "../parts/icon.js";
+import { timeLeft } from "../parts/lease.js";
 import { menuButton } from "../parts/menu.js";
 import { complain } from "../parts/notice.js";
 import { kept } from "./edit.js";
@@ -26,38 +27,6 @@ const WHOLE = ["hex", "protobuf", "k8s"]; // are drawn by lines
 
 /** @param {import("../core/bytes.js").Bytes} value @param {string} name */
 const download = (value, name) => saveBlob(new Blob([toArray(value)]), name);
-
-/** Seconds until the lease ends, counted down. attrs: lease, onover */
-function Left() {
-  /** @type {Awaited<ReturnType<typeof leaseLeft>> | undefined} */
-  let told;
-  let timer = 0;
-  const look = async (/** @type {string} */ lease) => { told = await leaseLeft(lease).catch(() => undefined); };
-  return {
-    oninit: ({ attrs }) => {
-      look(attrs.lease).then(m.redraw);
-      timer = setInterval(() => {
-        if (document.hidden) return;
-        // A lease that should have run out may have been kept alive.
-        if (
-          told && (Date.now() - told.at > 5000 || told.left * 1000 < Date.now() - told.at)
-        ) look(attrs.lease);
-        m.redraw();
-      }, 1000);
-    },
-    onremove: () => clearInterval(timer),
-    view: ({ attrs }) => {
-      const left = told ? told.left - (Date.now() - told.at) / 1000 : 0;
-      return m("dd", [
-        m("a.mono", { href: href("leases", { id: attrs.lease }) }, leaseHex(attrs.lease)), " ",
-        told === undefined ? "" : m(
-          "span", { class: !told || left < 10 ? "warn" : "" },
-          told ? texts.value.leaseLeft(span(left)) : texts.value.leaseOver,
-        ),
-      ]);
-    },
-  };
-}
 
 /** attrs: key_ (Mithril has key), rev, changed (the revision of the key's last change seen), onleave */
 export function Value({ attrs: first }) {
@@ -166,9 +135,9 @@ export function Value({ attrs: first }) {
           fact(texts.value.facts.mod, number(kv.mod)), fact(texts.value.facts.created, number(kv.created)),
           fact(texts.value.facts.version, number(kv.version)),
           fact(texts.value.facts.size, size(kv.value.length)),
-          kv.lease !== "0" && m(
-            "div", { key: kv.lease }, [m("dt", texts.value.facts.lease), m(Left, { lease: kv.lease })],
-          ),
+          kv.lease !== "0" && fact(texts.value.facts.lease, [
+            m("a.mono", { href: href("leases", { id: kv.lease }) }, leaseHex(kv.lease)), " ", timeLeft(kv.lease),
+          ]),
         ].filter(Boolean)),
         m(".bar", [m(".tabs[role=tablist]", forms.map((name) => m("button[role=tab]", {
           "aria-selected": String(name === shown), onclick: () => {
@@ -195,7 +164,7 @@ export function Value({ attrs: first }) {
   };
 }
 
-/** @param {string} name @param {string} value */
+/** @param {string} name @param {import("mithril").Children} value */
 const fact = (name, value) => m("div", { key: name }, [m("dt", name), m("dd", value)]);
 
 const Missing = {
