@@ -235,3 +235,19 @@ func TestPastCompacted(t *testing.T) {
 	u.click("Back to latest")
 	u.see("newer")
 }
+
+// A change shows its new value, in the key list and among the live changes.
+func TestLiveValues(t *testing.T) {
+	m := shared(t)
+	m.put("/livevalue/a", "first")
+	u := visit(t, m, "#/keys?in=/livevalue/")
+	u.see("first")
+	m.put("/livevalue/a", "<b>größer</b>")
+	u.see("<b>größer</b>")
+	u.to("#/changes?live=1&in=/livevalue/")
+	u.see("Waiting for changes")
+	// The page does not show when its stream is open.
+	u.until(`(fetch("/v3/kv/put", {method: "POST", headers: {"Content-Type": "application/json"},
+		body: JSON.stringify({key: btoa("/livevalue/a"), value: btoa("<i>third</i>")})}),
+		document.querySelector(".event .preview")?.innerText === "<i>third</i>")`)
+}

@@ -8,8 +8,10 @@ import { refresh } from "./session.js";
 /**
  * @typedef {{prefix?: Bytes, key?: Bytes}} Watched
  * @typedef {{type: "put" | "delete" | "sum" | "compacted" | "alive" | "rights", watch: number, key: Bytes, mod: number, created?: number,
- *   version?: number, size?: number, lease?: string, puts?: number, deletes?: number, keys?: {key: Bytes, mod: number, deleted: boolean}[]}} Event
+ *   version?: number, size?: number, lease?: string, preview?: Bytes, puts?: number, deletes?: number, keys?: {key: Bytes, mod: number, deleted: boolean}[]}} Event
  */
+
+export const PREVIEW_MAX = 1024; // bytes of a value; the limit of the `tree` endpoint
 
 /**
  * Each line of an answer as it comes.
@@ -41,11 +43,11 @@ async function follow(watched, from, signal, onevent) {
     ...(one.key === undefined ? named("prefix", one.prefix ?? "") : named("key", one.key)),
     from: from || undefined,
   }));
-  const answer = await open("/console/v1/live", { watches, values: 0 }, signal);
+  const answer = await open("/console/v1/live", { watches, values: PREVIEW_MAX }, signal);
   await eachLine(answer, (line) => {
     if (line.type === "end") throw new Failure(line.code, line.message, 200);
     onevent({
-      ...line, key: unnamed(line, "k") ?? "", watch: line.watch ?? 0,
+      ...line, key: unnamed(line, "k") ?? "", watch: line.watch ?? 0, preview: unnamed(line, "v"),
       mod: line.mod ?? line.to ?? line.rev ?? 0,
       keys: line.keys?.map(
         (/** @type {any} */ key) => ({ key: unnamed(key, "k"), mod: key.mod, deleted: key.deleted ?? false }),
@@ -76,7 +78,7 @@ async function followPlainly(watched, from, signal, onevent) {
     );
     for (const event of result.events ?? []) {
       const { value, ...kv } = keyValue(event.kv);
-      onevent({ type: event.type === "DELETE" ? "delete" : "put", watch, ...kv, size: value.length });
+      onevent({ type: event.type === "DELETE" ? "delete" : "put", watch, ...kv, size: value.length, preview: value.slice(0, PREVIEW_MAX) });
     }
     onevent({ type: "alive", watch, key: "", mod: rev });
   });

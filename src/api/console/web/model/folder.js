@@ -139,8 +139,8 @@ export class Folder {
     if (event.type === "sum" || event.type === "compacted") {
       this.late ||= setTimeout(() => this.reread(), REREAD_AFTER);
     } else if (event.type === "put" || event.type === "delete") {
-      const { mod, created, version, size, lease } = event;
-      this.change(event.key, event.type === "delete", { mod, created, version, size, lease });
+      const { mod, created, version, size, lease, preview } = event;
+      this.change(event.key, event.type === "delete", { mod, created, version, size, lease, preview });
     }
   }
 
@@ -175,7 +175,7 @@ export class Folder {
     if (row && folder) {
       if (row.keys !== undefined) row.keys += more;
     } else if (row) {
-      Object.assign(row, deleted ? { gone: true } : { ...now, gone: false, preview: undefined, fresh: true });
+      Object.assign(row, deleted ? { gone: true } : { ...now, gone: false, fresh: true });
       setTimeout(() => { row.fresh = false; }, 2000);
     } else if (!deleted && !this.full) {
       this.items.splice(

@@ -1,6 +1,6 @@
 // Changes as they come, newest first.
 import m from "mithril";
-import { show } from "../core/bytes.js";
+import { glimpse, show } from "../core/bytes.js";
 import { watch } from "../core/live.js";
 import { href } from "../core/router.js";
 import { clock, number, size } from "../model/units.js";
@@ -8,7 +8,7 @@ import { icon } from "../parts/icon.js";
 import { moveFocus } from "../parts/roving.js";
 import { texts } from "../texts.js";
 
-/** @typedef {{n: number, at: number, kind: "put" | "delete" | "sum" | "compacted", key: string, mod: number, size?: number, version?: number, text?: string}} Line */
+/** @typedef {{n: number, at: number, kind: "put" | "delete" | "sum" | "compacted", key: string, mod: number, size?: number, version?: number, text?: string, value?: string}} Line */
 
 const MOST = 1000;
 const t = texts.changes;
@@ -28,7 +28,7 @@ export function Live({ attrs: { prefix, only } }) {
     const some = kind === "sum" ? [
       { n: ++n, at, kind, key, mod, text: t.summed(event.puts ?? 0, event.deletes ?? 0) },
     ]
-      : [{ n: ++n, at, kind, key, mod, size: event.size, version: event.version }];
+      : [{ n: ++n, at, kind, key, mod, size: event.size, version: event.version, value: glimpse(event.preview ?? "") }];
     held = [...some, ...held].slice(0, MOST);
     timer ||= setTimeout(() => {
       timer = 0;
@@ -70,9 +70,10 @@ export function Live({ attrs: { prefix, only } }) {
             "keys", { in: line.key.slice(0, line.key.lastIndexOf("/") + 1), key: line.key },
           ) : line.kind === "delete" ? href("history", { key: line.key }) : undefined,
         }, [
-          m("span.dim", clock(line.at)),
+          m("span.dim", clock(line.at).slice(-8)),
           m("b", { class: { put: "ok", delete: "bad" }[line.kind] ?? "warn" }, t.events[line.kind]),
-          m("span.cut.mono", line.text ?? show(line.key)),
+          m("span.cut.start.mono", { title: show(line.key) }, m("bdi[dir=ltr]", line.text ?? show(line.key))),
+          m("span.preview.cut.mono", { title: line.value }, line.value),
           m("span.right.dim", line.kind === "put" ? size(line.size) : ""),
           m("span.right.dim", number(line.mod)),
         ])) : m(
