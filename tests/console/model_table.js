@@ -1,5 +1,6 @@
-// What the table view shortens, and what it takes for a time.
+// What the table view shortens, what it takes for a time, and how it summarizes Kubernetes objects.
 import { fit, timeIn } from "../../src/api/console/web/model/columns.js";
+import { previewText } from "../../src/api/console/web/model/preview.js";
 import { equal, test } from "./check.js";
 
 test(() => {
@@ -16,4 +17,13 @@ test(() => {
   for (const [text, column] of [["2026-03-01T08:15:30", "health"], ["2026-13-01T08:15:30Z", "health"], ["2147483648", "quota"], ["30", "time"]]) {
     equal(`${column} ${text}`, timeIn(text, column), NaN);
   }
+
+  const field = (no, bytes) => String.fromCharCode(no * 8 + 2, bytes.length) + bytes;
+  const label = (key, value) => field(11, field(1, key) + field(2, value));
+  const metadata = field(1, "n1") + field(3, "") + field(8, "") + label("a", "1") + label("zone", "west") + field(12, "annotation");
+  const node = "k8s\0" + field(1, field(1, "v1") + field(2, "Node")) + field(2, field(1, metadata));
+  equal("no namespace or time", previewText(node), "Node n1 a=1,zone=west");
+  equal("cut after the labels", previewText(node.slice(0, -3)), "Node n1 a=1,zone=west");
+  equal("cut in a label", previewText(node.slice(0, -14)), "Node n1 a=1,…");
+  equal("not an object", previewText("k8s\0text"), "k8s text");
 });

@@ -54,11 +54,21 @@ func file(t *testing.T, name string) string {
 func TestPod(t *testing.T) {
 	m := shared(t)
 	m.put("/registry/pods/shop/web", file(t, "testdata/pod"))
-	u := visit(t, m, "#/keys?in=/registry/pods/shop/&key=/registry/pods/shop/web")
-	for _, line := range []string{"kind: Pod", "generateName: web-7d4b9c6f5-", `creationTimestamp: "2026-03-01T08:15:30Z"`, "Ask the shop's people", "Load descriptors to name"} {
+	u := visit(t, m, "#/keys?in=/registry/pods/shop/")
+	u.until(`/^Pod shop\/web-7d4b9c6f5-x2x8k \(\d+d \d+h old\) app=web,pod-template-hash=7d4b9c6f5$/.test(document.querySelector(".preview").innerText)`)
+	u.until(`document.querySelector(".preview").offsetLeft > 100 && document.querySelector(".preview").offsetWidth > 400`)
+	u.click("Table view")
+	u.until(`/^web Pod shop web-7d4b9c6f5-x2x8k \d+d \d+h ago app=web,pod-template-hash=7d4b9c6f5$/
+		.test(document.querySelector("#row-0").innerText.replace(/\s+/g, " "))`)
+	u.click("css:#row-0")
+	for _, line := range []string{"kind: Pod", "generateName: web-7d4b9c6f5-", `creationTimestamp: "2026-03-01T08:15:30Z"`, "Ask the shop's people", "Metadata only"} {
 		u.see(line)
 	}
-	u.until(`!document.body.innerText.includes("containers:")`)
+	u.until(`!/spec:|registry.example/.test(document.body.innerText)`)
+	u.click("How to see the other fields")
+	u.see("protoc --include_imports")
+	u.click("Show the other fields by number")
+	u.see("2: registry.example/shop/web:1.4.2")
 	u.must(u.tab.Choose("input[type=file]", descriptors(t)))
 	for _, line := range []string{"containers:", "image: registry.example/shop/web:1.4.2", "cpu: 250m", "port: 9000", "phase: Running"} {
 		u.see(line)

@@ -158,6 +158,7 @@ export const texts = {
     version: "Version",
     lease: "Lease",
     preview: "Value",
+    age: (/** @type {string} */ span) => `(${span} old)`,
     keysIn: (/** @type {number | undefined} */ n, /** @type {boolean | undefined} */ atLeast, brief = false) => {
       if (n === undefined) return "";
       return brief ? `${number(n)}${atLeast ? "+" : ""} ${n === 1 ? "key" : "keys"}` : `${atLeast ? "at least " : ""}${count(n, "key")}`;
@@ -210,7 +211,15 @@ export const texts = {
     byWire: "Field numbers, inferred types",
     typeFor: (/** @type {string} */ prefix) => `Message type for keys with prefix ${prefix || "/"}`,
     typeKnown: "Decoded with your descriptors",
-    typeUnknown: "Load descriptors to name the fields outside the metadata.",
+    typeUnknown: "Metadata only",
+    typesRest: "How to see the other fields",
+    typesHow: "They need Kubernetes' descriptors. Create k8s.pb with these commands, then load it with the Descriptors button:",
+    typesCommands: [
+      "git clone --depth 1 https://github.com/kubernetes/api k8s.io/api",
+      "git clone --depth 1 https://github.com/kubernetes/apimachinery k8s.io/apimachinery",
+      "protoc --include_imports --descriptor_set_out=k8s.pb k8s.io/api/*/*/generated.proto",
+    ].join("\n"),
+    byNumber: "Show the other fields by number",
     typesBad: "This file contains no message types. Create it with protoc --include_imports --descriptor_set_out=FILE",
     typesLong: "This file is too large for browser storage. It stays loaded until you leave the page.",
     typesForget: "Remove descriptors",

@@ -1,7 +1,9 @@
 // A folder as the list shows it: the pages read so far, and what has changed since.
 import { Failure, own, range } from "../core/api.js";
 import { named, unnamed } from "../core/bytes.js";
+import { PREVIEW_MAX } from "../core/live.js";
 import { folderOf, readPage, toldPage } from "./listing.js";
+import { MAGIC } from "./preview.js";
 import { count } from "./counts.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
@@ -76,15 +78,23 @@ export class Folder {
 
   get full() { return this.items.length >= MOST; }
 
+  #previewBytes = PREVIEW;
+
+  /** Kubernetes objects need a longer preview, for their labels. @param {import("./listing.js").Wanted} wanted */
+  async #page(wanted) {
+    const read = await page(wanted, this.#previewBytes, this.control.signal);
+    if (this.#previewBytes === PREVIEW_MAX || !read.items.some((item) => item.preview?.startsWith(MAGIC))) return read;
+    this.#previewBytes = PREVIEW_MAX;
+    return this.#page(wanted);
+  }
+
   /** Reads the next page, unless one is being read or there is none. */
   async more() {
     if (this.loading || this.full || (this.loaded && !this.next) || this.failure) return;
     this.loading = true;
     try {
       const { signal } = this.control;
-      const read = await page(
-        { ...this.wanted, after: this.next ?? this.wanted.after, limit: PAGE }, PREVIEW, signal,
-      );
+      const read = await this.#page({ ...this.wanted, after: this.next ?? this.wanted.after, limit: PAGE });
       this.items.push(...read.items);
       this.next = read.next;
       if (!this.loaded) [this.rev, this.keys, this.atLeast] = [read.rev, read.keys, read.atLeast];
@@ -149,7 +159,7 @@ export class Folder {
     const { signal } = this.control;
     const limit = Math.min(MOST, Math.max(PAGE, this.items.length));
     try {
-      const read = await page({ ...this.wanted, limit }, PREVIEW, signal);
+      const read = await this.#page({ ...this.wanted, limit });
       await count(read.items, this.wanted.rev, signal);
       const at = this.items[this.cursor]?.key;
       const seen = this.rev;

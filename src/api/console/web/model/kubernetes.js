@@ -1,13 +1,12 @@
 // What a kube-apiserver writes: "k8s\0", then an envelope with the object's type and the
 // object. The names of its metadata are known here, the others come with descriptors.
 import { read, roomFor } from "./message.js";
+import { MAGIC } from "./preview.js";
 import { fieldsOf } from "./protobuf.js";
 import { typesOf } from "./types.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
 /** @typedef {import("./types.js").Types} Types */
-
-export const MAGIC = "k8s\0";
 
 const META = typesOf({
   TypeMeta: "1 apiVersion, 2 kind",
@@ -68,4 +67,13 @@ export function readObject(value, types) {
   const found = typeOf(apiVersion ?? "", kind ?? "", types);
   const tree = read(object, found.type, found.types, roomFor({ sparse: true, inline: EMBEDDED }));
   return { tree: { ...tree, fields: [...head.fields ?? [], ...tree.fields ?? []] }, known: found.types === types };
+}
+
+/**
+ * An object that was read without descriptors, without the parts that have only field numbers.
+ * @param {import("./yaml.js").Tree} tree
+ */
+export function namedPart(tree) {
+  const fields = tree.fields?.filter(([name]) => !/^(spec|status|\d+)$/.test(name));
+  return fields?.length === tree.fields?.length ? tree : { fields, cut: true };
 }

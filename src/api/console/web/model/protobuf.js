@@ -36,8 +36,9 @@ function short(bytes, at, end) {
  * which nobody writes any more, are none.
  * @param {Bytes} bytes
  * @param {number} at
+ * @param {boolean} [cut] whether the field may end after the bytes
  */
-function fieldAt(bytes, at) {
+function fieldAt(bytes, at, cut = false) {
   const from = varintEnd(bytes, at);
   if (from < 0) return null;
   const tag = short(bytes, at, from);
@@ -51,17 +52,18 @@ function fieldAt(bytes, at) {
     begin = varintEnd(bytes, from);
     if (begin >= 0) end = begin + short(bytes, from, begin);
   }
-  return end < 0 || end > bytes.length ? null : { no, wire, begin, end };
+  return end < 0 || (end > bytes.length && !cut) ? null : { no, wire, begin, end };
 }
 
 /**
  * The fields, up to the first that is broken.
  * @param {Bytes} bytes
+ * @param {boolean} [cut] also the start of a last field whose end is missing
  * @returns {Generator<Field>}
  */
-export function* fieldsOf(bytes) {
+export function* fieldsOf(bytes, cut = false) {
   for (let at = 0; at < bytes.length;) {
-    const field = fieldAt(bytes, at);
+    const field = fieldAt(bytes, at, cut);
     if (!field) return;
     yield { no: field.no, wire: field.wire, bytes: bytes.slice(field.begin, field.end) };
     at = field.end;

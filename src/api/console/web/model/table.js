@@ -1,9 +1,11 @@
 // What is below a prefix as a table: a row for each folder or key there; a column for
 // each key in the folders, and for each member of values that are JSON objects.
 import { fromText, show, toText } from "../core/bytes.js";
+import { PREVIEW_MAX } from "../core/live.js";
 import { page } from "./folder.js";
 import { members, plain } from "./json.js";
 import { folderOf } from "./listing.js";
+import { objectSummary, previewText } from "./preview.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
 /** @typedef {import("./listing.js").Item} Item */
@@ -12,13 +14,14 @@ import { folderOf } from "./listing.js";
 
 const PAGE = 1000; // keys
 const FIRST = 200; // rows
-const VALUES = 1024; // bytes of a value
 const IN_ROW = 100; // keys of a folder that are looked at
 const READ_ONE_BY_ONE = 20; // changed keys
 export const MOST = 2000; // rows
 
 /** @param {Item} item @returns {Cell} */
 function cellOf({ preview = "", size = 0, lease }) {
+  const summary = objectSummary(preview);
+  if (summary) return { cut: false, lease, text: previewText(preview), members: summary };
   const cut = size > preview.length;
   const text = toText(preview);
   return {
@@ -73,7 +76,7 @@ export class Table {
     const { prefix, sep, rev } = this.wanted;
     const read = await page({
       prefix, sep: "", after: this.next, limit: PAGE, rev: rev || this.rev,
-    }, VALUES, this.#control.signal);
+    }, PREVIEW_MAX, this.#control.signal);
     for (const item of read.items) this.#put(item);
     this.next = read.next;
     if (!this.loaded) this.rev = read.rev;
@@ -130,7 +133,7 @@ export class Table {
       else {
         const { signal } = this.#control;
         const reads = await Promise.all(
-          keys.map((key) => page({ prefix: key, sep: "", limit: 1 }, VALUES, signal)),
+          keys.map((key) => page({ prefix: key, sep: "", limit: 1 }, PREVIEW_MAX, signal)),
         );
         for (const [i, key] of keys.entries()) {
           const [item] = reads[i].items;

@@ -2,6 +2,7 @@
 import { fromText, toText } from "../core/bytes.js";
 import { once } from "../core/once.js";
 import { isJson } from "./json.js";
+import { MAGIC } from "./preview.js";
 import { guess, isPlain } from "./protobuf.js";
 
 /** @typedef {import("../core/bytes.js").Bytes} Bytes */
@@ -17,7 +18,7 @@ const isXml = (/** @type {string} */ text) => /^\s*<([?!]|[\w:-]+[\s/>])/.test(t
 
 /** @param {Bytes} value @returns {Form} */
 function best(value) {
-  if (value.startsWith("k8s\0")) return "k8s";
+  if (value.startsWith(MAGIC)) return "k8s";
   const is = guess(value);
   if (is !== "text") return is === "message" ? "protobuf" : "hex";
   const text = toText(value) ?? "";

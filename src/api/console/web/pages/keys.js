@@ -1,6 +1,6 @@
 // The keys: folders, what is in the one that is open, and the key that is chosen.
 import m from "mithril";
-import { glimpse, read, show } from "../core/bytes.js";
+import { read, show } from "../core/bytes.js";
 import { has, link } from "../core/api.js";
 import { watch } from "../core/live.js";
 import { amend, go, here, href, place } from "../core/router.js";
@@ -8,6 +8,7 @@ import { mayBegin, session } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
 import { Folder, MOST, lastPage } from "../model/folder.js";
 import { MAX_CHAIN, above, nameIn, onlyFolder } from "../model/listing.js";
+import { previewText } from "../model/preview.js";
 import { number, size } from "../model/units.js";
 import { icon } from "../parts/icon.js";
 import { askFor } from "../parts/form.js";
@@ -31,6 +32,12 @@ const COUNT_EVERY = 10000; // the folders beside, while keys change
 const many = () => import("./many.js");
 /** @param {() => Promise<void>} run */
 const doing = (run) => () => { run().catch(complain); };
+
+/** In characters of the list's font. Counting bytes leaves room for wide characters. @param {Row} row */
+function nameLength({ key }) {
+  const prefix = place.params.in ?? "";
+  return Math.max(key.length - prefix.length, nameIn(key, prefix).length);
+}
 
 export function Keys() {
   /** @type {Folder} */
@@ -165,6 +172,7 @@ export function Keys() {
   const rowOf = (/** @type {number} */ i, /** @type {string} */ top) => {
     const row = folder.items[i];
     const isOpen = row.key === place.params.key;
+    const preview = previewText(row.preview);
     return m("a.item[role=option][tabindex=-1]", {
       key: (row.folder ? "/" : "=") + row.key, id: "row-" + i, style: { top },
       "aria-selected": String(isOpen),
@@ -185,7 +193,7 @@ export function Keys() {
         "span.name.cut", { title: show(row.key) },
         [row.folder && icon("folder", 14), m("span.cut", nameIn(row.key, place.params.in ?? ""))],
       ),
-      m("span.preview.cut.spare", glimpse(row.preview ?? "")),
+      m("span.preview.cut.spare", { title: preview }, preview),
       m("span.right.dim", row.folder ? texts.keys.keysIn(row.keys, row.atLeast, true) : size(row.size)),
       m("span.right.dim", row.mod ? number(row.mod) : ""),
       m("span.right.dim.spare", row.version ? number(row.version) : ""),
@@ -193,7 +201,10 @@ export function Keys() {
     ]);
   };
 
-  const listing = (/** @type {boolean} */ isWide) => m("section.listing", { "aria-label": texts.keys.list }, [
+  const listing = (/** @type {boolean} */ isWide) => m("section.listing", {
+    "aria-label": texts.keys.list,
+    style: `--name-length: ${Math.max(0, ...folder.items.map(nameLength))}`,
+  }, [
     m(Head, {
       folder,
       create: !place.params.rev && (

@@ -1,8 +1,9 @@
 // Changes as they come, newest first.
 import m from "mithril";
-import { glimpse, show } from "../core/bytes.js";
+import { show } from "../core/bytes.js";
 import { watch } from "../core/live.js";
 import { href } from "../core/router.js";
+import { previewText } from "../model/preview.js";
 import { clock, number, size } from "../model/units.js";
 import { icon } from "../parts/icon.js";
 import { moveFocus } from "../parts/roving.js";
@@ -28,7 +29,7 @@ export function Live({ attrs: { prefix, only } }) {
     const some = kind === "sum" ? [
       { n: ++n, at, kind, key, mod, text: t.summed(event.puts ?? 0, event.deletes ?? 0) },
     ]
-      : [{ n: ++n, at, kind, key, mod, size: event.size, version: event.version, value: glimpse(event.preview ?? "") }];
+      : [{ n: ++n, at, kind, key, mod, size: event.size, version: event.version, value: previewText(event.preview) }];
     held = [...some, ...held].slice(0, MOST);
     timer ||= setTimeout(() => {
       timer = 0;

@@ -55,9 +55,9 @@ export const store = {
   },
 };
 
-/** Takes a file that is dropped on what it stands around. attrs: key_, known, chosen (a type may be), oncopy */
+/** Takes a file that is dropped on what it stands around. attrs: key_, known, partial (fields lack names), chosen (a type may be), oncopy */
 export const Descriptors = {
-  view: ({ attrs: { key_: key, known, chosen, oncopy }, children }) => {
+  view: ({ attrs: { key_: key, known, partial, chosen, oncopy }, children }) => {
     const take = async (/** @type {FileList | undefined} */ files) => {
       if (files?.[0]) await store.take(files[0]);
       m.redraw();
@@ -79,7 +79,7 @@ export const Descriptors = {
         }, ["", ...names].map((name) => (
           m("option", { value: name, selected: name === now }, name || texts.value.byWire)
         )))
-          : m("span.dim.cut", known ? texts.value.typeKnown : chosen ? texts.value.byWire : texts.value.typeUnknown),
+          : m("span.dim.cut", known ? texts.value.typeKnown : chosen ? texts.value.byWire : partial && texts.value.typeUnknown),
         m(".gap"), m("button", { onclick: oncopy }, texts.value.copyYaml),
         m("label.button", { title: texts.value.typesAbout }, [texts.value.types + "…", m("input.unseen[type=file]", {
           "aria-label": texts.value.types, onchange: (/** @type {any} */ event) => take(event.target.files),

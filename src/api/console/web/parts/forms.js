@@ -2,7 +2,7 @@
 import m from "mithril";
 import { toText } from "../core/bytes.js";
 import { pathText } from "../model/json.js";
-import { readObject } from "../model/kubernetes.js";
+import { namedPart, readObject } from "../model/kubernetes.js";
 import { read } from "../model/message.js";
 import { editForm, formOf, toEdit } from "../model/value.js";
 import { toYaml, yamlLines } from "../model/yaml.js";
@@ -10,6 +10,7 @@ import { xmlLines, xpath } from "../model/xml.js";
 import { Lines } from "./code.js";
 import { copy } from "./command.js";
 import { Descriptors, store } from "./descriptors.js";
+import { texts } from "../texts.js";
 
 const asYaml = (/** @type {string} */ text) => m(Lines, { text, read: yamlLines, path: pathText });
 
@@ -25,15 +26,23 @@ export const xml = { view: ({ attrs }) => m(Lines, { text: toText(attrs.value) ?
  * @param {boolean} chosen whether the user says which type it is
  */
 const Message = (take, chosen) => () => {
-  let [value, changes, text, known] = ["", -1, "", false];
+  let [value, changes, all, named, known, byNumber] = ["", -1, "", "", false, false];
   return {
     view: ({ attrs }) => {
       if (attrs.value !== value || store.changes !== changes) {
         [value, changes] = [attrs.value, store.changes];
         const found = take(value, attrs.key_);
-        [text, known] = [toYaml(found.tree), found.known];
+        [all, known] = [toYaml(found.tree), found.known];
+        named = chosen || known ? all : toYaml(namedPart(found.tree));
       }
-      return m(Descriptors, { key_: attrs.key_, chosen, known, oncopy: () => copy(text) }, asYaml(text));
+      const text = byNumber ? all : named;
+      return m(Descriptors, { key_: attrs.key_, chosen, known, partial: named !== all, oncopy: () => copy(text) }, [
+        named !== all && m("details.unnamed", [
+          m("summary", texts.value.typesRest), m("p", texts.value.typesHow), m("pre", texts.value.typesCommands),
+          m("label.row", [m("input[type=checkbox]", { checked: byNumber, onchange: () => { byNumber = !byNumber; } }), texts.value.byNumber]),
+        ]),
+        asYaml(text),
+      ]);
     },
   };
 };
@@ -58,9 +67,9 @@ export const k8s = Message(readers.k8s, false);
 /** @param {string[]} values @param {string} key */
 function written(values, key) {
   const trees = values.map((value) => value && readers[formOf(value)]?.(value, key).tree);
-  const texts = trees.map((tree) => (tree ? toYaml(tree) : ""));
+  const yamls = trees.map((tree) => (tree ? toYaml(tree) : ""));
   // What YAML leaves out may be all that differs.
-  if (trees.every((tree) => tree !== undefined) && new Set(texts).size === new Set(values).size) return texts;
+  if (trees.every((tree) => tree !== undefined) && new Set(yamls).size === new Set(values).size) return yamls;
   const form = values.every((value) => editForm(value) === "text") ? "text" : "hex";
   return values.map((value) => toEdit(value, form));
 }
