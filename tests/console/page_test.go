@@ -3,6 +3,7 @@ package console
 import (
 	"compress/gzip"
 	"encoding/json"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -117,4 +118,28 @@ func TestLongValue(t *testing.T) {
 	u.see("Showing the first 256 KB of 313 KB")
 	u.click("Edit")
 	u.until(`document.querySelector(".CodeMirror")`)
+}
+
+// At 390 px, search results, a lease's keys and the permission check can be read without scrolling sideways.
+func TestNarrowIsReadable(t *testing.T) {
+	m := start(t)
+	const key = "/chora/capabilities/chora.billing.invoice_export/metadata"
+	m.call("/v3/kv/put", object{"key": encode(key), "lease": m.call("/v3/lease/grant", object{"TTL": "600"})["ID"],
+		"value": encode(`{"dc_description": "Exports the invoices of one month for accounting as PDF"}`)})
+	turnOn(m)
+	u := visit(t, m, "#/search?v=PDF")
+	u.expected = []string{"401 (Unauthorized)", "400 (Bad Request)"}
+	u.must(u.tab.Look(browser.Options{Width: 390, Height: 800}))
+	login(u, "root", "root")
+	whole := func(selector string, minWidth int) {
+		t.Helper()
+		u.until(fmt.Sprintf(`[document.querySelector(%q)].every((one) => one.scrollWidth <= one.clientWidth + 1 &&
+			one.getBoundingClientRect().right <= innerWidth && one.getBoundingClientRect().width >= %d)`, selector, minWidth))
+	}
+	whole(".hit .name .cut", 300)
+	whole(".hit .preview", 300)
+	u.to("#/leases")
+	whole("td.wrap", 300)
+	u.to("#/access")
+	whole(".may input", 120)
 }

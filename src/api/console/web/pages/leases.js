@@ -147,7 +147,7 @@ export default function Leases() {
       ]),
       failure && m("p.bad[role=alert]", texts.explain(failure)),
       !all && !failure && m("p.dim", texts.loading),
-      all && (all.length ? m(".scroll", m("table", [
+      all && (all.length ? m(".scroll", m("table.leases", [
         m("thead", m(
           "tr",
           [m("th", t.id), m("th.right", t.left), m("th"), m("th.right", t.of), m("th", t.keys), m("th")],

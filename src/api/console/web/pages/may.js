@@ -28,7 +28,7 @@ export function May() {
   };
   return {
     view: ({ attrs: { users } }) => session.auth && !lacks && m("form.may", { onsubmit: look }, [
-      m(".row", [
+      m(".row.wrap", [
         m("span", t.may),
         users.length > 0 ? m(
           "select",

@@ -109,7 +109,9 @@ export default function Search() {
   };
   const rowOf = (/** @type {number} */ i, /** @type {string} */ top) => {
     const hit = hits[i];
-    const marked = [hit.before, m("mark", hit.hit), hit.after];
+    // An ordinary space at the end would not be drawn.
+    const before = hit.inKey ? hit.before : m("span.before.cut.start", m("bdi[dir=ltr]", hit.before.replace(/ $/, "\xa0")));
+    const marked = [before, m("mark", hit.hit), hit.after];
     return m("a.item.hit[role=option][tabindex=-1]", {
       key: "=" + hit.key, id: "row-" + i, style: { top }, class: i === cursor ? "cursor" : "",
       "aria-selected": "false", href: toKey(hit), onclick: () => { cursor = i; },
@@ -169,7 +171,7 @@ export default function Search() {
         state.lacks && m(".empty", m("p", texts.lacks)),
         state.failure && m(".empty", m("p.bad[role=alert]", texts.explain(state.failure))),
         !asked() ? m(".empty", m("p.dim", t.welcome)) : hits.length ? m(List, {
-          class: chosen.size ? "choosing" : "", label: t.hits, count: hits.length, cursor, row: rowOf,
+          class: chosen.size ? "hits choosing" : "hits", label: t.hits, count: hits.length, cursor, row: rowOf,
           onmove: (/** @type {number} */ i) => { cursor = i; },
           onopen: (/** @type {number} */ i) => { location.hash = toKey(hits[i]); },
         }) : m(".empty.gap", state.over && m("p", t.none)),
