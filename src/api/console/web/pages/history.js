@@ -134,7 +134,7 @@ export default function History() {
       fill(before);
       if (!key) return m(".empty", m("p", t.noKey));
       return m(".column", [
-        m(".bar", [
+        m(".bar.history", [
           m(
             "a.button.plain",
             {
@@ -143,7 +143,7 @@ export default function History() {
             },
             icon("back"),
           ),
-          m("h1.cut.mono", show(key)), m(".gap"),
+          m("h1.cut.start.mono", { title: show(key) }, m("bdi[dir=ltr]", show(key))), m(".gap"),
           now && [
             m("label.row", [m("span.dim", t.against), m("select", {
               onchange: (/** @type {any} */ event) => {

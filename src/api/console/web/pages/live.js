@@ -61,7 +61,7 @@ export function Live({ attrs: { prefix, only } }) {
             { type: "search", placeholder: t.filter, "aria-label": t.filter, value: filter, oninput: (/** @type {any} */ event) => { filter = event.target.value; } },
           ),
           m("button.plain", { onclick: () => { lines = []; } }, t.clear), m(".gap"),
-          m("span.dim[role=status]", t.seen(count)),
+          m("span.dim.whole[role=status]", t.seen(count)),
         ]),
         m(".gap.scroll.lines[tabindex=0][role=group]", {
           "aria-label": t.live, onkeydown: (/** @type {KeyboardEvent} */ event) => { moveFocus(event); },
