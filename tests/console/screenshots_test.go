@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,8 +18,7 @@ import (
 const capability = "/chora/capabilities/chora.billing.invoice_export/"
 
 func metadata(name, title, description string) string {
-	return fmt.Sprintf(`{"dc_identifier": %q, "dc_title": %q, "dc_description": %q, "owners": ["platform"], "limits": {"rps": 1200, "burst": 40}}`,
-		name, title, description)
+	return fmt.Sprintf(`{"dc_identifier": %q, "dc_title": %q, "dc_description": %q}`, name, title, description)
 }
 
 // fillRegistry writes a capability registry, then changes it. It returns the revision before the changes.
@@ -27,12 +27,14 @@ func fillRegistry(m *member) string {
 		for j, job := range []string{"api_gateway", "event_stream", "invoice_export", "report_builder"} {
 			name := "chora." + area + "." + job
 			prefix := "/chora/capabilities/" + name + "/"
-			m.put(prefix+"metadata", metadata(name, area+" "+job, "Responds within 20 ms."))
+			title := strings.ToUpper(area[:1]) + area[1:] + " " + strings.ReplaceAll(job, "_", " ")
+			heartbeat := time.Now().Add(time.Duration(-3*i-j) * time.Second).UTC().Format(`"2006-01-02T15:04:05.000000Z"`)
+			m.put(prefix+"metadata", metadata(name, title, "Provides the "+title+" to agents, and responds within 20 ms."))
 			m.put(prefix+"type", `"service"`)
 			m.put(prefix+"version", fmt.Sprintf(`"%d.%d.0"`, i+1, j))
 			m.put(prefix+"dependencies", `["chora.auth.api_gateway"]`)
 			lease := m.call("/v3/lease/grant", object{"TTL": fmt.Sprint(600 + 60*j)})["ID"]
-			m.call("/v3/kv/put", object{"key": encode(prefix + "health"), "value": encode(`"2026-03-01T08:15:30Z"`), "lease": lease})
+			m.call("/v3/kv/put", object{"key": encode(prefix + "health"), "value": encode(heartbeat), "lease": lease})
 		}
 		m.put("/chora/agents/"+area+"-1", `{"state": "ready"}`)
 	}
@@ -45,7 +47,7 @@ func fillRegistry(m *member) string {
 	return before
 }
 
-// TestScreenshots saves a picture of every page. The manual uses three of them, in docs/img:
+// TestScreenshots saves pictures of every page, 1280 and 390 px wide. The manual uses four of them, in docs/img:
 //
 //	SHOTS=/some/folder tests/console/run -tags screenshots -run TestScreenshots
 func TestScreenshots(t *testing.T) {
@@ -54,11 +56,20 @@ func TestScreenshots(t *testing.T) {
 	before := fillRegistry(m)
 	u := visit(t, m, "")
 	u.expected = append([]string{"401 (Unauthorized)"}, shaken...)
+	top := "frame" // the class of the element to scroll to, if the page has it
 	save := func(name, text string) {
 		t.Helper()
 		u.see(text)
-		time.Sleep(time.Second) // counts and charts arrive after the text
-		u.must(u.tab.Shoot(filepath.Join(os.Getenv("SHOTS"), "console-"+name+".png")))
+		for _, size := range []struct {
+			suffix string
+			width  int64
+		}{{"", usual.Width}, {"-390", 390}} {
+			u.must(u.tab.Look(browser.Options{Width: size.width, Height: usual.Height}))
+			time.Sleep(time.Second) // counts and charts arrive after the text
+			u.must(u.tab.Do(`document.querySelector(".`+top+`")?.scrollIntoView()`, nil))
+			u.must(u.tab.Shoot(filepath.Join(os.Getenv("SHOTS"), "console-"+name+size.suffix+".png")))
+		}
+		u.must(u.tab.Look(usual))
 	}
 	key := "#/keys?in=" + capability + "&key=" + capability + "metadata"
 	for _, page := range []struct{ name, place, text string }{
@@ -70,13 +81,35 @@ func TestScreenshots(t *testing.T) {
 		{"history", "#/history?key=" + capability + "metadata", "CSV"},
 		{"search", "#/search?any=invoice", "found"},
 		{"changes", "#/changes?in=/chora/&from=" + before + "&key=" + capability + "metadata", "CSV"},
-		{"live", "#/changes?live=1", "Waiting"},
+		{"search-values", "#/search?v=within", "found"},
 		{"leases", "#/leases", "Renew"},
 		{"access-off", "#/access", "Authentication is disabled"},
 	} {
 		u.open(page.place)
 		save(page.name, page.text)
 	}
+	u.to("#/changes?live=1")
+	u.see("Waiting")
+	time.Sleep(time.Second)
+	m.call("/v3/kv/put", object{"key": encode(capability + "health"), "value": encode(time.Now().UTC().Format(`"2006-01-02T15:04:05Z"`)), "ignore_lease": true})
+	m.put("/chora/agents/billing-2", `{"state": "ready"}`)
+	m.put("/registry/pods/shop/web-7d4b9c6f5-x2x8k", file(t, "testdata/pod"))
+	m.call("/v3/kv/deleterange", object{"key": encode("/chora/agents/mail-1")})
+	save("live", "mail-1")
+	u.to("#/keys?in=/registry/pods/shop/")
+	save("pods", "Pod shop")
+	u.click("css:.item")
+	save("pod", "kind: Pod")
+	u.click("How to see the other fields")
+	save("pod-descriptors", "protoc")
+	u.to("#/table?in=/registry/pods/shop/")
+	save("pods-table", "1 row")
+	u.to("#/keys")
+	u.importFile("key, value\r\n/chora/config/owner, \xc9quipe de nuit\r\n/chora/config/log_level, debug\r\n")
+	save("import", "Source prefix")
+	u.click("Preview")
+	save("import-preview", "Windows-1252")
+	u.click("Cancel")
 	u.to("#/query")
 	u.typed("endpoint status --cluster", "is leader")
 	u.write("Command", "del /chora/agents/ --prefix")
@@ -91,12 +124,14 @@ func TestScreenshots(t *testing.T) {
 	}
 	u.to("#/cluster")
 	save("cluster", "Old versions")
+	for _, top = range []string{"doctor", "charts", "load"} {
+		save(top, "Old versions")
+	}
+	top = "frame"
 	u.to("#/keys?in=/chora/capabilities/")
 	save("folders", "100 keys")
-	u.must(u.tab.Look(browser.Options{Width: 375, Height: 700, Dark: true}))
 	u.to("#/keys?in=" + capability)
-	save("phone", "5 keys")
-	u.must(u.tab.Look(usual))
+	save("list", "5 keys")
 
 	m.call("/v3/auth/role/add", object{"name": "agent"})
 	m.call("/v3/auth/role/grant", object{"name": "agent", "perm": object{"permType": "READWRITE", "key": encode("/chora/agents/"), "range_end": encode("/chora/agents0")}})
@@ -106,6 +141,7 @@ func TestScreenshots(t *testing.T) {
 	u.open("#/access")
 	save("login", "Authentication is required")
 	login(u, "root", "root")
+	u.click("Check")
 	save("access", "Logged in as root")
 	members[2].kill()
 	u.to("#/cluster")
@@ -115,4 +151,6 @@ func TestScreenshots(t *testing.T) {
 	login(u, "billing", "billing")
 	u.to("#/access")
 	save("permissions", "Your permissions")
+	u.to("#/keys?in=/chora/config/")
+	save("forbidden", "No permission")
 }
