@@ -328,3 +328,17 @@ func TestConsoleSnapshot(t *testing.T) {
 		t.Errorf("etcdutl: %+v", r)
 	}
 }
+
+// Scripts save an export under the name that the response suggests.
+func TestConsoleExportName(t *testing.T) {
+	t.Parallel()
+	c := startConsole(t, "--bcrypt-cost", "4")
+	for unnamed, want := range map[bool]string{false: `attachment; filename="keys.ndjson"`, true: "attachment"} {
+		ticket := c.ask("ticket", object{"what": "keys", "prefix": "/", "unnamed": unnamed})["ticket"].(string)
+		response, err := http.Get(c.url + "/console/v1/export?ticket=" + ticket)
+		mustCall(t)(response, err)
+		if response.Body.Close(); response.Header.Get("Content-Disposition") != want {
+			t.Errorf("unnamed %v: %v", unnamed, response.Header)
+		}
+	}
+}

@@ -86,10 +86,12 @@ void transfer_end(struct job *job)
 
 void transfer_reply(struct job *job)
 {
-    static const struct http_field fields[] = {
+    /* A filename overrides the one that a page has chosen for the download. */
+    const struct http_field fields[] = {
         {"content-type", "application/x-ndjson"},
-        /* A filename here would override the one that the page chooses. */
-        {"content-disposition", "attachment"},
+        {"content-disposition", ask_bool(job, "unnamed")
+                                    ? "attachment"
+                                    : "attachment; filename=\"keys.ndjson\""},
         {"cache-control", "no-store"},
     };
 

@@ -164,7 +164,7 @@ function exportName(prefix, suffix = "") {
 /** @param {string} prefix @param {number} rev */
 export async function exportFolder(prefix, rev) {
   try {
-    const got = await own("ticket", { what: "keys", ...named("prefix", prefix), rev });
+    const got = await own("ticket", { what: "keys", ...named("prefix", prefix), rev, unnamed: true });
     if (got) save("/console/v1/export?ticket=" + got.ticket, exportName(prefix));
     else complain(texts.lacks);
   } catch (error) {
