@@ -6,7 +6,7 @@ import "testing"
 func TestDiagnosis(t *testing.T) {
 	m := start(t)
 	u := visit(t, m, "#/cluster")
-	u.see("Continuous backup is disabled on 1 of 1 members.")
+	u.see("Continuous backup is disabled on 1 of 1 members")
 	alarm := object{"action": "ACTIVATE", "alarm": "NOSPACE",
 		"memberID": m.call("/console/v1/session", object{})["member"]}
 	m.call("/v3/maintenance/alarm", alarm)

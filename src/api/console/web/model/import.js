@@ -83,27 +83,14 @@ export class Import {
         failure: [{ request_range: { key: toBase64(key), keys_only: true } }],
       },
     })) }, this.signal);
-    const results = new Map(asked.map((one, i) => [one, answer.responses[i].response_txn]));
-    await this.#countLeases(asked.filter((one) => results.get(one).responses?.[0]?.response_range?.kvs));
-    return results;
-  }
-
-  /**
-   * A keys-only response has no leases, so each stored lease is compared with 0.
-   * @param {Entry[]} stored
-   */
-  async #countLeases(stored) {
-    if (!stored.length) return;
-    const { responses } = await call("/v3/kv/txn", { success: stored.map(({ key }) => ({
-      request_txn: { compare: [{ target: "LEASE", result: "NOT_EQUAL", key: toBase64(key), lease: "0" }] },
-    })) }, this.signal);
-    this.sum.storedLeases += responses.filter((/** @type {any} */ one) => one.response_txn.succeeded).length;
+    return new Map(asked.map((one, i) => [one, answer.responses[i].response_txn]));
   }
 
   /** @param {Entry} one @param {any} told undefined where it couldn't be asked for */
   #take(one, told) {
     const kv = told?.responses?.[0]?.response_range?.kvs?.[0];
     const mod = Number(kv?.mod_revision ?? 0);
+    if (kv?.lease) this.sum.storedLeases++;
     const state = !told ? "refused" : told.succeeded ? "same" : mod ? "changed" : "fresh";
     if (one.omitted) this.#responses.add(one.omitted);
     if (one.omitted && state === "changed") this.#omitted.push({ at: this.#found.length, entry: one });
