@@ -29,6 +29,7 @@
     X(CERT_EXPIRY, "chorad_tls_certificate_expiry_seconds", MIN, "")           \
     X(CLIENT_CAS, "chorad_tls_certificate_expiry_seconds", COUNT,              \
       "flag=\"--trusted-ca-file\"")                                            \
+    X(OWN_EXPIRY, "chorad_tls_certificate_expiry_seconds", MIN, "cert-file\"") \
     X(CA_EXPIRY, "chorad_tls_certificate_expiry_seconds", MIN, "-ca-file\"")   \
     X(CRL_EXPIRY, "chorad_tls_certificate_expiry_seconds", MIN, "-crl-file\"") \
     X(IS_LEADER, "etcd_server_is_leader", MAX, "")                             \
@@ -42,6 +43,9 @@
     X(DATA_DISK, "chorad_disk_size_bytes", MAX, "\"data\"")                    \
     X(WAL_FREE, "chorad_disk_free_bytes", MAX, "\"wal\"")                      \
     X(WAL_DISK, "chorad_disk_size_bytes", MAX, "\"wal\"")                      \
+    X(FREE_INODES, "chorad_disk_free_inodes", MIN, "")                         \
+    X(MEMORY_FS, "chorad_memory_file_system", MAX, "")                         \
+    X(PUTS, "etcd_mvcc_put_total", MAX, "")                                    \
     X(DISK_STALL, "chorad_disk_stall_seconds", MAX, "")                        \
     X(RECENT_SYNC, "chorad_wal_recent_sync_seconds", MAX, "")                  \
     X(REPAIRING, "chorad_store_repair_in_progress", MAX, "")                   \
@@ -90,6 +94,8 @@ struct doctor_member {
     struct doctor_text version; /* "": unknown */
     /* Why it is not reachable, or why facts are missing. */
     struct doctor_text error;
+    struct doctor_text
+        foreign_url; /* it advertises this, but another member responds there */
     bool learner;
     bool reachable; /* it serves requests */
     bool in_ca_dir; /* the cluster's `ca_dir` has its certificates */
@@ -110,12 +116,19 @@ struct doctor_member {
     struct doctor_details details;
 };
 
-enum doctor_auth { DOCTOR_AUTH_UNKNOWN, DOCTOR_AUTH_OFF, DOCTOR_AUTH_ON };
+enum doctor_auth {
+    DOCTOR_AUTH_UNKNOWN,
+    DOCTOR_AUTH_OFF,
+    DOCTOR_AUTH_ON,
+    DOCTOR_AUTH_UNSUPPORTED /* etcd 3.4 */
+};
 
 /* About 420 kB. Zeroed memory is an empty cluster. */
 struct doctor_cluster {
     struct doctor_member members[DOCTOR_MEMBERS_MAX];
     size_t member_count;
+    struct doctor_text
+        dead_endpoint;    /* one that did not respond, with the reason */
     bool members_unknown; /* the list has only those that responded */
     double now_s;         /* Unix time */
     enum doctor_auth auth;
@@ -132,7 +145,7 @@ struct doctor_cluster {
     bool client_cert_in_ca_dir;
     /* For a data directory, whose member is the only reachable one. */
     bool offline;
-    struct doctor_text data_dir;
+    const char *data_dir;          /* borrowed */
     struct doctor_text damage;     /* the first problem in its files */
     struct doctor_text unverified; /* why its files were not read */
 };
@@ -160,6 +173,8 @@ void doctor_set_details(struct doctor_member *member, const char *text);
 /* Replaces the facts and details with those in a page of Prometheus's text format. Ignores
  * lines that it cannot read. */
 void doctor_read_metrics(struct doctor_member *member, struct bytes page);
+/* Whether the details come from the member with its `id`. */
+bool doctor_details_are_own(const struct doctor_member *member);
 /* The chorad release that the page names, or "". */
 struct doctor_text doctor_read_release(struct bytes page);
 /* The metrics of the facts in their order, then those of the details, then NULL. */

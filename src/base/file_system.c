@@ -24,13 +24,24 @@ bool file_system_is_network(const char *path)
     return false;
 }
 
-struct file_system_space file_system_space(const char *path)
+bool file_system_is_memory(const char *path)
 {
     struct statfs fs;
 
-    if (statfs(path, &fs) != 0 || fs.f_blocks == 0)
-        return (struct file_system_space){NAN, NAN};
+    return statfs(path, &fs) == 0 && ((uint32_t)fs.f_type == TMPFS_MAGIC ||
+                                      (uint32_t)fs.f_type == RAMFS_MAGIC);
+}
+
+struct file_system_space file_system_space(const char *path)
+{
+    struct statfs fs;
+    double block;
+
+    if (statfs(path, &fs) != 0)
+        return (struct file_system_space){0};
+    block = fs.f_blocks > 0 ? (double)fs.f_frsize : NAN;
     return (struct file_system_space){
-        .free = (double)fs.f_bavail * (double)fs.f_frsize,
-        .size = (double)fs.f_blocks * (double)fs.f_frsize};
+        .free = (double)fs.f_bavail * block,
+        .size = (double)fs.f_blocks * block,
+        .free_inodes = fs.f_files > 0 ? (double)fs.f_ffree : NAN};
 }

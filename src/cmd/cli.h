@@ -76,6 +76,7 @@ struct options {
     const char *members;
     const char *host;
     const char *endpoints;
+    const char *metrics_urls;
     const char *cacert;
     const char *cert;
     const char *key;
@@ -106,42 +107,44 @@ struct options {
     int n_args;
 };
 
-enum flag {
-    F_DATA_DIR = 1 << 0,
-    F_WAL_DIR = 1 << 1,
-    F_TO = 1 << 2,
-    F_MEMBER = 1 << 3, /* name, initial cluster, token, peer URLs */
-    F_WRITE_OUT = 1 << 4,
-    F_REV = 1 << 5,
-    F_RESTORE = 1 << 6, /* hash check, revision */
-    F_PROGRESS = 1 << 7,
-    F_HELP = 1 << 8,
-    F_CERTS = 1 << 9, /* folder, days */
-    F_RECOVER_APPLY = 1 << 10,
-    F_CONNECTION = 1 << 11, /* etcdctl's, each with its ETCDCTL_ variable */
-    F_TARGET = 1 << 12,     /* --to-revision, --to-time */
-    F_UNDO = 1 << 13,
-    F_REPORT_OUT = 1 << 14, /* -w simple|json */
-    F_BACKUP = 1 << 15,     /* the location */
-    F_HISTORY = 1 << 16,
-    F_DECRYPT = 1 << 17,
-    F_BACKUP_RESTORE = 1 << 18,
-    F_VERIFY = 1 << 19,
-    F_PRUNE = 1 << 20,
-    F_DRY_RUN = 1 << 21,
-    F_TIMEOUT = 1 << 22,
-    F_CERTS_MEMBERS = 1 << 23,
-    F_CA_DIR = 1 << 24,
-    F_SITE = 1 << 25, /* --dir */
-    F_INIT = 1 << 26,
-    F_INVITE = 1 << 27,
-    F_JOIN = 1 << 28,
-    F_RESIZE = 1 << 29,
-    F_START = 1 << 30,
-};
+/* Each flag belongs to one group, and a command takes a set of groups. */
+#define FLAG_GROUP(n) (UINT64_C(1) << (n))
+#define F_DATA_DIR FLAG_GROUP(0)
+#define F_WAL_DIR FLAG_GROUP(1)
+#define F_TO FLAG_GROUP(2)
+#define F_MEMBER FLAG_GROUP(3) /* name, initial cluster, token, peer URLs */
+#define F_WRITE_OUT FLAG_GROUP(4)
+#define F_REV FLAG_GROUP(5)
+#define F_RESTORE FLAG_GROUP(6) /* hash check, revision */
+#define F_PROGRESS FLAG_GROUP(7)
+#define F_HELP FLAG_GROUP(8)
+#define F_CERTS FLAG_GROUP(9) /* folder, days */
+#define F_RECOVER_APPLY FLAG_GROUP(10)
+#define F_CONNECTION                                                           \
+    FLAG_GROUP(11)              /* etcdctl's, each with its ETCDCTL_ variable */
+#define F_TARGET FLAG_GROUP(12) /* --to-revision, --to-time */
+#define F_UNDO FLAG_GROUP(13)
+#define F_REPORT_OUT FLAG_GROUP(14) /* -w simple|json */
+#define F_BACKUP FLAG_GROUP(15)     /* the location */
+#define F_HISTORY FLAG_GROUP(16)
+#define F_DECRYPT FLAG_GROUP(17)
+#define F_BACKUP_RESTORE FLAG_GROUP(18)
+#define F_VERIFY FLAG_GROUP(19)
+#define F_PRUNE FLAG_GROUP(20)
+#define F_DRY_RUN FLAG_GROUP(21)
+#define F_TIMEOUT FLAG_GROUP(22)
+#define F_CERTS_MEMBERS FLAG_GROUP(23)
+#define F_CA_DIR FLAG_GROUP(24)
+#define F_SITE FLAG_GROUP(25) /* --dir */
+#define F_INIT FLAG_GROUP(26)
+#define F_INVITE FLAG_GROUP(27)
+#define F_JOIN FLAG_GROUP(28)
+#define F_RESIZE FLAG_GROUP(29)
+#define F_START FLAG_GROUP(30)
+#define F_DOCTOR FLAG_GROUP(31)
 
 struct flag_info {
-    enum flag flag;
+    uint64_t flag; /* its group */
     const char *name;
     char letter; /* 0: none */
     enum {
@@ -164,7 +167,7 @@ struct command {
     const char *args; /* "<file>" */
     int min_args;
     int max_args;
-    unsigned flags;
+    uint64_t flags;
     const char *brief;
     const char *help; /* details after `brief`; may be NULL */
     int (*run)(const struct options *options);

@@ -23,7 +23,7 @@ func TestDoctorRemedies(t *testing.T) {
 		t.Run(scenario, func(t *testing.T) {
 			t.Parallel()
 			script := &manualScript{t: t, dir: harness.Memory(t)}
-			fmt.Fprintf(&script.text, "install %q \"$SANDBOX\"\n", faultLibrary(t))
+
 			if scenario == "space" {
 				script.text.WriteString("small_quota\n")
 			}
@@ -120,4 +120,48 @@ func TestDoctorStalledDisk(t *testing.T) {
 	mustCall(t)(client.Put(timeout(t), "key", ""))
 	awaitFinding(t, "critical stall "+victim.Name+`: .* stalled for .* \$ $`,
 		"--endpoints", first.Endpoint, "--command-timeout", "1s")
+}
+
+func TestDoctorURLs(t *testing.T) {
+	t.Parallel()
+	cluster := harness.NewCluster(t, harness.Options{}, three...)
+	m1, m2, m3 := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	var urls []string
+	for _, port := range harness.FreePorts(t, 3) {
+		urls = append(urls, fmt.Sprint("http://127.0.0.1:", port))
+	}
+	metrics, dead := urls[0], urls[1]
+	m1.SetArgs("--listen-console-urls", strings.Replace(urls[2], "//", "//user:SECRET@", 1))
+	m2.SetArgs("--advertise-client-urls", m1.ClientURL)
+	m3.SetArgs("--listen-client-http-urls", metrics)
+	mustCall(t)(nil, cluster.Run())
+	args := []string{"--endpoints", strings.Join([]string{m1.ClientURL, m2.ClientURL, m3.ClientURL, dead}, ",")}
+
+	d := awaitFinding(t, "warning endpoints m2: It advertises "+m1.ClientURL, args...)
+	if !strings.Contains(fmt.Sprint(d.Skipped), "--metrics-urls") {
+		t.Errorf("%+v", d)
+	}
+	d = awaitFinding(t, "warning endpoints : .*"+dead, append(args, "--metrics-urls", m1.ClientURL+","+metrics)...)
+	if d.skipped() != "" || !d.has("disabled on 3 of 3") {
+		t.Errorf("%+v", d)
+	}
+	if _, page := clientPage(m1, "/metrics"); strings.Contains(page, "SECRET") || !strings.Contains(page, urls[2]) {
+		t.Error("the metrics have the password, or lack the URL")
+	}
+}
+
+// etcd 3.4 has no AuthStatus, and refuses to hash the revision of its last compaction.
+func TestDoctorSoundEtcd(t *testing.T) {
+	t.Parallel()
+	etcd := harness.OldTool(t, "etcd-3.4")
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{"--election-timeout", "5000"}, Ready: time.Minute}, etcd, etcd, etcd)
+	client := httpClient(t, cluster.Members[0])
+	mustCall(t)(client.Compact(timeout(t), undoLab{t: t, client: client}.put("key", "value")))
+	var d diagnosis
+	if !harness.Eventually(harness.Patience(), func() bool {
+		d = diagnose(t, "--endpoints", cluster.Members[0].Endpoint)
+		return d.code == 0 && !strings.Contains(d.skipped(), "hashes")
+	}) {
+		t.Errorf("%+v", d)
+	}
 }

@@ -93,6 +93,13 @@ func TestDoctorSoundCluster(t *testing.T) {
 		"--backup-url", "file://" + harness.TempDir(t)}
 	cluster := harness.NewCluster(t, harness.Options{Args: args,
 		Ready: 2 * time.Minute}, three...)
+	// /tmp may be a tmpfs, which is a finding.
+	disk, err := os.MkdirTemp("/var/tmp", "chorad-api-")
+	mustCall(t)(disk, err)
+	t.Cleanup(func() { cluster.Kill(); _ = os.RemoveAll(disk) })
+	for _, s := range cluster.Members {
+		s.DataDir = filepath.Join(disk, s.Name)
+	}
 	flag, askConsole := withConsole(t)
 	cluster.Members[0].SetArgs(append(args, flag)...)
 	if err := cluster.Run(); err != nil {

@@ -8,10 +8,14 @@
  * and for FUSE, which can be either local or remote. May block. */
 bool file_system_is_network(const char *path);
 
-/* In bytes; NAN if the file system does not report them. */
+/* Whether it is tmpfs or ramfs. May block. */
+bool file_system_is_memory(const char *path);
+
+/* NAN where the file system has no limit. All are 0 if the path cannot be examined. */
 struct file_system_space {
-    double free; /* for a user without privileges */
+    double free; /* bytes, for a user without privileges */
     double size;
+    double free_inodes;
 };
 
 /* May block. */

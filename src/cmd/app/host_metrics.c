@@ -5,6 +5,7 @@
 #include "chorad/base/file_system.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/usage.h"
+#include "chorad/data_dir.h"
 
 #include <limits.h>
 #include <stdlib.h>
@@ -31,6 +32,11 @@ static double read_disk_size(void *path)
     return file_system_space(path).size;
 }
 
+static double read_free_inodes(void *path)
+{
+    return file_system_space(path).free_inodes;
+}
+
 /* statfs can hang on a network file system, and it runs under the registry's lock. */
 static void open_disk_metrics(const char *directory, char *path)
 {
@@ -41,9 +47,13 @@ static void open_disk_metrics(const char *directory, char *path)
     metric_read(METRIC_GAUGE, "chorad_disk_free_bytes",
                 "Free space on the file system of the directory.", &label, 1,
                 (struct metric_source){read_disk_free, path});
-    metric_read(METRIC_GAUGE, "chorad_disk_size_bytes",
-                "Size of the file system of the directory.", &label, 1,
-                (struct metric_source){read_disk_size, path});
+    metric_read(
+        METRIC_GAUGE, "chorad_disk_size_bytes",
+        "Size of the file system of the directory; 0 if the directory is gone.",
+        &label, 1, (struct metric_source){read_disk_size, path});
+    metric_read(METRIC_GAUGE, "chorad_disk_free_inodes",
+                "Free inodes on the file system of the directory.", &label, 1,
+                (struct metric_source){read_free_inodes, path});
 }
 
 /* systemd sets STATE_DIRECTORY for the package's unit. A variable cannot override a flag
@@ -66,6 +76,11 @@ static bool is_packaged_service(const struct config *config)
 void host_metrics_open(const struct config *config)
 {
     const struct metric_label version = {"version", CHORAD_VERSION};
+    static struct data_path data;
+    static struct data_path wal;
+
+    data = data_path(config->data_dir, DATA_MEMBER);
+    wal = data_wal_path(config->data_dir, config->wal_dir);
 
     metric_set(metric_gauge("chorad_build_info",
                             "Always 1; the label is the chorad release.",
@@ -85,9 +100,12 @@ void host_metrics_open(const struct config *config)
                    "1 if the package's systemd unit runs this member, and all "
                    "its settings are variables.",
                    is_packaged_service(config));
-    open_disk_metrics("data", config->data_dir);
-    open_disk_metrics("wal", config->wal_dir[0] != '\0' ? config->wal_dir
-                                                        : config->data_dir);
+    set_host_gauge("chorad_memory_file_system",
+                   "1 if the data or the WAL is on tmpfs or ramfs.",
+                   file_system_is_memory(data.text) ||
+                       file_system_is_memory(wal.text));
+    open_disk_metrics("data", data.text);
+    open_disk_metrics("wal", wal.text);
     metric_read(METRIC_GAUGE, "chorad_memory_anonymous_bytes",
                 "Resident memory that is not backed by a file.", NULL, 0,
                 (struct metric_source){.read = read_anonymous_memory});

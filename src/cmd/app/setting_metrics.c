@@ -9,20 +9,35 @@
 #include <stdlib.h>
 #include <string.h>
 
-static void export_text(const char *flag, const char *value)
+/* Removes the user and password from each URL in the text. */
+static void remove_userinfo(char *text)
+{
+    while ((text = strstr(text, "://")) != NULL) {
+        const char *at;
+
+        text += strlen("://");
+        at = memrchr(text, '@', strcspn(text, "/"));
+        if (at != NULL)
+            memmove(text, at + 1, strlen(at));
+    }
+}
+
+static void export_and_free(const char *flag, char *value)
 {
     const struct metric_label labels[] = {{"flag", flag}, {"value", value}};
+
+    remove_userinfo(value);
 
     metric_set(metric_gauge("chorad_setting_info",
                             "Always 1; the labels are a flag and its value.",
                             labels, 2),
                1);
+    free(value);
 }
 
-static void export_and_free(const char *flag, char *value)
+static void export_text(const char *flag, const char *value)
 {
-    export_text(flag, value);
-    free(value);
+    export_and_free(flag, mem_strdup(value));
 }
 
 static void export_bool(const char *flag, bool value)
@@ -60,7 +75,6 @@ static void export_backup(const struct config_backup *backup)
     buf_append(&keys, "", 1);
     export_location("backup-url", backup->url);
     if (backup->url[0] != '\0') {
-        /* Startup refuses an endpoint with a password, but only if it is used. */
         export_location("backup-s3-endpoint",
                         uses_s3 ? backup->s3_endpoint : "");
         export_text("backup-encrypt-to", (char *)keys.data);

@@ -184,6 +184,8 @@ const struct flag_info tool_flags[] = {
      "Change nothing in the backup location."},
     {F_TIMEOUT, "timeout", 0, FLAG_IS_TEXT, AT(timeout), "DURATION", "1h",
      "How long to wait for the result."},
+    {F_DOCTOR, "metrics-urls", 0, FLAG_IS_TEXT, AT(metrics_urls), "URL,...",
+     NULL, "Where the members serve /metrics, if their client URLs do not."},
     {F_REPORT_OUT, "write-out", 'w', FLAG_IS_TEXT, AT(write_out), "simple|json",
      "simple", "Output format."},
     {F_CONNECTION, "endpoints", 0, FLAG_IS_TEXT, AT(endpoints), "URL,...",
@@ -299,7 +301,7 @@ static bool take_flag_value(const struct flag_info *info,
 
 bool flags_belongs(const struct command *command, const struct flag_info *info)
 {
-    return ((command->flags | F_HELP) & (unsigned)info->flag) != 0;
+    return ((command->flags | F_HELP) & info->flag) != 0;
 }
 
 /* Those that the command takes, for getopt; *letters gets the short ones. */
@@ -370,8 +372,7 @@ static bool take_defaults(const struct command *command,
 
         if (info->fallback != NULL)
             (void)take_flag_value(info, options, info->fallback);
-        if ((command->flags & (unsigned)info->flag &
-             (F_CONNECTION | F_BACKUP)) != 0 &&
+        if ((command->flags & info->flag & (F_CONNECTION | F_BACKUP)) != 0 &&
             !take_variable(info, options))
             return false;
     }

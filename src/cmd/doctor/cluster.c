@@ -22,9 +22,6 @@ static void take_status(struct collector *c, struct probe *probe,
         cluster->nospace_alarm |= strstr(status->errors[i], "NOSPACE") != NULL;
         cluster->corrupt_alarm |= strstr(status->errors[i], "CORRUPT") != NULL;
     }
-    if (cluster->hash_revision == 0 ||
-        status->header->revision < cluster->hash_revision)
-        cluster->hash_revision = status->header->revision;
 }
 
 /* The status stands in for metrics that cannot be read. */
@@ -33,7 +30,7 @@ static void read_facts(struct collector *c, const struct probe *probe)
     const Etcdserverpb__StatusResponse *status = probe->status;
     double *facts = probe->member->facts;
 
-    doctor_scrape(c->connection, probe->member);
+    doctor_scrape(c->connection, c->metrics_urls, probe->member);
     if (isnan(facts[DOCTOR_HAS_LEADER]))
         facts[DOCTOR_HAS_LEADER] = status->leader != 0;
     facts[DOCTOR_DB_SIZE] = (double)status->dbsize;
@@ -51,7 +48,7 @@ static void read_standby_facts(struct collector *c, const char *url,
         DOCTOR_REPAIRING, DOCTOR_REJOINING, DOCTOR_STORE_DAMAGE};
     struct doctor_member found = {.endpoint = doctor_text_of(url)};
 
-    doctor_scrape(c->connection, &found);
+    doctor_scrape(c->connection, NULL, &found);
     for (size_t i = 0; i < sizeof(wanted) / sizeof(wanted[0]); i++)
         if (found.facts[wanted[i]] > 0)
             member->facts[wanted[i]] = found.facts[wanted[i]];
@@ -70,6 +67,16 @@ static bool is_member(const struct probe *probe, const struct probe *first,
                first->status->header->cluster_id;
 }
 
+static struct doctor_text describe_failure(const struct probe *probe)
+{
+    struct errmsg why;
+
+    (void)err_set(&why, ERR_IO, "%s: %s", probe->url,
+                  probe->err < 0 ? probe->msg.text
+                                 : "another member responds there");
+    return doctor_text_of(why.text);
+}
+
 /* A password that was given for TLS is never sent without it. */
 static void reach_member(struct collector *c, const struct probe *first,
                          const Etcdserverpb__Member *listed,
@@ -86,7 +93,6 @@ static void reach_member(struct collector *c, const struct probe *first,
         const char *url = listed->clienturls[i];
         struct probe *probe =
             needs_tls && is_plain_url(url) ? NULL : probe_url(c, url);
-        struct errmsg why;
 
         if (probe == NULL)
             continue;
@@ -96,11 +102,22 @@ static void reach_member(struct collector *c, const struct probe *first,
         }
         if (probe->err < 0 && probe->err != ERR_DEADLINE)
             read_standby_facts(c, url, member);
-        (void)err_set(&why, ERR_IO, "%s: %s", url,
-                      probe->err < 0 ? probe->msg.text
-                                     : "another member responds there");
-        member->error = doctor_text_of(why.text);
+        member->error = describe_failure(probe);
     }
+}
+
+/* Only URLs that have been probed count: the others may not be reachable from here. */
+static void find_foreign_url(const struct collector *c,
+                             const Etcdserverpb__Member *listed,
+                             struct doctor_member *member)
+{
+    for (const struct probe *probe = c->probes;
+         probe < c->probes + c->probe_count; probe++)
+        for (size_t i = 0; i < listed->n_clienturls && probe->status != NULL;
+             i++)
+            if (strcmp(probe->url, listed->clienturls[i]) == 0 &&
+                probe->status->header->member_id != member->id)
+                member->foreign_url = doctor_text_of(probe->url);
 }
 
 static int compare_names(const void *a, const void *b)
@@ -131,6 +148,8 @@ static int read_members(struct collector *c, struct probe *first)
             doctor_add_url(member, listed->peerurls[j], true);
         reach_member(c, first, listed, member);
     }
+    for (size_t i = 0; i < c->cluster->member_count; i++)
+        find_foreign_url(c, list->members[i], &c->cluster->members[i]);
     return 0;
 }
 
@@ -168,13 +187,14 @@ static void examine_members(struct collector *c)
         if (member == NULL)
             continue;
         name_version(&c->probes[i], all_scraped);
-        if (c->cluster->member_count > 1 || c->cluster->corrupt_alarm)
-            probe_hash(c, &c->probes[i]);
+
         if (c->cluster->auth == DOCTOR_AUTH_OFF &&
             member->public_url.text[0] != '\0' &&
             isnan(member->facts[DOCTOR_CLIENT_CAS]))
             doctor_probe_client_auth(c->connection, member);
     }
+    if (c->cluster->member_count > 1 || c->cluster->corrupt_alarm)
+        probe_hashes(c);
 }
 
 /* A login needs a leader, but the metrics still show that there is none, or that the member
@@ -190,7 +210,7 @@ static int examine_without_login(struct collector *c, struct errmsg *msg)
             doctor_add_member(cluster, 0, probe->url);
 
         member->endpoint = member->name;
-        doctor_scrape(c->connection, member);
+        doctor_scrape(c->connection, NULL, member);
         member->reachable = member->facts[DOCTOR_HAS_LEADER] == 0;
         if (member->facts[DOCTOR_HAS_LEADER] > 0)
             return err_set(msg, ERR_IO, "cannot examine %s: %s", probe->url,
@@ -230,9 +250,11 @@ static int collect_from_endpoints(struct collector *c, struct errmsg *msg)
 {
     const struct client_config *config = &c->connection->config;
     struct probe *first = NULL;
+    size_t endpoint_count;
 
     for (size_t i = 0; i < config->n_endpoints; i++)
         (void)probe_url(c, full_url(c, config->endpoints[i]));
+    endpoint_count = c->probe_count;
     for (size_t i = 0; i < c->probe_count; i++) {
         struct probe *probe = &c->probes[i];
 
@@ -240,7 +262,7 @@ static int collect_from_endpoints(struct collector *c, struct errmsg *msg)
             continue;
         if (first == NULL && read_members(c, probe) == 0)
             first = probe;
-        if (first != NULL && i < config->n_endpoints &&
+        if (first != NULL && i < endpoint_count &&
             !is_member(probe, first, probe->status->header->member_id))
             return err_set(msg, ERR_CLUSTER_ID_MISMATCH,
                            "%s and %s belong to different clusters", first->url,
@@ -248,6 +270,9 @@ static int collect_from_endpoints(struct collector *c, struct errmsg *msg)
     }
     if (first == NULL)
         return examine_without_login(c, msg);
+    for (size_t i = 0; i < endpoint_count; i++)
+        if (c->probes[i].status == NULL)
+            c->cluster->dead_endpoint = describe_failure(&c->probes[i]);
     if (first->status->leader != 0)
         probe_auth(c, first);
     examine_members(c);
@@ -255,12 +280,14 @@ static int collect_from_endpoints(struct collector *c, struct errmsg *msg)
 }
 
 int doctor_collect_cluster(const struct tool_connection *connection,
+                           const char *metrics_urls,
                            struct doctor_cluster *cluster, struct errmsg *msg)
 {
     struct collector *c = mem_zalloc(sizeof(*c));
     int err;
 
     c->connection = connection;
+    c->metrics_urls = metrics_urls;
     c->cluster = cluster;
     err = collect_from_endpoints(c, msg);
     for (size_t i = 0; i < c->probe_count; i++)

@@ -8,6 +8,8 @@
 #include "chorad/data_dir.h"
 #include "cmd/check.h"
 
+#include <math.h>
+
 /* The check has already reported a bucket that cannot be read. */
 static void read_stored_state(struct store *store,
                               struct doctor_cluster *cluster)
@@ -44,10 +46,17 @@ static void add_directory(const struct place *place,
     struct file_system_space data = file_system_space(place->data_dir);
     struct file_system_space wal = file_system_space(place->wal_dir);
 
-    self->facts[DOCTOR_DATA_FREE] = data.free;
-    self->facts[DOCTOR_DATA_DISK] = data.size;
-    self->facts[DOCTOR_WAL_FREE] = wal.free;
-    self->facts[DOCTOR_WAL_DISK] = wal.size;
+    /* A missing directory is reported by the check of the files. */
+    if (data.size != 0 && wal.size != 0) {
+        self->facts[DOCTOR_DATA_FREE] = data.free;
+        self->facts[DOCTOR_DATA_DISK] = data.size;
+        self->facts[DOCTOR_WAL_FREE] = wal.free;
+        self->facts[DOCTOR_WAL_DISK] = wal.size;
+        self->facts[DOCTOR_FREE_INODES] =
+            fmin(data.free_inodes, wal.free_inodes);
+    }
+    self->facts[DOCTOR_MEMORY_FS] = file_system_is_memory(place->data_dir) ||
+                                    file_system_is_memory(place->wal_dir);
     self->learner = true;
     self->reachable = true;
     self->facts[DOCTOR_NETWORK_FS] = file_system_is_network(place->data_dir) ||
@@ -73,7 +82,7 @@ int doctor_collect_directory(const struct options *options,
 
     cluster->offline = true;
     cluster->members_unknown = true;
-    cluster->data_dir = doctor_text_of(options->data_dir);
+    cluster->data_dir = options->data_dir != NULL ? options->data_dir : "";
     if (err == ERR_BUSY)
         cluster->unverified = doctor_text_of(
             "the directory is in use; run doctor with --endpoints instead");

@@ -11,18 +11,35 @@ static const char *report_text(const struct json_object *item, const char *name)
     return json_object_get_string(json_member(item, name, json_type_string));
 }
 
-static void print_finding(const struct json_object *finding)
+/* Several findings can have one remedy. */
+static bool repeats_command(const struct json_object *findings, size_t index)
+{
+    const char *command =
+        report_text(json_object_array_get_idx(findings, index), "command");
+
+    for (size_t i = 0; i < index; i++)
+        if (strcmp(
+                report_text(json_object_array_get_idx(findings, i), "command"),
+                command) == 0)
+            return true;
+    return false;
+}
+
+static void print_finding(const struct json_object *finding, bool repeats)
 {
     const char *member = report_text(finding, "member");
     const char *command = report_text(finding, "command");
     bool critical = strcmp(report_text(finding, "severity"), "critical") == 0;
 
-    (void)printf(
-        "%s %s%s%s: %s\n  %s\n%s%s%s\n", critical ? "CRITICAL" : "WARNING",
-        report_text(finding, "check"), member != NULL ? " on " : "",
-        member != NULL ? member : "", report_text(finding, "problem"),
-        report_text(finding, "remedy"), command[0] != '\0' ? "  $ " : "",
-        command, command[0] != '\0' ? "\n" : "");
+    (void)printf("%s %s%s%s: %s\n  %s\n", critical ? "CRITICAL" : "WARNING",
+                 report_text(finding, "check"), member != NULL ? " on " : "",
+                 member != NULL ? member : "", report_text(finding, "problem"),
+                 report_text(finding, "remedy"));
+    if (command[0] != '\0' && repeats)
+        (void)puts("  The command of an earlier finding does this.");
+    else if (command[0] != '\0')
+        (void)printf("  $ %s\n", command);
+    (void)putchar('\n');
 }
 
 static void print_skipped(const struct json_object *skipped)
@@ -55,8 +72,8 @@ static void print_summary(size_t findings, const struct json_object *skipped)
         (void)puts(
             "Incomplete: some checks could not run. The others found nothing.");
     else if (count > 0)
-        (void)puts("The checks that apply found nothing. Those above are not "
-                   "possible here.");
+        (void)puts("The checks that apply found nothing. The others need facts "
+                   "that this server or directory does not supply.");
     else
         (void)puts("No problems found.");
 }
@@ -70,7 +87,8 @@ static void print_diagnosis(const struct json_object *report)
     size_t count = json_object_array_length(findings);
 
     for (size_t i = 0; i < count; i++)
-        print_finding(json_object_array_get_idx(findings, i));
+        print_finding(json_object_array_get_idx(findings, i),
+                      repeats_command(findings, i));
     if (json_object_array_length(skipped) > 0)
         (void)puts("Not checked:");
     for (size_t i = 0; i < json_object_array_length(skipped); i++)
@@ -118,7 +136,8 @@ static int examine_cluster(const struct options *options,
 
     if (tool_connection_init(connection, options, &msg) < 0)
         return tool_misuse(msg.text);
-    err = doctor_collect_cluster(connection, cluster, &msg);
+    err = doctor_collect_cluster(connection, options->metrics_urls, cluster,
+                                 &msg);
     doctor_collect_client(connection, options, cluster);
     if (err == 0)
         return diagnose_and_print(cluster, options);

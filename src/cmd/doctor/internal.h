@@ -9,6 +9,7 @@
 /* Queries the endpoints, and then the client URLs of the members that were not
  * among them. An error means that no member could be examined. */
 int doctor_collect_cluster(const struct tool_connection *connection,
+                           const char *metrics_urls,
                            struct doctor_cluster *cluster, struct errmsg *msg);
 
 /* Adds the facts about the client's own settings, after those of the cluster. Their texts
@@ -22,10 +23,10 @@ int doctor_collect_directory(const struct options *options,
                              struct doctor_cluster *cluster,
                              struct errmsg *msg);
 
-/* Adds the member's metrics, clock, certificate and release from its /metrics.
- * A failure is recorded in the member's `error`. */
+/* Adds the member's metrics, clock, certificate and release from the /metrics of its
+ * endpoint, or else of one of `metrics_urls`, which may be NULL. A failure is recorded in the member's `error`. */
 void doctor_scrape(const struct tool_connection *connection,
-                   struct doctor_member *member);
+                   const char *metrics_urls, struct doctor_member *member);
 
 /* Sets DOCTOR_CLIENT_CAS by connecting without a client certificate. */
 void doctor_probe_client_auth(const struct tool_connection *connection,

@@ -3,6 +3,8 @@
 
 #include "rpc_auth.pb-c.h"
 
+#define HASH_ATTEMPTS 3
+
 static int call_probe(struct collector *c, struct probe *probe,
                       struct client_call call, ProtobufCMessage **response)
 {
@@ -82,9 +84,12 @@ void probe_auth(struct collector *c, struct probe *probe)
         c->cluster->auth = DOCTOR_AUTH_OFF;
     else if (err == 0 || err == ERR_PERMISSION_DENIED || err == ERR_USER_EMPTY)
         c->cluster->auth = DOCTOR_AUTH_ON;
+    else if (err == ERR_UNSUPPORTED)
+        c->cluster->auth = DOCTOR_AUTH_UNSUPPORTED;
 }
 
-void probe_hash(struct collector *c, struct probe *probe)
+/* etcd 3.4 refuses the revision of its last compaction, unless it is asked for the latest. */
+static int read_hash(struct collector *c, struct probe *probe)
 {
     Etcdserverpb__HashKVRequest request = ETCDSERVERPB__HASH_KVREQUEST__INIT;
     const struct client_call call = {
@@ -97,14 +102,61 @@ void probe_hash(struct collector *c, struct probe *probe)
 
     request.revision = c->cluster->hash_revision;
     err = call_probe(c, probe, call, &response);
-    if (err < 0) {
-        c->cluster->no_hashes = doctor_text_of(
-            err == ERR_DEADLINE ? "HashKV timed out; raise --command-timeout"
-                                : probe->msg.text);
-        return;
+    if (err == ERR_COMPACTED) {
+        request.revision = 0;
+        err = call_probe(c, probe, call, &response);
     }
+    if (err < 0)
+        return err;
     hash = (Etcdserverpb__HashKVResponse *)response;
-    probe->member->has_hash = true;
+    if (request.revision == 0 &&
+        (hash->header == NULL ||
+         hash->header->revision != c->cluster->hash_revision))
+        return err_set(
+            &probe->msg, ERR_COMPACTED,
+            "a compaction has overtaken HashKV; run the doctor again");
     probe->member->hash = hash->hash;
     probe->member->compact_revision = hash->compact_revision;
+    return 0;
+}
+
+/* Returns false if a compaction came between the members' hashes. */
+static bool read_hashes(struct collector *c)
+{
+    struct doctor_cluster *cluster = c->cluster;
+    struct probe *end = c->probes + c->probe_count;
+    const struct doctor_member *previous = NULL;
+    bool comparable = true;
+
+    cluster->hash_revision = INT64_MAX;
+    for (struct probe *probe = c->probes; probe < end; probe++)
+        if (probe->member != NULL && read_status(c, probe) == 0 &&
+            probe->status->header->revision < cluster->hash_revision)
+            cluster->hash_revision = probe->status->header->revision;
+    for (struct probe *probe = c->probes; probe < end; probe++) {
+        struct doctor_member *member = probe->member;
+        int err;
+
+        if (member == NULL)
+            continue;
+        err = read_hash(c, probe);
+        member->has_hash = err == 0;
+        if (err < 0 && !member->learner)
+            cluster->no_hashes =
+                doctor_text_of(err == ERR_DEADLINE
+                                   ? "HashKV timed out; raise --command-timeout"
+                                   : probe->msg.text);
+        comparable &= err != ERR_COMPACTED &&
+                      (err < 0 || previous == NULL ||
+                       previous->compact_revision == member->compact_revision);
+        previous = err == 0 ? member : previous;
+    }
+    return comparable;
+}
+
+void probe_hashes(struct collector *c)
+{
+    for (int i = 0; i < HASH_ATTEMPTS; i++)
+        if (read_hashes(c))
+            break;
 }

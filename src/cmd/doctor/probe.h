@@ -21,6 +21,7 @@ struct probe {
 
 struct collector {
     const struct tool_connection *connection;
+    const char *metrics_urls; /* separated by commas; may be NULL */
     struct doctor_cluster *cluster;
     struct probe probes[PROBES_MAX];
     size_t probe_count;
@@ -34,8 +35,8 @@ struct probe *probe_url(struct collector *c, const char *url);
 int probe_members(struct collector *c, struct probe *probe,
                   const Etcdserverpb__MemberListResponse **list);
 
-/* These record the result in the cluster and in the probe's member. */
+/* These record the result in the cluster and in its members. */
 void probe_auth(struct collector *c, struct probe *probe);
-void probe_hash(struct collector *c, struct probe *probe);
+void probe_hashes(struct collector *c);
 
 #endif

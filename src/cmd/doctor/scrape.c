@@ -11,12 +11,11 @@
 #define METRICS_BYTES_MAX ((size_t)16 * 1024 * 1024)
 
 static int get_from_member(const struct tool_connection *connection,
-                           const struct doctor_member *member, const char *path,
+                           const char *endpoint, const char *path,
                            bool with_certificate,
                            struct http_get_result *result, struct errmsg *msg)
 {
     const struct client_config *config = &connection->config;
-    const char *endpoint = member->endpoint.text;
     int len = (int)strlen(endpoint);
     char *url = mem_printf(
         "%.*s%s", len - (len > 0 && endpoint[len - 1] == '/'), endpoint, path);
@@ -52,24 +51,54 @@ static void take_scrape(struct doctor_member *member,
     member->clock_max_s = (double)result->date_s + 1 - sent_s;
 }
 
-void doctor_scrape(const struct tool_connection *connection,
-                   struct doctor_member *member)
+static int scrape_url(const struct tool_connection *connection, const char *url,
+                      struct doctor_member *member, struct errmsg *msg)
 {
     double sent_s = (double)clock_wall_ns() / NS_PER_S;
     struct http_get_result result;
-    struct errmsg msg = {""};
-    int err =
-        get_from_member(connection, member, "/metrics", true, &result, &msg);
+    int err = get_from_member(connection, url, "/metrics", true, &result, msg);
 
     if (err == 0 && result.status != 200)
-        err = err_set(&msg, ERR_IO, "HTTP status %ld", result.status);
-    if (err == 0) {
+        err = err_set(msg, ERR_IO, "HTTP status %ld", result.status);
+    if (err == 0)
         take_scrape(member, &result, sent_s);
-    } else {
-        (void)err_wrap(&msg, err, "cannot read /metrics");
-        member->error = doctor_text_of(msg.text);
-    }
     buf_close(&result.body);
+    return err;
+}
+
+/* The URLs are in any order, so the page's member ID decides. */
+static bool scrape_one_of(const struct tool_connection *connection,
+                          const char *urls, struct doctor_member *member)
+{
+    char *list = mem_strdup(urls != NULL ? urls : "");
+    bool found = false;
+    char *rest;
+
+    for (const char *url = strtok_r(list, ", ", &rest); url != NULL && !found;
+         url = strtok_r(NULL, ", ", &rest)) {
+        struct doctor_member candidate = *member;
+
+        found = scrape_url(connection, url, &candidate, NULL) == 0 &&
+                doctor_details_are_own(&candidate);
+        if (found)
+            *member = candidate;
+    }
+    free(list);
+    return found;
+}
+
+void doctor_scrape(const struct tool_connection *connection,
+                   const char *metrics_urls, struct doctor_member *member)
+{
+    struct errmsg msg = {""};
+    int err = scrape_url(connection, member->endpoint.text, member, &msg);
+
+    if (err == 0 || scrape_one_of(connection, metrics_urls, member))
+        return;
+    (void)err_wrap(&msg, err,
+                   "cannot read /metrics (if another port serves it, pass "
+                   "--metrics-urls)");
+    member->error = doctor_text_of(msg.text);
 }
 
 void doctor_probe_client_auth(const struct tool_connection *connection,
@@ -78,7 +107,7 @@ void doctor_probe_client_auth(const struct tool_connection *connection,
     struct http_get_result result;
 
     member->facts[DOCTOR_CLIENT_CAS] =
-        get_from_member(connection, member, "/version", false, &result, NULL) <
-        0;
+        get_from_member(connection, member->endpoint.text, "/version", false,
+                        &result, NULL) < 0;
     buf_close(&result.body);
 }

@@ -186,7 +186,8 @@ const struct command tool_commands[] = {
      "A compacted revision and --to-time need --backup-url.\n"
      "Exit status: 0 success, 1 failure, 3 some keys were skipped.",
      undo_command_run},
-    {"doctor", "", 0, 0, F_DATA_DIR | F_WAL_DIR | F_REPORT_OUT | F_CONNECTION,
+    {"doctor", "", 0, 0,
+     F_DATA_DIR | F_WAL_DIR | F_REPORT_OUT | F_CONNECTION | F_DOCTOR,
      "diagnose a running cluster or a data directory, and suggest remedies",
      "Examines every member of a chorad or etcd cluster, or with --data-dir a\n"
      "stopped member. It changes nothing. With authentication, the user needs\n"

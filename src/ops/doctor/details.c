@@ -5,13 +5,16 @@
 #include <math.h>
 #include <stdio.h>
 
-/* labels: a="x",b="y". Returns an empty value if the label is missing. */
+/* labels: a="x",b="y". Returns the value with its escapes; empty if the label is missing. */
 static struct bytes label_value(const char *labels, const char *start)
 {
     const char *value = strstr(labels, start);
+    size_t len = 0;
 
     value = value != NULL ? value + strlen(start) : "";
-    return bytes_of(value, strcspn(value, "\""));
+    while (value[len] != '\0' && value[len] != '"')
+        len += value[len] == '\\' && value[len + 1] != '\0' ? 2 : 1;
+    return bytes_of(value, len);
 }
 
 static void append_detail(struct doctor_details *details, const char *prefix,
@@ -24,6 +27,9 @@ static void append_detail(struct doctor_details *details, const char *prefix,
                          (int)name.len, (const char *)name.data, (int)value.len,
                          (const char *)value.data) >= room)
         details->text[used] = '\0';
+    for (char *c = details->text + used;
+         (c = strchr(c, '\\')) != NULL && c[1] != '\0'; c++)
+        memmove(c, c + 1, strlen(c));
 }
 
 /* The series of a former peer stay with the value 0, so those are left out. */
@@ -37,6 +43,9 @@ void doctor_add_detail(void *details, const struct metric_reading *reading)
     if (strcmp(reading->name, SETTING_METRIC) == 0)
         append_detail(details, "", label_value(labels, "flag=\""),
                       label_value(labels, "value=\""));
+    else if (strcmp(reading->name, ID_METRIC) == 0)
+        append_detail(details, "id-", label_value(labels, "server_id=\""),
+                      none);
     else if (strcmp(reading->name, ACTIVE_PEER_METRIC) == 0)
         append_detail(details, "active-", label_value(labels, "Remote=\""),
                       none);
@@ -115,17 +124,30 @@ bool diagnosis_setting_is(struct diagnosis *d,
     return found != NULL && strcmp(found, value) == 0;
 }
 
+static bool has_id_detail(const struct doctor_member *member,
+                          const char *prefix, uint64_t id)
+{
+    char line[32];
+
+    (void)snprintf(line, sizeof(line), "\n%s%" PRIx64 "=", prefix, id);
+    return strstr(member->details.text, line) != NULL;
+}
+
+bool doctor_details_are_own(const struct doctor_member *member)
+{
+    return has_id_detail(member, "id-", member->id);
+}
+
 /* A peer also counts as active if only it can dial, so chorad's own metric is preferred. */
 enum peer_link doctor_link(const struct doctor_member *from,
                            const struct doctor_member *to)
 {
     bool is_exact = !isnan(from->facts[DOCTOR_DIALED_STREAMS]);
-    char line[32];
 
     if (from == to ||
         (!is_exact && strstr(from->details.text, "\nactive-") == NULL))
         return LINK_UNKNOWN;
-    (void)snprintf(line, sizeof(line), "\n%s-%" PRIx64 "=",
-                   is_exact ? "dialed" : "active", to->id);
-    return strstr(from->details.text, line) != NULL ? LINK_UP : LINK_DOWN;
+    return has_id_detail(from, is_exact ? "dialed-" : "active-", to->id)
+               ? LINK_UP
+               : LINK_DOWN;
 }

@@ -22,6 +22,7 @@ static const struct rule {
 } rules[] = {
     {"quorum", rule_quorum, NEEDS_RUNNING},
     {"tolerance", rule_tolerance, 0},
+    {"endpoints", rule_endpoints, 0},
     {"peers", rule_peers, EACH_MEMBER | NEEDS_RUNNING},
     {"integrity", rule_integrity, NEEDS_DIRECTORY},
     {"repair", rule_repair, NEEDS_RUNNING},
@@ -148,15 +149,20 @@ void diagnosis_skip(struct diagnosis *d, const char *reason)
     add_skipped(d, reason, false);
 }
 
+/* A release that reports DOCTOR_PACKAGED has every metric that the rules need. */
 static bool lacks_metric(struct diagnosis *d, const char *metric)
 {
+    const char *reason =
+        diagnosis_format(d, "the metric %s is not available", metric);
+
     if (d->cluster->unverified.text[0] != '\0')
         diagnosis_fail(d, d->cluster->unverified.text);
     else if (d->member->error.text[0] != '\0')
         diagnosis_fail(d, d->member->error.text);
+    else if (!isnan(d->member->facts[DOCTOR_PACKAGED]))
+        diagnosis_fail(d, reason);
     else
-        diagnosis_skip(
-            d, diagnosis_format(d, "the metric %s is not available", metric));
+        diagnosis_skip(d, reason);
     return false;
 }
 

@@ -36,42 +36,39 @@ void rule_stall(struct diagnosis *d)
             NULL});
 }
 
-/* Reports a latency above 1/ratio of the election timeout. */
+/* Reports a latency above 1/ratio of the election timeout. The histogram may show a fault
+ * that is over, so no command raises the timeouts. */
 static void check_latency(struct diagnosis *d, enum doctor_fact fact,
                           double ratio, const char *what, const char *remedy)
 {
     double latency_ms = 1000 * d->member->facts[fact];
     double timeout_ms = 1000 * member_election_timeout_s(d->member);
-    /* The true latency is below the next bucket bound, which is twice as high. */
-    double enough_ms = fmin(ceil(2 * latency_ms * ratio / 1000) * 1000, 50000);
-    const char *heartbeat = diagnosis_format(d, "%.0f", enough_ms / 10);
-    const char *election = diagnosis_format(d, "%.0f", enough_ms);
-    struct finding finding = {.severity = latency_ms * 2 > timeout_ms
-                                              ? DOCTOR_CRITICAL
-                                              : DOCTOR_WARNING};
+    bool is_over =
+        fact == DOCTOR_FSYNC &&
+        1000 * d->member->facts[DOCTOR_RECENT_SYNC] * ratio <= timeout_ms;
 
     if (!diagnosis_knows(d, fact) || latency_ms * ratio <= timeout_ms)
         return;
-    finding.problem = diagnosis_format(
-        d,
-        "Since startup, %s took more than %.0f ms. The election timeout is "
-        "%s%.0f ms.",
-        what, latency_ms,
-        isnan(d->member->facts[DOCTOR_ELECTION_TIMEOUT]) ? "assumed to be "
-                                                         : "",
-        timeout_ms);
-    finding.remedy =
-        diagnosis_format(d,
-                         "%s Until then, set --heartbeat-interval=%s and "
-                         "--election-timeout=%s on every member.",
-                         remedy, heartbeat, election);
     diagnosis_report(
         d,
-        remedy_change_settings(
-            d, finding, set_where(d, member_exists),
-            remedy_add_setting(
-                d, remedy_add_setting(d, "", "heartbeat-interval", heartbeat),
-                "election-timeout", election)));
+        (struct finding){
+            latency_ms * 2 > timeout_ms && !is_over ? DOCTOR_CRITICAL
+                                                    : DOCTOR_WARNING,
+            diagnosis_format(d,
+                             "Since startup, %s took more than %.0f ms. The "
+                             "election timeout is %s%.0f ms.%s",
+                             what, latency_ms,
+                             isnan(d->member->facts[DOCTOR_ELECTION_TIMEOUT])
+                                 ? "assumed to be "
+                                 : "",
+                             timeout_ms,
+                             is_over ? " The latest syncs were fast." : ""),
+            diagnosis_format(
+                d,
+                "%s If the latency cannot be reduced, raise "
+                "--heartbeat-interval and --election-timeout on every member.",
+                remedy),
+            NULL});
 }
 
 void rule_fsync(struct diagnosis *d)
@@ -83,8 +80,10 @@ void rule_fsync(struct diagnosis *d)
 void rule_round_trip(struct diagnosis *d)
 {
     if (d->cluster->member_count > 1)
-        check_latency(d, DOCTOR_PEER_RTT, 10, "most round trips to a peer",
-                      "Move the members closer together.");
+        check_latency(
+            d, DOCTOR_PEER_RTT, 10, "most round trips to a peer",
+            "Check the network. The label To of "
+            "etcd_network_peer_round_trip_time_seconds names the peer.");
 }
 
 /* The least by which the two clocks can differ; negative if they may agree. */
@@ -192,18 +191,21 @@ void rule_memory(struct diagnosis *d)
 
 void rule_file_system(struct diagnosis *d)
 {
-    if (!diagnosis_knows(d, DOCTOR_NETWORK_FS) ||
-        d->member->facts[DOCTOR_NETWORK_FS] == 0)
+    struct finding finding = {
+        DOCTOR_CRITICAL,
+        "The data or the WAL is on a network file system, where locks and "
+        "memory maps are not reliable.",
+        "Stop the member, move its directories to a local disk or block "
+        "device, and set --data-dir and --wal-dir.",
+        NULL};
+
+    if (d->member->facts[DOCTOR_MEMORY_FS] > 0) {
+        finding.severity = DOCTOR_WARNING;
+        finding.problem =
+            "The data or the WAL is on tmpfs or ramfs, so a reboot loses it.";
+    } else if (!diagnosis_knows(d, DOCTOR_NETWORK_FS) ||
+               d->member->facts[DOCTOR_NETWORK_FS] == 0) {
         return;
-    diagnosis_report(
-        d, remedy_restart(
-               d,
-               (struct finding){
-                   DOCTOR_CRITICAL,
-                   "The data or the WAL is on a network file system, where "
-                   "locks and memory maps are not reliable.",
-                   "Stop the member, move its directories to a local disk or "
-                   "block device, and set --data-dir and --wal-dir.",
-                   NULL},
-               set_of(d, d->member), NULL));
+    }
+    diagnosis_report(d, remedy_restart(d, finding, set_of(d, d->member), NULL));
 }

@@ -24,7 +24,7 @@ void rule_integrity(struct diagnosis *d)
                                     " Then start the member, which repairs its "
                                     "database from another one. If it cannot, "
                                     "replace it or restore a backup.",
-                                    remedy_word(d, cluster->data_dir.text)),
+                                    remedy_word(d, cluster->data_dir)),
                    NULL});
     else if (cluster->unverified.text[0] != '\0')
         diagnosis_fail(d, cluster->unverified.text);

@@ -5,6 +5,9 @@
 #include "chorad/doctor.h"
 
 #define DAY_S 86400.0
+/* The WAL allocates its files whole, and needs one more than it writes to. */
+#define WAL_FILE_BYTES 64e6
+#define FREE_INODES_MIN 100
 
 struct diagnosis {
     const struct doctor_cluster *cluster;
@@ -54,7 +57,8 @@ void doctor_add_exposure(struct doctor_member *member, const char *url,
 
 #define SETTING_METRIC "chorad_setting_info"
 #define ACTIVE_PEER_METRIC "etcd_network_active_peers"
-#define DETAIL_METRICS SETTING_METRIC, ACTIVE_PEER_METRIC
+#define ID_METRIC "etcd_server_id"
+#define DETAIL_METRICS SETTING_METRIC, ID_METRIC, ACTIVE_PEER_METRIC
 
 /* Returns the value of a flag, or NULL if the member did not report it. */
 const char *diagnosis_setting(struct diagnosis *d,
@@ -123,7 +127,7 @@ bool member_is_stalled(const struct diagnosis *d,
 bool member_lags(const struct diagnosis *d, const struct doctor_member *member);
 /* It advertises another peer URL than the registered one. */
 bool member_is_misregistered(const struct doctor_member *member);
-/* It has a leader, keeps up, and every running member reaches it. */
+/* It has a leader, keeps up, is reached by every running member, and would start again. */
 bool member_is_sound(const struct diagnosis *d,
                      const struct doctor_member *member);
 /* etcd does not export its election timeout, so its default is assumed. */
@@ -133,6 +137,8 @@ double member_election_timeout_s(const struct doctor_member *member);
 
 /* Quotes the text as one word for a shell. */
 const char *remedy_word(struct diagnosis *d, const char *text);
+/* Whether the text means the same to a shell, to scp and in systemd's EnvironmentFile. */
+bool remedy_is_plain(const char *text);
 /* The host name or address in the member's peer URL. */
 const char *remedy_host(struct diagnosis *d,
                         const struct doctor_member *member);
@@ -161,6 +167,7 @@ struct finding remedy_change_settings(struct diagnosis *d,
 /* quorum_rules.c */
 void rule_quorum(struct diagnosis *d);
 void rule_tolerance(struct diagnosis *d);
+void rule_endpoints(struct diagnosis *d);
 void rule_peers(struct diagnosis *d);
 void rule_lag(struct diagnosis *d);
 

@@ -38,7 +38,9 @@ static void report_absent_member(struct diagnosis *d, bool has_leader)
                          member->error.text,
                          set_count(voters & set_where(d, member_responds)),
                          set_count(voters), quorum_of(voters)),
-        "Start it on its host, or check the network.", NULL};
+        "Start it on its host. If it is running, check the network and whether "
+        "it hangs.",
+        NULL};
 
     if (set_linked(d, member, LINK_UP) != 0) {
         finding.remedy = "It is running, because other members are connected "
@@ -144,6 +146,41 @@ void rule_tolerance(struct diagnosis *d)
                              learner->id));
     }
     diagnosis_report(d, finding);
+}
+
+/* While a member is down, a dead endpoint is probably its own. */
+void rule_endpoints(struct diagnosis *d)
+{
+    const char *dead = d->cluster->dead_endpoint.text;
+    member_set rest = set_where(d, member_responds);
+
+    if (dead[0] != '\0' && rest == set_where(d, member_exists))
+        diagnosis_report(
+            d, (struct finding){
+                   DOCTOR_WARNING,
+                   diagnosis_format(d,
+                                    "All members respond, but one of the "
+                                    "endpoints does not (%s).",
+                                    dead),
+                   "If its member was removed on purpose, take it out of the "
+                   "clients' endpoints. Otherwise check the URL, and read the "
+                   "server logs for the removal.",
+                   NULL});
+    while ((d->member = set_take(d, &rest)) != NULL)
+        if (d->member->foreign_url.text[0] != '\0')
+            diagnosis_report(
+                d, remedy_restart(
+                       d,
+                       (struct finding){
+                           DOCTOR_WARNING,
+                           diagnosis_format(d,
+                                            "It advertises %s, but another "
+                                            "member responds there.",
+                                            d->member->foreign_url.text),
+                           "Set --advertise-client-urls to its own URL. "
+                           "Clients that discover the members never reach it.",
+                           NULL},
+                       set_of(d, d->member), NULL));
 }
 
 /* Returns another member that advertises the URL at which this one is registered. */

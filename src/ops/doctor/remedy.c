@@ -22,8 +22,7 @@ const char *remedy_word(struct diagnosis *d, const char *text)
     return copy;
 }
 
-/* Such a text means the same to a shell and in systemd's EnvironmentFile. */
-static bool needs_no_quotes(const char *text)
+bool remedy_is_plain(const char *text)
 {
     while (isalnum((unsigned char)*text) ||
            (*text != '\0' && strchr("_./:=,+-[]", *text) != NULL))
@@ -41,7 +40,7 @@ const char *remedy_host(struct diagnosis *d, const struct doctor_member *member)
                   diagnosis_format(d, "%.*s", (int)strcspn(urls, ","), urls),
                   NULL) < 0)
         return NULL;
-    if (!url_is_unix(&url) && url.host[0] != '\0' && needs_no_quotes(url.host))
+    if (!url_is_unix(&url) && url.host[0] != '\0' && remedy_is_plain(url.host))
         host = diagnosis_format(d, "%s", url.host);
     url_close(&url);
     return host;
@@ -109,7 +108,7 @@ const char *remedy_add_setting(struct diagnosis *d, const char *script,
 {
     char *name = arena_dup(&d->arena, flag, strlen(flag) + 1);
 
-    if (script == NULL || value == NULL || !needs_no_quotes(value))
+    if (script == NULL || value == NULL || !remedy_is_plain(value))
         return NULL;
     for (char *c = name; *c != '\0'; c++)
         *c = (char)(*c == '-' ? '_' : toupper((unsigned char)*c));

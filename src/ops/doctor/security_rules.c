@@ -34,27 +34,28 @@ static const char *renew_member_command(struct diagnosis *d)
     const char *source;
     const char *target;
 
-    if (!d->member->in_ca_dir || name == NULL ||
-        strcmp(name, "/server.pem") != 0)
+    if (!d->member->in_ca_dir ||
+        d->member->facts[DOCTOR_CA_EXPIRY] < CERTIFICATE_WARNING_S ||
+        name == NULL || strcmp(name, "/server.pem") != 0)
         return NULL;
     source =
         diagnosis_format(d, "%s/%s", d->cluster->ca_dir, d->member->name.text);
     target = diagnosis_format(d, "%.*s", (int)(name - file), file);
     if (doctor_is_local_url(d->member->peer_urls.text))
         return strcmp(source, target) == 0 ? renew_command(d) : NULL;
-    if (host == NULL || strchr(host, ':') != NULL ||
+    if (host == NULL || strchr(host, ':') != NULL || !remedy_is_plain(target) ||
         !(d->member->facts[DOCTOR_PACKAGED] > 0))
         return NULL;
     return diagnosis_format(d, "%s && scp %s/*.pem root@%s:%s/",
                             renew_command(d), remedy_word(d, source), host,
-                            remedy_word(d, target));
+                            target);
 }
 
 void rule_certificates(struct diagnosis *d)
 {
     const double *facts = d->member->facts;
     const char *cluster_dir = diagnosis_setting(d, d->member, "cluster-dir");
-    double left_s = facts[DOCTOR_CERT_EXPIRY];
+    double left_s = facts[DOCTOR_CERT_EXPIRY]; /* the soonest of all */
     bool uses_tls = strncmp(d->member->endpoint.text, "https:", 6) == 0;
 
     if ((!uses_tls && isnan(left_s)) ||
@@ -67,12 +68,16 @@ void rule_certificates(struct diagnosis *d)
             "Add a new CA to the CA files of all members and clients, issue "
             "their certificates again, and then remove the old CA.",
             NULL);
-    else if (facts[DOCTOR_CRL_EXPIRY] < CERTIFICATE_WARNING_S)
+    if (facts[DOCTOR_CRL_EXPIRY] < CERTIFICATE_WARNING_S)
         report_expiry(d, "A CRL", facts[DOCTOR_CRL_EXPIRY],
                       "Issue a new CRL and replace the file. The member "
                       "reloads it within 5 seconds.",
                       NULL);
-    else if (cluster_dir != NULL && cluster_dir[0] != '\0')
+    if (left_s >= fmin(facts[DOCTOR_CA_EXPIRY], facts[DOCTOR_CRL_EXPIRY]))
+        left_s = facts[DOCTOR_OWN_EXPIRY];
+    if (!(left_s < CERTIFICATE_WARNING_S))
+        return;
+    if (cluster_dir != NULL && cluster_dir[0] != '\0')
         report_expiry(d, "A certificate", left_s,
                       "The member should have renewed it. Its server log gives "
                       "the reason.",
@@ -153,6 +158,8 @@ void rule_authentication(struct diagnosis *d)
 
     if (d->cluster->auth == DOCTOR_AUTH_UNKNOWN)
         diagnosis_fail(d, "the cluster did not report whether it is enabled");
+    if (d->cluster->auth == DOCTOR_AUTH_UNSUPPORTED)
+        diagnosis_skip(d, "the server has no AuthStatus call");
     if (d->cluster->auth != DOCTOR_AUTH_OFF)
         return;
     for (size_t i = 0; i < d->cluster->member_count && url == NULL; i++)

@@ -127,11 +127,21 @@ bool member_is_misregistered(const struct doctor_member *member)
            !doctor_lists_equal(advertised, registered);
 }
 
+static bool may_fail_to_start(const double *facts)
+{
+    return facts[DOCTOR_DATA_FREE] < WAL_FILE_BYTES ||
+           facts[DOCTOR_WAL_FREE] < WAL_FILE_BYTES ||
+           facts[DOCTOR_FREE_INODES] < FREE_INODES_MIN ||
+           facts[DOCTOR_STORE_DAMAGE] > 0 || facts[DOCTOR_WAL_DAMAGE] > 0 ||
+           facts[DOCTOR_CERT_EXPIRY] < 0;
+}
+
 bool member_is_sound(const struct diagnosis *d,
                      const struct doctor_member *member)
 {
     return member->reachable && member_has_leader(d, member) &&
            !member_recovers(d, member) && !member_is_stalled(d, member) &&
-           !member_lags(d, member) && !member_is_misregistered(member) &&
+           !member_lags(d, member) && !may_fail_to_start(member->facts) &&
+           !member_is_misregistered(member) &&
            set_linked(d, member, LINK_DOWN) == 0;
 }

@@ -1,15 +1,18 @@
 /* Implements the rules for the members' releases and settings. */
 #include "internal.h"
 
+#include <math.h>
+#include <stdlib.h>
+
 /* Flags that need the same value on every member. Those in one row are valid only together.
- * `is_free_standing`: the value of other members can be copied without their files, mounts
- * or credentials, and without weakening security. */
+ * `is_free_standing`: a higher value can be copied from other members without their files, and
+ * discards no data. */
 static const struct shared_setting {
     const char *flags[2];
     bool is_free_standing;
 } shared_settings[] = {
     {{"heartbeat-interval", "election-timeout"}, true},
-    {{"auto-compaction-mode", "auto-compaction-retention"}, true},
+    {{"auto-compaction-mode", "auto-compaction-retention"}, false},
     {{"quota-backend-bytes"}, true},
     {{"max-request-bytes"}, true},
     {{"max-txn-ops"}, true},
@@ -50,6 +53,15 @@ void rule_versions(struct diagnosis *d)
         diagnosis_fail(d, "no member reported its version");
 }
 
+/* A quota of -1 is none. */
+static double level_of(const char *value)
+{
+    return value[0] == '-' ? INFINITY
+                           : strtod(value, NULL) + (strcmp(value, "true") == 0);
+}
+
+/* A member with a higher limit or one more protection may be the first of a rolling change,
+ * so no command takes that back. */
 static void check_shared_setting(struct diagnosis *d,
                                  const struct shared_setting *setting)
 {
@@ -65,10 +77,15 @@ static void check_shared_setting(struct diagnosis *d,
     if (difference.text == NULL)
         return;
     for (size_t i = 0; i < 2 && setting->flags[i] != NULL && script != NULL;
-         i++)
-        script = remedy_add_setting(
-            d, script, setting->flags[i],
-            diagnosis_setting(d, difference.usual, setting->flags[i]));
+         i++) {
+        const char *flag = setting->flags[i];
+        const char *usual = diagnosis_setting(d, difference.usual, flag);
+
+        script =
+            level_of(usual) >= level_of(diagnosis_setting(d, d->member, flag))
+                ? remedy_add_setting(d, script, flag, usual)
+                : NULL;
+    }
     diagnosis_report(
         d, remedy_change_settings(d, finding, set_of(d, d->member), script));
 }

@@ -7,8 +7,6 @@
 #define QUOTA_CRITICAL 0.95
 #define FRAGMENTATION_MIN_BYTES 100e6
 #define DISK_FREE_WARNING 0.05
-/* The WAL allocates its files whole, and needs one more than it writes to. */
-#define WAL_FILE_BYTES 64e6
 
 static bool lacks_room_for_defrag(const struct diagnosis *d,
                                   const struct doctor_member *member)
@@ -18,13 +16,21 @@ static bool lacks_room_for_defrag(const struct diagnosis *d,
            member->facts[DOCTOR_DB_IN_USE] + WAL_FILE_BYTES;
 }
 
-/* Adds the command, unless a disk is too full for the copy that it makes. */
+/* Adds the command that defragments the set for the sake of `member`, if it can succeed. */
 static struct finding with_defrag(struct diagnosis *d, struct finding finding,
+                                  const struct doctor_member *member,
                                   member_set set, const char *command)
 {
     member_set full = set & set_where(d, lacks_room_for_defrag);
 
-    if (full != 0)
+    if (member->learner && !d->cluster->offline)
+        finding.remedy =
+            diagnosis_format(d,
+                             "The learner %s refuses defragmentation. Promote "
+                             "it, or stop it and run \"chorad defrag\" on its "
+                             "data directory. Then run the doctor again.",
+                             diagnosis_name(d, member));
+    else if (full != 0)
         finding.remedy = diagnosis_format(d, "First free disk space on %s. %s",
                                           set_names(d, full), finding.remedy);
     else
@@ -32,12 +38,14 @@ static struct finding with_defrag(struct diagnosis *d, struct finding finding,
     return finding;
 }
 
-/* Before the first compaction, every key also has one revision that stays. */
+/* Before the first compaction, one put of each key stays. A transaction makes several puts
+ * in one revision, but those are counted only since startup. */
 static bool has_history(const double *facts)
 {
     return facts[DOCTOR_COMPACTED] > 0
                ? facts[DOCTOR_REVISION] > facts[DOCTOR_COMPACTED]
-               : facts[DOCTOR_REVISION] - 1 > facts[DOCTOR_KEYS];
+               : fmax(facts[DOCTOR_REVISION] - 1, facts[DOCTOR_PUTS]) >
+                     facts[DOCTOR_KEYS];
 }
 
 /* All members store the same data, so the remedy covers them all. The compaction fails if
@@ -60,7 +68,7 @@ static struct finding with_quota_remedy(struct diagnosis *d,
 
     if (facts[DOCTOR_QUOTA] <= 0 ||
         facts[DOCTOR_DB_SIZE] <= QUOTA_WARNING * facts[DOCTOR_QUOTA]) {
-        finding.remedy = "There is enough room now. Disarm the alarm.";
+        finding.remedy = "There is enough free space now. Disarm the alarm.";
         finding.command = d->cluster->corrupt_alarm
                               ? NULL
                               : remedy_etcdctl(d, all, "etcdctl alarm disarm");
@@ -77,14 +85,15 @@ static struct finding with_quota_remedy(struct diagnosis *d,
     } else {
         finding.remedy =
             diagnosis_format(d,
-                             "Delete keys, or set --quota-backend-bytes=%s on "
+                             "Delete keys and compact the history, or set "
+                             "--quota-backend-bytes=%s on "
                              "every member. Then run the doctor again.",
                              quota);
         return remedy_change_settings(
             d, finding, all,
             remedy_add_setting(d, "", "quota-backend-bytes", quota));
     }
-    return with_defrag(d, finding, all, remedy_etcdctl(d, all, defrag));
+    return with_defrag(d, finding, member, all, remedy_etcdctl(d, all, defrag));
 }
 
 static const struct doctor_member *find_fullest(const struct diagnosis *d)
@@ -98,7 +107,7 @@ static const struct doctor_member *find_fullest(const struct diagnosis *d)
         double used =
             member->facts[DOCTOR_DB_SIZE] / member->facts[DOCTOR_QUOTA];
 
-        if (used > most) {
+        if (used > most || (used == most && !member->learner)) {
             most = used;
             fullest = member;
         }
@@ -159,12 +168,12 @@ void rule_fragmentation(struct diagnosis *d)
         diagnosis_format(d, "%s of the %s database is unused.",
                          diagnosis_size(d, unused), diagnosis_size(d, size));
     diagnosis_report(
-        d, with_defrag(
-               d, finding, self,
-               d->cluster->offline
-                   ? diagnosis_format(d, "chorad defrag --data-dir %s",
-                                      remedy_word(d, d->cluster->data_dir.text))
-                   : remedy_etcdctl(d, self, "etcdctl defrag")));
+        d,
+        with_defrag(d, finding, d->member, self,
+                    d->cluster->offline
+                        ? diagnosis_format(d, "chorad defrag --data-dir %s",
+                                           remedy_word(d, d->cluster->data_dir))
+                        : remedy_etcdctl(d, self, "etcdctl defrag")));
 }
 
 /* Returns whether there was a finding. `copies` is the room for copies of the database. */
@@ -196,11 +205,32 @@ static bool check_disk(struct diagnosis *d, const char *name, double free_bytes,
 void rule_disk(struct diagnosis *d)
 {
     const double *facts = d->member->facts;
-    bool reported =
+    bool reported;
+
+    if (facts[DOCTOR_DATA_DISK] == 0 || facts[DOCTOR_WAL_DISK] == 0) {
+        diagnosis_report(
+            d, (struct finding){
+                   DOCTOR_CRITICAL,
+                   "Its data or WAL directory is gone or cannot be read, so a "
+                   "restart would lose its data.",
+                   "Save a snapshot from it while it runs. Then check the "
+                   "mount. If the directory was deleted, replace the member.",
+                   NULL});
+        return;
+    }
+    if (facts[DOCTOR_FREE_INODES] < FREE_INODES_MIN)
+        diagnosis_report(
+            d, (struct finding){
+                   DOCTOR_CRITICAL,
+                   diagnosis_format(d, "Its disk has %.0f free inodes.",
+                                    facts[DOCTOR_FREE_INODES]),
+                   "Delete other programs' files or enlarge the file system. "
+                   "The member exits when it cannot create a file.",
+                   NULL});
+    reported =
         diagnosis_knows(d, DOCTOR_DATA_FREE) &&
         check_disk(d, "data directory", facts[DOCTOR_DATA_FREE],
                    facts[DOCTOR_DATA_DISK], 2 * fmax(facts[DOCTOR_DB_SIZE], 0));
-
     if (!isnan(facts[DOCTOR_WAL_FREE]) &&
         !(reported && facts[DOCTOR_WAL_DISK] == facts[DOCTOR_DATA_DISK]))
         (void)check_disk(d, "WAL", facts[DOCTOR_WAL_FREE],

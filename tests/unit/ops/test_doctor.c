@@ -72,6 +72,8 @@ static void make_sound(void)
         [DOCTOR_WAL_FREE] = 5e9,
         [DOCTOR_WAL_DISK] = 10e9,
         [DOCTOR_BACKUP_OK] = 1,
+        [DOCTOR_FREE_INODES] = 1000,
+        [DOCTOR_OWN_EXPIRY] = NAN,
         [DOCTOR_PACKAGED] = 1,
         [DOCTOR_APPLIED] = 9000};
 
@@ -182,7 +184,11 @@ static void judges_single_facts(void **state)
         {DOCTOR_DB_IN_USE, 149e6, "warning fragmentation m2"},
         {DOCTOR_FSYNC, 0.032, ""},
         {DOCTOR_FSYNC, 0.064, "warning fsync m2"},
-        {DOCTOR_FSYNC, 0.512, "critical fsync m2"},
+        {DOCTOR_FSYNC, 0.512, "warning fsync m2"},
+        {DOCTOR_PEER_RTT, 0.8192, "critical round-trip m2"},
+        {DOCTOR_FREE_INODES, 99, "critical disk m2"},
+        {DOCTOR_DATA_DISK, 0, "critical disk m2"},
+        {DOCTOR_MEMORY_FS, 1, "warning file-system m2"},
         {DOCTOR_PEER_RTT, 0.0512, ""},
         {DOCTOR_PEER_RTT, 0.1024, "warning round-trip m2"},
         {DOCTOR_OPEN_FDS, 6900, ""},
@@ -280,6 +286,12 @@ static void restarts_only_a_sound_cluster(void **state)
     (void)state;
     make_sound();
     set_details(m1, "\nelection-timeout=2000");
+    EXPECT_TEXT("--election-timeout=2000", "!systemctl");
+    m1->facts[DOCTOR_QUOTA] = -1;
+    EXPECT_TEXT("--quota-backend-bytes=-1", "!systemctl");
+    m1->facts[DOCTOR_MAX_FDS] = m2->facts[DOCTOR_WAL_FREE] = 1;
+    EXPECT_TEXT("First solve the problem of m2", "!systemctl");
+    set_details(m1, "\nelection-timeout=500");
     EXPECT_TEXT("ssh root@m1 '(echo; echo ETCD_HEARTBEAT_INTERVAL=100; echo "
                 "ETCD_ELECTION_TIMEOUT=1000) >>");
     m1->facts[DOCTOR_MAX_FDS] = m1->facts[DOCTOR_FSYNC] = 1;
@@ -330,11 +342,33 @@ static void removes_and_disarms_only_when_safe(void **state)
     EXPECT_TEXT("First free disk space on m1", "!etcdctl defrag");
 }
 
+static void fits_the_remedy_to_the_facts(void **state)
+{
+    (void)state;
+    make_sound();
+    m1->facts[DOCTOR_CERT_EXPIRY] = m1->facts[DOCTOR_CA_EXPIRY] = 9 * DAY_S;
+    m1->facts[DOCTOR_OWN_EXPIRY] = 20 * DAY_S;
+    expect("warning certificates m1");
+    m1->facts[DOCTOR_CA_EXPIRY] = 9 * DAY_S;
+    m1->facts[DOCTOR_CERT_EXPIRY] = m1->facts[DOCTOR_OWN_EXPIRY] = DAY_S;
+    expect("critical certificates m1 warning certificates m1");
+    m1->facts[DOCTOR_DB_SIZE] = m1->facts[DOCTOR_DB_IN_USE] = 900e6;
+    EXPECT_TEXT("ETCD_QUOTA_BACKEND_BYTES=2000000000", "!etcdctl compaction");
+    m1->facts[DOCTOR_DB_SIZE] = m1->facts[DOCTOR_DB_IN_USE] = 900e6;
+    m1->facts[DOCTOR_PUTS] = 1;
+    EXPECT_TEXT("etcdctl compaction", "!systemctl");
+    m1->facts[DOCTOR_DB_SIZE] = 900e6;
+    m1->learner = cluster.nospace_alarm = true;
+    EXPECT_TEXT("The learner m1 refuses", "!etcdctl defrag");
+}
+
 static void reports_checks_that_did_not_run(void **state)
 {
     (void)state;
     make_sound();
     m1->facts[DOCTOR_DATA_FREE] = NAN;
+    EXPECT_TEXT("\"status\":\"incomplete\"");
+    m1->facts[DOCTOR_DATA_FREE] = m1->facts[DOCTOR_PACKAGED] = NAN;
     EXPECT_TEXT("\"status\":\"ok\"", "\"failed\":false");
     m1->facts[DOCTOR_DATA_FREE] = NAN;
     m1->error = doctor_text_of("cannot read /metrics");
@@ -380,7 +414,7 @@ static void registry_and_page_give_the_same_facts(void **state)
 {
     const struct metric_label ca = {"flag", "--trusted-ca-file"};
     const struct metric_label setting[] = {{"flag", "listen-peer-urls"},
-                                           {"value", "http://0.0.0.0:1"}};
+                                           {"value", "http://0.0.0.0:1/\"\\"}};
     struct metric_histogram *fsyncs =
         metric_histogram_exp("etcd_disk_wal_fsync_duration_seconds", "",
                              (struct metric_steps){0.001, 2, 14}, NULL, 0);
@@ -403,7 +437,7 @@ static void registry_and_page_give_the_same_facts(void **state)
     assert_true(read[DOCTOR_CLIENT_CAS] == 1);
     assert_memory_equal(read, m1->facts, sizeof(read));
     assert_string_equal(details.text, m1->details.text);
-    assert_string_equal(m1->plain_peer_url.text, "http://0.0.0.0:1");
+    assert_string_equal(m1->plain_peer_url.text, "http://0.0.0.0:1/\"\\");
     buf_close(&page);
 }
 
@@ -415,6 +449,7 @@ int main(void)
         cmocka_unit_test(compares_settings),
         cmocka_unit_test(restarts_only_a_sound_cluster),
         cmocka_unit_test(removes_and_disarms_only_when_safe),
+        cmocka_unit_test(fits_the_remedy_to_the_facts),
         cmocka_unit_test(reports_checks_that_did_not_run),
         cmocka_unit_test(reads_metrics),
         cmocka_unit_test(registry_and_page_give_the_same_facts),

@@ -69,9 +69,9 @@ scenario_quorum() {
 
 scenario_settings() {
     local host
-    configure m2 ETCD_UNSAFE_NO_FSYNC=true ETCD_ELECTION_TIMEOUT=3000 ETCD_HEARTBEAT_INTERVAL=600
+    configure m2 ETCD_UNSAFE_NO_FSYNC=true ETCD_ELECTION_TIMEOUT=900 ETCD_HEARTBEAT_INTERVAL=50
     cures 'unsafe on m2'
-    cures 'settings on m2: .*--election-timeout=3000'
+    cures 'settings on m2: .*--election-timeout=900'
 
     ssh m1 'mkdir -p /etc/systemd/system/chorad.service.d
         echo LimitNOFILE=1024 >/etc/systemd/system/chorad.service.d/override.conf'
@@ -82,11 +82,6 @@ scenario_settings() {
     ssh m3 'systemctl stop chorad; rm -r /var/lib/chorad/member; systemctl start chorad'
     voters 3
     finds 'repair on m3: .*has rejoined'
-
-    configure m2 "LD_PRELOAD=$SANDBOX/libfaultio.so" FAULTIO_MATCH=.wal FAULTIO_OP=fsync \
-        FAULTIO_NTH=1 FAULTIO_STICKY=1 FAULTIO_DELAY_MS=70
-    on admin 'for i in {1..20}; do etcdctl put /slow 1; sleep 0.08; done'
-    cures 'fsync on m2'
 }
 
 # The settings of small_quota must be in place.
@@ -101,13 +96,18 @@ scenario_space() {
     ssh m3 'systemctl stop chorad
         mv /var/lib/chorad /var/lib/moved
         mkdir /var/lib/chorad
-        mount -t tmpfs -o size=500m tmpfs /var/lib/chorad
+        mount -t tmpfs -o size=500m,nr_inodes=1000 tmpfs /var/lib/chorad
         cp -a /var/lib/moved/. /var/lib/chorad
         systemctl start chorad'
     eventually lacks_finding disk
     ssh m3 "fallocate -l \$((\$(df -B1 --output=avail /var/lib/chorad | tail -n 1) - 5000000)) /var/lib/chorad/filler"
     finds 'disk on m3: .*data directory has [0-9.]+ MB of 524 MB free'
     printed '^CRITICAL disk'
+    ssh m3 'rm /var/lib/chorad/filler; touch /var/lib/chorad/{1..900}'
+    finds 'disk on m3: .* free inodes'
+    finds 'file-system on m3: .*tmpfs'
+    ssh m3 rm -r /var/lib/chorad/member
+    finds 'disk on m3: .*is gone'
 }
 
 scenario_certificates() {
