@@ -97,3 +97,18 @@ func TestTableBoundsLeaseLookups(t *testing.T) {
 	u.until(`[...document.querySelectorAll(".item")].every((row) => row.innerText.includes("m left"))`)
 	u.until(`asked.size === document.querySelectorAll(".item").length && asked.size < 60`)
 }
+
+// A lease that the page cannot look up in time may have been renewed, so it is not shown as ending.
+func TestTableSlowLeaseLookup(t *testing.T) {
+	m := shared(t)
+	m.call("/v3/kv/put", object{"key": encode("/slowlease/a"), "lease": m.call("/v3/lease/grant", object{"TTL": "7170"})["ID"]})
+	u := visit(t, m, "#/keys?in=/slowlease/none")
+	u.must(u.tab.Do(`{
+		const real = fetch;
+		window.lookups = 0;
+		window.fetch = (path, request) => (!path.endsWith("timetolive") ? real(path, request)
+			: lookups++ ? new Promise(() => {}) : Promise.resolve(new Response('{"TTL": "1"}')));
+	}`, nil))
+	u.to("#/table?in=/slowlease/")
+	u.until(`lookups === 2 && document.querySelector("#row-0").innerText.includes("leased")`)
+}

@@ -9,6 +9,7 @@ const TICK_MS = 1000;
 const STALE_MS = 5000; // the owner may have renewed the lease
 const LOOKUPS_PER_TICK = 32;
 const WARN_SECONDS = 10;
+const OVERDUE_MS = 2 * TICK_MS; // after the end of a countdown; the lease may have been renewed or have expired
 
 /**
  * The latest lookup of each lease. `end` is null if the lease has expired, and absent if the lookup failed
@@ -50,7 +51,7 @@ export function timeLeft(id = "0") {
   if (!running) setTimeout(tick);
   running = true;
   const end = known.get(id)?.end;
-  if (end === undefined) return m("span.dim", texts.value.leased);
+  if (end === undefined || (end !== null && Date.now() > end + OVERDUE_MS)) return m("span.dim", texts.value.leased);
   const seconds = end === null ? 0 : (end - Date.now()) / 1000;
   return m("span", { class: seconds < WARN_SECONDS ? "warn" : "dim" }, end === null ? texts.value.leaseOver : texts.value.leaseLeft(span(seconds)));
 }
