@@ -112,3 +112,16 @@ func TestTableSlowLeaseLookup(t *testing.T) {
 	u.to("#/table?in=/slowlease/")
 	u.until(`lookups === 2 && document.querySelector("#row-0").innerText.includes("leased")`)
 }
+
+// Ages and lease times do not depend on the browser's clock.
+func TestTableWrongClock(t *testing.T) {
+	m := shared(t)
+	m.call("/v3/kv/put", object{"key": encode("/wrongclock/a"), "value": encode(time.Now().Add(-210 * time.Minute).Format(time.RFC3339)),
+		"lease": m.call("/v3/lease/grant", object{"TTL": "7170"})["ID"]})
+	u := visit(t, m, "#/table?in=/wrongclock/")
+	u.see("m left")
+	u.must(u.tab.Do(`{ const real = Date.now; Date.now = () => real() - 86400000; }`, nil))
+	u.to("#/table?in=/wrongclock/&sort=-")
+	u.see("↓")
+	u.until(`/3h 3\dm ago\s+1h 5\dm left/.test(document.querySelector("#row-0").innerText)`)
+}

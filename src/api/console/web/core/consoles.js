@@ -4,7 +4,8 @@ import { own } from "./api.js";
 /** @typedef {import("../model/members.js").Member} Member */
 
 const EVERY = 4000;
-let asked = 0;
+let asked = -Infinity;
+let received = 0;
 
 /** The latest response of the `cluster` endpoint. `now` is the server's time of that response. */
 export const known = { members: /** @type {Member[]} */ ([]), now: 0 };
@@ -12,13 +13,16 @@ export const known = { members: /** @type {Member[]} */ ([]), now: 0 };
 /** @param {import("../model/members.js").Cluster} cluster */
 export function remember({ members, now }) {
   Object.assign(known, { members, now });
-  asked = Date.now();
+  asked = received = performance.now();
 }
+
+/** The time by the member's clock, because the browser's may be wrong. */
+export const serverNow = () => (known.now ? known.now + performance.now() - received : Date.now());
 
 /** Polls the members, unless the Cluster page has just done so. */
 export async function learn() {
-  if (Date.now() - asked < EVERY) return;
-  asked = Date.now();
+  if (performance.now() - asked < EVERY) return;
+  asked = performance.now();
   const cluster = await own("cluster").catch(() => undefined);
   if (cluster) remember(cluster);
 }

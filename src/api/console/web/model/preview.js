@@ -1,5 +1,6 @@
 // Summarizes the first bytes of a value for a list.
 import { glimpse } from "../core/bytes.js";
+import { serverNow } from "../core/consoles.js";
 import { fieldsOf, varint } from "./protobuf.js";
 import { ago } from "./units.js";
 import { texts } from "../texts.js";
@@ -44,5 +45,5 @@ export function previewText(preview = "") {
   const summary = objectSummary(preview);
   if (!summary) return glimpse(preview);
   const { kind, namespace, name = "", created, labels } = Object.fromEntries(summary);
-  return [kind, namespace ? `${namespace}/${name}` : name, created && texts.keys.age(ago(Date.parse(created))), labels].filter(Boolean).join(" ");
+  return [kind, namespace ? `${namespace}/${name}` : name, created && texts.keys.age(ago(Date.parse(created), serverNow())), labels].filter(Boolean).join(" ");
 }

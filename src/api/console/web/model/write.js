@@ -44,5 +44,5 @@ export async function leaseOf({ kind, text }, before) {
 export async function leaseLeft(id) {
   const answer = await call("/v3/lease/timetolive", { ID: id });
   const left = Number(answer.TTL ?? 0);
-  return left < 0 ? null : { left, granted: Number(answer.grantedTTL ?? 0), at: Date.now() };
+  return left < 0 ? null : { left, granted: Number(answer.grantedTTL ?? 0) };
 }

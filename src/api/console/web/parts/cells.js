@@ -1,5 +1,6 @@
 // Draws the cells of the table view, and sizes its columns by their content.
 import m from "mithril";
+import { serverNow } from "../core/consoles.js";
 import { fit, heading, shorten, timeIn } from "../model/columns.js";
 import { nameIn } from "../model/listing.js";
 import { cellIn } from "../model/table.js";
@@ -59,7 +60,7 @@ export function layOut(rows, names, prefix) {
 
 /** @param {number} time */
 function age(time) {
-  const seconds = (Date.now() - time) / 1000;
+  const seconds = (serverNow() - time) / 1000;
   return seconds < -1 ? t.future(span(-seconds)) : t.ago(span(seconds));
 }
 

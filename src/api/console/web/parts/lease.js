@@ -13,7 +13,7 @@ const OVERDUE_MS = 2 * TICK_MS; // after the end of a countdown; the lease may h
 
 /**
  * The latest lookup of each lease. `end` is null if the lease has expired, and absent if the lookup failed
- * or there is no leader to ask.
+ * or there is no leader to ask. Times are those of `performance.now`.
  * @type {Map<string, {at: number, end?: number | null}>}
  */
 const known = new Map();
@@ -23,8 +23,8 @@ let running = false;
 
 /** @param {string} id */
 async function lookUp(id) {
-  const end = link.local ? undefined : await leaseLeft(id).then((lease) => lease && lease.at + lease.left * 1000, () => undefined);
-  known.set(id, { at: Date.now(), end });
+  const end = link.local ? undefined : await leaseLeft(id).then((lease) => lease && performance.now() + lease.left * 1000, () => undefined);
+  known.set(id, { at: performance.now(), end });
 }
 
 /** Ends when a redraw shows no lease, or when the tab is hidden and so does not redraw. */
@@ -32,12 +32,12 @@ async function tick() {
   for (const id of known.keys()) if (!drawn.has(id)) known.delete(id);
   running = drawn.size > 0;
   if (!running) return;
-  const now = Date.now();
-  const at = (/** @type {string} */ id) => known.get(id)?.at ?? 0;
+  const now = performance.now();
+  const at = (/** @type {string} */ id) => known.get(id)?.at ?? -STALE_MS;
   const due = [...drawn].filter((id) => now >= Math.min(at(id) + STALE_MS, known.get(id)?.end ?? Infinity));
   // One at a time: lookups hang when the leader fails, and must not occupy all of the browser's connections.
   for (const id of due.sort((a, b) => at(a) - at(b)).slice(0, LOOKUPS_PER_TICK)) {
-    if (Date.now() - now < TICK_MS) await lookUp(id);
+    if (performance.now() - now < TICK_MS) await lookUp(id);
   }
   drawn.clear();
   m.redraw();
@@ -51,7 +51,7 @@ export function timeLeft(id = "0") {
   if (!running) setTimeout(tick);
   running = true;
   const end = known.get(id)?.end;
-  if (end === undefined || (end !== null && Date.now() > end + OVERDUE_MS)) return m("span.dim", texts.value.leased);
-  const seconds = end === null ? 0 : (end - Date.now()) / 1000;
+  if (end === undefined || (end !== null && performance.now() > end + OVERDUE_MS)) return m("span.dim", texts.value.leased);
+  const seconds = end === null ? 0 : (end - performance.now()) / 1000;
   return m("span", { class: seconds < WARN_SECONDS ? "warn" : "dim" }, end === null ? texts.value.leaseOver : texts.value.leaseLeft(span(seconds)));
 }
