@@ -14,7 +14,8 @@ test(() => {
   for (const text of ["2026-03-01T08:15:30Z", "2026-03-01 09:15:30.000000+01:00", String(time), String(time / 1000)]) {
     equal(text, timeIn(text, "health"), time);
   }
-  for (const [text, column] of [["2026-03-01T08:15:30", "health"], ["2026-13-01T08:15:30Z", "health"], ["2147483648", "quota"], ["30", "time"]]) {
+  for (const [text, column] of [["2026-03-01T08:15:30", "health"], ["2026-13-01T08:15:30Z", "health"], ["2147483648", "quota"], ["30", "time"],
+    ["1500000000", "uptime"], ["2000000000", "stats.cpu_time"], ["0001-01-01T00:00:00Z", "created"], ["9999-12-31T23:59:59Z", "due"]]) {
     equal(`${column} ${text}`, timeIn(text, column), NaN);
   }
 

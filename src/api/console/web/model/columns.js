@@ -16,9 +16,11 @@ const PROSE_FROM = 40; // characters
 const MEASURED = 20; // the longest texts of a column
 const [PROSE_PX, WHOLE_PX, MAX_PX] = [112, 300, 720];
 
-const ISO_TIME = /^\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)$/;
+// Years such as 0001, 1970 and 9999 mean "unset" or "never".
+const ISO_TIME = /^20\d\d-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:?\d\d)$/;
 const UNIX_TIME = /^(1[4-9]|2\d)\d{8}(\.\d+|\d{3})?$/;
-const TIME_NAME = /(health|heartbeat|time|timestamp|seen|_at)$/i;
+// Names such as uptime and cpu_time are those of durations.
+const TIME_NAME = /(health|heartbeat|(^|[./])time|timestamp|seen|_at)$/i;
 
 /**
  * The time that a cell holds, in milliseconds; NaN for other text. A time without a zone is
