@@ -125,3 +125,14 @@ func TestTableWrongClock(t *testing.T) {
 	u.see("↓")
 	u.until(`/3h 3\dm ago\s+1h 5\dm left/.test(document.querySelector("#row-0").innerText)`)
 }
+
+// If the page has the width, a heading shows the whole start that its cells omit.
+func TestTableSharedStart(t *testing.T) {
+	m := shared(t)
+	for _, n := range []string{"1", "2"} {
+		m.put("/sharedstart/com.example.platform.web"+n+"/url", "https://registry.example/api/v1/"+n)
+	}
+	u := visit(t, m, "#/table?in=/sharedstart/")
+	u.see("url https://registry.example/api/v1/…")
+	u.until(`[...document.querySelectorAll(".heads .cut")].every((one) => one.scrollWidth <= one.clientWidth)`)
+}

@@ -45,7 +45,8 @@ export function layOut(rows, names, prefix) {
   /** @param {Column} column @param {number} extra pixels in each cell */
   const widened = (column, extra) => {
     const label = sans(`${column.label} ↑`);
-    return { ...column, min: Math.max(label, column.min + extra), max: Math.max(label, column.max + extra) };
+    const whole = label + (column.shared ? mono(` ${column.shared}…`) : 0);
+    return { ...column, min: Math.max(label, column.min + extra), max: Math.max(whole, column.max + extra) };
   };
   return [
     widened({ name: "", label: texts.keys.name, ...fit(rows.map((row) => nameIn(row.key, prefix)), mono) }, ICON_PX),
