@@ -30,6 +30,9 @@ func TestOwnPermissions(t *testing.T) {
 	for _, page := range []struct{ place, text string }{
 		{"keys?in=/hidden/", "No permission to read keys with prefix /hidden/"},
 		{"table?in=/app0", "No permission to read keys with prefix /app0"},
+		{"search?any=a&in=/hidden/a", "No permission to read keys with prefix /hidden/a"},
+		{"changes?from=1&in=/hidden/b", "No permission to read keys with prefix /hidden/b"},
+		{"changes?live=1&in=/hidden/c", "No permission to read keys with prefix /hidden/c"},
 		{"keys?in=/app/none/", "No keys with prefix /app/none/"},
 	} {
 		u.to("#/" + page.place)

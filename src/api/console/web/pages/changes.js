@@ -11,6 +11,7 @@ import { clock, digits, number, size } from "../model/units.js";
 import { Diff } from "../parts/diff.js";
 import { comparable } from "../parts/forms.js";
 import { askFor } from "../parts/form.js";
+import { forbidden } from "../parts/nomatch.js";
 import { complain, tell } from "../parts/notice.js";
 import { Live } from "./live.js";
 import { moveFocus } from "../parts/roving.js";
@@ -131,7 +132,7 @@ function Between() {
                 m("span.right.dim", one.same ? t.same : one.is ? size(one.is.size) : t.gone),
               ]);
             }),
-            !found.length && !running && m("p.end.dim", { key: "none" }, t.none),
+            !found.length && !running && m("p.end.dim", { key: "none" }, forbidden(place.params.in) ?? t.none),
           ]),
           chosen && m(".body[tabindex=0]", { key: "=" + chosen.key }, m(Both, { one: chosen, from, to })),
         ]),

@@ -6,6 +6,7 @@ import { href } from "../core/router.js";
 import { previewText } from "../model/preview.js";
 import { clock, number, size } from "../model/units.js";
 import { icon } from "../parts/icon.js";
+import { forbidden } from "../parts/nomatch.js";
 import { moveFocus } from "../parts/roving.js";
 import { texts } from "../texts.js";
 
@@ -79,7 +80,7 @@ export function Live({ attrs: { prefix, only } }) {
           m("span.right.dim", number(line.mod)),
         ])) : m(
           ".empty.dim", { key: "none" },
-          m("p", [t.waiting, " ", (only ?? prefix) ? m("code", show(only ?? prefix)) : texts.keys.root]),
+          m("p", forbidden(only ?? prefix) ?? [t.waiting, " ", (only ?? prefix) ? m("code", show(only ?? prefix)) : texts.keys.root]),
         )),
       ]);
     },

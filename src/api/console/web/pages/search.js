@@ -7,6 +7,7 @@ import { session } from "../core/session.js";
 import { bind } from "../core/shortcuts.js";
 import { size } from "../model/units.js";
 import { List } from "../parts/list.js";
+import { forbidden } from "../parts/nomatch.js";
 import { askRemove } from "./acts.js";
 import { texts } from "../texts.js";
 
@@ -174,7 +175,7 @@ export default function Search() {
           class: chosen.size ? "hits choosing" : "hits", label: t.hits, count: hits.length, cursor, row: rowOf,
           onmove: (/** @type {number} */ i) => { cursor = i; },
           onopen: (/** @type {number} */ i) => { location.hash = toKey(hits[i]); },
-        }) : m(".empty.gap", state.over && m("p", t.none)),
+        }) : m(".empty.gap", state.over && m("p", forbidden(place.params.in) ?? t.none)),
         asked() && m(".foot", { class: chosen.size ? "chosen" : "", role: "status" }, [
           state.running && m("progress", { max: state.total || 1, value: state.scanned }),
           m("span", t.found(hits.length, state.scanned, state.total, state.atLeast)),

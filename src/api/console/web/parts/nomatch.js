@@ -7,6 +7,12 @@ import { texts } from "../texts.js";
 
 const t = texts.keys;
 
+/** @param {string} text @param {import("../core/bytes.js").Bytes} prefix */
+const withPrefix = (text, prefix) => [text, prefix && [` ${t.withPrefix} `, m("code", show(prefix))]];
+
+/** The reason for an empty result if the user may read no key with the prefix; otherwise null. */
+export const forbidden = (prefix = "") => (readableUnder(prefix) === "none" ? withPrefix(t.empty.none, prefix) : null);
+
 /** @param {import("../core/bytes.js").Bytes} prefix */
 export function noMatch(prefix) {
   const readable = readableUnder(prefix);
@@ -15,7 +21,7 @@ export function noMatch(prefix) {
   }
   const term = prefix.split(place.params.sep || "/").filter(Boolean).at(-1);
   return m(".empty.gap", [
-    m("p", [t.empty[readable], prefix && [` ${t.withPrefix} `, m("code", show(prefix))]]),
+    m("p", withPrefix(t.empty[readable], prefix)),
     readable !== "all" && m("a", { href: href("access") }, t.seePermissions),
     term && m("a", { href: href("search", { any: term, rev: place.params.rev }) }, t.searchFor(show(term))),
   ]);
