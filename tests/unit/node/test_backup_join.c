@@ -52,13 +52,24 @@ static void put_segment(uint64_t first, uint64_t last)
     buf_close(&marks);
 }
 
-/* Returns whether an audit after the check needs a base, although there is one at SHIPPED.
- * The job has no WAL, so it accepts the segments, which must end at `last`. */
-static bool needs_base_after_check(uint64_t last)
+/* An unencrypted base at SHIPPED. */
+static void put_base(void)
 {
     struct backup_envelope base = {.object = {BACKUP_BASE, .history = HISTORY,
                                               .first = SHIPPED,
                                               .last = SHIPPED}};
+
+    assert_int_equal(objstore_put(store, backup_name_of(&base.object).text,
+                                  bytes_of("", 0), NULL),
+                     0);
+    base.object.kind = BACKUP_MANIFEST;
+    assert_int_equal(backup_put(store, &base, NULL), 0);
+}
+
+/* Returns whether an audit after the check needs a base, although there is one at SHIPPED.
+ * The job has no WAL, so it accepts the segments, which must end at `last`. */
+static bool needs_base_after_check(uint64_t last)
+{
     const struct upload_settings settings = {.wal_dir = dir};
     struct log_job job = {.settings = &settings,
                           .objstore = store,
@@ -68,11 +79,7 @@ static bool needs_base_after_check(uint64_t last)
                           .checked = SHIPPED};
     struct errmsg msg = {""};
 
-    assert_int_equal(objstore_put(store, backup_name_of(&base.object).text,
-                                  bytes_of("", 0), NULL),
-                     0);
-    base.object.kind = BACKUP_MANIFEST;
-    assert_int_equal(backup_put(store, &base, NULL), 0);
+    put_base();
     assert_int_equal(log_job_check(&job, &msg), 0);
     assert_int_equal(job.shipped, last);
     assert_true(job.must_audit);
@@ -118,9 +125,33 @@ static void overlapping_segment_is_compared(void **state)
     assert_true(needs_base_after_check(20));
 }
 
+/* The successor's segments are pruned, so only its base shows that the keys differ. */
+static void former_leader_yields_to_a_base_with_other_keys(void **state)
+{
+    struct metric bytes = {0};
+    const struct upload_settings settings = {
+        .wal_dir = dir, .keys = 1, .bytes = &bytes};
+    struct log_job job = {.settings = &settings,
+                          .objstore = store,
+                          .step = PLANNER_LOG_CHECK,
+                          .leads = false,
+                          .history = HISTORY,
+                          .commit = {SHIPPED + 1, 1},
+                          .shipped = SHIPPED - 2,
+                          .checked = SHIPPED - 2};
+    struct errmsg msg = {""};
+
+    (void)state;
+    put_base();
+    assert_int_equal(log_job_run(&job, &msg), ERR_STOPPED);
+    assert_int_equal(job.shipped, SHIPPED - 2);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
+        cmocka_unit_test_setup_teardown(
+            former_leader_yields_to_a_base_with_other_keys, set_up, tear_down),
         cmocka_unit_test_setup_teardown(overlapping_segment_is_compared, set_up,
                                         tear_down),
         cmocka_unit_test_setup_teardown(adjacent_segment_needs_no_base, set_up,
