@@ -244,6 +244,31 @@ static void test_retention(void **state)
     require_expired("b5 S6-9", 9999, "");
 }
 
+/* The base at 120 ms replaces the first chain, which expires one retention later. The
+ * margin is an eighth of the retention. */
+static void test_expiry_margin(void **state)
+{
+    static const struct {
+        uint64_t retention_ms, base_index, now_ms;
+        bool is_expiring;
+    } cases[] = {
+        {800, 5, 819, false},   {800, 5, 820, true},   {1600, 5, 1519, false},
+        {1600, 5, 1520, true},  {800, 12, 820, false}, {800, 12, 920, true},
+        {800, 22, 9999, false}, {0, 5, 9999, false},   {800, 5, 699, false},
+    };
+    struct backup_catalog catalog;
+    struct backup_history history = *build(&catalog, THREE);
+
+    (void)state;
+    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
+        history.settings.retention_ms = cases[i].retention_ms;
+        if (backup_chain_is_expiring(&history, cases[i].base_index,
+                                     cases[i].now_ms) != cases[i].is_expiring)
+            fail_msg("case %zu", i);
+    }
+    backup_catalog_close(&catalog);
+}
+
 /* The second pruning must also remove the segment around the base of the first one. */
 static void test_pruning_never_shows_damage(void **state)
 {
@@ -350,6 +375,7 @@ int main(void)
         cmocka_unit_test(test_ranges),
         cmocka_unit_test(test_plans),
         cmocka_unit_test(test_retention),
+        cmocka_unit_test(test_expiry_margin),
         cmocka_unit_test(test_pruning_never_shows_damage),
         cmocka_unit_test(test_needs_base_markers),
         cmocka_unit_test(test_a_large_catalog_in_random_order),
