@@ -41,6 +41,19 @@ void location_close(struct backup_location *location);
 int location_choose_history(struct backup_location *location,
                             struct errmsg *msg);
 
+struct backup_relisting {
+    struct backup_catalog catalog;
+    const struct backup_history *history;
+    /* A chain has lost no object if its base is at this index or later. */
+    uint64_t intact_from;
+};
+
+/* Lists the chosen history again and compares it with the location's listing. ERR_CORRUPT
+ * if an object is gone that retention cannot have removed. Close the catalogue after an
+ * error too. */
+int location_relist(const struct backup_location *location,
+                    struct backup_relisting *out, struct errmsg *msg);
+
 /* Reads --to-revision, --to-time and --to-index, of which at most one may be given. */
 int location_read_target(const struct options *options,
                          struct backup_target *target, struct errmsg *msg);

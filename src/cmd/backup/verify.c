@@ -1,7 +1,10 @@
 /* Implements "chorad backup verify". Each chain is restored into a temporary store and
  * replayed up to the next base, whose manifest must describe the result. If the run
  * finds no problem, each chain gets a marker, which retention and the leader's metrics read. A
- * problem in the newest chain gets a marker that makes the leader take a new base. */
+ * problem in the newest chain gets a marker that makes the leader take a new base.
+ *
+ * A result counts only if a later listing shows that its chain has lost no object. After
+ * pruning, a failed chain restarts the verification, and a passed one gets no marker. */
 #include "cmd/backup.h"
 
 #include "chorad/base/clock.h"
@@ -11,9 +14,12 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+#define ATTEMPTS_MAX 3
+
 struct verification {
     struct backup_location location;
     bool as_json;
+    bool must_restart; /* the location has a new listing */
     json_object *chains;
     json_object *problems;
     struct buf
@@ -126,52 +132,43 @@ static void add_verified_marker(struct verification *v,
     buf_append(&v->markers, &marker, sizeof(marker));
 }
 
-/* Retention removes a manifest before the objects that belong to it. */
-static bool is_pruned(const struct verification *v,
-                      const struct backup_object *base)
-{
-    const struct backup_history *h = v->location.history;
-    struct backup_envelope manifest;
-    struct errmsg msg;
-
-    return base->first < backup_newest_chain(h)->base.first &&
-           backup_get_manifest(v->location.store, base, &manifest, &msg) ==
-               ERR_NOTFOUND;
-}
-
-/* Newest first, so that retention never holds on to an older chain. The bases are listed
- * again, because a verification can outlast the retention. */
+/* Newest first, so that retention never holds on to an older chain. */
 static int write_verified_markers(const struct verification *v,
+                                  const struct backup_relisting *now,
                                   struct errmsg *msg)
 {
     const struct backup_object *markers = (const void *)v->markers.data;
-    uint64_t id = v->location.history->id;
-    struct backup_catalog bases = {0};
-    int err = backup_list(v->location.store,
-                          backup_prefix_of(id, BACKUP_BASE).text, &bases, msg);
-    const struct backup_history *current = backup_catalog_find(&bases, id);
 
-    if (err == 0 && current == NULL)
-        err = err_set(msg, ERR_NOTFOUND, "the history's bases are gone");
-    /* The second listing may have failed to read the retention. */
-    for (size_t i = 0; i < bases.history_count; i++)
-        if (!bases.histories[i].settings.recorded)
-            bases.histories[i].settings = v->location.history->settings;
-    for (size_t i = v->markers.len / sizeof(*markers); err == 0 && i > 0; i--) {
+    for (size_t i = v->markers.len / sizeof(*markers); i > 0; i--) {
         const struct backup_envelope marker = {.object = markers[i - 1]};
+        int err;
 
-        if (!backup_chain_is_expiring(current, marker.object.first,
-                                      clock_wall_ns() / NS_PER_MS))
-            err = backup_put(v->location.store, &marker, msg);
-        if (err == ERR_EXISTS)
-            err = 0;
+        if (marker.object.first < now->intact_from ||
+            backup_chain_is_expiring(now->history, marker.object.first,
+                                     clock_wall_ns() / NS_PER_MS))
+            continue;
+        err = backup_put(v->location.store, &marker, msg);
+        if (err < 0 && err != ERR_EXISTS)
+            return err_wrap(msg, err,
+                            "failed to record the verification (--dry-run "
+                            "verifies without write access)");
     }
-    backup_catalog_close(&bases);
-    if (err < 0)
-        return err_wrap(msg, err,
-                        "failed to record the verification (--dry-run verifies "
-                        "without write access)");
     return 0;
+}
+
+static int record_verification(struct verification *v, struct errmsg *msg)
+{
+    struct backup_relisting now;
+    int err = location_relist(&v->location, &now, msg);
+
+    if (err == 0) {
+        err = write_verified_markers(v, &now, msg);
+    } else if (err == ERR_CORRUPT) {
+        add_problem(v, msg->text);
+        err = 0;
+    }
+    backup_catalog_close(&now.catalog);
+    return err;
 }
 
 static void ask_for_base(const struct verification *v,
@@ -189,11 +186,35 @@ static void ask_for_base(const struct verification *v,
 
 /* ---- the history ---- */
 
+/* Returns 0 if pruning can explain the chain's failure; the location then has the current
+ * listing, and `chain` is invalid. Otherwise returns the error to report. */
+static int recheck_failure(struct verification *v,
+                           const struct backup_chain *chain, int failure,
+                           struct errmsg *msg)
+{
+    struct backup_relisting now;
+    struct errmsg cause;
+    int err = location_relist(&v->location, &now, &cause);
+
+    if (err == 0 && chain->base.first < now.intact_from) {
+        backup_catalog_close(&v->location.catalog);
+        v->location.catalog = now.catalog;
+        v->location.history = now.history;
+        v->must_restart = true;
+        return 0;
+    }
+    backup_catalog_close(&now.catalog);
+    if (err == ERR_CORRUPT && failure == ERR_NOTFOUND)
+        return err_set(msg, err, "%s", cause.text);
+    if (err < 0)
+        (void)fprintf(stderr, "Warning: %s\n", cause.text);
+    return failure;
+}
+
 static int verify_chain(struct verification *v,
                         const struct backup_chain *chain, struct errmsg *msg)
 {
     const struct backup_history *h = v->location.history;
-    bool is_newest = chain == backup_newest_chain(h);
     struct replay_status status = {0};
     int err = replay_chain(v, chain, &status, msg);
 
@@ -207,21 +228,27 @@ static int verify_chain(struct verification *v,
     if (err != ERR_CORRUPT && err != ERR_MALFORMED && err != ERR_TOOBIG &&
         err != ERR_NOTFOUND)
         return err;
-    if (!is_newest && (is_pruned(v, &chain->base) ||
-                       (err == ERR_NOTFOUND && is_pruned(v, &chain[1].base)))) {
-        (void)fprintf(stderr,
-                      "Skipped the chain from revision %" PRIu64
-                      ", which was pruned meanwhile.\n",
-                      chain->base.revision);
-        return 0;
-    }
+    err = recheck_failure(v, chain, err, msg);
     /* A missing file may be a local one. */
-    if (err == ERR_NOTFOUND)
+    if (err == 0 || err == ERR_NOTFOUND)
         return err;
     add_problem(v, msg->text);
-    if (is_newest)
+    if (chain == backup_newest_chain(h))
         ask_for_base(v, chain);
     return 0;
+}
+
+/* Retention removes a manifest before the objects that belong to it. */
+static bool is_pruned(const struct verification *v,
+                      const struct backup_object *base)
+{
+    const struct backup_history *h = v->location.history;
+    struct backup_envelope manifest;
+    struct errmsg msg;
+
+    return base->first < backup_newest_chain(h)->base.first &&
+           backup_get_manifest(v->location.store, base, &manifest, &msg) ==
+               ERR_NOTFOUND;
 }
 
 static void find_lost_bases(struct verification *v)
@@ -243,7 +270,7 @@ static void find_lost_bases(struct verification *v)
     }
 }
 
-static int verify_history(struct verification *v, struct errmsg *msg)
+static int verify_listed(struct verification *v, struct errmsg *msg)
 {
     const struct backup_history *h = v->location.history;
     int err = backup_check_restorable(h, msg);
@@ -252,12 +279,44 @@ static int verify_history(struct verification *v, struct errmsg *msg)
         return err;
     find_lost_bases(v);
     for (size_t i = v->location.options->backup.newest ? h->chain_count - 1 : 0;
-         i < h->chain_count && err == 0; i++)
+         err == 0 && !v->must_restart && i < h->chain_count; i++)
         err = verify_chain(v, &h->chains[i], msg);
+    return err;
+}
+
+static void reset_results(struct verification *v)
+{
+    json_object_put(v->chains);
+    json_object_put(v->problems);
+    v->chains = json_object_new_array();
+    v->problems = json_object_new_array();
+    v->markers.len = 0;
+    v->must_restart = false;
+}
+
+/* Retention removes the oldest chains, which are verified first, so a restart repeats
+ * little work. */
+static int verify_history(struct verification *v, struct errmsg *msg)
+{
+    int err = verify_listed(v, msg);
+
+    for (int attempts = 1; v->must_restart; attempts++) {
+        if (attempts == ATTEMPTS_MAX)
+            return err_set(msg, ERR_AGAIN,
+                           "objects were pruned during each of %d attempts; "
+                           "try again later, verify with --newest, or increase "
+                           "--backup-retention",
+                           attempts);
+        (void)fputs("Objects were pruned during the verification; starting "
+                    "again.\n",
+                    stderr);
+        reset_results(v);
+        err = verify_listed(v, msg);
+    }
     if (err < 0 || json_object_array_length(v->problems) > 0 ||
         v->location.options->backup.dry_run)
         return err;
-    return write_verified_markers(v, msg);
+    return record_verification(v, msg);
 }
 
 static int print_verification(const struct verification *v)
@@ -292,8 +351,7 @@ int backup_verify_run(const struct options *options)
 
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    v.chains = json_object_new_array();
-    v.problems = json_object_new_array();
+    reset_results(&v);
     err = location_open(&v.location, options, &msg);
     if (err == 0)
         err = location_choose_history(&v.location, &msg);
