@@ -6,56 +6,23 @@
  * A result counts only if a later listing shows that its chain has lost no object. After
  * pruning, a failed chain restarts the verification, and a passed one gets no marker. */
 #include "cmd/backup.h"
+#include "verify_report.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/units.h"
 
-#include <inttypes.h>
 #include <stdlib.h>
 
 #define ATTEMPTS_MAX 3
 
 struct verification {
     struct backup_location location;
-    bool as_json;
+    struct verify_report report;
     bool must_restart; /* the location has a new listing */
-    json_object *chains;
-    json_object *problems;
     struct buf
         markers; /* of struct backup_object, for the chains that passed */
 };
-
-static void add_problem(struct verification *v, const char *text)
-{
-    json_object_array_add(v->problems, json_object_new_string(text));
-    if (!v->as_json)
-        (void)printf("problem: %s\n", text);
-}
-
-static void add_verified_chain(struct verification *v,
-                               const struct backup_chain *chain,
-                               const struct replay_status *status)
-{
-    const struct backup_object *base = &chain->base;
-    struct backup_mark from = {base->first, base->revision, base->time_ms};
-    json_object *out = json_object_new_object();
-
-    json_object_object_add(out, "from", backup_mark_json(from));
-    json_object_object_add(out, "to", backup_mark_json(status->at));
-    json_object_object_add(out, "entries",
-                           json_object_new_uint64(status->entries));
-    json_object_object_add(out, "hashesCompared",
-                           json_object_new_uint64(status->hashes_compared));
-    json_object_array_add(v->chains, out);
-    if (!v->as_json)
-        (void)printf("verified revisions %" PRIu64 " to %" PRIu64
-                     " (%s): %" PRIu64 " entries replayed, %" PRIu64
-                     " HashKV value(s) match\n",
-                     from.revision, status->at.revision,
-                     backup_time_text(status->at.time_ms).text, status->entries,
-                     status->hashes_compared);
-}
 
 /* The next chain if the log reaches it, else NULL. */
 static const struct backup_chain *successor_of(const struct backup_history *h,
@@ -164,7 +131,7 @@ static int record_verification(struct verification *v, struct errmsg *msg)
     if (err == 0) {
         err = write_verified_markers(v, &now, msg);
     } else if (err == ERR_CORRUPT) {
-        add_problem(v, msg->text);
+        verify_report_problem(&v->report, msg->text);
         err = 0;
     }
     backup_catalog_close(&now.catalog);
@@ -221,7 +188,7 @@ static int verify_chain(struct verification *v,
     if (err == 0)
         err = check_chain_end(h, chain, msg);
     if (err == 0) {
-        add_verified_chain(v, chain, &status);
+        verify_report_chain(&v->report, chain, &status);
         add_verified_marker(v, chain, status.at);
         return 0;
     }
@@ -232,7 +199,7 @@ static int verify_chain(struct verification *v,
     /* A missing file may be a local one. */
     if (err == 0 || err == ERR_NOTFOUND)
         return err;
-    add_problem(v, msg->text);
+    verify_report_problem(&v->report, msg->text);
     if (chain == backup_newest_chain(h))
         ask_for_base(v, chain);
     return 0;
@@ -265,7 +232,7 @@ static void find_lost_bases(struct verification *v)
             continue;
         text = mem_printf("the base of %s is missing",
                           backup_name_of(&h->objects[i]).text);
-        add_problem(v, text);
+        verify_report_problem(&v->report, text);
         free(text);
     }
 }
@@ -284,16 +251,6 @@ static int verify_listed(struct verification *v, struct errmsg *msg)
     return err;
 }
 
-static void reset_results(struct verification *v)
-{
-    json_object_put(v->chains);
-    json_object_put(v->problems);
-    v->chains = json_object_new_array();
-    v->problems = json_object_new_array();
-    v->markers.len = 0;
-    v->must_restart = false;
-}
-
 /* Retention removes the oldest chains, which are verified first, so a restart repeats
  * little work. */
 static int verify_history(struct verification *v, struct errmsg *msg)
@@ -310,40 +267,20 @@ static int verify_history(struct verification *v, struct errmsg *msg)
         (void)fputs("Objects were pruned during the verification; starting "
                     "again.\n",
                     stderr);
-        reset_results(v);
+        verify_report_reset(&v->report);
+        v->markers.len = 0;
+        v->must_restart = false;
         err = verify_listed(v, msg);
     }
-    if (err < 0 || json_object_array_length(v->problems) > 0 ||
+    if (err < 0 || json_object_array_length(v->report.problems) > 0 ||
         v->location.options->backup.dry_run)
         return err;
     return record_verification(v, msg);
 }
 
-static int print_verification(const struct verification *v)
-{
-    size_t problems = json_object_array_length(v->problems);
-    uint64_t history = v->location.history->id;
-
-    if (v->as_json) {
-        json_object *out = json_object_new_object();
-
-        json_object_object_add(out, "history", backup_history_json(history));
-        json_object_object_add(out, "sound",
-                               json_object_new_boolean(problems == 0));
-        json_object_object_add(out, "chains", json_object_get(v->chains));
-        json_object_object_add(out, "problems", json_object_get(v->problems));
-        backup_json_print(out);
-    } else {
-        (void)printf("history %016" PRIx64
-                     ": %zu chain(s) verified, %zu problem(s)\n",
-                     history, json_object_array_length(v->chains), problems);
-    }
-    return problems == 0 ? EXIT_OK : EXIT_DAMAGED;
-}
-
 int backup_verify_run(const struct options *options)
 {
-    struct verification v = {.as_json =
+    struct verification v = {.report.as_json =
                                  strcmp(options->write_out, "json") == 0};
     struct errmsg msg = {""};
     int status;
@@ -351,15 +288,15 @@ int backup_verify_run(const struct options *options)
 
     if (!print_knows_report(options->write_out))
         return EXIT_BAD_USAGE;
-    reset_results(&v);
+    verify_report_reset(&v.report);
     err = location_open(&v.location, options, &msg);
     if (err == 0)
         err = location_choose_history(&v.location, &msg);
     if (err == 0)
         err = verify_history(&v, &msg);
-    status = err == 0 ? print_verification(&v) : tool_fail(&msg);
-    json_object_put(v.chains);
-    json_object_put(v.problems);
+    status = err == 0 ? verify_report_print(&v.report, v.location.history->id)
+                      : tool_fail(&msg);
+    verify_report_close(&v.report);
     buf_close(&v.markers);
     location_close(&v.location);
     return status;
