@@ -200,7 +200,7 @@ static int verify_chain(struct verification *v,
     if (err == 0 || err == ERR_NOTFOUND)
         return err;
     verify_report_problem(&v->report, msg->text);
-    if (chain == backup_newest_chain(h))
+    if (chain == &h->chains[h->chain_count - 1])
         ask_for_base(v, chain);
     return 0;
 }
