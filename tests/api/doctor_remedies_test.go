@@ -134,9 +134,17 @@ func TestDoctorURLs(t *testing.T) {
 	m1.SetArgs("--listen-console-urls", strings.Replace(urls[2], "//", "//user:SECRET@", 1))
 	m2.SetArgs("--advertise-client-urls", m1.ClientURL)
 	m3.SetArgs("--listen-client-http-urls", metrics)
-	mustCall(t)(nil, cluster.Run())
+	// The harness cannot see that m3 is ready.
+	for _, s := range cluster.Members {
+		mustCall(t)(nil, s.Launch())
+	}
+	if !m3.WaitLog("ready to serve client requests", harness.Patience()) {
+		t.Fatal("m3 is not ready")
+	}
 	args := []string{"--endpoints", strings.Join([]string{m1.ClientURL, m2.ClientURL, m3.ClientURL, dead}, ",")}
 
+	mustCall(t)(nil, m1.WaitReady())
+	mustCall(t)(nil, m2.WaitReady())
 	d := awaitFinding(t, "warning endpoints m2: It advertises "+m1.ClientURL, args...)
 	if !strings.Contains(fmt.Sprint(d.Skipped), "--metrics-urls") {
 		t.Errorf("%+v", d)
