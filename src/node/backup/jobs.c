@@ -29,6 +29,7 @@ struct planner_view uploader_view(const struct uploader *u, uint64_t now_ns)
         .history = history,
         .applied = engine->applied,
         .db_bytes = store_size(u->members->domain->store).in_use,
+        .awake_since_ns = engine->freshness.awake_since_ns,
     };
 }
 
@@ -213,6 +214,7 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
         (struct engine_thread){"backup-log", run_log_job, on_log_job_ended};
     job->step = step;
     job->leads = view->leads;
+    job->must_audit |= planner_needs_audit(&u->planner, view);
     if (job->history != u->planner.history)
         job->confirmed_from = 0;
     job->history = u->planner.history;

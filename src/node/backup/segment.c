@@ -187,7 +187,7 @@ static int check_and_ship(struct log_job *job, struct errmsg *msg)
     else if (err == 0 && checks)
         err = log_job_check(job, msg);
     /* The successor's segments may be pruned, so that only its base shows its keys. */
-    if (err == 0 && (job->must_audit || !job->leads))
+    if (err == 0 && job->must_audit)
         err = log_job_audit(job, msg);
     if (err == 0)
         err = log_job_yield_to_other_keys(job, job->audit.has_other_keys, msg);

@@ -135,6 +135,7 @@ static void former_leader_yields_to_a_base_with_other_keys(void **state)
                           .objstore = store,
                           .step = PLANNER_LOG_CHECK,
                           .leads = false,
+                          .must_audit = true,
                           .history = HISTORY,
                           .commit = {SHIPPED + 1, 1},
                           .shipped = SHIPPED - 2,
