@@ -133,7 +133,7 @@ func TestDoctorURLs(t *testing.T) {
 	metrics, dead := urls[0], urls[1]
 	m1.SetArgs("--listen-console-urls", strings.Replace(urls[2], "//", "//user:SECRET@", 1))
 	m2.SetArgs("--advertise-client-urls", m1.ClientURL)
-	m3.SetArgs("--listen-client-http-urls", metrics)
+	m3.SetArgs("--listen-client-http-urls", metrics, "--advertise-client-urls", m1.ClientURL+","+m3.ClientURL)
 	// The harness cannot see that m3 is ready.
 	for _, s := range cluster.Members {
 		mustCall(t)(nil, s.Launch())
@@ -150,7 +150,7 @@ func TestDoctorURLs(t *testing.T) {
 		t.Errorf("%+v", d)
 	}
 	d = awaitFinding(t, "warning endpoints : .*"+dead, append(args, "--metrics-urls", m1.ClientURL+","+metrics)...)
-	if d.skipped() != "" || !d.has("disabled on 3 of 3") {
+	if d.skipped() != "" || !d.has("disabled on 3 of 3") || d.has("endpoints m3") {
 		t.Errorf("%+v", d)
 	}
 	if _, page := clientPage(m1, "/metrics"); strings.Contains(page, "SECRET") || !strings.Contains(page, urls[2]) {

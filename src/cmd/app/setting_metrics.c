@@ -18,7 +18,7 @@ static void remove_userinfo(char *text)
         text += strlen("://");
         at = memrchr(text, '@', strcspn(text, "/"));
         if (at != NULL)
-            memmove(text, at + 1, strlen(at));
+            memmove(text, at + 1, strlen(at + 1) + 1);
     }
 }
 

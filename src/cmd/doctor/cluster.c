@@ -106,18 +106,20 @@ static void reach_member(struct collector *c, const struct probe *first,
     }
 }
 
-/* Only URLs that have been probed count: the others may not be reachable from here. */
+/* Only URLs that have been probed count: the others may not be reachable from here. Members
+ * can share a URL if each also has its own. */
 static void find_foreign_url(const struct collector *c,
                              const Etcdserverpb__Member *listed,
                              struct doctor_member *member)
 {
-    for (const struct probe *probe = c->probes;
-         probe < c->probes + c->probe_count; probe++)
-        for (size_t i = 0; i < listed->n_clienturls && probe->status != NULL;
-             i++)
-            if (strcmp(probe->url, listed->clienturls[i]) == 0 &&
-                probe->status->header->member_id != member->id)
-                member->foreign_url = doctor_text_of(probe->url);
+    for (size_t i = 0; i < c->probe_count && listed->n_clienturls == 1; i++) {
+        const struct probe *probe = &c->probes[i];
+
+        if (probe->status != NULL &&
+            probe->status->header->member_id != member->id &&
+            strcmp(probe->url, listed->clienturls[0]) == 0)
+            member->foreign_url = doctor_text_of(probe->url);
+    }
 }
 
 static int compare_names(const void *a, const void *b)

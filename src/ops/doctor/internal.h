@@ -167,9 +167,11 @@ struct finding remedy_change_settings(struct diagnosis *d,
 /* quorum_rules.c */
 void rule_quorum(struct diagnosis *d);
 void rule_tolerance(struct diagnosis *d);
+void rule_lag(struct diagnosis *d);
+
+/* url_rules.c */
 void rule_endpoints(struct diagnosis *d);
 void rule_peers(struct diagnosis *d);
-void rule_lag(struct diagnosis *d);
 
 /* integrity_rules.c */
 void rule_integrity(struct diagnosis *d);

@@ -58,9 +58,11 @@ void rule_certificates(struct diagnosis *d)
     double left_s = facts[DOCTOR_CERT_EXPIRY]; /* the soonest of all */
     bool uses_tls = strncmp(d->member->endpoint.text, "https:", 6) == 0;
 
-    if ((!uses_tls && isnan(left_s)) ||
-        !diagnosis_knows(d, DOCTOR_CERT_EXPIRY) ||
-        left_s >= CERTIFICATE_WARNING_S)
+    if (uses_tls && isnan(left_s))
+        diagnosis_fail(
+            d,
+            "its metrics were not read over TLS, and do not report the expiry");
+    if (!(left_s < CERTIFICATE_WARNING_S))
         return;
     if (facts[DOCTOR_CA_EXPIRY] < CERTIFICATE_WARNING_S)
         report_expiry(

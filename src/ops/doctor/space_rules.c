@@ -48,6 +48,21 @@ static bool has_history(const double *facts)
                      facts[DOCTOR_KEYS];
 }
 
+/* Never below another member's quota, which may be the first of a rolling change. */
+static double raised_quota(const struct diagnosis *d, const double *facts)
+{
+    double raised = 2 * fmax(facts[DOCTOR_DB_SIZE], facts[DOCTOR_QUOTA]);
+
+    for (size_t i = 0; i < d->cluster->member_count; i++) {
+        double quota = d->cluster->members[i].facts[DOCTOR_QUOTA];
+
+        if (quota <= 0)
+            return -1;
+        raised = fmax(raised, quota);
+    }
+    return raised;
+}
+
 /* All members store the same data, so the remedy covers them all. The compaction fails if
  * another has overtaken it, which must not stop the rest. */
 static struct finding with_quota_remedy(struct diagnosis *d,
@@ -60,8 +75,7 @@ static struct finding with_quota_remedy(struct diagnosis *d,
     const char *defrag = alarm && !d->cluster->corrupt_alarm
                              ? "etcdctl defrag && etcdctl alarm disarm"
                              : "etcdctl defrag";
-    const char *quota = diagnosis_format(
-        d, "%.0f", 2 * fmax(facts[DOCTOR_DB_SIZE], facts[DOCTOR_QUOTA]));
+    const char *quota = diagnosis_format(d, "%.0f", raised_quota(d, facts));
     bool compacts_itself =
         diagnosis_setting(d, member, "auto-compaction-retention") != NULL &&
         !diagnosis_setting_is(d, member, "auto-compaction-retention", "0");

@@ -152,67 +152,67 @@ static void expect_text(const char *const *texts)
     make_sound();
 }
 
+static const struct {
+    enum doctor_fact fact;
+    double value;
+    const char *want;
+} fact_cases[] = {
+    {DOCTOR_QUOTA, 380e6, "warning settings m2"},
+    {DOCTOR_QUOTA, -1, "warning settings m2"},
+    {DOCTOR_QUOTA, 370e6, "warning quota m2 warning settings m2"},
+    {DOCTOR_QUOTA, 310e6, "critical quota m2 warning settings m2"},
+    {DOCTOR_DATA_FREE, 730e6, ""},
+    {DOCTOR_DATA_FREE, 720e6, "warning disk m2"},
+    {DOCTOR_DATA_FREE, 60e6, "critical disk m2"},
+    {DOCTOR_WAL_FREE, 510e6, ""},
+    {DOCTOR_WAL_FREE, 490e6, "warning disk m2"},
+    {DOCTOR_DISK_STALL, 0.9, ""},
+    {DOCTOR_DISK_STALL, 1.1, "critical stall m2"},
+    {DOCTOR_RECENT_SYNC, 0.3, "warning stall m2"},
+    {DOCTOR_APPLIED, 4000, ""},
+    {DOCTOR_APPLIED, 3999, "warning lag m2"},
+    {DOCTOR_REPAIRED_AT, NOW_S - 2 * DAY_S, ""},
+    {DOCTOR_REPAIRED_AT, NOW_S - 60, "warning repair m2"},
+    {DOCTOR_REJOINING, 1, "warning repair m2"},
+    {DOCTOR_STORE_DAMAGE, 1, "critical repair m2"},
+    {DOCTOR_WAL_DAMAGE, 1, "warning repair m2"},
+    {DOCTOR_BACKUP_OK, 0, "warning backup m2"},
+    {DOCTOR_QUOTA, NAN, "quota"},
+    {DOCTOR_DB_IN_USE, 151e6, ""},
+    {DOCTOR_DB_IN_USE, 149e6, "warning fragmentation m2"},
+    {DOCTOR_FSYNC, 0.032, ""},
+    {DOCTOR_FSYNC, 0.064, "warning fsync m2"},
+    {DOCTOR_FSYNC, 0.512, "warning fsync m2"},
+    {DOCTOR_PEER_RTT, 0.8192, "critical round-trip m2"},
+    {DOCTOR_FREE_INODES, 99, "critical disk m2"},
+    {DOCTOR_DATA_DISK, 0, "critical disk m2"},
+    {DOCTOR_MEMORY_FS, 1, "warning file-system m2"},
+    {DOCTOR_PEER_RTT, 0.0512, ""},
+    {DOCTOR_PEER_RTT, 0.1024, "warning round-trip m2"},
+    {DOCTOR_OPEN_FDS, 6900, ""},
+    {DOCTOR_CONNECTIONS, 7100, "warning descriptors m2"},
+    {DOCTOR_MAX_FDS, 1024, "warning descriptors m2"},
+    {DOCTOR_MEMORY, 790e6, ""},
+    {DOCTOR_MEMORY, 810e6, "warning memory m2"},
+    {DOCTOR_NETWORK_FS, 1, "critical file-system m2"},
+    {DOCTOR_CERT_EXPIRY, 13 * DAY_S, "warning certificates m2"},
+    {DOCTOR_CERT_EXPIRY, -1, "critical certificates m2"},
+    {DOCTOR_CLIENT_CAS, 0, "warning authentication"},
+    {DOCTOR_BACKUP_ENABLED, 0, "warning backup"},
+    {DOCTOR_BACKUP_LAG, 61, "critical backup"},
+    {DOCTOR_BACKUP_VERIFIED, NOW_S - 6 * DAY_S, ""},
+    {DOCTOR_BACKUP_VERIFIED, NOW_S - 8 * DAY_S, "warning backup"},
+    {DOCTOR_STARTED, NOW_S - 8 * DAY_S, "warning backup"},
+    {DOCTOR_HAS_LEADER, 0, "warning quorum m2"},
+};
+
 static void judges_single_facts(void **state)
 {
-    static const struct {
-        enum doctor_fact fact;
-        double value;
-        const char *want;
-    } cases[] = {
-        {DOCTOR_QUOTA, 380e6, "warning settings m2"},
-        {DOCTOR_QUOTA, -1, "warning settings m2"},
-        {DOCTOR_QUOTA, 370e6, "warning quota m2 warning settings m2"},
-        {DOCTOR_QUOTA, 310e6, "critical quota m2 warning settings m2"},
-        {DOCTOR_DATA_FREE, 730e6, ""},
-        {DOCTOR_DATA_FREE, 720e6, "warning disk m2"},
-        {DOCTOR_DATA_FREE, 60e6, "critical disk m2"},
-        {DOCTOR_WAL_FREE, 510e6, ""},
-        {DOCTOR_WAL_FREE, 490e6, "warning disk m2"},
-        {DOCTOR_DISK_STALL, 0.9, ""},
-        {DOCTOR_DISK_STALL, 1.1, "critical stall m2"},
-        {DOCTOR_RECENT_SYNC, 0.3, "warning stall m2"},
-        {DOCTOR_APPLIED, 4000, ""},
-        {DOCTOR_APPLIED, 3999, "warning lag m2"},
-        {DOCTOR_REPAIRED_AT, NOW_S - 2 * DAY_S, ""},
-        {DOCTOR_REPAIRED_AT, NOW_S - 60, "warning repair m2"},
-        {DOCTOR_REJOINING, 1, "warning repair m2"},
-        {DOCTOR_STORE_DAMAGE, 1, "critical repair m2"},
-        {DOCTOR_WAL_DAMAGE, 1, "warning repair m2"},
-        {DOCTOR_BACKUP_OK, 0, "warning backup m2"},
-        {DOCTOR_QUOTA, NAN, "quota"},
-        {DOCTOR_DB_IN_USE, 151e6, ""},
-        {DOCTOR_DB_IN_USE, 149e6, "warning fragmentation m2"},
-        {DOCTOR_FSYNC, 0.032, ""},
-        {DOCTOR_FSYNC, 0.064, "warning fsync m2"},
-        {DOCTOR_FSYNC, 0.512, "warning fsync m2"},
-        {DOCTOR_PEER_RTT, 0.8192, "critical round-trip m2"},
-        {DOCTOR_FREE_INODES, 99, "critical disk m2"},
-        {DOCTOR_DATA_DISK, 0, "critical disk m2"},
-        {DOCTOR_MEMORY_FS, 1, "warning file-system m2"},
-        {DOCTOR_PEER_RTT, 0.0512, ""},
-        {DOCTOR_PEER_RTT, 0.1024, "warning round-trip m2"},
-        {DOCTOR_OPEN_FDS, 6900, ""},
-        {DOCTOR_CONNECTIONS, 7100, "warning descriptors m2"},
-        {DOCTOR_MAX_FDS, 1024, "warning descriptors m2"},
-        {DOCTOR_MEMORY, 790e6, ""},
-        {DOCTOR_MEMORY, 810e6, "warning memory m2"},
-        {DOCTOR_NETWORK_FS, 1, "critical file-system m2"},
-        {DOCTOR_CERT_EXPIRY, 13 * DAY_S, "warning certificates m2"},
-        {DOCTOR_CERT_EXPIRY, -1, "critical certificates m2"},
-        {DOCTOR_CLIENT_CAS, 0, "warning authentication"},
-        {DOCTOR_BACKUP_ENABLED, 0, "warning backup"},
-        {DOCTOR_BACKUP_LAG, 61, "critical backup"},
-        {DOCTOR_BACKUP_VERIFIED, NOW_S - 6 * DAY_S, ""},
-        {DOCTOR_BACKUP_VERIFIED, NOW_S - 8 * DAY_S, "warning backup"},
-        {DOCTOR_STARTED, NOW_S - 8 * DAY_S, "warning backup"},
-        {DOCTOR_HAS_LEADER, 0, "warning quorum m2"},
-    };
-
     (void)state;
     make_sound();
-    for (size_t i = 0; i < sizeof(cases) / sizeof(cases[0]); i++) {
-        m2->facts[cases[i].fact] = cases[i].value;
-        expect(cases[i].want);
+    for (size_t i = 0; i < sizeof(fact_cases) / sizeof(fact_cases[0]); i++) {
+        m2->facts[fact_cases[i].fact] = fact_cases[i].value;
+        expect(fact_cases[i].want);
     }
 }
 
@@ -357,6 +357,9 @@ static void fits_the_remedy_to_the_facts(void **state)
     m1->facts[DOCTOR_DB_SIZE] = m1->facts[DOCTOR_DB_IN_USE] = 900e6;
     m1->facts[DOCTOR_PUTS] = 1;
     EXPECT_TEXT("etcdctl compaction", "!systemctl");
+    m1->facts[DOCTOR_DB_SIZE] = m1->facts[DOCTOR_DB_IN_USE] = 900e6;
+    m2->facts[DOCTOR_QUOTA] = 8e9;
+    EXPECT_TEXT("ETCD_QUOTA_BACKEND_BYTES=8000000000");
     m1->facts[DOCTOR_DB_SIZE] = 900e6;
     m1->learner = cluster.nospace_alarm = true;
     EXPECT_TEXT("The learner m1 refuses", "!etcdctl defrag");
@@ -373,6 +376,8 @@ static void reports_checks_that_did_not_run(void **state)
     m1->facts[DOCTOR_DATA_FREE] = NAN;
     m1->error = doctor_text_of("cannot read /metrics");
     EXPECT_TEXT("\"status\":\"incomplete\"", "\"failed\":true");
+    m1->facts[DOCTOR_CERT_EXPIRY] = m1->facts[DOCTOR_PACKAGED] = NAN;
+    EXPECT_TEXT("\"status\":\"incomplete\"");
     m1->has_hash = false;
     cluster.no_hashes = doctor_text_of("HashKV timed out");
     EXPECT_TEXT("\"status\":\"incomplete\"");
