@@ -287,8 +287,8 @@ void config_default(struct config *config);
 void config_close(struct config *config);
 
 /* Removes blanks, carriage returns and byte order marks around the values of the ETCD_*,
- * ETCDCTL_* and AWS_* variables, in place. Passwords stay as they are, and so do values
- * that name an existing file. */
+ * ETCDCTL_* and AWS_* variables, in place. Passwords and cluster tokens stay as they are,
+ * and so do values that name an existing file. */
 void config_trim_environment(char *const env[]);
 
 /* Reads flags and ETCD_* variables, or the YAML file that one of them names

@@ -191,7 +191,7 @@ int env_read(char *const env[], struct config *config, struct errmsg *msg)
 }
 
 /* Blanks can belong to a password. A member that has used a path with them must not
- * start from another, empty directory. */
+ * start from another, empty directory. Member and cluster IDs are hashes of the token. */
 static bool is_exact(const char *entry, const char *value)
 {
     char *path = mem_printf(
@@ -200,7 +200,9 @@ static bool is_exact(const char *entry, const char *value)
 
     free(path);
     return exists || fnmatch("*_PASSWORD=*", entry, 0) == 0 ||
-           fnmatch("*_USER=*:*", entry, 0) == 0;
+           fnmatch("*_USER=*:*", entry, 0) == 0 ||
+           fnmatch(PREFIX "@(INITIAL_CLUSTER|DISCOVERY)_TOKEN=*", entry,
+                   FNM_EXTMATCH) == 0;
 }
 
 void config_trim_environment(char *const env[])

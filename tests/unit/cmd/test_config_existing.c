@@ -447,6 +447,8 @@ static void test_trimmed_variables(void **state)
         {"ETCD_NAME=old\r"},
         {"ETCDCTL_PASSWORD=a "},
         {"ETCDCTL_USER=root:a "},
+        {"ETCD_INITIAL_CLUSTER_TOKEN=a\r"},
+        {"ETCD_DISCOVERY_TOKEN=a\r"},
         {"PS1=$ "},
         {"ETCD_NAME"},
     };
