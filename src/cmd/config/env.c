@@ -205,8 +205,23 @@ static bool is_exact(const char *entry, const char *value)
                    FNM_EXTMATCH) == 0;
 }
 
+/* A name must keep matching its entry in `cluster`, which is trimmed only at its ends. */
+static bool is_listed_name(const char *entry, const char *value,
+                           const char *cluster)
+{
+    struct bytes list =
+        trim_text(bytes_of_string(cluster != NULL ? cluster : ""));
+    char *key = mem_printf("%s=", value);
+    bool listed = memmem(list.data, list.len, key, strlen(key)) != NULL;
+
+    free(key);
+    return listed && fnmatch(PREFIX "NAME=*", entry, 0) == 0;
+}
+
 void config_trim_environment(char *const env[])
 {
+    const char *cluster = env_value(env, PREFIX "INITIAL_CLUSTER");
+
     for (; *env != NULL; env++) {
         char *value = *env + strcspn(*env, "=");
         struct bytes trimmed;
@@ -215,7 +230,8 @@ void config_trim_environment(char *const env[])
             *value++ != '=')
             continue;
         trimmed = trim_text(bytes_of_string(value));
-        if (trimmed.len == strlen(value) || is_exact(*env, value))
+        if (trimmed.len == strlen(value) || is_exact(*env, value) ||
+            is_listed_name(*env, value, cluster))
             continue;
         memmove(value, trimmed.data, trimmed.len);
         value[trimmed.len] = '\0';

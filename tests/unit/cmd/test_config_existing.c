@@ -468,6 +468,19 @@ static void test_trimmed_variables(void **state)
     assert_int_equal(chdir("/") | rmdir(dir), 0);
 }
 
+/* A shell copies the carriage return with ETCD_INITIAL_CLUSTER=$ETCD_NAME=... */
+static void test_trimmed_name_stays_in_the_cluster(void **state)
+{
+    char name[] = "ETCD_NAME=a\r";
+    char other[] = "ETCD_NAME=b\r";
+    char cluster[] = "ETCD_INITIAL_CLUSTER=a\r=http://a:1,b=http://b:1\r";
+
+    (void)state;
+    config_trim_environment((char *[]){name, other, cluster, NULL});
+    assert_string_equal(name, "ETCD_NAME=a\r");
+    assert_string_equal(other, "ETCD_NAME=b");
+}
+
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
@@ -483,6 +496,7 @@ int main(void)
         cmocka_unit_test(test_variable_warnings),
         cmocka_unit_test(test_units),
         cmocka_unit_test(test_trimmed_variables),
+        cmocka_unit_test(test_trimmed_name_stays_in_the_cluster),
     };
 
     return cmocka_run_group_tests_name("config_existing", tests, NULL,
