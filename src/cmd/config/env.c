@@ -191,7 +191,8 @@ int env_read(char *const env[], struct config *config, struct errmsg *msg)
 }
 
 /* Blanks can belong to a password. A member that has used a path with them must not
- * start from another, empty directory. Member and cluster IDs are hashes of the token. */
+ * start from another, empty directory. Member and cluster IDs are hashes of the token.
+ * The object store ignores ASCII blanks after its URL, but others are part of the location. */
 static bool is_exact(const char *entry, const char *value)
 {
     char *path = mem_printf(
@@ -201,6 +202,8 @@ static bool is_exact(const char *entry, const char *value)
     free(path);
     return exists || fnmatch("*_PASSWORD=*", entry, 0) == 0 ||
            fnmatch("*_USER=*:*", entry, 0) == 0 ||
+           fnmatch(PREFIX "BACKUP_URL=*/*@(\u00a0|\u200b|\ufeff)*([[:space:]])",
+                   entry, FNM_EXTMATCH) == 0 ||
            fnmatch(PREFIX "@(INITIAL_CLUSTER|DISCOVERY)_TOKEN=*", entry,
                    FNM_EXTMATCH) == 0;
 }

@@ -449,6 +449,7 @@ static void test_trimmed_variables(void **state)
         {"ETCDCTL_USER=root:a "},
         {"ETCD_INITIAL_CLUSTER_TOKEN=a\r"},
         {"ETCD_DISCOVERY_TOKEN=a\r"},
+        {"ETCD_BACKUP_URL=s3://bucket/a\u00a0\r"},
         {"PS1=$ "},
         {"ETCD_NAME"},
     };
