@@ -35,6 +35,8 @@ func TestCommandLineMistakes(t *testing.T) {
 		{"help backup verfy", 128, `Did you mean "chorad backup verify"?`},
 		{"undo --pasword=secret", 128, `--pasword for "chorad undo". Did you mean --password?`},
 		{"hashkv x -rev 1", 128, `-rev for "chorad hashkv". Did you mean --rev?`},
+		{"doctor -uroot:secret", 128, `unknown flag -u for`},
+		{"doctor --password secret -hxy", 128, `unknown flag -x for`},
 		{"check --data-dir", 128, "--data-dir requires a value"},
 		{"--quota-backend-bytes 8GiB", 2, "write 8GiB as 8589934592"},
 		{"--election-timeout 1s", 2, "number of milliseconds"},

@@ -402,6 +402,13 @@ static void report_bad_flag(const struct command *command, char *argv[])
         if (flags_belongs(command, &tool_flags[i]))
             spelling_consider(&search, tool_flags[i].name,
                               strlen(tool_flags[i].name));
+    /* So may the rest of the word after a letter, as in -pSECRET, or the previous word. */
+    if (optopt != 0 && (word[0] != '-' || word[1] != optopt))
+        search.name = NULL;
+    if (optopt != 0 && (search.name == NULL || search.cost > 0)) {
+        free(typed);
+        typed = mem_printf("-%c", optopt);
+    }
     (void)fprintf(stderr, "Error: unknown flag %s for \"chorad %s\".", typed,
                   command->name);
     if (search.name != NULL)
