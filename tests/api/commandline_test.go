@@ -111,6 +111,7 @@ func TestCommandLineCompletion(t *testing.T) {
 		{"--name ", ""},
 		{"--config-file te", "test.db testdir"},
 		{"check --data-dir te", "testdir"},
+		{"--config-file ~/test.", "test.db"},
 		{"check -w ", "fields json simple table"},
 		{"backup list --write-out ", "json simple"},
 		{"backup verify --new", "--newest"},
@@ -127,7 +128,7 @@ func TestCommandLineCompletion(t *testing.T) {
 			args = append(args, "chorad "+c[0])
 		}
 		got := harness.Command(t, time.Minute, "", []string{"HOME=" + dir}, shell, args...)
-		results := strings.Split(strings.ReplaceAll(got.Stdout, "/", ""), "END")
+		results := strings.Split(strings.NewReplacer("~", "", "/", "").Replace(got.Stdout), "END")
 		if len(results) != len(cases)+1 {
 			t.Fatalf("%s: %+v", shell, got)
 		}

@@ -77,7 +77,8 @@ static const struct shell {
      "    and set offer 'true false'\n"
      "    switch \"$offer\"\n"
      "    case DIR; set words (__fish_complete_directories \"$cur\" '')\n"
-     "    case FILE; set words (__fish_complete_path \"$cur\")\n"
+     /* An unknown command gets fish's own completion, which handles quotes and "~". */
+     "    case FILE; set words (complete -C \"__chorad_file $cur\")\n"
      "    case '*'; set words (string split -n -- ' ' \"$offer\")\n"
      "    end\n"
      "    string join -- \\n \"$prefix\"$words\n"
