@@ -2,7 +2,8 @@
 # "chorad" or "etcd". The `runbook` annotation names the manual's section for the alert.
 #
 # increase() misses the events before a counter's first sample. The rules for rare events
-# therefore use the whole value of a counter that is new: `X unless X offset ...`.
+# therefore use the whole value of a counter that is new: `X unless count_over_time(...)`.
+# A counter is new after ten minutes without a sample, so one failed scrape does not fire them.
 groups:
   - name: chorad-availability
     rules:
@@ -109,7 +110,8 @@ groups:
       - alert: ChoradHashMismatch
         expr: |
           sum by (job) (
-            (chorad_hash_mismatches_total > 0 unless chorad_hash_mismatches_total offset 1h)
+            (chorad_hash_mismatches_total > 0
+              unless count_over_time(chorad_hash_mismatches_total[10m] offset 1h))
             or increase(chorad_hash_mismatches_total[1h])
           ) > 0
         labels: {severity: critical}
@@ -143,12 +145,14 @@ groups:
       - alert: ChoradPeerRefused
         expr: |
           (
-            (chorad_peer_identity_conflicts_total > 0 unless chorad_peer_identity_conflicts_total offset 10m)
+            (chorad_peer_identity_conflicts_total > 0
+              unless count_over_time(chorad_peer_identity_conflicts_total[10m] offset 10m))
             or increase(chorad_peer_identity_conflicts_total[10m])
           ) > 0
           or
           sum without (reason) (
-            (chorad_peer_refused_messages_total > 0 unless chorad_peer_refused_messages_total offset 10m)
+            (chorad_peer_refused_messages_total > 0
+              unless count_over_time(chorad_peer_refused_messages_total[10m] offset 10m))
             or increase(chorad_peer_refused_messages_total[10m])
           ) > 0
         labels: {severity: warning}
@@ -174,7 +178,8 @@ groups:
       - alert: ChoradBackupGap
         expr: |
           sum by (job) (
-            (chorad_backup_gaps_total > 0 unless chorad_backup_gaps_total offset 1h)
+            (chorad_backup_gaps_total > 0
+              unless count_over_time(chorad_backup_gaps_total[10m] offset 1h))
             or increase(chorad_backup_gaps_total[1h])
           ) > 0
         labels: {severity: warning}
@@ -184,7 +189,8 @@ groups:
       - alert: ChoradBackupConflict
         expr: |
           sum by (job) (
-            (chorad_backup_conflicts_total > 0 unless chorad_backup_conflicts_total offset 1h)
+            (chorad_backup_conflicts_total > 0
+              unless count_over_time(chorad_backup_conflicts_total[10m] offset 1h))
             or increase(chorad_backup_conflicts_total[1h])
           ) > 0
         labels: {severity: critical}

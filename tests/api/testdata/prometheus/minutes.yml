@@ -236,6 +236,18 @@ tests:
         eval_time: 6m
         exp_samples: [{labels: '{}', value: 4}]
       - {expr: *first, eval_time: 70m, exp_samples: []}
+  # A failed scrape does not make an old event new.
+  - name: failed scrape
+    interval: 1m
+    input_series:
+      - {series: 'chorad_peer_identity_conflicts_total{job="chorad", instance="a"}', values: 1x69 stale 1x70}
+      - {series: 'chorad_peer_refused_messages_total{job="chorad", instance="a"}', values: 1x69 stale 1x70}
+      - {series: 'chorad_hash_mismatches_total{job="chorad", instance="a"}', values: 1x69 stale 1x70}
+      - {series: 'chorad_backup_gaps_total{job="chorad", instance="a"}', values: 1x69 stale 1x70}
+      - {series: 'chorad_backup_conflicts_total{job="chorad", instance="a"}', values: 1x69 stale 1x70}
+    promql_expr_test:
+      - {expr: *first, eval_time: 80m, exp_samples: []}
+      - {expr: *first, eval_time: 130m, exp_samples: []}
   - name: ChoradBackupLag
     interval: 1m
     input_series:
