@@ -27,8 +27,14 @@ struct finding {
         *command; /* NULL unless it solves the problem as it is printed */
 };
 
-/* ---- diagnose.c: results, for the current check and member ---- */
+/* ---- results.c ---- */
 
+void diagnosis_open(struct diagnosis *d, const struct doctor_cluster *cluster);
+/* Moves the results to `out` as doctor_diagnose describes, and frees the rest. */
+enum doctor_severity diagnosis_finish(struct diagnosis *d,
+                                      struct json_object *out);
+
+/* These apply to the current check and member. */
 void diagnosis_report(struct diagnosis *d, struct finding finding);
 /* The check could not run this time, which makes the diagnosis incomplete. */
 void diagnosis_fail(struct diagnosis *d, const char *reason);
