@@ -2,13 +2,11 @@
 #include "chorad/base/duration.h"
 
 #include "chorad/base/err.h"
-#include "chorad/base/mem.h"
 #include "chorad/base/units.h"
 
 #include <ctype.h>
 #include <stdbool.h>
 #include <stdio.h>
-#include <stdlib.h>
 #include <string.h>
 #include <strings.h>
 
@@ -199,13 +197,16 @@ const char *duration_add_term(const char *at, int64_t *ns)
     const char *unit = at + digits + strspn(at + digits, " ");
     size_t len = strcspn(unit, "0123456789. ");
     const struct time_word *word = find_time_word(unit, len);
-    char *term = word != NULL
-                     ? mem_printf("%.*s%s", (int)digits, at, word->unit)
-                     : mem_printf("%.*s%.*s", (int)digits, at, (int)len, unit);
+    char term[64];
     int64_t part = 0;
-    int err = duration_parse(term, &part);
+    int err;
 
-    free(term);
+    if (digits + len >= sizeof(term))
+        return NULL;
+    (void)snprintf(term, sizeof(term), "%.*s%.*s", (int)digits, at,
+                   word != NULL ? 1 : (int)len,
+                   word != NULL ? word->unit : unit);
+    err = duration_parse(term, &part);
     if (err < 0 || digits == 0 || len == 0 ||
         __builtin_mul_overflow(part, word != NULL ? word->factor : 1, &part) ||
         __builtin_add_overflow(*ns, part, ns))
