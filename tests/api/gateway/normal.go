@@ -55,6 +55,12 @@ var (
 	kvs     = regexp.MustCompile(`"kvs":\[([^\]]*)\]`)
 )
 
+// chorad returns the leases of a keys-only range, and etcd 3.7 omits them.
+var (
+	keysOnly = regexp.MustCompile(`(?i)"keys_?only"\s*:\s*true`)
+	anyLease = regexp.MustCompile(`,"lease":"[^"]*"`)
+)
+
 var left = regexp.MustCompile(`"TTL":"(\d+)","grantedTTL":"(\d+)"`)
 
 // fullTTL takes the time that has gone by since a lease was granted for none.
@@ -113,6 +119,11 @@ func (a Answer) normal(r *Request) Answer {
 			(mayClose && line == "Connection: close")
 	})
 	a.Body = normalBody(r.Path, a.Body)
+	if keysOnly.MatchString(r.Body) {
+		a.Body = kvs.ReplaceAllStringFunc(a.Body, func(list string) string {
+			return anyLease.ReplaceAllString(list, "")
+		})
+	}
 	if byOther.MatchString(r.Body) {
 		a.Body = kvs.ReplaceAllStringFunc(a.Body, sortItems)
 	}
