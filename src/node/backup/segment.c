@@ -186,7 +186,6 @@ static int check_and_ship(struct log_job *job, struct errmsg *msg)
         err = log_job_join(job, msg);
     else if (err == 0 && checks)
         err = log_job_check(job, msg);
-    /* The successor's segments may be pruned, so that only its base shows its keys. */
     if (err == 0 && job->must_audit)
         err = log_job_audit(job, msg);
     if (err == 0)
