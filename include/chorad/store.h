@@ -202,6 +202,11 @@ int store_txn_scan(struct store_txn *txn, enum store_bucket bucket,
                    struct bytes from, store_judge_cb judge, void *arg);
 int store_txn_put(struct store_txn *txn, enum store_bucket bucket,
                   struct bytes key, struct bytes value);
+/* Deletes a record without reading its value. The key need not exist. */
+int store_txn_delete(struct store_txn *txn, enum store_bucket bucket,
+                     struct bytes key);
+/* Exempts the pause after this step from background pacing. */
+void store_txn_skip_pacing(struct store_txn *txn);
 
 /* ---- reading: any thread, one reader per thread ---------------------- */
 

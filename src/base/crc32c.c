@@ -49,6 +49,46 @@ static void make_tables(void)
 
 static update_cb update = crc32c_tables;
 
+/* A CRC is a polynomial over GF(2) with x^0 in its top bit. Appending n zero bytes
+ * multiplies it by x^(8n). powers[k][d] is that factor for n = d * 256^k. */
+#define POLY_ONE 0x80000000U
+
+static uint32_t powers[8][256];
+
+/* Returns a * b modulo the CRC's polynomial. */
+static uint32_t multiply(uint32_t a, uint32_t b)
+{
+    uint64_t product = 0;
+    uint32_t high;
+
+    for (unsigned bit = 0; bit < 32; bit++)
+        product ^= (uint64_t)b * (a & UINT32_C(1) << bit);
+    /* The terms from x^32 on are reduced as four bytes of a message are. */
+    high = (uint32_t)product << 1;
+    return (uint32_t)(product >> 31) ^ tables[3][high & 0xff] ^
+           tables[2][high >> 8 & 0xff] ^ tables[1][high >> 16 & 0xff] ^
+           tables[0][high >> 24];
+}
+
+static void make_powers(void)
+{
+    uint32_t step = POLY_ONE >> 8;
+
+    for (int k = 0; k < 8; k++) {
+        powers[k][0] = POLY_ONE;
+        for (int d = 1; d < 256; d++)
+            powers[k][d] = multiply(powers[k][d - 1], step);
+        step = multiply(powers[k][255], step);
+    }
+}
+
+uint32_t crc32c_combine(uint32_t crc_a, uint32_t crc_b, uint64_t len_b)
+{
+    for (int k = 0; len_b > 0; k++, len_b >>= 8)
+        crc_a = multiply(crc_a, powers[k][len_b & 0xff]);
+    return crc_a ^ crc_b;
+}
+
 #if defined(__x86_64__)
 
 /* The instruction takes three cycles but can start each cycle, so three
@@ -138,6 +178,7 @@ __attribute__((target("sse4.2"))) static uint32_t update_sse42(uint32_t crc,
 __attribute__((constructor)) static void setup_crc32c(void)
 {
     make_tables();
+    make_powers();
 #if defined(__x86_64__)
     __builtin_cpu_init();
     if (__builtin_cpu_supports("sse4.2")) {

@@ -1,267 +1,110 @@
-/* Compacts old revisions. Readers lose access at once; the index and the store are
- * cleaned in the background.
+/* Runs compactions. Readers lose access to old revisions at once, and a job on the flush
+ * thread then removes them in steps:
  *
- *   mvcc_compact --> INDEX ----------------> RECORDS --------------> finished
- *   (the loop)       waits for the pins      batches of the key      hash,
- *                    below `rev`, then       bucket up to `rev`,     log, done
- *                    pieces of the tree      hashed, then deleted
- *                    `----------- flush thread -----------'
+ *   PINS -----------> INDEX ---------> LISTED ------------> SCAN
+ *   waits for the     drops old        deletes records      deletes or lists the
+ *   pins below        revisions and    that an earlier      records since the
+ *   `rev`             notes them       compaction kept      previous compaction
  *
- * What the index lets go of is noted, so that no record has to be looked for in
- * it: the loop would wait for each of these looks whose thread has lost the
- * processor.
+ * Steps alternate with the flushes of new writes. A compaction that lags behind the
+ * writes takes larger steps without pauses. Flushes then get less time, and the limit on
+ * unflushed bytes slows the writers.
  *
- * A crash in between leaves scheduledCompactRev above finishedCompactRev on
- * disk, and mvcc_open starts again from the beginning. */
-#include "compact.h"
+ * A crash leaves scheduledCompactRev above finishedCompactRev on disk, and mvcc_open
+ * starts the compaction again. */
+#include "compaction.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
+#include "chorad/base/rare.h"
 #include "chorad/base/size.h"
 #include "chorad/base/units.h"
-#include "pin.h"
 #include "record.h"
 #include <stdlib.h>
 
-/* Items compacted under one hold of the lock, and in one step. Readers and the
- * loop wait for a chunk, the flush of new writes for a step. */
-#define CHUNK_ITEMS 64
-#define CHUNK_BYTES 1048576 /* of keys that go */
-#define CHUNK_REVS 1024
-#define STEP_CHUNKS 128
-/* Whatever a step frees, the loop's next malloc has to sort. */
-#define STEP_REVS 512
+/* Few, because the loop's next malloc has to sort whatever a step frees. */
+#define INDEX_STEP_REVS 512
 #define PIN_POLL_NS (50 * NS_PER_MS)
-
-enum phase { PHASE_INDEX, PHASE_RECORDS };
-
-struct compaction {
-    struct mvcc *mvcc;
-    struct compact_request request;
-    struct pin_wait wait;
-
-    enum phase phase;
-    uint64_t began_ns; /* the phase */
-    struct buf resume; /* INDEX: the last key of the chunk before */
-    struct buf gone;   /* the keys that a chunk takes away */
-    bool any_kept;
-    uint32_t noted; /* revisions of the key behind `resume`; 0: none */
-    struct mvcc_rev *dropped;
-    size_t n_dropped;
-    size_t cap_dropped;
-
-    size_t past;          /* RECORDS: so many of `dropped` lie behind */
-    struct mvcc_rev next; /* where the next batch begins */
-    struct hasher hasher;
-    uint32_t batch;
-    uint64_t deleted;
-    int err;
-};
+/* Work is counted in revisions that the index drops and in records that are visited. Each
+ * write causes two units, so four per write finish in half of the time until the next
+ * compaction. */
+#define WORK_PER_WRITE 4
+/* The work for a full flush batch. */
+#define STEP_WORK_MAX (WORK_PER_WRITE * 10000)
 
 static uint64_t ms_since(uint64_t begin_ns)
 {
     return (clock_mono_ns() - begin_ns) / NS_PER_MS;
 }
 
-/* ---- the index ------------------------------------------------------- */
-
-/* The newest revision stays, or is a tombstone, which needs no note. False: there
- * are `max` notes, and the next chunk goes on with this key. Until then its
- * revisions up to the compaction's don't change. */
-static bool note_dropped(struct compaction *c, const struct item *item,
-                         size_t max)
+/* Returns the work for the next step: `usual`, or more if the compaction lags. */
+static size_t plan_step(const struct compaction *c, struct store_txn *txn,
+                        size_t usual)
 {
-    uint32_t n = item_count(item, c->request.rev);
+    uint64_t due =
+        WORK_PER_WRITE * (atomic_load(&c->mvcc->counters.records) - c->written);
+    uint64_t done = c->n_dropped + c->visited;
 
-    for (; c->noted + 1 < n; c->noted++) {
-        struct item_rev at;
-
-        if (c->n_dropped == max)
-            return false;
-        item_get(item, c->noted, &at);
-        c->dropped[c->n_dropped++] = (struct mvcc_rev){at.main, at.sub};
-    }
-    c->noted = 0;
-    return true;
+    if (due <= done + usual || usual >= STEP_WORK_MAX)
+        return usual;
+    MARK_RARE("mvcc: compaction lags behind the writes");
+    store_txn_skip_pacing(txn);
+    return due - done < STEP_WORK_MAX ? due - done : STEP_WORK_MAX;
 }
 
-/* One piece of the tree under the lock; false at its end. */
-static bool compact_chunk(struct mvcc *mvcc, struct compaction *c, bool resumed)
+static int64_t await_pins(struct compaction *c)
 {
-    size_t ends[CHUNK_ITEMS];
-    const struct item *item = NULL;
-    struct index_cursor cursor;
-    size_t start = 0;
-    size_t notes_max = c->n_dropped + CHUNK_REVS;
-    size_t n_gone = 0;
-
-    /* Before the lock: megabytes may have to move for it. */
-    c->dropped =
-        mem_grow(c->dropped, &c->cap_dropped, notes_max, sizeof(c->dropped[0]));
-    pthread_rwlock_wrlock(&mvcc->lock);
-    index_seek(&mvcc->index, bytes_of(c->resume.data, c->resume.len),
-               resumed && c->noted == 0, bytes_of(NULL, 0), &cursor);
-    for (size_t n = 0; n < CHUNK_ITEMS && c->gone.len < CHUNK_BYTES &&
-                       c->n_dropped < notes_max;
-         n++) {
-        enum item_left left;
-
-        item = index_next(&cursor);
-        if (item == NULL || !note_dropped(c, item, notes_max))
-            break;
-        left = index_compact(&mvcc->index, &cursor, c->request.rev);
-        c->any_kept = c->any_kept || left == ITEM_KEPT;
-        if (left != ITEM_GONE)
-            continue;
-        index_key(&cursor, &c->gone);
-        ends[n_gone++] = c->gone.len;
+    /* After a failed compaction, the index no longer shows what that one had to delete.
+     * This one would delete the later tombstones, and their keys would return. */
+    if (atomic_load(&c->mvcc->finished) != c->request.prev) {
+        c->err = ERR_CORRUPT;
+        return -1;
     }
-    if (item != NULL) {
-        c->resume.len = 0;
-        index_key(&cursor, &c->resume);
-    }
-    /* Only now: a removal would move what the cursor points to. */
-    for (size_t i = 0; i < n_gone; i++) {
-        index_remove(&mvcc->index,
-                     bytes_of(c->gone.data + start, ends[i] - start));
-        start = ends[i];
-    }
-    c->gone.len = 0;
-    pthread_rwlock_unlock(&mvcc->lock);
-    return item != NULL;
-}
-
-static int order_revs(const void *a, const void *b)
-{
-    const struct mvcc_rev *l = a;
-    const struct mvcc_rev *r = b;
-
-    if (l->main != r->main)
-        return l->main < r->main ? -1 : 1;
-    return (l->sub > r->sub) - (l->sub < r->sub);
-}
-
-static void begin_records(struct compaction *c)
-{
-    if (c->n_dropped > 0)
-        qsort(c->dropped, c->n_dropped, sizeof(c->dropped[0]), order_revs);
-    metric_observe(metrics_index_pause_ms(), (double)ms_since(c->began_ns));
-    hasher_init(&c->hasher, c->request.prev, c->request.rev, c->any_kept);
-    c->phase = PHASE_RECORDS;
+    if (!pin_try_prune(c->mvcc, &c->wait))
+        return (int64_t)PIN_POLL_NS;
+    log_info("compact tree index", LOG_I64("revision", c->request.rev));
+    c->phase = COMPACTION_INDEX;
     c->began_ns = clock_mono_ns();
+    return 0;
 }
 
-static int64_t step_index(struct mvcc *mvcc, struct compaction *c)
+/* The index is in memory, so the transaction stays empty. */
+static int64_t step_index(struct compaction *c, struct store_txn *txn)
 {
-    size_t enough = c->n_dropped + STEP_REVS;
-
-    if (c->began_ns == 0) {
-        /* The one before has failed. What it was to take isn't known any more:
-         * this one would take the tombstones behind, and the keys come back. */
-        if (atomic_load(&mvcc->finished) != c->request.prev) {
-            c->err = ERR_CORRUPT;
-            return -1;
-        }
-        if (!pin_try_prune(mvcc, &c->wait))
-            return (int64_t)PIN_POLL_NS;
-        log_info("compact tree index", LOG_I64("revision", c->request.rev));
+    if (compaction_step_index(c, plan_step(c, txn, INDEX_STEP_REVS))) {
+        compaction_begin_store(c);
+        metric_observe(metrics_index_pause_ms(), (double)ms_since(c->began_ns));
         c->began_ns = clock_mono_ns();
-        /* Before the empty key, which a restored snapshot may have. */
-        buf_reserve(&c->resume, 1);
-        if (!compact_chunk(mvcc, c, false)) {
-            begin_records(c);
-            return 0;
-        }
-    }
-    for (int i = 0; i < STEP_CHUNKS && c->n_dropped < enough; i++) {
-        if (!compact_chunk(mvcc, c, true)) {
-            begin_records(c);
-            break;
-        }
     }
     return 0;
 }
 
-/* ---- the records ----------------------------------------------------- */
-
-/* Records come in the order of their revisions. */
-static bool keeps_revision(struct compaction *c, const struct rev_key *at)
+static int64_t step_store(struct compaction *c, struct store_txn *txn)
 {
-    /* Also one that the index has never known, as a tombstone on a deleted key
-     * is. */
-    if (at->tombstone && at->rev.main < c->request.rev)
-        return false;
-    while (c->past < c->n_dropped &&
-           order_revs(&c->dropped[c->past], &at->rev) < 0)
-        c->past++;
-    return c->past == c->n_dropped ||
-           order_revs(&c->dropped[c->past], &at->rev) != 0;
-}
-
-static enum store_verdict judge_revision(void *arg, struct bytes key,
-                                         struct bytes record)
-{
-    struct compaction *c = arg;
-    struct rev_key at;
-    bool kept;
-
-    if (rev_decode(key, &at) != 0) {
-        c->err = ERR_CORRUPT;
-        return STORE_STOP;
-    }
-    if (at.rev.main > c->request.rev ||
-        c->batch == c->mvcc->config.compact_batch)
-        return STORE_STOP;
-    c->batch++;
-    /* Where the next batch goes on, whether this record stays or not. */
-    c->next = (struct mvcc_rev){at.rev.main, at.rev.sub + 1};
-    kept = keeps_revision(c, &at);
-    hasher_add(&c->hasher, &at, kept, key, record);
-    if (kept)
-        return STORE_KEEP;
-    c->deleted++;
-    return STORE_DROP;
-}
-
-static int64_t step_records(struct mvcc *mvcc, struct compaction *c,
-                            struct store_txn *txn)
-{
-    uint64_t begin = clock_mono_ns();
+    const struct mvcc_config *config = &c->mvcc->config;
+    size_t budget = plan_step(c, txn, config->compact_batch);
+    uint64_t begin_ns = clock_mono_ns();
     uint64_t deleted = c->deleted;
-    uint8_t space[REV_KEY_MAX];
-    struct bytes from = rev_encode((struct rev_key){.rev = c->next}, space);
+    bool has_ended = compaction_step_store(c, txn, budget);
 
-    c->batch = 0;
-    if (store_txn_scan(txn, STORE_KEY, from, judge_revision, c) < 0)
+    metric_observe(metrics_db_pause_ms(), (double)ms_since(begin_ns));
+    if (has_ended)
         return -1;
-    if (c->err < 0)
-        return -1;
-    if (c->batch == mvcc->config.compact_batch) {
-        metric_observe(metrics_db_pause_ms(), (double)ms_since(begin));
-        /* The pause is for what was written. Most of a large store is only
-         * read, at each compaction, and would take 10 s a million records. */
-        return c->deleted > deleted ? (int64_t)mvcc->config.compact_pause_ns
-                                    : 0;
-    }
-    /* In the transaction of the last deletions, so that it is never there
-     * before they are. */
-    c->err = store_txn_put(
-        txn, STORE_META, bytes_of(META_FINISHED, sizeof(META_FINISHED) - 1),
-        rev_encode((struct rev_key){.rev = {c->request.rev, 0}}, space));
-    metric_observe(metrics_db_pause_ms(), (double)ms_since(begin));
-    return -1;
+    /* The pause leaves the disk to others, so a step that only read needs none. */
+    return c->deleted > deleted && budget == config->compact_batch
+               ? (int64_t)config->compact_pause_ns
+               : 0;
 }
 
-/* ---- the job --------------------------------------------------------- */
-
-/* The index lies in memory: the transactions of its steps stay empty. */
 static int64_t compact_step(void *arg, struct store_txn *txn)
 {
     struct compaction *c = arg;
 
-    return c->phase == PHASE_INDEX ? step_index(c->mvcc, c)
-                                   : step_records(c->mvcc, c, txn);
+    if (c->phase == COMPACTION_PINS)
+        return await_pins(c);
+    return c->phase == COMPACTION_INDEX ? step_index(c, txn)
+                                        : step_store(c, txn);
 }
 
 static void report_compaction(const struct mvcc *mvcc,
@@ -288,7 +131,7 @@ static void report_compaction(const struct mvcc *mvcc,
     metric_set(metrics_compact_last(), (double)now_s);
 }
 
-static void end_compaction(struct mvcc *mvcc, const struct compaction *c)
+static void end_compaction(struct mvcc *mvcc, struct compaction *c)
 {
     struct mvcc_hash hash = {.hash = c->hasher.crc,
                              .compact_rev = c->request.prev,
@@ -300,6 +143,9 @@ static void end_compaction(struct mvcc *mvcc, const struct compaction *c)
     else
         log_info("previous compaction was interrupted, skip storing "
                  "compaction hash value");
+    mvcc->listed = c->kept;
+    mvcc->listed_below = c->request.rev;
+    c->kept = (struct crc_list){0};
     atomic_store(&mvcc->finished, c->request.rev);
 }
 
@@ -318,6 +164,8 @@ static void compaction_finished(void *arg, int err)
     buf_close(&c->resume);
     buf_close(&c->gone);
     free(c->dropped);
+    crc_list_clear(&c->listed);
+    crc_list_clear(&c->kept);
     free(c);
 }
 
@@ -327,6 +175,7 @@ void compact_start(struct mvcc *mvcc, const struct compact_request *request)
 
     c->mvcc = mvcc;
     c->request = *request;
+    c->written = atomic_load(&mvcc->counters.records);
     c->wait = pin_begin_wait(mvcc, request->rev, request->done != NULL);
     store_job(mvcc->store, compact_step, compaction_finished, c);
 }

@@ -4,6 +4,7 @@
 
 #include "chorad/base/list.h"
 #include "chorad/mvcc.h"
+#include "crc_list.h"
 #include "index.h"
 #include "tail.h"
 #include <pthread.h>
@@ -85,6 +86,10 @@ struct mvcc {
     pthread_mutex_t hash_lock;
     struct mvcc_hash hashes[HASHES_MAX]; /* by hash_rev, ascending */
     size_t n_hashes;
+    /* The stored records whose main revision is below `listed_below`. The flush thread
+     * owns both. Startup lists none, so the first compaction reads all records. */
+    struct crc_list listed;
+    int64_t listed_below;
 
     pthread_mutex_t pin_lock;
     struct list pins;

@@ -66,6 +66,7 @@ static void free_mvcc(struct mvcc *mvcc)
     if (!mvcc->config.ends_process || MEM_ALWAYS_ALONE)
         index_close(&mvcc->index);
     tail_close(&mvcc->tail);
+    crc_list_clear(&mvcc->listed);
     free(mvcc->txn.changes);
     free(mvcc->checkpoint.dir);
     free(mvcc->checkpoint.path);
@@ -159,6 +160,10 @@ void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store)
     index = mvcc->index;
     mvcc->index = with->index;
     with->index = index;
+    /* The flush thread is parked. A worker frees the old list with `with`. */
+    with->listed = mvcc->listed;
+    mvcc->listed = (struct crc_list){0};
+    mvcc->listed_below = 0;
     copy_i64(&mvcc->compacted, &with->compacted);
     copy_i64(&mvcc->pruned, &with->pruned);
     copy_i64(&mvcc->finished, &with->finished);

@@ -36,6 +36,16 @@ int rev_decode(struct bytes key, struct rev_key *out)
     return 0;
 }
 
+int rev_compare(const void *a, const void *b)
+{
+    const struct mvcc_rev *l = a;
+    const struct mvcc_rev *r = b;
+
+    if (l->main != r->main)
+        return l->main < r->main ? -1 : 1;
+    return (l->sub > r->sub) - (l->sub < r->sub);
+}
+
 int mvcc_decode_rev(struct bytes key, struct mvcc_rev *rev, bool *tombstone)
 {
     struct rev_key at;

@@ -22,6 +22,9 @@ struct bytes rev_encode(struct rev_key key, uint8_t *out);
  * negative number. */
 int rev_decode(struct bytes key, struct rev_key *out);
 
+/* Compares two struct mvcc_rev, as qsort expects. */
+int rev_compare(const void *a, const void *b);
+
 /* A struct record is an encoded KeyValue in pieces, which borrow the key and the
  * value. */
 #define RECORD_PIECES 5

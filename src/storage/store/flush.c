@@ -378,18 +378,19 @@ static void run_job_step(struct store *store, struct store_job *job)
     uint64_t began = clock_mono_ns();
     uint64_t now;
     int64_t pause_ns = -1;
-    /* Compactions arrive faster than they finish. Pacing would let the store grow
-     * until it reaches its quota. */
-    bool is_late = job->next != NULL;
     bool disk_failed = false;
     int err;
 
+    /* If compactions arrive faster than they finish, pacing would let the store grow
+     * until it reaches its quota. */
+    job->skips_pacing = job->next != NULL;
     pthread_mutex_unlock(&store->lock);
     store_reserve(store, 0);
     err = store_job_step(store, job, &pause_ns, &disk_failed, &msg);
     now = clock_mono_ns();
     if (pause_ns >= 0) {
-        uint64_t throttle_ns = is_late ? 0 : pacing_delay_ns(now - began, now);
+        uint64_t throttle_ns =
+            job->skips_pacing ? 0 : pacing_delay_ns(now - began, now);
 
         job->not_before_ns =
             now + ((uint64_t)pause_ns > throttle_ns ? (uint64_t)pause_ns

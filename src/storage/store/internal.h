@@ -200,6 +200,7 @@ struct store_job {
     struct store_job *next;
     uint64_t entries; /* starts when this many queue entries are flushed */
     uint64_t not_before_ns;
+    bool skips_pacing; /* after the current step */
     store_step_cb step;
     void (*finished)(void *arg, int err);
     void *arg;
@@ -207,6 +208,7 @@ struct store_job {
 
 struct store_txn {
     struct store *store;
+    struct store_job *job;
     MDB_txn *mdb;
     int err; /* the first error; the step then does not commit */
     struct errmsg *msg;

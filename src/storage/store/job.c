@@ -15,7 +15,7 @@ static bool is_disk_error(int err)
 int store_job_step(struct store *store, struct store_job *job,
                    int64_t *pause_ns, bool *disk_failed, struct errmsg *msg)
 {
-    struct store_txn txn = {.store = store, .msg = msg};
+    struct store_txn txn = {.store = store, .job = job, .msg = msg};
     int err = store_err(msg, mdb_txn_begin(store->env->mdb, NULL, 0, &txn.mdb),
                         "begin a transaction");
 
@@ -124,4 +124,20 @@ int store_txn_put(struct store_txn *txn, enum store_bucket bucket,
     le_put_u32((uint8_t *)v.mv_data + value.len,
                store_record_crc(bucket, key, value));
     return 0;
+}
+
+int store_txn_delete(struct store_txn *txn, enum store_bucket bucket,
+                     struct bytes key)
+{
+    MDB_val k = {key.len, (void *)key.data};
+    int err = mdb_del(txn->mdb, txn->store->env->dbi[bucket], &k, NULL);
+
+    if (err == 0 || err == MDB_NOTFOUND)
+        return 0;
+    return txn_fail(txn, store_err(txn->msg, err, "delete from the store"));
+}
+
+void store_txn_skip_pacing(struct store_txn *txn)
+{
+    txn->job->skips_pacing = true;
 }

@@ -85,12 +85,36 @@ static void test_continues(void **state)
             whole);
 }
 
+static void test_combines(void **state)
+{
+    struct prng prng = {5};
+    uint32_t doubled = 7;
+
+    (void)state;
+    fill(&prng);
+    for (size_t cut = 0; cut <= sizeof(data); cut += 61) {
+        size_t len = sizeof(data) - cut;
+
+        assert_int_equal(crc32c_combine(crc32c(0, data, cut),
+                                        crc32c(0, data + cut, len), len),
+                         crc32c(0, data, sizeof(data)));
+    }
+    /* Two steps of a length must equal one of twice that length. */
+    for (uint64_t len = 3; len < UINT64_MAX / 2; len *= 2) {
+        uint32_t once = crc32c_combine(doubled, 0, 2 * len);
+
+        doubled = crc32c_combine(crc32c_combine(doubled, 0, len), 0, len);
+        assert_int_equal(doubled, once);
+    }
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_rfc_vectors),
         cmocka_unit_test(test_all_lengths_and_alignments),
         cmocka_unit_test(test_continues),
+        cmocka_unit_test(test_combines),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

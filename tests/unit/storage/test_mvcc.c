@@ -71,6 +71,44 @@ static void test_no_pause_behind_what_is_only_read(void **state)
     assert_int_equal(records_on_disk(kv), 100);
 }
 
+/* A compaction that read the 1,000 live records would pause for an hour. */
+static void test_compaction_skips_kept_records(void **state)
+{
+    struct kv *kv = *state;
+
+    set_batch(kv, 7, 3600000000000);
+    put_rounds(kv, 1, 1000);
+    assert_int_equal(kv_compact(kv, 1001), 0);
+    assert_int_equal(
+        mvcc_compact(kv->mvcc, kv_put(kv, "key0000", "newer"), NULL, NULL), 0);
+    kv_mark(kv);
+    kv_flush(kv);
+    assert_int_equal(
+        mvcc_compact(kv->mvcc, kv_put(kv, "key0500", "newer"), NULL, NULL), 0);
+    kv_mark(kv);
+    kv_flush(kv);
+    for (int i = 0; records_on_disk(kv) != 1000 && i < 500; i++)
+        sleep_ms(10);
+    assert_int_equal(records_on_disk(kv), 1000);
+}
+
+static void test_lagging_compaction_does_not_pause(void **state)
+{
+    struct kv *kv = *state;
+    struct mvcc_pin *pin;
+
+    set_batch(kv, 7, 3600000000000);
+    put_rounds(kv, 100, 10);
+    pin = mvcc_pin(kv->mvcc, 2, MVCC_PIN_CLIENT);
+    assert_int_equal(mvcc_compact(kv->mvcc, 1001, NULL, NULL), 0);
+    put_rounds(kv, 60, 10);
+    kv_flush(kv);
+    mvcc_unpin(pin);
+    for (int i = 0; records_on_disk(kv) != 610 && i < 500; i++)
+        sleep_ms(10);
+    assert_int_equal(records_on_disk(kv), 610);
+}
+
 static void test_cut_off_compaction_goes_on(void **state)
 {
     struct kv *kv = *state;
@@ -553,6 +591,8 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(test_record_bytes),
         cmocka_unit_test(test_rev_bytes),
+        KV_TEST(test_compaction_skips_kept_records),
+        KV_TEST(test_lagging_compaction_does_not_pause),
         KV_TEST(test_cut_off_compaction_goes_on),
         KV_TEST(test_overlapping_compactions),
         KV_TEST(test_first_compactions),

@@ -188,6 +188,62 @@ static void test_equal_to_etcd(void **state)
     assert_true(hashes[0].hash_rev < hashes[1].hash_rev);
 }
 
+/* Changes up to five adjacent keys of 2,000 in one transaction. */
+static void change_some_keys(struct kv *kv, struct prng *prng)
+{
+    static uint8_t value[5000];
+    uint64_t first = prng_below(prng, 2000);
+    uint64_t count = 1 + prng_below(prng, 5);
+    char key[16];
+
+    mvcc_txn_begin(kv->mvcc);
+    for (uint64_t i = first; i < first + count; i++) {
+        size_t len = prng_below(prng, i % 10 == 0 ? sizeof(value) : 100);
+
+        snprintf(key, sizeof(key), "%d", (int)i);
+        value[0] = (uint8_t)prng_next(prng);
+        if (prng_below(prng, 4) == 0)
+            mvcc_txn_delete(kv->mvcc, text(key), text(""));
+        else
+            mvcc_txn_put(kv->mvcc, text(key), bytes_of(value, len), 0);
+    }
+    mvcc_txn_end(kv->mvcc);
+    kv_mark(kv);
+}
+
+/* HashKV reads every record, while a compaction combines the CRCs of older ones. */
+static void test_compaction_hash_equals_a_scan(void **state)
+{
+    struct kv *kv = *state;
+    struct prng prng = {45};
+
+    kv_close(kv);
+    kv->config.compact_batch = 37;
+    kv->config.compact_pause_ns = 1;
+    kv_open(kv);
+    kv_put(kv, "permanent", "1");
+    for (int round = 0; round < 120; round++) {
+        uint64_t changes = prng_below(&prng, round % 10 == 0 ? 2000 : 40);
+        struct mvcc_hash scanned;
+        struct mvcc_hash stored;
+        int64_t rev;
+
+        for (uint64_t i = 0; i < changes; i++)
+            change_some_keys(kv, &prng);
+        rev = mvcc_revision(kv->mvcc) - (int64_t)prng_below(&prng, 3);
+        if (rev <= mvcc_compacted(kv->mvcc))
+            continue;
+        assert_int_equal(mvcc_hash_kv(kv->mvcc, rev, &scanned), 0);
+        assert_int_equal(kv_compact(kv, rev), 0);
+        assert_int_equal(mvcc_hashes(kv->mvcc, &stored, 1), 1);
+        assert_int_equal(stored.hash_rev, rev);
+        assert_int_equal(stored.compact_rev, scanned.compact_rev);
+        assert_int_equal(stored.hash, scanned.hash);
+        if (round % 50 == 49)
+            kv_reopen(kv);
+    }
+}
+
 /* What is hashed doesn't depend on how far the disk has come. */
 static void test_same_while_compacting(void **state)
 {
@@ -338,6 +394,7 @@ int main(void)
 {
     const struct CMUnitTest tests[] = {
         KV_TEST(test_equal_to_etcd),
+        KV_TEST(test_compaction_hash_equals_a_scan),
         KV_TEST(test_same_while_compacting),
         KV_TEST(test_same_while_compacting_without_keys),
         KV_TEST(test_limits),

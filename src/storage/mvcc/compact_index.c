@@ -1,0 +1,90 @@
+/* Removes compacted revisions from the index, in chunks that hold the lock briefly. It
+ * notes what it drops, so that no record has to be looked up in the index later. */
+#include "compaction.h"
+
+/* The limits of a chunk, for which readers and the loop wait. */
+#define CHUNK_ITEMS 64
+#define CHUNK_BYTES 1048576 /* of removed keys */
+#define CHUNK_REVS 1024
+/* A chunk that drops nothing counts as this many revisions of a step's budget. */
+#define CHUNK_COST 4
+
+/* The newest revision stays, or is a tombstone, which needs no note. False: there
+ * are `max` notes, and the next chunk goes on with this key. Until then its
+ * revisions up to the compaction's don't change. */
+static bool note_dropped(struct compaction *c, const struct item *item,
+                         size_t max)
+{
+    uint32_t n = item_count(item, c->request.rev);
+
+    for (; c->noted + 1 < n; c->noted++) {
+        struct item_rev at;
+
+        if (c->n_dropped == max)
+            return false;
+        item_get(item, c->noted, &at);
+        c->dropped[c->n_dropped++] = (struct mvcc_rev){at.main, at.sub};
+    }
+    c->noted = 0;
+    return true;
+}
+
+/* One piece of the tree under the lock; false at its end. */
+static bool compact_chunk(struct compaction *c)
+{
+    struct mvcc *mvcc = c->mvcc;
+    size_t ends[CHUNK_ITEMS];
+    const struct item *item = NULL;
+    struct index_cursor cursor;
+    size_t start = 0;
+    size_t notes_max = c->n_dropped + CHUNK_REVS;
+    size_t n_gone = 0;
+
+    /* Before the lock: megabytes may have to move for it. */
+    c->dropped =
+        mem_grow(c->dropped, &c->cap_dropped, notes_max, sizeof(c->dropped[0]));
+    pthread_rwlock_wrlock(&mvcc->lock);
+    index_seek(&mvcc->index, bytes_of(c->resume.data, c->resume.len),
+               c->resumes && c->noted == 0, bytes_of(NULL, 0), &cursor);
+    for (size_t n = 0; n < CHUNK_ITEMS && c->gone.len < CHUNK_BYTES &&
+                       c->n_dropped < notes_max;
+         n++) {
+        enum item_left left;
+
+        item = index_next(&cursor);
+        if (item == NULL || !note_dropped(c, item, notes_max))
+            break;
+        left = index_compact(&mvcc->index, &cursor, c->request.rev);
+        c->any_kept = c->any_kept || left == ITEM_KEPT;
+        if (left != ITEM_GONE)
+            continue;
+        index_key(&cursor, &c->gone);
+        ends[n_gone++] = c->gone.len;
+    }
+    if (item != NULL) {
+        c->resume.len = 0;
+        index_key(&cursor, &c->resume);
+    }
+    /* Only now: a removal would move what the cursor points to. */
+    for (size_t i = 0; i < n_gone; i++) {
+        index_remove(&mvcc->index,
+                     bytes_of(c->gone.data + start, ends[i] - start));
+        start = ends[i];
+    }
+    c->gone.len = 0;
+    c->resumes = true;
+    pthread_rwlock_unlock(&mvcc->lock);
+    return item != NULL;
+}
+
+bool compaction_step_index(struct compaction *c, size_t budget)
+{
+    size_t enough = c->n_dropped + budget;
+
+    /* The first chunk starts at the empty key, which a restored snapshot may have. */
+    buf_reserve(&c->resume, 1);
+    for (size_t i = 0; i < budget / CHUNK_COST && c->n_dropped < enough; i++)
+        if (!compact_chunk(c))
+            return true;
+    return false;
+}

@@ -1,0 +1,150 @@
+/* Deletes compacted records from the store, and computes the compaction's hash.
+ *
+ * Records that an earlier compaction has kept are in the CRC list. Those that the index
+ * has dropped are deleted by their revision, and the list supplies the hash of the rest.
+ * A scan then reads each newer record, and deletes it or adds it to the list. */
+#include "compaction.h"
+
+#include "chorad/base/crc32c.h"
+#include "chorad/base/rare.h"
+#include "record.h"
+#include <stdlib.h>
+
+/* Twice the size of a flush batch. */
+#define STEP_BYTES ((uint64_t)32 << 20)
+
+struct scan_step {
+    struct compaction *c;
+    uint64_t visited_max;
+    uint64_t bytes;
+    bool is_full;
+};
+
+void compaction_begin_store(struct compaction *c)
+{
+    struct mvcc *mvcc = c->mvcc;
+
+    if (c->n_dropped > 0)
+        qsort(c->dropped, c->n_dropped, sizeof(c->dropped[0]), rev_compare);
+    hasher_init(&c->hasher, c->request.prev, c->request.rev, c->any_kept);
+    /* If no key is kept, the hash covers the dropped records too. The scan reads them. */
+    if (c->any_kept) {
+        c->listed = mvcc->listed;
+        c->next.main = mvcc->listed_below;
+    } else {
+        crc_list_clear(&mvcc->listed);
+    }
+    /* A compaction that fails leaves no list. */
+    mvcc->listed = (struct crc_list){0};
+    mvcc->listed_below = 0;
+    c->phase = COMPACTION_LISTED;
+}
+
+/* ---- listed records ---- */
+
+static bool has_listed_to_delete(const struct compaction *c)
+{
+    return c->past < c->n_dropped && c->dropped[c->past].main < c->next.main;
+}
+
+/* The list holds only puts, because a compaction keeps no tombstone below its revision. */
+static void delete_listed(struct compaction *c, struct store_txn *txn,
+                          uint64_t visited_max)
+{
+    uint8_t space[REV_KEY_MAX];
+
+    while (c->err == 0 && c->visited < visited_max && has_listed_to_delete(c)) {
+        struct rev_key at = {.rev = c->dropped[c->past++]};
+
+        MARK_RARE("mvcc: compaction deletes a listed record");
+        crc_list_move(&c->kept, &c->listed, at.rev);
+        c->err = store_txn_delete(txn, STORE_KEY, rev_encode(at, space));
+        c->visited++;
+        c->deleted++;
+    }
+    if (has_listed_to_delete(c))
+        return;
+    crc_list_move(&c->kept, &c->listed, c->next);
+    c->hasher.crc = crc_list_sum(&c->kept, c->hasher.crc);
+    c->phase = COMPACTION_SCAN;
+}
+
+/* ---- newer records ---- */
+
+/* Records come in the order of their revisions. */
+static bool keeps_revision(struct compaction *c, const struct rev_key *at)
+{
+    /* This includes a tombstone on a deleted key, which the index has never held. */
+    if (at->tombstone && at->rev.main < c->request.rev)
+        return false;
+    while (c->past < c->n_dropped &&
+           rev_compare(&c->dropped[c->past], &at->rev) < 0)
+        c->past++;
+    return c->past == c->n_dropped ||
+           rev_compare(&c->dropped[c->past], &at->rev) != 0;
+}
+
+static void list_record(struct compaction *c, struct mvcc_rev rev,
+                        struct bytes key, struct bytes record)
+{
+    struct crc_entry entry = {
+        .rev = rev,
+        .len = key.len + record.len,
+        .crc = crc32c(crc32c(0, key.data, key.len), record.data, record.len)};
+
+    crc_list_append(&c->kept, &entry);
+}
+
+static enum store_verdict judge_revision(void *arg, struct bytes key,
+                                         struct bytes record)
+{
+    struct scan_step *step = arg;
+    struct compaction *c = step->c;
+    struct rev_key at;
+    bool kept;
+
+    if (rev_decode(key, &at) != 0) {
+        c->err = ERR_CORRUPT;
+        return STORE_STOP;
+    }
+    if (at.rev.main > c->request.rev)
+        return STORE_STOP;
+    step->is_full =
+        c->visited >= step->visited_max || step->bytes >= STEP_BYTES;
+    if (step->is_full)
+        return STORE_STOP;
+    c->visited++;
+    step->bytes += record.len;
+    c->next = (struct mvcc_rev){at.rev.main, at.rev.sub + 1};
+    kept = keeps_revision(c, &at);
+    hasher_add(&c->hasher, &at, kept, key, record);
+    /* The next compaction reads this revision again, because of its tombstones. */
+    if (kept && at.rev.main < c->request.rev)
+        list_record(c, at.rev, key, record);
+    c->deleted += !kept;
+    return kept ? STORE_KEEP : STORE_DROP;
+}
+
+bool compaction_step_store(struct compaction *c, struct store_txn *txn,
+                           size_t budget)
+{
+    struct scan_step step = {.c = c, .visited_max = c->visited + budget};
+    uint8_t space[REV_KEY_MAX];
+    struct bytes from;
+
+    if (c->phase == COMPACTION_LISTED)
+        delete_listed(c, txn, step.visited_max);
+    if (c->err < 0 || c->phase == COMPACTION_LISTED)
+        return c->err < 0;
+    from = rev_encode((struct rev_key){.rev = c->next}, space);
+    if (store_txn_scan(txn, STORE_KEY, from, judge_revision, &step) < 0 ||
+        c->err < 0)
+        return true;
+    if (step.is_full)
+        return false;
+    /* This commits with the last deletions, so it is never on disk before them. */
+    c->err = store_txn_put(
+        txn, STORE_META, bytes_of(META_FINISHED, sizeof(META_FINISHED) - 1),
+        rev_encode((struct rev_key){.rev = {c->request.rev, 0}}, space));
+    return true;
+}
