@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -25,7 +26,7 @@ type bench struct {
 	programs         []string
 	works            []work
 	notes            map[string]string // by program and what it is about
-	cells            map[string]string // of the degraded table, by row and program
+	cells            map[string]string // of the degraded and figure tables, by row and program
 	others           samples           // of chorad, measured in a run of etcd
 	began            time.Time
 	scale            scale
@@ -125,7 +126,10 @@ func (b *bench) once(ctx context.Context, w work, program string) (samples,
 		defer os.RemoveAll(dir)
 		all = append(all, &server{program: program, binary: binary, dir: dir,
 			name: fmt.Sprintf("m%d", i), more: w.flags, certs: certs, proxied: w.proxied})
-		if limit := b.overload.memoryLimitMB; limit > 0 {
+		if program == "chorad" {
+			all[i].more = slices.Concat(w.flags, w.choradFlags)
+		}
+		if limit := cmp.Or(b.overload.memoryLimitMB, w.memoryLimitMB); limit > 0 {
 			if all[i].cgroup, err = newCgroup(filepath.Base(dir), limit); err != nil {
 				return nil, err
 			}
@@ -199,7 +203,7 @@ func (b *bench) keep(all results, w work, program string, rep int,
 }
 
 func (b *bench) repetitions() int {
-	if slices.ContainsFunc(b.works, func(w work) bool { return !w.once }) {
+	if slices.ContainsFunc(b.works, func(w work) bool { return !w.once || w.name == "compaction" }) {
 		return b.reps
 	}
 	return 1
@@ -227,6 +231,8 @@ func (b *bench) report(all results, failures map[string]string) string {
 	}
 	if b.scale.asked {
 		fmt.Fprintf(&t, "\n%s", b.scale.table(b, all))
+	} else if len(b.works) == 1 && b.works[0].figures != nil {
+		fmt.Fprintf(&t, "\n%s", figureTable(b, b.works[0]))
 	} else if b.section() == "tails" {
 		fmt.Fprintf(&t, "\n%s", tailTable(b, all))
 	} else if strings.HasPrefix(b.section(), "overload") {
@@ -296,6 +302,7 @@ func main() {
 	b.sizes(short)
 	if short {
 		b.overload.size /= 5
+		b.overload.short = true
 	}
 	if disturb != "" {
 		if err := b.disturbAt(disturb, at); err != nil {
@@ -325,6 +332,12 @@ func main() {
 	}
 	if b.scale.asked {
 		b.works, b.reps = []work{b.scale.work()}, 1
+	}
+	for _, w := range b.works {
+		if w.figures != nil && len(b.works) > 1 {
+			fmt.Fprintf(os.Stderr, "error: %s has its own table; name it alone in --only\n", w.name)
+			os.Exit(1)
+		}
 	}
 	os.Exit(b.main(parent, document))
 }

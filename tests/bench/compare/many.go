@@ -37,7 +37,6 @@ func manySized(short bool) manySizes {
 // manyWorks are crowds: what a server needs for each of very many, and whether
 // they hold up each other.
 func manyWorks(many manySizes) []work {
-	amount := func(n int) string { return number(float64(n)) }
 	clients := amount(many.clients) + " connections that put and get now and " +
 		"then, " + amount(clientRate) + " calls a second in all"
 	watchers := amount(many.watchers) + " watchers of a range each on " +

@@ -25,12 +25,14 @@ const (
 type overloadOptions struct {
 	size          float64
 	memoryLimitMB int
-	soakFor       time.Duration
+	duration      time.Duration // 0 selects the workload's default
+	short         bool
 }
 
 func (o *overloadOptions) flags() {
-	flag.Float64Var(&o.size, "size", 1, "overload: factor for keys and requests")
-	flag.DurationVar(&o.soakFor, "soak-for", 5*time.Minute, "soak: length of the overload")
+	flag.Float64Var(&o.size, "size", 1, "factor for keys and requests")
+	flag.DurationVar(&o.duration, "duration", 0, "length of a sustained load")
+	flag.DurationVar(&o.duration, "soak-for", 0, "the same as -duration")
 	flag.IntVar(&o.memoryLimitMB, "memory-limit", 0, "memory of each member, in MB")
 }
 

@@ -4,6 +4,7 @@ package main
 // elections and a renewed lease.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -163,7 +164,7 @@ func soak(ctx context.Context, b *bench, s *server) (samples, error) {
 	if err != nil {
 		return nil, err
 	}
-	term, length := highestTerm(ctx, leader), b.overload.soakFor
+	term, length := highestTerm(ctx, leader), cmp.Or(b.overload.duration, 5*time.Minute)
 	leaseError, err := renewLease(ctx, leader)
 	if err != nil {
 		return nil, err

@@ -61,6 +61,10 @@ type work struct {
 	proxied bool     // each peer URL has a peerProxy
 	flags   []string // of the server, beside its defaults
 	run     func(context.Context, *bench, *server) (samples, error)
+
+	choradFlags   []string // flags that etcd does not have
+	memoryLimitMB int      // of each member, unless -memory-limit is set
+	figures       []figure // rows of the workload's own table, if it has one
 }
 
 func cpuAtMost(x float64) aim   { return aim{of: "cpu", atMost: x} }
@@ -181,5 +185,7 @@ func works(b *bench) []work {
 	}, slices.Concat(clusterWorks(), loginWorks(), tailWorks(),
 		neighbourWorks(), manyWorks(b.many), kubeWorks(b.kube),
 		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks(),
-		degradedWorks())...)
+		degradedWorks(), []work{
+			compactionWork(b.overload),
+		})...)
 }
