@@ -54,13 +54,21 @@ func (z dbSizes) disk() int64 {
 	return 2*int64(z.keys)*(int64(z.value)*3/2+150) + 2e9
 }
 
-// room says when there is too little of it for one server at a time.
-func (z *scale) room(dir string) error {
+// freeDisk returns the available bytes of the file system that holds dir.
+func freeDisk(dir string) (int64, error) {
 	var disk syscall.Statfs_t
 	if err := syscall.Statfs(dir, &disk); err != nil {
-		return fmt.Errorf("%s: %w", dir, err)
+		return 0, fmt.Errorf("%s: %w", dir, err)
 	}
-	free := int64(disk.Bavail) * disk.Bsize
+	return int64(disk.Bavail) * disk.Bsize, nil
+}
+
+// room says when there is too little of it for one server at a time.
+func (z *scale) room(dir string) error {
+	free, err := freeDisk(dir)
+	if err != nil {
+		return err
+	}
 	if z.asked && free < z.disk() {
 		return fmt.Errorf("%s needs %.0f GB of disk and %s has %.0f GB "+
 			"free: name another place with --dir, or fewer keys with "+

@@ -187,5 +187,6 @@ func works(b *bench) []work {
 		overloadWorks(b.overload), backupWorks(b.backup), mixedTLSWorks(),
 		degradedWorks(), []work{
 			compactionWork(b.overload),
+			hugeWork(b.overload),
 		})...)
 }
