@@ -58,9 +58,10 @@ func kubeWorks(kube kubeSizes) []work {
 
 // apiServer knows the revision each object was last seen at.
 type apiServer struct {
-	conns     []*conn
-	revisions []atomic.Uint64
-	value     []byte
+	conns      []*conn
+	revisions  []atomic.Uint64
+	value      []byte
+	neverStale bool // see update
 }
 
 func kubeKey(i int) []byte {
@@ -115,11 +116,12 @@ func modRevision(kv []byte) (revision uint64) {
 }
 
 // update reads and puts object i until nobody was faster. Of ten, one begins
-// with an old revision, as an API server does whose cache is behind.
+// with an old revision, as an API server does whose cache is behind, unless
+// neverStale is set.
 func (a *apiServer) update(c *conn, i int, done func(error)) {
 	key := kubeKey(i)
 	seen := a.revisions[i].Load()
-	if rand.IntN(10) == 0 {
+	if !a.neverStale && rand.IntN(10) == 0 {
 		seen--
 	}
 	var try func()

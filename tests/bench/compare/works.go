@@ -188,5 +188,6 @@ func works(b *bench) []work {
 		degradedWorks(), []work{
 			compactionWork(b.overload),
 			hugeWork(b.overload),
+			kubeWritesWork(b.overload),
 		})...)
 }
