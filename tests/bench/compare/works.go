@@ -189,5 +189,6 @@ func works(b *bench) []work {
 			compactionWork(b.overload),
 			hugeWork(b.overload),
 			kubeWritesWork(b.overload),
+			registryWork(b.overload),
 		})...)
 }
