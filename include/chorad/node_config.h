@@ -87,6 +87,7 @@ struct node_config {
     uint64_t auto_defrag_threshold_mib;
     uint64_t checkpoint_ns; /* between checkpoints of the index; 0: none */
     bool ends_process;      /* the process exits soon after node_close */
+    uint64_t memory_bytes;  /* the limit of the process; 0: unknown */
     uint32_t compact_batch;
     uint64_t compact_pause_ns;
     enum node_compact_mode compact_mode;

@@ -82,6 +82,8 @@ struct store_config {
      * with ERR_CORRUPT. Jobs and defragmentations wait for the check. 0: store_open
      * verifies all pages. */
     uint64_t check_later;
+    /* A larger file does not fit into the page cache; see store_prefetch. 0: any fits. */
+    uint64_t cache_bytes;
 
     /* Optional. Called on the flush thread before each batch. Blocks until the entries of
      * all marks are in the WAL. An error fails the store. */
@@ -202,6 +204,8 @@ int store_txn_scan(struct store_txn *txn, enum store_bucket bucket,
                    struct bytes from, store_judge_cb judge, void *arg);
 int store_txn_put(struct store_txn *txn, enum store_bucket bucket,
                   struct bytes key, struct bytes value);
+/* As store_prefetch, before store_txn_delete. */
+void store_txn_prefetch(struct store_txn *txn, struct bytes key);
 /* Deletes a record without reading its value. The key need not exist. */
 int store_txn_delete(struct store_txn *txn, enum store_bucket bucket,
                      struct bytes key);
@@ -233,6 +237,11 @@ struct store_long_read {
 int store_check_long_read(const struct store *store,
                           const struct store_long_read *read,
                           struct errmsg *msg);
+
+/* Call this before store_get of a key in STORE_KEY. If the file exceeds `cache_bytes`, it
+ * starts to read the record's page, which avoids the kernel's readahead. The reads for
+ * several keys run concurrently. */
+void store_prefetch(struct store_reader *reader, struct bytes key);
 
 /* Looks up a key in the open read transaction. *value is valid until store_read_end.
  * ERR_NOTFOUND; ERR_CORRUPT if the record's CRC does not match, after calling the

@@ -46,8 +46,10 @@ SIM_WRAP(int, store_open, const struct store_config *config, struct store **out,
 {
     struct store_config small = *config;
 
-    if (small.check_later > 0 && member_settings.checks_pages_later)
+    if (small.check_later > 0 && member_settings.checks_pages_later) {
         small.check_later = 1;
+        small.cache_bytes = 1;
+    }
     return __real_store_open(&small, out, msg);
 }
 

@@ -3,6 +3,7 @@
 #include "settings.h"
 
 #include "chorad/base/units.h"
+#include "chorad/base/usage.h"
 
 #include <string.h>
 
@@ -78,6 +79,7 @@ struct node_config settings_for_node(const struct config *c)
         .defrag_threshold_mib = c->bootstrap_defrag_threshold_megabytes,
         .auto_defrag = c->auto_defrag,
         .auto_defrag_threshold_mib = c->auto_defrag_threshold_megabytes,
+        .memory_bytes = (uint64_t)usage_memory_limit("/proc/self"),
         .compact_batch = (uint32_t)c->compaction_batch_limit,
         .compact_pause_ns = (uint64_t)c->compaction_sleep_interval_ns,
         .ends_process = true,

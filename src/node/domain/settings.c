@@ -21,6 +21,8 @@ static struct store_config store_settings(const struct node_config *config,
         .flush_ops = config->flush_ops,
         .no_sync = config->unsafe_no_fsync,
         .keep_free = LOG_GROWTH,
+        /* The index and the buffers need the rest. */
+        .cache_bytes = config->memory_bytes / 4 * 3,
     };
 }
 

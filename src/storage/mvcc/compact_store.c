@@ -42,18 +42,23 @@ void compaction_begin_store(struct compaction *c)
 
 /* ---- listed records ---- */
 
-static bool has_listed_to_delete(const struct compaction *c)
+/* Returns whether there is an i-th dropped revision, and the list covers it. */
+static bool is_listed(const struct compaction *c, size_t i)
 {
-    return c->past < c->n_dropped && c->dropped[c->past].main < c->next.main;
+    return i < c->n_dropped && c->dropped[i].main < c->next.main;
 }
 
 /* The list holds only puts, because a compaction keeps no tombstone below its revision. */
 static void delete_listed(struct compaction *c, struct store_txn *txn,
-                          uint64_t visited_max)
+                          size_t budget)
 {
     uint8_t space[REV_KEY_MAX];
+    size_t end = c->past;
 
-    while (c->err == 0 && c->visited < visited_max && has_listed_to_delete(c)) {
+    for (; is_listed(c, end) && end - c->past < budget; end++)
+        store_txn_prefetch(
+            txn, rev_encode((struct rev_key){.rev = c->dropped[end]}, space));
+    while (c->err == 0 && c->past < end) {
         struct rev_key at = {.rev = c->dropped[c->past++]};
 
         MARK_RARE("mvcc: compaction deletes a listed record");
@@ -62,7 +67,7 @@ static void delete_listed(struct compaction *c, struct store_txn *txn,
         c->visited++;
         c->deleted++;
     }
-    if (has_listed_to_delete(c))
+    if (is_listed(c, c->past))
         return;
     crc_list_move(&c->kept, &c->listed, c->next);
     c->hasher.crc = crc_list_sum(&c->kept, c->hasher.crc);
@@ -133,7 +138,7 @@ bool compaction_step_store(struct compaction *c, struct store_txn *txn,
     struct bytes from;
 
     if (c->phase == COMPACTION_LISTED)
-        delete_listed(c, txn, step.visited_max);
+        delete_listed(c, txn, budget);
     if (c->err < 0 || c->phase == COMPACTION_LISTED)
         return c->err < 0;
     from = rev_encode((struct rev_key){.rev = c->next}, space);

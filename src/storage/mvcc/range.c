@@ -44,19 +44,6 @@ static struct bytes from_tail(const struct mvcc *mvcc,
     return entry != NULL ? tail_record(entry) : bytes_of(NULL, 0);
 }
 
-/* Inside store_read_begin and _end. What isn't in the tail any more was on disk
- * before it left, so a transaction that begins now sees it. */
-static int record_from_store(struct mvcc_reader *reader, int64_t main,
-                             uint32_t sub, int64_t rev, struct bytes *record)
-{
-    uint8_t space[REV_KEY_MAX];
-    struct rev_key key = {.rev = {main, sub}};
-    int err =
-        store_get(reader->store, STORE_KEY, rev_encode(key, space), record);
-
-    return err == ERR_NOTFOUND ? missing(reader->mvcc, rev) : err;
-}
-
 /* ---- a reader's budget ---- */
 
 static int spend_keys(const struct mvcc_reader *reader, size_t keys)
@@ -127,20 +114,47 @@ static struct hit make_hit(const struct mvcc *mvcc, const struct item *item,
     return hit;
 }
 
-/* Begins a store transaction if the hit needs one and *reading is false. The caller
- * ends it. */
-static int load_hit(struct mvcc_reader *reader, struct hit *hit, int64_t rev,
-                    bool *reading)
+static bool is_in_store(const struct hit *hit)
 {
-    int err = 0;
+    return hit->read && hit->record.data == NULL;
+}
 
-    if (hit->read && hit->record.data == NULL) {
+static struct bytes store_key_of(const struct hit *hit, uint8_t *space)
+{
+    return rev_encode((struct rev_key){.rev = {hit->main, hit->sub}}, space);
+}
+
+/* Begins a store transaction and sets *reading if any hit needs one. The caller ends it.
+ * A record leaves the tail only once it is on disk, so the transaction sees it. */
+static int prefetch_hits(struct mvcc_reader *reader, const struct hit *hits,
+                         size_t n, bool *reading)
+{
+    uint8_t space[REV_KEY_MAX];
+
+    for (size_t i = 0; i < n; i++) {
+        int err;
+
+        if (!is_in_store(&hits[i]))
+            continue;
         err = *reading ? 0 : store_read_begin(reader->store);
         if (err < 0)
             return err;
         *reading = true;
-        err = record_from_store(reader, hit->main, hit->sub, rev, &hit->record);
+        store_prefetch(reader->store, store_key_of(&hits[i], space));
     }
+    return 0;
+}
+
+static int load_hit(struct mvcc_reader *reader, struct hit *hit, int64_t rev)
+{
+    uint8_t space[REV_KEY_MAX];
+    int err = is_in_store(hit)
+                  ? store_get(reader->store, STORE_KEY,
+                              store_key_of(hit, space), &hit->record)
+                  : 0;
+
+    if (err == ERR_NOTFOUND)
+        return missing(reader->mvcc, rev);
     return err < 0 ? err : spend_record(reader, hit->record);
 }
 
@@ -197,7 +211,9 @@ static int range_one(struct mvcc_reader *reader, const struct mvcc_range *range,
         hit = make_hit(mvcc, item, &found, range->want, &whole);
     pthread_rwlock_unlock(&mvcc->lock);
 
-    err = load_hit(reader, &hit, rev, &reading);
+    err = prefetch_hits(reader, &hit, 1, &reading);
+    if (err == 0)
+        err = load_hit(reader, &hit, rev);
     if (err == 0 && live && range->want != MVCC_COUNT)
         err = visit_hit(&hit, range->key, range->want, visitor);
     if (reading)
@@ -364,13 +380,12 @@ static int visit_hits(struct walk *walk, struct visitor visitor)
 {
     struct mvcc_reader *reader = walk->reader;
     bool reading = false;
-    int err = 0;
+    int err = prefetch_hits(reader, reader->hits, walk->n_hits, &reading);
 
     for (size_t i = 0; i < walk->n_hits && err == 0; i++) {
         struct hit *hit = &reader->hits[i];
 
-        /* One transaction for all of the chunk that isn't in the tail. */
-        err = load_hit(reader, hit, walk->rev, &reading);
+        err = load_hit(reader, hit, walk->rev);
         if (err == 0)
             err = visit_hit(hit, hit_key(reader, hit), walk->want, visitor);
     }

@@ -8,13 +8,6 @@
 #include <stdlib.h>
 #include <string.h>
 
-struct store_direct {
-    struct verify v;
-    struct verify_tree tree;
-    struct errmsg msg;
-    uint64_t root;
-};
-
 int store_direct_open(const struct store_env *env, MDB_txn *txn,
                       struct store_direct **out)
 {

@@ -476,6 +476,7 @@ static bool do_what_is_due(struct store *store)
 {
     bool worked = false;
 
+    store_choose_prefetch(store);
     if (batch_due(store, clock_mono_ns())) {
         flush_batch(store);
         worked = true;

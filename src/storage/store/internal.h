@@ -116,14 +116,26 @@ struct store_env {
     unsigned page_size;
     /* check.c: the key bucket's leaves are unverified, so LMDB must not read them. */
     atomic_bool unchecked;
-    /* map.c: the whole map, read-only. Set only for the page check. */
+    /* prefetch.c: lookups request their pages first. Implies `map`. */
+    atomic_bool prefetches;
+    /* map.c: the whole map, read-only. Set only for the page check and prefetching. */
     struct bytes map;
     bool own_map; /* `map` is a separate mapping, not LMDB's */
 };
 
-/* map.c: sets env->map. The file's buckets must exist. */
+/* map.c: sets env->map, unless it is set. The file's buckets must exist. */
 int store_map_open(struct store_env *env, const char *path, struct errmsg *msg);
 void store_map_close(struct store_env *env);
+
+/* prefetch.c: sets env->prefetches once the file exceeds `cache_bytes`. Flush thread
+ * only, or before it starts. */
+void store_choose_prefetch(struct store *store);
+/* These start to read pages, and do not wait for them: the first `len` bytes of a record's
+ * data, if that has overflow pages, and a key's leaf. */
+void store_prefetch_overflow(const struct store_env *env, struct bytes key,
+                             struct bytes data, size_t len);
+struct store_direct;
+void store_prefetch_leaf(const struct store_direct *direct, struct bytes key);
 
 /* map_size.c: returns the size for a map that holds `used` bytes and replaces one of
  * `mapped` bytes: `preferred` or more if the address space allows. Returns 0 if not
@@ -210,6 +222,7 @@ struct store_txn {
     struct store *store;
     struct store_job *job;
     MDB_txn *mdb;
+    struct store_direct *direct; /* for prefetching, once the step needs it */
     int err; /* the first error; the step then does not commit */
     struct errmsg *msg;
 };
@@ -392,7 +405,6 @@ void store_end_check(struct store *store);
 /* direct.c: reads the key bucket without LMDB, as `txn` sees it. Close it before the
  * transaction ends. Values include their CRC. Open, scan and get may return
  * ERR_CORRUPT. */
-struct store_direct;
 int store_direct_open(const struct store_env *env, MDB_txn *txn,
                       struct store_direct **out);
 /* Logs any damage that was found, and frees `direct`. */

@@ -22,6 +22,8 @@ int store_job_step(struct store *store, struct store_job *job,
     if (err == 0) {
         *pause_ns = job->step(job->arg, &txn);
         err = txn.err;
+        if (txn.direct != NULL)
+            store_direct_close(txn.direct);
         /* `flushed` is changed by this thread alone, so it needs no lock. */
         if (err < 0)
             mdb_txn_abort(txn.mdb);
@@ -126,12 +128,29 @@ int store_txn_put(struct store_txn *txn, enum store_bucket bucket,
     return 0;
 }
 
+void store_txn_prefetch(struct store_txn *txn, struct bytes key)
+{
+    const struct store_env *env = txn->store->env;
+
+    if (atomic_load(&env->prefetches) &&
+        (txn->direct != NULL ||
+         store_direct_open(env, txn->mdb, &txn->direct) == 0))
+        store_prefetch_leaf(txn->direct, key);
+}
+
 int store_txn_delete(struct store_txn *txn, enum store_bucket bucket,
                      struct bytes key)
 {
+    const struct store_env *env = txn->store->env;
     MDB_val k = {key.len, (void *)key.data};
-    int err = mdb_del(txn->mdb, txn->store->env->dbi[bucket], &k, NULL);
+    MDB_val v;
+    int err = mdb_get(txn->mdb, env->dbi[bucket], &k, &v);
 
+    if (err == 0) {
+        /* LMDB reads the number of overflow pages from the first one. */
+        store_prefetch_overflow(env, key, bytes_of(v.mv_data, v.mv_size), 1);
+        err = mdb_del(txn->mdb, env->dbi[bucket], &k, NULL);
+    }
     if (err == 0 || err == MDB_NOTFOUND)
         return 0;
     return txn_fail(txn, store_err(txn->msg, err, "delete from the store"));

@@ -1,4 +1,4 @@
-/* Maps the store file for the readers that bypass LMDB: check.c and direct.c. */
+/* Maps the store file for the readers that bypass LMDB: check.c, direct.c and prefetch.c. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
@@ -52,14 +52,19 @@ static struct bytes find_lmdb_map(const struct store_env *env)
 int store_map_open(struct store_env *env, const char *path, struct errmsg *msg)
 {
     MDB_envinfo info;
+    struct bytes found;
     void *map;
     int fd;
 
+    if (env->map.data != NULL)
+        return 0;
     CHECK(mdb_env_get_fd(env->mdb, &fd) == 0);
     CHECK(mdb_env_info(env->mdb, &info) == 0);
-    env->map = find_lmdb_map(env);
-    if (env->map.len == info.me_mapsize)
+    found = find_lmdb_map(env);
+    if (found.len == info.me_mapsize) {
+        env->map = found;
         return 0;
+    }
     /* Without /proc. Pages that are touched in both count twice then. */
     map = mmap(NULL, info.me_mapsize, PROT_READ, MAP_SHARED | MAP_NORESERVE, fd,
                0);
@@ -72,6 +77,7 @@ int store_map_open(struct store_env *env, const char *path, struct errmsg *msg)
 
 void store_map_close(struct store_env *env)
 {
+    atomic_store(&env->prefetches, false);
     if (env->own_map)
         (void)munmap((void *)env->map.data, env->map.len);
     env->own_map = false;

@@ -289,6 +289,12 @@ static int get_directly(struct store_reader *reader, struct bytes key,
     return err;
 }
 
+void store_prefetch(struct store_reader *reader, struct bytes key)
+{
+    if (atomic_load(&reader->env->prefetches) && need_direct(reader) == 0)
+        store_prefetch_leaf(reader->direct, key);
+}
+
 int store_get(struct store_reader *reader, enum store_bucket bucket,
               struct bytes key, struct bytes *value)
 {
@@ -311,6 +317,7 @@ int store_get(struct store_reader *reader, enum store_bucket bucket,
     }
     if (err < 0)
         return err;
+    store_prefetch_overflow(reader->env, key, data, data.len);
     if (store_record_check(bucket, key, data, value))
         return 0;
     store_report_corrupt(reader->store, bucket, key);

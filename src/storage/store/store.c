@@ -283,6 +283,7 @@ int store_open(const struct store_config *config, struct store **out,
     if (err < 0)
         goto err_after_lock;
     store_metrics_open(store);
+    store_choose_prefetch(store);
     err = pthread_create(&store->thread, NULL, store_flush_main, store);
     if (err != 0) {
         err = err_errno(msg, err, "start the flush thread");

@@ -76,6 +76,14 @@ struct verify_tree {
                 struct bytes data, uint16_t flags);
 };
 
+/* The key bucket, as one transaction sees it. */
+struct store_direct {
+    struct verify v;
+    struct verify_tree tree;
+    struct errmsg msg;
+    uint64_t root;
+};
+
 /* Sets the message to "<path>: <what>". */
 void verify_blame(struct verify *v, const char *fmt, ...)
     __attribute__((format(printf, 2, 3)));

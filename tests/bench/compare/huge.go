@@ -1,7 +1,8 @@
 package main
 
 // Measures one member whose database is larger than its memory limit. The writers
-// overwrite a fixed set of additional keys, so the amount of live data is constant. The
+// overwrite a fixed set of additional keys, so the amount of live data is constant. Every
+// tenth put overwrites a loaded key instead, so compactions also delete cold records. The
 // hot set is every hundredth loaded key, so it is spread over the whole file.
 
 import (
@@ -25,6 +26,7 @@ const (
 	hugeWrite       = 4096
 	hugeRate        = 1000 // puts per second, and as many gets
 	hugeHotEvery    = 100
+	hugeColdEvery   = 10
 	hugeCompactions = 6
 	hugeLists       = 30
 	// The database, two intervals of history and a backup base.
@@ -135,7 +137,10 @@ func (h huge) sustain(ctx context.Context, c column, s *server) error {
 	}
 	defer closeAll(conns)
 	began, peak, v := time.Now(), peakMemory(s), value(hugeWrite)
-	puts := startOn(conns[:4], hugeRate, func(int) (string, []byte) {
+	puts := startOn(conns[:4], hugeRate, func(i int) (string, []byte) {
+		if i%hugeColdEvery == 0 {
+			return pathPut, putRequest(nil, key(rand.IntN(h.keys)|1), v[:hugeValue])
+		}
 		return pathPut, putRequest(nil, key(h.keys+rand.IntN(h.hot)), v)
 	})
 	gets := startOn(conns[4:8], hugeRate, func(int) (string, []byte) {

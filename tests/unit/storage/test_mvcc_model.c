@@ -532,6 +532,7 @@ static void run_seed(uint64_t seed)
     kv->config.compact_batch = 1 + (uint32_t)(seed % 40);
     kv->config.compact_pause_ns = seed % 2 ? 100000 : 5000000;
     kv->config.checkpoint_dir = seed / 2 % 2 ? kv->dir : NULL;
+    kv->store_config.cache_bytes = seed % 3 == 0;
     kv_open(kv);
     model_init(&m, kv, seed);
     for (int i = 0; i < STEPS; i++)
