@@ -103,3 +103,63 @@ func TestBackupRefusesPlaintextInEncryptedHistory(t *testing.T) {
 	s.Restart(t)
 	requireUploaded(t, a, s, "--backup-identity-file", file)
 }
+
+// The leader resumes with an entry to ship, before it learns that it has a successor.
+func TestBackupPausedLeaderYieldsToOtherKeys(t *testing.T) {
+	t.Parallel()
+	file, recipient := newAgeKey(t)
+	a := newArchive(t)
+	cluster := harness.StartCluster(t, a.options("--backup-segment-interval", "2s"), three...)
+	first := leader(t, cluster)
+	others := cluster.Others(first)
+	awaitUpload(t, first, uploadCaughtUp)
+	for _, s := range others {
+		s.Kill()
+		s.AddArgs("--backup-encrypt-to", recipient)
+		s.Restart(t)
+	}
+	client := httpClient(t, first)
+	a.put(t, client, "shipped", "value")
+	succeeds(client.Put(timeout(t), "pending", "confidential"))
+	// An idle event loop resumes with its timers, before it reads from its peers.
+	time.Sleep(150 * time.Millisecond)
+	succeeds(0, first.Signal(syscall.SIGSTOP))
+
+	successor := leaderAmong(t, others)
+	for range 2 {
+		putOnce(t, successor, "encrypted")
+		awaitUpload(t, successor, uploadCaughtUp)
+		backupNow(t, successor.Endpoint, 0, "is stored")
+	}
+	// The pause lasts over 3 seconds, and the segments become older than the retention.
+	time.Sleep(3 * time.Second)
+	a.run(t, 0, "", "prune", "--backup-retention", "1s")
+	before := a.objects("")
+
+	succeeds(0, first.Signal(syscall.SIGCONT))
+	awaitUpload(t, first, uploadCaughtUp)
+	succeeds(first.Stop(syscall.SIGTERM, harness.Patience()))
+	if after := a.objects(""); !slices.Equal(before, after) {
+		t.Errorf("the location had %v, and has %v", before, after)
+	}
+	requireLatestRestored(t, a, successor, "--backup-identity-file", file)
+}
+
+// An audit would use up the time for the last segment. It would also find the damaged
+// manifest and store a marker.
+func TestBackupShutdownAfterPauseNeedsNoAudit(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	s := harness.Start(t, a.options("--backup-segment-interval", "1h"))
+	awaitUpload(t, s, uploadCaughtUp)
+	a.flip(a.fromEnd(".manifest", 1))
+	objects, segments := len(a.objects("")), len(a.objects(".log"))
+	succeeds(0, s.Signal(syscall.SIGSTOP))
+	time.Sleep(4 * time.Second)
+	succeeds(0, s.Signal(syscall.SIGCONT))
+	putOnce(t, s, "last")
+	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	if len(a.objects("")) != objects+1 || len(a.objects(".log")) != segments+1 {
+		t.Errorf("want one more segment and nothing else, got %v", a.objects(""))
+	}
+}

@@ -2,12 +2,17 @@
  * that base's manifest. Runs on the log job's thread. */
 #include "internal.h"
 
+#include "chorad/base/clock.h"
 #include "chorad/base/log.h"
+#include "chorad/base/units.h"
 
 #include <inttypes.h>
 
 /* A manifest that cannot be read this often in a row counts as damaged. */
 #define MANIFEST_ATTEMPTS 3
+/* No successor takes a base and prunes its segments within this time. It also covers the
+ * last upload at shutdown, which has no time for an audit. */
+#define STALE_AFTER_NS (3 * NS_PER_S)
 
 /* ---- the listing ---- */
 
@@ -90,11 +95,16 @@ static bool is_older(const struct backup_object *a,
     return a->first != b->first ? a->first < b->first : a->time_ms < b->time_ms;
 }
 
+bool log_job_is_stale(const struct log_job *job)
+{
+    return clock_mono_ns() > atomic_load(&job->led_ns) + STALE_AFTER_NS;
+}
+
 int log_job_yield_to_other_keys(const struct log_job *job, bool keys_differ,
                                 struct errmsg *msg)
 {
     /* Its last segment could overlap the successor's base, which would then need both keys. */
-    if (!job->leads && keys_differ)
+    if (keys_differ && (!job->leads || log_job_is_stale(job)))
         return err_set(msg, ERR_STOPPED, "another leader uses other keys");
     return 0;
 }

@@ -45,6 +45,8 @@ struct log_job {
     struct buf marks; /* of struct backup_mark; the last one is at `commit` */
     struct backup_hash hash;       /* cleared once a segment has it */
     struct backup_settings wanted; /* what a base should record */
+    /* When this member last knew that it leads. The loop also updates it during a step. */
+    _Atomic uint64_t led_ns;
 
     /* Kept from one step to the next. */
     uint64_t shipped;
@@ -223,7 +225,9 @@ int log_job_audit_listed(struct log_job *job,
                          struct errmsg *msg);
 /* ERR_INVALID if the history is encrypted and this member has no recipients. */
 int log_job_refuse_plaintext(const struct log_job *job, struct errmsg *msg);
-/* ERR_STOPPED if the keys differ and this member no longer leads. */
+/* Returns whether a successor has had time to take a base and to prune its segments. */
+bool log_job_is_stale(const struct log_job *job);
+/* ERR_STOPPED if the keys differ, and this member no longer leads or the job is stale. */
 int log_job_yield_to_other_keys(const struct log_job *job, bool keys_differ,
                                 struct errmsg *msg);
 /* The same after learning from this object. ERR_STOPPED if

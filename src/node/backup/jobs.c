@@ -29,7 +29,6 @@ struct planner_view uploader_view(const struct uploader *u, uint64_t now_ns)
         .history = history,
         .applied = engine->applied,
         .db_bytes = store_size(u->members->domain->store).in_use,
-        .awake_since_ns = engine->freshness.awake_since_ns,
     };
 }
 
@@ -214,7 +213,6 @@ static void start_log_job(struct uploader *u, const struct planner_view *view)
         (struct engine_thread){"backup-log", run_log_job, on_log_job_ended};
     job->step = step;
     job->leads = view->leads;
-    job->must_audit |= planner_needs_audit(&u->planner, view);
     if (job->history != u->planner.history)
         job->confirmed_from = 0;
     job->history = u->planner.history;
@@ -242,6 +240,9 @@ void uploader_run_jobs(struct uploader *u, uint64_t now_ns)
 {
     struct planner_view view = uploader_view(u, now_ns);
 
+    /* After a pause, the role is outdated until a quorum has confirmed it. */
+    if (u->engine->reads.alone || (view.leads && engine_is_fresh(u->engine)))
+        atomic_store(&u->log.led_ns, now_ns);
     uploader_run_base_job(u, &view);
     if (!u->log.thread.running && !u->confirming && !u->engine->failed)
         start_log_job(u, &view);

@@ -19,9 +19,6 @@
 #define AUDIT_PAUSE_MAX_NS (5 * NS_PER_MIN)
 #define AUDIT_PAUSE_PER_OBJECT_NS (8 * NS_PER_MS)
 #define REQUESTED_AUDIT_PAUSE_NS NS_PER_S
-/* No successor takes a base and prunes its segments within this time. A shutdown has no time
- * for an audit. */
-#define SUCCESSION_NS (3 * NS_PER_S)
 
 static uint64_t retry_due_ns(const struct planner *p, unsigned shift,
                              unsigned shift_max, uint64_t now_ns)
@@ -63,8 +60,6 @@ static void track_leadership(struct planner *p, const struct planner_view *view)
         p->owed = view->applied;
     if (!view->leads && p->led)
         p->log_due_ns = 0;
-    if (view->leads)
-        p->led_ns = view->now_ns;
     p->led = view->leads;
 }
 
@@ -77,13 +72,6 @@ bool planner_is_restorable(const struct planner *p,
                            const struct planner_view *view)
 {
     return has_joined(p, view) && p->progress.restorable;
-}
-
-bool planner_needs_audit(const struct planner *p,
-                         const struct planner_view *view)
-{
-    return !view->leads && (view->now_ns - p->led_ns > SUCCESSION_NS ||
-                            view->awake_since_ns > p->progress.audited_ns);
 }
 
 static bool is_base_due(const struct planner *p,

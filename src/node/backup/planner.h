@@ -16,8 +16,6 @@ struct planner_view {
     uint64_t history;
     uint64_t applied;
     uint64_t db_bytes;
-    uint64_t
-        awake_since_ns; /* the end of the latest pause of the whole process */
 };
 
 /* The known contents of the backup. A follower learns them from the leader. */
@@ -76,8 +74,7 @@ struct planner {
     uint64_t history;
     /* Entries up to here are shipped even after a loss of leadership. */
     uint64_t owed;
-    bool led;        /* at the latest call of planner_next_log_step */
-    uint64_t led_ns; /* the latest of those calls at which it led */
+    bool led; /* at the latest call of planner_next_log_step */
     bool joined;
 
     enum planner_log_step log_step; /* the one that is running */
@@ -112,11 +109,6 @@ struct planner {
 /* Returns whether this leader has joined, and its latest audit has found the log restorable. */
 bool planner_is_restorable(const struct planner *planner,
                            const struct planner_view *view);
-
-/* Returns whether a former leader must audit before it ships. A successor may have changed
- * the keys, and a check misses that once the successor's segments are pruned. */
-bool planner_needs_audit(const struct planner *planner,
-                         const struct planner_view *view);
 
 /* Call these two only while no step of their kind is running. */
 enum planner_log_step planner_next_log_step(struct planner *planner,

@@ -186,7 +186,8 @@ static int check_and_ship(struct log_job *job, struct errmsg *msg)
         err = log_job_join(job, msg);
     else if (err == 0 && checks)
         err = log_job_check(job, msg);
-    if (err == 0 && job->must_audit)
+    /* A check misses a successor's keys once its segments are pruned. */
+    if (err == 0 && (job->must_audit || log_job_is_stale(job)))
         err = log_job_audit(job, msg);
     if (err == 0)
         err = log_job_yield_to_other_keys(job, job->audit.has_other_keys, msg);

@@ -1,7 +1,9 @@
 /* Tests how a log job continues after the segments of other writers. */
 #include "node/backup/internal.h"
 
+#include "chorad/base/clock.h"
 #include "chorad/base/file.h"
+#include "chorad/base/units.h"
 
 #include <setjmp.h>
 #include <stdarg.h>
@@ -125,7 +127,8 @@ static void overlapping_segment_is_compared(void **state)
     assert_true(needs_base_after_check(20));
 }
 
-/* The successor's segments are pruned, so only its base shows that the keys differ. */
+/* The successor's segments are pruned, so only its base shows that the keys differ.
+ * The member was paused, and has not yet learned that it no longer leads. */
 static void former_leader_yields_to_a_base_with_other_keys(void **state)
 {
     struct metric bytes = {0};
@@ -134,8 +137,8 @@ static void former_leader_yields_to_a_base_with_other_keys(void **state)
     struct log_job job = {.settings = &settings,
                           .objstore = store,
                           .step = PLANNER_LOG_CHECK,
-                          .leads = false,
-                          .must_audit = true,
+                          .leads = true,
+                          .led_ns = clock_mono_ns() - 4 * NS_PER_S,
                           .history = HISTORY,
                           .commit = {SHIPPED + 1, 1},
                           .shipped = SHIPPED - 2,

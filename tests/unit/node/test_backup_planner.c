@@ -285,26 +285,6 @@ static void a_former_leader_ships_once_more(void **state)
     assert_int_equal(log_step(&s), PLANNER_LOG_JOIN);
 }
 
-static void a_former_leader_audits_after_an_absence(void **state)
-{
-    struct scene s = joined();
-
-    (void)state;
-    s.view.leads = false;
-    pass(&s, NS_PER_S);
-    assert_false(planner_needs_audit(&s.planner, &s.view));
-    pass(&s, 3 * NS_PER_S);
-    assert_true(planner_needs_audit(&s.planner, &s.view));
-
-    /* After a pause, it still takes itself for the leader. */
-    s.view.awake_since_ns = s.view.now_ns;
-    s.view.leads = true;
-    (void)log_step(&s);
-    assert_false(planner_needs_audit(&s.planner, &s.view));
-    s.view.leads = false;
-    assert_true(planner_needs_audit(&s.planner, &s.view));
-}
-
 static void a_new_history_is_joined(void **state)
 {
     struct scene s = leading();
@@ -365,7 +345,6 @@ int main(void)
         cmocka_unit_test(a_new_leader_needs_a_base_until_it_has_joined),
         cmocka_unit_test(a_large_log_brings_a_base_forward),
         cmocka_unit_test(a_former_leader_ships_once_more),
-        cmocka_unit_test(a_former_leader_audits_after_an_absence),
         cmocka_unit_test(a_new_history_is_joined),
         cmocka_unit_test(marks_are_merged_and_never_go_back),
         cmocka_unit_test(thinning_keeps_the_lag_and_the_newest_marks),
