@@ -259,6 +259,11 @@ typedef int (*store_visit_cb)(void *arg, struct bytes key, struct bytes value);
 int store_scan(struct store_reader *reader, enum store_bucket bucket,
                struct bytes from, store_visit_cb visit, void *arg);
 
+/* As store_scan, for a long scan whose visitor keeps no pointers. If the file exceeds
+ * `cache_bytes`, the records that it reads from disk do not stay in the page cache. */
+int store_scan_once(struct store_reader *reader, enum store_bucket bucket,
+                    struct bytes from, store_visit_cb visit, void *arg);
+
 /* Visits all flushed records of a bucket with a temporary reader, typically at startup.
  * Returns 0, ERR_CORRUPT, or the result of `visit`. */
 int store_load(struct store *store, enum store_bucket bucket,

@@ -73,8 +73,8 @@ static int scrub_batch(struct store *store, enum store_bucket bucket,
         /* Without this bound, fast writers could keep a pass from ending. */
         if (from.len == 0)
             cursor->records_left = store_count(reader, bucket);
-        err = store_scan(reader, bucket, bytes_of(from.data, from.len),
-                         count_scrubbed, cursor);
+        err = store_scan_once(reader, bucket, bytes_of(from.data, from.len),
+                              count_scrubbed, cursor);
         store_read_end(reader);
     }
     if (reader != NULL)

@@ -197,8 +197,8 @@ static int hash_at(struct mvcc *mvcc, struct mvcc_reader *reader,
     scan.live_at = any ? out->hash_rev : out->compact_rev;
     hasher_init(&scan.hasher, out->compact_rev, out->hash_rev,
                 any || compacting);
-    err = store_scan(reader->store, STORE_KEY, bytes_of("", 0), hash_record,
-                     &scan);
+    err = store_scan_once(reader->store, STORE_KEY, bytes_of("", 0),
+                          hash_record, &scan);
     store_read_end(reader->store);
     out->hash = scan.hasher.crc;
     return err < 0 ? err : scan.err;

@@ -47,8 +47,8 @@ static int put_buckets(struct write *w, struct errmsg *msg)
         int err = bbolt_writer_bucket(w->writer, bytes_of(name, strlen(name)));
 
         if (err == 0)
-            err = store_scan(w->reader, (enum store_bucket)b, (struct bytes){0},
-                             write_record, w);
+            err = store_scan_once(w->reader, (enum store_bucket)b,
+                                  (struct bytes){0}, write_record, w);
         if (err < 0)
             return fail_write(w, err, name, msg);
     }

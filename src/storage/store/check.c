@@ -65,6 +65,16 @@ static bool await_start(const struct store_check *c)
     return !atomic_load(&c->stop);
 }
 
+static int verify_pinned(struct store_check *c)
+{
+    int err;
+
+    c->v.window = store_window_open(c->env, c->pin, STORE_KEY, bytes_of("", 0));
+    err = verify_trees(&c->v);
+    store_window_close(c->v.window);
+    return err;
+}
+
 static void *check_pages(void *arg)
 {
     struct store_check *c = arg;
@@ -77,7 +87,7 @@ static void *check_pages(void *arg)
     err = await_start(c) ? 0 : ERR_CANCELED;
     began = clock_mono_ns();
     if (err == 0)
-        err = verify_trees(&c->v);
+        err = verify_pinned(c);
     mdb_txn_abort(c->pin);
     if (err == 0) {
         log_info("verified all pages of the store", LOG_STR("path", c->path),

@@ -60,7 +60,7 @@ int store_hash(struct store *store, uint32_t *hash)
 
             h.bucket = i;
             h.crc = crc32c(h.crc, name, strlen(name));
-            err = store_scan(reader, i, bytes_of(NULL, 0), add_record, &h);
+            err = store_scan_once(reader, i, bytes_of(NULL, 0), add_record, &h);
         }
         store_read_end(reader);
     }

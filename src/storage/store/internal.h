@@ -135,7 +135,7 @@ void store_choose_prefetch(struct store *store);
 void store_prefetch_overflow(const struct store_env *env, struct bytes key,
                              struct bytes data, size_t len);
 struct store_direct;
-void store_prefetch_leaf(const struct store_direct *direct, struct bytes key);
+void store_prefetch_leaf(struct store_direct *direct, struct bytes key);
 
 /* map_size.c: returns the size for a map that holds `used` bytes and replaces one of
  * `mapped` bytes: `preferred` or more if the address space allows. Returns 0 if not

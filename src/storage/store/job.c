@@ -1,5 +1,5 @@
 /* Runs one step of a background job in one write transaction. */
-#include "internal.h"
+#include "window.h"
 
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
@@ -47,6 +47,7 @@ struct txn_scan {
     struct store_txn *txn;
     enum store_bucket bucket;
     MDB_cursor *cursor;
+    struct store_window *window;
     MDB_val key;
     MDB_val data;
     bool stop;
@@ -59,6 +60,7 @@ static int judge_record(struct txn_scan *scan, store_judge_cb judge, void *arg)
     struct bytes data = bytes_of(scan->data.mv_data, scan->data.mv_size);
     struct bytes value;
 
+    store_window_visit(scan->window, key);
     /* It isn't dropped: which key it belonged to can't be told. */
     if (!store_record_check(scan->bucket, key, data, &value)) {
         store_report_corrupt(txn->store, scan->bucket, key);
@@ -100,6 +102,7 @@ int store_txn_scan(struct store_txn *txn, enum store_bucket bucket,
 
     if (err < 0)
         return txn_fail(txn, err);
+    scan.window = store_window_open(txn->store->env, txn->mdb, bucket, from);
     err = move_scan(&scan, from.len == 0 ? MDB_FIRST : MDB_SET_RANGE);
     while (err == 0 && !scan.stop) {
         err = judge_record(&scan, judge, arg);
@@ -107,6 +110,7 @@ int store_txn_scan(struct store_txn *txn, enum store_bucket bucket,
         if (err == 0 && !scan.stop)
             err = move_scan(&scan, MDB_NEXT);
     }
+    store_window_close(scan.window);
     mdb_cursor_close(scan.cursor);
     return err < 0 ? txn_fail(txn, err) : 0;
 }

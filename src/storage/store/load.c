@@ -12,7 +12,7 @@ int store_load(struct store *store, enum store_bucket bucket,
         return err;
     err = store_read_begin(reader);
     if (err == 0) {
-        err = store_scan(reader, bucket, bytes_of("", 0), visit, arg);
+        err = store_scan_once(reader, bucket, bytes_of("", 0), visit, arg);
         store_read_end(reader);
     }
     store_reader_close(reader);

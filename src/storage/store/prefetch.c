@@ -37,22 +37,45 @@ void store_prefetch_overflow(const struct store_env *env, struct bytes key,
         request_pages(bytes_of(data.data, len));
 }
 
-void store_prefetch_leaf(const struct store_direct *direct, struct bytes key)
+static void request_page(const struct verify *v, uint64_t page)
 {
-    const struct verify *v = &direct->v;
-    struct verify_tree tree = direct->tree;
-    uint16_t leaf_depth = tree.depth;
-    struct verify_bounds bounds;
-    uint64_t page;
+    request_pages(bytes_of(v->map + page * v->page_bytes, v->page_bytes));
+}
 
-    if (direct->root == NO_ROOT || leaf_depth > DEPTH_MAX)
-        return;
+static int find_page(const struct store_direct *direct, struct bytes key,
+                     uint16_t depth, uint64_t *page,
+                     struct verify_bounds *bounds)
+{
+    struct verify_tree tree = direct->tree;
+    int err;
+
+    if (direct->root == NO_ROOT || depth > DEPTH_MAX)
+        return ERR_NOTFOUND;
+    tree.depth = depth;
+    err = verify_find_leaf(&tree, direct->root, key, page, bounds);
+    return err == 0 && *page > direct->v.meta.last_page ? ERR_CORRUPT : err;
+}
+
+int store_prefetch_find(struct store_direct *direct, struct bytes key,
+                        uint64_t *leaf, struct verify_bounds *bounds)
+{
+    uint16_t depth = direct->tree.depth;
+    uint64_t branch;
+
     /* The levels above the lowest branches are small, and stay in the cache. */
-    for (tree.depth = leaf_depth > 1 ? leaf_depth - 1 : 1;
-         tree.depth <= leaf_depth; tree.depth++) {
-        if (verify_find_leaf(&tree, direct->root, key, &page, &bounds) < 0 ||
-            page > v->meta.last_page)
-            return;
-        request_pages(bytes_of(v->map + page * v->page_bytes, v->page_bytes));
+    if (depth > 1 && find_page(direct, key, depth - 1, &branch, bounds) == 0 &&
+        branch != direct->requested_branch) {
+        request_page(&direct->v, branch);
+        direct->requested_branch = branch;
     }
+    return find_page(direct, key, depth, leaf, bounds);
+}
+
+void store_prefetch_leaf(struct store_direct *direct, struct bytes key)
+{
+    struct verify_bounds bounds;
+    uint64_t leaf;
+
+    if (store_prefetch_find(direct, key, &leaf, &bounds) == 0)
+        request_page(&direct->v, leaf);
 }

@@ -1,6 +1,6 @@
 /* Implements readers. Each keeps one LMDB read transaction, which it resets and
  * renews, on the file that was current when the transaction began. */
-#include "internal.h"
+#include "window.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
@@ -345,6 +345,7 @@ struct scan {
     enum store_bucket bucket;
     store_visit_cb visit;
     void *arg;
+    struct store_window *window;
 };
 
 static int visit_record(void *arg, struct bytes key, struct bytes data)
@@ -352,16 +353,17 @@ static int visit_record(void *arg, struct bytes key, struct bytes data)
     struct scan *scan = arg;
     struct bytes value;
 
+    store_window_visit(scan->window, key);
     if (store_record_check(scan->bucket, key, data, &value))
         return scan->visit(scan->arg, key, value);
     store_report_corrupt(scan->reader->store, scan->bucket, key);
     return ERR_CORRUPT;
 }
 
-int store_scan(struct store_reader *reader, enum store_bucket bucket,
-               struct bytes from, store_visit_cb visit, void *arg)
+static int run_scan(struct scan scan, struct bytes from)
 {
-    struct scan scan = {reader, bucket, visit, arg};
+    struct store_reader *reader = scan.reader;
+    enum store_bucket bucket = scan.bucket;
     MDB_val k = {from.len, (void *)from.data};
     MDB_val v;
     MDB_cursor *cursor;
@@ -389,6 +391,23 @@ int store_scan(struct store_reader *reader, enum store_bucket bucket,
         err = mdb_cursor_get(cursor, &k, &v, MDB_NEXT);
     }
     return err == MDB_NOTFOUND ? 0 : store_err(NULL, err, "read the store");
+}
+
+int store_scan(struct store_reader *reader, enum store_bucket bucket,
+               struct bytes from, store_visit_cb visit, void *arg)
+{
+    return run_scan((struct scan){reader, bucket, visit, arg, NULL}, from);
+}
+
+int store_scan_once(struct store_reader *reader, enum store_bucket bucket,
+                    struct bytes from, store_visit_cb visit, void *arg)
+{
+    struct store_window *window =
+        store_window_open(reader->env, reader->txn, bucket, from);
+    int err = run_scan((struct scan){reader, bucket, visit, arg, window}, from);
+
+    store_window_close(window);
+    return err;
 }
 
 uint64_t store_count(struct store_reader *reader, enum store_bucket bucket)

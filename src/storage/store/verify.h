@@ -19,7 +19,7 @@
 #ifndef CHORAD_STORE_VERIFY_H
 #define CHORAD_STORE_VERIFY_H
 
-#include "internal.h"
+#include "window.h"
 
 #define PAGE_HEAD 16u
 #define NODE_HEAD 8u
@@ -60,6 +60,7 @@ struct verify {
     uint64_t done; /* pages */
     struct errmsg *msg;
     const char *path;
+    struct store_window *window; /* over the key bucket; may be NULL */
 };
 
 /* The state of verifying one B+tree. `is` holds the counts found so far. */
@@ -68,9 +69,10 @@ struct verify_tree {
     const char *name;
     enum store_bucket bucket; /* STORE_BUCKETS: one of LMDB's own trees */
     struct lmdb_db is;
-    bool numbers;   /* keys are u64 in host byte order */
-    bool no_leaves; /* only count the leaves; read just the last one */
-    uint16_t depth; /* from the tree's database record */
+    bool numbers;      /* keys are u64 in host byte order */
+    bool no_leaves;    /* only count the leaves; read just the last one */
+    bool no_overflows; /* locate overflow pages, but do not read them */
+    uint16_t depth;    /* from the tree's database record */
     /* Called for each node of a leaf. Returns 0 or an error. */
     int (*node)(struct verify_tree *tree, uint64_t page, struct bytes key,
                 struct bytes data, uint16_t flags);
@@ -82,6 +84,7 @@ struct store_direct {
     struct verify_tree tree;
     struct errmsg msg;
     uint64_t root;
+    uint64_t requested_branch; /* by the latest store_prefetch_find */
 };
 
 /* Sets the message to "<path>: <what>". */
@@ -113,6 +116,9 @@ struct verify_bounds {
  * be verified. */
 int verify_find_leaf(struct verify_tree *tree, uint64_t root, struct bytes key,
                      uint64_t *leaf, struct verify_bounds *bounds);
+/* prefetch.c: as verify_find_leaf, but requests the lowest branch before it reads it. */
+int store_prefetch_find(struct store_direct *direct, struct bytes key,
+                        uint64_t *leaf, struct verify_bounds *bounds);
 /* Verifies one leaf and its overflow pages. */
 int verify_one_leaf(struct verify_tree *tree, uint64_t leaf,
                     const struct verify_bounds *bounds);

@@ -160,8 +160,15 @@ static int open_overflow(struct verify_tree *t, uint64_t id, uint32_t len,
     uint64_t needed = (PAGE_HEAD - 1 + (uint64_t)len) / v->page_bytes + 1;
     const uint8_t *page;
     uint32_t pages;
-    int err = open_page(t, id, &page);
+    int err;
 
+    if (t->no_overflows) {
+        if (id > v->meta.last_page || needed > v->meta.last_page - id + 1)
+            return ERR_CORRUPT;
+        *data = bytes_of(v->map + id * v->page_bytes + PAGE_HEAD, len);
+        return 0;
+    }
+    err = open_page(t, id, &page);
     if (err < 0)
         return err;
     pages = le_get_u32(page + 12);
@@ -262,6 +269,8 @@ static int visit_leaf_node(struct verify_tree *t, uint64_t id, unsigned i,
                               "page %" PRIu64
                               ": the value of node %u extends outside the page",
                               id, i);
+    if (t->bucket == STORE_KEY)
+        store_window_visit(t->v->window, node->key);
     if (node->flags & NODE_BIG) {
         int err = open_overflow(t, le_get_u64(node->data), node->size, &data);
 

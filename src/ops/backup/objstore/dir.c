@@ -37,6 +37,8 @@ static int dir_sink_write(struct byte_sink *base, struct bytes data,
     sink->written += data.len;
     if (err == 0 && sink->written - sink->pushed >= WRITEBACK_BYTES) {
         err = file_push(sink->fd, sink->pushed, 0, msg);
+        /* A base is as large as the database, and would evict that from the page cache. */
+        (void)posix_fadvise(sink->fd, 0, 0, POSIX_FADV_DONTNEED);
         sink->pushed = sink->written;
     }
     return err < 0 ? err_wrap(msg, err, "%s", sink->path) : 0;
