@@ -10,12 +10,12 @@
 #include "record.h"
 #include <stdlib.h>
 
-/* Twice the size of a flush batch. */
+/* What a step reads at most: twice the size of a flush batch. */
 #define STEP_BYTES ((uint64_t)32 << 20)
 
 struct scan_step {
     struct compaction *c;
-    uint64_t visited_max;
+    uint64_t deleted_max;
     uint64_t bytes;
     bool is_full;
 };
@@ -115,11 +115,11 @@ static enum store_verdict judge_revision(void *arg, struct bytes key,
     if (at.rev.main > c->request.rev)
         return STORE_STOP;
     step->is_full =
-        c->visited >= step->visited_max || step->bytes >= STEP_BYTES;
+        c->deleted >= step->deleted_max || step->bytes >= STEP_BYTES;
     if (step->is_full)
         return STORE_STOP;
     c->visited++;
-    step->bytes += record.len;
+    step->bytes += key.len + record.len;
     c->next = (struct mvcc_rev){at.rev.main, at.rev.sub + 1};
     kept = keeps_revision(c, &at);
     hasher_add(&c->hasher, &at, kept, key, record);
@@ -133,7 +133,7 @@ static enum store_verdict judge_revision(void *arg, struct bytes key,
 bool compaction_step_store(struct compaction *c, struct store_txn *txn,
                            size_t budget)
 {
-    struct scan_step step = {.c = c, .visited_max = c->visited + budget};
+    struct scan_step step = {.c = c, .deleted_max = c->deleted + budget};
     uint8_t space[REV_KEY_MAX];
     struct bytes from;
 

@@ -48,7 +48,7 @@ bool compaction_step_index(struct compaction *c, size_t budget);
 
 /* compact_store.c: takes over the CRC list, and starts the first phase in the store. */
 void compaction_begin_store(struct compaction *c);
-/* Deletes or reads up to `budget` records. Returns true if the compaction is complete
+/* Deletes up to `budget` records. Returns true if the compaction is complete
  * once `txn` commits, or has failed. */
 bool compaction_step_store(struct compaction *c, struct store_txn *txn,
                            size_t budget);
