@@ -1,7 +1,7 @@
 package main
 
-// Keeps three members overloaded for minutes, and checks throughput, memory,
-// elections and a renewed lease.
+// Keeps three members overloaded for minutes, and checks throughput, memory, database
+// size, elections and a renewed lease.
 
 import (
 	"cmp"
@@ -39,6 +39,7 @@ type soakPhase struct {
 	failed   int64
 	inFlight int64      // the peak
 	memoryMB [2]float64 // the peak of any member, in each half of the phase
+	dbMB     [2]float64 // the leader's database at the end of each half
 }
 
 func soakWork() work {
@@ -96,10 +97,19 @@ func (p *soakPhase) run(ctx context.Context, leader *server) error {
 		return err
 	}
 	defer closeAll(conns)
+	status, err := leader.dial()
+	if err != nil {
+		return err
+	}
+	defer status.close()
 	done := make(chan struct{})
 	go func() { p.offer(ctx, conns); close(done) }()
 	for began := time.Now(); ; {
-		peak := &p.memoryMB[min(1, 2*time.Since(began)/p.length)]
+		half := min(1, 2*time.Since(began)/p.length)
+		if size, err := dbSize(ctx, status); err == nil {
+			p.dbMB[half] = size / 1e6
+		}
+		peak := &p.memoryMB[half]
 		for _, m := range leader.members() {
 			bytes, _ := m.memory()
 			*peak = max(*peak, bytes/1e6)
@@ -181,8 +191,8 @@ func soak(ctx context.Context, b *bench, s *server) (samples, error) {
 		if err := p.run(ctx, leader); err != nil {
 			return nil, errors.Join(err, leaseError())
 		}
-		b.say("%s: %.0f puts/s, %d failed, %d in flight, at most %.0f MB, then %.0f MB",
-			p.title, p.rate, p.failed, p.inFlight, p.memoryMB[0], p.memoryMB[1])
+		b.say("%s: %.0f puts/s, %d failed, %d in flight, at most %.0f MB, then %.0f MB; database %.0f MB, then %.0f MB",
+			p.title, p.rate, p.failed, p.inFlight, p.memoryMB[0], p.memoryMB[1], p.dbMB[0], p.dbMB[1])
 	}
 	var missed []string
 	check := func(ok bool, problem string) {
@@ -197,6 +207,7 @@ func soak(ctx context.Context, b *bench, s *server) (samples, error) {
 	// The allocator and the size of a database commit vary that much.
 	check(over.memoryMB[1] <= 1.25*over.memoryMB[0], "memory grew with time")
 	check(wide.memoryMB[1] <= 1.25*max(over.memoryMB[0], over.memoryMB[1]), "memory grew with concurrency")
+	check(over.dbMB[0] > 0 && wide.dbMB[1] <= 1.25*over.dbMB[0], "the database grew")
 	check(highestTerm(ctx, leader) == term, "there was an election")
 	check(leaseError() == nil, "the lease expired")
 	if len(missed) > 0 {
