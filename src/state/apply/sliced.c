@@ -5,6 +5,55 @@
 
 #include "chorad/base/check.h"
 
+/* Field numbers in TxnRequest, Compare, RequestOp, and both kinds of range request. */
+enum {
+    TXN_COMPARE = 1,
+    COMPARE_RANGE_END = 64,
+    OP_PUT = 2,
+    OP_TXN = 4,
+    RANGE_END = 2
+};
+#define SHORT_TXN_FIELDS 16
+
+/* A malformed message counts as having it. */
+static bool has_field(struct bytes message, uint32_t number)
+{
+    struct pb_reader r = pb_over(message);
+    struct pb_field field;
+    enum pb_found found;
+
+    do
+        found = pb_next(&r, &field);
+    while (found == PB_FIELD && field.number != number);
+    return found != PB_END;
+}
+
+static bool is_single_key_op(struct bytes op)
+{
+    struct pb_reader r = pb_over(op);
+    struct pb_field request;
+
+    return pb_next(&r, &request) == PB_FIELD && r.at == r.end &&
+           request.wire == PB_LEN && request.number != OP_TXN &&
+           (request.number == OP_PUT || !has_field(request.bytes, RANGE_END));
+}
+
+/* Returns whether it touches only a few single keys, as Kubernetes' writes do. Those need no
+ * fiber, whose switches cost two system calls. */
+static bool is_short_txn(struct bytes txn)
+{
+    struct pb_reader r = pb_over(txn);
+    struct pb_field field;
+
+    for (int i = 0; i < SHORT_TXN_FIELDS && r.at != r.end; i++)
+        if (pb_next(&r, &field) != PB_FIELD || field.wire != PB_LEN ||
+            (field.number == TXN_COMPARE
+                 ? has_field(field.bytes, COMPARE_RANGE_END)
+                 : !is_single_key_op(field.bytes)))
+            return false;
+    return r.at == r.end;
+}
+
 static bool may_take_long(const struct apply *apply,
                           const struct raft_entry *entry)
 {
@@ -13,7 +62,8 @@ static bool may_take_long(const struct apply *apply,
     if (entry->len == 0 || request_find(entry, &found) < 0)
         return false;
     /* A put needs permission for every key of its lease. */
-    if (found.number == REQUEST_PUT)
+    if (found.number == REQUEST_PUT ||
+        (found.number == REQUEST_TXN && is_short_txn(found.bytes)))
         return auth_enabled(apply->config.auth);
     return found.number == REQUEST_DELETE_RANGE ||
            found.number == REQUEST_TXN || found.number == REQUEST_LEASE_REVOKE;

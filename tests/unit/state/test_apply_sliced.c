@@ -177,6 +177,40 @@ static void test_txn_that_reads_and_deletes(void **state)
 }
 
 /* Few results are sorted while the keys are visited, and many afterwards. */
+static void test_only_txns_over_ranges_are_sliced(void **state)
+{
+    struct env *env = *state;
+    Etcdserverpb__Compare compare = ETCDSERVERPB__COMPARE__INIT;
+    Etcdserverpb__Compare *compares[] = {&compare};
+    Etcdserverpb__RangeRequest range = range_from("k00001", "");
+    Etcdserverpb__PutRequest put = ETCDSERVERPB__PUT_REQUEST__INIT;
+    Etcdserverpb__RequestOp ops[] = {range_op(&range),
+                                     ETCDSERVERPB__REQUEST_OP__INIT};
+    Etcdserverpb__RequestOp *success[] = {&ops[0], &ops[1]};
+    Etcdserverpb__TxnRequest txn = ETCDSERVERPB__TXN_REQUEST__INIT;
+
+    fill_keys(env, 100);
+    put.key = data("k00002");
+    put.value = data("new");
+    ops[1].request_case = ETCDSERVERPB__REQUEST_OP__REQUEST_REQUEST_PUT;
+    ops[1].request_put = &put;
+    compare.key = data("k00001");
+    compare.result = ETCDSERVERPB__COMPARE__COMPARE_RESULT__GREATER;
+    txn.compare = compares;
+    txn.n_compare = 1;
+    txn.success = success;
+    txn.n_success = 2;
+    for (int ranged = 0; ranged < 3; ranged++) {
+        struct buf body;
+
+        compare.range_end = data(ranged == 1 ? "l" : "");
+        range.range_end = data(ranged == 2 ? "l" : "");
+        assert_int_equal(apply_sliced(env, REQUEST_TXN, &txn, 1, &body) > 1,
+                         ranged > 0);
+        buf_close(&body);
+    }
+}
+
 static void test_txn_with_sorted_ranges(void **state)
 {
     Etcdserverpb__TxnRequest req = ETCDSERVERPB__TXN_REQUEST__INIT;
@@ -305,6 +339,7 @@ int main(void)
         cmocka_unit_test(test_revoke),
         cmocka_unit_test(test_txn_that_reads_and_deletes),
         cmocka_unit_test(test_txn_with_sorted_ranges),
+        ENV_TEST(test_only_txns_over_ranges_are_sliced),
         ENV_TEST(test_streamed_txn),
         ENV_TEST(test_streamed_sort_by_value),
     };
