@@ -313,6 +313,8 @@ struct hashing {
     struct life *life;
     int64_t rev;
     struct mvcc_hash hash;
+    struct mvcc_hash stored[10]; /* by compactions */
+    size_t n_stored;
     int err;
 };
 
@@ -321,17 +323,32 @@ static void hash(void *arg)
     struct hashing *h = arg;
 
     h->err = mvcc_hash_kv(h->life->node->domain.mvcc, h->rev, &h->hash);
+    h->n_stored = mvcc_hashes(h->life->node->domain.mvcc, h->stored, 10);
     if (h->err == 0)
         watcher_look_back(h->life);
 }
 
-static struct mvcc_hash hash_of(struct life *life, int64_t rev)
+static struct hashing hash_of(struct life *life, int64_t rev)
 {
     struct hashing h = {.life = life, .rev = rev};
 
     SIM_RULE(run_task(life, hash, &h) && h.err == 0, "%u: no hash: %s",
              life->slot, err_text(h.err));
-    return h.hash;
+    return h;
+}
+
+/* A member that has restarted reads the records whose CRCs the others have combined. */
+static void compare_stored_hashes(const struct hashing *a,
+                                  const struct hashing *b)
+{
+    for (size_t i = 0; i < a->n_stored; i++)
+        for (size_t k = 0; k < b->n_stored; k++)
+            SIM_RULE(a->stored[i].hash_rev != b->stored[k].hash_rev ||
+                         a->stored[i].compact_rev != b->stored[k].compact_rev ||
+                         a->stored[i].hash == b->stored[k].hash,
+                     "%u and %u have different hashes for the compaction at "
+                     "%" PRId64,
+                     a->life->slot, b->life->slot, a->stored[i].hash_rev);
 }
 
 /* A new leader in between may have changed what compaction each has seen. */
@@ -339,14 +356,17 @@ void run_compare_members(void)
 {
     struct life *leader = member_leader();
     int64_t rev = mvcc_revision(leader->node->domain.mvcc);
-    struct mvcc_hash want = hash_of(leader, rev);
+    struct hashing at_leader = hash_of(leader, rev);
+    struct mvcc_hash want = at_leader.hash;
 
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);
         if (!takes_part(m) || !must_converge(m, leader) ||
             m->life->node->engine.applied < leader->node->engine.applied)
             continue;
-        struct mvcc_hash got = hash_of(m->life, rev);
+        struct hashing at_member = hash_of(m->life, rev);
+        struct mvcc_hash got = at_member.hash;
+        compare_stored_hashes(&at_leader, &at_member);
         SIM_RULE(got.hash == want.hash && got.compact_rev == want.compact_rev,
                  "%u has another hash at revision %" PRId64
                  " (compacted %" PRId64 ") than %u (compacted %" PRId64 ")",
