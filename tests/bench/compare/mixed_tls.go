@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 )
 
@@ -36,18 +37,20 @@ func mixedTLSWorks() []work {
 	cheap := cpuAtMost(0.15)
 	return []work{
 		mixedTLSWork(row{name: "mixed-tls-rate", title: "10,000 reads and 5,000 puts per second",
-			aims: []aim{{of: "p95", alone: 10}, cheap}},
+			aims: []aim{cheap}}, []aim{{of: "p95", alone: 10}}, []aim{{of: "p95", alone: 20}},
 			offerMixedRate),
 		mixedTLSWork(row{name: "mixed-tls-peak", aims: []aim{cheap},
 			title: fmt.Sprintf("saturation: 70 %% reads and 30 %% puts, %d in flight",
-				mixedConns*mixedDepth)},
+				mixedConns*mixedDepth)}, nil, nil,
 			func(conns []*conn) *steady { return saturate(conns, mixedDepth, mixedCalls(0.3)) }),
 	}
 }
 
-func mixedTLSWork(r row, start func([]*conn) *steady) work {
+func mixedTLSWork(r row, readAims, putAims []aim, start func([]*conn) *steady) work {
 	return work{name: r.name, group: "mixed-tls", asked: true, once: true, members: 3, tls: true,
-		rows: []row{r}, run: func(ctx context.Context, b *bench, s *server) (samples, error) {
+		rows: []row{r, {name: r.name + "-reads", title: "its reads", aims: readAims},
+			{name: r.name + "-puts", title: "its puts", aims: putAims}},
+		run: func(ctx context.Context, b *bench, s *server) (samples, error) {
 			conns, err := dialMembers(s, mixedConns)
 			if err != nil {
 				return nil, err
@@ -60,8 +63,7 @@ func mixedTLSWork(r row, start func([]*conn) *steady) work {
 				return nil, fmt.Errorf("cannot load the keys: %w", err)
 			}
 			time.Sleep(settle)
-			out, err := measureCalls(ctx, s, b.steadyFor, func() *steady { return start(conns) })
-			return samples{r.name: out}, err
+			return measureCalls(ctx, s, r.name, b.steadyFor, func() *steady { return start(conns) })
 		}}
 }
 
@@ -131,9 +133,11 @@ func saturate(conns []*conn, depth int, next func(int) (string, []byte)) *steady
 }
 
 // measureCalls runs a load for the given time. It then waits for the calls in flight.
-func measureCalls(ctx context.Context, s *server, length time.Duration,
-	start func() *steady) (sample, error) {
+// It returns samples for all calls, for the reads and for the puts.
+func measureCalls(ctx context.Context, s *server, name string, length time.Duration,
+	start func() *steady) (samples, error) {
 	var calls int
+	parts := samples{}
 	out, err := measured(s, 1, func() (sample, error) {
 		began, load := time.Now(), start()
 		select {
@@ -144,13 +148,19 @@ func measureCalls(ctx context.Context, s *server, length time.Duration,
 			return sample{}, err
 		}
 		took := time.Since(began)
-		lasted, failed := load.take()
-		if calls = len(lasted); failed == calls {
+		all, failed := load.takeTimings()
+		if calls = len(all); failed == calls {
 			return sample{}, fmt.Errorf("no call succeeded: %w", load.failure)
 		}
-		return sample{rate: float64(calls-failed) / took.Seconds(), p: percentiles(lasted),
+		for suffix, isPut := range map[string]bool{"-reads": false, "-puts": true} {
+			part := slices.DeleteFunc(slices.Clone(all), func(t timing) bool { return t.isPut != isPut })
+			parts[name+suffix] = sample{rate: float64(len(part)) / took.Seconds(), p: percentiles(latencies(part)),
+				failed: failed}
+		}
+		return sample{rate: float64(calls-failed) / took.Seconds(), p: percentiles(latencies(all)),
 			failed: failed}, nil
 	})
 	out.cpu /= float64(max(calls, 1))
-	return out, err
+	parts[name] = out
+	return parts, err
 }

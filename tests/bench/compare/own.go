@@ -112,6 +112,7 @@ type steady struct {
 type timing struct {
 	due    time.Time
 	lasted time.Duration
+	isPut  bool
 }
 
 func latencies(all []timing) (lasted []time.Duration) {
@@ -186,7 +187,7 @@ func (s *steady) ended(k *call, err error) {
 		s.failed++
 		s.failure = err
 	}
-	s.timings = append(s.timings, timing{k.began, time.Since(k.began)})
+	s.timings = append(s.timings, timing{k.began, time.Since(k.began), k.path == pathPut})
 	s.mu.Unlock()
 	if s.slots != nil {
 		<-s.slots
