@@ -130,10 +130,10 @@ void store_map_close(struct store_env *env);
 /* prefetch.c: sets env->prefetches once the file exceeds `cache_bytes`. Flush thread
  * only, or before it starts. */
 void store_choose_prefetch(struct store *store);
-/* These start to read pages, and do not wait for them: the first `len` bytes of a record's
- * data, if that has overflow pages, and a key's leaf. */
+/* These start to read pages, and do not wait for them: a record's overflow pages, if it
+ * has any, and a key's leaf. */
 void store_prefetch_overflow(const struct store_env *env, struct bytes key,
-                             struct bytes data, size_t len);
+                             struct bytes data);
 struct store_direct;
 void store_prefetch_leaf(struct store_direct *direct, struct bytes key);
 

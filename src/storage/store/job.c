@@ -42,6 +42,20 @@ static int txn_fail(struct store_txn *txn, int err)
     return err;
 }
 
+/* Call this before deleting a record. LMDB trusts the record's size and page number, so
+ * deleting a damaged one can destroy its neighbors. */
+static int check_record(struct store_txn *txn, enum store_bucket bucket,
+                        struct bytes key, struct bytes data,
+                        struct bytes *value)
+{
+    if (store_record_check(bucket, key, data, value))
+        return 0;
+    store_report_corrupt(txn->store, bucket, key);
+    return err_set(txn->msg, ERR_CORRUPT,
+                   "checksum mismatch in a record of bucket %s",
+                   store_bucket_name(bucket));
+}
+
 /* A scan at one of its records. */
 struct txn_scan {
     struct store_txn *txn;
@@ -59,15 +73,12 @@ static int judge_record(struct txn_scan *scan, store_judge_cb judge, void *arg)
     struct bytes key = bytes_of(scan->key.mv_data, scan->key.mv_size);
     struct bytes data = bytes_of(scan->data.mv_data, scan->data.mv_size);
     struct bytes value;
+    int err;
 
     store_window_visit(scan->window, key);
-    /* It isn't dropped: which key it belonged to can't be told. */
-    if (!store_record_check(scan->bucket, key, data, &value)) {
-        store_report_corrupt(txn->store, scan->bucket, key);
-        return err_set(txn->msg, ERR_CORRUPT,
-                       "checksum mismatch in a record of bucket %s",
-                       store_bucket_name(scan->bucket));
-    }
+    err = check_record(txn, scan->bucket, key, data, &value);
+    if (err < 0)
+        return err;
     switch (judge(arg, key, value)) {
     case STORE_KEEP:
         break;
@@ -151,8 +162,13 @@ int store_txn_delete(struct store_txn *txn, enum store_bucket bucket,
     int err = mdb_get(txn->mdb, env->dbi[bucket], &k, &v);
 
     if (err == 0) {
-        /* LMDB reads the number of overflow pages from the first one. */
-        store_prefetch_overflow(env, key, bytes_of(v.mv_data, v.mv_size), 1);
+        struct bytes data = bytes_of(v.mv_data, v.mv_size);
+        struct bytes value;
+
+        store_prefetch_overflow(env, key, data);
+        err = check_record(txn, bucket, key, data, &value);
+        if (err < 0)
+            return txn_fail(txn, err);
         err = mdb_del(txn->mdb, env->dbi[bucket], &k, NULL);
     }
     if (err == 0 || err == MDB_NOTFOUND)

@@ -30,11 +30,11 @@ static void request_pages(struct bytes mapped)
 }
 
 void store_prefetch_overflow(const struct store_env *env, struct bytes key,
-                             struct bytes data, size_t len)
+                             struct bytes data)
 {
     if (atomic_load(&env->prefetches) &&
         store_env_estimate(env->page_size, key.len, data.len) > env->page_size)
-        request_pages(bytes_of(data.data, len));
+        request_pages(data);
 }
 
 static void request_page(const struct verify *v, uint64_t page)

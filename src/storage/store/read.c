@@ -317,7 +317,7 @@ int store_get(struct store_reader *reader, enum store_bucket bucket,
     }
     if (err < 0)
         return err;
-    store_prefetch_overflow(reader->env, key, data, data.len);
+    store_prefetch_overflow(reader->env, key, data);
     if (store_record_check(bucket, key, data, value))
         return 0;
     store_report_corrupt(reader->store, bucket, key);

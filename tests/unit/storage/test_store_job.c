@@ -226,6 +226,28 @@ static void test_failed_step_leaves_nothing(void **state)
     assert_int_equal(atomic_load(&f->failed), 0);
 }
 
+static int64_t step_delete_k(void *arg, struct store_txn *txn)
+{
+    (void)arg;
+    (void)store_txn_delete(txn, STORE_KEY, text("k"));
+    return -1;
+}
+
+static void test_damaged_record_is_not_deleted(void **state)
+{
+    struct fixture *f = *state;
+    struct job job = {.f = f, .result = RESULT_INIT};
+
+    put_text(f, STORE_KEY, "k", "to be damaged");
+    mark(f);
+    close_store(f);
+    patch_file(f, "to be damaged", "to be dam`ged");
+    open_store(f);
+    store_job(f->store, step_delete_k, finish, &job);
+    assert_int_equal(await(&job.result), ERR_CORRUPT);
+    assert_int_equal(atomic_load(&f->corrupt), 1);
+}
+
 static double throttled_seconds(void)
 {
     return metrics_total("chorad_pacing_throttled_seconds_total", "").sum;
@@ -272,6 +294,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_failed_step_leaves_nothing, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_damaged_record_is_not_deleted,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(
             test_a_job_with_a_successor_is_not_paced, setup, teardown),
     };
