@@ -39,18 +39,20 @@ static uint64_t ms_since(uint64_t begin_ns)
 }
 
 /* Returns the work for the next step: `usual`, or more if the compaction lags. */
-static size_t plan_step(const struct compaction *c, struct store_txn *txn,
+static size_t plan_step(struct compaction *c, struct store_txn *txn,
                         size_t usual)
 {
     uint64_t due =
         WORK_PER_WRITE * (atomic_load(&c->mvcc->counters.records) - c->written);
     uint64_t done = c->n_dropped + c->visited;
+    uint64_t max = usual > STEP_WORK_MAX ? usual : STEP_WORK_MAX;
 
-    if (due <= done + usual || usual >= STEP_WORK_MAX)
+    c->lags = due > done + usual;
+    if (!c->lags)
         return usual;
     MARK_RARE("mvcc: compaction lags behind the writes");
     store_txn_skip_pacing(txn);
-    return due - done < STEP_WORK_MAX ? due - done : STEP_WORK_MAX;
+    return due - done < max ? due - done : max;
 }
 
 static int64_t await_pins(struct compaction *c)
@@ -92,9 +94,8 @@ static int64_t step_store(struct compaction *c, struct store_txn *txn)
     if (has_ended)
         return -1;
     /* The pause leaves the disk to others, so a step that only read needs none. */
-    return c->deleted > deleted && budget == config->compact_batch
-               ? (int64_t)config->compact_pause_ns
-               : 0;
+    return c->deleted > deleted && !c->lags ? (int64_t)config->compact_pause_ns
+                                            : 0;
 }
 
 static int64_t compact_step(void *arg, struct store_txn *txn)

@@ -19,6 +19,7 @@ struct compaction {
     enum compaction_phase phase;
     uint64_t began_ns; /* of the work on the index, then of that on the store */
     uint64_t written;  /* counters.records when it was scheduled */
+    bool lags;         /* behind the writes, in the current step */
     int err;
 
     bool resumes;      /* a chunk of the index is done */

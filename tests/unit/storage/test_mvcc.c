@@ -109,6 +109,23 @@ static void test_lagging_compaction_does_not_pause(void **state)
     assert_int_equal(records_on_disk(kv), 610);
 }
 
+static void test_lagging_compaction_with_large_batches(void **state)
+{
+    struct kv *kv = *state;
+    struct mvcc_pin *pin;
+
+    set_batch(kv, 40000, 3600000000000);
+    put_rounds(kv, 4100, 10);
+    pin = mvcc_pin(kv->mvcc, 2, MVCC_PIN_CLIENT);
+    assert_int_equal(mvcc_compact(kv->mvcc, 41001, NULL, NULL), 0);
+    put_rounds(kv, 2500, 10);
+    kv_flush(kv);
+    mvcc_unpin(pin);
+    for (int i = 0; records_on_disk(kv) != 25010 && i < 500; i++)
+        sleep_ms(10);
+    assert_int_equal(records_on_disk(kv), 25010);
+}
+
 static void test_cut_off_compaction_goes_on(void **state)
 {
     struct kv *kv = *state;
@@ -593,6 +610,7 @@ int main(void)
         cmocka_unit_test(test_rev_bytes),
         KV_TEST(test_compaction_skips_kept_records),
         KV_TEST(test_lagging_compaction_does_not_pause),
+        KV_TEST(test_lagging_compaction_with_large_batches),
         KV_TEST(test_cut_off_compaction_goes_on),
         KV_TEST(test_overlapping_compactions),
         KV_TEST(test_first_compactions),
