@@ -206,7 +206,8 @@ int store_txn_put(struct store_txn *txn, enum store_bucket bucket,
                   struct bytes key, struct bytes value);
 /* As store_prefetch, before store_txn_delete. */
 void store_txn_prefetch(struct store_txn *txn, struct bytes key);
-/* Deletes a record. The key need not exist. ERR_CORRUPT as for store_get. */
+/* Deletes a record that must exist. ERR_CORRUPT, as for store_get, if it is damaged or
+ * missing. */
 int store_txn_delete(struct store_txn *txn, enum store_bucket bucket,
                      struct bytes key);
 /* Exempts the pause after this step from background pacing. */

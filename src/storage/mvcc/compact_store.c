@@ -13,7 +13,7 @@
 /* What a step reads at most: twice the size of a flush batch. */
 #define STEP_BYTES ((uint64_t)32 << 20)
 
-struct scan_step {
+struct store_step {
     struct compaction *c;
     uint64_t deleted_max;
     uint64_t bytes;
@@ -49,27 +49,28 @@ static bool is_listed(const struct compaction *c, size_t i)
 }
 
 /* The list holds only puts, because a compaction keeps no tombstone below its revision. */
-static void delete_listed(struct compaction *c, struct store_txn *txn,
+static void delete_listed(struct store_step *step, struct store_txn *txn,
                           size_t budget)
 {
+    struct compaction *c = step->c;
     uint8_t space[REV_KEY_MAX];
     size_t end = c->past;
 
     for (; is_listed(c, end) && end - c->past < budget; end++)
         store_txn_prefetch(
             txn, rev_encode((struct rev_key){.rev = c->dropped[end]}, space));
-    while (c->err == 0 && c->past < end) {
+    while (c->err == 0 && c->past < end && step->bytes < STEP_BYTES) {
         struct rev_key at = {.rev = c->dropped[c->past++]};
 
         MARK_RARE("mvcc: compaction deletes a listed record");
-        crc_list_move(&c->kept, &c->listed, at.rev);
+        step->bytes += crc_list_move(&c->kept, &c->listed, at.rev);
         c->err = store_txn_delete(txn, STORE_KEY, rev_encode(at, space));
         c->visited++;
         c->deleted++;
     }
     if (is_listed(c, c->past))
         return;
-    crc_list_move(&c->kept, &c->listed, c->next);
+    (void)crc_list_move(&c->kept, &c->listed, c->next);
     c->hasher.crc = crc_list_sum(&c->kept, c->hasher.crc);
     c->phase = COMPACTION_SCAN;
 }
@@ -103,7 +104,7 @@ static void list_record(struct compaction *c, struct mvcc_rev rev,
 static enum store_verdict judge_revision(void *arg, struct bytes key,
                                          struct bytes record)
 {
-    struct scan_step *step = arg;
+    struct store_step *step = arg;
     struct compaction *c = step->c;
     struct rev_key at;
     bool kept;
@@ -133,12 +134,12 @@ static enum store_verdict judge_revision(void *arg, struct bytes key,
 bool compaction_step_store(struct compaction *c, struct store_txn *txn,
                            size_t budget)
 {
-    struct scan_step step = {.c = c, .deleted_max = c->deleted + budget};
+    struct store_step step = {.c = c, .deleted_max = c->deleted + budget};
     uint8_t space[REV_KEY_MAX];
     struct bytes from;
 
     if (c->phase == COMPACTION_LISTED)
-        delete_listed(c, txn, budget);
+        delete_listed(&step, txn, budget);
     if (c->err < 0 || c->phase == COMPACTION_LISTED)
         return c->err < 0;
     from = rev_encode((struct rev_key){.rev = c->next}, space);

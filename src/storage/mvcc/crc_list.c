@@ -77,7 +77,7 @@ static uint64_t read_number(struct pb_reader *in)
 
 /* As crc_list_move, for the first entry. Returns false if that is above `rev`. */
 static bool move_entry(struct crc_list *to, struct crc_list *from,
-                       struct mvcc_rev rev)
+                       struct mvcc_rev rev, uint64_t *discarded)
 {
     struct crc_block *block = &from->blocks[from->next_block];
     struct pb_reader in = {block->data + from->next_offset,
@@ -94,6 +94,8 @@ static bool move_entry(struct crc_list *to, struct crc_list *from,
         return false;
     if (order < 0)
         crc_list_append(to, &entry);
+    else
+        *discarded = entry.len;
     from->last_main = entry.rev.main;
     from->next_offset = (size_t)(in.at - block->data) + sizeof(entry.crc);
     if (from->next_offset == block->size) {
@@ -105,9 +107,11 @@ static bool move_entry(struct crc_list *to, struct crc_list *from,
     return true;
 }
 
-void crc_list_move(struct crc_list *to, struct crc_list *from,
-                   struct mvcc_rev rev)
+uint64_t crc_list_move(struct crc_list *to, struct crc_list *from,
+                       struct mvcc_rev rev)
 {
+    uint64_t discarded = 0;
+
     while (from->next_block < from->len) {
         const struct crc_block *block = &from->blocks[from->next_block];
 
@@ -116,10 +120,11 @@ void crc_list_move(struct crc_list *to, struct crc_list *from,
             !fits_last_block(to, block->count)) {
             append_block(to, *block);
             from->next_block++;
-        } else if (!move_entry(to, from, rev)) {
-            return;
+        } else if (!move_entry(to, from, rev, &discarded)) {
+            break;
         }
     }
+    return discarded;
 }
 
 uint32_t crc_list_sum(const struct crc_list *list, uint32_t crc)

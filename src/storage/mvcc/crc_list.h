@@ -35,9 +35,10 @@ void crc_list_clear(struct crc_list *list);
 void crc_list_append(struct crc_list *list, const struct crc_entry *entry);
 
 /* Moves the entries below `rev` from the start of `from` to the end of `to`, and discards
- * the one at `rev`, if any. Afterwards, `from` may only be moved from or cleared. */
-void crc_list_move(struct crc_list *to, struct crc_list *from,
-                   struct mvcc_rev rev);
+ * the one at `rev`. Returns that one's `len`, or 0 if there is none. Afterwards, `from`
+ * may only be moved from or cleared. */
+uint64_t crc_list_move(struct crc_list *to, struct crc_list *from,
+                       struct mvcc_rev rev);
 
 /* Continues `crc` over the records of all entries. */
 uint32_t crc_list_sum(const struct crc_list *list, uint32_t crc);

@@ -158,22 +158,21 @@ int store_txn_delete(struct store_txn *txn, enum store_bucket bucket,
 {
     const struct store_env *env = txn->store->env;
     MDB_val k = {key.len, (void *)key.data};
-    MDB_val v;
+    MDB_val v = {0};
+    struct bytes data;
+    struct bytes value;
     int err = mdb_get(txn->mdb, env->dbi[bucket], &k, &v);
 
-    if (err == 0) {
-        struct bytes data = bytes_of(v.mv_data, v.mv_size);
-        struct bytes value;
-
-        store_prefetch_overflow(env, key, data);
-        err = check_record(txn, bucket, key, data, &value);
-        if (err < 0)
-            return txn_fail(txn, err);
-        err = mdb_del(txn->mdb, env->dbi[bucket], &k, NULL);
-    }
-    if (err == 0 || err == MDB_NOTFOUND)
-        return 0;
-    return txn_fail(txn, store_err(txn->msg, err, "delete from the store"));
+    if (err != 0 && err != MDB_NOTFOUND)
+        return txn_fail(txn, store_err(txn->msg, err, "read the store"));
+    /* A missing record, whose key may be damaged, has no data and fails the check. */
+    data = bytes_of(v.mv_data, v.mv_size);
+    store_prefetch_overflow(env, key, data);
+    err = check_record(txn, bucket, key, data, &value);
+    if (err == 0)
+        err = store_err(txn->msg, mdb_del(txn->mdb, env->dbi[bucket], &k, NULL),
+                        "delete from the store");
+    return err < 0 ? txn_fail(txn, err) : 0;
 }
 
 void store_txn_skip_pacing(struct store_txn *txn)

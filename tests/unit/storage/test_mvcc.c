@@ -4,6 +4,7 @@
 
 #include "chorad/base/metrics.h"
 #include "storage/mvcc/record.h"
+#include <fcntl.h>
 
 /* ---- helpers ----------------------------------------------------------- */
 
@@ -71,25 +72,34 @@ static void test_no_pause_behind_what_is_only_read(void **state)
     assert_int_equal(records_on_disk(kv), 100);
 }
 
-/* A compaction that read the 1,000 live records would pause for an hour. */
+/* Changes the first byte of each occurrence, while the store is open. */
+static void damage_file(const struct kv *kv, const char *find)
+{
+    char *path = mem_printf("%s/data.mdb", kv->dir);
+    int fd = open(path, O_WRONLY);
+    struct buf file = {0};
+
+    assert_int_equal(file_read(path, SIZE_MAX, &file, NULL), 0);
+    for (size_t at = 0; at + strlen(find) <= file.len; at++)
+        if (memcmp(file.data + at, find, strlen(find)) == 0)
+            assert_int_equal(pwrite(fd, "!", 1, (off_t)at), 1);
+    close(fd);
+    buf_close(&file);
+    free(path);
+}
+
+/* Any read of the damaged record would fail. */
 static void test_compaction_skips_kept_records(void **state)
 {
     struct kv *kv = *state;
+    struct mvcc_hash hash;
 
-    set_batch(kv, 7, 3600000000000);
-    put_rounds(kv, 1, 1000);
-    assert_int_equal(kv_compact(kv, 1001), 0);
-    assert_int_equal(
-        mvcc_compact(kv->mvcc, kv_put(kv, "key0000", "newer"), NULL, NULL), 0);
-    kv_mark(kv);
-    kv_flush(kv);
-    assert_int_equal(
-        mvcc_compact(kv->mvcc, kv_put(kv, "key0500", "newer"), NULL, NULL), 0);
-    kv_mark(kv);
-    kv_flush(kv);
-    for (int i = 0; records_on_disk(kv) != 1000 && i < 500; i++)
-        sleep_ms(10);
-    assert_int_equal(records_on_disk(kv), 1000);
+    kv_put(kv, "cold", "never read again");
+    put_rounds(kv, 1, 100);
+    assert_int_equal(kv_compact(kv, 102), 0);
+    damage_file(kv, "never read again");
+    assert_int_equal(kv_compact(kv, kv_put(kv, "key0050", "newer")), 0);
+    assert_int_equal(mvcc_hash_kv(kv->mvcc, 0, &hash), ERR_CORRUPT);
 }
 
 static void test_lagging_compaction_does_not_pause(void **state)

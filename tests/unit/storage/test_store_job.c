@@ -248,6 +248,16 @@ static void test_damaged_record_is_not_deleted(void **state)
     assert_int_equal(atomic_load(&f->corrupt), 1);
 }
 
+static void test_missing_record_counts_as_damage(void **state)
+{
+    struct fixture *f = *state;
+    struct job job = {.f = f, .result = RESULT_INIT};
+
+    store_job(f->store, step_delete_k, finish, &job);
+    assert_int_equal(await(&job.result), ERR_CORRUPT);
+    assert_int_equal(atomic_load(&f->corrupt), 1);
+}
+
 static double throttled_seconds(void)
 {
     return metrics_total("chorad_pacing_throttled_seconds_total", "").sum;
@@ -294,6 +304,8 @@ int main(void)
                                         teardown),
         cmocka_unit_test_setup_teardown(test_failed_step_leaves_nothing, setup,
                                         teardown),
+        cmocka_unit_test_setup_teardown(test_missing_record_counts_as_damage,
+                                        setup, teardown),
         cmocka_unit_test_setup_teardown(test_damaged_record_is_not_deleted,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(
