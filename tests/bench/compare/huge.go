@@ -266,14 +266,14 @@ func (h huge) readHot(ctx context.Context, s *server, passes int) (lasted []time
 }
 
 // foregroundReads returns the bytes that each thread has read from disk. It omits the
-// scrub and backup threads, which can still be running.
+// scrub, backup and page check threads, which can still be running.
 func foregroundReads(s *server) (map[string]float64, error) {
 	bytes := map[string]float64{}
 	threads, err := filepath.Glob(fmt.Sprintf("/proc/%d/task/*", s.cmd.Process.Pid))
 	for _, thread := range threads {
 		name := firstLine(thread+"/comm", "")
 		n, err := strconv.ParseFloat(firstLine(thread+"/io", "read_bytes"), 64)
-		if err == nil && !strings.Contains(name, "scrub") && !strings.Contains(name, "backup") {
+		if err == nil && !strings.Contains(name, "scrub") && !strings.Contains(name, "backup") && name != "check" {
 			bytes[thread] = n
 		}
 	}
