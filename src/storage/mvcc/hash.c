@@ -3,40 +3,11 @@
 #include "pin.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/crc32c.h"
 #include "chorad/base/log.h"
 #include "chorad/base/metrics.h"
 #include "chorad/base/units.h"
 #include "record.h"
 #include <string.h>
-
-void hasher_init(struct hasher *hasher, int64_t compacted, int64_t rev,
-                 bool keeps)
-{
-    *hasher =
-        (struct hasher){.compacted = compacted, .rev = rev, .keeps = keeps};
-    hasher->crc = crc32c(0, "key", 3);
-}
-
-bool hasher_asks(const struct hasher *hasher, const struct rev_key *at)
-{
-    return hasher->keeps && at->rev.main <= hasher->compacted;
-}
-
-void hasher_add(struct hasher *hasher, const struct rev_key *at, bool kept,
-                struct bytes key, struct bytes record)
-{
-    if (at->rev.main > hasher->rev)
-        return;
-    if (hasher_asks(hasher, at) && !kept)
-        return;
-    /* Old versions took a tombstone at the compacted revision away, newer
-     * ones keep it: left out, it hashes equally with both. */
-    if (at->tombstone && at->rev.main == hasher->compacted)
-        return;
-    hasher->crc = crc32c(hasher->crc, key.data, key.len);
-    hasher->crc = crc32c(hasher->crc, record.data, record.len);
-}
 
 /* ---- the hashes that compactions have computed ------------------------ */
 

@@ -160,7 +160,7 @@ int range_at(struct mvcc_reader *reader, const struct mvcc_range *range,
  * key. */
 bool range_bounds(struct bytes end_asked, struct bytes *end);
 
-/* hash.c */
+/* hasher.c */
 struct hasher {
     uint32_t crc;
     int64_t compacted;
@@ -175,7 +175,8 @@ struct rev_key;
 bool hasher_asks(const struct hasher *hasher, const struct rev_key *at);
 void hasher_add(struct hasher *hasher, const struct rev_key *at, bool kept,
                 struct bytes key, struct bytes record);
-/* Stores a compaction's hash, dropping the oldest if there are HASHES_MAX. */
+
+/* hash.c: stores a compaction's hash, dropping the oldest if there are HASHES_MAX. */
 void hash_remember(struct mvcc *mvcc, const struct mvcc_hash *hash);
 
 /* metrics.c */

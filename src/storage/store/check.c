@@ -16,6 +16,7 @@
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
 #include "chorad/base/units.h"
+#include "window.h"
 #include <stdlib.h>
 #include <sys/mman.h>
 #include <time.h>
@@ -28,6 +29,7 @@ struct store_check {
     struct store *store;
     struct store_env *env;
     MDB_txn *pin;
+    struct store_window *window;
     struct verify v;
     struct store_verify config;
     struct errmsg msg;
@@ -65,13 +67,21 @@ static bool await_start(const struct store_check *c)
     return !atomic_load(&c->stop);
 }
 
+static void advance_window(void *arg, struct bytes key)
+{
+    const struct store_check *c = arg;
+
+    store_window_visit(c->window, key);
+}
+
 static int verify_pinned(struct store_check *c)
 {
     int err;
 
-    c->v.window = store_window_open(c->env, c->pin, STORE_KEY, bytes_of("", 0));
+    c->window = store_window_open(c->env, c->pin, STORE_KEY, bytes_of("", 0));
+    c->v.before_record = advance_window;
     err = verify_trees(&c->v);
-    store_window_close(c->v.window);
+    store_window_close(c->window);
     return err;
 }
 

@@ -476,7 +476,8 @@ static bool do_what_is_due(struct store *store)
 {
     bool worked = false;
 
-    store_choose_prefetch(store);
+    store_choose_prefetch(store->env, store_size(store).file,
+                          store->config.cache_bytes);
     if (batch_due(store, clock_mono_ns())) {
         flush_batch(store);
         worked = true;

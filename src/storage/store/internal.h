@@ -129,7 +129,8 @@ void store_map_close(struct store_env *env);
 
 /* prefetch.c: sets env->prefetches once the file exceeds `cache_bytes`. Flush thread
  * only, or before it starts. */
-void store_choose_prefetch(struct store *store);
+void store_choose_prefetch(struct store_env *env, uint64_t file_bytes,
+                           uint64_t cache_bytes);
 /* These start to read pages, and do not wait for them: a record's overflow pages, if it
  * has any, and a key's leaf. */
 void store_prefetch_overflow(const struct store_env *env, struct bytes key,

@@ -11,12 +11,11 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
-void store_choose_prefetch(struct store *store)
+void store_choose_prefetch(struct store_env *env, uint64_t file_bytes,
+                           uint64_t cache_bytes)
 {
-    struct store_env *env = store->env;
-
-    if (store->config.cache_bytes > 0 && !atomic_load(&env->prefetches) &&
-        store_size(store).file > store->config.cache_bytes &&
+    if (cache_bytes > 0 && file_bytes > cache_bytes &&
+        !atomic_load(&env->prefetches) &&
         store_map_open(env, STORE_FILE, NULL) == 0)
         atomic_store(&env->prefetches, true);
 }

@@ -283,7 +283,8 @@ int store_open(const struct store_config *config, struct store **out,
     if (err < 0)
         goto err_after_lock;
     store_metrics_open(store);
-    store_choose_prefetch(store);
+    store_choose_prefetch(store->env, store_size(store).file,
+                          store->config.cache_bytes);
     err = pthread_create(&store->thread, NULL, store_flush_main, store);
     if (err != 0) {
         err = err_errno(msg, err, "start the flush thread");

@@ -19,7 +19,7 @@
 #ifndef CHORAD_STORE_VERIFY_H
 #define CHORAD_STORE_VERIFY_H
 
-#include "window.h"
+#include "internal.h"
 
 #define PAGE_HEAD 16u
 #define NODE_HEAD 8u
@@ -60,7 +60,8 @@ struct verify {
     uint64_t done; /* pages */
     struct errmsg *msg;
     const char *path;
-    struct store_window *window; /* over the key bucket; may be NULL */
+    /* Optional. Called with config->arg for each record of the key bucket, before its value is read. */
+    void (*before_record)(void *arg, struct bytes key);
 };
 
 /* The state of verifying one B+tree. `is` holds the counts found so far. */

@@ -269,8 +269,8 @@ static int visit_leaf_node(struct verify_tree *t, uint64_t id, unsigned i,
                               "page %" PRIu64
                               ": the value of node %u extends outside the page",
                               id, i);
-    if (t->bucket == STORE_KEY)
-        store_window_visit(t->v->window, node->key);
+    if (t->bucket == STORE_KEY && t->v->before_record != NULL)
+        t->v->before_record(t->v->config->arg, node->key);
     if (node->flags & NODE_BIG) {
         int err = open_overflow(t, le_get_u64(node->data), node->size, &data);
 
