@@ -106,7 +106,8 @@ func (a archive) await(t *testing.T, holds func(archiveHistory) bool) (h archive
 		h = a.newest(t)
 		return len(h.Ranges) > 0 && holds(h)
 	}) {
-		t.Fatalf("the backup did not reach the expected state: %+v", h)
+		t.Fatalf("the backup did not reach the expected state: %+v\n%+v", h,
+			tool(t, "backup", "list", "--backup-url", "file://"+string(a)))
 	}
 	return h
 }

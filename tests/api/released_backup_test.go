@@ -33,8 +33,13 @@ func testBackupBesideRelease(t *testing.T, old string) {
 		s := cluster.Members[i]
 		uploadMoveLeader(t, cluster, s)
 		a.put(t, httpClient(t, s), "leader", s.Name)
-		if got := awaitUpload(t, s, uploadCaughtUp); got.Gaps+got.Conflicts > 0 {
+		got := awaitUpload(t, s, uploadCaughtUp)
+		if got.Gaps+got.Conflicts > 0 {
 			t.Errorf("%s reports %+v", s.Name, got)
+		}
+		// A successor that has not yet learned the cluster's first history ID starts another.
+		for _, follower := range cluster.Others(s) {
+			awaitUpload(t, follower, func(status uploadStatus) bool { return status.History == got.History })
 		}
 	}
 	requireUploaded(t, a, cluster.Members[2], "--backup-identity-file", file)
