@@ -51,8 +51,7 @@ static int check_stored_record(struct records *r, struct bytes key,
     }
     if (at->rev.sub > UINT32_MAX)
         return damaged_revision(r, at, "the sub-revision is too large");
-    if (at->rev.main < r->last.main ||
-        (at->rev.main == r->last.main && at->rev.sub <= r->last.sub))
+    if (rev_compare(&at->rev, &r->last) <= 0)
         return damaged_revision(r, at,
                                 "the revision is duplicated or out of order");
     if (mvcc_decode(record, fields) != 0)
