@@ -102,38 +102,33 @@ static void test_compaction_skips_kept_records(void **state)
     assert_int_equal(mvcc_hash_kv(kv->mvcc, 0, &hash), ERR_CORRUPT);
 }
 
-static void test_lagging_compaction_does_not_pause(void **state)
+/* Holds a compaction of `old_rounds` back during `new_rounds`, with a pause of an hour. */
+static void assert_catches_up(struct kv *kv, uint32_t batch, int old_rounds,
+                              int new_rounds, int records_left)
 {
-    struct kv *kv = *state;
     struct mvcc_pin *pin;
 
-    set_batch(kv, 7, 3600000000000);
-    put_rounds(kv, 100, 10);
+    set_batch(kv, batch, 3600000000000);
+    put_rounds(kv, old_rounds, 10);
     pin = mvcc_pin(kv->mvcc, 2, MVCC_PIN_CLIENT);
-    assert_int_equal(mvcc_compact(kv->mvcc, 1001, NULL, NULL), 0);
-    put_rounds(kv, 60, 10);
+    assert_int_equal(
+        mvcc_compact(kv->mvcc, mvcc_revision(kv->mvcc), NULL, NULL), 0);
+    put_rounds(kv, new_rounds, 10);
     kv_flush(kv);
     mvcc_unpin(pin);
-    for (int i = 0; records_on_disk(kv) != 610 && i < 500; i++)
+    for (int i = 0; records_on_disk(kv) != records_left && i < 500; i++)
         sleep_ms(10);
-    assert_int_equal(records_on_disk(kv), 610);
+    assert_int_equal(records_on_disk(kv), records_left);
+}
+
+static void test_lagging_compaction_does_not_pause(void **state)
+{
+    assert_catches_up(*state, 7, 100, 60, 610);
 }
 
 static void test_lagging_compaction_with_large_batches(void **state)
 {
-    struct kv *kv = *state;
-    struct mvcc_pin *pin;
-
-    set_batch(kv, 40000, 3600000000000);
-    put_rounds(kv, 4100, 10);
-    pin = mvcc_pin(kv->mvcc, 2, MVCC_PIN_CLIENT);
-    assert_int_equal(mvcc_compact(kv->mvcc, 41001, NULL, NULL), 0);
-    put_rounds(kv, 2500, 10);
-    kv_flush(kv);
-    mvcc_unpin(pin);
-    for (int i = 0; records_on_disk(kv) != 25010 && i < 500; i++)
-        sleep_ms(10);
-    assert_int_equal(records_on_disk(kv), 25010);
+    assert_catches_up(*state, 40000, 4100, 2500, 25010);
 }
 
 static void test_cut_off_compaction_goes_on(void **state)
