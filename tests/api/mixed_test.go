@@ -254,8 +254,9 @@ func addedMember(t *testing.T, cluster *harness.Cluster, at *harness.Server,
 	if err := s.Launch(); err != nil {
 		t.Fatal(err)
 	}
-	// A member that isn't in step yet isn't let in.
-	if !harness.Eventually(harness.Patience(), func() bool {
+	// The promotion fails until the learner has caught up. Before it starts, it can wait
+	// 10 seconds for each of two responses from a member that is paused.
+	if !harness.Eventually(3*harness.Patience(), func() bool {
 		_, err = client.MemberPromote(timeout(t), added.Member.ID)
 		return err == nil
 	}) {
