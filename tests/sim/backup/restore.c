@@ -127,6 +127,31 @@ int restore_target(struct objstore *store, const struct backup_history *history,
     return 0;
 }
 
+/* Whether a pruning may have missed the marker that has just been stored. This needs a new
+ * listing: a member with a slow clock uploads bases that are already old. */
+static bool is_marker_late(struct objstore *store,
+                           const struct backup_object *base)
+{
+    struct backup_catalog catalog = {0};
+    const struct backup_history *listed = NULL;
+    struct errmsg msg;
+    bool is_late = true;
+
+    if (backup_list(store, "", &catalog, &msg) == 0)
+        listed = backup_catalog_find(&catalog, base->history);
+    if (listed != NULL) {
+        struct backup_history h = *listed;
+
+        /* The manifest may have been unreadable. */
+        h.settings.retention_ms =
+            backup_retention_ms(backup_config.retention_ns);
+        is_late =
+            backup_chain_is_expiring(&h, base->first, timeline_latest_ms());
+    }
+    backup_catalog_close(&catalog);
+    return is_late;
+}
+
 static void put_verified_marker(struct objstore *store,
                                 const struct backup_history *history,
                                 const struct restore *r)
@@ -138,18 +163,13 @@ static void put_verified_marker(struct objstore *store,
                    .last = r->reached.index,
                    .revision = r->reached.revision,
                    .time_ms = clock_wall_ns() / SIM_MS}};
-    uint64_t retention_ms = history->settings.retention_ms;
     struct errmsg msg;
 
     if (backup_chain_is_expiring(history, r->base.first, marker.object.time_ms))
         return;
     claims_set_late_verification(&r->base, true);
     (void)backup_put(store, &marker, &msg);
-    /* Unlike the command, this does not list again, so it can miss a base after the head. */
-    if (!backup_chain_is_expiring(history, r->base.first,
-                                  timeline_latest_ms()) &&
-        (retention_ms == 0 ||
-         history->head.time_ms + retention_ms > timeline_latest_ms()))
+    if (backup_config.retention_ns == 0 || !is_marker_late(store, &r->base))
         claims_set_late_verification(&r->base, false);
 }
 
