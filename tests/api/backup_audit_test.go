@@ -81,6 +81,19 @@ func TestAuditReplacesLosses(t *testing.T) {
 	}
 }
 
+func TestAuditCountsNoGapForDeniedReads(t *testing.T) {
+	t.Parallel()
+	a := newS3Archive(t)
+	s := harness.Start(t, harness.Options{Env: a.env, Args: []string{"--backup-segment-interval", "50ms"}})
+	awaitUpload(t, s, uploadCaughtUp)
+	a.injectOnce(map[string][]harness.S3Fault{"GetObject": slices.Repeat([]harness.S3Fault{harness.S3Denied}, 3)})
+	awaitCondition(t, s, "it takes another base", func() bool { return len(a.files.objects(".manifest")) == 2 })
+	if got := awaitUpload(t, s, uploadCaughtUp); got.Gaps != 0 {
+		t.Errorf("nothing was lost: %+v", got)
+	}
+	a.run(t, 0, "0 problem(s)", "verify")
+}
+
 func TestAuditNeverRecreatesDirectory(t *testing.T) {
 	t.Parallel()
 	a := newArchive(t)

@@ -28,6 +28,7 @@ const (
 	S3ErrorIn200           // respond with status 200 and an InternalError document
 	S3Hang                 // never respond
 	S3ClockSkew            // act as if the clocks were 20 minutes apart
+	S3Denied               // respond with 403 AccessDenied
 )
 
 // S3Proxy forwards requests to an S3 server, counts them and injects faults.
@@ -132,6 +133,9 @@ func (p *S3Proxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case S3Unavailable:
 		w.WriteHeader(http.StatusServiceUnavailable)
 		_, _ = io.WriteString(w, "<Error><Code>SlowDown</Code></Error>")
+	case S3Denied:
+		w.WriteHeader(http.StatusForbidden)
+		_, _ = io.WriteString(w, "<Error><Code>AccessDenied</Code></Error>")
 	case S3ErrorIn200:
 		_, _ = io.WriteString(w, "  \n<Error><Code>InternalError</Code></Error>")
 	case S3Hang:
