@@ -10,7 +10,7 @@
  *   origin         The revision at which a history began: 1 if the cluster was founded
  *                  empty, or the revision of the restored snapshot. `chorad backup
  *                  restore` stores a hash of its target instead. 0 is unknown.
- *   history id     A random name for the history, chosen by its first leader. A recovery
+ *   history id     A name for the history, chosen by its first leader. A recovery
  *                  changes it. It plays no part in the comparison below.
  *
  * Algorithm
@@ -58,7 +58,7 @@ struct identity_entry {
 
 struct identity {
     uint64_t origin;
-    uint64_t history;      /* 0: there has been no leader yet */
+    uint64_t history;      /* 0: none has been chosen or learned yet */
     uint64_t history_term; /* in which it was chosen; the highest term wins */
     bool first; /* it is known that no recovery has preceded this history */
     /* The history that this one has replaced, and its last entry then (chorad/backup.h). */

@@ -20,6 +20,37 @@ func requireDefaultHistory(t *testing.T, a archive, s *harness.Server) {
 	}
 }
 
+func TestHistorySurvivesLeaderThatAloneKnewIt(t *testing.T) {
+	t.Parallel()
+	a := newArchive(t)
+	cluster := awaitHistory(t, harness.StartCluster(t, a.options(), three...))
+	first := leader(t, cluster)
+	want := awaitUpload(t, first, uploadCaughtUp).History
+	cluster.Kill()
+	others := &harness.Cluster{Members: cluster.Others(first)}
+	for _, s := range others.Members {
+		forgetHistoryID(t, s)
+	}
+	launchMembers(t, others.Members...)
+	putOnce(t, others.Members[0], "after")
+	if got := awaitUpload(t, leader(t, others), uploadCaughtUp).History; got != want {
+		t.Fatalf("want the history %s, got %s", want, got)
+	}
+	requireLatestRestored(t, a, leader(t, others))
+}
+
+func TestHistoryDiffersBetweenFoundings(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, newArchive(t).options())
+	first := awaitUpload(t, s, uploadCaughtUp).History
+	s.Kill()
+	succeeds(0, os.RemoveAll(s.DataDir))
+	s.Restart(t)
+	if awaitUpload(t, s, uploadCaughtUp).History == first {
+		t.Errorf("both foundings have the history %s", first)
+	}
+}
+
 func TestHistoryReplacesItsParent(t *testing.T) {
 	t.Parallel()
 	a := newArchive(t)

@@ -37,7 +37,7 @@ func testBackupBesideRelease(t *testing.T, old string) {
 		if got.Gaps+got.Conflicts > 0 {
 			t.Errorf("%s reports %+v", s.Name, got)
 		}
-		// A successor that has not yet learned the cluster's first history ID starts another.
+		// The earlier release chooses a random history ID, which its successor must have learned.
 		for _, follower := range cluster.Others(s) {
 			awaitUpload(t, follower, func(status uploadStatus) bool { return status.History == got.History })
 		}

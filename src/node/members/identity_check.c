@@ -209,11 +209,9 @@ void members_check_identity(struct members *members)
         return;
     /* A founder applies the additions of the other founders only after it has started. */
     members->founded_beside &= engine->conf.voters.count <= 1;
-    if (engine->role == RAFT_LEADER && members->identity.history == 0) {
-        members->identity.first = true;
-        members_choose_history(members, engine->term);
+    if (engine->role == RAFT_LEADER && members->identity.history == 0 &&
+        members_choose_first_history(members))
         peers_probe_now(members->remote.peers);
-    }
     if (members->identity_changed || refresh_identity(members))
         members_publish_identity(members);
     members_save_identity_later(members);

@@ -3,12 +3,14 @@
  * the directory id stands for. */
 #include "internal.h"
 
+#include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 #include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/data_dir.h"
 
+#include <openssl/sha.h>
 #include <stdlib.h>
 
 #define REPLACE_MEMBER                                                         \
@@ -172,14 +174,58 @@ int members_load_identity(struct members *members, const char *wal_dir,
     return changed ? members_save_identity(members, msg) : 0;
 }
 
-void members_choose_history(struct members *members, uint64_t term)
+static void set_history(struct members *members, uint64_t id, uint64_t term)
 {
     members->identity_changed = true;
-    members->identity.history = random_id();
+    members->identity.history = id;
     members->identity.history_term = term;
-    log_info("starting a new history",
-             LOG_HEX("history-id", members->identity.history),
+    log_info("starting a new history", LOG_HEX("history-id", id),
              LOG_U64("term", term));
+}
+
+void members_choose_history(struct members *members, uint64_t term)
+{
+    set_history(members, random_id(), term);
+}
+
+/* Founding and restoring write entries of term 1. */
+static bool log_starts_at_origin(const struct members *members)
+{
+    const struct raft *raft = members->engine->raft;
+    uint64_t term;
+
+    return members->identity.origin != 0 &&
+           raft_term_at(raft, raft_first_index(raft) - 1, &term) == 0 &&
+           term <= 1;
+}
+
+/* Returns 0 until a request has been applied. A request's id contains the time, so the hash
+ * differs between two foundings with the same flags. */
+static uint64_t hash_first_request(const struct engine *engine)
+{
+    for (uint64_t i = raft_first_index(engine->raft); i <= engine->applied;
+         i++) {
+        const struct raft_entry *entry = raft_entry_at(engine->raft, i);
+        uint8_t sum[SHA256_DIGEST_LENGTH];
+
+        if (entry->term > 1 && entry->type == RAFT_ENTRY_NORMAL &&
+            entry->len > 0)
+            return le_get_u64(SHA256(entry->data, entry->len, sum)) | 1;
+    }
+    return 0;
+}
+
+bool members_choose_first_history(struct members *members)
+{
+    uint64_t id = log_starts_at_origin(members)
+                      ? hash_first_request(members->engine)
+                      : random_id();
+
+    if (id == 0)
+        return false;
+    members->identity.first = true;
+    set_history(members, id, members->engine->term);
+    return true;
 }
 
 int members_begin_history(struct members *members, uint64_t term,
