@@ -69,6 +69,22 @@ func TestStartupRepairDoesNotHideWALHole(t *testing.T) {
 	})
 }
 
+// The WAL alone cannot show that it has lost its tail, but a store with a damaged record can.
+func TestStartupRepairDoesNotHideLostWALTail(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{}, three...)
+	s := follower(t, cluster)
+	storeKey(t, httpClient(t, s), "key", s)
+	damageStopped(t, s, "key")
+	segment := succeeds(os.ReadFile(firstSegmentOf(s)))
+	at := bytes.Index(segment, []byte(repairValue("key")))
+	mustCall(t)(nil, os.Truncate(firstSegmentOf(s), int64(at)))
+
+	launchMembers(t, s)
+	requireExitStatus1(t, s)
+	awaitLogs(t, "has lost entries that the store", s)
+}
+
 // readDamagedRecord damages a record of a running member and lets the member find it.
 func readDamagedRecord(t *testing.T, s *harness.Server) {
 	t.Helper()

@@ -72,7 +72,8 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
         err = import_run(&import, msg);
     if (err == 0)
         err = open_member_domain(startup->domain, kv_dir, msg);
-    if (err == 0)
+    /* A store with a damaged record still shows how far the WAL must reach. */
+    if (startup->domain->store != NULL)
         store_consistent_index(startup->domain->store, &boot->applied,
                                &boot->applied_term);
     boot->empty_store = err == 0 && boot->applied == 0;
