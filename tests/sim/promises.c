@@ -133,16 +133,25 @@ void promises_sent(const struct life *life, const struct raft_message *m)
         promise_vote(life, m->term, m->from);
 }
 
+/* What the member still knows remains a promise, which a second loss can break. */
 static void forget(struct directory *d, const struct raft_status *st,
                    uint64_t last_index)
 {
     struct promise *p = &d->promise;
+    bool lacks_vote =
+        st->term < p->term || (st->term == p->vote_term && st->vote != p->vote);
+    bool lacks_entries = st->term < p->log_term || last_index < p->log_index;
 
-    if (st->term < p->term || (st->term == p->vote_term && st->vote != p->vote))
+    if (lacks_vote) {
         d->forgotten_term = larger(d->forgotten_term, p->term);
-    if (st->term < p->log_term || last_index < p->log_index)
+        p->term = p->vote_term = p->vote = 0;
+    }
+    if (lacks_entries) {
         d->forgotten_index = larger(d->forgotten_index, p->log_index);
-    *p = (struct promise){0};
+        p->log_term = p->log_index = 0;
+    }
+    if (d == cloned)
+        *p = (struct promise){0};
     d->has_forgotten = true;
 }
 
