@@ -81,16 +81,20 @@ func TestAuditReplacesLosses(t *testing.T) {
 	}
 }
 
-func TestAuditCountsNoGapForDeniedReads(t *testing.T) {
+func TestAuditReportsDeniedReads(t *testing.T) {
 	t.Parallel()
 	a := newS3Archive(t)
 	s := harness.Start(t, harness.Options{Env: a.env, Args: []string{"--backup-segment-interval", "50ms"}})
 	awaitUpload(t, s, uploadCaughtUp)
-	a.injectOnce(map[string][]harness.S3Fault{"GetObject": slices.Repeat([]harness.S3Fault{harness.S3Denied}, 3)})
-	awaitCondition(t, s, "it takes another base", func() bool { return len(a.files.objects(".manifest")) == 2 })
-	if got := awaitUpload(t, s, uploadCaughtUp); got.Gaps != 0 {
-		t.Errorf("nothing was lost: %+v", got)
-	}
+	a.Inject(func(operation string) harness.S3Fault {
+		return map[string]harness.S3Fault{"GetObject": harness.S3Denied}[operation]
+	})
+	awaitCondition(t, s, "it takes two more bases", func() bool { return len(a.files.objects(".manifest")) >= 3 })
+	awaitUpload(t, s, func(got uploadStatus) bool {
+		return got.State == "failing" && strings.Contains(got.Error, "AccessDenied") && got.Gaps > 0
+	})
+	a.InjectAlways(harness.S3Healthy)
+	awaitUpload(t, s, uploadCaughtUp)
 	a.run(t, 0, "0 problem(s)", "verify")
 }
 

@@ -8,7 +8,7 @@
 
 #include <inttypes.h>
 
-/* A base is replaced if its manifest cannot be read this often in a row. */
+/* A manifest that cannot be read this often in a row counts as damaged. */
 #define MANIFEST_ATTEMPTS 3
 /* No successor takes a base and prunes its segments within this time. It also covers the
  * last upload at shutdown, which has no time for an audit. */
@@ -177,15 +177,10 @@ static int audit_chain(struct log_job *job, const struct backup_history *h,
     struct backup_envelope manifest = {.object = chain->base};
     struct errmsg loss = {""};
     int err = backup_get_manifest(job->objstore, &chain->base, &manifest, msg);
-    bool is_unreadable;
 
     job->unread_manifests = err == ERR_IO ? job->unread_manifests + 1 : 0;
-    is_unreadable = job->unread_manifests >= MANIFEST_ATTEMPTS;
-    if (err == ERR_CORRUPT)
+    if (err == ERR_CORRUPT || job->unread_manifests >= MANIFEST_ATTEMPTS)
         loss = *msg;
-    else if (is_unreadable) /* This is no loss: the object may be intact. */
-        log_warn("cannot read the newest backup manifest; taking a new base",
-                 LOG_STR("error", msg->text));
     else if (err < 0)
         return err;
     else
@@ -194,8 +189,8 @@ static int audit_chain(struct log_job *job, const struct backup_history *h,
     if (err < 0)
         return err;
     log.has_other_keys = manifest.keys != job->settings->keys;
-    audit->needs_base = h->needs_base || is_unreadable ||
-                        loss.text[0] != '\0' || log.has_other_keys;
+    audit->needs_base =
+        h->needs_base || loss.text[0] != '\0' || log.has_other_keys;
     /* The next leader could not see all of these reasons. */
     err = audit->needs_base && !h->needs_base
               ? backup_mark_needs_base(job->objstore, &chain->base,

@@ -161,6 +161,9 @@ static void take_log_result(struct uploader *u, uint64_t now_ns)
         uploader_note_backup_exists(u, job->is_encrypted);
     if (job->result.joined || (base_failed && u->planner.base_failures == 0))
         u->store_error.text[0] = '\0';
+    /* A new base does not help while the location refuses all reads. */
+    if (job->loss.text[0] != '\0' && job->unread_manifests > 0)
+        uploader_report_failure(u, &u->store_error, &job->loss, now_ns);
     if (!awaited_audit || u->planner.uploaded.index != 0 ||
         !u->planner.base_is_unlisted)
         return;

@@ -81,7 +81,9 @@ SIM_WRAP(int, log_job_audit, struct log_job *job, struct errmsg *msg)
 
     if (job->loss.text[0] == '\0' || !progress->restorable)
         return err;
-    claims_note_loss(job->loss.text);
+    /* The leader cannot tell repeated read errors from damage. */
+    if (job->unread_manifests == 0)
+        claims_note_loss(job->loss.text);
     if (loss_ignored.on)
         job->result.audit =
             (struct planner_audit){.done = true,
