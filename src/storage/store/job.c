@@ -51,9 +51,10 @@ static int check_record(struct store_txn *txn, enum store_bucket bucket,
     if (store_record_check(bucket, key, data, value))
         return 0;
     store_report_corrupt(txn->store, bucket, key);
-    return err_set(txn->msg, ERR_CORRUPT,
-                   "checksum mismatch in a record of bucket %s",
-                   store_bucket_name(bucket));
+    return err_set(
+        txn->msg, ERR_CORRUPT,
+        "a record of bucket %s is missing or has a checksum mismatch",
+        store_bucket_name(bucket));
 }
 
 /* A scan at one of its records. */
