@@ -168,8 +168,9 @@ int members_save_identity(struct members *members, struct errmsg *msg);
 /* Saves a changed identity on a worker, so that a slow disk does not stall the loop. */
 void members_save_identity_later(struct members *members);
 void members_choose_history(struct members *members, uint64_t term);
-/* For a leader without a history id. The id is derived from the first committed request,
- * so a successor that has not learned it chooses the same. Returns false until there is one. */
+/* Gives a leader without a history id the cluster's first one. It is derived from the first
+ * committed request, so that a successor chooses the same id, or is random if that request is no
+ * longer in the log. Returns false if no request has been applied yet. */
 bool members_choose_first_history(struct members *members);
 /* At startup: chooses a new history id and saves the identity. */
 int members_begin_history(struct members *members, uint64_t term,

@@ -172,13 +172,15 @@ static void engine_tick(uv_timer_t *timer)
 
 /* An id is 16 bits of the member id, 40 bits of milliseconds and an 8-bit
  * counter that carries into the time. Ids do not repeat after a restart unless
- * the member averaged over 256 ids per millisecond (source: etcd's idutil). */
+ * the member averaged over 256 ids per millisecond (source: etcd's idutil).
+ * The counter starts at random, for members_choose_first_history. */
 static void start_ids(struct engine *engine)
 {
     uint64_t ms = clock_wall_ns() / NS_PER_MS;
 
     atomic_store(&engine->next_id, engine->config.member_id << 48 |
-                                       (ms & ((UINT64_C(1) << 40) - 1)) << 8);
+                                       (ms & ((UINT64_C(1) << 40) - 1)) << 8 |
+                                       (random_u64() & 0xff));
 }
 
 void engine_start(struct engine *engine)

@@ -188,7 +188,8 @@ void members_choose_history(struct members *members, uint64_t term)
     set_history(members, random_id(), term);
 }
 
-/* Founding and restoring write entries of term 1. */
+/* Returns whether the log has every entry since the founding or restore, which wrote those of
+ * term 1. Without an origin, other clusters may have been copied from the same log. */
 static bool log_starts_at_origin(const struct members *members)
 {
     const struct raft *raft = members->engine->raft;
@@ -199,8 +200,8 @@ static bool log_starts_at_origin(const struct members *members)
            term <= 1;
 }
 
-/* Returns 0 until a request has been applied. A request's id contains the time, so the hash
- * differs between two foundings with the same flags. */
+/* Returns 0 until a request has been applied. A request's id contains the start time and
+ * random bits, which distinguish two foundings with the same flags. */
 static uint64_t hash_first_request(const struct engine *engine)
 {
     for (uint64_t i = raft_first_index(engine->raft); i <= engine->applied;
