@@ -137,12 +137,14 @@ static bool is_marker_late(struct objstore *store,
     struct errmsg msg;
     bool is_late = true;
 
+    faults_spare(sim.life);
     if (backup_list(store, "", &catalog, &msg) == 0)
         listed = backup_catalog_find(&catalog, base->history);
+    faults_spare(NULL);
     if (listed != NULL) {
         struct backup_history h = *listed;
 
-        /* The manifest may have been unreadable. */
+        /* The listing has no retention if the newest manifest is damaged. */
         h.settings.retention_ms =
             backup_retention_ms(backup_config.retention_ns);
         is_late =
