@@ -55,6 +55,19 @@ static void check_prev_kv(const struct watch_position *position,
         event->prev_kv != NULL ? "a wrong" : "no", before + 1);
 }
 
+/* As in etcd, a compaction keeps only a key's last change in its own revision. */
+static bool may_be_compacted(const struct api_call *call, int64_t rev, size_t i)
+{
+    const struct revision_record *record = changelog_at(rev);
+
+    for (size_t later = i + 1;
+         rev == call->compacted_rev && later < record->n_events; later++)
+        if (message_compare(record->events[i]->kv->key,
+                            record->events[later]->kv->key) == 0)
+            return true;
+    return false;
+}
+
 /* Checks the response's events from `at` on against one revision. Returns the index of
  * the first event of a later revision. */
 static size_t check_revision(const struct watch_position *position,
@@ -67,12 +80,14 @@ static size_t check_revision(const struct watch_position *position,
 
     for (size_t i = 0; i < record->n_events; i++) {
         const Mvccpb__Event *expected = record->events[i];
+        bool is_next = at < response->n_events &&
+                       response->events[at]->type == expected->type &&
+                       message_equal(response->events[at]->kv, expected->kv);
 
-        if (!is_watched(request, expected))
+        if (!is_watched(request, expected) ||
+            (!is_next && may_be_compacted(call, rev, i)))
             continue;
-        SIM_RULE(at < response->n_events &&
-                     response->events[at]->type == expected->type &&
-                     message_equal(response->events[at]->kv, expected->kv),
+        SIM_RULE(is_next,
                  "watcher %" PRId64
                  " at %u does not get event %zu of revision %" PRId64
                  " in its place",
