@@ -19,6 +19,7 @@
  *      place and retires the marker. After a crash it starts again at step 2.
  *
  * Invariants
+ *   - The WAL has the last entry of the damaged store, if that store can be opened.
  *   - The image is no older than the WAL's snapshot record, so no entry is missing.
  *   - If the WAL has the image's last entry, all entries stay. Otherwise the image is
  *     recorded as a snapshot, as in Raft's InstallSnapshot: it covers the WAL's entries

@@ -72,17 +72,24 @@ func TestStartupRepairDoesNotHideWALHole(t *testing.T) {
 // The WAL alone cannot show that it has lost its tail, but a store with a damaged record can.
 func TestStartupRepairDoesNotHideLostWALTail(t *testing.T) {
 	t.Parallel()
-	cluster := harness.StartCluster(t, harness.Options{}, three...)
-	s := follower(t, cluster)
-	storeKey(t, httpClient(t, s), "key", s)
-	damageStopped(t, s, "key")
-	segment := succeeds(os.ReadFile(firstSegmentOf(s)))
-	at := bytes.Index(segment, []byte(repairValue("key")))
-	mustCall(t)(nil, os.Truncate(firstSegmentOf(s), int64(at)))
+	for _, pending := range []bool{false, true} {
+		runParallel(t, fmt.Sprint("pending repair: ", pending), func(t *testing.T) {
+			cluster := harness.StartCluster(t, harness.Options{}, three...)
+			s := follower(t, cluster)
+			storeKey(t, httpClient(t, s), "key", s)
+			damageStopped(t, s, "key")
+			if pending {
+				mustCall(t)(nil, os.WriteFile(filepath.Join(s.DataDir, "member/repair/pending"), nil, 0o600))
+			}
+			segment := succeeds(os.ReadFile(firstSegmentOf(s)))
+			at := bytes.Index(segment, []byte(repairValue("key")))
+			mustCall(t)(nil, os.Truncate(firstSegmentOf(s), int64(at)))
 
-	launchMembers(t, s)
-	requireExitStatus1(t, s)
-	awaitLogs(t, "has lost entries that the store", s)
+			launchMembers(t, s)
+			requireExitStatus1(t, s)
+			awaitLogs(t, "has lost entries that the store", s)
+		})
+	}
 }
 
 // readDamagedRecord damages a record of a running member and lets the member find it.

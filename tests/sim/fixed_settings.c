@@ -1,9 +1,13 @@
-/* Varies the sizes that are fixed in production, so that small runs reach them. */
+/* Varies the sizes that are fixed in production, so that small runs reach them. Also
+ * tells promises.c what an opened store shows. */
 #include "chorad/base/metrics.h"
+#include "chorad/data_dir.h"
 #include "chorad/raft.h"
 #include "chorad/store.h"
 #include "chorad/wal.h"
 #include "member.h"
+#include "promises.h"
+#include "volume.h"
 
 #include <string.h>
 
@@ -45,12 +49,22 @@ SIM_WRAP(int, store_open, const struct store_config *config, struct store **out,
          struct errmsg *msg)
 {
     struct store_config small = *config;
+    uint64_t index = 0;
+    uint64_t term;
+    int err;
 
     if (small.check_later > 0 && member_settings.checks_pages_later) {
         small.check_later = 1;
         small.cache_bytes = 1;
     }
-    return __real_store_open(&small, out, msg);
+    err = __real_store_open(&small, out, msg);
+    if (err == 0)
+        store_consistent_index(*out, &index, &term);
+    for (unsigned slot = 0; slot < SIM_SLOTS; slot++)
+        if (strcmp(config->dir,
+                   data_path(volume_data_dir(slot), DATA_STORE).text) == 0)
+            promises_store_opened(slot, index);
+    return err;
 }
 
 /* No run reads the 900 series of the gRPC server, and registering them at every startup

@@ -25,11 +25,13 @@ struct directory {
     bool has_forgotten;
     uint64_t forgotten_term;  /* it may have voted in terms up to this one */
     uint64_t forgotten_index; /* 0 once it has acknowledged this index again */
+    uint64_t flushed; /* to its store, as far as that can still show it */
 };
 
 static struct directory directories[DIRECTORIES_MAX];
 static size_t directory_count;
 static struct directory *cloned; /* while the clone exists */
+static struct directory *last_run[SIM_SLOTS];
 
 static struct directory *find_directory(uint64_t id)
 {
@@ -65,6 +67,12 @@ void promises_may_forget(unsigned slot)
 
     if (wal_dir != NULL)
         wal_dir->forgetful = true;
+}
+
+void promises_store_opened(unsigned slot, uint64_t index)
+{
+    if (last_run[slot] != NULL && last_run[slot]->flushed > index)
+        last_run[slot]->flushed = index;
 }
 
 void promises_cloned(uint64_t directory)
@@ -133,7 +141,8 @@ void promises_sent(const struct life *life, const struct raft_message *m)
         promise_vote(life, m->term, m->from);
 }
 
-/* What the member still knows remains a promise, which a second loss can break. */
+/* Clears the promises that the WAL has lost. The others stay in force, except in a directory
+ * with a clone, whose two processes each break the other's. */
 static void forget(struct directory *d, const struct raft_status *st,
                    uint64_t last_index)
 {
@@ -164,6 +173,12 @@ void promises_booted(const struct life *life)
     struct raft_status st;
 
     raft_status(life->node->engine.raft, &st);
+    SIM_RULE(d != last_run[life->slot] || d == cloned ||
+                 last_index >= d->flushed,
+             "%u starts with a log up to %" PRIu64
+             ", although its store had reached %" PRIu64,
+             life->slot, last_index, d->flushed);
+    last_run[life->slot] = d;
     if (wal_dir->forgetful || d == cloned)
         forget(d, &st, last_index);
     wal_dir->forgetful = false;
@@ -190,6 +205,7 @@ void promises_served(const struct life *life)
 
 void promises_step(const struct life *life)
 {
+    directory_of(life)->flushed = store_flushed_index(life->node->domain.store);
     if (node_has_caught_up(life->node) && node_refusal(life->node) == NULL)
         promises_served(life);
 }

@@ -14,6 +14,9 @@ struct raft_message;
 /* The WAL in this slot suffers a loss that its member cannot be expected to notice. The
  * next startup on it may know less than was promised. */
 void promises_may_forget(unsigned slot);
+/* A process has opened the store in this slot, which shows that the log had reached `index`.
+ * That is 0 if the store does not open. */
+void promises_store_opened(unsigned slot, uint64_t index);
 /* Two processes run on copies of it. Neither knows what the other promises. */
 void promises_cloned(uint64_t directory);
 void promises_clone_ended(void);

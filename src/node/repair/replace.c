@@ -36,6 +36,32 @@ static int remove_half_built(const struct node_config *config,
     return err;
 }
 
+/* The damaged store may be the only evidence that the WAL has lost its tail since the
+ * marker was written. The startup that follows the failed repair acts on it. */
+static int check_wal_reaches_store(const struct repair_target *target,
+                                   struct errmsg *msg)
+{
+    struct data_path dir = data_path(target->config->data_dir, DATA_STORE);
+    struct domain settings;
+    struct store_config config;
+    struct store *store;
+    uint64_t index = 0;
+    uint64_t term = 0;
+
+    domain_init(&settings, target->config, NULL, NULL);
+    config = settings.config.store;
+    config.dir = dir.text;
+    config.aside = true;
+    config.check_later = 1;
+    if (file_exists(dir.text) && store_open(&config, &store, NULL) == 0) {
+        store_consistent_index(store, &index, &term);
+        store_close(store);
+    }
+    return index > target->log.snapshot.index
+               ? wal_contents_check_applied(&target->log, index, term, msg)
+               : 0;
+}
+
 int repair_target_open(struct repair_target *target, struct errmsg *msg)
 {
     const struct node_config *config = target->config;
@@ -49,6 +75,8 @@ int repair_target_open(struct repair_target *target, struct errmsg *msg)
                                  &target->identity, msg);
     if (err == 0 && config->force_new_cluster && !target->identity.forced)
         err = err_set(msg, ERR_INVALID, "--force-new-cluster is set");
+    if (err == 0)
+        err = check_wal_reaches_store(target, msg);
     if (err == 0)
         err = remove_half_built(config, msg);
     return err;
