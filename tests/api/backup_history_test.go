@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -37,6 +38,37 @@ func TestHistorySurvivesLeaderThatAloneKnewIt(t *testing.T) {
 		t.Fatalf("want the history %s, got %s", want, got)
 	}
 	requireLatestRestored(t, a, leader(t, others))
+}
+
+// The followers could have elected a successor, which would start the log at a later entry.
+func TestHistoryGetsNoFirstBaseFromUnconfirmedLeader(t *testing.T) {
+	t.Parallel()
+	a := newS3Archive(t)
+	arrived, released := make(chan struct{}), make(chan struct{})
+	release := sync.OnceFunc(func() { close(released) })
+	defer release()
+	holdFirst := sync.OnceFunc(func() { close(arrived); <-released })
+	a.Inject(func(operation string) harness.S3Fault {
+		if operation == "PutObject" {
+			holdFirst()
+		}
+		return harness.S3Healthy
+	})
+	cluster := harness.StartCluster(t, harness.Options{Env: a.env}, three...)
+	<-arrived
+	first := leader(t, cluster)
+	for _, s := range cluster.Others(first) {
+		mustCall(t)(nil, s.Signal(syscall.SIGSTOP))
+	}
+	release()
+	awaitUpload(t, first, func(status uploadStatus) bool { return status.State == "no-leader" })
+	if bases := a.files.objects(".zst"); len(bases) > 0 {
+		t.Errorf("the leader has uploaded %v", bases)
+	}
+	for _, s := range cluster.Others(first) {
+		mustCall(t)(nil, s.Signal(syscall.SIGCONT))
+	}
+	awaitUpload(t, first, uploadCaughtUp)
 }
 
 func TestHistoryDiffersBetweenFoundings(t *testing.T) {

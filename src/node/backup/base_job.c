@@ -104,6 +104,6 @@ void uploader_run_base_job(struct uploader *u, const struct planner_view *view)
 {
     if (u->base_job.thread.running)
         watch_base_job(u, view);
-    else
+    else if (!u->confirming)
         start_base_job(u, view);
 }

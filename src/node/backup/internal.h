@@ -141,7 +141,7 @@ struct uploader {
     struct errmsg store_error;
     uint64_t error_logged_ns;
 
-    struct node_barrier confirmation; /* of the leadership, after a conflict */
+    struct node_barrier confirmation; /* of the leadership */
     bool confirming;
     struct errmsg conflict; /* the evidence for the confirmed conflict */
     uv_timer_t stop_timer;

@@ -62,6 +62,28 @@ void uploader_report_failure(struct uploader *u, struct errmsg *error,
              LOG_U64("applied-index", u->engine->applied));
 }
 
+/* ---- confirming the leadership ---- */
+
+/* No job starts until `done` has cleared `confirming`. */
+static void confirm_leadership(struct uploader *u,
+                               void (*done)(struct node_barrier *))
+{
+    u->confirming = true;
+    u->confirmation.done = done;
+    engine_barrier(u->engine, &u->confirmation);
+}
+
+/* A successor that has listed the location before the first segment arrived starts the log
+ * later, and would leave a hole after this member's base. This rules out such a successor. */
+static void on_first_segment_confirmed(struct node_barrier *barrier)
+{
+    struct uploader *u = container_of(barrier, struct uploader, confirmation);
+
+    u->confirming = false;
+    if (barrier->err < 0 && uploader_view(u, clock_mono_ns()).leads)
+        confirm_leadership(u, on_first_segment_confirmed);
+}
+
 /* ---- a clone ---- */
 
 /* The segments may have come from a newer leader. If this member still leads after it
@@ -161,7 +183,7 @@ static void take_log_result(struct uploader *u, uint64_t now_ns)
         uploader_note_backup_exists(u, job->is_encrypted);
     if (job->result.joined || (base_failed && u->planner.base_failures == 0))
         u->store_error.text[0] = '\0';
-    /* A new base does not help while the location refuses all reads. */
+    /* The status shows the read error, because the next manifest may be unreadable too. */
     if (job->loss.text[0] != '\0' && job->unread_manifests > 0)
         uploader_report_failure(u, &u->store_error, &job->loss, now_ns);
     if (!awaited_audit || u->planner.uploaded.index != 0 ||
@@ -193,13 +215,14 @@ static void on_log_job_ended(struct engine_thread *thread)
         u->log_error.text[0] = '\0';
         if (job->confirmed_from != 0)
             leave_history(u, now_ns);
+        else if (job->result.joined && job->result.audit.base_index == 0 &&
+                 u->planner.led)
+            confirm_leadership(u, on_first_segment_confirmed);
     } else if (job->conflict_from == 0) {
         if (job->thread.err != ERR_STOPPED)
             uploader_report_failure(u, &u->log_error, &job->thread.msg, now_ns);
     } else if (u->planner.led) {
-        u->confirming = true;
-        u->confirmation.done = on_leadership_confirmed;
-        engine_barrier(u->engine, &u->confirmation);
+        confirm_leadership(u, on_leadership_confirmed);
     }
     uploader_run_jobs(u, now_ns);
 }

@@ -173,7 +173,8 @@ static void engine_tick(uv_timer_t *timer)
 /* An id is 16 bits of the member id, 40 bits of milliseconds and an 8-bit
  * counter that carries into the time. Ids do not repeat after a restart unless
  * the member averaged over 256 ids per millisecond (source: etcd's idutil).
- * The counter starts at random, for members_choose_first_history. */
+ * The counter starts at a random value, so that simultaneous foundings rarely derive
+ * the same history id. */
 static void start_ids(struct engine *engine)
 {
     uint64_t ms = clock_wall_ns() / NS_PER_MS;

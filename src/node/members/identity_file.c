@@ -188,8 +188,8 @@ void members_choose_history(struct members *members, uint64_t term)
     set_history(members, random_id(), term);
 }
 
-/* Returns whether the log has every entry since the founding or restore, which wrote those of
- * term 1. Without an origin, other clusters may have been copied from the same log. */
+/* Returns whether the log has every entry since the founding or restore, which wrote the
+ * entries of term 1. If the origin is unknown, other clusters may have copies of this log. */
 static bool log_starts_at_origin(const struct members *members)
 {
     const struct raft *raft = members->engine->raft;
