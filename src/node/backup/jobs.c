@@ -73,8 +73,8 @@ static void confirm_leadership(struct uploader *u,
     engine_barrier(u->engine, &u->confirmation);
 }
 
-/* A successor that has listed the location before the first segment arrived starts the log
- * later, and would leave a hole after this member's base. This rules out such a successor. */
+/* A successor that is elected before the first segment arrives starts the log at a higher
+ * index, which would leave a hole after this member's base. The barrier proves that there is none. */
 static void on_first_segment_confirmed(struct node_barrier *barrier)
 {
     struct uploader *u = container_of(barrier, struct uploader, confirmation);
@@ -216,7 +216,7 @@ static void on_log_job_ended(struct engine_thread *thread)
         if (job->confirmed_from != 0)
             leave_history(u, now_ns);
         else if (job->result.joined && job->result.audit.base_index == 0 &&
-                 u->planner.led)
+                 uploader_view(u, now_ns).leads)
             confirm_leadership(u, on_first_segment_confirmed);
     } else if (job->conflict_from == 0) {
         if (job->thread.err != ERR_STOPPED)
