@@ -13,13 +13,13 @@
  *      can still run, it first checks that a source exists (node/repair.h).
  *   2. Before the node opens, the repair locks the WAL and opens the peer transport
  *      without Raft. It asks the members in member/repair/peers, the leader first.
+ *      It fails instead if the damaged store opens and the WAL lacks its last entry.
  *   3. The source sends the image to the member's registered peer URL, like a snapshot.
  *   4. The repair builds a store from the image and opens it to verify it. It updates the
  *      WAL, renames the damaged store to member/kv.damaged, renames the new store into
  *      place and retires the marker. After a crash it starts again at step 2.
  *
  * Invariants
- *   - The WAL has the last entry of the damaged store, if that store can be opened.
  *   - The image is no older than the WAL's snapshot record, so no entry is missing.
  *   - If the WAL has the image's last entry, all entries stay. Otherwise the image is
  *     recorded as a snapshot, as in Raft's InstallSnapshot: it covers the WAL's entries

@@ -39,6 +39,18 @@ func TestStartupFailsOnUnreadableStoreIdentity(t *testing.T) {
 	putOnce(t, s, "after")
 }
 
+// The repair needs the damaged store to check the WAL, and an I/O error is no damage.
+func TestStartupRepairFailsOnUnreadableStore(t *testing.T) {
+	t.Parallel()
+	s := follower(t, clusterWithHistory(t, false))
+	s.Kill()
+	mustCall(t)(nil, os.WriteFile(filepath.Join(s.DataDir, "member/repair/pending"), nil, 0o600))
+	s.SetEnv("LD_PRELOAD="+faultLibrary(t), "FAULTIO_OP=open", "FAULTIO_NTH=1",
+		"FAULTIO_STICKY=1", "FAULTIO_ERRNO=EIO", "FAULTIO_MATCH=member/kv/data.mdb")
+	launchMembers(t, s)
+	requireStartupFailure(t, s, "cannot repair the damaged store")
+}
+
 func TestStartupSkipsDirectoryThatCannotBeSynced(t *testing.T) {
 	t.Parallel()
 	s := harness.Start(t, harness.Options{})

@@ -36,30 +36,49 @@ static int remove_half_built(const struct node_config *config,
     return err;
 }
 
-/* The damaged store may be the only evidence that the WAL has lost its tail since the
- * marker was written. The startup that follows the failed repair acts on it. */
+/* Skips the check of the key bucket's leaf pages, where most damage is. */
+static int read_applied_entry(const struct node_config *node,
+                              struct wal_position *applied, struct errmsg *msg)
+{
+    struct data_path dir = data_path(node->data_dir, DATA_STORE);
+    struct domain settings;
+    struct store *store;
+    int err;
+
+    if (!file_exists(dir.text))
+        return 0;
+    domain_init(&settings, node, NULL, NULL);
+    settings.config.store.dir = dir.text;
+    settings.config.store.aside = true;
+    settings.config.store.check_later = 1;
+    err = store_open(&settings.config.store, &store, msg);
+    if (err < 0)
+        return err;
+    store_consistent_index(store, &applied->index, &applied->term);
+    store_close(store);
+    return 0;
+}
+
+/* The damaged store may be the only evidence that the WAL has lost its tail. */
 static int check_wal_reaches_store(const struct repair_target *target,
                                    struct errmsg *msg)
 {
-    struct data_path dir = data_path(target->config->data_dir, DATA_STORE);
-    struct domain settings;
-    struct store_config config;
-    struct store *store;
-    uint64_t index = 0;
-    uint64_t term = 0;
+    struct wal_position applied = {0};
+    int err = read_applied_entry(target->config, &applied, msg);
 
-    domain_init(&settings, target->config, NULL, NULL);
-    config = settings.config.store;
-    config.dir = dir.text;
-    config.aside = true;
-    config.check_later = 1;
-    if (file_exists(dir.text) && store_open(&config, &store, NULL) == 0) {
-        store_consistent_index(store, &index, &term);
-        store_close(store);
+    if (err == ERR_CORRUPT) {
+        log_warn(
+            "cannot check that the WAL is complete, because the damaged store "
+            "does not open",
+            LOG_STR("error", msg->text),
+            LOG_STR("remedy", "make sure that all other members are running"));
+        return 0;
     }
-    return index > target->log.snapshot.index
-               ? wal_contents_check_applied(&target->log, index, term, msg)
-               : 0;
+    if (err < 0 || applied.index <= target->log.snapshot.index)
+        return err;
+    err = wal_contents_check_applied(&target->log, applied.index, applied.term,
+                                     msg);
+    return err < 0 ? err_wrap(msg, err, "the WAL has lost entries") : 0;
 }
 
 int repair_target_open(struct repair_target *target, struct errmsg *msg)
