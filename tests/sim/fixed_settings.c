@@ -60,6 +60,8 @@ SIM_WRAP(int, store_open, const struct store_config *config, struct store **out,
     err = __real_store_open(&small, out, msg);
     if (err == 0)
         store_consistent_index(*out, &index, &term);
+    else if (err != ERR_CORRUPT)
+        return err;
     for (unsigned slot = 0; slot < SIM_SLOTS; slot++)
         if (strcmp(config->dir,
                    data_path(volume_data_dir(slot), DATA_STORE).text) == 0)

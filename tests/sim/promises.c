@@ -25,13 +25,16 @@ struct directory {
     bool has_forgotten;
     uint64_t forgotten_term;  /* it may have voted in terms up to this one */
     uint64_t forgotten_index; /* 0 once it has acknowledged this index again */
-    uint64_t flushed; /* to its store, as far as that can still show it */
 };
 
 static struct directory directories[DIRECTORIES_MAX];
 static size_t directory_count;
 static struct directory *cloned; /* while the clone exists */
-static struct directory *last_run[SIM_SLOTS];
+static struct {
+    const struct directory *directory;
+    uint64_t
+        flushed; /* the store's index; lowered if the reopened store has less */
+} last_run[SIM_SLOTS];
 
 static struct directory *find_directory(uint64_t id)
 {
@@ -71,8 +74,8 @@ void promises_may_forget(unsigned slot)
 
 void promises_store_opened(unsigned slot, uint64_t index)
 {
-    if (last_run[slot] != NULL && last_run[slot]->flushed > index)
-        last_run[slot]->flushed = index;
+    if (last_run[slot].flushed > index)
+        last_run[slot].flushed = index;
 }
 
 void promises_cloned(uint64_t directory)
@@ -173,12 +176,11 @@ void promises_booted(const struct life *life)
     struct raft_status st;
 
     raft_status(life->node->engine.raft, &st);
-    SIM_RULE(d != last_run[life->slot] || d == cloned ||
-                 last_index >= d->flushed,
+    SIM_RULE(d != last_run[life->slot].directory ||
+                 last_index >= last_run[life->slot].flushed,
              "%u starts with a log up to %" PRIu64
              ", although its store had reached %" PRIu64,
-             life->slot, last_index, d->flushed);
-    last_run[life->slot] = d;
+             life->slot, last_index, last_run[life->slot].flushed);
     if (wal_dir->forgetful || d == cloned)
         forget(d, &st, last_index);
     wal_dir->forgetful = false;
@@ -205,7 +207,9 @@ void promises_served(const struct life *life)
 
 void promises_step(const struct life *life)
 {
-    directory_of(life)->flushed = store_flushed_index(life->node->domain.store);
+    last_run[life->slot].directory = directory_of(life);
+    last_run[life->slot].flushed =
+        store_flushed_index(life->node->domain.store);
     if (node_has_caught_up(life->node) && node_refusal(life->node) == NULL)
         promises_served(life);
 }

@@ -15,7 +15,7 @@ struct raft_message;
  * next startup on it may know less than was promised. */
 void promises_may_forget(unsigned slot);
 /* A process has opened the store in this slot, which shows that the log had reached `index`.
- * That is 0 if the store does not open. */
+ * That is 0 if the store is too damaged to open. */
 void promises_store_opened(unsigned slot, uint64_t index);
 /* Two processes run on copies of it. Neither knows what the other promises. */
 void promises_cloned(uint64_t directory);

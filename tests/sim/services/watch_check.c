@@ -14,6 +14,19 @@ static bool is_watched(const Etcdserverpb__WatchCreateRequest *request,
     return message_in_range(event->kv->key, request->key, request->range_end);
 }
 
+/* As in etcd, a compaction keeps only a key's last change in its own revision. */
+static bool may_be_compacted(int64_t compacted_rev, int64_t rev, size_t i)
+{
+    const struct revision_record *record = changelog_at(rev);
+
+    for (size_t later = i + 1; rev == compacted_rev && later < record->n_events;
+         later++)
+        if (message_compare(record->events[i]->kv->key,
+                            record->events[later]->kv->key) == 0)
+            return true;
+    return false;
+}
+
 int64_t watch_check_first_missing(const struct watch_position *position,
                                   int64_t rev)
 {
@@ -21,7 +34,8 @@ int64_t watch_check_first_missing(const struct watch_position *position,
         const struct revision_record *record = changelog_at(at);
 
         for (size_t i = 0; i < record->n_events; i++)
-            if (is_watched(position->request, record->events[i]))
+            if (is_watched(position->request, record->events[i]) &&
+                !may_be_compacted(position->compacted_rev, at, i))
                 return at;
     }
     return 0;
@@ -55,19 +69,6 @@ static void check_prev_kv(const struct watch_position *position,
         event->prev_kv != NULL ? "a wrong" : "no", before + 1);
 }
 
-/* As in etcd, a compaction keeps only a key's last change in its own revision. */
-static bool may_be_compacted(const struct api_call *call, int64_t rev, size_t i)
-{
-    const struct revision_record *record = changelog_at(rev);
-
-    for (size_t later = i + 1;
-         rev == call->compacted_rev && later < record->n_events; later++)
-        if (message_compare(record->events[i]->kv->key,
-                            record->events[later]->kv->key) == 0)
-            return true;
-    return false;
-}
-
 /* Checks the response's events from `at` on against one revision. Returns the index of
  * the first event of a later revision. */
 static size_t check_revision(const struct watch_position *position,
@@ -85,7 +86,7 @@ static size_t check_revision(const struct watch_position *position,
                        message_equal(response->events[at]->kv, expected->kv);
 
         if (!is_watched(request, expected) ||
-            (!is_next && may_be_compacted(call, rev, i)))
+            (!is_next && may_be_compacted(call->compacted_rev, rev, i)))
             continue;
         SIM_RULE(is_next,
                  "watcher %" PRId64
