@@ -19,6 +19,22 @@ const (
 	droppedMetric   = "etcd_debugging_mvcc_db_compaction_keys_total"
 )
 
+// A garbageKind is one row of the table. `key` returns the i-th key that a round overwrites.
+type garbageKind struct {
+	name, title, target string
+	key                 func(round, i, stride int) int
+}
+
+func firstKeys(_, i, _ int) int { return i }
+
+// The kinds run in this order, and the first has only one round.
+var garbageKinds = []garbageKind{
+	{"first", "first compaction after startup", "", firstKeys},
+	{"recent", "the revisions are from the previous interval", "ratio at most 2", firstKeys},
+	{"old", "the revisions are old, and spread over the file", "ratio at most 2",
+		func(round, i, stride int) int { return i*stride + round%stride }},
+}
+
 func compactionWork(o overloadOptions) work {
 	if o.short {
 		o.size /= 10
@@ -26,44 +42,56 @@ func compactionWork(o overloadOptions) work {
 	live := []int{o.scaled(150000), 10 * o.scaled(150000)}
 	garbage := min(20000, live[0])
 	w := work{name: "compaction", choradFlags: []string{"--scrub-interval=0", "--auto-defrag=false"},
-		figures: []figure{
-			{"cpu0", fmt.Sprintf("CPU time to drop %s revisions, with %s live keys of 2 KB",
-				amount(garbage), amount(live[0])), ""},
-			{"cpu1", fmt.Sprintf("the same with %s live keys", amount(live[1])), ""},
-			{"ratio", "ratio of the CPU times", "at most 2"},
-		}}
+		heading: fmt.Sprintf("CPU time to drop %s revisions, with %s and %s live keys of 2 KB",
+			amount(garbage), amount(live[0]), amount(live[1]))}
+	for _, kind := range garbageKinds {
+		w.figures = append(w.figures, figure{kind.name, kind.title, kind.target})
+	}
 	return withFigures(w, 30*time.Minute, func(ctx context.Context, c column, s *server) error {
-		var cpu [2]float64
-		for i, keys := range live {
-			err := restartWith(ctx, s, "", true)
-			if err == nil {
-				_, err = dbSizes{keys, compactionValue}.put(ctx, c.bench, s, keys)
-			}
-			if err != nil {
-				return fmt.Errorf("cannot load %d keys: %w", keys, err)
-			}
-			var used []float64
-			for range 1 + c.reps {
-				ms, err := compactionCPU(ctx, s, garbage)
-				if err != nil {
-					return fmt.Errorf("compaction with %d keys: %w", keys, err)
-				}
-				used = append(used, ms)
-			}
-			c.say("%s: compactions used %s ms", s.program, numbers(used))
-			// The first compaction is a warm-up.
-			cpu[i] = median(used[1:])
-			c.set(fmt.Sprint("cpu", i), "%s ms", number(cpu[i]))
+		small, err := compactionCosts(ctx, c, s, live[0], garbage)
+		if err != nil {
+			return err
 		}
-		c.check("ratio", cpu[1] <= 2*cpu[0], "%.2f", cpu[1]/cpu[0])
-		return nil
+		large, err := compactionCosts(ctx, c, s, live[1], garbage)
+		for i := range large {
+			c.check(garbageKinds[i].name, large[i] <= 2*small[i], "%s and %s ms; ratio %.1f",
+				number(small[i]), number(large[i]), large[i]/small[i])
+		}
+		return err
 	})
+}
+
+// compactionCosts loads an empty server, and returns the median CPU time of each garbageKind.
+func compactionCosts(ctx context.Context, c column, s *server, keys, garbage int) (medians []float64, err error) {
+	if err = restartWith(ctx, s, "", true); err == nil {
+		_, err = dbSizes{keys, compactionValue}.put(ctx, c.bench, s, keys)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("cannot load %d keys: %w", keys, err)
+	}
+	rounds := 1
+	for _, kind := range garbageKinds {
+		var used []float64
+		for round := range rounds {
+			ms, err := compactionCPU(ctx, s, garbage, func(i int) int { return kind.key(round, i, keys/garbage) })
+			if err != nil {
+				return medians, fmt.Errorf("compaction with %d keys: %w", keys, err)
+			}
+			used = append(used, ms)
+		}
+		c.say("%s: %d keys: %s: %s ms", s.program, keys, kind.name, numbers(used))
+		medians, rounds = append(medians, median(used)), c.reps
+	}
+	return medians, nil
 }
 
 // compactionCPU overwrites keys and compacts. It returns the server's CPU time in
 // milliseconds, from an idle server until it is idle again.
-func compactionCPU(ctx context.Context, s *server, garbage int) (float64, error) {
-	if _, err := load(ctx, s.addr, 0, garbage, compactionValue); err != nil {
+func compactionCPU(ctx context.Context, s *server, garbage int, keyOf func(int) int) (float64, error) {
+	v := value(compactionValue)
+	if _, err := flood(ctx, s.addr, garbage, 64, pathPut, func(i int) []byte {
+		return putRequest(nil, key(keyOf(i)), v)
+	}); err != nil {
 		return 0, err
 	}
 	conn, err := s.dial()

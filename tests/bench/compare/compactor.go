@@ -3,6 +3,7 @@ package main
 // Compacts periodically, as the Kubernetes API server does, and records the database size.
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -31,39 +32,47 @@ func currentRevision(ctx context.Context, s *server) (uint64, error) {
 
 // compactPeriodically divides `length` into n intervals and compacts in the middle of
 // each, up to the revision at which the previous compaction started. It starts no
-// compaction after `length`, so a slow server completes fewer than n.
+// compaction after `length`, so a slow server completes fewer than n. It continues after
+// a failure, and returns the first.
 func compactPeriodically(ctx context.Context, c column, s *server, length time.Duration,
-	n int) (done compactions, err error) {
+	n int) (done compactions, failure error) {
 	began, interval := time.Now(), length/time.Duration(n)
-	conn, err := s.dial()
+	previous, err := currentRevision(ctx, s)
 	if err != nil {
 		return done, err
 	}
-	defer conn.close()
-	previous, err := currentRevision(ctx, s)
-	for i := 0; i < n && err == nil && time.Since(began) < length; i++ {
+	for i := 0; i < n && time.Since(began) < length; i++ {
 		if err = sleepUntil(ctx, began.Add(interval/2+time.Duration(i)*interval)); err != nil {
-			break
+			return done, cmp.Or(failure, err)
 		}
-		physical := appendNumber(appendNumber(nil, 1, previous), 2, 1)
-		if previous, err = currentRevision(ctx, s); err != nil {
-			break
+		now, err := currentRevision(ctx, s)
+		if err == nil {
+			err, previous = done.compact(ctx, c, s, previous), now
 		}
-		start := time.Now()
-		if _, err = conn.unary(ctx, pathCompact, physical); err != nil {
-			break
-		}
-		took := time.Since(start).Seconds()
-		var size float64
-		if size, err = dbSize(ctx, conn); err == nil {
-			c.say("%s: compaction %d took %.2f s; database %.0f MB", s.program, i+1, took, size/1e6)
-			done.seconds, done.sizesMB = append(done.seconds, took), append(done.sizesMB, size/1e6)
+		if err != nil && failure == nil {
+			failure = fmt.Errorf("compaction %d: %w", i+1, err)
 		}
 	}
+	return done, failure
+}
+
+func (done *compactions) compact(ctx context.Context, c column, s *server, revision uint64) error {
+	conn, err := s.dial()
 	if err != nil {
-		err = fmt.Errorf("compaction %d: %w", len(done.seconds)+1, err)
+		return err
 	}
-	return done, err
+	defer conn.close()
+	began, physical := time.Now(), appendNumber(appendNumber(nil, 1, revision), 2, 1)
+	if _, err = conn.unary(ctx, pathCompact, physical); err != nil {
+		return err
+	}
+	took := time.Since(began).Seconds()
+	size, err := dbSize(ctx, conn)
+	if err == nil {
+		c.say("%s: a compaction took %.2f s; database %.0f MB", s.program, took, size/1e6)
+		done.seconds, done.sizesMB = append(done.seconds, took), append(done.sizesMB, size/1e6)
+	}
+	return err
 }
 
 const levelTarget = "last at most 5 % above the middle"
@@ -74,8 +83,9 @@ func (done compactions) record(c column, n int, shownMB func(all []float64) []fl
 	if count == 0 {
 		return
 	}
-	slowest := slices.Max(done.seconds)
-	c.check("compaction", count == n && slowest < 60, "%.2f s; %d of %d completed", slowest, count, n)
+	first, later := done.seconds[0], slices.Max(done.seconds[min(1, count-1):])
+	c.check("compaction", count == n && max(first, later) < 60, "%s s; %s s; %d of %d completed",
+		number(first), number(later), count, n)
 	text := ""
 	for _, size := range shownMB(sizes) {
 		text += " / " + number(size)

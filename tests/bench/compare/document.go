@@ -14,7 +14,7 @@ var targetColumns = []string{" target ", " met ", " below etcd "}
 func (b *bench) forManual(results string, share float64) string {
 	var t strings.Builder
 	fmt.Fprintf(&t, "- chorad %s, %s; fdatasync %s; other programs %.0f %%",
-		b.commit(), b.began.UTC().Format("2006-01-02"), syncTime(b.dir), share*100)
+		b.commit, b.began.UTC().Format("2006-01-02"), syncTime(b.dir), share*100)
 	if reps := b.repetitions(); reps > 1 {
 		fmt.Fprintf(&t, "; medians of %d repetitions", reps)
 	}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -34,12 +35,12 @@ func (c column) check(name string, met bool, format string, args ...any) {
 	c.cells[name+" met "+c.program] = map[bool]string{true: "met", false: "**no**"}[met]
 }
 
-// latency records the p99 of calls. The target is met if none failed and the p99 is below limitMS.
+// latency records the p99 and the maximum of calls. The target is met if none failed and the p99 is below limitMS.
 func (c column) latency(name string, limitMS float64, lasted []time.Duration, failed int) {
 	if len(lasted) > 0 {
 		p99 := percentiles(lasted)[2]
-		c.check(name, p99 < limitMS && failed == 0, "%.1f ms; %d of %s failed",
-			p99, failed, amount(len(lasted)))
+		c.check(name, p99 < limitMS && failed == 0, "%.1f ms; %s ms; %d of %s failed",
+			p99, number(slices.Max(lasted).Seconds()*1000), failed, amount(len(lasted)))
 	}
 }
 
@@ -92,7 +93,7 @@ func withFigures(w work, limit time.Duration, measure func(context.Context, colu
 
 func figureTable(b *bench, w work) string {
 	var t strings.Builder
-	t.WriteString("| measurement | chorad | etcd | target | met |\n|---|---|---|---|---|\n")
+	fmt.Fprintf(&t, "| %s | chorad | etcd | target | met |\n|---|---|---|---|---|\n", cmp.Or(w.heading, "measurement"))
 	for _, f := range w.figures {
 		met := ""
 		if f.target != "" {

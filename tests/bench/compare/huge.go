@@ -47,17 +47,18 @@ func hugeWork(o overloadOptions) work {
 		limitMB: cmp.Or(o.memoryLimitMB, max(o.scaled(8000), 300))}
 	h.hot = h.keys / hugeHotEvery
 	const cached = "at most 10 % of the hot set from disk"
-	w := work{name: "huge", memoryLimitMB: h.limitMB, choradFlags: []string{"--scrub-interval=0"},
+	w := work{name: "huge", memoryLimitMB: h.limitMB,
 		figures: []figure{
 			{"load", fmt.Sprintf("load %s keys of 1.9 KB with %s MB of memory: time; database size",
 				amount(h.keys), amount(h.limitMB)), ""},
-			{"put", fmt.Sprintf("1,000 puts/s of 4 KB for %v: p99", h.length), "under 20 ms"},
-			{"get", fmt.Sprintf("1,000 gets/s of %s hot keys: p99", amount(h.hot)), ""},
-			{"page", "lists of 1/256 of the keys: p99 of a page of 500", ""},
-			{"compaction", fmt.Sprintf("a compaction every %v: the slowest", h.length/hugeCompactions), "under 60 s"},
+			{"put", fmt.Sprintf("1,000 puts/s for %v, nine in ten of 4 KB: p99; maximum", h.length), "under 20 ms"},
+			{"get", fmt.Sprintf("1,000 gets/s of %s hot keys: p99; maximum", amount(h.hot)), ""},
+			{"page", "lists of 1/256 of the keys, in pages of 500: p99; maximum", ""},
+			{"compaction", fmt.Sprintf("a compaction every %v: the first; the slowest other", h.length/hugeCompactions), "under 60 s"},
 			{"size", "database size after each compaction", levelTarget},
 			{"memory", "peak anonymous memory under that load", ""},
-			{"restart", "restart, until a linearizable read succeeds", "under 10 s"},
+			{"crash", "start after `kill -9` at the end of that load, until a linearizable read succeeds", "under 10 s"},
+			{"restart", "a clean stop; the start after it", "start under 10 s"},
 			{"hot-idle", fmt.Sprintf("reading the hot set (%s MB) again: disk reads; get p99", number(h.hotMB())), ""},
 			{"hot-snapshot", "the same after a snapshot", cached},
 			{"hot-restart", "the same after a restart", ""},
@@ -81,9 +82,21 @@ func (h huge) measure(ctx context.Context, c column, s *server) error {
 	if err := h.load(ctx, c, s); err != nil {
 		return fmt.Errorf("load: %w", err)
 	}
-	if err := h.sustain(ctx, c, s); err != nil {
+	// A server that has failed some requests can still be measured further.
+	return errors.Join(h.sustain(ctx, c, s), h.restarts(ctx, c, s))
+}
+
+// restarts measures the startup and the page cache.
+func (h huge) restarts(ctx context.Context, c column, s *server) error {
+	if err := cmp.Or(ctx.Err(), s.alive()); err != nil {
 		return err
 	}
+	s.kill()
+	took, err := s.start(ctx)
+	if err != nil {
+		return fmt.Errorf("start after kill -9: %w", err)
+	}
+	c.check("crash", took < 10*time.Second, "%.2f s", took.Seconds())
 	for _, step := range h.cacheSteps(ctx, c, s) {
 		_, err := h.readHot(ctx, s, 2)
 		began := time.Now()
@@ -155,23 +168,28 @@ func (h huge) sustain(ctx context.Context, c column, s *server) error {
 			pages.add(err, lasted...)
 		}
 	})
-	done, err := compactPeriodically(ctx, c, s, h.length, hugeCompactions)
-	if err == nil {
-		err = sleepUntil(ctx, began.Add(h.length))
+	var done compactions
+	var compactErr, getErr error
+	clients.Go(func() { done, compactErr = compactPeriodically(ctx, c, s, h.length, hugeCompactions) })
+	for time.Since(began) < h.length && err == nil {
+		err = cmp.Or(sleepUntil(ctx, time.Now().Add(100*time.Millisecond)), s.alive())
 	}
 	stop()
-	var getErr error
 	clients.Go(func() { getErr = gets.finish() })
 	putErr := puts.finish()
 	clients.Wait()
 	c.set("memory", "%s MB", number(peak()))
 	done.record(c, hugeCompactions, slices.Clone)
+	// The latencies of a shorter load, or without its unanswered calls, would be too low.
+	if err = errors.Join(err, putErr, getErr); err != nil {
+		return err
+	}
 	lasted, failed := puts.take()
 	c.latency("put", 20, lasted, failed)
 	lasted, failed = gets.take()
 	c.latency("get", math.Inf(1), lasted, failed)
 	c.latency("page", math.Inf(1), pages.lasted, pages.failed)
-	return errors.Join(err, putErr, getErr)
+	return compactErr
 }
 
 // A cacheStep runs between two reads of the hot set.
@@ -182,9 +200,7 @@ type cacheStep struct {
 
 // cacheSteps enables the backup and the scrub by restarts, which keep the page cache.
 func (h huge) cacheSteps(ctx context.Context, c column, s *server) []cacheStep {
-	common := slices.DeleteFunc(slices.Clone(s.more), func(flag string) bool {
-		return strings.HasPrefix(flag, "--scrub-interval=")
-	})
+	common := slices.Clone(s.more)
 	restart := func(flags ...string) (time.Duration, error) {
 		s.stop()
 		s.more = flags
@@ -211,9 +227,11 @@ func (h huge) cacheSteps(ctx context.Context, c column, s *server) []cacheStep {
 			return takeSnapshot(ctx, c.bench, s, conn)
 		}},
 		{"restart", func() error {
-			took, err := restart(s.more...)
+			began := time.Now()
+			took, err := restart(common...)
 			if err == nil {
-				c.check("restart", took < 10*time.Second, "%.2f s", took.Seconds())
+				c.check("restart", took < 10*time.Second, "%.2f s; %.2f s",
+					(time.Since(began) - took).Seconds(), took.Seconds())
 			}
 			return err
 		}},
@@ -226,7 +244,7 @@ func (h huge) cacheSteps(ctx context.Context, c column, s *server) []cacheStep {
 		if err = errors.Join(err, os.Mkdir(dir, 0o700)); err != nil {
 			return err
 		}
-		if _, err = restart(append(s.more, "--backup-url=file://"+dir)...); err != nil {
+		if _, err = restart(append(common, "--backup-url=file://"+dir)...); err != nil {
 			return err
 		}
 		return await(map[string]float64{"chorad_backup_last_base_timestamp_seconds": 1})

@@ -36,12 +36,12 @@ func kubeWritesWork(o overloadOptions) work {
 	w := work{name: "kube-writes", members: 3, figures: []figure{
 		{"rate", fmt.Sprintf("%s conditional updates/s on %s keys of 500 B for %v: achieved rate",
 			amount(k.rate), amount(k.keys), k.length), "99 % of the offered rate"},
-		{"update", "p99, from the scheduled send time", ""},
+		{"update", "from the scheduled send time: p99; maximum", ""},
 		{"cpu", "CPU of the three members; per update", ""},
 		{"generator", "CPU of the load generator", ""},
 		{"events", "events that the watcher received in order and with `prev_kv`", "all"},
 		{"lag", "from an update's response to its event: p99; maximum", ""},
-		{"compaction", fmt.Sprintf("a compaction every %v: the slowest", k.length/writesCompactions), ""},
+		{"compaction", fmt.Sprintf("a compaction every %v: the first; the slowest other", k.length/writesCompactions), ""},
 		{"size", "database size after the first, middle and last compaction", levelTarget},
 	}}
 	return withFigures(w, k.length+10*time.Minute, k.measure)
@@ -159,12 +159,17 @@ func (k kubeWrites) measure(ctx context.Context, c column, s *server) error {
 	if used, err := ownCores(); err == nil {
 		c.set("generator", "%.2f cores", used)
 	}
-	c.check("rate", rate >= 0.99*float64(k.rate), "%.0f/s", rate)
+	keptUp := rate >= 0.99*float64(k.rate)
+	c.check("rate", keptUp, "%.0f/s", rate)
 	last, err := currentRevision(ctx, leader)
 	if err == nil {
 		err = l.record(ctx, c, f, int64(last-loaded))
 	}
 	c.latency("update", math.Inf(1), updates.lasted, updates.failed)
+	if !keptUp {
+		// The backlog grows with the length of the run.
+		c.set("update", "saturated; %d of %s failed", updates.failed, amount(len(updates.lasted)))
+	}
 	compactor.Wait()
 	done.record(c, writesCompactions, func(all []float64) []float64 {
 		return []float64{all[0], all[len(all)/2], all[len(all)-1]}

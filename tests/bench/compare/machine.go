@@ -84,14 +84,19 @@ func (b *bench) machine() []string {
 			runtime.NumCPU(), memory/1e6, strings.TrimSpace(string(kernel)),
 			disk(b.dir), syncTime(b.dir)),
 		fmt.Sprintf("chorad %s; %s; %s; benchmark of etcd 3.6; %s",
-			b.commit(),
+			b.commit,
 			said(b.tool("etcd"), "--version"), runtime.Version(),
 			said("h2load", "--version")),
 	}
 }
 
-func (b *bench) commit() string {
-	return said("git", "-C", b.root, "describe", "--always", "--dirty")
+// describeCommit ignores changes to the manual, which --write makes.
+func describeCommit(root string) string {
+	commit := said("git", "-C", root, "describe", "--always")
+	if exec.Command("git", "-C", root, "diff", "--quiet", "HEAD", "--", ".", ":!docs").Run() != nil {
+		commit += "-dirty"
+	}
+	return commit
 }
 
 // busy is the processor time spent by everyone, and by this program and what

@@ -21,6 +21,7 @@ import (
 type bench struct {
 	root, tools, dir string
 	chorad           string
+	commit           string
 	reps             int
 	only             []string
 	programs         []string
@@ -252,27 +253,34 @@ func (b *bench) section() string {
 	switch {
 	case b.scale.asked:
 		return fmt.Sprintf("scale %dx%d", b.scale.keys, b.scale.value)
+	case slices.Equal(b.only, []string{"huge"}) && b.overload.size != 1 && !b.overload.short:
+		return fmt.Sprint("huge ", b.overload.size)
 	case len(b.only) > 0:
 		return strings.Join(b.only, ",")
 	}
 	return "measured"
 }
 
-// write puts the report between the marks of that name in the document.
-func write(path, name, report string) error {
+// aroundSection returns the document up to and including a section's begin mark, and from its end mark on.
+func aroundSection(path, name string) (head, tail string, err error) {
 	beginMark := "<!-- " + name + ": begin -->\n"
 	endMark := "<!-- " + name + ": end -->\n"
 	text, err := os.ReadFile(path)
+	head, rest, ok := strings.Cut(string(text), beginMark)
+	_, tail, ok2 := strings.Cut(rest, endMark)
+	if err == nil && (!ok || !ok2) {
+		err = fmt.Errorf("%s has no marks for the table %q; add them, or omit --write", path, name)
+	}
+	return head + beginMark, endMark + tail, err
+}
+
+// write replaces a section of the document.
+func write(path, name, report string) error {
+	head, tail, err := aroundSection(path, name)
 	if err != nil {
 		return err
 	}
-	head, rest, ok := strings.Cut(string(text), beginMark)
-	_, tail, ok2 := strings.Cut(rest, endMark)
-	if !ok || !ok2 {
-		return fmt.Errorf("%s: no marks of %q to write between", path, name)
-	}
-	return os.WriteFile(path, []byte(head+beginMark+"\n"+report+"\n"+endMark+
-		tail), 0o644)
+	return os.WriteFile(path, []byte(head+"\n"+report+"\n"+tail), 0o644)
 }
 
 func main() {
@@ -346,10 +354,15 @@ func (b *bench) main(parent, document string) int {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt,
 		syscall.SIGTERM)
 	defer stop()
-	if err := b.scale.room(parent); err != nil {
+	err := b.scale.room(parent)
+	if err == nil && document != "" {
+		_, _, err = aroundSection(document, b.section())
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)
 		return 1
 	}
+	b.commit = describeCommit(b.root)
 	dir, err := os.MkdirTemp(parent, "chorad-bench-")
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "error:", err)

@@ -47,7 +47,7 @@ func mixedTLSWorks() []work {
 }
 
 func mixedTLSWork(r row, readAims, putAims []aim, start func([]*conn) *steady) work {
-	return work{name: r.name, group: "mixed-tls", asked: true, once: true, members: 3, tls: true,
+	return work{name: r.name, group: "mixed-tls", asked: true, members: 3, tls: true,
 		rows: []row{r, {name: r.name + "-reads", title: "its reads", aims: readAims},
 			{name: r.name + "-puts", title: "its puts", aims: putAims}},
 		run: func(ctx context.Context, b *bench, s *server) (samples, error) {

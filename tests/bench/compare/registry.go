@@ -23,11 +23,11 @@ const (
 	reconnectDelay = 500 * time.Millisecond // clientv3's retryConnWait
 )
 
-// An agent's lease ID is its index plus 1. The server restarted the lease's TTL between
-// `sent` and `renewed`.
+// An agent's lease ID is its index plus 1. Its expiry counts from `sent`, so a delay
+// includes the latency of the last renewal.
 type agent struct {
 	due           time.Time // of the next renewal; zero before the grant
-	sent, renewed time.Time // the latest request and the latest response
+	sent          time.Time // of the latest grant or renewal
 	deleted       time.Time // when the watcher received the latest delete event
 	deletes       int
 	pending       bool // a renewal has no response yet
@@ -50,14 +50,14 @@ func registryWork(o overloadOptions) work {
 	}
 	agents, services := max(o.scaled(100000), 100), o.scaled(1000)
 	w := work{name: "registry", members: 3, figures: []figure{
-		{"register", fmt.Sprintf("register %s agents with a %v lease and five keys each, with %s watchers",
-			amount(agents), ttl, amount(services)), ""}}}
+		{"register", fmt.Sprintf("register %s agents with a %v lease and five keys each, and %s watchers, on %d connections",
+			amount(agents), ttl, amount(services), registryConns), ""}}}
 	for phase, title := range []string{"no fault", "leader killed"} {
 		add := func(name, what, target string) {
 			w.figures = append(w.figures, figure{fmt.Sprint(name, phase), title + ": " + what, target})
 		}
 		add("cpu", "CPU of the "+[]string{"three", "two remaining"}[phase]+" members", "")
-		add("memory", "anonymous memory of the largest member", "")
+		add("memory", "peak anonymous memory of the largest member", "")
 		add("lost", "live leases lost", "0")
 		add("events", "stopped agents with exactly five delete events", "all")
 		add("delay", "from expiry to the delete events: p99; maximum", []string{"at most 1 s", ""}[phase])
@@ -117,7 +117,7 @@ func (r *registry) register(ctx context.Context, s *server) error {
 		}
 		r.mu.Lock()
 		for i, now := first, time.Now(); i < first+n; i++ {
-			r.agents[i] = agent{sent: sent, renewed: now, due: now.Add(rand.N(r.ttl / 3))}
+			r.agents[i] = agent{sent: sent, due: now.Add(rand.N(r.ttl / 3))}
 		}
 		r.mu.Unlock()
 		_, err = floodOn(ctx, conns, n, 32, pathTxn, func(i int) (body []byte) {
@@ -170,11 +170,10 @@ func (r *registry) serve(ctx context.Context, conn *conn, client int) {
 }
 
 func (r *registry) onRenewal(response []byte) {
-	now := time.Now()
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := &r.agents[numberField(response, 2)-1]
-	a.renewed, a.due, a.pending = now, now.Add(r.ttl/3), false
+	a.due, a.pending = time.Now().Add(r.ttl/3), false
 	a.lost = a.lost || !isAlive(response)
 }
 
@@ -220,7 +219,7 @@ func (r *registry) tally(phase int) (t registryTally, err error) {
 		case i%100 == phase:
 			t.stopped++
 			if a.deletes >= agentKeys {
-				t.delays = append(t.delays, a.deleted.Sub(a.renewed.Add(r.ttl)))
+				t.delays = append(t.delays, a.deleted.Sub(a.sent.Add(r.ttl)))
 			}
 			if a.deletes == agentKeys {
 				t.exact++
@@ -252,24 +251,27 @@ func (r *registry) phase(ctx context.Context, c column, s *server, phase int) er
 	// etcd also spreads the expiries of many leases over minutes.
 	cores, began := countCores(pidsOf(members)...), time.Now()
 	var t registryTally
+	var used, largest float64
+	var err error
 	for time.Since(began) < r.ttl*4/3 || len(t.delays) < t.stopped && time.Since(began) < 8*r.ttl {
-		err := sleepUntil(ctx, time.Now().Add(500*time.Millisecond))
-		if err == nil {
+		counts := time.Since(began) < r.ttl*4/3 // the same period for both programs
+		if err = sleepUntil(ctx, time.Now().Add(500*time.Millisecond)); err == nil {
 			t, err = r.tally(phase)
+		}
+		if err == nil && counts {
+			used, err = cores()
+		}
+		for _, m := range members {
+			bytes, err2 := m.memory()
+			largest, err = max(largest, bytes), errors.Join(err, err2)
 		}
 		if err != nil {
 			return err
 		}
 	}
-	used, err := cores()
-	largest := 0.0
-	for _, m := range members {
-		bytes, err2 := m.memory()
-		largest, err = max(largest, bytes), errors.Join(err, err2)
-	}
 	countOnly := appendNumber(fromKey([]byte{0}, 0), 9, 1)
-	reply, err2 := members[0].request(ctx, pathRange, countOnly)
-	if err = errors.Join(err, err2); err != nil {
+	reply, err := members[0].request(ctx, pathRange, countOnly)
+	if err != nil {
 		return err
 	}
 	name := func(figure string) string { return fmt.Sprint(figure, phase) }

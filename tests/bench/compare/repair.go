@@ -26,7 +26,7 @@ const (
 )
 
 func repairWork(keys int) work {
-	return work{name: "repair", group: "repair", members: 3, once: true, asked: true, choradOnly: true,
+	return work{name: "repair", group: "repair", members: 3, asked: true, choradOnly: true,
 		// The short log makes the fresh member receive a snapshot at every size.
 		flags: []string{"--quota-backend-bytes=4294967296", "--snapshot-count=1000", "--snapshot-catchup-entries=100"},
 		rows: []row{

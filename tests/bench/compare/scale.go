@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	cryptorand "crypto/rand"
 	"errors"
 	"flag"
 	"fmt"
@@ -172,7 +173,6 @@ func (b *bench) reminder(text string) (quiet func()) {
 func (z dbSizes) put(ctx context.Context, b *bench, s *server, n int) (float64,
 	error) {
 	each := max(1, min(128, 16<<10/(z.value+keySize+16)))
-	v := value(z.value)
 	calls := (n + each - 1) / each
 	// As many keys under way for all sizes of values; with more of them etcd
 	// doesn't answer in time.
@@ -182,7 +182,9 @@ func (z dbSizes) put(ctx context.Context, b *bench, s *server, n int) (float64,
 			b.say("%s: %d of %d keys", s.program, i*each, n)
 		}
 		var body []byte
+		v := make([]byte, z.value)
 		for k := i * each; k < min(n, (i+1)*each); k++ {
+			_, _ = cryptorand.Read(v) // so that a backup cannot compress it
 			body = appendBytes(body, 2, appendBytes(nil, 2,
 				putRequest(nil, key(k%z.keys), v)))
 		}

@@ -87,8 +87,12 @@ func (p *soakPhase) offer(ctx context.Context, conns []*conn) {
 		case <-time.After(time.Millisecond):
 		}
 	}
-	p.failed = failed.Load()
-	p.rate = float64(ended.Load()-p.failed) / time.Since(began).Seconds()
+	p.rate = float64(ended.Load()-failed.Load()) / time.Since(began).Seconds()
+	// A put that has no response a minute later has failed too.
+	for ended.Load() < started && time.Since(began) < p.length+time.Minute && ctx.Err() == nil {
+		time.Sleep(10 * time.Millisecond)
+	}
+	p.failed = started - ended.Load() + failed.Load()
 }
 
 func (p *soakPhase) run(ctx context.Context, leader *server) error {
@@ -203,11 +207,12 @@ func soak(ctx context.Context, b *bench, s *server) (samples, error) {
 	check(over.inFlight >= soakConns*soakDepth*9/10 && wide.inFlight >= 9*over.inFlight,
 		"the generator did not reach its concurrency")
 	check(over.rate >= 0.8*peak.rate, "throughput fell below 80 % of the peak")
-	check(over.failed+wide.failed == 0, "puts failed")
+	check(peak.failed+over.failed+wide.failed == 0, "puts failed")
 	// The allocator and the size of a database commit vary that much.
 	check(over.memoryMB[1] <= 1.25*over.memoryMB[0], "memory grew with time")
 	check(wide.memoryMB[1] <= 1.25*max(over.memoryMB[0], over.memoryMB[1]), "memory grew with concurrency")
-	check(over.dbMB[0] > 0 && wide.dbMB[1] <= 1.25*over.dbMB[0], "the database grew")
+	check(over.dbMB[0] > 0 && wide.dbMB[1] > 0, "the database size is unknown")
+	check(wide.dbMB[1] <= 1.25*over.dbMB[0], "the database grew")
 	check(highestTerm(ctx, leader) == term, "there was an election")
 	check(leaseError() == nil, "the lease expired")
 	if len(missed) > 0 {

@@ -65,6 +65,7 @@ type work struct {
 	choradFlags   []string // flags that etcd does not have
 	memoryLimitMB int      // of each member, unless -memory-limit is set
 	figures       []figure // rows of the workload's own table, if it has one
+	heading       string   // of that table's first column
 }
 
 func cpuAtMost(x float64) aim   { return aim{of: "cpu", atMost: x} }
