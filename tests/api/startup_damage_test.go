@@ -92,6 +92,19 @@ func TestStartupRepairDoesNotHideLostWALTail(t *testing.T) {
 	}
 }
 
+// Without its term, the store's last entry seems to contradict the WAL.
+func TestStartupRepairsStoreWithDamagedTermKey(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{}, three...)
+	s := follower(t, cluster)
+	storeKey(t, httpClient(t, s), "key", s)
+	s.Kill()
+	data := succeeds(os.ReadFile(storeFileOf(s)))
+	mustCall(t)(nil, os.WriteFile(storeFileOf(s), bytes.ReplaceAll(data, []byte("term\x00"), []byte("tern\x00")), 0o600))
+	launchMembers(t, s)
+	awaitLogs(t, "repaired the store", s)
+}
+
 // readDamagedRecord damages a record of a running member and lets the member find it.
 func readDamagedRecord(t *testing.T, s *harness.Server) {
 	t.Helper()

@@ -62,6 +62,25 @@ static int remove_leftovers(const struct store *store, struct errmsg *msg)
     return err;
 }
 
+/* Returns MDB_CORRUPTED if any record of the meta bucket is damaged. */
+static int check_meta_records(const struct store_env *env, MDB_txn *txn)
+{
+    MDB_cursor *cursor;
+    MDB_val k;
+    MDB_val v;
+    struct bytes value;
+    int err = mdb_cursor_open(txn, env->dbi[STORE_META], &cursor);
+
+    if (err != 0)
+        return err;
+    while (err == 0 && (err = mdb_cursor_get(cursor, &k, &v, MDB_NEXT)) == 0)
+        if (!store_record_check(STORE_META, bytes_of(k.mv_data, k.mv_size),
+                                bytes_of(v.mv_data, v.mv_size), &value))
+            err = MDB_CORRUPTED;
+    mdb_cursor_close(cursor);
+    return err == MDB_NOTFOUND ? 0 : err;
+}
+
 static int get_u64(const struct store_env *env, MDB_txn *txn, const char *name,
                    uint64_t *n)
 {
@@ -71,8 +90,9 @@ static int get_u64(const struct store_env *env, MDB_txn *txn, const char *name,
     int err = mdb_get(txn, env->dbi[STORE_META], &k, &v);
 
     *n = 0;
+    /* A new store has no such record, but its key may also be damaged. */
     if (err == MDB_NOTFOUND)
-        return 0;
+        return check_meta_records(env, txn);
     if (err != 0)
         return err;
     if (!store_record_check(STORE_META, bytes_of(name, strlen(name)),
