@@ -32,7 +32,8 @@ struct sender {
     size_t receiving;
     size_t executing;
     unsigned finishes; /* the chance per step that they do, in 1000 */
-    unsigned read_steps;
+    unsigned
+        read_steps; /* in a row: the budget counts no tick while it throttles */
     unsigned needless_steps; /* waited although the memory was available */
     bool is_throttled;
 };
@@ -88,8 +89,10 @@ static bool read_step(struct sender *s)
         return false;
     /* on_resume may run before the call returns. */
     s->is_throttled = true;
-    if (!budget_may_read(s->account))
+    if (!budget_may_read(s->account)) {
+        s->read_steps = 0;
         return false;
+    }
     s->is_throttled = false;
     s->read_steps++;
     s->received += s->step_bytes;
