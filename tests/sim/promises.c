@@ -32,8 +32,8 @@ static size_t directory_count;
 static struct directory *cloned; /* while the clone exists */
 static struct {
     const struct directory *directory;
-    uint64_t
-        flushed; /* the store's index; lowered if the reopened store has less */
+    /* The store's index; lowered if the reopened store has less. */
+    uint64_t flushed;
 } last_run[SIM_SLOTS];
 
 static struct directory *find_directory(uint64_t id)
