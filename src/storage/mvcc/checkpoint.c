@@ -20,10 +20,12 @@ static bool is_due(struct mvcc *mvcc, uint64_t part)
     const struct checkpoint *c = &mvcc->checkpoint;
     /* Not revisions: one may have as many records as a transaction has puts. */
     uint64_t behind = atomic_load(&mvcc->counters.records) - c->records;
+    /* Startup cannot use a checkpoint that a compaction has passed. Replace it when
+     * compactions are halfway there, before the next one passes it. */
+    int64_t compacted = mvcc_compacted(mvcc);
 
-    /* With a compaction beyond it, it doesn't count any more. */
     return c->revision < 0 || c->generation != store_generation(mvcc->store) ||
-           mvcc_compacted(mvcc) > c->revision ||
+           compacted - c->compacted > c->revision - compacted ||
            behind > mvcc_stats(mvcc).keys / part;
 }
 

@@ -339,6 +339,7 @@ static void use_index(const struct reading *r, struct part *all)
     mvcc->checkpoint.stamp = r->stamp;
     mvcc->checkpoint.generation = store_generation(mvcc->store);
     mvcc->checkpoint.revision = r->head.revision;
+    mvcc->checkpoint.compacted = r->head.compacted;
 }
 
 int checkpoint_read(struct mvcc *mvcc, struct checkpoint_at at,

@@ -267,6 +267,7 @@ static int put_in_place(struct writing *w, const char *path)
     c->stamp = w->stamp;
     c->generation = w->generation;
     c->revision = w->head.revision;
+    c->compacted = w->head.compacted;
     c->records = w->records;
     /* Should the old name come back after a power failure, it still counts. */
     return file_sync_dir(c->dir, w->msg);

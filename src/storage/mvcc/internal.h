@@ -39,11 +39,12 @@ struct txn {
 struct checkpoint {
     char *dir; /* NULL: checkpoints are disabled */
     char *path;
-    /* The next four fields describe the current file, if `generation` is still the
+    /* The next five fields describe the current file, if `generation` is still the
      * store's. The thread that writes checkpoints owns them. */
     uint64_t stamp;
     uint64_t generation;
     int64_t revision; /* -1: there is none */
+    int64_t compacted;
     uint64_t records; /* counters.records at that time */
     pthread_t thread;
     bool running;

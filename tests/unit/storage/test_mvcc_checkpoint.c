@@ -342,6 +342,32 @@ static void test_due_at_stop(void **state)
     assert_int_equal(kv->mvcc->checkpoint.revision, 4);
 }
 
+/* Kubernetes compacts at the revision of its previous compaction. Few keys change here,
+ * so only the compactions make a checkpoint due. */
+static void test_due_before_compaction_passes(void **state)
+{
+    struct kv *kv = *state;
+    int64_t previous = 2;
+
+    kv->config.checkpoint_ns = UINT64_C(3600000000000);
+    kv_reopen(kv);
+    put_together(kv, 5000);
+    kv_reopen(kv);
+    for (int round = 0; round < 4; round++) {
+        for (int i = 0; i < 10; i++)
+            kv_put(kv, "a", "1");
+        assert_int_equal(kv_compact(kv, previous), 0);
+        assert_true(kv->mvcc->checkpoint.revision >= previous);
+        previous = mvcc_revision(kv->mvcc);
+        kv_reopen(kv);
+    }
+    /* A compaction that stays far from the checkpoint does not replace it. */
+    kv_put(kv, "a", "1");
+    assert_int_equal(kv_compact(kv, mvcc_compacted(kv->mvcc) + 1), 0);
+    kv_reopen(kv);
+    assert_int_equal(kv->mvcc->checkpoint.revision, previous);
+}
+
 /* So long that the file has blocks for several threads. */
 static const char *long_key(char key[400], int i, const char *end)
 {
@@ -650,6 +676,7 @@ int main(void)
         TEST(test_waited_compaction),
         TEST(test_long_history),
         TEST(test_due_at_stop),
+        TEST(test_due_before_compaction_passes),
         TEST(test_gives_way),
         TEST(test_empty),
         TEST(test_empty_key),
