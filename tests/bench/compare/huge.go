@@ -62,7 +62,7 @@ func hugeWork(o overloadOptions) work {
 			{"hot-idle", fmt.Sprintf("reading the hot set (%s MB) again: disk reads; get p99", number(h.hotMB())), ""},
 			{"hot-snapshot", "the same after a snapshot", cached},
 			{"hot-restart", "the same after a restart", ""},
-			{"hot-backup", "the same after a restart and a backup base to `file://`", cached},
+			{"hot-backup", "the same after a backup base to `file://`", cached},
 			{"hot-scrub", "the same after a scrub of the database or of 1.25 times the memory", cached},
 		}}
 	return withFigures(w, h.length+5*time.Minute+time.Duration(o.size*float64(90*time.Minute)), h.measure)
@@ -198,7 +198,9 @@ type cacheStep struct {
 	run  func() error
 }
 
-// cacheSteps enables the backup and the scrub by restarts, which keep the page cache.
+// cacheSteps enables the backup and the scrub by a restart. That startup ignores the index
+// checkpoint, so that no page check follows it. The check unmaps the hot set when it ends,
+// and some hosts evict unmapped pages after a minute, whatever the server reads.
 func (h huge) cacheSteps(ctx context.Context, c column, s *server) []cacheStep {
 	common := slices.Clone(s.more)
 	restart := func(flags ...string) (time.Duration, error) {
@@ -244,20 +246,27 @@ func (h huge) cacheSteps(ctx context.Context, c column, s *server) []cacheStep {
 		if err = errors.Join(err, os.Mkdir(dir, 0o700)); err != nil {
 			return err
 		}
-		if _, err = restart(append(common, "--backup-url=file://"+dir)...); err != nil {
-			return err
-		}
-		return await(map[string]float64{"chorad_backup_last_base_timestamp_seconds": 1})
-	}}, cacheStep{"scrub", func() error {
-		_, err := restart(append(common, "--scrub-interval=1s")...)
+		_, err = restart(append(common, "--backup-url=file://"+dir, "--scrub-interval=1s",
+			"--index-checkpoint-interval=0")...)
 		if err == nil {
 			_, err = h.readHot(ctx, s, 2)
 		}
 		if err != nil {
 			return err
 		}
-		return await(map[string]float64{"chorad_scrub_passes_total": 1,
-			"chorad_scrub_read_bytes_total": 1.25e6 * float64(h.limitMB)})
+		return await(map[string]float64{"chorad_backup_last_base_timestamp_seconds": 1})
+	}}, cacheStep{"scrub", func() error {
+		// The current pass began before this step, so it does not count.
+		thresholds := map[string]float64{"chorad_scrub_passes_total": 2,
+			"chorad_scrub_read_bytes_total": 1.25e6 * float64(h.limitMB)}
+		for name := range thresholds {
+			n, err := s.metric(ctx, name)
+			if err != nil {
+				return err
+			}
+			thresholds[name] += n
+		}
+		return await(thresholds)
 	}})
 }
 
