@@ -104,9 +104,11 @@ static void *check_pages(void *arg)
                  LOG_U64("pages", c->v.done),
                  LOG_NS("took", clock_mono_ns() - began));
         atomic_store(&c->env->unchecked, false);
-        /* Counted as this process's memory otherwise. Who still reads there
-         * gets the pages again. */
-        (void)madvise((void *)c->env->map.data, c->env->map.len, MADV_DONTNEED);
+        /* The pages that the check has mapped would count as resident memory. With a
+         * window, most mapped pages are those that clients use. */
+        if (!atomic_load(&c->env->prefetches))
+            (void)madvise((void *)c->env->map.data, c->env->map.len,
+                          MADV_DONTNEED);
     } else if (err != ERR_CANCELED) {
         store_fail(store, err, c->v.msg);
     }

@@ -136,12 +136,34 @@ static void test_scan_leaves_the_cache_as_it_was(void **state)
     assert_in_range(cached_pages(f), before, before + SLACK_PAGES);
 }
 
+/* Linux evicts pages that are not mapped first. */
+static void test_page_check_leaves_hot_pages_mapped(void **state)
+{
+    struct fixture *f = *state;
+    int fd;
+
+    f->config.check_later = 1;
+    fill_cold_store(f);
+    read_hot_keys(f);
+    store_unthrottle_check(f->store);
+    pthread_mutex_lock(&f->store->lock);
+    while (f->store->checking)
+        pthread_cond_wait(&f->store->parked, &f->store->lock);
+    pthread_mutex_unlock(&f->store->lock);
+    fd = open_file(f);
+    assert_int_equal(posix_fadvise(fd, 0, 0, POSIX_FADV_DONTNEED), 0);
+    close(fd);
+    assert_true(cached_pages(f) >= RECORDS / HOT_EVERY);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_setup_teardown(test_lookups_read_only_their_pages,
                                         setup, teardown),
         cmocka_unit_test_setup_teardown(test_scan_leaves_the_cache_as_it_was,
+                                        setup, teardown),
+        cmocka_unit_test_setup_teardown(test_page_check_leaves_hot_pages_mapped,
                                         setup, teardown),
     };
 
