@@ -198,9 +198,8 @@ type cacheStep struct {
 	run  func() error
 }
 
-// cacheSteps enables the backup and the scrub by a restart. That startup ignores the index
-// checkpoint, so that no page check follows it. The check unmaps the hot set when it ends,
-// and some hosts evict unmapped pages after a minute, whatever the server reads.
+// cacheSteps enables the backup and the scrub by a restart, and then reads the hot set,
+// because some hosts evict pages that no process has mapped.
 func (h huge) cacheSteps(ctx context.Context, c column, s *server) []cacheStep {
 	common := slices.Clone(s.more)
 	restart := func(flags ...string) (time.Duration, error) {
@@ -246,8 +245,7 @@ func (h huge) cacheSteps(ctx context.Context, c column, s *server) []cacheStep {
 		if err = errors.Join(err, os.Mkdir(dir, 0o700)); err != nil {
 			return err
 		}
-		_, err = restart(append(common, "--backup-url=file://"+dir, "--scrub-interval=1s",
-			"--index-checkpoint-interval=0")...)
+		_, err = restart(append(common, "--backup-url=file://"+dir, "--scrub-interval=1s")...)
 		if err == nil {
 			_, err = h.readHot(ctx, s, 2)
 		}
