@@ -232,6 +232,11 @@ struct store_long_read {
     uint64_t file_at_begin; /* store_size().file when it began */
     uint64_t growth_bytes;  /* how far the file may exceed store_size().total */
 };
+/* Returns the limits of a long read that begins now. The read of a large store takes
+ * longer, so its file may grow by half of the store's size, but only by half of the free
+ * disk space. `growth_min_bytes` is allowed in any case. Not on the loop: it does I/O. */
+struct store_long_read store_long_read_limits(const struct store *store,
+                                              uint64_t growth_min_bytes);
 /* Checks whether a long read may continue. Its owner must call this often, also while
  * waiting, and end the transaction on ERR_TIMEOUT: the file has grown too much, or the
  * map must be resized. */

@@ -16,6 +16,9 @@
 
 #include <openssl/evp.h>
 
+/* The store's file may grow at least this much while a base is read. */
+#define GROWTH_MIN_BYTES ((uint64_t)1 << 30)
+
 /* Passes bytes on, and counts and hashes them. It is part of a `struct base_upload`. */
 struct digest_sink {
     struct byte_sink sink;
@@ -164,6 +167,8 @@ static int write_base_image(struct base_upload *upload,
 
     if (err < 0)
         return err_set(upload->msg, err, "read the store: %s", err_text(err));
+    upload->job->read =
+        store_long_read_limits(upload->job->domain->store, GROWTH_MIN_BYTES);
     atomic_store(&upload->job->reading, true);
     object->time_ms = clock_wall_ns() / NS_PER_MS;
     err = read_image_revision(reader, &object->revision);

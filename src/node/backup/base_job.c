@@ -6,11 +6,9 @@
 #include "chorad/base/pacing.h"
 #include "chorad/base/units.h"
 
-/* A base's read transaction ends after this time, plus that for its size at this rate,
- * or once it has made the store's file grow this much. */
+/* A base's read transaction ends after this time, plus that for its size at this rate. */
 #define READ_TIME_MIN_NS (10 * NS_PER_MIN)
 #define READ_BYTES_PER_S_MIN ((uint64_t)256 << 10)
-#define READ_GROWTH_BYTES ((uint64_t)1 << 30)
 
 static int run_base_job(struct engine_thread *thread, struct errmsg *msg)
 {
@@ -64,7 +62,6 @@ static void start_base_job(struct uploader *u, const struct planner_view *view)
         .step = step,
         .history = view->history,
         .revision = mvcc_revision(domain->mvcc),
-        .read = {store_size(domain->store).file, READ_GROWTH_BYTES},
         .recorded = uploader_settings_to_record(u),
         .previous = {.index = u->planner.progress.base_index,
                      .time_ms = u->planner.progress.base_ms},

@@ -97,8 +97,8 @@ struct base_job {
     /* Input. */
     enum planner_base_step step;
     uint64_t history;
-    int64_t revision; /* applied before the job began */
-    struct store_long_read read;
+    int64_t revision;            /* applied before the job began */
+    struct store_long_read read; /* valid while `reading` is set */
     struct backup_settings recorded;
     struct backup_mark previous; /* the index and time of the newest base */
     /* To delete, after the base if there is one. */

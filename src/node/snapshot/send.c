@@ -152,9 +152,8 @@ static int make_image(struct snapshot_send *s, struct errmsg *msg)
         err = store_reader_open(s->snapshotter->domain->store, &image.reader);
     if (err < 0)
         return err_set(msg, err, "reading the store: %s", err_text(err));
-    /* After more writes than the log is held for, the snapshot is useless anyway. */
-    image.read = (struct store_long_read){
-        store_size(s->snapshotter->domain->store).file, HOLD_BYTES};
+    image.read =
+        store_long_read_limits(s->snapshotter->domain->store, HOLD_BYTES);
     err = read_for_image(&image);
     store_reader_close(image.reader);
     return err;

@@ -4,7 +4,21 @@
  * every write makes the file longer, even if the live data does not grow. */
 #include "internal.h"
 
+#include "chorad/base/file.h"
 #include <inttypes.h>
+
+struct store_long_read store_long_read_limits(const struct store *store,
+                                              uint64_t growth_min_bytes)
+{
+    struct store_size size = store_size(store);
+    uint64_t free_bytes = file_free_bytes(store->lock_fd);
+    uint64_t growth = (size.total < free_bytes ? size.total : free_bytes) / 2;
+
+    return (struct store_long_read){
+        .file_at_begin = size.file,
+        .growth_bytes = growth > growth_min_bytes ? growth : growth_min_bytes,
+    };
+}
 
 int store_check_long_read(const struct store *store,
                           const struct store_long_read *read,

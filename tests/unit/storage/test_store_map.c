@@ -129,6 +129,36 @@ static void test_waits_for_long_read(void **state)
     assert_values(f, VALUES);
 }
 
+/* Overwrites one value until the read has to end, and returns how often. */
+static unsigned overwrite_during_read(struct fixture *f, uint64_t growth_min)
+{
+    struct store_long_read read = store_long_read_limits(f->store, growth_min);
+    unsigned count = 0;
+
+    assert_int_equal(store_read_begin(f->reader), 0);
+    while (store_check_long_read(f->store, &read, NULL) == 0) {
+        store_put(f->store, STORE_KEY, bytes_of("", 1),
+                  bytes_of(value, sizeof(value)));
+        mark(f);
+        assert_int_equal(flush(f), 0);
+        count++;
+    }
+    store_read_end(f->reader);
+    return count;
+}
+
+static void test_long_read_limit_follows_the_size(void **state)
+{
+    struct fixture *f = *state;
+
+    while (f->index < 40)
+        put_value(f);
+    assert_int_equal(flush(f), 0);
+    assert_in_range(overwrite_during_read(f, VALUE_BYTES), 17, 23);
+    assert_int_equal(store_defrag(f->store, NULL), 0);
+    assert_in_range(overwrite_during_read(f, 30 * VALUE_BYTES), 27, 33);
+}
+
 /* A sanitizer's allocator cannot work under RLIMIT_AS. */
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
 static uint64_t address_space_in_use(void)
@@ -180,6 +210,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_grows_beside_readers,
                                         setup_small_map, teardown),
         cmocka_unit_test_setup_teardown(test_waits_for_long_read,
+                                        setup_small_map, teardown),
+        cmocka_unit_test_setup_teardown(test_long_read_limit_follows_the_size,
                                         setup_small_map, teardown),
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
         cmocka_unit_test_setup_teardown(test_address_space_exhausted,

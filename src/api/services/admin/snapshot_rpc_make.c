@@ -132,10 +132,9 @@ static struct store_long_read read_limits(struct node *node)
     uint64_t quota = node_status(node).quota_bytes;
     uint64_t growth = quota == 0 ? GROWTH_WITHOUT_QUOTA_BYTES : quota / 2;
 
-    return (struct store_long_read){
-        .file_at_begin = store_size(node_store(node)).file,
-        .growth_bytes = growth > GROWTH_MIN_BYTES ? growth : GROWTH_MIN_BYTES,
-    };
+    return store_long_read_limits(node_store(node), growth > GROWTH_MIN_BYTES
+                                                        ? growth
+                                                        : GROWTH_MIN_BYTES);
 }
 
 static int write_image(struct maker *m)
