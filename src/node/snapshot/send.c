@@ -29,8 +29,8 @@
 /* A member that has got one needs the entries behind it next (source: etcd's
  * releaseDelayAfterSnapshot). */
 #define HOLD_NS (30 * NS_PER_S)
-/* But not at any price. */
-#define HOLD_BYTES ((uint64_t)1 << 30)
+/* The least that the held entries may take in memory, and the store's file may grow. */
+#define HOLD_MIN_BYTES ((uint64_t)1 << 30)
 /* The memory that an entry takes beyond its encoded size, rounded up. */
 #define ENTRY_OVERHEAD_BYTES 128
 
@@ -153,7 +153,7 @@ static int make_image(struct snapshot_send *s, struct errmsg *msg)
     if (err < 0)
         return err_set(msg, err, "reading the store: %s", err_text(err));
     image.read =
-        store_long_read_limits(s->snapshotter->domain->store, HOLD_BYTES);
+        store_long_read_limits(s->snapshotter->domain->store, HOLD_MIN_BYTES);
     err = read_for_image(&image);
     store_reader_close(image.reader);
     return err;
@@ -343,17 +343,27 @@ static uint64_t first_for_recipient(const struct snapshotter *snapshotter)
     return UINT64_MAX;
 }
 
+/* A larger store takes longer to send and to install, so more entries accumulate. */
+static uint64_t hold_limit_bytes(const struct snapshotter *snapshotter)
+{
+    uint64_t store_bytes = store_size(snapshotter->domain->store).total;
+    uint64_t spare_bytes = snapshotter->config->memory_bytes / 4;
+    uint64_t bytes = store_bytes < spare_bytes ? store_bytes : spare_bytes;
+
+    return bytes > HOLD_MIN_BYTES ? bytes : HOLD_MIN_BYTES;
+}
+
 uint64_t snapshotter_hold(struct snapshotter *snapshotter, uint64_t first)
 {
     const struct raft *raft = snapshotter->engine->raft;
+    uint64_t limit = hold_limit_bytes(snapshotter);
     uint64_t overhead =
         (raft_last_index(raft) - raft_first_index(raft)) * ENTRY_OVERHEAD_BYTES;
     uint64_t lacking;
 
     /* A member that never catches up must not fill this one's memory. */
-    if (overhead >= HOLD_BYTES ||
-        raft_first_within(raft, HOLD_BYTES - overhead) !=
-            raft_first_index(raft)) {
+    if (overhead >= limit ||
+        raft_first_within(raft, limit - overhead) != raft_first_index(raft)) {
         snapshotter->recipient = RAFT_NONE;
         return first;
     }
