@@ -4,8 +4,20 @@
 
 #include "node/snapshot.h"
 
-/* send.c: lowers `first`, the first entry to keep in memory, for the recipient of a current
- * or recent snapshot. */
-uint64_t snapshotter_hold(struct snapshotter *snapshotter, uint64_t first);
+/* While a snapshot is sent, the limits on the held entries and on the growth of the
+ * store's file are at least this. */
+#define HOLD_MIN_BYTES ((uint64_t)1 << 30)
+
+/* send.c: returns whether a snapshot is being sent that has not been abandoned. */
+bool snapshotter_sends_need_log(const struct snapshotter *snapshotter);
+/* send.c: cancels the current sends, except those for a repair, which need no entries. */
+void snapshotter_abandon_sends(struct snapshotter *snapshotter);
+
+/* hold.c: returns the first entry that some member is not known to have, or UINT64_MAX on
+ * a follower. */
+uint64_t snapshotter_first_lacking(const struct snapshotter *snapshotter);
+/* hold.c: returns the first entry that must stay in memory for the recipient of a current
+ * or recent snapshot, or UINT64_MAX. */
+uint64_t snapshotter_hold(struct snapshotter *snapshotter);
 
 #endif

@@ -194,23 +194,10 @@ static bool is_alone(const struct raft_conf_state *conf)
            1;
 }
 
-/* The first entry that some member isn't known to have; a follower knows of
- * none. */
-static uint64_t first_lacking(const struct engine *engine)
-{
-    struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
-    size_t n = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
-    uint64_t first = UINT64_MAX;
-
-    for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++)
-        if (progress[i].match + 1 < first)
-            first = progress[i].match + 1;
-    return first;
-}
-
 /* The first entry to keep for the bytes' sake. */
-static uint64_t first_by_bytes(const struct engine *engine)
+static uint64_t first_by_bytes(const struct snapshotter *snapshotter)
 {
+    const struct engine *engine = snapshotter->engine;
     const struct raft *raft = engine->raft;
     uint64_t max = is_alone(&engine->conf) ? ALONE_BYTES : CLUSTER_BYTES;
     uint64_t first;
@@ -220,7 +207,7 @@ static uint64_t first_by_bytes(const struct engine *engine)
         return raft_first_index(raft);
     /* An eighth at a time. */
     first = raft_first_within(raft, max - max / 8);
-    lacking = first_lacking(engine);
+    lacking = snapshotter_first_lacking(snapshotter);
     if (lacking >= first)
         return first;
     first = raft_first_within(raft, LACKING_BYTES);
@@ -239,21 +226,27 @@ static uint64_t first_by_count(const struct engine *engine, uint64_t upto,
 static void compact_memory(struct snapshotter *snapshotter)
 {
     struct engine *engine = snapshotter->engine;
-    uint64_t first = first_by_bytes(engine);
-    uint64_t by_count;
+    uint64_t held = snapshotter_hold(snapshotter);
+    uint64_t first;
 
     /* The term of the flushed index has to stay known for the snapshot. */
     uint64_t upto = store_flushed_index(snapshotter->domain->store);
     if (upto > engine->applied)
         upto = engine->applied;
-    by_count =
-        first_by_count(engine, upto, snapshotter->config->catchup_entries);
-    if (first < by_count)
-        first = by_count;
+    first = first_by_count(engine, upto, snapshotter->config->catchup_entries);
+    /* This walks the entries beyond the limits, and a held log can have millions. */
+    if (first <= held) {
+        uint64_t by_bytes = first_by_bytes(snapshotter);
+
+        if (first < by_bytes)
+            first = by_bytes;
+    }
     if (first > upto + 1)
         first = upto + 1;
-    if (first > raft_first_index(engine->raft))
-        first = snapshotter_hold(snapshotter, first);
+    if (first > held)
+        first = held;
+    else if (first > raft_first_index(engine->raft))
+        snapshotter->recipient = RAFT_NONE;
     if (first <= raft_first_index(engine->raft))
         return;
     set_snapshot(snapshotter);

@@ -9,19 +9,19 @@
  *   snapshot_sent <--------------------------------------  its end
  *
  * The message that Raft wants sent stands for an older point of the log; what
- * goes out says what the image holds, the configuration included. Memory is
- * flat whatever the size: a slow peer holds back the thread. */
+ * goes out says what the image holds, the configuration included. The image is
+ * never in memory: a slow peer holds back the thread. */
 #include "internal.h"
 
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
-#include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
 #include "chorad/base/units.h"
 #include "chorad/snapshot.h"
 #include <errno.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdlib.h>
 #include <string.h>
 #include <unistd.h>
@@ -29,10 +29,6 @@
 /* A member that has got one needs the entries behind it next (source: etcd's
  * releaseDelayAfterSnapshot). */
 #define HOLD_NS (30 * NS_PER_S)
-/* The least that the held entries may take in memory, and the store's file may grow. */
-#define HOLD_MIN_BYTES ((uint64_t)1 << 30)
-/* The memory that an entry takes beyond its encoded size, rounded up. */
-#define ENTRY_OVERHEAD_BYTES 128
 
 struct snapshot_send {
     struct snapshotter *snapshotter;
@@ -44,6 +40,9 @@ struct snapshot_send {
     /* Raft has asked for one, and won't hear from the peers what became of it.
      * Until it does it sends that member nothing else. */
     bool owed;
+    bool for_repair;
+    /* The log is no longer held for it. This cancels it, unless it is for a repair. */
+    atomic_bool abandoned;
 
     /* Handed from the thread to the loop. */
     struct loop_task begin;
@@ -59,6 +58,7 @@ struct snapshot_send {
 /* What a pipe holds. The image comes page by page, and each write is a turn of
  * the loop, here and at the member that gets it. */
 #define PIECE_BYTES ((size_t)64 << 10)
+#define PIPE_POLL_MS 100
 
 struct image {
     struct snapshot_send *send;
@@ -101,22 +101,53 @@ static int on_image_begin(void *arg, const struct snapshot_info *info)
     return 0;
 }
 
+static int check_image(void *arg, const struct snapshot_progress *progress)
+{
+    const struct image *image = arg;
+    const struct snapshot_send *s = image->send;
+
+    (void)progress;
+    if (atomic_load(&s->abandoned) && !s->for_repair)
+        return err_set(image->msg, ERR_CANCELED,
+                       "the entries that follow it are no longer in memory");
+    return store_check_long_read(s->snapshotter->domain->store, &image->read,
+                                 image->msg);
+}
+
+/* The pipe does not block, so that the limits also hold while the member reads nothing. */
+static int write_piece(struct image *image)
+{
+    struct pollfd out = {.fd = image->send->pipe[1], .events = POLLOUT};
+    size_t done = 0;
+    int err = 0;
+
+    while (err == 0 && done < image->piece.len) {
+        ssize_t n =
+            write(out.fd, image->piece.data + done, image->piece.len - done);
+
+        if (n < 0 && errno != EAGAIN)
+            return err_errno(image->msg, errno, "sending the snapshot");
+        if (n < 0)
+            (void)poll(&out, 1, PIPE_POLL_MS);
+        else
+            done += (size_t)n;
+        err = check_image(image, NULL);
+    }
+    return err;
+}
+
 static int pipe_piece(struct image *image)
 {
-    const struct store *store = image->send->snapshotter->domain->store;
-    int err = store_check_long_read(store, &image->read, image->msg);
     uint64_t began_ns;
+    int err;
 
-    if (err < 0)
-        return err;
     pacing_pause(&image->since_ns);
     began_ns = clock_mono_ns();
-    err = file_write_all(image->send->pipe[1], image->piece.data,
-                         image->piece.len, image->msg);
+    err = write_piece(image);
     image->piece.len = 0;
     /* It may have waited for the member. */
     image->since_ns += clock_mono_ns() - began_ns;
-    return err < 0 ? err_wrap(image->msg, err, "sending the snapshot") : 0;
+    return err;
 }
 
 static int on_image_write(void *arg, struct bytes bytes)
@@ -129,8 +160,10 @@ static int on_image_write(void *arg, struct bytes bytes)
 
 static int read_for_image(struct image *image)
 {
-    struct snapshot_sink sink = {
-        .begin = on_image_begin, .write = on_image_write, .arg = image};
+    struct snapshot_sink sink = {.begin = on_image_begin,
+                                 .write = on_image_write,
+                                 .progress = check_image,
+                                 .arg = image};
     int err = store_read_begin(image->reader);
 
     if (err < 0)
@@ -166,7 +199,7 @@ static int send_thread(struct engine_thread *thread, struct errmsg *msg)
         container_of(thread, struct snapshot_send, thread);
 
     pacing_mark_background();
-    if (pipe2(s->pipe, O_CLOEXEC) != 0)
+    if (pipe2(s->pipe, O_CLOEXEC | O_NONBLOCK) != 0)
         return err_errno(msg, errno, "create a pipe");
     if (make_image(s, msg) < 0)
         log_warn("failed to create a snapshot for a member",
@@ -214,11 +247,10 @@ static void send_begun(struct loop_task *task)
 {
     struct snapshot_send *s = container_of(task, struct snapshot_send, begin);
     struct snapshotter *snapshotter = s->snapshotter;
-    bool for_repair = snapshotter_is_for_repair(&s->message);
 
     if (engine_ends(snapshotter->engine) ||
         snapshotter->members->remote.peers == NULL ||
-        (snapshotter->engine->role != RAFT_LEADER && !for_repair)) {
+        (snapshotter->engine->role != RAFT_LEADER && !s->for_repair)) {
         /* Or the thread would wait for ever for somebody to read. */
         close_pipe_end(s);
         return;
@@ -226,7 +258,7 @@ static void send_begun(struct loop_task *task)
     raft_snapshot_unref(s->message.snapshot);
     s->message.snapshot = s->snapshot;
     s->snapshot = NULL;
-    if (for_repair) {
+    if (s->for_repair) {
         s->message.log_term = snapshotter->engine->term;
         s->message.index = s->image_bytes;
     }
@@ -245,6 +277,8 @@ static void send_ended(struct engine_thread *thread)
     if (thread->err < 0)
         log_warn("failed to start sending a snapshot to a member",
                  LOG_HEX("to", s->to), LOG_STR("error", thread->msg.text));
+    if (!atomic_load(&s->complete))
+        atomic_store(&s->abandoned, true);
     close_pipe_end(s);
     free_if_over(s);
 }
@@ -275,6 +309,7 @@ void snapshotter_send(struct snapshotter *snapshotter,
     s->snapshotter = snapshotter;
     s->owed = true;
     s->to = message->to;
+    s->for_repair = snapshotter_is_for_repair(message);
     s->message = *message;
     s->next = snapshotter->sends;
     snapshotter->sends = s;
@@ -328,52 +363,16 @@ void snapshotter_forget_sends(struct snapshotter *snapshotter)
     }
 }
 
-/* Returns the first entry that the last recipient lacks while entries stream to it, and
- * UINT64_MAX otherwise. */
-static uint64_t first_for_recipient(const struct snapshotter *snapshotter)
+bool snapshotter_sends_need_log(const struct snapshotter *snapshotter)
 {
-    struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
-    size_t n = raft_progress(snapshotter->engine->raft, progress,
-                             RAFT_CONF_CHANGES_MAX);
-
-    for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++)
-        if (progress[i].id == snapshotter->recipient &&
-            progress[i].state == RAFT_PROGRESS_REPLICATE)
-            return progress[i].match + 1;
-    return UINT64_MAX;
+    for (struct snapshot_send *s = snapshotter->sends; s != NULL; s = s->next)
+        if (!atomic_load(&s->abandoned))
+            return true;
+    return false;
 }
 
-/* A larger store takes longer to send and to install, so more entries accumulate. */
-static uint64_t hold_limit_bytes(const struct snapshotter *snapshotter)
+void snapshotter_abandon_sends(struct snapshotter *snapshotter)
 {
-    uint64_t store_bytes = store_size(snapshotter->domain->store).total;
-    uint64_t spare_bytes = snapshotter->config->memory_bytes / 4;
-    uint64_t bytes = store_bytes < spare_bytes ? store_bytes : spare_bytes;
-
-    return bytes > HOLD_MIN_BYTES ? bytes : HOLD_MIN_BYTES;
-}
-
-uint64_t snapshotter_hold(struct snapshotter *snapshotter, uint64_t first)
-{
-    const struct raft *raft = snapshotter->engine->raft;
-    uint64_t limit = hold_limit_bytes(snapshotter);
-    uint64_t overhead =
-        (raft_last_index(raft) - raft_first_index(raft)) * ENTRY_OVERHEAD_BYTES;
-    uint64_t lacking;
-
-    /* A member that never catches up must not fill this one's memory. */
-    if (overhead >= limit ||
-        raft_first_within(raft, limit - overhead) != raft_first_index(raft)) {
-        snapshotter->recipient = RAFT_NONE;
-        return first;
-    }
-    if (snapshotter->sends != NULL ||
-        snapshotter->hold_until_ns >
-            snapshotter->engine->freshness.last_tick_ns)
-        return raft_first_index(raft);
-    lacking = first_for_recipient(snapshotter);
-    if (lacking < first)
-        return lacking;
-    snapshotter->recipient = RAFT_NONE;
-    return first;
+    for (struct snapshot_send *s = snapshotter->sends; s != NULL; s = s->next)
+        atomic_store(&s->abandoned, true);
 }

@@ -9,9 +9,8 @@
 #include "chorad/base/units.h"
 #include <stdlib.h>
 
-/* A new one is worth it when so large a part of the keys may have changed: what
- * is written for it stays in proportion to what clients write. At a stop, for
- * which somebody waits, too, a smaller part: the next start is near. */
+/* A checkpoint is due when this fraction of the keys may have changed. At shutdown
+ * the fraction is smaller, because the next startup is near. */
 #define BEHIND_PART 16
 #define BEHIND_PART_STOP 64
 
@@ -20,8 +19,8 @@ static bool is_due(struct mvcc *mvcc, uint64_t part)
     const struct checkpoint *c = &mvcc->checkpoint;
     /* Not revisions: one may have as many records as a transaction has puts. */
     uint64_t behind = atomic_load(&mvcc->counters.records) - c->records;
-    /* Startup cannot use a checkpoint that a compaction has passed. Replace it when
-     * compactions are halfway there, before the next one passes it. */
+    /* Startup cannot use a checkpoint that a compaction has passed. Replace it if that
+     * would happen once compactions advance as far again as since it was written. */
     int64_t compacted = mvcc_compacted(mvcc);
 
     return c->revision < 0 || c->generation != store_generation(mvcc->store) ||
