@@ -231,10 +231,12 @@ void store_read_end(struct store_reader *reader);
 struct store_long_read {
     uint64_t file_at_begin; /* store_size().file when it began */
     uint64_t growth_bytes;  /* how far the file may exceed store_size().total */
+    uint64_t
+        file_max_bytes; /* for the sake of the disk, whatever the store's size */
 };
 /* Returns the limits of a long read that begins now. The read of a large store takes
- * longer, so its file may grow by half of the store's size, but only by half of the free
- * disk space. `growth_min_bytes` is allowed in any case. Not on the loop: it does I/O. */
+ * longer, so `growth_bytes` is half of the store's size, or `growth_min_bytes` if that is
+ * more. The file may take half of the free disk space. Not on the loop: it does I/O. */
 struct store_long_read store_long_read_limits(const struct store *store,
                                               uint64_t growth_min_bytes);
 /* Checks whether a long read may continue. Its owner must call this often, also while

@@ -73,13 +73,11 @@ uint64_t snapshotter_hold(struct snapshotter *snapshotter)
     if (!log_exceeds(snapshotter->engine->raft, limit_bytes))
         return first;
     log_warn(
-        "the writes during a snapshot transfer exceed the memory for them, so "
-        "its "
-        "recipient needs another snapshot",
+        "dropped the entries that were held for the recipient of a snapshot; "
+        "it will need another snapshot",
         LOG_U64("limit-bytes", limit_bytes),
-        LOG_STR("remedy",
-                "reduce the writes until the member has caught up, or give "
-                "the leader more memory"));
+        LOG_STR("remedy", "reduce the writes until the member has caught "
+                          "up, or give the leader more memory"));
     snapshotter_abandon_sends(snapshotter);
     snapshotter->hold_until_ns = 0;
     snapshotter->recipient = RAFT_NONE;

@@ -10,7 +10,7 @@
 
 /* send.c: returns whether a snapshot is being sent that has not been abandoned. */
 bool snapshotter_sends_need_log(const struct snapshotter *snapshotter);
-/* send.c: cancels the current sends, except those for a repair, which need no entries. */
+/* send.c: cancels the current sends, except those for a repair: its member needs the store even if it needs another snapshot afterwards. */
 void snapshotter_abandon_sends(struct snapshotter *snapshotter);
 
 /* hold.c: returns the first entry that some member is not known to have, or UINT64_MAX on

@@ -343,11 +343,12 @@ void snapshotter_sent(struct snapshotter *snapshotter, uint64_t id, bool ok)
         s = s->next;
     if (s == NULL)
         return;
-    if (ok) {
+    if (ok && !atomic_load(&s->abandoned)) {
         snapshotter->hold_until_ns = clock_mono_ns() + HOLD_NS;
         snapshotter->recipient = id;
-        s->owed = false;
     }
+    if (ok)
+        s->owed = false;
     s->with_peers = false;
     free_if_over(s);
 }

@@ -104,7 +104,8 @@ static void *check_pages(void *arg)
                  LOG_U64("pages", c->v.done),
                  LOG_NS("took", clock_mono_ns() - began));
         atomic_store(&c->env->unchecked, false);
-        /* The pages that the check has mapped would count as resident memory. In a store larger than memory, most mapped pages are those that clients use. */
+        /* The pages that the check has mapped would count as resident memory. In a
+         * store larger than memory, most mapped pages are those that clients use. */
         if (!atomic_load(&c->env->prefetches))
             (void)madvise((void *)c->env->map.data, c->env->map.len,
                           MADV_DONTNEED);

@@ -11,12 +11,12 @@ struct store_long_read store_long_read_limits(const struct store *store,
                                               uint64_t growth_min_bytes)
 {
     struct store_size size = store_size(store);
-    uint64_t free_bytes = file_free_bytes(store->lock_fd);
-    uint64_t growth = (size.total < free_bytes ? size.total : free_bytes) / 2;
+    uint64_t growth = size.total / 2;
 
     return (struct store_long_read){
         .file_at_begin = size.file,
         .growth_bytes = growth > growth_min_bytes ? growth : growth_min_bytes,
+        .file_max_bytes = size.file + file_free_bytes(store->lock_fd) / 2,
     };
 }
 
@@ -30,6 +30,11 @@ int store_check_long_read(const struct store *store,
     /* A fragmented file may exceed the limit before the read begins. */
     if (limit < read->file_at_begin + read->growth_bytes / 8)
         limit = read->file_at_begin + read->growth_bytes / 8;
+    if (size.file > read->file_max_bytes)
+        return err_set(
+            msg, ERR_TIMEOUT,
+            "the store file has taken half of the free disk space during the "
+            "transfer; enlarge the disk, or retry with fewer writes");
     if (size.file > limit)
         return err_set(msg, ERR_TIMEOUT,
                        "the transfer is too slow for the write load: the store "

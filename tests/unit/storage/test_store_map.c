@@ -106,7 +106,8 @@ static void test_grows_beside_readers(void **state)
 
 static void test_waits_for_long_read(void **state)
 {
-    const struct store_long_read read = {.growth_bytes = (uint64_t)1 << 40};
+    const struct store_long_read read = {.growth_bytes = (uint64_t)1 << 40,
+                                         .file_max_bytes = UINT64_MAX};
     struct fixture *f = *state;
     struct errmsg msg = {{0}};
 
@@ -130,9 +131,9 @@ static void test_waits_for_long_read(void **state)
 }
 
 /* Overwrites one value until the read has to end, and returns how often. */
-static unsigned overwrite_during_read(struct fixture *f, uint64_t growth_min)
+static unsigned overwrite_during_read(struct fixture *f,
+                                      struct store_long_read read)
 {
-    struct store_long_read read = store_long_read_limits(f->store, growth_min);
     unsigned count = 0;
 
     assert_int_equal(store_read_begin(f->reader), 0);
@@ -150,13 +151,20 @@ static unsigned overwrite_during_read(struct fixture *f, uint64_t growth_min)
 static void test_long_read_limit_follows_the_size(void **state)
 {
     struct fixture *f = *state;
+    struct store_long_read read;
 
     while (f->index < 40)
         put_value(f);
     assert_int_equal(flush(f), 0);
-    assert_in_range(overwrite_during_read(f, VALUE_BYTES), 17, 23);
+    read = store_long_read_limits(f->store, VALUE_BYTES);
+    assert_in_range(overwrite_during_read(f, read), 17, 23);
     assert_int_equal(store_defrag(f->store, NULL), 0);
-    assert_in_range(overwrite_during_read(f, 30 * VALUE_BYTES), 27, 33);
+    read = store_long_read_limits(f->store, 30 * VALUE_BYTES);
+    assert_in_range(overwrite_during_read(f, read), 27, 33);
+    assert_int_equal(store_defrag(f->store, NULL), 0);
+    read = store_long_read_limits(f->store, 30 * VALUE_BYTES);
+    read.file_max_bytes = read.file_at_begin + 5 * VALUE_BYTES;
+    assert_in_range(overwrite_during_read(f, read), 3, 7);
 }
 
 /* A sanitizer's allocator cannot work under RLIMIT_AS. */
