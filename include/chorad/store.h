@@ -231,8 +231,8 @@ void store_read_end(struct store_reader *reader);
 struct store_long_read {
     uint64_t file_at_begin; /* store_size().file when it began */
     uint64_t growth_bytes;  /* how far the file may exceed store_size().total */
-    uint64_t
-        file_max_bytes; /* for the sake of the disk, whatever the store's size */
+    /* Keeps disk space free, whatever the store's size. */
+    uint64_t file_max_bytes;
 };
 /* Returns the limits of a long read that begins now. The read of a large store takes
  * longer, so `growth_bytes` is half of the store's size, or `growth_min_bytes` if that is

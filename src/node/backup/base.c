@@ -16,7 +16,7 @@
 
 #include <openssl/evp.h>
 
-/* The store's file may grow at least this much while a base is read. */
+/* The store's file may grow at least this much during a base, if the disk has room. */
 #define GROWTH_MIN_BYTES ((uint64_t)1 << 30)
 
 /* Passes bytes on, and counts and hashes them. It is part of a `struct base_upload`. */

@@ -5,12 +5,13 @@
 #include "node/snapshot.h"
 
 /* While a snapshot is sent, the limits on the held entries and on the growth of the
- * store's file are at least this. */
+ * store's file are at least this. A lack of disk space can end the send sooner. */
 #define HOLD_MIN_BYTES ((uint64_t)1 << 30)
 
 /* send.c: returns whether a snapshot is being sent that has not been abandoned. */
 bool snapshotter_sends_need_log(const struct snapshotter *snapshotter);
-/* send.c: cancels the current sends, except those for a repair: its member needs the store even if it needs another snapshot afterwards. */
+/* send.c: cancels the current sends, except those for a repair: its member needs the store
+ * even if it needs another snapshot afterwards. */
 void snapshotter_abandon_sends(struct snapshotter *snapshotter);
 
 /* hold.c: returns the first entry that some member is not known to have, or UINT64_MAX on
