@@ -31,6 +31,7 @@ const (
 	hugeLists       = 30
 	// The database, two intervals of history and a backup base.
 	hugeDiskPerKey = 5000
+	hugeStartLimit = 15 * time.Minute
 )
 
 type huge struct {
@@ -92,9 +93,11 @@ func (h huge) restarts(ctx context.Context, c column, s *server) error {
 		return err
 	}
 	s.kill()
-	took, err := s.start(ctx)
+	starting, cancel := context.WithTimeout(ctx, hugeStartLimit)
+	defer cancel()
+	took, err := s.start(starting)
 	if err != nil {
-		return fmt.Errorf("start after kill -9: %w", err)
+		return fmt.Errorf("start after kill -9, limited to %v: %w", hugeStartLimit, err)
 	}
 	c.check("crash", took < 10*time.Second, "%.2f s", took.Seconds())
 	for _, step := range h.cacheSteps(ctx, c, s) {
