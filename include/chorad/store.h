@@ -231,17 +231,15 @@ void store_read_end(struct store_reader *reader);
 struct store_long_read {
     uint64_t file_at_begin; /* store_size().file when it began */
     uint64_t growth_bytes;  /* how far the file may exceed store_size().total */
-    /* Keeps disk space free, whatever the store's size. */
-    uint64_t file_max_bytes;
 };
 /* Returns the limits of a long read that begins now. The read of a large store takes
  * longer, so `growth_bytes` is half of the store's size, or `growth_min_bytes` if that is
- * more. The file may take half of the free disk space. Not on the loop: it does I/O. */
+ * more. */
 struct store_long_read store_long_read_limits(const struct store *store,
                                               uint64_t growth_min_bytes);
 /* Checks whether a long read may continue. Its owner must call this often, also while
- * waiting, and end the transaction on ERR_TIMEOUT: the file has grown too much, or the
- * map must be resized. */
+ * waiting, and end the transaction on ERR_TIMEOUT: the file has grown too much for its
+ * limits or for the free disk space, or the map must be resized. */
 int store_check_long_read(const struct store *store,
                           const struct store_long_read *read,
                           struct errmsg *msg);

@@ -4,6 +4,7 @@
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
+#include "chorad/base/file.h"
 #include "chorad/base/units.h"
 #include <errno.h>
 
@@ -185,6 +186,7 @@ int store_commit(struct store *store, MDB_txn *txn, uint64_t flushed_pages,
     metric_observe(store->metrics.commit, took);
     metric_observe(store->metrics.commit_write, took);
     file = store_env_file_size(store->env);
+    atomic_store(&store->disk_free_bytes, file_free_bytes(store->lock_fd));
     /* All at once: until here the batch counted by its estimate, from here on
      * as measured. store_size would otherwise count it twice, or not at all. */
     pthread_mutex_lock(&store->size_lock);

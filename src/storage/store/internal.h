@@ -308,6 +308,8 @@ struct store {
     /* Flush thread only: no remap before this time, unless urgent. */
     uint64_t next_remap_ns;
     atomic_bool remap_waits; /* long reads must end */
+    /* Sampled after each commit, so that the loop can check a long read without I/O. */
+    _Atomic uint64_t disk_free_bytes;
 
     /* Under `size_lock`. */
     pthread_mutex_t size_lock;

@@ -4,8 +4,10 @@
  * every write makes the file longer, even if the live data does not grow. */
 #include "internal.h"
 
-#include "chorad/base/file.h"
 #include <inttypes.h>
+
+/* Ordinary flushes can leave this much in the file beyond the database size. */
+#define EXCESS_MIN_BYTES ((uint64_t)16 << 20)
 
 struct store_long_read store_long_read_limits(const struct store *store,
                                               uint64_t growth_min_bytes)
@@ -16,8 +18,15 @@ struct store_long_read store_long_read_limits(const struct store *store,
     return (struct store_long_read){
         .file_at_begin = size.file,
         .growth_bytes = growth > growth_min_bytes ? growth : growth_min_bytes,
-        .file_max_bytes = size.file + file_free_bytes(store->lock_fd) / 2,
     };
+}
+
+/* Counts the excess that earlier reads have left too, because the file does not shrink
+ * before a retry. New live data does not count: ending the read would not stop it. */
+static bool fills_disk(const struct store *store, struct store_size size)
+{
+    return size.file > size.total + EXCESS_MIN_BYTES &&
+           size.file - size.total > atomic_load(&store->disk_free_bytes);
 }
 
 int store_check_long_read(const struct store *store,
@@ -30,11 +39,13 @@ int store_check_long_read(const struct store *store,
     /* A fragmented file may exceed the limit before the read begins. */
     if (limit < read->file_at_begin + read->growth_bytes / 8)
         limit = read->file_at_begin + read->growth_bytes / 8;
-    if (size.file > read->file_max_bytes)
-        return err_set(
-            msg, ERR_TIMEOUT,
-            "the store file has taken half of the free disk space during the "
-            "transfer; enlarge the disk, or retry with fewer writes");
+    if (size.file > read->file_at_begin && fills_disk(store, size))
+        return err_set(msg, ERR_TIMEOUT,
+                       "the disk is too full for the transfer: writes have "
+                       "enlarged the store file to %" PRIu64 " bytes, and "
+                       "%" PRIu64 " bytes are free; enlarge the disk, or retry "
+                       "with fewer writes",
+                       size.file, atomic_load(&store->disk_free_bytes));
     if (size.file > limit)
         return err_set(msg, ERR_TIMEOUT,
                        "the transfer is too slow for the write load: the store "

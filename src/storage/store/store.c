@@ -131,6 +131,7 @@ static int read_state(struct store *store, struct errmsg *msg)
         err = mdb_txn_commit(txn);
     store->file = store_env_file_size(env);
     store->page_size = env->page_size;
+    atomic_init(&store->disk_free_bytes, UINT64_MAX);
     atomic_init(&store->flushed_index, store->open_index);
     return store_err(msg, err, store->dir);
 }

@@ -2,12 +2,22 @@
 #include "test_store.h"
 
 #include <sys/resource.h>
+#include <sys/statvfs.h>
 
 #define VALUE_BYTES ((size_t)1 << 20)
 /* A new store's map is 128 MiB unless the caller prefers more. */
 #define VALUES 150
 
 static uint8_t value[VALUE_BYTES];
+static _Atomic uint64_t disk_free_bytes = UINT64_MAX;
+
+int fstatvfs(int fd, struct statvfs *fs)
+{
+    (void)fd;
+    *fs = (struct statvfs){
+        .f_frsize = 1, .f_blocks = UINT32_MAX, .f_bavail = disk_free_bytes};
+    return 0;
+}
 
 static int setup_small_map(void **state)
 {
@@ -106,8 +116,7 @@ static void test_grows_beside_readers(void **state)
 
 static void test_waits_for_long_read(void **state)
 {
-    const struct store_long_read read = {.growth_bytes = (uint64_t)1 << 40,
-                                         .file_max_bytes = UINT64_MAX};
+    const struct store_long_read read = {.growth_bytes = (uint64_t)1 << 40};
     struct fixture *f = *state;
     struct errmsg msg = {{0}};
 
@@ -161,10 +170,36 @@ static void test_long_read_limit_follows_the_size(void **state)
     assert_int_equal(store_defrag(f->store, NULL), 0);
     read = store_long_read_limits(f->store, 30 * VALUE_BYTES);
     assert_in_range(overwrite_during_read(f, read), 27, 33);
-    assert_int_equal(store_defrag(f->store, NULL), 0);
-    read = store_long_read_limits(f->store, 30 * VALUE_BYTES);
-    read.file_max_bytes = read.file_at_begin + 5 * VALUE_BYTES;
-    assert_in_range(overwrite_during_read(f, read), 3, 7);
+}
+
+static void test_long_read_limit_follows_the_disk(void **state)
+{
+    struct fixture *f = *state;
+    struct store_long_read read;
+    uint64_t file_bytes;
+
+    /* New live data does not end a read, even on a full disk. */
+    disk_free_bytes = 0;
+    read = store_long_read_limits(f->store, 60 * VALUE_BYTES);
+    while (f->index < 20)
+        put_value(f);
+    assert_int_equal(flush(f), 0);
+    assert_int_equal(store_check_long_read(f->store, &read, NULL), 0);
+
+    /* The current free space counts, and not that at the start of the read. */
+    disk_free_bytes = 30 * VALUE_BYTES;
+    assert_in_range(overwrite_during_read(f, read), 28, 34);
+
+    /* A retry gets no new allowance. Two commits let LMDB reuse the freed pages. */
+    for (int i = 0; i < 2; i++) {
+        mark(f);
+        assert_int_equal(flush(f), 0);
+    }
+    file_bytes = store_size(f->store).file;
+    read = store_long_read_limits(f->store, 60 * VALUE_BYTES);
+    assert_true(overwrite_during_read(f, read) > 20);
+    assert_true(store_size(f->store).file < file_bytes + 2 * VALUE_BYTES);
+    disk_free_bytes = UINT64_MAX;
 }
 
 /* A sanitizer's allocator cannot work under RLIMIT_AS. */
@@ -220,6 +255,8 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_waits_for_long_read,
                                         setup_small_map, teardown),
         cmocka_unit_test_setup_teardown(test_long_read_limit_follows_the_size,
+                                        setup_small_map, teardown),
+        cmocka_unit_test_setup_teardown(test_long_read_limit_follows_the_disk,
                                         setup_small_map, teardown),
 #if !defined(__SANITIZE_ADDRESS__) && !defined(__SANITIZE_THREAD__)
         cmocka_unit_test_setup_teardown(test_address_space_exhausted,

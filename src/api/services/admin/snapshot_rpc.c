@@ -218,7 +218,11 @@ static void finish_snapshot_stream(struct snapshot_stream *s, int err)
     s->finished = true;
     if (err == 0)
         log_sent(s);
-    rpc_finish(s->call, err);
+    /* "request timed out" would not tell the operator which limit ended the download. */
+    if (err == ERR_TIMEOUT && s->msg.text[0] != '\0')
+        rpc_finish_text(s->call, GRPC_UNAVAILABLE, s->msg.text);
+    else
+        rpc_finish(s->call, err);
 }
 
 /* Sends what there is and the client has room for. A failure doesn't wait for

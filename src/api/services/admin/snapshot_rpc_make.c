@@ -122,9 +122,10 @@ static int look_up_progress(void *arg, const struct snapshot_progress *progress)
     const struct maker *m = arg;
 
     (void)progress;
-    return atomic_load_explicit(&m->s->over, memory_order_relaxed)
-               ? ERR_CANCELED
-               : 0;
+    if (atomic_load_explicit(&m->s->over, memory_order_relaxed))
+        return ERR_CANCELED;
+    return store_check_long_read(node_store(m->s->services->node), &m->s->read,
+                                 &m->s->msg);
 }
 
 static struct store_long_read read_limits(struct node *node)
