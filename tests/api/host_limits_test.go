@@ -1,9 +1,7 @@
 package api
 
 import (
-	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -209,8 +207,8 @@ func TestStalledSnapshotBoundsFile(t *testing.T) {
 	for err == nil {
 		_, err = stream.Recv()
 	}
-	if errors.Is(err, io.EOF) {
-		t.Error("the incomplete download ended without an error")
+	if !strings.Contains(err.Error(), "too slow for the write load") {
+		t.Errorf("the client does not learn why the download ended: %v", err)
 	}
 	statusOf(t, save(t, s))
 }
