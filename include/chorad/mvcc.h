@@ -57,8 +57,8 @@ struct mvcc_rev {
 };
 
 struct mvcc_config {
-    uint32_t compact_batch;    /* records per step; 0: 1000 */
-    uint64_t compact_pause_ns; /* between steps; 0: 10 ms */
+    uint32_t compact_batch;    /* deletions per batch; 0: 1000 */
+    uint64_t compact_pause_ns; /* between batches; 0: 10 ms */
     /* Bounds on pins; see mvcc_pin. */
     uint64_t pin_stall_ns; /* 0: 30 s */
     uint64_t pin_wait_ns;  /* 0: 10 min */

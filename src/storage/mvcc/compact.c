@@ -87,15 +87,16 @@ static int64_t step_store(struct compaction *c, struct store_txn *txn)
     const struct mvcc_config *config = &c->mvcc->config;
     size_t budget = plan_step(c, txn, config->compact_batch);
     uint64_t begin_ns = clock_mono_ns();
-    uint64_t deleted = c->deleted;
     bool has_ended = compaction_step_store(c, txn, budget);
 
     metric_observe(metrics_db_pause_ms(), (double)ms_since(begin_ns));
     if (has_ended)
         return -1;
-    /* The pause leaves the disk to others, so a step that only read needs none. */
-    return c->deleted > deleted && !c->lags ? (int64_t)config->compact_pause_ns
-                                            : 0;
+    /* With large values, a batch of deletions takes several steps. */
+    if (c->lags || c->deleted - c->deleted_at_pause < config->compact_batch)
+        return 0;
+    c->deleted_at_pause = c->deleted;
+    return (int64_t)config->compact_pause_ns;
 }
 
 static int64_t compact_step(void *arg, struct store_txn *txn)
