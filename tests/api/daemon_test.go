@@ -496,3 +496,9 @@ func testProgressInterval(t *testing.T) {
 		}
 	}
 }
+
+func TestLimitAbove32BitsDoesNotWrap(t *testing.T) {
+	t.Parallel()
+	s := harness.Start(t, harness.Options{Args: []string{"--max-txn-ops=4294967297"}})
+	mustCall(t)(httpClient(t, s).Txn(timeout(t)).Then(clientv3.OpPut("a", ""), clientv3.OpPut("b", "")).Commit())
+}

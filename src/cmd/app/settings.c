@@ -25,6 +25,11 @@ static uint64_t ms_of(int64_t ns)
     return (uint64_t)ns / NS_PER_MS;
 }
 
+static uint32_t clamp_u32(uint64_t n)
+{
+    return n < UINT32_MAX ? (uint32_t)n : UINT32_MAX;
+}
+
 static const char *null_if_empty(const char *text)
 {
     return text[0] != '\0' ? text : NULL;
@@ -68,19 +73,19 @@ struct node_config settings_for_node(const struct config *c)
         .max_learners = c->max_learners < 0 ? 0 : (size_t)c->max_learners,
         .snapshot_count = c->snapshot_count,
         .catchup_entries = c->snapshot_catchup_entries,
-        .max_wals = (uint32_t)c->max_wals,
+        .max_wals = clamp_u32(c->max_wals),
         .unsafe_no_fsync = c->unsafe_no_fsync,
         .bootstrap_require_all = c->bootstrap_require_all,
         .auto_rejoin = c->auto_rejoin,
         .force_new_cluster = c->force_new_cluster,
         .quota_bytes = c->quota_backend_bytes,
         .flush_interval_ns = (uint64_t)c->backend_batch_interval_ns,
-        .flush_ops = (uint32_t)c->backend_batch_limit,
+        .flush_ops = clamp_u32((uint64_t)c->backend_batch_limit),
         .defrag_threshold_mib = c->bootstrap_defrag_threshold_megabytes,
         .auto_defrag = c->auto_defrag,
         .auto_defrag_threshold_mib = c->auto_defrag_threshold_megabytes,
         .memory_bytes = (uint64_t)usage_memory_limit("/proc/self"),
-        .compact_batch = (uint32_t)c->compaction_batch_limit,
+        .compact_batch = clamp_u32((uint64_t)c->compaction_batch_limit),
         .compact_pause_ns = (uint64_t)c->compaction_sleep_interval_ns,
         .ends_process = true,
         .checkpoint_ns = c->index_checkpoint_interval_ns > 0
@@ -113,7 +118,7 @@ struct services_config settings_for_services(const struct config *c)
 {
     return (struct services_config){
         .max_request_bytes = request_max(c),
-        .max_txn_ops = (uint32_t)c->max_txn_ops,
+        .max_txn_ops = clamp_u32(c->max_txn_ops),
         .warn_unary_ns = (uint64_t)c->warning_unary_request_duration_ns,
         .warn_apply_ns = (uint64_t)c->warning_apply_duration_ns,
         .watch_progress_ns = (uint64_t)c->watch_progress_notify_interval_ns,
