@@ -176,7 +176,6 @@ static void test_txn_that_reads_and_deletes(void **state)
     assert_same_in_slices(REQUEST_TXN, &req, KEYS - 100);
 }
 
-/* Few results are sorted while the keys are visited, and many afterwards. */
 static void test_only_txns_over_ranges_are_sliced(void **state)
 {
     struct env *env = *state;
@@ -211,6 +210,7 @@ static void test_only_txns_over_ranges_are_sliced(void **state)
     }
 }
 
+/* Few results are sorted while the keys are visited, and many afterwards. */
 static void test_txn_with_sorted_ranges(void **state)
 {
     Etcdserverpb__TxnRequest req = ETCDSERVERPB__TXN_REQUEST__INIT;
