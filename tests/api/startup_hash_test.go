@@ -3,6 +3,7 @@ package api
 // The hash checks compare only what is comparable, and report only what they have compared.
 
 import (
+	"fmt"
 	"os"
 	"strings"
 	"testing"
@@ -111,4 +112,24 @@ func TestHashChecksSkipCompactionWithoutKeys(t *testing.T) {
 	s.AddArgs(initialCheckFlag)
 	launchMembers(t, s)
 	requireInitialCheckSkipped(t, s, "a compaction")
+}
+
+// A restarted member no longer has the hashes of its compactions.
+func TestHashCheckLogsWhyPeerRefuses(t *testing.T) {
+	t.Parallel()
+	cluster := harness.StartCluster(t, harness.Options{Args: []string{
+		"--feature-gates=CompactHashCheck=true", "--compact-hash-check-time=200ms"}}, "", "", "")
+	checker, other, restarted := cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	// A member checks each compaction once, so the checker leads only afterwards.
+	leadAt(t, cluster, other)
+	for range 2 {
+		putOnce(t, other, "key")
+		revision := sameRevision(t, cluster)
+		mustCall(t)(httpClient(t, other).Compact(timeout(t), revision))
+		awaitLogs(t, fmt.Sprintf(`scheduled compaction","compact-revision":%d,`, revision), cluster.Members...)
+	}
+	mustCall(t)(restarted.Stop(os.Interrupt, harness.Patience()))
+	restarted.Restart(t)
+	leadAt(t, cluster, checker)
+	awaitLogs(t, `"status":400,"error":"mvcc: required revision has been compacted`, checker)
 }
