@@ -85,7 +85,8 @@ static int64_t step_index(struct compaction *c, struct store_txn *txn)
 static int64_t step_store(struct compaction *c, struct store_txn *txn)
 {
     const struct mvcc_config *config = &c->mvcc->config;
-    size_t budget = plan_step(c, txn, config->compact_batch);
+    uint64_t batch_end = c->deleted_before_batch + config->compact_batch;
+    size_t budget = plan_step(c, txn, batch_end - c->deleted);
     uint64_t begin_ns = clock_mono_ns();
     bool has_ended = compaction_step_store(c, txn, budget);
 
@@ -93,10 +94,10 @@ static int64_t step_store(struct compaction *c, struct store_txn *txn)
     if (has_ended)
         return -1;
     /* With large values, a batch of deletions takes several steps. */
-    if (c->lags || c->deleted - c->deleted_at_pause < config->compact_batch)
+    if (c->deleted < batch_end)
         return 0;
-    c->deleted_at_pause = c->deleted;
-    return (int64_t)config->compact_pause_ns;
+    c->deleted_before_batch = c->deleted;
+    return c->lags ? 0 : (int64_t)config->compact_pause_ns;
 }
 
 static int64_t compact_step(void *arg, struct store_txn *txn)

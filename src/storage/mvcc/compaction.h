@@ -41,7 +41,7 @@ struct compaction {
     struct hasher hasher;
     uint64_t visited; /* records that were deleted or read */
     uint64_t deleted;
-    uint64_t deleted_at_pause;
+    uint64_t deleted_before_batch;
 };
 
 /* compact_index.c: compacts the next part of the index, until it has dropped about

@@ -72,23 +72,25 @@ static void test_no_pause_behind_what_is_only_read(void **state)
     assert_int_equal(records_on_disk(kv), 100);
 }
 
-/* A step ends after 32 MiB, long before the batch is full. */
-static void test_no_pause_within_a_batch_of_large_values(void **state)
+/* A step ends after 32 MiB, so the batch of 36 takes two steps. */
+static void test_pause_follows_a_batch_of_large_values(void **state)
 {
     struct kv *kv = *state;
     char *value = mem_printf("%*s", 1 << 20, "");
     int64_t rev = 0;
 
-    set_batch(kv, 1000, 3600000000000);
+    set_batch(kv, 36, 3600000000000);
     for (int i = 0; i < 40; i++)
         rev = kv_put(kv, "key", value);
     free(value);
     assert_int_equal(mvcc_compact(kv->mvcc, rev, NULL, NULL), 0);
     kv_mark(kv);
     kv_flush(kv);
-    for (int i = 0; records_on_disk(kv) != 1 && i < 2000; i++)
+    for (int i = 0; records_on_disk(kv) > 4 && i < 2000; i++)
         sleep_ms(10);
-    assert_int_equal(records_on_disk(kv), 1);
+    /* Without a pause, the next step would delete three more. */
+    sleep_ms(100);
+    assert_int_equal(records_on_disk(kv), 4);
 }
 
 /* Changes the first byte of each occurrence, while the store is open. */
@@ -645,7 +647,7 @@ int main(void)
         KV_TEST(test_compaction_of_long_histories),
         KV_TEST(test_no_compaction_follows_one_that_failed),
         KV_TEST(test_no_pause_behind_what_is_only_read),
-        KV_TEST(test_no_pause_within_a_batch_of_large_values),
+        KV_TEST(test_pause_follows_a_batch_of_large_values),
         KV_TEST(test_metrics),
         KV_TEST(test_visitor_stops),
         KV_TEST(test_budget),
