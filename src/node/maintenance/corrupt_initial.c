@@ -29,9 +29,8 @@ static void ask_peer(const struct maintenance *maintenance,
             log_warn("cannot fetch hash from remote peer",
                      LOG_HEX("remote-peer-id", member->id),
                      LOG_STR("remote-peer-endpoint", *url),
-                     LOG_U64("status", f.status),
-                     err < 0 ? LOG_STR("error", why.text)
-                             : LOG_BYTES("error", f.body.data, f.body.len));
+                     LOG_U64("status", f.status), LOG_STR("error", why.text),
+                     LOG_BYTES("response", f.body.data, f.body.len));
         buf_close(&f.body);
     }
 }
