@@ -61,7 +61,7 @@ type damage struct {
 
 func overloadWorks(o overloadOptions) (all []work) {
 	for _, v := range overloads(o) {
-		all = append(all, work{name: v.name, group: "overload", asked: true, once: true,
+		all = append(all, work{name: v.name, group: "overload", asked: true,
 			members: 3, rows: []row{{name: v.name, title: v.title, unit: "s"}},
 			flags: []string{"--quota-backend-bytes", fmt.Sprint(64 << 30)}, run: v.run})
 	}
@@ -236,13 +236,7 @@ func overloadTable(b *bench, all results) string {
 		if !b.wants("overload", v.name) {
 			continue
 		}
-		only := func(program string) (s sample) {
-			if runs := all[v.name][program]; len(runs) > 0 {
-				s = runs[0]
-			}
-			return s
-		}
-		chorad, etcd := only("chorad"), only("etcd")
+		chorad, etcd := middle(all[v.name]["chorad"]), middle(all[v.name]["etcd"])
 		targets, met := v.verdict(chorad, etcd)
 		cells := slices.Concat([]string{v.title}, overloadCells(chorad), overloadCells(etcd),
 			[]string{strings.Join(targets, "; "), strings.Join(met, "; ")})

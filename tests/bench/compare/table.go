@@ -17,7 +17,7 @@ func median(v []float64) float64 {
 	return v[len(v)/2]
 }
 
-// middle takes each number's median over the repetitions.
+// middle takes each number's median over the repetitions, and adds up their failures.
 func middle(all []sample) (out sample) {
 	of := func(f func(sample) float64) float64 {
 		var v []float64
@@ -31,11 +31,15 @@ func middle(all []sample) (out sample) {
 	out.value = of(func(s sample) float64 { return s.value })
 	out.quiet = of(func(s sample) float64 { return s.quiet })
 	out.took = of(func(s sample) float64 { return s.took })
+	out.damage.growthMB = of(func(s sample) float64 { return s.damage.growthMB })
 	for i := range out.p {
 		out.p[i] = of(func(s sample) float64 { return s.p[i] })
 	}
 	for _, s := range all {
 		out.failed += s.failed
+		out.damage.loadFailed += s.damage.loadFailed
+		out.damage.elections += s.damage.elections
+		out.damage.kills += s.damage.kills
 		out.over = out.over || s.over
 		if s.short != "" {
 			out.short = s.short
