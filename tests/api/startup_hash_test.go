@@ -15,6 +15,7 @@ const (
 	initialCheckFlag    = "--feature-gates=InitialCorruptCheck=true"
 	initialCheckPassed  = "initial corruption checking passed; no corruption"
 	initialCheckSkipped = "skipped the initial corruption check, because "
+	refusedAsCompacted  = `"response":"mvcc: required revision has been compacted`
 )
 
 func requireInitialCheckSkipped(t *testing.T, s *harness.Server, reason string) {
@@ -47,6 +48,7 @@ func TestStartupCheckPassesOnlyAfterComparison(t *testing.T) {
 	awaitLogs(t, `"number-of-peers-checked":1`, b)
 	launchMembers(t, c)
 	requireInitialCheckSkipped(t, c, "no peer")
+	awaitLogs(t, refusedAsCompacted, c)
 }
 
 // A shutdown writes an index checkpoint, so the check is the first to read the damaged record.
@@ -131,5 +133,5 @@ func TestHashCheckLogsWhyPeerRefuses(t *testing.T) {
 	mustCall(t)(restarted.Stop(os.Interrupt, harness.Patience()))
 	restarted.Restart(t)
 	leadAt(t, cluster, checker)
-	awaitLogs(t, `"status":400,"error":"mvcc: required revision has been compacted`, checker)
+	awaitLogs(t, refusedAsCompacted, checker)
 }

@@ -81,8 +81,8 @@ static void hash_responded(struct ask_all *ask, uint64_t id, int err,
                  LOG_HEX("remote-peer-id", id),
                  LOG_I64("requested-revision", c->before.hash_rev),
                  LOG_U64("status", err < 0 ? 0 : status),
-                 err < 0 ? LOG_STR("error", err_text(err))
-                         : LOG_BYTES("error", body.data, body.len));
+                 LOG_STR("error", err < 0 ? err_text(err) : ""),
+                 LOG_BYTES("response", body.data, body.len));
 }
 
 static void all_responded(struct ask_all *ask);
