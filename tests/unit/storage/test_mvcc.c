@@ -57,6 +57,16 @@ static void sleep_ms(long ms)
 
 /* ---- compaction -------------------------------------------------------- */
 
+/* Starts a compaction, and waits until it has left at most that many records. */
+static void compact_until(struct kv *kv, int64_t rev, int records)
+{
+    assert_int_equal(mvcc_compact(kv->mvcc, rev, NULL, NULL), 0);
+    kv_mark(kv);
+    kv_flush(kv);
+    for (int i = 0; records_on_disk(kv) > records && i < 2000; i++)
+        sleep_ms(10);
+}
+
 static void test_no_pause_behind_what_is_only_read(void **state)
 {
     struct kv *kv = *state;
@@ -64,11 +74,7 @@ static void test_no_pause_behind_what_is_only_read(void **state)
     set_batch(kv, 7, 3600000000000);
     put_rounds(kv, 1, 100);
     kv_put(kv, "key0099", "newer");
-    assert_int_equal(mvcc_compact(kv->mvcc, 102, NULL, NULL), 0);
-    kv_mark(kv);
-    kv_flush(kv);
-    for (int i = 0; records_on_disk(kv) != 100 && i < 2000; i++)
-        sleep_ms(10);
+    compact_until(kv, 102, 100);
     assert_int_equal(records_on_disk(kv), 100);
 }
 
@@ -83,11 +89,7 @@ static void test_pause_follows_a_batch_of_large_values(void **state)
     for (int i = 0; i < 40; i++)
         rev = kv_put(kv, "key", value);
     free(value);
-    assert_int_equal(mvcc_compact(kv->mvcc, rev, NULL, NULL), 0);
-    kv_mark(kv);
-    kv_flush(kv);
-    for (int i = 0; records_on_disk(kv) > 4 && i < 2000; i++)
-        sleep_ms(10);
+    compact_until(kv, rev, 4);
     /* Without a pause, the next step would delete three more. */
     sleep_ms(100);
     assert_int_equal(records_on_disk(kv), 4);
