@@ -55,7 +55,7 @@ func (z backupSizes) baseRows() (rows []backupRow) {
 func backupWorks(z backupSizes) []work {
 	with := func(name string, members int, rows []backupRow,
 		measure func(context.Context, *bench, *server, *s3Server) (samples, error)) work {
-		w := work{name: name, group: "backup", members: members, once: true, asked: true, choradOnly: true,
+		w := work{name: name, group: "backup", members: members, asked: true, choradOnly: true,
 			flags: []string{"--quota-backend-bytes=8589934592"},
 			run: func(ctx context.Context, b *bench, s *server) (samples, error) {
 				s3, err := startS3(ctx, b)
@@ -71,7 +71,9 @@ func backupWorks(z backupSizes) []work {
 		}
 		return w
 	}
-	return []work{with("backup-put", 3, backupPutRows, z.measurePuts),
+	puts := with("backup-put", 3, backupPutRows, z.measurePuts)
+	puts.once = true // measurePuts alternates its own repetitions
+	return []work{puts,
 		with("backup-base", 1, z.baseRows(), z.measureBases),
 		with("backup-distant", 1, z.distantRows(), z.measureDistant)}
 }

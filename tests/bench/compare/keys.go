@@ -21,18 +21,12 @@ func manyKeys(ctx context.Context, b *bench, s *server) (samples, error) {
 		return nil, err
 	}
 	out["memory"] = sample{value: bytes / 1e6}
-	var restarts []float64
-	for range b.reps {
-		s.stop()
-		took, err := s.start(ctx)
-		if err != nil {
-			return nil, err
-		}
-		restarts = append(restarts, took.Seconds())
+	s.stop()
+	took, err := s.start(ctx)
+	if err != nil {
+		return nil, err
 	}
-	out["restart"] = sample{value: median(restarts)}
-	b.say("%s: %.0f MB, restarts in %.2f s", s.program, bytes/1e6,
-		median(restarts))
+	out["restart"] = sample{value: took.Seconds()}
 	if b.wants("defrag", "snapshot") {
 		if err = background(ctx, b, s, out); err != nil {
 			return out, err
@@ -73,40 +67,28 @@ func background(ctx context.Context, b *bench, s *server, out samples) error {
 	if _, err := load(ctx, s.addr, b.keys, b.keys/40, fill); err != nil {
 		return err
 	}
-	var steady, snapshot, defragged, streamed []sample
-	for range b.reps {
-		time.Sleep(time.Second)
-		p, err := putsDuring(ctx, b, s, func(*conn) error {
-			time.Sleep(b.steadyFor)
-			return nil
-		})
-		if err != nil {
+	time.Sleep(time.Second)
+	for _, step := range []struct {
+		row string
+		run func(*conn) error
+	}{
+		{"steady", func(*conn) error { return sleepUntil(ctx, time.Now().Add(b.steadyFor)) }},
+		{"snapshot", func(c *conn) error {
+			rate, err := stream(ctx, b, s, c)
+			out["stream"] = sample{value: rate}
 			return err
+		}},
+		{"defrag", func(c *conn) error { return defrag(ctx, b, s, c) }},
+	} {
+		if step.row != "steady" && !b.wants(step.row) {
+			continue
 		}
-		steady = append(steady, p)
-		if b.wants("snapshot") {
-			if p, err = putsDuring(ctx, b, s, func(c *conn) error {
-				rate, err := stream(ctx, b, s, c)
-				streamed = append(streamed, sample{value: rate})
-				return err
-			}); err != nil {
-				return fmt.Errorf("snapshot: %w", err)
-			}
-			snapshot = append(snapshot, p)
+		puts, err := putsDuring(ctx, b, s, step.run)
+		if err != nil {
+			return fmt.Errorf("%s: %w", step.row, err)
 		}
-		if b.wants("defrag") {
-			if p, err = putsDuring(ctx, b, s, func(c *conn) error {
-				return defrag(ctx, b, s, c)
-			}); err != nil {
-				return fmt.Errorf("defragment: %w", err)
-			}
-			defragged = append(defragged, p)
-		}
+		out[step.row] = puts
 	}
-	out["steady"] = middle(steady)
-	out["snapshot"] = middle(snapshot)
-	out["stream"] = middle(streamed)
-	out["defrag"] = middle(defragged)
 	return nil
 }
 

@@ -156,7 +156,7 @@ func works(b *bench) []work {
 			{name: "watcher", title: "memory of an idle watcher",
 				unit: "B", aims: []aim{{of: "value", alone: 400}}},
 		}},
-		{name: "conns", group: "watch", once: true, run: quietConns,
+		{name: "conns", group: "watch", run: quietConns,
 			rows: []row{
 				{name: "conn", title: "memory of an idle connection",
 					unit: "B", aims: []aim{{of: "value", alone: 4096}}},
@@ -164,7 +164,7 @@ func works(b *bench) []work {
 					"watch", unit: "B",
 					aims: []aim{{of: "value", alone: 8192}}},
 			}},
-		{name: "keys", group: "keys", once: true, run: manyKeys, rows: []row{
+		{name: "keys", group: "keys", run: manyKeys, rows: []row{
 			{name: "memory", title: "anonymous memory, 1 M keys of 32 B with " +
 				"256 B values", unit: "MB",
 				aims: []aim{{of: "value", atMost: 0.3}}},
