@@ -1,8 +1,9 @@
 /* Keeps a scan of the key bucket from filling the page cache.
  *
  * The window holds the pages of the next records. It requests those that are not cached,
- * and evicts the same ones when it moves on, so the cache ends up as it was. It only
- * advises the kernel: after any failure, the scan faults its pages in as usual. */
+ * and evicts the same ones when it moves on. It only advises the kernel: after any
+ * failure, the scan faults its pages in as usual. A cached page that an earlier fault has
+ * marked for readahead still starts one, and the pages of that readahead stay cached. */
 #ifndef CHORAD_STORE_WINDOW_H
 #define CHORAD_STORE_WINDOW_H
 
