@@ -30,12 +30,17 @@
  * write causes two units, so four per write finish in half of the time until the next
  * compaction. */
 #define WORK_PER_WRITE 4
-/* The work for a full flush batch. */
+/* The most that one step does: the work for a full flush batch. */
 #define STEP_WORK_MAX (WORK_PER_WRITE * 10000)
 
 static uint64_t ms_since(uint64_t begin_ns)
 {
     return (clock_mono_ns() - begin_ns) / NS_PER_MS;
+}
+
+static size_t limit_work(uint64_t work)
+{
+    return work < STEP_WORK_MAX ? work : STEP_WORK_MAX;
 }
 
 /* Returns the work for the next step: `usual`, or more if the compaction lags. */
@@ -45,14 +50,13 @@ static size_t plan_step(struct compaction *c, struct store_txn *txn,
     uint64_t due =
         WORK_PER_WRITE * (atomic_load(&c->mvcc->counters.records) - c->written);
     uint64_t done = c->n_dropped + c->visited;
-    uint64_t max = usual > STEP_WORK_MAX ? usual : STEP_WORK_MAX;
 
     c->lags = due > done + usual;
     if (!c->lags)
         return usual;
     MARK_RARE("mvcc: compaction lags behind the writes");
     store_txn_skip_pacing(txn);
-    return due - done < max ? due - done : max;
+    return limit_work(due - done);
 }
 
 static int64_t await_pins(struct compaction *c)
@@ -86,14 +90,14 @@ static int64_t step_store(struct compaction *c, struct store_txn *txn)
 {
     const struct mvcc_config *config = &c->mvcc->config;
     uint64_t batch_end = c->deleted_before_batch + config->compact_batch;
-    size_t budget = plan_step(c, txn, batch_end - c->deleted);
+    size_t budget = plan_step(c, txn, limit_work(batch_end - c->deleted));
     uint64_t begin_ns = clock_mono_ns();
     bool has_ended = compaction_step_store(c, txn, budget);
 
     metric_observe(metrics_db_pause_ms(), (double)ms_since(begin_ns));
     if (has_ended)
         return -1;
-    /* With large values, a batch of deletions takes several steps. */
+    /* A large batch, or one of large values, takes several steps. */
     if (c->deleted < batch_end)
         return 0;
     c->deleted_before_batch = c->deleted;

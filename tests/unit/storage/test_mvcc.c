@@ -95,6 +95,37 @@ static void test_pause_follows_a_batch_of_large_values(void **state)
     assert_int_equal(records_on_disk(kv), 4);
 }
 
+static long compaction_steps(void)
+{
+    static const char name[] =
+        "_db_compaction_pause_duration_milliseconds_count ";
+    struct buf page = {0};
+    const char *line;
+    long steps;
+
+    metrics_print(&page);
+    buf_append(&page, "", 1);
+    line = strstr((const char *)page.data, name);
+    assert_non_null(line);
+    steps = strtol(line + strlen(name), NULL, 10);
+    buf_close(&page);
+    return steps;
+}
+
+/* A step prefetches all records that it may delete, so it needs a limit of its own. */
+static void test_large_batch_takes_several_steps(void **state)
+{
+    struct kv *kv = *state;
+    long before = compaction_steps();
+
+    set_batch(kv, UINT32_MAX, 3600000000000);
+    put_rounds(kv, 500, 100);
+    kv_mark(kv);
+    kv_compact(kv, 50001);
+    assert_int_equal(records_on_disk(kv), 100);
+    assert_int_equal(compaction_steps() - before, 2);
+}
+
 /* Changes the first byte of each occurrence, while the store is open. */
 static void damage_file(const struct kv *kv, const char *find)
 {
@@ -650,6 +681,7 @@ int main(void)
         KV_TEST(test_no_compaction_follows_one_that_failed),
         KV_TEST(test_no_pause_behind_what_is_only_read),
         KV_TEST(test_pause_follows_a_batch_of_large_values),
+        KV_TEST(test_large_batch_takes_several_steps),
         KV_TEST(test_metrics),
         KV_TEST(test_visitor_stops),
         KV_TEST(test_budget),
