@@ -160,7 +160,7 @@ struct console_config settings_for_console(const struct config *c)
         .hosts = (const char *const *)c->console_hosts.items,
         .n_hosts = c->console_hosts.n,
         .read_only = c->console_read_only,
-        .max_txn_ops = c->max_txn_ops,
+        .max_txn_ops = clamp_u32(c->max_txn_ops),
         .max_request_bytes = request_max(c),
     };
 }
