@@ -177,6 +177,9 @@ func (b *bench) run(ctx context.Context) (results, map[string]string) {
 				if err != nil {
 					failures[w.name+" "+program] = err.Error()
 					b.say("%s %s FAILED: %v", w.name, program, err)
+					if reps > 1 {
+						b.note(program, fmt.Sprint(w.name, rep), fmt.Sprintf("failed in repetition %d of %s", rep+1, w.name))
+					}
 				}
 				b.keep(all, w, program, rep, out)
 				b.keep(all, w, "chorad", rep, b.others)
