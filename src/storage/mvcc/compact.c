@@ -30,7 +30,7 @@
  * write causes two units, so four per write finish in half of the time until the next
  * compaction. */
 #define WORK_PER_WRITE 4
-/* The most that one step does: the work for a full flush batch. */
+/* The most revisions that one step drops or deletes: the work for a full flush batch. */
 #define STEP_WORK_MAX (WORK_PER_WRITE * 10000)
 
 static uint64_t ms_since(uint64_t begin_ns)
