@@ -98,18 +98,9 @@ static void test_pause_follows_a_batch_of_large_values(void **state)
 static long compaction_steps(void)
 {
     static const char name[] =
-        "_db_compaction_pause_duration_milliseconds_count ";
-    struct buf page = {0};
-    const char *line;
-    long steps;
+        "etcd_debugging_mvcc_db_compaction_pause_duration_milliseconds";
 
-    metrics_print(&page);
-    buf_append(&page, "", 1);
-    line = strstr((const char *)page.data, name);
-    assert_non_null(line);
-    steps = strtol(line + strlen(name), NULL, 10);
-    buf_close(&page);
-    return steps;
+    return (long)metrics_total(name, "").count;
 }
 
 /* A step prefetches all records that it may delete, so it needs a limit of its own. */
