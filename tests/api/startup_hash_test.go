@@ -15,7 +15,7 @@ const (
 	initialCheckFlag    = "--feature-gates=InitialCorruptCheck=true"
 	initialCheckPassed  = "initial corruption checking passed; no corruption"
 	initialCheckSkipped = "skipped the initial corruption check, because "
-	refusedAsCompacted  = `"response":"mvcc: required revision has been compacted`
+	refusedAsCompacted  = `"status":400,"error":"","response":"mvcc: required revision has been compacted`
 )
 
 func requireInitialCheckSkipped(t *testing.T, s *harness.Server, reason string) {
