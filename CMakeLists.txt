@@ -119,8 +119,8 @@ chorad_module(node_backup node_members backup_io filter snapshot
   DIR backup HEADERS node/backup.h node/backup_request.h)
 chorad_module(node_peer_api node_leases node_repair node_rejoin node_backup json
   DIR peer_api HEADERS node/peer_api.h)
-chorad_module(node_startup node_repair node_rejoin node_maintenance import recovery
-  DIR startup HEADERS node/startup.h)
+chorad_module(node_startup node_repair node_rejoin node_maintenance node_backup
+  import recovery DIR startup HEADERS node/startup.h)
 chorad_module(node node_peer_api node_startup node_backup DIR .)
 
 # services_call is shared by all gRPC services; services registers them.
@@ -168,7 +168,7 @@ chorad_module(cmd_recover cmd_check recovery DIR recover HEADERS cmd/recover.h)
 chorad_module(cmd_doctor cmd_check doctor curl_client pki DIR doctor HEADERS cmd/doctor.h)
 chorad_module(cmd_backup offline replay DIR backup HEADERS cmd/backup.h cmd/backup_now.h)
 chorad_module(undo cmd_backup HEADERS chorad/undo.h cmd/undo.h)
-chorad_module(cmd_resize enroll cmd_backup peer DIR resize HEADERS cmd/resize.h)
+chorad_module(cmd_resize enroll cli config DIR resize HEADERS cmd/resize.h)
 chorad_module(tool cmd_snapshot cmd_hashkv cmd_defrag cmd_export cmd_certs cmd_recover
   cmd_cluster cmd_doctor cmd_resize undo app)
 

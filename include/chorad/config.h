@@ -133,6 +133,9 @@ union config_legacy {
 /* Every string is owned and never NULL. `config_settle` replaces the zeros that mean
  * "default", so readers see final values. The fields are in the order of --help;
  * padding does not matter for a single instance. */
+/* `chorad cluster start` sets this variable for the server, to --start-empty-after or "". */
+#define CONFIG_CLUSTER_START "CHORAD_CLUSTER_START"
+
 struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     /* member */
     char *name;
@@ -256,8 +259,10 @@ struct config { /* NOLINT(clang-analyzer-optin.performance.Padding) */
     /* options of the program itself */
     char *config_file;
     bool version;
-    bool in_image;           /* the process runs in the container image */
-    bool keeps_root;         /* CHORAD_KEEP_ROOT */
+    bool in_image;   /* the process runs in the container image */
+    bool keeps_root; /* CHORAD_KEEP_ROOT */
+    /* The value of CONFIG_CLUSTER_START, or NULL. Points into the environment. */
+    const char *start_empty_after;
     const char *unknown_arg; /* the word of argv that is no flag, or NULL */
 
     /* Derived by config_check and config_settle. */

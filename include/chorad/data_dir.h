@@ -17,7 +17,6 @@
  *     rejoin               rejoin.pending, renamed once the new WAL exists
  *     recovery.pending     the plan that the next startup carries out (chorad/recovery.h)
  *     recovery.done        the last plan that was carried out
- *     recovery.canceled    the last plan that was canceled
  *   member.tmp/            built by a restore or an export, then renamed to member
  *     wal-dir              names the --wal-dir that the restore is writing
  *   rejoin.pending         a rejoin that no peer knows of yet
@@ -56,7 +55,6 @@
 #define DATA_REJOIN "member/rejoin"
 #define DATA_RECOVERY_PENDING "member/recovery.pending"
 #define DATA_RECOVERY_DONE "member/recovery.done"
-#define DATA_RECOVERY_CANCELED "member/recovery.canceled"
 #define DATA_RESTORE_NOTE "member/wal-dir"
 #define DATA_NEW "member.tmp"
 #define DATA_NEW_STORE "member.tmp/" DATA_NAME_STORE

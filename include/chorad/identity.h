@@ -34,8 +34,9 @@
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
- * first=1, lost=1 and removed=1 are present only while they are set, and so are parent,
- * parent-index, backup-url, backup-history and backup-encrypted=1.
+ * first=1, forced-history=1, lost=1, unchecked=1 and removed=1 are present only while they
+ * are set, and so are parent, parent-index, backup-url, backup-history and
+ * backup-encrypted=1.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
  * the WAL is on another volume. A restore writes one without entries there. */
@@ -61,6 +62,7 @@ struct identity {
     uint64_t history;      /* 0: none has been chosen or learned yet */
     uint64_t history_term; /* in which it was chosen; the highest term wins */
     bool first; /* it is known that no recovery has preceded this history */
+    bool forced_history; /* --force-new-cluster began this history */
     /* The history that this one has replaced, and its last entry then (chorad/backup.h). */
     uint64_t parent;
     uint64_t parent_index;
@@ -73,7 +75,9 @@ struct identity {
     uint64_t unapplied; /* entries in the Raft log that may be committed */
     bool forced;   /* --force-new-cluster has taken effect and is still set */
     bool wal_lost; /* the WAL lacks something that this member acknowledged */
-    bool removed;  /* this member has been removed from this history */
+    /* A repair could not check the WAL, and no leader has completed it since. */
+    bool wal_unchecked;
+    bool removed; /* this member has been removed from this history */
     size_t n;
     struct identity_entry entries[IDENTITY_MEMBERS_MAX];
 };
@@ -104,6 +108,11 @@ enum identity_verdict identity_compare(const struct identity *own,
 
 /* Whether the two do not conflict, and share a history id or a directory id. */
 bool identity_is_related(const struct identity *a, const struct identity *b);
+
+/* Whether a peer that `own` lists as removed must record that for good. --force-new-cluster
+ * removes members without their majority, which may be intact and continue later. */
+bool identity_proves_removal(const struct identity *own,
+                             const struct identity *peer);
 
 /* Copies the origin and the history of a peer that does not conflict. Returns
  * whether `own` changed. */

@@ -76,6 +76,9 @@ struct node_config {
     bool bootstrap_require_all;
     /* Replaces itself after losing its data, and as leader lets others do so. */
     bool auto_rejoin;
+    /* The member runs under `chorad cluster start`, with this --start-empty-after or "". */
+    bool resizable;
+    const char *start_empty_after;
 
     /* As given: 0 is the default of 2 GiB, negative is none. */
     int64_t quota_bytes;

@@ -127,8 +127,8 @@ struct peers_config {
     /* Optional. Returns whether a certificate of this common name is revoked. Its
      * requests are refused, and so are new connections to a server that presents it. */
     bool (*is_revoked)(void *arg, const char *common_name);
-    /* Optional. Returns whether `identity` is known to belong to this member's history,
-     * which is more than `admit` requires. */
+    /* Optional. Returns whether a removed member with that `identity` must record its
+     * removal for good, which takes more than `admit` requires. */
     bool (*is_related)(void *arg, const char *identity);
     /* Called at most once, when a peer reports that this member was permanently
      * removed. */

@@ -14,6 +14,7 @@
  *   2. Before the node opens, the repair locks the WAL and opens the peer transport
  *      without Raft. It asks the members in member/repair/peers, the leader first.
  *      It fails instead if the damaged store opens and the WAL lacks its last entry.
+ *      If the store does not open, it marks the WAL as unchecked in the identity.
  *   3. The source sends the image to the member's registered peer URL, like a snapshot.
  *   4. The repair builds a store from the image and opens it to verify it. It updates the
  *      WAL, renames the damaged store to member/kv.damaged, renames the new store into

@@ -8,6 +8,6 @@
 int resize_run(const struct options *options);
 int enable_auth_run(const struct options *options);
 /* Replaces the process with the server, and returns only after an error. */
-int guarded_start_run(const struct options *options);
+int cluster_start_run(const struct options *options);
 
 #endif

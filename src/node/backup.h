@@ -47,6 +47,9 @@ struct uploader;
  * URL; all functions below accept that. */
 int uploader_open(struct uploader **out, struct members *members,
                   struct errmsg *msg);
+/* Lists the location, and sets *id to its newest history, or to 0. Blocks. */
+int uploader_newest_history(const struct node_backup_config *config,
+                            uint64_t *id, struct errmsg *msg);
 /* Called once the WAL is open. `wal_dir` must outlive the uploader's jobs. */
 void uploader_start(struct uploader *uploader, const char *wal_dir);
 /* Called after each batch of applied entries. */

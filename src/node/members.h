@@ -66,6 +66,7 @@ struct members {
     atomic_bool caught_up;       /* at least once, with this data directory */
     bool lost_entries;           /* a leader has proved it */
     bool diverged;               /* the leader contradicts a committed entry */
+    uint64_t complete_index; /* ends identity.wal_unchecked once it is synced */
     struct claim loss_claim;
     struct claim divergence_claim;
     struct heard_member heard[IDENTITY_MEMBERS_MAX];
@@ -119,7 +120,8 @@ void members_removed_self(struct members *members, bool verified);
 /* Calls the config's `removed` after a delay in which the response to the
  * removal can be sent. */
 void members_check_removed(struct members *members, uint64_t now_ns);
-/* Whether a Raft message of that type may be sent or received now. */
+/* Whether a Raft message of that type may be sent or received now. A member
+ * whose WAL may lack acknowledged entries takes no part in elections. */
 bool members_may_exchange(const struct members *members,
                           enum raft_message_type type);
 /* Call for each received message, with the result of engine_receive. */

@@ -85,6 +85,12 @@ struct cluster_list repair_read_peers(const struct node_config *config);
  * repair's two renames. */
 int repair_undo_rename(const struct node_config *config, struct errmsg *msg);
 
+/* ---- replace.c ---- */
+
+/* Whether the damaged store, which must be closed, still shows the last entry that the WAL
+ * must have. True after an I/O error, which the repair reports. */
+bool repair_can_check_wal(const struct node_config *config);
+
 /* ---- disarm.c ---- */
 
 /* Whether a CORRUPT alarm names this member although it has found no damage, and a repair

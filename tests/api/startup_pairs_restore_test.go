@@ -129,9 +129,12 @@ func TestStartupRejoinsAfterInterruptedRecovery(t *testing.T) {
 	}
 
 	launchAndPut(t, "after", cluster.Others(s)...)
+	withdrawRecovery(t, s)
+	launchMembers(t, s)
+	requireStartupFailure(t, s, "interrupted recovery")
+	emptyVolume(t, s)
 	launchMembers(t, s)
 	requireNewID(t, cluster, s, id, "after")
-	requireDataInLost(t, s)
 }
 
 // The copy listens on other ports, but advertises the peer URL of the running original.

@@ -9,7 +9,7 @@ import (
 )
 
 // The WAL already has the removals of the others, and the plan no longer shows that.
-func TestStartupCancelsInterruptedRecoveryWithDamagedPlan(t *testing.T) {
+func TestStartupRefusesInterruptedRecoveryWithDamagedPlan(t *testing.T) {
 	t.Parallel()
 	cluster := clusterWithHistory(t, false, autoRejoin)
 	s := cluster.Members[0]
@@ -21,6 +21,10 @@ func TestStartupCancelsInterruptedRecoveryWithDamagedPlan(t *testing.T) {
 	launchMembers(t, cluster.Others(s)...)
 	putOnce(t, cluster.Others(s)[0], "after")
 
+	withdrawRecovery(t, s)
+	launchMembers(t, s)
+	requireStartupFailure(t, s, "interrupted recovery")
+	emptyVolume(t, s)
 	launchMembers(t, s)
 	requireNewID(t, cluster, s, id, "after")
 }

@@ -68,15 +68,23 @@ func TestStartupIgnoresForceFlagBesideQuorum(t *testing.T) {
 	})
 }
 
-func TestStartupCancelsRecoveryBesideQuorum(t *testing.T) {
+// withdrawRecovery checks that the member exits with its plan in place, and deletes the plan.
+func withdrawRecovery(t *testing.T, s *harness.Server) {
+	t.Helper()
+	launchMembers(t, s)
+	requireStartupFailure(t, s, "a quorum of the old members is serving", "recovery.pending")
+	mustCall(t)(nil, os.Remove(filepath.Join(s.DataDir, "member/recovery.pending")))
+}
+
+func TestStartupRefusesRecoveryBesideQuorum(t *testing.T) {
 	t.Parallel()
 	withEachWALDir(t, nil, func(t *testing.T, cluster *harness.Cluster) {
 		s := follower(t, cluster)
 		confirmRecovery(t, s)
 		putOnce(t, cluster.Others(s)[0], "after")
+		withdrawRecovery(t, s)
 		launchMembers(t, s)
 		requireVoters(t, cluster, "after")
-		awaitLogs(t, "canceled the pending recovery", s)
 		requireInstructionSpent(t, cluster, s)
 	})
 }
@@ -187,12 +195,17 @@ func TestStartupEmptiedAfterRestore(t *testing.T) {
 			requireNewID(t, cluster, s, id, "before")
 		})
 	})
-	runParallel(t, "exits without the flag", func(t *testing.T) {
+	// Its settings describe another cluster, as after a change of the token.
+	runParallel(t, "stays out without the flag", func(t *testing.T) {
 		cluster := clusterWithKey(t, false)
 		s, id := restoreWithNewToken(t, cluster)
 		emptyVolume(t, s)
 		launchMembers(t, s)
-		requireExitStatus1(t, s)
+		awaitLogs(t, "another cluster lists this member's peer URL", s)
+		putOnce(t, cluster.Others(s)[0], "after")
+		if passesProbe(s, "/readyz") {
+			t.Error("the emptied member is ready")
+		}
 		requireMember(t, cluster.Others(s)[0], id, true)
 	})
 }

@@ -77,6 +77,8 @@ struct node_config settings_for_node(const struct config *c)
         .unsafe_no_fsync = c->unsafe_no_fsync,
         .bootstrap_require_all = c->bootstrap_require_all,
         .auto_rejoin = c->auto_rejoin,
+        .resizable = c->start_empty_after != NULL,
+        .start_empty_after = c->start_empty_after,
         .force_new_cluster = c->force_new_cluster,
         .quota_bytes = c->quota_backend_bytes,
         .flush_interval_ns = (uint64_t)c->backend_batch_interval_ns,

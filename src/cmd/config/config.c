@@ -181,6 +181,7 @@ enum config_action config_load(int argc, char *const argv[], char *const env[],
         err = env_read(env, config, msg);
         adjust_defaults(config);
     }
+    config->start_empty_after = env_value(env, CONFIG_CLUSTER_START);
     if (err == 0)
         err = image_apply_defaults(env, config, msg);
     if (err == 0)

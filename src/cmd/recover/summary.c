@@ -44,6 +44,8 @@ void recover_print_reports(FILE *out, const struct recovery_plan *plan)
                           report->revision, report->identity.history,
                           report->identity.wal_lost
                               ? "; its WAL has lost acknowledged entries"
+                          : report->identity.wal_unchecked
+                              ? "; its WAL may have lost acknowledged entries"
                               : "");
     }
 }

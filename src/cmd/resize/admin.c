@@ -41,12 +41,14 @@ static void exit_by_signal(int number)
     _exit(SIGNAL_EXIT_BASE + number);
 }
 
-void admin_exit_on_sigterm(void)
+/* The first process of a container ignores SIGTERM by default. */
+static void admin_exit_on_sigterm(void)
 {
     (void)signal(SIGTERM, exit_by_signal);
 }
 
-void admin_pause(const struct errmsg *reason, struct errmsg *reported)
+/* Prints the reason if it has changed, and sleeps before the next attempt. */
+static void admin_pause(const struct errmsg *reason, struct errmsg *reported)
 {
     if (strcmp(reason->text, reported->text) != 0)
         (void)fprintf(stderr, "%s\n", reason->text);

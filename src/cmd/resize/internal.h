@@ -23,12 +23,6 @@ int admin_call(struct admin *admin, const char *url, struct client_call call,
 int admin_repeat(struct admin *admin, const struct options *options,
                  int (*attempt)(struct admin *admin, void *arg), void *arg);
 
-/* Makes SIGTERM end the process. The first process of a container ignores it by default. */
-void admin_exit_on_sigterm(void);
-
-/* Prints the reason if it differs from *reported, and sleeps before the next attempt. */
-void admin_pause(const struct errmsg *reason, struct errmsg *reported);
-
 /* Returns one of the peer URLs whose host accepts a connection on the first endpoint's port,
  * or NULL. Needs no credentials and no quorum. */
 const char *find_running_member(char *const *peer_urls, size_t count,

@@ -72,7 +72,7 @@ const struct command tool_commands[] = {
      "the data of an earlier member to lost/ before it joins. It creates no\n"
      "new cluster if --backup-url holds a backup. Every member needs\n"
      "--auto-rejoin and --bootstrap-require-all.",
-     guarded_start_run},
+     cluster_start_run},
     {"cluster enable-auth", "", 0, 0, F_TIMEOUT | F_CONNECTION,
      "create the user root and enable authentication",
      "Pass --user root and the new password. If authentication is already\n"

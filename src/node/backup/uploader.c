@@ -32,6 +32,23 @@ int uploader_open_target(const struct node_backup_config *config,
     return objstore_open(out, config->url, &options, msg);
 }
 
+int uploader_newest_history(const struct node_backup_config *config,
+                            uint64_t *id, struct errmsg *msg)
+{
+    struct backup_catalog catalog = {0};
+    struct objstore *store = NULL;
+    int err = uploader_open_target(config, &store, msg);
+
+    if (err == 0)
+        err = backup_list(store, "", &catalog, msg);
+    *id = err == 0 && catalog.history_count > 0
+              ? catalog.histories[catalog.history_count - 1].id
+              : 0;
+    backup_catalog_close(&catalog);
+    objstore_close(store);
+    return err;
+}
+
 static int open_recipients(struct upload_settings *settings, struct errmsg *msg)
 {
     const struct node_backup_config *config = settings->config;

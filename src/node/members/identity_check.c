@@ -34,7 +34,8 @@ static bool refresh_identity(struct members *members)
         uint64_t id = identity->entries[i].member;
 
         if (id != members->domain->member_id &&
-            cluster_is_removed(members->domain->cluster, id)) {
+            (cluster_is_removed(members->domain->cluster, id) ||
+             members_is_leaving(members, id))) {
             identity_remove(identity, id);
             changed = true;
         }

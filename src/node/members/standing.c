@@ -43,7 +43,8 @@ bool members_may_exchange(const struct members *members,
      * pending request for that removal. */
     if (members->removed)
         return type == RAFT_MSG_APP || type == RAFT_MSG_HEARTBEAT;
-    return members->loss_claim.term == 0 ||
+    return (members->loss_claim.term == 0 &&
+            !members->identity.wal_unchecked) ||
            (type != RAFT_MSG_VOTE && type != RAFT_MSG_PRE_VOTE &&
             type != RAFT_MSG_TIMEOUT_NOW);
 }
@@ -129,6 +130,25 @@ static void check_claims(struct members *members)
         "lacks; its directory may have been put back from an older copy",
         LOG_U64("term", members->loss_claim.term),
         LOG_U64("last-index", raft_last_index(members->engine->raft)));
+}
+
+/* The entry that publishes this startup's attributes follows every entry that
+ * the member can have acknowledged in an earlier run. Once the WAL holds that
+ * entry, it is complete. */
+static void check_wal_is_complete(struct members *members)
+{
+    const struct engine *engine = members->engine;
+
+    if (!members->identity.wal_unchecked || engine->raft == NULL)
+        return;
+    if (members->complete_index == 0)
+        members->complete_index = engine->applied;
+    if (raft_synced_index(engine->raft) < members->complete_index)
+        return;
+    members->identity.wal_unchecked = false;
+    members->identity_changed = true;
+    log_info(
+        "the leader has brought this member up to date, so it votes again");
 }
 
 /* ---- when each member was last heard from ---- */
@@ -237,6 +257,7 @@ void members_check_standing(struct members *members, bool published)
     if (!published)
         return;
     atomic_store(&members->caught_up, true);
+    check_wal_is_complete(members);
     if (!members->config->peer_urls_unset)
         check_peer_url(members);
 }

@@ -106,7 +106,7 @@ static bool on_asked_if_related(void *arg, const char *identity)
     struct identity peer;
 
     return identity_parse(bytes_of_string(identity), &peer) == 0 &&
-           identity_is_related(&api->members->identity, &peer);
+           identity_proves_removal(&api->members->identity, &peer);
 }
 
 static bool on_asked_if_removed(void *arg, uint64_t id)

@@ -65,21 +65,37 @@ static int read_applied_entry(const struct node_config *node,
     return 0;
 }
 
+bool repair_can_check_wal(const struct node_config *config)
+{
+    struct wal_position applied = {0};
+    struct errmsg msg = {""};
+    int err = read_applied_entry(config, &applied, &msg);
+
+    return err == 0 ? applied.index > 0 : err != ERR_CORRUPT;
+}
+
+/* The mark is durable before the damaged store is replaced, and keeps the member
+ * from voting (node/members.h). */
+static int mark_wal_unchecked(struct repair_target *target, const char *wal_dir,
+                              struct errmsg *msg)
+{
+    MARK_RARE("repair: the WAL cannot be checked");
+    log_warn("cannot check that the WAL is complete, because the damaged store "
+             "does not open; this member will not vote until a leader has "
+             "brought it up to date");
+    target->identity.wal_unchecked = true;
+    return identity_write_file(wal_dir, &target->identity, msg);
+}
+
 /* The damaged store may be the only evidence that the WAL has lost its tail. */
-static int check_wal_reaches_store(const struct repair_target *target,
-                                   struct errmsg *msg)
+static int check_wal_reaches_store(struct repair_target *target,
+                                   const char *wal_dir, struct errmsg *msg)
 {
     struct wal_position applied = {0};
     int err = read_applied_entry(target->config, &applied, msg);
 
-    if (err == ERR_CORRUPT) {
-        log_warn(
-            "cannot check that the WAL is complete, because the damaged store "
-            "does not open",
-            LOG_STR("error", msg->text),
-            LOG_STR("remedy", "make sure that all other members are running"));
-        return 0;
-    }
+    if (err == ERR_CORRUPT || (err == 0 && applied.index == 0))
+        return mark_wal_unchecked(target, wal_dir, msg);
     if (err < 0 || applied.index <= target->log.snapshot.index)
         return err;
     err = wal_contents_check_applied(&target->log, applied.index, applied.term,
@@ -101,7 +117,9 @@ int repair_target_open(struct repair_target *target, struct errmsg *msg)
     if (err == 0 && config->force_new_cluster && !target->identity.forced)
         err = err_set(msg, ERR_INVALID, "--force-new-cluster is set");
     if (err == 0)
-        err = check_wal_reaches_store(target, msg);
+        err = repair_undo_rename(config, msg);
+    if (err == 0)
+        err = check_wal_reaches_store(target, wal_dir.text, msg);
     if (err == 0)
         err = remove_half_built(config, msg);
     return err;
@@ -198,8 +216,6 @@ static int record_replacement(struct replacement *r, uint64_t source_term,
 
 static int rename_replacement(const struct replacement *r, struct errmsg *msg)
 {
-    /* After a crash between the two renames, there is no current store. The
-     * damaged copy then belongs to this repair, and is kept. */
     bool replaces = file_exists(r->current.text);
     int err = replaces ? file_remove_tree(r->damaged.text, msg) : 0;
 

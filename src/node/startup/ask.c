@@ -86,6 +86,22 @@ static uint64_t usable_id(const struct boot *boot, uint64_t cluster_id)
                                                  : REPORT_NO_ID;
 }
 
+/* etcd founds a cluster unless a peer knows the id that the settings give this
+ * member. Operators use that to replace a cluster in place, with a new
+ * --initial-cluster-token. */
+static bool founds_other_cluster(const struct boot *boot,
+                                 const struct peer_report *response)
+{
+    return startup_is(&boot->facts, WAL_NONE) &&
+           startup_is(&boot->facts, REJOIN_NONE) &&
+           startup_is(&boot->facts, AUTO_OFF) &&
+           startup_is(&boot->facts, INITIAL_NEW) &&
+           startup_is(&boot->facts, RESIZE_OFF) &&
+           response->peers > PEERS_EXPECTING &&
+           response->cluster_id != boot->start->cluster_id &&
+           report_listed_as(&response->members, boot->start->self) == NULL;
+}
+
 static struct peer_report ask_for_offer(const struct boot *boot,
                                         const char *url)
 {
@@ -105,6 +121,13 @@ static struct peer_report ask_for_offer(const struct boot *boot,
     response.peers =
         report_classify(offer.status, &response.members, config->peer_urls,
                         usable_id(boot, response.cluster_id));
+    if (founds_other_cluster(boot, &response))
+        response.peers = PEERS_OTHER_CLUSTER;
+    if (config->resizable)
+        response.peers = report_classify_resized(
+            &response, offer.status, config->peer_urls,
+            startup_is(&boot->facts, WAL_NONE) ? 0
+                                               : boot->log.metadata.node_id);
     free(request);
     return response;
 }
@@ -115,7 +138,7 @@ static bool serves_with_quorum(const struct boot *boot, const char *url,
     uint64_t own = boot->log.metadata.cluster_id;
     struct peer_fetch f;
 
-    /* Another cluster at the same address is no reason to cancel
+    /* Another cluster at the same address is no reason to stop
      * --force-new-cluster or a recovery. */
     if (!startup_is(&boot->facts, INSTRUCTION_NONE) && own != 0 &&
         own != cluster_id)
@@ -125,17 +148,31 @@ static bool serves_with_quorum(const struct boot *boot, const char *url,
     return f.status == 200;
 }
 
+/* The request for a quorum takes seconds if there is none, so it is sent only
+ * if the table's decision may depend on it. */
+static bool quorum_matters(const struct boot *boot, enum startup_fact peers)
+{
+    struct startup_facts facts = boot->facts;
+
+    if (peers == PEERS_SILENT)
+        return false;
+    if (startup_is(&facts, RESIZE_ON) &&
+        (peers == PEERS_UNLISTED || peers == PEERS_ADDED))
+        return true;
+    /* A lagging peer may still list the predecessor of a joining member. */
+    if (!boot_has_data(boot))
+        return boot->start->join && peers == PEERS_REFUSING;
+    startup_set(&facts, peers);
+    startup_set(&facts, QUORUM_YES);
+    return startup_decide(&facts)->action != ACTION_RUN;
+}
+
 static struct peer_report ask_peer_at(const struct boot *boot, const char *url)
 {
     struct peer_report response = ask_for_offer(boot, url);
-    /* A member with data needs to know whether the peer has a quorum. So does a
-     * joining member that is refused, because a lagging peer may still list its
-     * predecessor. */
-    bool matters = boot_has_data(boot)
-                       ? response.peers != PEERS_SILENT
-                       : boot->start->join && response.peers == PEERS_REFUSING;
 
-    if (!matters || !serves_with_quorum(boot, url, response.cluster_id))
+    if (!quorum_matters(boot, response.peers) ||
+        !serves_with_quorum(boot, url, response.cluster_id))
         return response;
     /* After the linearizable read, the peer's membership is current. */
     cluster_list_close(&response.members);
@@ -185,7 +222,7 @@ void boot_ask_peers(struct boot *boot)
 
         report_merge(report, &response);
         if (report->peers == PEERS_OFFERING &&
-            (report->quorum || !boot_has_data(boot)))
+            (report->quorum || !quorum_matters(boot, report->peers)))
             break;
     }
     if (is_forced_copy(boot))

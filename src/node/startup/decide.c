@@ -8,6 +8,9 @@
 #define RESTORE_QUORUM                                                         \
     "start the stopped members, or run `chorad recover` on a survivor if a "   \
     "majority has lost its data"
+#define AWAIT_RESIZE                                                           \
+    "it joins once they have a quorum and `chorad cluster resize` has added "  \
+    "it (in Helm, set replicas and read the log of the resize Job)"
 
 const struct startup_row startup_table[] = {
     {{WAL_FOREIGN},
@@ -24,17 +27,22 @@ const struct startup_row startup_table[] = {
     {{INSTRUCTION_FORCE, INSTRUCTION_RECOVER, PEERS_UNASKED},
      ACTION_ASK,
      "the other members may be serving"},
+    {{WAL_NONE, INSTRUCTION_RECOVER},
+     ACTION_EXIT,
+     "this member has no data to recover; mount its volumes, or delete "
+     "member/recovery.pending"},
     {{INSTRUCTION_RECOVER, QUORUM_YES},
-     ACTION_CANCEL_INSTRUCTION,
-     "a quorum of the old members is serving; to recover anyway, stop them and "
-     "run `chorad recover apply` again"},
-    {{INSTRUCTION_FORCE, PEERS_EXPECTING, PEERS_UNDECIDED, PEERS_REFUSING,
-      PEERS_OTHER_HISTORY, PEERS_OFFERING, QUORUM_YES},
-     ACTION_CANCEL_INSTRUCTION,
+     ACTION_EXIT,
+     "a quorum of the old members is serving; to recover anyway, stop them. To "
+     "rehearse on a copy, block its access to them. If this is the original "
+     "member and no recovery is needed, delete member/recovery.pending"},
+    {{INSTRUCTION_FORCE, PEERS_EXPECTING, PEERS_ADDED, PEERS_UNDECIDED,
+      PEERS_REFUSING, PEERS_OTHER_HISTORY, PEERS_OFFERING, QUORUM_YES},
+     ACTION_IGNORE_FORCE,
      "a quorum of the other members is serving; remove the flag from the "
      "settings"},
-    {{WAL_NONE, INSTRUCTION_FORCE, INSTRUCTION_RECOVER},
-     ACTION_CANCEL_INSTRUCTION,
+    {{WAL_NONE, INSTRUCTION_FORCE},
+     ACTION_IGNORE_FORCE,
      "this member has no data to continue from"},
     {{WAL_UNUSED, WAL_SOUND, WAL_BEHIND, REJOIN_PENDING, INSTRUCTION_FORCE,
       INSTRUCTION_RECOVER},
@@ -50,6 +58,28 @@ const struct startup_row startup_table[] = {
      ACTION_EXIT,
      "a new cluster cannot start from damaged data; choose another member, or "
      "restore a backup"},
+
+    /* Under `chorad cluster start`, every member has the settings of a founder,
+     * and its volume may be left from a member that a resize removed. */
+    {{PEERS_UNASKED, RESIZE_ON},
+     ACTION_ASK,
+     "the cluster may have been resized"},
+    {{WAL_NONE, REJOIN_NONE, PEERS_ADDED, QUORUM_YES},
+     ACTION_JOIN,
+     "a resize has added this member"},
+    {{WAL_NONE, PEERS_ADDED, QUORUM_YES},
+     ACTION_CANCEL_REJOIN,
+     "a resize has added this member, so it joins instead"},
+    {{PEERS_ADDED, QUORUM_YES},
+     ACTION_REJOIN,
+     "a resize has added a new member here; moving an earlier member's data to "
+     "lost/"},
+    {{PEERS_UNLISTED, QUORUM_YES, RESIZE_ON},
+     ACTION_WAIT,
+     "the other members do not list this member; " AWAIT_RESIZE},
+    {{WAL_NONE, PEERS_UNLISTED, PEERS_ADDED, RESIZE_ON},
+     ACTION_WAIT,
+     "the other members have no quorum; " AWAIT_RESIZE},
 
     /* Decisions that need nothing from the peers. */
     {{WAL_SOUND, STORE_SOUND, ID_VALID, REJOIN_NONE},
@@ -79,6 +109,15 @@ const struct startup_row startup_table[] = {
      ACTION_RUN,
      "the peers refuse this member if it belongs to another history"},
     {{PEERS_UNASKED}, ACTION_ASK, "the next rows depend on the peers"},
+
+    /* A WAL that may have lost acknowledged entries. */
+    {{WAL_UNCHECKED, REPAIR_POSSIBLE, QUORUM_YES},
+     ACTION_REPAIR,
+     "the others have a quorum, so their leader can complete the WAL"},
+    {{WAL_UNCHECKED, REPAIR_POSSIBLE, REPAIR_FAILED, QUORUM_NO},
+     ACTION_WAIT,
+     "the store does not open, so the WAL cannot be checked, and the other "
+     "members have no quorum; " RESTORE_QUORUM},
 
     /* Rejoins. */
     {{WAL_NONE, WAL_UNUSED, AUTO_ON, PEERS_OFFERING},
@@ -114,6 +153,18 @@ const struct startup_row startup_table[] = {
       PEERS_EXPECTING},
      ACTION_JOIN,
      "the operator has added this member"},
+    {{WAL_NONE, PEERS_SILENT, RESIZE_ON, BACKUP_UNLISTED},
+     ACTION_LIST_BACKUP,
+     "the cluster may have lost all of its volumes"},
+    {{WAL_NONE, BACKUP_FOUND},
+     ACTION_EXIT,
+     "no cluster is reachable, but its backup exists"},
+    {{WAL_NONE, PEERS_OTHER_CLUSTER},
+     ACTION_FOUND,
+     "--initial-cluster-token or --initial-cluster describes a new cluster; "
+     "if this member should join the other one instead, stop it, empty its "
+     "directories, replace it with `etcdctl member remove` and `member add`, "
+     "and start it with --initial-cluster-state=existing"},
     {{WAL_NONE, PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING},
      ACTION_FOUND,
      "no reachable peer has seen this member before"},
@@ -141,7 +192,7 @@ const struct startup_row startup_table[] = {
      "copy; to rejoin them, move the data and WAL directories away"},
     {{PHASE_STARTUP, WAL_SOUND, REPAIR_FAILED, AUTO_ON, QUORUM_NO},
      ACTION_REPAIR,
-     "a repair needs no quorum, so it is tried again"},
+     "this repair needs no quorum, so it is tried again"},
     {{PHASE_RUNNING, STORE_UNUSABLE},
      ACTION_EXIT,
      "the store cannot be repaired; " REPLACE_MEMBER},

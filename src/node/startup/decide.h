@@ -10,7 +10,7 @@
 #include <stdbool.h>
 #include <stddef.h>
 
-#define STARTUP_GROUPS 12
+#define STARTUP_GROUPS 14
 #define STARTUP_GROUP_SIZE 16
 #define STARTUP_GROUP(n) ((n)*STARTUP_GROUP_SIZE + 1)
 
@@ -21,9 +21,10 @@ enum startup_fact {
     WAL_NONE = STARTUP_GROUP(1), /* no Raft state, and the store is empty */
     WAL_UNUSED, /* the member has no data and has never had a leader */
     WAL_SOUND,
-    WAL_BEHIND,  /* readable, but known to lack acknowledged entries */
-    WAL_DAMAGED, /* unreadable, missing or older than the store */
-    WAL_FOREIGN, /* --wal-dir is from before the data directory's restore */
+    WAL_UNCHECKED, /* readable, but no store shows how far it must reach */
+    WAL_BEHIND,    /* readable, but known to lack acknowledged entries */
+    WAL_DAMAGED,   /* unreadable, missing or older than the store */
+    WAL_FOREIGN,   /* --wal-dir is from before the data directory's restore */
 
     STORE_SOUND = STARTUP_GROUP(2),
     STORE_BAD_RECORD, /* entries can still be applied */
@@ -61,6 +62,10 @@ enum startup_fact {
     PEERS_SILENT,
     PEERS_UNLISTED,
     PEERS_EXPECTING, /* listed as a member that has yet to start, as this one */
+    /* Listed under another id by a cluster that the settings do not describe. Only for
+     * a founder without data and without --auto-rejoin. */
+    PEERS_OTHER_CLUSTER,
+    PEERS_ADDED, /* with RESIZE_ON: listed as a new learner that has no WAL here */
     PEERS_UNDECIDED, /* listed by a peer that has not caught up itself */
     PEERS_REFUSING,  /* listed by a peer without --auto-rejoin */
     PEERS_OTHER_HISTORY,
@@ -69,6 +74,13 @@ enum startup_fact {
     /* Whether the others serve without this member. */
     QUORUM_NO = STARTUP_GROUP(11),
     QUORUM_YES,
+
+    RESIZE_OFF = STARTUP_GROUP(12),
+    RESIZE_ON, /* the member runs under `chorad cluster start` */
+
+    BACKUP_UNLISTED = STARTUP_GROUP(13),
+    BACKUP_NONE, /* also if --start-empty-after names its newest history */
+    BACKUP_FOUND,
 };
 
 /* Zeroed facts have the first value of each group. */
@@ -80,10 +92,11 @@ void startup_set(struct startup_facts *facts, enum startup_fact fact);
 bool startup_is(const struct startup_facts *facts, enum startup_fact fact);
 
 enum startup_action {
-    /* After these four, the facts have changed and the decision is made again. */
+    /* After these five, the facts have changed and the decision is made again. */
     ACTION_ASK,
+    ACTION_LIST_BACKUP,
     ACTION_WAIT,
-    ACTION_CANCEL_INSTRUCTION,
+    ACTION_IGNORE_FORCE,
     ACTION_CANCEL_REJOIN,
 
     ACTION_RUN,

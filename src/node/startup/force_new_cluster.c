@@ -193,13 +193,15 @@ int startup_force_alone(struct startup *startup, struct wal_contents *log,
 }
 
 int startup_end_forcing(struct startup *startup, const struct wal_contents *log,
-                        struct errmsg *msg)
+                        enum startup_action action, struct errmsg *msg)
 {
     struct identity *identity = &startup->members->identity;
 
     identity->wal_lost = false;
+    identity->wal_unchecked = false;
     identity->removed = false;
     identity->first = false;
+    identity->forced_history = action == ACTION_FORCE;
     identity->forced = startup->config->force_new_cluster;
     identity_stop_waiting(identity);
     return members_begin_history(startup->members, log->hard_state.term + 1,

@@ -165,7 +165,7 @@ static enum startup_fact classify_log(const struct boot *boot)
     return names_only_founders(&boot->log) ? WAL_UNUSED : WAL_SOUND;
 }
 
-void boot_note_wal_behind(struct boot *boot)
+static void note_wal_behind(struct boot *boot)
 {
     startup_set(&boot->facts, WAL_BEHIND);
     (void)err_set(&boot->cause, ERR_CORRUPT,
@@ -208,7 +208,7 @@ static int inspect_identity(struct boot *boot, struct errmsg *msg)
         startup_set(&boot->facts, INSTRUCTION_NONE);
     }
     if (identity.wal_lost)
-        boot_note_wal_behind(boot);
+        note_wal_behind(boot);
     return 0;
 }
 
@@ -300,6 +300,7 @@ static int inspect_requests(struct boot *boot, struct errmsg *msg)
         return err;
     err = rejoin_read_pending(config, &boot->saved, &boot->moving, msg);
     startup_set(&boot->facts, config->auto_rejoin ? AUTO_ON : AUTO_OFF);
+    startup_set(&boot->facts, config->resizable ? RESIZE_ON : RESIZE_OFF);
     if (recovers)
         startup_set(&boot->facts, INSTRUCTION_RECOVER);
     else if (config->force_new_cluster)
@@ -330,6 +331,18 @@ static int read_store_copy(struct boot *boot, const char *kv_dir, bool *marked,
         "and the right volumes are mounted, delete this file");
 }
 
+static void inspect_repair(struct boot *boot)
+{
+    const struct startup *startup = boot->startup;
+    enum startup_fact repair = startup_repair_fact(startup->damage);
+
+    startup_set(&boot->facts, repair);
+    if (repair != REPAIR_IMPOSSIBLE && boot->applied == 0 &&
+        (startup->domain->store != NULL ||
+         !repair_can_check_wal(startup->config)))
+        startup_set(&boot->facts, WAL_UNCHECKED);
+}
+
 int boot_inspect(struct boot *boot, struct errmsg *msg)
 {
     struct data_path kv_dir =
@@ -354,6 +367,6 @@ int boot_inspect(struct boot *boot, struct errmsg *msg)
     err = note_damage(boot, WAL_DAMAGED, inspect_wal(boot, msg), msg);
     if (err == 0 && startup_is(&boot->facts, WAL_SOUND) &&
         startup_is(&boot->facts, STORE_UNUSABLE))
-        startup_set(&boot->facts, startup_repair_fact(boot->startup->damage));
+        inspect_repair(boot);
     return err;
 }

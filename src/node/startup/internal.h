@@ -41,6 +41,15 @@ struct report_self {
 enum startup_fact report_classify_running(unsigned status,
                                           const struct cluster_list *list,
                                           const struct report_self *self);
+/* Pure. Corrects the response's fact for a member with RESIZE_ON. `wal_id` is the member id
+ * in its WAL, or 0. */
+enum startup_fact report_classify_resized(const struct peer_report *response,
+                                          unsigned status,
+                                          const char *const *own_urls,
+                                          uint64_t wal_id);
+/* Returns the member with that id, or NULL. */
+const struct cluster_member *report_listed_as(const struct cluster_list *list,
+                                              uint64_t id);
 /* Returns the member that has one of the peer URLs, or NULL. */
 const struct cluster_member *report_listed_at(const struct cluster_list *list,
                                               const char *const *urls);
@@ -48,6 +57,10 @@ const struct cluster_member *report_listed_at(const struct cluster_list *list,
 void report_merge(struct peer_report *report, struct peer_report *response);
 void report_to_facts(const struct peer_report *report,
                      struct startup_facts *facts);
+/* Describes a join as the learner of PEERS_ADDED. Moves the member list to `start`. */
+void report_to_join(struct peer_report *report,
+                    const struct node_config *config,
+                    struct cluster_start *start);
 /* Describes a rejoin of the reported cluster under a new random id. */
 int report_to_rejoin(const struct peer_report *report,
                      const struct node_config *config,
@@ -84,13 +97,17 @@ int boot_inspect(struct boot *boot, struct errmsg *msg);
 /* Whether the member's data directory may hold anything of value. */
 bool boot_has_data(const struct boot *boot);
 bool boot_log_is_empty(const struct boot *boot);
-void boot_note_wal_behind(struct boot *boot);
 
 /* ---- ask.c ---- */
 
 /* Queries every member that the settings or the data directory name, and sets
  * the report and its facts. Blocks. */
 void boot_ask_peers(struct boot *boot);
+
+/* ---- find_backup.c ---- */
+
+/* Sets the BACKUP_* fact, and the cause for BACKUP_FOUND. Blocks. */
+int boot_list_backup(struct boot *boot, struct errmsg *msg);
 
 /* ---- open_raft.c ---- */
 
@@ -109,8 +126,10 @@ void startup_log_wait(uint64_t *logged_ns, const struct startup_row *row,
 
 int startup_find_recovery(const struct startup *startup, bool *is_pending,
                           struct errmsg *msg);
-/* Renames the pending plan, so that it is never carried out. */
-int boot_cancel_recovery(struct boot *boot, struct errmsg *msg);
+/* Returns the error with which the startup fails. If an interrupted attempt has changed the
+ * WAL, marks it as lost, so that the member cannot run with it once the plan is deleted. */
+int boot_refuse_recovery(const struct boot *boot, const char *reason,
+                         struct errmsg *msg);
 /* Carries out the pending plan, before Raft is opened. */
 int startup_recover(struct startup *startup, struct wal_contents *log,
                     uint64_t applied, struct errmsg *msg);
@@ -130,8 +149,8 @@ int startup_bump_revision(struct startup *startup,
  * running with those removals. Raft must not be open yet. */
 int startup_force_alone(struct startup *startup, struct wal_contents *log,
                         uint64_t applied, struct errmsg *msg);
-/* Removes that mark, and begins a new history. */
+/* Removes that mark, and begins a new history. `action` is ACTION_FORCE or ACTION_RECOVER. */
 int startup_end_forcing(struct startup *startup, const struct wal_contents *log,
-                        struct errmsg *msg);
+                        enum startup_action action, struct errmsg *msg);
 
 #endif

@@ -189,7 +189,7 @@ int boot_open_raft(struct boot *boot, enum startup_action action,
     if (err == 0 && action == ACTION_FORCE)
         err = startup_force_alone(startup, &boot->log, boot->applied, msg);
     if (err == 0 && action == ACTION_FORCE)
-        err = startup_end_forcing(startup, &boot->log, msg);
+        err = startup_end_forcing(startup, &boot->log, action, msg);
     if (err == 0 && action == ACTION_RECOVER)
         err = startup_recover(startup, &boot->log, boot->applied, msg);
     if (err < 0)

@@ -62,14 +62,6 @@ static int read_plan(const char *path, struct recovery_plan **plan,
     return err;
 }
 
-static int retire_plan(const struct startup *startup, const char *name,
-                       struct errmsg *msg)
-{
-    return file_rename_durably(pending_path(startup).text,
-                               data_path(startup->config->data_dir, name).text,
-                               msg);
-}
-
 int startup_find_recovery(const struct startup *startup, bool *is_pending,
                           struct errmsg *msg)
 {
@@ -93,26 +85,24 @@ static bool plan_has_begun(const struct recovery_plan *plan,
            log->snapshot.index + log->entry_count > chosen->last_index;
 }
 
-int boot_cancel_recovery(struct boot *boot, struct errmsg *msg)
+int boot_refuse_recovery(const struct boot *boot, const char *reason,
+                         struct errmsg *msg)
 {
     const struct startup *startup = boot->startup;
+    struct data_path path = pending_path(startup);
     struct recovery_plan *plan;
-    int read_err = read_plan(pending_path(startup).text, &plan, msg);
-    int err = read_err == ERR_IO ? read_err : 0;
+    bool is_read = read_plan(path.text, &plan, msg) == 0;
+    int err = 0;
 
-    if (err == 0 && startup_is(&boot->facts, WAL_SOUND) &&
-        plan_has_begun(read_err == 0 ? plan : NULL, &boot->log)) {
+    if (startup_is(&boot->facts, WAL_SOUND) &&
+        plan_has_begun(is_read ? plan : NULL, &boot->log))
         err = members_mark_wal_lost(startup->wal_dir,
                                     boot->log.metadata.node_id, msg);
-        boot_note_wal_behind(boot);
-        /* The interrupted recovery may have saved a new history id. No member
-         * has run with it, so it is not shown to the peers, which would report
-         * another history. */
-        boot->identity.history = 0;
-        boot_ask_peers(boot);
-    }
     free(plan);
-    return err < 0 ? err : retire_plan(startup, DATA_RECOVERY_CANCELED, msg);
+    return err < 0 ? err
+                   : err_set(msg, ERR_INVALID,
+                             "cannot carry out the recovery in %s: %s",
+                             path.text, reason);
 }
 
 int startup_recover(struct startup *startup, struct wal_contents *log,
@@ -139,9 +129,11 @@ int startup_recover(struct startup *startup, struct wal_contents *log,
     if (err == 0 && new_revision != 0)
         err = startup_bump_revision(startup, log, applied, new_revision, msg);
     if (err == 0)
-        err = startup_end_forcing(startup, log, msg);
+        err = startup_end_forcing(startup, log, ACTION_RECOVER, msg);
     if (err == 0)
-        err = retire_plan(startup, DATA_RECOVERY_DONE, msg);
+        err = file_rename_durably(
+            path.text,
+            data_path(startup->config->data_dir, DATA_RECOVERY_DONE).text, msg);
     if (err < 0 || new_revision == 0)
         return err;
     startup->config->restart(startup->config->arg, false);

@@ -10,7 +10,7 @@ const struct cluster_member *report_listed_at(const struct cluster_list *list,
                              (char *const *)(uintptr_t)urls);
 }
 
-static const struct cluster_member *listed_as(const struct cluster_list *list,
+const struct cluster_member *report_listed_as(const struct cluster_list *list,
                                               uint64_t id)
 {
     for (size_t i = 0; i < list->n; i++)
@@ -24,7 +24,7 @@ enum startup_fact report_classify(unsigned status,
                                   const char *const *own_urls, uint64_t own_id)
 {
     const struct cluster_member *listed = report_listed_at(members, own_urls);
-    const struct cluster_member *self = listed_as(members, own_id);
+    const struct cluster_member *self = report_listed_as(members, own_id);
     bool other_id =
         listed != NULL && own_id != REPORT_ANY_ID && listed->id != own_id;
     bool used = other_id || (listed != NULL && listed->client_urls[0] != NULL);
@@ -50,7 +50,7 @@ enum startup_fact report_classify_running(unsigned status,
                                           const struct cluster_list *list,
                                           const struct report_self *self)
 {
-    const struct cluster_member *listed = listed_as(list, self->id);
+    const struct cluster_member *listed = report_listed_as(list, self->id);
 
     /* A peer that has not applied the removal cannot tell whether a rejoin asked for it. */
     if (self->is_removed && !self->has_unused_wal)
@@ -65,6 +65,24 @@ enum startup_fact report_classify_running(unsigned status,
     if (listed != NULL && listed != report_listed_at(list, self->urls))
         return PEERS_UNLISTED;
     return report_classify(status, list, self->urls, self->id);
+}
+
+enum startup_fact report_classify_resized(const struct peer_report *response,
+                                          unsigned status,
+                                          const char *const *own_urls,
+                                          uint64_t wal_id)
+{
+    const struct cluster_member *listed =
+        report_listed_at(&response->members, own_urls);
+
+    /* The WAL's member is still in the cluster, perhaps at another URL. */
+    if (report_listed_as(&response->members, wal_id) != NULL)
+        return response->peers == PEERS_UNLISTED ? PEERS_REFUSING
+                                                 : response->peers;
+    return status == CLUSTER_OFFER_UNUSED && listed != NULL &&
+                   listed->is_learner
+               ? PEERS_ADDED
+               : response->peers;
 }
 
 /* A response from a peer with a quorum takes precedence, because that peer has
@@ -85,6 +103,19 @@ void report_to_facts(const struct peer_report *report,
 {
     startup_set(facts, report->peers);
     startup_set(facts, report->quorum ? QUORUM_YES : QUORUM_NO);
+}
+
+void report_to_join(struct peer_report *report,
+                    const struct node_config *config,
+                    struct cluster_start *start)
+{
+    cluster_start_close(start);
+    *start = (struct cluster_start){
+        .list = report->members,
+        .cluster_id = report->cluster_id,
+        .self = report_listed_at(&report->members, config->peer_urls)->id,
+        .join = true};
+    report->members = (struct cluster_list){0};
 }
 
 int report_to_rejoin(const struct peer_report *report,

@@ -60,19 +60,13 @@ static int wait_for_peers(struct boot *boot, const struct startup_row *row,
     return restart_if_disk_changed(boot, msg);
 }
 
-/* For --force-new-cluster, load_member records later in the identity that
- * further startups must ignore the flag too. */
-static int cancel_instruction(struct boot *boot, const struct startup_row *row,
-                              struct errmsg *msg)
+/* load_member records later in the identity that further startups must ignore
+ * the flag too. */
+static void ignore_force(struct boot *boot, const struct startup_row *row)
 {
-    bool recover = startup_is(&boot->facts, INSTRUCTION_RECOVER);
-
-    MARK_RARE("startup: instruction is canceled");
-    log_error(recover ? "canceled the pending recovery"
-                      : "ignoring --force-new-cluster",
-              LOG_STR("reason", row->reason));
+    MARK_RARE("startup: --force-new-cluster is ignored");
+    log_error("ignoring --force-new-cluster", LOG_STR("reason", row->reason));
     startup_set(&boot->facts, INSTRUCTION_NONE);
-    return recover ? boot_cancel_recovery(boot, msg) : 0;
 }
 
 static int cancel_rejoin(struct boot *boot, const struct startup_row *row,
@@ -153,7 +147,10 @@ static int refuse_startup(const struct boot *boot,
     uint64_t id = listed != NULL ? listed->id : boot->start->self;
 
     log_error("this member cannot start", LOG_STR("reason", row->reason));
-    if (boot_has_data(boot)) {
+    if (startup_is(&boot->facts, INSTRUCTION_RECOVER) &&
+        (boot->report.quorum || !boot_has_data(boot)))
+        return boot_refuse_recovery(boot, row->reason, msg);
+    if (boot_has_data(boot) || startup_is(&boot->facts, BACKUP_FOUND)) {
         *msg = boot->cause;
         return ERR_CORRUPT;
     }
@@ -183,10 +180,17 @@ static int conclude_startup(struct boot *boot, const struct startup_row *row,
     case ACTION_REJOIN:
         return begin_rejoin(boot, row, msg);
     case ACTION_JOIN:
+        if (startup_is(&boot->facts, PEERS_ADDED))
+            report_to_join(&boot->report, config, boot->start);
         if (config->join != NULL)
             err = config->join(config->arg, boot->start, msg);
         break;
     case ACTION_FOUND:
+        if (startup_is(&boot->facts, PEERS_OTHER_CLUSTER))
+            log_warn("founding a new cluster although another cluster lists "
+                     "this member's peer URL",
+                     LOG_HEX("other-cluster-id", boot->report.cluster_id),
+                     LOG_STR("reason", row->reason));
         break;
     default:
         CHECK(row->action == ACTION_RUN || row->action == ACTION_FORCE ||
@@ -205,10 +209,12 @@ static int decide_until_done(struct boot *boot, struct errmsg *msg)
 
         if (row->action == ACTION_ASK)
             boot_ask_peers(boot);
+        else if (row->action == ACTION_LIST_BACKUP)
+            err = boot_list_backup(boot, msg);
         else if (row->action == ACTION_WAIT)
             err = wait_for_peers(boot, row, msg);
-        else if (row->action == ACTION_CANCEL_INSTRUCTION)
-            err = cancel_instruction(boot, row, msg);
+        else if (row->action == ACTION_IGNORE_FORCE)
+            ignore_force(boot, row);
         else if (row->action == ACTION_CANCEL_REJOIN)
             err = cancel_rejoin(boot, row, msg);
         else
@@ -218,14 +224,15 @@ static int decide_until_done(struct boot *boot, struct errmsg *msg)
 }
 
 /* The initial cluster may come from a discovery service, so it is read only if
- * it is needed. For a damaged member it only adds peers to ask. */
+ * it is needed. For a member with data it only adds peers to ask. */
 static int read_initial_cluster(struct boot *boot, struct errmsg *msg)
 {
     const struct node_config *config = boot->startup->config;
     bool required = startup_is(&boot->facts, WAL_NONE);
     int err = 0;
 
-    if (required || (config->auto_rejoin && boot->cause.text[0] != '\0'))
+    if (required || (config->resizable && !boot_has_data(boot)) ||
+        (config->auto_rejoin && boot->cause.text[0] != '\0'))
         err = config->start(config->arg, boot->start, msg);
     startup_set(&boot->facts,
                 boot->start->join ? INITIAL_EXISTING : INITIAL_NEW);

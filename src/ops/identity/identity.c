@@ -91,20 +91,31 @@ bool identity_is_related(const struct identity *a, const struct identity *b)
     return false;
 }
 
+bool identity_proves_removal(const struct identity *own,
+                             const struct identity *peer)
+{
+    return identity_is_related(own, peer) &&
+           (!own->forced_history || own->history == peer->history);
+}
+
 bool identity_adopt_history(struct identity *own, const struct identity *peer)
 {
     bool takes_origin = own->origin == 0 && peer->origin != 0;
     bool takes_id =
         peer->history != 0 &&
         (own->history == 0 || peer->history_term > own->history_term);
-    bool takes_first =
-        peer->first && !own->first && own->history == peer->history;
+    /* A release that does not know a field drops it from its own identity. */
+    bool takes_cause = own->history == peer->history &&
+                       ((peer->first && !own->first) ||
+                        (peer->forced_history && !own->forced_history));
     bool takes_parent =
         peer->parent != 0 &&
         (takes_id || (own->parent == 0 && own->history == peer->history));
 
-    if (takes_id || takes_first)
+    if (takes_id || takes_cause) {
         own->first = peer->first;
+        own->forced_history = peer->forced_history;
+    }
     if (takes_origin)
         own->origin = peer->origin;
     if (takes_parent) {
@@ -118,5 +129,5 @@ bool identity_adopt_history(struct identity *own, const struct identity *peer)
          * stops waiting for the other founders. */
         identity_stop_waiting(own);
     }
-    return takes_origin || takes_id || takes_first || takes_parent;
+    return takes_origin || takes_id || takes_cause || takes_parent;
 }

@@ -18,6 +18,8 @@ void identity_format(const struct identity *identity, struct buf *out)
                identity->revision, identity->unapplied);
     if (identity->first)
         buf_printf(out, " first=1");
+    if (identity->forced_history)
+        buf_printf(out, " forced-history=1");
     if (identity->parent != 0)
         buf_printf(out, " parent=%" PRIx64 " parent-index=%" PRIx64,
                    identity->parent, identity->parent_index);
@@ -28,6 +30,8 @@ void identity_format(const struct identity *identity, struct buf *out)
         buf_printf(out, " backup-encrypted=1");
     if (identity->wal_lost)
         buf_printf(out, " lost=1");
+    if (identity->wal_unchecked)
+        buf_printf(out, " unchecked=1");
     if (identity->removed)
         buf_printf(out, " removed=1");
     for (size_t i = 0; i < identity->n; i++)
@@ -98,16 +102,14 @@ static int parse_identity_field(struct bytes field, struct identity *out)
         return parse_hex(field, &value)
                    ? parse_entry((struct identity_entry){member, value}, out)
                    : ERR_MALFORMED;
-    if (name_is(name, "forced"))
-        out->forced = name_is(field, "1");
-    if (name_is(name, "first"))
-        out->first = name_is(field, "1");
-    if (name_is(name, "backup-encrypted"))
-        out->backup_encrypted = name_is(field, "1");
-    if (name_is(name, "lost"))
-        out->wal_lost = name_is(field, "1");
-    if (name_is(name, "removed"))
-        out->removed = name_is(field, "1");
+    bool *flag = name_is(name, "forced")             ? &out->forced
+                 : name_is(name, "first")            ? &out->first
+                 : name_is(name, "forced-history")   ? &out->forced_history
+                 : name_is(name, "backup-encrypted") ? &out->backup_encrypted
+                 : name_is(name, "lost")             ? &out->wal_lost
+                 : name_is(name, "unchecked")        ? &out->wal_unchecked
+                 : name_is(name, "removed")          ? &out->removed
+                                                     : NULL;
     uint64_t *target = name_is(name, "origin")           ? &out->origin
                        : name_is(name, "history")        ? &out->history
                        : name_is(name, "term")           ? &out->history_term
@@ -119,6 +121,8 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                        : name_is(name, "unapplied")      ? &out->unapplied
                                                          : NULL;
 
+    if (flag != NULL)
+        *flag = name_is(field, "1");
     return target == NULL || parse_hex(field, target) ? 0 : ERR_MALFORMED;
 }
 

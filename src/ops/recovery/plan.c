@@ -144,7 +144,8 @@ bool recovery_has_log(const struct recovery_plan *plan, uint64_t id)
         const struct recovery_report *report = &plan->reports[i];
 
         if (report->member_id == id && recovery_is_usable(report) &&
-            has_had_leader(report) && !report->identity.wal_lost)
+            has_had_leader(report) && !report->identity.wal_lost &&
+            !report->identity.wal_unchecked)
             return true;
     }
     return false;

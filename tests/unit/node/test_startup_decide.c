@@ -21,6 +21,7 @@ static const char *const fact_names[STARTUP_GROUPS * STARTUP_GROUP_SIZE] = {
     NAME(WAL_NONE),
     NAME(WAL_UNUSED),
     NAME(WAL_SOUND),
+    NAME(WAL_UNCHECKED),
     NAME(WAL_BEHIND),
     NAME(WAL_DAMAGED),
     NAME(WAL_FOREIGN),
@@ -50,18 +51,26 @@ static const char *const fact_names[STARTUP_GROUPS * STARTUP_GROUP_SIZE] = {
     NAME(PEERS_SILENT),
     NAME(PEERS_UNLISTED),
     NAME(PEERS_EXPECTING),
+    NAME(PEERS_OTHER_CLUSTER),
+    NAME(PEERS_ADDED),
     NAME(PEERS_UNDECIDED),
     NAME(PEERS_REFUSING),
     NAME(PEERS_OTHER_HISTORY),
     NAME(PEERS_OFFERING),
     NAME(QUORUM_NO),
     NAME(QUORUM_YES),
+    NAME(RESIZE_OFF),
+    NAME(RESIZE_ON),
+    NAME(BACKUP_UNLISTED),
+    NAME(BACKUP_NONE),
+    NAME(BACKUP_FOUND),
 };
 
 static const char *const action_names[] = {
     NAME(ACTION_ASK),
+    NAME(ACTION_LIST_BACKUP),
     NAME(ACTION_WAIT),
-    NAME(ACTION_CANCEL_INSTRUCTION),
+    NAME(ACTION_IGNORE_FORCE),
     NAME(ACTION_CANCEL_REJOIN),
     NAME(ACTION_RUN),
     NAME(ACTION_FOUND),
@@ -113,15 +122,34 @@ static bool can_occur(const struct startup_facts *f)
 {
     if (IS(PEERS_UNASKED) && IS(QUORUM_YES))
         return false;
+    if (!IS(BACKUP_UNLISTED) &&
+        !(IS(RESIZE_ON) && IS(WAL_NONE) && IS(PEERS_SILENT) &&
+          IS(REJOIN_NONE) && IS(INSTRUCTION_NONE)))
+        return false;
     if (IS(PHASE_RUNNING))
-        return !IS(WAL_NONE, WAL_FOREIGN, REJOIN_PENDING, INSTRUCTION_FORCE,
-                   INSTRUCTION_RECOVER);
+        return !IS(WAL_NONE, WAL_UNCHECKED, WAL_FOREIGN, REJOIN_PENDING,
+                   INSTRUCTION_FORCE, INSTRUCTION_RECOVER, PEERS_OTHER_CLUSTER,
+                   PEERS_ADDED, RESIZE_ON);
+    if (IS(PEERS_OTHER_CLUSTER) &&
+        (!IS(WAL_NONE) ||
+         IS(REJOIN_PENDING, AUTO_ON, INITIAL_EXISTING, RESIZE_ON)))
+        return false;
+    if ((IS(PEERS_ADDED) && IS(RESIZE_OFF)) ||
+        (IS(WAL_UNCHECKED) && IS(STORE_SOUND, REPAIR_IMPOSSIBLE)))
+        return false;
     return !IS(ID_REPLACED, ID_REMOVED, ID_DIVERGED, STORE_BAD_RECORD,
                REPAIR_DELAYED) &&
            !(IS(WAL_NONE, WAL_UNUSED) && IS(STORE_UNUSABLE));
 }
 
 /* ---- the rules ---- */
+
+/* Whether the rows for `chorad cluster start` apply. */
+static bool awaits_resize(const struct startup_facts *f)
+{
+    return IS(RESIZE_ON) && IS(PEERS_UNLISTED, PEERS_ADDED) &&
+           IS(WAL_NONE, QUORUM_YES);
+}
 
 #define KEEPS_ID ACTION_RUN, ACTION_REFUSE_CLIENTS, ACTION_ALARM, ACTION_REPAIR
 
@@ -133,8 +161,10 @@ static bool votes_only_with_its_wal(const struct startup_facts *f,
         IS(PHASE_RUNNING) && IS(WAL_DAMAGED) && IS(QUORUM_NO, SIZE_ONE);
 
     if (DOES(ACTION_FOUND, ACTION_JOIN))
-        return IS(WAL_NONE) &&
-               IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING);
+        return IS(WAL_NONE) && IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING,
+                                  PEERS_OTHER_CLUSTER, PEERS_ADDED);
+    if (DOES(ACTION_REPAIR) && IS(WAL_UNCHECKED))
+        return IS(QUORUM_YES) && IS(REPAIR_POSSIBLE);
     if (DOES(ACTION_REPAIR))
         return IS(WAL_SOUND) && !IS(STORE_SOUND) &&
                (IS(REPAIR_POSSIBLE) ||
@@ -159,9 +189,10 @@ static bool replaces_no_sound_member(const struct startup_facts *f,
                                      enum startup_action a)
 {
     if (IS(WAL_SOUND) && IS(STORE_SOUND) && IS(ID_VALID) && IS(REJOIN_NONE) &&
-        IS(INSTRUCTION_NONE))
-        return DOES(ACTION_RUN);
-    return !DOES(ACTION_REJOIN) || (IS(AUTO_ON) && IS(PEERS_OFFERING));
+        IS(INSTRUCTION_NONE) && !awaits_resize(f))
+        return DOES(ACTION_RUN) || (DOES(ACTION_ASK) && IS(RESIZE_ON));
+    return !DOES(ACTION_REJOIN) || (IS(AUTO_ON) && IS(PEERS_OFFERING)) ||
+           (IS(PEERS_ADDED) && IS(QUORUM_YES));
 }
 
 static bool keeps_a_fault_local(const struct startup_facts *f,
@@ -197,12 +228,12 @@ static bool acts_once_on_instructions(const struct startup_facts *f,
         return IS(INSTRUCTION_RECOVER) && !IS(PEERS_UNASKED, QUORUM_YES);
     if (DOES(ACTION_FORCE))
         return IS(INSTRUCTION_FORCE) && !left_over;
-    if (DOES(ACTION_CANCEL_INSTRUCTION) && !IS(WAL_NONE) &&
-        !(IS(INSTRUCTION_FORCE) ? left_over : IS(QUORUM_YES)))
+    if (DOES(ACTION_IGNORE_FORCE) &&
+        !(IS(INSTRUCTION_FORCE) && (left_over || IS(WAL_NONE))))
         return false;
     /* A member never runs with an instruction that could act later. */
-    return IS(INSTRUCTION_NONE) ? !DOES(ACTION_CANCEL_INSTRUCTION)
-                                : DOES(ACTION_ASK, ACTION_CANCEL_INSTRUCTION,
+    return IS(INSTRUCTION_NONE) ? !DOES(ACTION_IGNORE_FORCE)
+                                : DOES(ACTION_ASK, ACTION_IGNORE_FORCE,
                                        ACTION_CANCEL_REJOIN, ACTION_EXIT);
 }
 
@@ -224,26 +255,32 @@ static bool has_no_dead_end(const struct startup_facts *f,
     bool sound = IS(WAL_UNUSED, WAL_SOUND) && IS(STORE_SOUND) && IS(ID_VALID);
 
     if (DOES(ACTION_FOUND))
-        return IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING);
+        return IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING) ||
+               IS(AUTO_OFF);
     if (!IS(AUTO_ON) || !IS(PEERS_OFFERING) || !IS(QUORUM_YES) ||
-        IS(WAL_FOREIGN, ID_DIVERGED, SIZE_ONE))
+        IS(WAL_FOREIGN, ID_DIVERGED, INSTRUCTION_RECOVER, SIZE_ONE))
         return true;
-    return DOES(ACTION_REJOIN, ACTION_CANCEL_INSTRUCTION) ||
+    return DOES(ACTION_REJOIN, ACTION_IGNORE_FORCE) ||
            (DOES(ACTION_RUN) && sound) ||
            (DOES(ACTION_REPAIR) && IS(REPAIR_POSSIBLE)) ||
            (DOES(ACTION_REFUSE_CLIENTS) && IS(REPAIR_DELAYED));
 }
 
-/* A member waits only where the others' return would let it rejoin, and does wait there. */
+/* A member waits only where the others' return would let it continue, and does wait there. */
 static bool waits_only_for_a_rejoin(const struct startup_facts *f,
                                     enum startup_action a)
 {
     bool may_return =
         IS(PEERS_SILENT, PEERS_UNDECIDED, PEERS_OTHER_HISTORY, PEERS_OFFERING);
 
+    if (awaits_resize(f))
+        return true;
     if (IS(WAL_NONE) && IS(REJOIN_NONE) && IS(INSTRUCTION_NONE) &&
-        IS(INITIAL_NEW) && IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING))
+        IS(INITIAL_NEW) && (IS(RESIZE_OFF) || IS(BACKUP_NONE)) &&
+        IS(PEERS_SILENT, PEERS_UNLISTED, PEERS_EXPECTING, PEERS_OTHER_CLUSTER))
         return DOES(ACTION_FOUND);
+    if (IS(WAL_UNCHECKED) && IS(INSTRUCTION_NONE) && IS(QUORUM_NO))
+        return DOES(ACTION_ASK, ACTION_WAIT);
     if (DOES(ACTION_WAIT))
         return may_return && IS(AUTO_ON, REJOIN_PENDING) &&
                (!IS(ID_REMOVED) || IS(PEERS_OFFERING));
@@ -253,13 +290,31 @@ static bool waits_only_for_a_rejoin(const struct startup_facts *f,
            !IS(INSTRUCTION_NONE);
 }
 
+/* A member under `chorad cluster start` joins only as the learner that was added for it,
+ * and founds no cluster beside a running one or over a backup. */
+static bool follows_the_resize(const struct startup_facts *f,
+                               enum startup_action a)
+{
+    if (DOES(ACTION_LIST_BACKUP))
+        return IS(RESIZE_ON) && IS(BACKUP_UNLISTED);
+    if (IS(RESIZE_OFF, WAL_FOREIGN) || !IS(INSTRUCTION_NONE))
+        return true;
+    if (IS(PEERS_ADDED) && IS(QUORUM_YES))
+        return IS(WAL_NONE) ? DOES(ACTION_JOIN, ACTION_CANCEL_REJOIN)
+                            : DOES(ACTION_REJOIN);
+    if (awaits_resize(f))
+        return DOES(ACTION_WAIT);
+    return !DOES(ACTION_FOUND) || IS(PEERS_EXPECTING, BACKUP_NONE);
+}
+
 /* startup.c and monitor.c each carry out only these. */
 static bool fits_the_phase(const struct startup_facts *f, enum startup_action a)
 {
     return IS(PHASE_STARTUP)
                ? !DOES(ACTION_REFUSE_CLIENTS, ACTION_ALARM, ACTION_LEAVE)
-               : !DOES(ACTION_CANCEL_INSTRUCTION, ACTION_CANCEL_REJOIN,
-                       ACTION_FOUND, ACTION_JOIN, ACTION_FORCE, ACTION_RECOVER);
+               : !DOES(ACTION_LIST_BACKUP, ACTION_IGNORE_FORCE,
+                       ACTION_CANCEL_REJOIN, ACTION_FOUND, ACTION_JOIN,
+                       ACTION_FORCE, ACTION_RECOVER);
 }
 
 /* Each rule has a wrong row that it must catch. */
@@ -269,6 +324,8 @@ static const struct rule {
 } rules[] = {
     {votes_only_with_its_wal,
      {{WAL_BEHIND, STORE_SOUND, QUORUM_NO}, ACTION_RUN, "rule 1"}},
+    {votes_only_with_its_wal,
+     {{WAL_UNCHECKED, QUORUM_NO}, ACTION_REPAIR, "rule 1"}},
     {keeps_the_last_copy,
      {{WAL_DAMAGED, AUTO_ON, PEERS_OFFERING}, ACTION_REJOIN, "rule 2"}},
     {replaces_no_sound_member,
@@ -281,12 +338,16 @@ static const struct rule {
      {{ID_REMOVED, PEERS_SILENT}, ACTION_RUN, "rule 5"}},
     {acts_once_on_instructions,
      {{WAL_SOUND, INSTRUCTION_RECOVER}, ACTION_RECOVER, "rule 6"}},
+    {acts_once_on_instructions,
+     {{INSTRUCTION_RECOVER, QUORUM_YES}, ACTION_IGNORE_FORCE, "rule 6"}},
     {resumes_every_step,
      {{WAL_NONE, REJOIN_PENDING, PEERS_SILENT}, ACTION_FOUND, "rule 7"}},
     {has_no_dead_end,
      {{STORE_UNUSABLE, REPAIR_IMPOSSIBLE}, ACTION_EXIT, "rule 8"}},
     {waits_only_for_a_rejoin,
      {{WAL_DAMAGED, AUTO_OFF}, ACTION_WAIT, "the rule for waits"}},
+    {follows_the_resize,
+     {{WAL_NONE, PEERS_SILENT}, ACTION_FOUND, "the rule for a resize"}},
     {fits_the_phase, {{PHASE_RUNNING, WAL_UNUSED}, ACTION_FOUND, "the phase"}},
 };
 
@@ -310,10 +371,11 @@ static void every_combination_keeps_the_rules(void **state)
     (void)state;
     assert_true(startup_table_rows <= COUNT(used));
     do {
-        const struct startup_row *row = startup_decide(&f);
+        const struct startup_row *row;
 
         if (!can_occur(&f))
             continue;
+        row = startup_decide(&f);
         used[row - startup_table] = true;
         for (size_t i = 0; i < COUNT(rules); i++)
             if (!rules[i].holds(&f, row->action))

@@ -143,6 +143,22 @@ static void test_related_identities(void **state)
     }
 }
 
+static void test_forced_history_proves_no_earlier_removal(void **state)
+{
+    struct identity old = parsed("origin=1 history=11 term=2 a=1 b=2");
+    struct identity recovered = parsed("origin=1 history=22 term=3 a=1");
+    struct identity forced =
+        parsed("origin=1 history=22 term=3 forced-history=1 a=1");
+    struct identity added = parsed("a=1 c=3");
+
+    (void)state;
+    assert_true(identity_proves_removal(&recovered, &old));
+    assert_false(identity_proves_removal(&forced, &old));
+    assert_true(identity_adopt_history(&added, &forced));
+    assert_false(identity_proves_removal(&added, &old));
+    assert_true(identity_proves_removal(&forced, &added));
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -150,6 +166,7 @@ int main(void)
         cmocka_unit_test(test_an_entry_never_changes),
         cmocka_unit_test(test_the_newest_history_id_wins),
         cmocka_unit_test(test_related_identities),
+        cmocka_unit_test(test_forced_history_proves_no_earlier_removal),
         cmocka_unit_test(test_malformed_text),
         cmocka_unit_test(test_every_bit_flip_in_the_file_is_noticed),
     };

@@ -1,0 +1,103 @@
+package waits
+
+import (
+	"context"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"chorad.tests/api/harness"
+)
+
+// loseTailAndStore stops the cluster. Only the first member has the key "acknowledged": the
+// second has lost it with its WAL's tail, and its store does not open. The third never had it.
+func loseTailAndStore(t *testing.T, cluster *harness.Cluster) (sound, damaged, stale *harness.Server) {
+	t.Helper()
+	sound, damaged, stale = cluster.Members[0], cluster.Members[1], cluster.Members[2]
+	harness.Await(t, "both sources of a repair are saved", func() bool {
+		peers, _ := os.ReadFile(filepath.Join(damaged.DataDir, "member/repair/peers"))
+		return strings.Count(string(peers), "peerURLs") == 2
+	})
+	stop(t, stale)
+	put(t, sound, "before")
+	segments, err := filepath.Glob(filepath.Join(damaged.DataDir, "member/wal/*.wal"))
+	harness.Must(t, err)
+	stop(t, damaged)
+	earlier, err := os.ReadFile(segments[0])
+	harness.Must(t, err)
+	launch(t, damaged)
+	put(t, sound, "acknowledged")
+	stop(t, sound)
+	damaged.Kill()
+
+	harness.Must(t, os.WriteFile(segments[0], earlier, 0o600))
+	store, err := os.OpenFile(filepath.Join(damaged.DataDir, "member/kv/data.mdb"), os.O_WRONLY, 0)
+	harness.Must(t, err)
+	defer store.Close()
+	_, err = store.Write(make([]byte, 2*os.Getpagesize()))
+	harness.Must(t, err)
+	return sound, damaged, stale
+}
+
+func requireNoQuorum(t *testing.T, s *harness.Server) {
+	t.Helper()
+	if harness.Eventually(3*time.Second, func() bool {
+		return try(s, func(ctx context.Context, client *clientv3.Client) error {
+			_, err := client.Get(ctx, "acknowledged")
+			return err
+		})
+	}) {
+		t.Fatal("two members that lack an acknowledged write have formed a quorum")
+	}
+}
+
+// requireVotesAgain starts the sound member, and later needs the repaired one for the quorum.
+func requireVotesAgain(t *testing.T, sound, damaged, stale *harness.Server) {
+	t.Helper()
+	launch(t, sound)
+	requireKey(t, damaged, "acknowledged")
+	harness.Await(t, "the repaired member has saved that it may vote", func() bool {
+		identity, err := os.ReadFile(filepath.Join(damaged.DataDir, "member/wal/identity"))
+		return err == nil && !strings.Contains(string(identity), "unchecked")
+	})
+	sound.Kill()
+	damaged.Kill()
+	stale.Kill()
+	launch(t, damaged, stale)
+	requireKey(t, stale, "acknowledged")
+}
+
+func TestUncheckedWALWaitsForQuorum(t *testing.T) {
+	t.Parallel()
+	sound, damaged, stale := loseTailAndStore(t, startThree(t))
+	launch(t, stale, damaged)
+	awaitLog(t, damaged, "the WAL cannot be checked")
+	awaitLog(t, damaged, "chorad recover")
+	requireNoQuorum(t, stale)
+	if strings.Contains(damaged.Log(), "repaired the store") {
+		t.Fatal("the store was repaired without a quorum")
+	}
+	requireVotesAgain(t, sound, damaged, stale)
+}
+
+// A repair that has begun continues without a quorum, also across a restart.
+func TestUncheckedWALDoesNotVoteAfterRepair(t *testing.T) {
+	t.Parallel()
+	sound, damaged, stale := loseTailAndStore(t, startThree(t))
+	harness.WriteFile(t, filepath.Join(damaged.DataDir, "member/repair/pending"), "", 0o600)
+	launch(t, stale)
+	awaitLog(t, stale, "restarting local member")
+	launch(t, damaged)
+	awaitLog(t, damaged, "repaired the store")
+	requireNoQuorum(t, stale)
+	damaged.Kill()
+	harness.Run(t, damaged.Binary, "recover", "apply", "--data-dir", damaged.DataDir).
+		Expect(t, 0, "its WAL may have lost acknowledged entries")
+	launch(t, damaged)
+	requireNoQuorum(t, stale)
+	requireVotesAgain(t, sound, damaged, stale)
+}
