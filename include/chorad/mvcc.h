@@ -343,7 +343,15 @@ struct mvcc_hash {
     /* No key is live and a compaction is running. The hash of etcd and of older releases
      * then depends on its progress, so members must not compare theirs. */
     bool incomparable;
+    /* If no key is live at hash_rev, a scan and a compaction hash different records, as
+     * in etcd. `alternative` is then the result of the other method. */
+    bool has_alternative;
+    uint32_t alternative;
 };
+
+/* Returns whether a store with the same records can have reported `hash` for the same
+ * two revisions. */
+bool mvcc_hash_matches(const struct mvcc_hash *own, uint32_t hash);
 
 /* Computes etcd's HashKV at `rev` (docs/reference/formats.md), or returns the hash that
  * a compaction at `rev` has stored. Otherwise rev 0 means the current revision, and a

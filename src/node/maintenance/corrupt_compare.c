@@ -34,11 +34,25 @@ int corrupt_read_response(struct bytes body, struct corrupt_response *response)
 
 /* ---- comparing ---- */
 
+bool corrupt_is_comparable(const struct mvcc_hash *own,
+                           const struct corrupt_response *response)
+{
+    return response->known && response->hash.compact_rev == own->compact_rev;
+}
+
+/* Returns the response's hash, or this member's if the two are equivalent. */
+static uint32_t normalized_hash(const struct mvcc_hash *own,
+                                const struct corrupt_response *response)
+{
+    return mvcc_hash_matches(own, response->hash.hash) ? own->hash
+                                                       : response->hash.hash;
+}
+
 bool corrupt_differs(const struct mvcc_hash *own,
                      const struct corrupt_response *response)
 {
-    return response->known && response->hash.compact_rev == own->compact_rev &&
-           response->hash.hash != own->hash;
+    return corrupt_is_comparable(own, response) &&
+           !mvcc_hash_matches(own, response->hash.hash);
 }
 
 /* Returns a member whose hash differs from the majority's, which may be the
@@ -102,8 +116,8 @@ static bool is_majority_hash(const struct corrupt_response *own,
         if (a->is_learner)
             continue;
         voters++;
-        equal += a->known && a->hash.compact_rev == own->hash.compact_rev &&
-                 a->hash.hash == hash;
+        equal += corrupt_is_comparable(&own->hash, a) &&
+                 normalized_hash(&own->hash, a) == hash;
     }
     return 2 * equal > voters;
 }
@@ -118,14 +132,14 @@ enum corrupt_verdict corrupt_compare(const struct corrupt_response *own,
 
     *n_ids = 0;
     for (size_t i = 0; i < n; i++) {
-        const struct corrupt_response *a = &responses[i];
+        uint32_t hash = normalized_hash(&own->hash, &responses[i]);
 
-        if (!a->known || a->hash.compact_rev != own->hash.compact_rev)
+        if (!corrupt_is_comparable(&own->hash, &responses[i]))
             continue;
         compared++;
-        differ |= a->hash.hash != own->hash.hash;
-        if (is_majority_hash(own, responses, n, a->hash.hash))
-            most = a->hash.hash;
+        differ |= hash != own->hash.hash;
+        if (is_majority_hash(own, responses, n, hash))
+            most = hash;
     }
     if (!differ)
         return compared == n ? CORRUPT_ALL_EQUAL : CORRUPT_UNDECIDED;
@@ -134,9 +148,8 @@ enum corrupt_verdict corrupt_compare(const struct corrupt_response *own,
     if (own->hash.hash != most)
         ids[(*n_ids)++] = own->id;
     for (size_t i = 0; i < n; i++)
-        if (responses[i].known &&
-            responses[i].hash.compact_rev == own->hash.compact_rev &&
-            responses[i].hash.hash != most)
+        if (corrupt_is_comparable(&own->hash, &responses[i]) &&
+            normalized_hash(&own->hash, &responses[i]) != most)
             ids[(*n_ids)++] = responses[i].id;
     return CORRUPT_SOME;
 }

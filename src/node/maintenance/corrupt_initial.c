@@ -60,8 +60,7 @@ int maintenance_check_initially(struct maintenance *maintenance,
             continue;
         ask_peer(maintenance, &m[i], bytes_of(request.data, request.len),
                  &response);
-        compared +=
-            response.known && response.hash.compact_rev == own->compact_rev;
+        compared += corrupt_is_comparable(own, &response);
         if (!corrupt_differs(own, &response))
             continue;
         log_warn("found different hash values from remote peer",

@@ -44,8 +44,11 @@ void corrupt_put_request(struct buf *out, int64_t revision);
 /* Parses a response. ERR_INVALID if it is malformed. */
 int corrupt_read_response(struct bytes body, struct corrupt_response *response);
 
-/* Returns whether the response contradicts `own`, a hash of the same revision.
- * Hashes with different compact revisions are not comparable, so they never do. */
+/* Returns whether the response has a hash with the compact revision of `own`. */
+bool corrupt_is_comparable(const struct mvcc_hash *own,
+                           const struct corrupt_response *response);
+/* Returns whether the response is comparable and contradicts `own`, a hash of the same
+ * revision. */
 bool corrupt_differs(const struct mvcc_hash *own,
                      const struct corrupt_response *response);
 

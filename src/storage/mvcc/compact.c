@@ -142,9 +142,7 @@ static void report_compaction(const struct mvcc *mvcc,
 
 static void end_compaction(struct mvcc *mvcc, struct compaction *c)
 {
-    struct mvcc_hash hash = {.hash = c->hasher.crc,
-                             .compact_rev = c->request.prev,
-                             .hash_rev = c->request.rev};
+    struct mvcc_hash hash = hasher_result(&c->hasher);
 
     report_compaction(mvcc, c);
     if (c->request.complete)

@@ -55,11 +55,15 @@ static bool compact_chunk(struct compaction *c)
     for (size_t n = 0; n < CHUNK_ITEMS && c->gone.len < CHUNK_BYTES &&
                        c->n_dropped < notes_max;
          n++) {
+        struct item_rev newest;
         enum item_left left;
 
         item = index_next(&cursor);
         if (item == NULL || !note_dropped(c, item, notes_max))
             break;
+        c->any_live =
+            c->any_live || (item_live_at(item, c->request.rev, &newest) &&
+                            !item_reborn_at(item, c->request.rev));
         left = index_compact(&mvcc->index, &cursor, c->request.rev);
         c->any_kept = c->any_kept || left == ITEM_KEPT;
         if (left != ITEM_GONE)

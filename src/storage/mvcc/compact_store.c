@@ -28,9 +28,10 @@ void compaction_begin_store(struct compaction *c)
     if (c->n_dropped > 0)
         qsort(c->dropped, c->n_dropped, sizeof(c->dropped[0]), rev_compare);
     hasher_init(&c->hasher, c->request.prev, c->request.rev, c->any_kept);
-    /* If no key is kept, etcd's hash covers the dropped records too. The list
-     * is then discarded, and the scan reads all records. */
-    if (c->any_kept) {
+    c->hasher.is_empty = !c->any_live;
+    /* If no key is live, the hash or its alternative covers the dropped records too.
+     * The list is then discarded, and the scan reads all records. */
+    if (c->any_live) {
         c->listed = mvcc->listed;
         c->next.main = mvcc->listed_below;
     } else {

@@ -26,6 +26,7 @@ struct compaction {
     struct buf resume; /* the last key of that chunk */
     struct buf gone;   /* the keys that a chunk removes */
     bool any_kept;
+    bool any_live; /* unlike any_kept, ignores keys that `rev` has deleted */
     uint32_t
         noted; /* revisions of the key `resume` in `dropped`; 0: it is done */
     /* The revisions that the index has dropped, except a key's last tombstone. Sorted

@@ -62,8 +62,9 @@ size_t mvcc_hashes(struct mvcc *mvcc, struct mvcc_hash *out, size_t max)
 struct scan {
     struct mvcc *mvcc;
     struct hasher hasher;
-    /* If hasher.keeps is set, a record at or below the compacted revision is
-     * hashed only if it is live at this revision. */
+    /* If set, a record at or below the compacted revision is hashed only if it
+     * is live at `live_at`. */
+    bool omits_compacted;
     int64_t live_at;
     int err; /* from a damaged record */
 };
@@ -90,7 +91,6 @@ static int hash_record(void *arg, struct bytes key, struct bytes record)
 {
     struct scan *scan = arg;
     struct rev_key at;
-    bool kept = false;
 
     if (store_ends_jobs(scan->mvcc->store))
         return ERR_STOPPED;
@@ -100,9 +100,10 @@ static int hash_record(void *arg, struct bytes key, struct bytes record)
     }
     if (at.rev.main > scan->hasher.rev)
         return STORE_ENOUGH;
-    if (hasher_asks(&scan->hasher, &at))
-        kept = is_live(scan->mvcc, scan->live_at, &at, record);
-    hasher_add(&scan->hasher, &at, kept, key, record);
+    if (at.rev.main <= scan->hasher.compacted && scan->omits_compacted &&
+        !is_live(scan->mvcc, scan->live_at, &at, record))
+        return 0;
+    hasher_add(&scan->hasher, &at, true, key, record);
     return 0;
 }
 
@@ -167,14 +168,15 @@ static int hash_at(struct mvcc *mvcc, struct mvcc_reader *reader,
     /* If no key is kept, etcd hashes every stored record. A running compaction
      * has deleted different records on each member, so hash only those that it
      * will leave. */
-    out->incomparable = compacting && !any;
     scan.live_at = any ? out->hash_rev : out->compact_rev;
-    hasher_init(&scan.hasher, out->compact_rev, out->hash_rev,
-                any || compacting);
+    scan.omits_compacted = any || compacting;
+    hasher_init(&scan.hasher, out->compact_rev, out->hash_rev, any);
+    scan.hasher.is_empty = !any;
     err = store_scan_once(reader->store, STORE_KEY, bytes_of("", 0),
                           hash_record, &scan);
     store_read_end(reader->store);
-    out->hash = scan.hasher.crc;
+    *out = hasher_result(&scan.hasher);
+    out->incomparable = compacting && !any;
     return err < 0 ? err : scan.err;
 }
 

@@ -167,15 +167,18 @@ struct hasher {
     int64_t compacted;
     int64_t rev;
     bool keeps; /* a compaction at `rev` would keep at least one key */
+    /* Set by the caller if no key is live at `rev`: the alternative is computed too. */
+    bool is_empty;
+    uint32_t crc_all;   /* of all records up to `rev`, as a scan computes it */
+    uint32_t crc_newer; /* of those after `compacted`, as a compaction does */
 };
 void hasher_init(struct hasher *hasher, int64_t compacted, int64_t rev,
                  bool keeps);
-/* hasher_asks returns whether hasher_add needs `kept` for this record: whether a
- * compaction at `rev` would keep it. */
+/* `kept`: a compaction at `rev` would keep the record. */
 struct rev_key;
-bool hasher_asks(const struct hasher *hasher, const struct rev_key *at);
 void hasher_add(struct hasher *hasher, const struct rev_key *at, bool kept,
                 struct bytes key, struct bytes record);
+struct mvcc_hash hasher_result(const struct hasher *hasher);
 
 /* hash.c: stores a compaction's hash, dropping the oldest if there are HASHES_MAX. */
 void hash_remember(struct mvcc *mvcc, const struct mvcc_hash *hash);

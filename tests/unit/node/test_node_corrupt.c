@@ -158,6 +158,24 @@ static void reads_answers(void **state)
     }
 }
 
+static void accepts_the_alternative_hash(void **state)
+{
+    struct corrupt_response self = answer(SELF, 77, 5);
+    struct corrupt_response a[2] = {answer(2, 88, 5), answer(3, 77, 5)};
+    uint64_t ids[3];
+    size_t n;
+
+    (void)state;
+    self.hash.has_alternative = true;
+    self.hash.alternative = 88;
+    assert_false(corrupt_differs(&self.hash, &a[0]));
+    assert_int_equal(corrupt_compare(&self, a, 2, ids, &n), CORRUPT_ALL_EQUAL);
+    a[1].hash.hash = 99;
+    assert_int_equal(corrupt_compare(&self, a, 2, ids, &n), CORRUPT_SOME);
+    assert_int_equal(n, 1);
+    assert_int_equal(ids[0], 3);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
@@ -167,6 +185,7 @@ int main(void)
         cmocka_unit_test(compares_compactions),
         cmocka_unit_test(counts_only_voters),
         cmocka_unit_test(reads_answers),
+        cmocka_unit_test(accepts_the_alternative_hash),
     };
     return cmocka_run_group_tests(tests, NULL, NULL);
 }

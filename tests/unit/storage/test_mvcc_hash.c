@@ -245,6 +245,54 @@ static void test_compaction_hash_equals_a_scan(void **state)
     }
 }
 
+/* Puts or deletes one of two keys, or deletes both and puts one again. */
+static void change_few_keys(struct kv *kv, struct prng *prng)
+{
+    const char *key = prng_below(prng, 2) == 0 ? "a" : "b";
+    uint64_t kind = prng_below(prng, 5);
+
+    mvcc_txn_begin(kv->mvcc);
+    if (kind < 3)
+        mvcc_txn_delete(kv->mvcc, text(kind == 0 ? key : "a"),
+                        text(kind == 0 ? "" : "c"));
+    if (kind >= 2)
+        mvcc_txn_put(kv->mvcc, text(key), text("value"), 0);
+    mvcc_txn_end(kv->mvcc);
+    kv_mark(kv);
+}
+
+/* With no live key the two hashes differ, as in etcd, and each must accept the other. */
+static void test_scan_and_compaction_match_without_keys(void **state)
+{
+    struct kv *kv = *state;
+    struct prng prng = {7};
+    unsigned differing = 0;
+
+    for (int round = 0; round < 300; round++) {
+        struct mvcc_hash scanned;
+        struct mvcc_hash stored;
+        int64_t rev;
+
+        for (uint64_t i = prng_below(&prng, 3); i > 0; i--)
+            change_few_keys(kv, &prng);
+        rev = mvcc_revision(kv->mvcc) - (int64_t)prng_below(&prng, 2);
+        if (rev < 1 || rev <= mvcc_compacted(kv->mvcc))
+            continue;
+        assert_int_equal(mvcc_hash_kv(kv->mvcc, rev, &scanned), 0);
+        assert_int_equal(kv_compact(kv, rev), 0);
+        assert_int_equal(mvcc_hash_kv(kv->mvcc, rev, &stored), 0);
+        assert_int_equal(stored.compact_rev, scanned.compact_rev);
+        assert_true(mvcc_hash_matches(&stored, scanned.hash));
+        assert_true(mvcc_hash_matches(&scanned, stored.hash));
+        assert_false(mvcc_hash_matches(&stored, scanned.hash ^ 1));
+        assert_false(mvcc_hash_matches(&scanned, 0));
+        differing += stored.hash != scanned.hash;
+        if (round % 50 == 49)
+            kv_reopen(kv);
+    }
+    assert_true(differing > 0);
+}
+
 /* What is hashed doesn't depend on how far the disk has come. */
 static void test_same_while_compacting(void **state)
 {
@@ -396,6 +444,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         KV_TEST(test_equal_to_etcd),
         KV_TEST(test_compaction_hash_equals_a_scan),
+        KV_TEST(test_scan_and_compaction_match_without_keys),
         KV_TEST(test_same_while_compacting),
         KV_TEST(test_same_while_compacting_without_keys),
         KV_TEST(test_limits),

@@ -30,7 +30,7 @@ static int compare_hash(struct replay *replay,
         return 0;
     if (err < 0)
         return err_set(msg, err, "failed to compute HashKV: %s", err_text(err));
-    if (hash.hash != recorded->hash)
+    if (!mvcc_hash_matches(&hash, recorded->hash))
         return err_set(msg, ERR_CORRUPT,
                        "HashKV at revision %" PRId64
                        " is %u, but the cluster recorded %u in %s",
