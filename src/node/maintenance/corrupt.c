@@ -36,6 +36,7 @@ struct corrupt_check {
     struct corrupt_response own;
     struct corrupt_response *responses;
     size_t n;
+    size_t most_compared; /* the most comparable responses for one hash */
 };
 
 static void end_check(struct corrupt_check *c)
@@ -153,7 +154,6 @@ static void hashed_after(struct node_work *work)
     struct corrupt_check *c = container_of(work, struct corrupt_check, work);
     struct maintenance *maintenance = c->maintenance;
     struct corrupt_view own;
-    size_t responded = 0;
     uint64_t id;
 
     if (c->err < 0 || !check_goes_on(c)) {
@@ -171,10 +171,8 @@ static void hashed_after(struct node_work *work)
         metric_inc(maintenance->mismatches);
         raise_corrupt_alarm(maintenance, id);
     }
-    for (size_t i = 0; i < c->n; i++)
-        responded += c->responses[i].known;
     log_info("finished peer corruption check",
-             LOG_U64("number-of-peers-checked", responded));
+             LOG_U64("number-of-peers-checked", c->most_compared));
     end_check(c);
 }
 
@@ -221,14 +219,20 @@ static void start_full(struct maintenance *maintenance,
 
 /* ---- the hashes that compactions have stored ---- */
 
+static void finish_stored(struct corrupt_check *c)
+{
+    log_info("finished compaction hash check",
+             LOG_U64("number-of-peers-checked", c->most_compared));
+    end_check(c);
+}
+
 /* Requests the members' hashes for the newest stored hash that has not been
  * compared yet, or ends the check. */
 static void next_stored(struct corrupt_check *c)
 {
     if (c->n_stored == 0 || c->stored[c->n_stored - 1].hash_rev <=
                                 c->maintenance->compact_checked_rev) {
-        log_info("finished compaction hash check");
-        end_check(c);
+        finish_stored(c);
         return;
     }
     c->before = c->stored[--c->n_stored];
@@ -265,8 +269,7 @@ static void judge_stored(struct corrupt_check *c)
         next_stored(c);
         return;
     }
-    log_info("finished compaction hash check");
-    end_check(c);
+    finish_stored(c);
 }
 
 /* ---- this member against the majority ---- */
@@ -298,7 +301,12 @@ static void judge_own(struct corrupt_check *c)
 static void all_responded(struct ask_all *ask)
 {
     struct corrupt_check *c = container_of(ask, struct corrupt_check, ask);
+    size_t compared = 0;
 
+    for (size_t i = 0; i < c->n; i++)
+        compared += corrupt_is_comparable(&c->before, &c->responses[i]);
+    if (compared > c->most_compared)
+        c->most_compared = compared;
     if (!check_goes_on(c)) {
         end_check(c);
     } else if (c->slot == &c->maintenance->own_check) {
