@@ -171,7 +171,7 @@ struct http2_source {
 /* Queues the source and takes ownership of it. Data queued later is sent after
  * all of the source's bytes. */
 void http2_put_source(struct http2_stream *stream, struct http2_source *source);
-/* Ends the body, with `n` trailers (0 to 4). */
+/* Ends the body, with `n` trailers. */
 void http2_finish(struct http2_stream *stream,
                   const struct http2_header *trailers, size_t n);
 /* Sends RST_STREAM with an HTTP/2 error code. on_closed follows, never inside

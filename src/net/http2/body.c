@@ -252,8 +252,11 @@ void http2_message_end(struct http2_stream *s)
 void http2_finish(struct http2_stream *s, const struct http2_header *trailers,
                   size_t n)
 {
-    CHECK(n <= TRAILERS_MAX && !s->finished);
+    CHECK(!s->finished);
     s->finished = true;
+    s->trailers = n <= TRAILERS_INLINE
+                      ? s->inline_trailers
+                      : arena_alloc(&s->arena, n * sizeof(*s->trailers));
     for (size_t i = 0; i < n; i++) {
         s->trailers[i] = nv_of(&trailers[i]);
         if (trailers[i].is_literal || trailers[i].value.len == 0)

@@ -124,7 +124,8 @@ struct piece {
     uint8_t copy[];
 };
 
-#define TRAILERS_MAX 4
+/* This many trailers need no allocation, which covers gRPC. */
+#define TRAILERS_INLINE 4
 /* This many headers are referenced in nghttp2's buffers, mostly in its HPACK
  * table. Further ones are copied. */
 #define FIELDS_KEPT 12
@@ -163,7 +164,8 @@ struct http2_stream {
     size_t bytes;
     size_t unread; /* bytes that sources have yet to produce */
     size_t messages;
-    nghttp2_nv trailers[TRAILERS_MAX];
+    nghttp2_nv *trailers; /* `inline_trailers`, or in the arena */
+    nghttp2_nv inline_trailers[TRAILERS_INLINE];
     size_t trailers_n;
 
     /* The request's flow control. */

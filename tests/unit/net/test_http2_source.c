@@ -22,6 +22,8 @@
 /* What is made for a window of one byte. */
 #define SLICE ((size_t)1024)
 #define LONG ((size_t)8000000)
+/* As many as an HTTP handler may add. */
+#define TRAILERS 10
 #define WAIT_MS TEST_WAIT_MS
 
 /* ---- the server ------------------------------------------------------ */
@@ -59,8 +61,7 @@ static void on_request(struct http2_stream *stream)
 {
     const struct http2_header status = {bytes_of(":status", 7),
                                         bytes_of("200", 3), true};
-    const struct http2_header trailer = {bytes_of("t", 1), bytes_of("v", 1),
-                                         true};
+    struct http2_header trailers[TRAILERS];
     struct counted *counted = mem_alloc(sizeof(*counted));
 
     *counted = (struct counted){{read_slice, release, LONG}, 0};
@@ -69,7 +70,10 @@ static void on_request(struct http2_stream *stream)
     http2_respond(stream, &status, 1);
     http2_put(stream, HEAD, strlen(HEAD));
     http2_put_source(stream, &counted->source);
-    http2_finish(stream, &trailer, 1);
+    for (size_t i = 0; i < TRAILERS; i++)
+        trailers[i] = (struct http2_header){bytes_of("t", 1), bytes_of("v", 1),
+                                            i % 2 == 0};
+    http2_finish(stream, trailers, TRAILERS);
 }
 
 static const struct http2_handler handler = {.on_request = on_request,
@@ -191,7 +195,7 @@ static void test_to_the_end(void **state)
             assert_true(client_receive(&c, WAIT_MS));
         assert_int_equal(c.code, NGHTTP2_NO_ERROR);
         assert_int_equal(c.body, strlen(HEAD) + LONG);
-        assert_int_equal(c.trailers, 1);
+        assert_int_equal(c.trailers, TRAILERS);
         assert_int_equal(atomic_load(&released), 1);
         client_close(&c);
     }
