@@ -43,6 +43,8 @@ foreach(source ${unit_tests})
   add_test(NAME unit.${stem} COMMAND ${stem})
 endforeach()
 
+target_link_options(test_apply_faults PRIVATE LINKER:--wrap=store_get)
+
 # They read files of the source tree.
 set_tests_properties(unit.test_startup_decide unit.test_member_status PROPERTIES
   WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})

@@ -41,8 +41,8 @@
  *      changes before its last slice.
  *   4. Each applied entry gets one mark, after all its operations, even if it was
  *      rejected. A crash therefore leaves all of an entry in the store or nothing.
- *   5. An entry with a fatal error gets no mark, so a restart applies it again. The
- *      caller must apply no further entry. */
+ *   5. An entry with a fatal error gets no mark, so a restart applies it again. It
+ *      publishes no revision, and the caller must apply no further entry. */
 #ifndef CHORAD_APPLY_H
 #define CHORAD_APPLY_H
 
@@ -142,8 +142,8 @@ struct apply_result {
 
 /* Applies the entry and marks the store. Returns 0 even if the request was rejected;
  * see result->err. Fatal errors: ERR_CORRUPT, ERR_MALFORMED or ERR_IO if the entry or
- * the store cannot be read, ERR_NAME_TOO_LONG (auth.h), and ERR_NOT_CAPABLE if the
- * cluster version is too new.
+ * the store cannot be read; ERR_NOMEM, ERR_BUSY or ERR_NOSPC if this member lacks
+ * resources; ERR_NAME_TOO_LONG (auth.h); ERR_NOT_CAPABLE if the cluster version is too new.
  *
  * ERR_AGAIN: the slice is used up. Call again with the same entry, whose data must stay
  * valid; only the job's slice may change. Until the last call, readers of mvcc see

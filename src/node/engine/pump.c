@@ -294,7 +294,8 @@ static uint64_t apply_committed(struct engine *engine,
         /* Raft hands the entry out again with its next update. */
         if (engine->applying)
             return entry->index - 1;
-        if (engine->halted)
+        /* The entry may have failed, and no read barrier may then pass it. */
+        if (engine->halted || engine->failed)
             break;
         engine->applied = entry->index;
         if (entry->term > engine->applied_term)

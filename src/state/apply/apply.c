@@ -152,13 +152,13 @@ static int apply_if_allowed(struct apply_context *ctx, uint32_t kind,
     return err == 0 ? apply_by_kind(ctx, kind, req) : err;
 }
 
-/* Returns whether the error stops the member instead of becoming the response.
- * That is the case for damaged or unreadable data, for a name that other
- * members accept but this one cannot store, and for a cluster version that is
+/* The fatal errors are damaged or unreadable data, a lack of local resources, a name
+ * that other members accept but this one cannot store, and a cluster version that is
  * too new. */
-static bool is_fatal(int err)
+bool apply_is_fatal(int err)
 {
     return err == ERR_CORRUPT || err == ERR_IO || err == ERR_MALFORMED ||
+           err == ERR_NOMEM || err == ERR_BUSY || err == ERR_NOSPC ||
            err == ERR_NAME_TOO_LONG || err == ERR_NOT_CAPABLE;
 }
 
@@ -202,7 +202,7 @@ static int apply_request(struct apply_context *ctx)
     /* v2 requests occur in logs that etcd 3.5 or earlier has written. */
     if (found.number == REQUEST_V2) {
         ctx->result->err = err = apply_v2_request(apply, entry);
-        return is_fatal(err) ? err : 0;
+        return apply_is_fatal(err) ? err : 0;
     }
     type = request_type_of(found.number);
     /* Skip an unknown request type, which may come from a newer version. */
@@ -217,7 +217,7 @@ static int apply_request(struct apply_context *ctx)
     if (req == NULL)
         return ERR_CORRUPT;
     ctx->result->err = err = apply_known(ctx, type, req);
-    return is_fatal(err) ? err : 0;
+    return apply_is_fatal(err) ? err : 0;
 }
 
 int apply_whole_entry(struct apply *apply, const struct apply_job *job,

@@ -44,6 +44,10 @@ struct apply_context {
 int apply_whole_entry(struct apply *apply, const struct apply_job *job,
                       struct apply_result *result);
 
+/* Returns whether the error stops the member instead of becoming the response, because
+ * other members may apply the same entry without it. */
+bool apply_is_fatal(int err);
+
 /* ---- observe.c ---- */
 
 /* Records a request's apply latency, and logs it if it was slow. */
@@ -71,6 +75,10 @@ int64_t apply_txn_revision(const struct apply *apply);
 
 /* Ends the transaction, reports its changes to `changed`, and returns the revision. */
 int64_t apply_commit(struct apply *apply);
+
+/* Checks the quota before a write. A committed request that exceeds the quota is still
+ * executed, but its response is the returned ERR_NO_SPACE. */
+int apply_check_quota(struct apply_context *ctx, uint64_t cost);
 
 /* Each applies one request and fills ctx->result. */
 int apply_put_request(struct apply_context *ctx,

@@ -194,9 +194,9 @@ static int end_write(struct apply_context *ctx, struct txn_run *run, int err)
     txn_remainders_finish(&run->rests, &ctx->result->body, rest);
     if (err < 0)
         query_remainder_close(rest);
-    /* Damage may have interrupted the writes. The transaction stays open, so that no
-     * reader sees a part of it; the member applies nothing further. */
-    if (err == ERR_CORRUPT)
+    /* A fatal error may have interrupted the writes. The transaction stays open, so that
+     * no reader sees a part of it; the member applies nothing further. */
+    if (apply_is_fatal(err))
         return err;
     apply_commit(ctx->apply);
     /* Keep the revisions readable from which the rest of the response will be

@@ -31,6 +31,7 @@ struct bench {
 
     bool full;            /* has no room */
     bool third_connected; /* for longer than OTHER */
+    bool fails;           /* applying an entry is fatal */
     bool unfinished;      /* entries need more slices */
     unsigned apply_us;
     size_t applied;
@@ -67,6 +68,10 @@ static bool on_apply(void *arg, const struct raft_entry *entry, uint64_t now_ns)
     (void)now_ns;
     if (b->unfinished)
         return false;
+    if (b->fails) {
+        engine_fail(&b->engine, "applying", "the test says so");
+        return true;
+    }
     /* A long backlog takes many slices. A sleep for each entry would time the
      * requests out on a busy machine. */
     if (b->apply_us > 0)
@@ -581,6 +586,21 @@ static void fails_once_and_takes_nothing_more(void **state)
     engine_propose(&b->engine, &call.request);
     until(b, call.answers == 1);
     assert_int_equal(call.request.err, ERR_STOPPED);
+}
+
+static void a_failed_entry_does_not_count_as_applied(void **state)
+{
+    struct bench *b = *state;
+    struct call call = put();
+    uint64_t applied;
+
+    until(b, b->engine.applied > 0);
+    applied = b->engine.applied;
+    b->fails = true;
+    engine_propose(&b->engine, &call.request);
+    until(b, b->fatal == 1);
+    engine_stop(&b->engine);
+    assert_int_equal(b->engine.applied, applied);
 }
 
 /* ---- the others ---- */
@@ -1146,6 +1166,7 @@ int main(void)
         ALONE(a_queued_request_times_out_during_apply),
         ALONE(a_stop_answers_all),
         ALONE(fails_once_and_takes_nothing_more),
+        ALONE(a_failed_entry_does_not_count_as_applied),
         ALONE(reads_are_free_for_one_alone),
         ALONE(only_so_many_await_an_index),
         ALONE(runs_tasks_and_work),
