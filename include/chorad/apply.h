@@ -122,6 +122,8 @@ struct apply_job {
     /* Leave the records beyond whole_bytes of the response to the result's `rest`. */
     bool streamed;
     size_t whole_bytes;
+    /* A write that costs less gets no ERR_NO_SPACE if only this store is full. */
+    uint64_t quorum_room_bytes;
 };
 
 /* The outcome of one entry. The caller zeroes it. */
@@ -132,8 +134,9 @@ struct apply_result {
     /* Follows the body. The caller must close it. */
     struct query_remainder rest;
     /* The store is over its quota, which did not prevent the write. The caller
-     * should raise NOSPACE. */
+     * decides whether to raise NOSPACE. */
     bool over_quota;
+    uint64_t cost; /* of the write, if over_quota is set */
     /* A physical compaction: hold the response until `compacted` is called. */
     bool deferred;
     /* The entry sets the cluster version or a member's attributes. */

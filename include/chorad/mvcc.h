@@ -125,6 +125,10 @@ int64_t mvcc_compacted(const struct mvcc *mvcc);
 /* Returns the pruned revision, which is at most the compacted one. Any thread. */
 int64_t mvcc_pruned(const struct mvcc *mvcc);
 
+/* Returns whether the latest compaction has failed. Later ones then fail too, until a
+ * restart or mvcc_swap. Any thread. */
+bool mvcc_compaction_failed(const struct mvcc *mvcc);
+
 /* ---- pins: any thread ------------------------------------------------- */
 
 struct mvcc_pin;

@@ -245,7 +245,10 @@ bool node_was_dialed(const struct node *node);
 /* Returns why the other members cannot dial this one, with the remedy, or NULL. */
 const char *node_peer_listener_mismatch(const struct node *node);
 
-/* Returns whether `cost` more bytes fit within the store's quota. Any thread. */
+/* Returns whether `cost` more bytes fit within the quota, in this member's store or in
+ * those of a quorum. Any thread. */
 bool node_within_quota(const struct node *node, uint64_t cost);
+/* Asks the other voters for their sizes, and raises NOSPACE if the cluster is full. */
+void node_ask_room(struct node *node, struct node_room_request *request);
 
 #endif

@@ -93,6 +93,19 @@ struct node_backup_request {
     struct uploader *uploader;
 };
 
+/* A request for the verdict on a write for which node_within_quota is false. */
+struct node_room_request {
+    /* Set by the caller. */
+    uint64_t cost;
+    void (*done)(struct node_room_request *request);
+
+    /* Set when `done` is called: 0 if the write may proceed, or else ERR_NO_SPACE. The
+     * NOSPACE alarm is then active, unless its proposal has failed. */
+    int err;
+
+    struct node_room_request *next; /* private to the node */
+};
+
 enum node_downgrade_action {
     NODE_DOWNGRADE_VALIDATE,
     NODE_DOWNGRADE_ENABLE,

@@ -238,7 +238,13 @@ bool node_has_leader(const struct node *node)
 
 bool node_within_quota(const struct node *node, uint64_t cost)
 {
-    return domain_has_room(&node->domain, cost);
+    return domain_has_room(&node->domain, cost) ||
+           cost < atomic_load(&node->maintenance.quorum_room_bytes);
+}
+
+void node_ask_room(struct node *node, struct node_room_request *request)
+{
+    maintenance_ask_room(&node->maintenance, request);
 }
 
 struct mvcc *node_mvcc(struct node *node)

@@ -63,14 +63,16 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
     struct node_request *request = engine_waiting(engine, entry);
     struct compacted *c = await_compaction(node, request);
     struct query_remainder *rest = request != NULL ? request->rest : NULL;
-    struct apply_job job = {.entry = entry,
-                            .now_ns = now_ns,
-                            .wanted = request != NULL,
-                            .streamed = rest != NULL,
-                            .whole_bytes = rest != NULL ? rest->max : 0,
-                            .compacted = c != NULL ? on_compacted : NULL,
-                            .arg = c,
-                            .slice = engine->stopping ? 0 : APPLY_SLICE_KEYS};
+    struct apply_job job = {
+        .entry = entry,
+        .now_ns = now_ns,
+        .wanted = request != NULL,
+        .streamed = rest != NULL,
+        .whole_bytes = rest != NULL ? rest->max : 0,
+        .compacted = c != NULL ? on_compacted : NULL,
+        .arg = c,
+        .slice = engine->stopping ? 0 : APPLY_SLICE_KEYS,
+        .quorum_room_bytes = atomic_load(&node->maintenance.quorum_room_bytes)};
     struct apply_result result = {0};
     int err;
 
@@ -94,7 +96,7 @@ static bool apply_normal(struct node *node, const struct raft_entry *entry,
     if (!result.deferred)
         free(c);
     if (result.over_quota)
-        maintenance_raise_alarm(&node->maintenance, ALARM_NOSPACE);
+        maintenance_note_over_quota(&node->maintenance, result.cost);
     if (result.membership)
         members_changed(&node->members);
     if (rest != NULL)

@@ -8,6 +8,7 @@
 struct auto_defrag;
 struct compactor;
 struct corrupt_check;
+struct quota_check;
 
 struct maintenance {
     const struct node_config *config;
@@ -21,6 +22,11 @@ struct maintenance {
     struct compactor *compactor;
     struct auto_defrag *auto_defrag; /* allocated at its first check */
     uint64_t last_tokens_ns;
+
+    struct quota_check
+        *quota_check; /* allocated when the store first is full */
+    /* The free space of a quorum at the latest check, or 0. Any thread may read it. */
+    _Atomic uint64_t quorum_room_bytes;
 
     struct corrupt_check *corrupt_check; /* in progress, or NULL */
     struct corrupt_check *compact_check;
@@ -51,10 +57,18 @@ void maintenance_auto_defrag(struct maintenance *maintenance, uint64_t now_ns);
  * applied. Then calls the config's `ready`. */
 void maintenance_publish(struct maintenance *maintenance);
 
+/* ---- quota.c ---- */
+
+/* Reports an applied write that did not fit into this member's store. */
+void maintenance_note_over_quota(struct maintenance *maintenance,
+                                 uint64_t cost);
+void maintenance_ask_room(struct maintenance *maintenance,
+                          struct node_room_request *request);
+
 /* ---- raise_alarm.c ---- */
 
-/* Proposes an alarm for this member, unless one of that type is active or
- * already proposed. Any thread. */
+/* Proposes an alarm for this member, unless one is active or already proposed. `type`
+ * must be ALARM_CORRUPT, because only quota.c raises NOSPACE. Any thread. */
 void maintenance_raise_alarm(struct maintenance *maintenance,
                              enum alarm_type type);
 

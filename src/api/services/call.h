@@ -258,18 +258,21 @@ void call_proposal_start(struct call_proposal *proposal, enum request_kind kind,
 void call_propose(struct rpc_call *call, enum service_type type,
                   enum request_kind kind, struct bytes payload);
 
-/* Returns whether a write of that cost fits in the backend quota. */
-bool call_has_room(const struct rpc_call *call, uint64_t cost);
-/* Raises the NOSPACE alarm unless it is active, then calls `done`. A client that
- * receives ERR_NO_SPACE afterwards can thus see the alarm. The caller sets `call`
- * and `done`. */
-void call_raise_full(struct call_proposal *proposal);
-/* Checks the quota. If it returns false, it raises the alarm and then fails the
- * call. */
-bool call_within_quota(struct rpc_call *call, uint64_t cost);
-
 /* Returns a positive lease id that has not been generated before. */
 int64_t call_lease_id(const struct rpc_call *call);
+
+/* ---- room.c: the quota ---- */
+
+/* Returns whether a write of that cost fits in the backend quota. */
+bool call_has_room(const struct rpc_call *call, uint64_t cost);
+/* For a write that does not fit: calls `then` on the shard with the result of
+ * node_ask_room, possibly before this returns. */
+void call_ask_room(struct rpc_call *call, uint64_t cost,
+                   void (*then)(void *arg, int err), void *arg);
+/* Checks the quota for the handler `open`. If it returns false, it later fails the call
+ * with ERR_NO_SPACE, or calls `open` again. */
+bool call_within_quota(struct rpc_call *call, uint64_t cost,
+                       void (*open)(struct rpc_call *call));
 
 /* ---- metrics.c: request latency ---- */
 

@@ -8,6 +8,10 @@
 
 void maintenance_auto_compact(struct maintenance *maintenance, uint64_t now_ns);
 
+/* ---- quota.c ---- */
+
+void maintenance_check_quota(struct maintenance *maintenance, uint64_t now_ns);
+
 /* ---- compactor.c: pure ---- */
 
 struct compactor *compactor_new(enum node_compact_mode mode, int64_t retention,

@@ -24,6 +24,7 @@ void maintenance_close(struct maintenance *maintenance)
 {
     compactor_free(maintenance->compactor);
     free(maintenance->auto_defrag);
+    free(maintenance->quota_check);
 }
 
 /* Removes the simple tokens that have been unused for longer than their TTL. */
@@ -43,6 +44,7 @@ void maintenance_check(struct maintenance *maintenance, uint64_t now_ns)
     expire_tokens(maintenance, now_ns);
     maintenance_check_corruption(maintenance, now_ns);
     maintenance_disarm_removed(maintenance);
+    maintenance_check_quota(maintenance, now_ns);
     maintenance_auto_compact(maintenance, now_ns);
     maintenance_auto_defrag(maintenance, now_ns);
 }

@@ -1,6 +1,7 @@
 /* Raises alarms about this member, and disarms alarms that no longer apply. */
 #include "internal.h"
 
+#include "chorad/base/check.h"
 #include "chorad/base/log.h"
 #include "raft_internal.pb-c.h"
 #include <stdlib.h>
@@ -42,42 +43,21 @@ static void propose_alarm(struct maintenance *maintenance,
                            &req.base, alarm_raised);
 }
 
-static void log_alarm(const struct maintenance *maintenance,
-                      enum alarm_type type)
-{
-    const struct domain *domain = maintenance->domain;
-
-    if (type == ALARM_CORRUPT) {
-        log_warn(
-            "raising an alarm", LOG_STR("alarm", "CORRUPT"),
-            LOG_HEX("member-id", domain->member_id),
-            LOG_STR("remedy",
-                    "this member's store is damaged and the cluster "
-                    "refuses writes; remove the member with `etcdctl member "
-                    "remove`, empty its data directory and add it again"));
-        return;
-    }
-    log_warn("raising an alarm", LOG_STR("alarm", "NOSPACE"),
-             LOG_HEX("member-id", domain->member_id),
-             LOG_U64("size-bytes", store_size(domain->store).total),
-             LOG_U64("quota-bytes", domain->quota_bytes),
-             LOG_STR("remedy",
-                     "run `etcdctl compact REVISION`, `etcdctl defrag "
-                     "--cluster` and `etcdctl alarm disarm`, or raise "
-                     "--quota-backend-bytes"));
-}
-
 void maintenance_raise_alarm(struct maintenance *maintenance,
                              enum alarm_type type)
 {
     unsigned bit = 1u << type;
 
-    /* Every write that exceeds the quota calls this function, but only one
-     * proposal per alarm type may be pending. */
+    CHECK(type == ALARM_CORRUPT);
     if (alarms_active(maintenance->domain->alarms, type) ||
         (atomic_fetch_or(&maintenance->alarm_raising, bit) & bit))
         return;
-    log_alarm(maintenance, type);
+    log_warn("raising an alarm", LOG_STR("alarm", "CORRUPT"),
+             LOG_HEX("member-id", maintenance->domain->member_id),
+             LOG_STR("remedy",
+                     "this member's store is damaged and the cluster "
+                     "refuses writes; remove the member with `etcdctl member "
+                     "remove`, empty its data directory and add it again"));
     propose_alarm(
         maintenance, ETCDSERVERPB__ALARM_REQUEST__ALARM_ACTION__ACTIVATE,
         (struct alarm){maintenance->domain->member_id, (int32_t)type}, bit);

@@ -158,14 +158,13 @@ int64_t apply_commit(struct apply *apply)
     return rev;
 }
 
-/* Checks the quota before a write. A committed request that exceeds the quota
- * is still executed, but its response is ERR_NO_SPACE. */
-static int after_write(struct apply_context *ctx, uint64_t cost)
+int apply_check_quota(struct apply_context *ctx, uint64_t cost)
 {
     if (cost == 0 || apply_within_quota(ctx->apply, cost))
         return 0;
     ctx->result->over_quota = true;
-    return ERR_NO_SPACE;
+    ctx->result->cost = cost;
+    return cost < ctx->job->quorum_room_bytes ? 0 : ERR_NO_SPACE;
 }
 
 /* Opens the entry's transaction. */
@@ -212,7 +211,7 @@ int apply_put_request(struct apply_context *ctx,
     struct apply *apply = ctx->apply;
     struct view view = view_of_txn(apply->config.mvcc);
     /* As in etcd, the quota is checked before the write. */
-    int quota = after_write(ctx, request_put_cost(req));
+    int quota = apply_check_quota(ctx, request_put_cost(req));
     struct txn_run run = begin_write(ctx, &view);
     int err = req->lease == 0 || lessor_has(apply->config.lessor, req->lease)
                   ? put_execute(&run, req, apply->header, &ctx->result->body)
@@ -236,7 +235,7 @@ int apply_txn_request(struct apply_context *ctx,
                       const Etcdserverpb__TxnRequest *req)
 {
     struct view view = view_of_txn(ctx->apply->config.mvcc);
-    int quota = after_write(ctx, request_txn_cost(req));
+    int quota = apply_check_quota(ctx, request_txn_cost(req));
     struct txn_run run = begin_write(ctx, &view);
     int err = txn_decide(&run, req);
 

@@ -19,7 +19,7 @@ int apply_lease_grant(struct apply_context *ctx,
     struct apply *apply = ctx->apply;
     /* Check the quota before the grant. The entry is committed, so the lease is
      * granted even if it exceeds the quota. */
-    bool fits = apply_within_quota(apply, REQUEST_LEASE_COST);
+    int quota = apply_check_quota(ctx, REQUEST_LEASE_COST);
     int64_t granted;
     int err = lessor_grant(apply->config.lessor, req->id, req->ttl,
                            ctx->job->now_ns, &granted);
@@ -28,10 +28,8 @@ int apply_lease_grant(struct apply_context *ctx,
         return err;
     lessor_set_grant_index(apply->config.lessor, req->id,
                            ctx->job->entry->index);
-    if (!fits) {
-        ctx->result->over_quota = true;
-        return ERR_NO_SPACE;
-    }
+    if (quota < 0)
+        return quota;
     response_header(ctx);
     encode_u64(&ctx->result->body, GRANT_ID, (uint64_t)req->id);
     encode_u64(&ctx->result->body, GRANT_TTL, (uint64_t)granted);

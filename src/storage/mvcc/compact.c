@@ -162,6 +162,8 @@ static void compaction_finished(void *arg, int err)
 
     if (err == 0)
         err = c->err;
+    atomic_store(&c->mvcc->compaction_failed,
+                 err < 0 && err != ERR_CANCELED && err != ERR_STOPPED);
     if (err == 0)
         end_compaction(c->mvcc, c);
     else
@@ -185,6 +187,11 @@ void compact_start(struct mvcc *mvcc, const struct compact_request *request)
     c->written = atomic_load(&mvcc->counters.records);
     c->wait = pin_begin_wait(mvcc, request->rev, request->done != NULL);
     store_job(mvcc->store, compact_step, compaction_finished, c);
+}
+
+bool mvcc_compaction_failed(const struct mvcc *mvcc)
+{
+    return atomic_load(&mvcc->compaction_failed);
 }
 
 int mvcc_compact(struct mvcc *mvcc, int64_t rev,

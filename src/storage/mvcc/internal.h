@@ -70,6 +70,7 @@ struct mvcc {
     _Atomic int64_t pruned; /* increases before anything is removed */
     /* The last compaction that is complete on disk; -1: none. */
     _Atomic int64_t finished;
+    atomic_bool compaction_failed;
     int64_t scheduled; /* the last scheduled compaction, at open; -1: none */
     /* The number of mvcc_swap calls. */
     _Atomic uint64_t swaps;

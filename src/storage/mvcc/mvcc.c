@@ -174,6 +174,7 @@ void mvcc_swap(struct mvcc *mvcc, struct mvcc *with, struct store *with_store)
     copy_i64(&mvcc->revision, &with->revision);
     copy_i64(&mvcc->counters.keys, &with->counters.keys);
     mvcc->scheduled = with->scheduled;
+    atomic_store(&mvcc->compaction_failed, false);
     /* Switch the store under the index lock. A reader of the new index then
      * reads the new store. A reader that has searched the old index also finds
      * its records in the new store, unless they are compacted there. */

@@ -153,6 +153,7 @@ static void a_full_store_raises_its_alarm_once(void **state)
 {
     struct nodes *nodes = *state;
     struct test_node *n = &nodes->list[0];
+    uint64_t last;
 
     n->config.quota_bytes = 1;
     started(nodes);
@@ -162,8 +163,10 @@ static void a_full_store_raises_its_alarm_once(void **state)
     nodes_until(nodes, alarms_active(node_alarms(n->node), ALARM_NOSPACE));
     assert_int_equal(nodes_put(n, "key", "value"), ERR_NO_SPACE);
     /* Nothing is proposed for it. */
-    maintenance_raise_alarm(&n->node->maintenance, ALARM_NOSPACE);
-    assert_int_equal(atomic_load(&n->node->maintenance.alarm_raising), 0);
+    last = raft_last_index(n->node->engine.raft);
+    maintenance_note_over_quota(&n->node->maintenance, 100);
+    assert_int_equal(nodes_put(n, "key", "value"), ERR_NO_SPACE);
+    assert_int_equal(raft_last_index(n->node->engine.raft), last + 1);
 }
 
 /* ---- leases ---- */

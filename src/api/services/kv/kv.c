@@ -22,7 +22,7 @@ static void open_put(struct rpc_call *call)
     }
     rpc_load_set_key(call, bytes_of(req.key.data, req.key.len));
     /* As in etcd, the quota is checked before the request is validated. */
-    if (!call_within_quota(call, request_put_cost(&req)))
+    if (!call_within_quota(call, request_put_cost(&req), open_put))
         return;
     err = request_check_put(&req);
     if (err < 0)
@@ -184,7 +184,8 @@ static void open_txn(struct rpc_call *call)
         return;
     }
     req = call_unpack(call, &etcdserverpb__txn_request__descriptor);
-    if (req == NULL || !call_within_quota(call, request_txn_cost(req)))
+    if (req == NULL ||
+        !call_within_quota(call, request_txn_cost(req), open_txn))
         return;
     err = request_check_txn(req, services_of(call)->config.max_txn_ops,
                             &call->arena);

@@ -29,7 +29,8 @@ static void open_grant(struct rpc_call *call)
     Etcdserverpb__LeaseGrantRequest *req =
         call_unpack(call, &etcdserverpb__lease_grant_request__descriptor);
 
-    if (req == NULL || !call_within_quota(call, REQUEST_LEASE_COST) ||
+    if (req == NULL ||
+        !call_within_quota(call, REQUEST_LEASE_COST, open_grant) ||
         !call_require_user(call))
         return;
     call_propose(call, SERVICE_LEASE_GRANT, REQUEST_LEASE_GRANT,

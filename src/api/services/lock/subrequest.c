@@ -32,9 +32,26 @@ static void init_request(struct subrequest *request, struct rpc_call *call,
     request->then = then;
 }
 
+static void refuse_request(struct subrequest *request, int err)
+{
+    request->then(request, err, bytes_of(NULL, 0));
+}
+
+static void propose_if_room(void *arg, int err)
+{
+    struct subrequest *request = arg;
+
+    if (err < 0)
+        refuse_request(request, err);
+    else
+        call_proposal_start(&request->proposal, request->kind,
+                            request->payload);
+}
+
+/* `cost` is charged against the quota, as for a client's own request. */
 static void propose_request(struct subrequest *request, enum service_type type,
                             enum request_kind kind,
-                            const ProtobufCMessage *message)
+                            const ProtobufCMessage *message, uint64_t cost)
 {
     struct call_proposal *proposal = &request->proposal;
     uint8_t *out = arena_alloc(&proposal->call->arena,
@@ -45,28 +62,12 @@ static void propose_request(struct subrequest *request, enum service_type type,
      * time for the lock. */
     proposal->start_ns = clock_mono_ns();
     proposal->done = subrequest_back;
-    call_proposal_start(proposal, kind,
-                        bytes_of(out, protobuf_c_message_pack(message, out)));
-}
-
-static void refuse_request(struct subrequest *request, int err)
-{
-    request->then(request, err, bytes_of(NULL, 0));
-}
-
-static void refuse_after_alarm(struct call_proposal *proposal)
-{
-    buf_close(&proposal->request.body);
-    refuse_request(container_of(proposal, struct subrequest, proposal),
-                   ERR_NO_SPACE);
-}
-
-/* As for a client's own request, the NOSPACE alarm is raised before the error
- * is returned. */
-static void refuse_full(struct subrequest *request)
-{
-    request->proposal.done = refuse_after_alarm;
-    call_raise_full(&request->proposal);
+    request->kind = kind;
+    request->payload = bytes_of(out, protobuf_c_message_pack(message, out));
+    if (call_has_room(proposal->call, cost))
+        propose_if_room(request, 0);
+    else
+        call_ask_room(proposal->call, cost, propose_if_room, request);
 }
 
 void subrequest_txn(struct subrequest *request, struct rpc_call *call,
@@ -76,16 +77,13 @@ void subrequest_txn(struct subrequest *request, struct rpc_call *call,
     int err;
 
     init_request(request, call, then);
-    if (!call_has_room(call, request_txn_cost(txn))) {
-        refuse_full(request);
-        return;
-    }
     err = request_check_txn(txn, services_of(call)->config.max_txn_ops,
                             &call->arena);
     if (err < 0)
         refuse_request(request, err);
     else
-        propose_request(request, SERVICE_TXN, REQUEST_TXN, &txn->base);
+        propose_request(request, SERVICE_TXN, REQUEST_TXN, &txn->base,
+                        request_txn_cost(txn));
 }
 
 void subrequest_delete(struct subrequest *request, struct rpc_call *call,
@@ -105,7 +103,7 @@ void subrequest_delete(struct subrequest *request, struct rpc_call *call,
         refuse_request(request, err);
     else
         propose_request(request, SERVICE_DELETE_RANGE, REQUEST_DELETE_RANGE,
-                        &req.base);
+                        &req.base, 0);
 }
 
 void subrequest_grant(struct subrequest *request, struct rpc_call *call,
@@ -119,11 +117,8 @@ void subrequest_grant(struct subrequest *request, struct rpc_call *call,
     *lease = call_lease_id(call);
     req.id = *lease;
     req.ttl = SESSION_TTL_S;
-    if (!call_has_room(call, REQUEST_LEASE_COST))
-        refuse_full(request);
-    else
-        propose_request(request, SERVICE_LEASE_GRANT, REQUEST_LEASE_GRANT,
-                        &req.base);
+    propose_request(request, SERVICE_LEASE_GRANT, REQUEST_LEASE_GRANT,
+                    &req.base, REQUEST_LEASE_COST);
 }
 
 Etcdserverpb__ResponseHeader *subrequest_header(struct rpc_call *call,

@@ -15,6 +15,8 @@ struct subrequest {
     struct call_proposal proposal;
     /* Runs on the shard, once per request. `response` is borrowed. */
     void (*then)(struct subrequest *request, int err, struct bytes response);
+    enum request_kind kind;
+    struct bytes payload; /* in the call's arena */
 };
 
 /* All of these may call `then` before they return. */
