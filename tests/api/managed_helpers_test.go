@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -37,6 +38,11 @@ type managedHost struct {
 	dir     string
 	command string // that starts the member
 	member  *harness.Background
+
+	binary    string
+	firstPort int
+	env       []string         // of the commands and the member
+	now       func() time.Time // for checking its certificates; nil is the real clock
 }
 
 func newManagedHost(t *testing.T, name string) *managedHost {
@@ -46,22 +52,22 @@ func newManagedHost(t *testing.T, name string) *managedHost {
 	managedPortOnce.Do(func() { managedPort = harness.FreePortWith(t, 1, 2, 3, 10) })
 	n := managedHosts.Add(1)
 	return &managedHost{t: t, name: name, dir: filepath.Join(harness.Memory(t), "a host"),
-		address: fmt.Sprintf("127.1.%d.%d", 1+n/250, 1+n%250)}
+		address: fmt.Sprintf("127.1.%d.%d", 1+n/250, 1+n%250), binary: harness.Chorad(t), firstPort: managedPort}
 }
 
 func (h *managedHost) file(name string) string { return filepath.Join(h.dir, "cluster", name) }
 
 func (h *managedHost) port(offset int) string {
-	return fmt.Sprintf("%s:%d", h.address, managedPort+offset)
+	return fmt.Sprintf("%s:%d", h.address, h.firstPort+offset)
 }
 
 func (h *managedHost) try(stdin string, args ...string) harness.Result {
 	h.t.Helper()
 	args = append([]string{"cluster", args[0], "--dir", h.dir}, args[1:]...)
 	if args[1] == "init" || args[1] == "join" {
-		args = append(args, "--host", h.address, "--port", fmt.Sprint(managedPort))
+		args = append(args, "--host", h.address, "--port", fmt.Sprint(h.firstPort))
 	}
-	return harness.Command(h.t, 3*harness.Patience(), stdin, nil, harness.Chorad(h.t), args...)
+	return harness.Command(h.t, 3*harness.Patience(), stdin, h.env, h.binary, args...)
 }
 
 func (h *managedHost) run(args ...string) string {
@@ -85,7 +91,7 @@ func (h *managedHost) fails(want string, args ...string) {
 }
 
 func (h *managedHost) launch() {
-	member := harness.RunInBackground(h.t, "sh", "-c", h.command)
+	member := harness.RunInBackground(h.t, "env", slices.Concat(h.env, []string{"sh", "-c", h.command})...)
 	h.member = member
 	h.t.Cleanup(func() {
 		if !member.Stop(harness.Patience()) || sanitizerReport.MatchString(member.Output()) {
@@ -146,7 +152,7 @@ func (h *managedHost) tls(ca, pair string) *tls.Config {
 	if !roots.AppendCertsFromPEM(h.read(ca + ".pem")) {
 		h.t.Fatalf("%s has no certificate", h.file(ca+".pem"))
 	}
-	return &tls.Config{RootCAs: roots,
+	return &tls.Config{RootCAs: roots, Time: h.now,
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			cert, err := tls.LoadX509KeyPair(h.file(pair+".pem"), h.file(pair+".key"))
 			return &cert, err

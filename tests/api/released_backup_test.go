@@ -3,7 +3,10 @@ package api
 // Continuous backups that an earlier release wrote, or writes together with this one.
 
 import (
+	"encoding/json"
+	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"chorad.tests/api/harness"
@@ -21,6 +24,109 @@ func TestReleasedBackup(t *testing.T) {
 		a.run(t, 0, "0 problem(s)", "verify", "--dry-run")
 		a.run(t, 0, "removed", "prune", "--backup-retention", "1ms")
 	}
+}
+
+// storedBackup is the file expected.json of a fixture.
+type storedBackup struct {
+	Recipient string
+	Histories []storedHistory // oldest first
+}
+
+type storedHistory struct {
+	ID       string
+	Revision int64
+	Hash     uint32
+}
+
+// backupMember returns a stopped member that has its data directory in `dir`.
+func backupMember(t *testing.T, binary, dir string, a archive, args ...string) *harness.Server {
+	return harness.New(t, harness.Options{Binary: binary, DataDir: filepath.Join(dir, "data"), Args: a.options(args...).Args})
+}
+
+// endHistory stops the member once the backup has all of its writes.
+func endHistory(t *testing.T, s *harness.Server) storedHistory {
+	applied := int64(succeeds(memberStatus(s)).RaftAppliedIndex)
+	hash := succeeds(httpClient(t, s).HashKV(timeout(t), s.Endpoint, 0))
+	a := archive(filepath.Join(volumeOf(s), "backups"))
+	id := awaitUpload(t, s, uploadCaughtUp).History
+	a.await(t, func(h archiveHistory) bool { return h.History == id && h.Ranges[len(h.Ranges)-1].To.Index >= applied })
+	succeeds(s.Stop(syscall.SIGTERM, harness.Patience()))
+	return storedHistory{id, hash.HashRevision, hash.Hash}
+}
+
+func packBackup(t *testing.T, fixture, dir string, expected storedBackup) {
+	harness.WriteFile(t, dir+"/expected.json", string(succeeds(json.Marshal(expected))), 0o600)
+	packFixture(t, fixture, dir)
+}
+
+// requireStoredBackup restores and verifies each history of a fixture that is unpacked in `dir`.
+func requireStoredBackup(t *testing.T, dir string, flags ...string) storedBackup {
+	expected := decodeOutput[storedBackup](t, string(succeeds(os.ReadFile(dir+"/expected.json"))))
+	a := archive(dir + "/backups")
+	for _, want := range expected.Histories {
+		args := append([]string{"--history", want.ID}, flags...)
+		if got, hash := a.restoredHash(t, args...); got.Revision != want.Revision || hash != want.Hash {
+			t.Fatalf("want %+v, got HashKV %d at %+v", want, hash, got)
+		}
+		a.run(t, 0, "0 problem(s)", append([]string{"verify", "--dry-run"}, args...)...)
+	}
+	return expected
+}
+
+// writeStoredBackup leaves an encrypted and verified history, a second one that has replaced it
+// after a restore, and the member that wrote the second one.
+func writeStoredBackup(t *testing.T, fixture, old string) {
+	dir := harness.TempDir(t)
+	a := archive(dir + "/backups")
+	key, recipient := newAgeKey(t)
+	mustRun(t, "cp", key, dir+"/key")
+	location := []string{"--backup-url", "file://" + string(a), "--backup-identity-file", key}
+	s := backupMember(t, old, dir, a, "--backup-encrypt-to", recipient, "--bcrypt-cost", "4")
+	s.Restart(t)
+	awaitUpload(t, s, uploadCaughtUp)
+	writeFixtureStart(t, httpClient(t, s))
+	first := endHistory(t, s)
+	mustRun(t, old, append([]string{"backup", "verify"}, location...)...)
+
+	emptyMembers(t, s)
+	mustRun(t, old, append([]string{"backup", "restore", "--data-dir", s.DataDir, "--name", s.Name,
+		"--initial-cluster", s.Cluster, "--initial-advertise-peer-urls", s.PeerURL}, location...)...)
+	s.Restart(t)
+	awaitUpload(t, s, uploadCaughtUp)
+	putOnce(t, s, "restored")
+	second := endHistory(t, s)
+	for _, field := range []string{"parent=", "backup-history=", "backup-encrypted=1"} {
+		requireDataFile(t, s, "member/wal/identity", field)
+	}
+	packBackup(t, fixture, dir, storedBackup{recipient, []storedHistory{first, second}})
+}
+
+// The test prunes the backup before a member uses it, so the result does not depend on its age.
+func TestReleasedBackupHistories(t *testing.T) {
+	forEachStoredRelease(t, func(t *testing.T, commit string) {
+		fixture := commit + "/backup"
+		if *writeReleaseFlag != "" {
+			writeStoredBackup(t, fixture, releasedBinary(t, commit))
+			return
+		}
+		dir := harness.TempDir(t)
+		unpackFixture(t, fixture, dir)
+		a, key := archive(dir+"/backups"), []string{"--backup-identity-file", dir + "/key"}
+		expected := requireStoredBackup(t, dir, key...)
+		newest := expected.Histories[1].ID
+		if got := a.newest(t).History; got != newest {
+			t.Fatalf("want the default history %s, got %q", newest, got)
+		}
+		a.run(t, 0, "", "prune", "--backup-retention", "1ms")
+
+		// The upgraded member continues its history.
+		s := backupMember(t, "", dir, a, "--backup-encrypt-to", expected.Recipient)
+		s.Restart(t)
+		requireUploaded(t, a, s, key...)
+		if got := awaitUpload(t, s, uploadCaughtUp); got.History != newest || got.Gaps+got.Conflicts > 0 {
+			t.Errorf("want the history %s, got %+v", newest, got)
+		}
+	})
 }
 
 // Both versions lead in turn, and both restore the result.

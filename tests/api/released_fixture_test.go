@@ -147,11 +147,5 @@ func writeFixture(t *testing.T, commit string) {
 	mustRun(t, harness.Tool(t, "etcdctl"), "--endpoints", s.Endpoint, "--user",
 		"root:"+fixtureRootPassword, "snapshot", "save", filepath.Join(dir, "snapshot.db"))
 	mustCall(t)(s.Stop(syscall.SIGTERM, harness.Patience()))
-
-	// WAL segments are preallocated: as sparse files they take no space.
-	mustRun(t, "find", dir, "-type", "f", "-size", "+8M",
-		"-exec", "fallocate", "--dig-holes", "{}", ";")
-	mustRun(t, "tar", "--sparse", "--sort=name", "--owner=0", "--group=0", "--numeric-owner",
-		"-I", "gzip -9n", "-cf", fixturePath(commit), "-C", dir,
-		"expected.txt", "killed", "snapshot.db", "stopped")
+	packFixture(t, commit, dir)
 }

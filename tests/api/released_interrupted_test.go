@@ -3,6 +3,8 @@ package api
 // This build finishes the repairs, rejoins and recoveries that a release has begun.
 
 import (
+	"encoding/json"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -10,6 +12,50 @@ import (
 
 	"chorad.tests/api/harness"
 )
+
+// releasedState is a state in which a release leaves a follower in a cluster of three.
+type releasedState struct {
+	name string
+	args []string
+	// The other members stay stopped. Otherwise they have a quorum when `finish` is called.
+	alone bool
+	// The member's store and WAL move to lost/.
+	movesData bool
+	// begin gets running members of the release, and leaves the follower stopped.
+	begin func(t *testing.T, cluster *harness.Cluster, s *harness.Server)
+	// finish starts the follower with this build. `id` is its ID before `begin`.
+	finish func(t *testing.T, cluster *harness.Cluster, s *harness.Server, id uint64)
+}
+
+var interruptions = []releasedState{
+	{name: "repair-marker", args: shortLog.Args, begin: beginRepair, finish: finishRepair},
+	{name: "repair-between-renames", args: shortLog.Args, begin: beginRepairRenames, finish: finishRepair},
+	{name: "rejoin-keep-1", args: []string{autoRejoin}, movesData: true,
+		begin: beginPendingRejoin("keep=1", "lost/member"), finish: finishPendingRejoin},
+	{name: "rejoin-keep-0", args: []string{autoRejoin}, movesData: true,
+		begin: beginPendingRejoin("keep=0", "member/rejoin"), finish: finishPendingRejoin},
+	{name: "rejoin-active", args: []string{autoRejoin}, begin: beginActiveRejoin, finish: finishRejoin},
+	{name: "recovery-pending", alone: true, begin: beginRecovery, finish: finishRecovery},
+}
+
+// testInterruptions upgrades only the interrupted member. The others keep running the release.
+func testInterruptions(t *testing.T, old string) {
+	for _, state := range interruptions {
+		runParallel(t, state.name, func(t *testing.T) {
+			forEachWALDir(t, func(t *testing.T, separate bool) {
+				cluster := runWithKey(t, harness.NewCluster(t, harness.Options{Args: state.args}, old, old, old), separate)
+				s := follower(t, cluster)
+				id := memberID(t, s)
+				if state.movesData {
+					defer keepsFiles(t, firstSegmentOf(s), storeFileOf(s))()
+				}
+				state.begin(t, cluster, s)
+				s.SetBinary(harness.Chorad(t))
+				state.finish(t, cluster, s, id)
+			})
+		})
+	}
+}
 
 func requireDataFile(t *testing.T, s *harness.Server, path, text string) {
 	t.Helper()
@@ -19,86 +65,76 @@ func requireDataFile(t *testing.T, s *harness.Server, path, text string) {
 	}
 }
 
-func upgradeStopped(t *testing.T, s *harness.Server) {
-	t.Helper()
-	s.SetBinary(harness.Chorad(t))
+func beginRepair(t *testing.T, _ *harness.Cluster, s *harness.Server) {
+	damageAfterSnapshot(t, s)
+	crashAtRename(t, s, "member/kv.damaged")
+	requireDataFile(t, s, "member/repair/pending", "")
+}
+
+func beginRepairRenames(t *testing.T, _ *harness.Cluster, s *harness.Server) {
+	damageAfterSnapshot(t, s)
+	crashBetweenRenames(t, s)
+	requireDataFile(t, s, "member/repair/pending", "")
+}
+
+func finishRepair(t *testing.T, cluster *harness.Cluster, s *harness.Server, id uint64) {
 	launchMembers(t, s)
+	awaitRepairs(t, s, 1)
+	requireVoters(t, cluster, "after")
+	requireMember(t, s, id, true)
+	requireRepairedValue(t, httpClient(t, s), "key")
+	requireDamagedCopy(t, s)
+	sameHashes(t, cluster)
 }
 
-// withReleasedFollower runs a test on a follower in a cluster of the binary `old`, without
-// and with --wal-dir. The other members keep running the release.
-func withReleasedFollower(t *testing.T, old, name string, args []string,
-	test func(*testing.T, *harness.Cluster, *harness.Server)) {
-	runParallel(t, name, func(t *testing.T) {
-		forEachWALDir(t, func(t *testing.T, separate bool) {
-			cluster := runWithKey(t, harness.NewCluster(t, harness.Options{Args: args}, old, old, old), separate)
-			test(t, cluster, follower(t, cluster))
-		})
-	})
-}
-
-func testInterruptedRepair(t *testing.T, old string) {
-	for name, interrupt := range map[string]func(*testing.T, *harness.Server){
-		"repair with a marker":   func(t *testing.T, s *harness.Server) { crashAtRename(t, s, "member/kv.damaged") },
-		"repair between renames": crashBetweenRenames,
-	} {
-		withReleasedFollower(t, old, name, shortLog.Args, func(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
-			id := memberID(t, s)
-			damageAfterSnapshot(t, s)
-			interrupt(t, s)
-			requireDataFile(t, s, "member/repair/pending", "")
-			upgradeStopped(t, s)
-			awaitRepairs(t, s, 1)
-			requireVoters(t, cluster, "after")
-			requireMember(t, s, id, true)
-			requireRepairedValue(t, httpClient(t, s), "key")
-			requireDamagedCopy(t, s)
-			sameHashes(t, cluster)
-		})
-	}
-}
-
-func testInterruptedRejoin(t *testing.T, old string) {
-	args := []string{autoRejoin}
-	for keep, target := range map[string]string{"keep=1": "lost/member", "keep=0": "member/rejoin"} {
-		withReleasedFollower(t, old, "pending rejoin with "+keep, args, func(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
-			id := memberID(t, s)
-			s.Kill()
-			requireKept := keepsFiles(t, firstSegmentOf(s), storeFileOf(s))
-			flip(t, filepath.Join(walDirOf(s), "identity"), 30)
-			crashAtRename(t, s, target)
-			requireDataFile(t, s, "rejoin.pending", keep)
-			upgradeStopped(t, s)
-			requireNewID(t, cluster, s, id, "before")
-			requireDataInLost(t, s)
-			requireKept()
-		})
-	}
-	withReleasedFollower(t, old, "active rejoin", args, func(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
-		id, others := memberID(t, s), cluster.Others(s)
-		emptyVolume(t, s)
-		leaveOneWithoutLeader(t, others)
-		launchMembers(t, s)
-		awaitLogs(t, noQuorumLog, s)
+func beginPendingRejoin(keep, target string) func(*testing.T, *harness.Cluster, *harness.Server) {
+	return func(t *testing.T, _ *harness.Cluster, s *harness.Server) {
 		s.Kill()
-		requireDataFile(t, s, "member/rejoin", "")
-		launchMembers(t, others[1])
-		upgradeStopped(t, s)
-		requireNewID(t, cluster, s, id, "before")
-	})
+		flip(t, filepath.Join(walDirOf(s), "identity"), 30)
+		crashAtRename(t, s, target)
+		requireDataFile(t, s, "rejoin.pending", keep)
+	}
 }
 
-func testPendingRecovery(t *testing.T, old string) {
-	withReleasedFollower(t, old, "pending recovery", nil, func(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
-		putDurably(t, s, "before")
-		cluster.Kill()
-		confirmRecovery(t, s)
-		requireDataFile(t, s, "member/recovery.pending", "")
-		upgradeStopped(t, s)
-		requireVoters(t, &harness.Cluster{Members: []*harness.Server{s}}, "before")
-		putOnce(t, s, "after")
-		if pathExists(filepath.Join(s.DataDir, "member/recovery.pending")) {
-			t.Error("the recovery is still pending")
-		}
-	})
+func beginActiveRejoin(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
+	others := cluster.Others(s)
+	emptyVolume(t, s)
+	leaveOneWithoutLeader(t, others)
+	launchMembers(t, s)
+	awaitLogs(t, noQuorumLog, s)
+	s.Kill()
+	requireDataFile(t, s, "member/rejoin", "")
+	others[1].Restart(t)
+}
+
+func finishRejoin(t *testing.T, cluster *harness.Cluster, s *harness.Server, id uint64) {
+	launchMembers(t, s)
+	requireNewID(t, cluster, s, id, "before")
+}
+
+func finishPendingRejoin(t *testing.T, cluster *harness.Cluster, s *harness.Server, id uint64) {
+	finishRejoin(t, cluster, s, id)
+	requireDataInLost(t, s)
+}
+
+func beginRecovery(t *testing.T, cluster *harness.Cluster, s *harness.Server) {
+	putDurably(t, s, "before")
+	cluster.Kill()
+	confirmRecovery(t, s)
+}
+
+func finishRecovery(t *testing.T, _ *harness.Cluster, s *harness.Server, _ uint64) {
+	pending := filepath.Join(s.DataDir, "member/recovery.pending")
+	plan := decodeOutput[struct {
+		NewRevision json.Number `json:"new_revision"`
+	}](t, string(succeeds(os.ReadFile(pending))))
+	launchMembers(t, s)
+	requireVoters(t, &harness.Cluster{Members: []*harness.Server{s}}, "before")
+	if got := fmt.Sprint(headRevision(t, httpClient(t, s))); plan.NewRevision != "" && got != plan.NewRevision.String() {
+		t.Errorf("want the plan's revision %s, got %s", plan.NewRevision, got)
+	}
+	putOnce(t, s, "after")
+	if pathExists(pending) {
+		t.Error("the recovery is still pending")
+	}
 }

@@ -19,7 +19,7 @@ import (
 )
 
 var writeReleaseFlag = flag.String("write-release", "",
-	"commit whose fixture TestReleasedData writes, see testdata/releases/make")
+	"commit whose fixtures the tests write, see testdata/releases/make")
 
 // newestRelease is the only release that is built outside the release tier.
 const newestRelease = "1726597b"
@@ -28,11 +28,8 @@ const newestRelease = "1726597b"
 var releases = []struct {
 	commit     string
 	checkpoint bool // it writes index checkpoints
-}{{"79bf2fb", false}, {"36d8719", true}, {"27240440", true}}
-
-func fixturePath(commit string) string {
-	return filepath.Join("testdata", "releases", commit+".tar.gz")
-}
+	folder     bool // testdata/releases/COMMIT has its clusters, backups and managed hosts
+}{{"79bf2fb", false, false}, {"36d8719", true, false}, {"27240440", true, false}, {"1726597b", true, true}}
 
 var releaseBuild sync.Mutex
 
@@ -63,7 +60,7 @@ func TestReleasedData(t *testing.T) {
 	t.Parallel()
 	for _, release := range releases {
 		dir := harness.TempDir(t)
-		mustRun(t, "tar", "--no-same-owner", "-xzf", fixturePath(release.commit), "-C", dir)
+		unpackFixture(t, release.commit, dir)
 		text, err := os.ReadFile(filepath.Join(dir, "expected.txt"))
 		mustCall(t)(text, err)
 		expected := strings.Split(string(text), "\n")
@@ -121,7 +118,12 @@ func TestReleasedCluster(t *testing.T) {
 	t.Parallel()
 	// Without the git history, the whole test is skipped.
 	newest := releasedBinary(t, newestRelease)
-	runParallel(t, newestRelease, func(t *testing.T) { testWithRelease(t, newest) })
+	runParallel(t, newestRelease, func(t *testing.T) {
+		testWithRelease(t, newest)
+		runParallel(t, "lease", func(t *testing.T) { testLeaseBesideRelease(t, newest) })
+		runParallel(t, "managed hosts", func(t *testing.T) { testHostsBesideRelease(t, newest) })
+	})
+	// This release has no lease countdowns or managed hosts.
 	runParallel(t, "27240440", func(t *testing.T) {
 		harness.ReleaseOnly(t)
 		testWithRelease(t, releasedBinary(t, "27240440"))
@@ -136,9 +138,22 @@ func TestReleasedCluster(t *testing.T) {
 func testWithRelease(t *testing.T, old string) {
 	testBesideRelease(t, old)
 	runParallel(t, "backup", func(t *testing.T) { testBackupBesideRelease(t, old) })
-	testInterruptedRepair(t, old)
-	testInterruptedRejoin(t, old)
-	testPendingRecovery(t, old)
+	testInterruptions(t, old)
+}
+
+// Each version resumes the other's countdown after a leadership transfer.
+func testLeaseBesideRelease(t *testing.T, old string) {
+	cluster := harness.StartCluster(t, harness.Options{}, old, "", old)
+	lease := grantInCluster(t, cluster)
+	for _, pair := range [][2]int{{0, 1}, {1, 2}} {
+		// On a busy machine, a transfer can time out and end in an ordinary election.
+		awaitCondition(t, cluster.Members[pair[1]], "a transfer keeps the TTL", func() bool {
+			lead(t, cluster, cluster.Members[pair[0]])
+			before := lease.awaitTTL(countdownTTL - 4)
+			lead(t, cluster, cluster.Members[pair[1]])
+			return lease.ttl() <= before+1
+		})
+	}
 }
 
 func testBesideRelease(t *testing.T, old string) {

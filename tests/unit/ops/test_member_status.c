@@ -102,6 +102,14 @@ static void reads_and_writes_27240440(void **state)
     assert_null(status.backup.error);
 }
 
+static void reads_and_writes_1726597b(void **state)
+{
+    (void)state;
+    decode_released(RELEASED "1726597b.json");
+    assert_string_equal(status.role, "leader");
+    assert_true(status.has_facts && status.has_backup);
+}
+
 static void reads_and_writes_the_rare_states(void **state)
 {
     decode_and_compare(
@@ -162,6 +170,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test_teardown(reads_and_writes_36d8719, close_status),
         cmocka_unit_test_teardown(reads_and_writes_27240440, close_status),
+        cmocka_unit_test_teardown(reads_and_writes_1726597b, close_status),
         cmocka_unit_test_teardown(reads_and_writes_the_rare_states,
                                   close_status),
         cmocka_unit_test_teardown(ignores_unknown_and_mistyped_fields,

@@ -1,0 +1,159 @@
+package api
+
+// Managed hosts that a release has set up, or runs together with this build.
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+// Certificates and tokens expire, so the stored hosts never see the real date. Their processes
+// and the test's TLS clients use a clock that starts at this time, both when the fixture is
+// written and when it is read. By the real date, even its CAs have expired.
+//
+// gRPC's timed waits spin under this clock, so start no more commands than necessary.
+var storedHostsTime = time.Date(2010, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// In the fixture's settings files, this text replaces the directory that holds the hosts.
+const storedHostsDir = "@DIR@"
+
+type storedHosts struct {
+	t     *testing.T
+	dir   string
+	clock string // the directory of libfaultclock and its file
+	hosts []*managedHost
+}
+
+// newStoredHosts returns the hosts m1 to m5, which have no files yet.
+func newStoredHosts(t *testing.T, fixture, program string) *storedHosts {
+	if harness.Sanitized() {
+		t.Skip("a sanitizer's runtime has to be loaded first")
+	}
+	all := &storedHosts{t: t, dir: harness.TempDir(t), clock: harness.TempDir(t)}
+	mustRun(t, "cc", "-shared", "-fPIC", "-D_GNU_SOURCE", "-o", all.clock+"/clock.so",
+		harness.Root()+"/tests/faults/faultclock.c", "-ldl")
+	for i := 1; i <= 5; i++ {
+		h := newManagedHost(t, fmt.Sprint("m", i))
+		h.dir = filepath.Join(all.dir, h.name)
+		h.address, h.firstPort = reserveStoredAddress(t, fixture+"/"+h.name), storedPort
+		h.env = []string{"LD_PRELOAD=" + all.clock + "/clock.so", "FAULTCLOCK_FILE=" + all.clock + "/offset"}
+		h.useBinary(program)
+		all.hosts = append(all.hosts, h)
+	}
+	return all
+}
+
+// setTime requires that no member runs.
+func (all *storedHosts) setTime(now time.Time) {
+	offset := time.Until(now)
+	harness.WriteFile(all.t, all.clock+"/offset", string(binary.NativeEndian.AppendUint64(nil, uint64(offset))), 0o600)
+	for _, h := range all.hosts {
+		h.now = func() time.Time { return time.Now().Add(offset) }
+	}
+}
+
+func (all *storedHosts) replaceInSettings(from, to string) {
+	for _, path := range succeeds(filepath.Glob(all.dir + "/*/*.env")) {
+		harness.WriteFile(all.t, path, strings.ReplaceAll(string(succeeds(os.ReadFile(path))), from, to), 0o644)
+	}
+}
+
+func (all *storedHosts) tokenFile(name string) string { return filepath.Join(all.dir, name+".token") }
+
+// useBinary selects the program for the host's commands, and for its member's next startup.
+func (h *managedHost) useBinary(program string) {
+	h.binary = program
+	h.command = fmt.Sprintf("set -a; . '%s/chorad.env'; exec '%s'", h.dir, program)
+}
+
+// writeStoredHosts leaves two voters, a host m3 that has joined but never started, and open
+// invitations for m4 and m5.
+func writeStoredHosts(t *testing.T, fixture, old string) {
+	if name, _ := os.Hostname(); name != "localhost" {
+		t.Fatal("the certificates would contain this machine's name; use testdata/releases/make")
+	}
+	all := newStoredHosts(t, fixture, old)
+	all.setTime(storedHostsTime)
+	m1, m2, m3 := all.hosts[0], all.hosts[1], all.hosts[2]
+	m1.run("init", "--name", "m1")
+	m1.finishSetup()
+	for _, h := range all.hosts[1:] {
+		harness.WriteFile(t, all.tokenFile(h.name), m1.invite(h.name, "--ttl", "24h"), 0o600)
+	}
+	m2.run("join", "--token-file", all.tokenFile("m2"))
+	m2.finishSetup()
+	harness.Must(t, managedPut(m1.client(m1), "kept"))
+	requireManaged(t, "kept", m1, m2)
+	m3.run("join", "--token-file", all.tokenFile("m3"))
+	m1.member.Kill()
+	m2.member.Kill()
+	all.replaceInSettings(all.dir, storedHostsDir)
+	packFixture(t, fixture, all.dir)
+}
+
+// TestReleasedHosts checks a release's settings, CAs, certificates, invitations and tokens, ten
+// minutes and two years after they were written. Only the paths in the settings are edited. It
+// does not check systemd, the owners of the files, or a time after the CAs have expired.
+func TestReleasedHosts(t *testing.T) {
+	forEachStoredRelease(t, func(t *testing.T, commit string) {
+		fixture := commit + "/managed"
+		if *writeReleaseFlag != "" {
+			writeStoredHosts(t, fixture, releasedBinary(t, commit))
+			return
+		}
+		all := newStoredHosts(t, fixture, harness.Chorad(t))
+		unpackFixture(t, fixture, all.dir)
+		all.replaceInSettings(storedHostsDir, all.dir)
+		m1, m2, m3, m4, m5 := all.hosts[0], all.hosts[1], all.hosts[2], all.hosts[3], all.hosts[4]
+		issued := m1.read("peer.pem")
+
+		all.setTime(storedHostsTime.Add(10 * time.Minute))
+		m1.launch()
+		m2.launch()
+		m3.finishSetup()
+		m4.fails("already used", "join", "--token-file", all.tokenFile("m2"))
+		m4.run("join", "--token-file", all.tokenFile("m4"))
+		m4.finishSetup()
+		requireManaged(t, "kept", m1, m2, m3, m4)
+		if !bytes.Equal(m1.read("peer.pem"), issued) {
+			t.Error("the member replaced a valid certificate")
+		}
+
+		for _, h := range all.hosts[:4] {
+			h.member.Kill()
+		}
+		all.setTime(storedHostsTime.AddDate(2, 0, 0))
+		if parseCertificate(t, issued).NotAfter.After(m1.now()) {
+			t.Fatal("the stored certificates have not expired")
+		}
+		for _, h := range all.hosts[:4] {
+			h.launch()
+		}
+		requireManaged(t, "kept", m1, m2, m3, m4)
+		m5.fails("has expired", "join", "--token-file", all.tokenFile("m5"))
+	})
+}
+
+// Each version joins with a token of the other, and then the founder is upgraded.
+func testHostsBesideRelease(t *testing.T, old string) {
+	m1, m3 := newManagedHost(t, "m1"), newManagedHost(t, "m3")
+	m1.useBinary(old)
+	m3.useBinary(old)
+	m1.run("init", "--name", "m1")
+	m1.finishSetup()
+	harness.Must(t, managedPut(m1.client(m1), "kept"))
+	m2 := m1.add("m2")
+	m3.run("join", m2.invite("m3"))
+	m3.finishSetup()
+	m1.useBinary(harness.Chorad(t))
+	m1.restart()
+	requireManaged(t, "kept", m1, m2, m3)
+}
