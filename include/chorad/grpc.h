@@ -199,6 +199,9 @@ void rpc_admit(struct rpc_call *call);
 /* True if the client still waits for a deferred call, and the server is not
  * shutting down. */
 bool rpc_may_wait(struct rpc_call *pub);
+/* Repeats the checks of `is_learner` and `has_leader` for a deferred call. Returns
+ * ERR_LEARNER, ERR_NO_LEADER or 0. */
+int rpc_check_role(const struct rpc_call *pub);
 /* Fails a deferred call with `err`. */
 void rpc_reject(struct rpc_call *pub, int err);
 

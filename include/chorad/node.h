@@ -204,8 +204,10 @@ struct apply_header node_header(const struct node *node);
 
 /* Returns why this member refuses clients, as a literal, or NULL. Any thread. */
 const char *node_refusal(const struct node *node);
-/* Returns false until this member has caught up once since it joined. Until then
- * its store may be empty or stale, and a read needs a barrier. Any thread. */
+/* Returns how far this member has caught up since its startup. Any thread. */
+enum node_stage node_startup_stage(const struct node *node);
+/* Returns whether this member has ever caught up with this data directory. Until then
+ * its store may be empty, and it serves no data before NODE_SERVING. Any thread. */
 bool node_has_caught_up(const struct node *node);
 /* Returns whether this member is a learner or is rejoining, and therefore
  * serves only a few kinds of request. Any thread. */

@@ -122,4 +122,15 @@ enum node_availability {
     NODE_UNAVAILABLE, /* cut off or stalled */
 };
 
+/* How far a member has caught up since its startup. Each stage serves the calls of
+ * those before it, and other calls wait. Only the last stage is permanent. */
+enum node_stage {
+    NODE_STARTING, /* serves no calls */
+    /* Has not caught up within the request timeout. Serves calls that return no keys. */
+    NODE_LAGGING,
+    /* Has found no leader for two election timeouts. Serves local reads. */
+    NODE_LEADERLESS,
+    NODE_SERVING, /* has passed a read barrier */
+};
+
 #endif

@@ -28,7 +28,8 @@ void services_stop(struct services *services);
 void *services_open_local(void *ctx, unsigned shard);
 void services_close_local(void *ctx, void *local);
 
-/* For struct rpc_config: returns whether the member knows a leader. Any thread. */
+/* For struct rpc_config: returns whether the member knows a leader, or still looks for one
+ * after a restart. Any thread. */
 bool services_has_leader(void *ctx);
 /* Returns whether the member is a learner. Any thread. */
 bool services_is_learner(void *ctx);
@@ -38,8 +39,8 @@ const char *services_refusal(void *ctx);
 bool services_repairs_damage(void *ctx);
 
 /* For struct rpc_config: returns false if the call must wait for this member to
- * catch up, for example with a token that another member has just issued, or may have
- * to go to another member. */
+ * catch up, after its startup or with a token that another member has just issued, or
+ * may have to go to another member. */
 bool services_admit(void *ctx, struct rpc_call *call);
 
 /* Ends the streams that this member cannot serve, and updates the Health service. Call it

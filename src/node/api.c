@@ -179,6 +179,12 @@ const char *node_refusal(const struct node *node)
     return atomic_load_explicit(&node->members.refusal, memory_order_relaxed);
 }
 
+enum node_stage node_startup_stage(const struct node *node)
+{
+    return atomic_load_explicit(&node->engine.status.stage,
+                                memory_order_acquire);
+}
+
 bool node_has_caught_up(const struct node *node)
 {
     return atomic_load_explicit(&node->members.caught_up, memory_order_acquire);

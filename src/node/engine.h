@@ -191,6 +191,12 @@ struct availability {
         unconfirmed_ticks; /* since the member's last read barrier passed */
 };
 
+/* stage.c */
+struct first_barrier {
+    uint64_t wal_commit; /* the commit index at startup */
+    uint64_t leaderless_ticks;
+};
+
 /* leadership.c */
 struct leadership {
     uint64_t since_ns; /* when this member last became leader */
@@ -291,6 +297,7 @@ struct engine_status {
     atomic_bool disk_is_stalled;
     atomic_bool commit_is_stalled;
     _Atomic enum node_availability availability;
+    _Atomic enum node_stage stage;
 };
 
 struct engine_metrics {
@@ -356,6 +363,7 @@ struct engine {
     struct reads reads;
     struct freshness freshness;
     struct availability availability;
+    struct first_barrier first_barrier;
     struct leadership leadership;
     struct stall stall;
     struct follower_report reports[RAFT_CONF_CHANGES_MAX];

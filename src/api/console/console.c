@@ -18,16 +18,16 @@
 #define GATEWAY "/v3/"
 
 static const struct endpoint endpoints[] = {
-    {"session", session_run, .for_anybody = true},
+    {"session", session_run, .for_anybody = true, .examines = true},
     {"tree", tree_run},
     {"search", search_run, search_end},
     {"history", history_run},
     {"changes", changes_run, changes_end},
-    {"cluster", cluster_run, cluster_end},
-    {"member/defrag", member_defrag_run, .changes = true},
+    {"cluster", cluster_run, cluster_end, .examines = true},
+    {"member/defrag", member_defrag_run, .changes = true, .examines = true},
     {"member/lead", member_lead_run, .changes = true},
     {"times", times_run},
-    {"samples", samples_run},
+    {"samples", samples_run, .examines = true},
     {"load", load_run, load_end},
     {"permit", permit_run},
     {"space", space_run, space_end},

@@ -5,6 +5,7 @@
 #include "caller.h"
 #include "chorad/base/list.h"
 #include "chorad/base/pool.h"
+#include "chorad/connection.h"
 #include "chorad/console.h"
 #include "chorad/grpc.h"
 #include "chorad/json.h"
@@ -113,7 +114,9 @@ struct job {
 
     /* Private to job.c. */
     struct buf body;
-    struct buf text; /* the response body */
+    struct buf text;         /* the response body */
+    struct shard_timer wait; /* for the member to catch up */
+    uint64_t wait_end_ns;
     bool started;
     bool begun;       /* a chunk has been sent */
     atomic_bool gone; /* the client has hung up */
@@ -134,6 +137,7 @@ struct endpoint {
     void (*end)(struct job *job);
     bool for_anybody; /* needs no login */
     bool changes;     /* modifies state; refused by a read-only console */
+    bool examines;    /* returns no keys; see NODE_LAGGING */
     /* Optional. Sends the response on the shard, in place of the default JSON
      * response. May take ownership of `state`. */
     void (*reply)(struct job *job);

@@ -17,6 +17,8 @@
  * auth, all clients behind one proxy are one owner. */
 #define JOBS_MAX 256
 #define JOBS_OF_ONE_MAX 64
+/* A request checks this often whether the member has caught up. */
+#define JOB_POLL_NS (50 * NS_PER_MS)
 
 bool job_is_due(const struct job *job)
 {
@@ -217,6 +219,7 @@ static void forget_job(struct responder *responder)
     struct job *job = container_of(responder, struct job, responder);
 
     if (!job->started) {
+        shard_timer_clear(job->shard, &job->wait);
         job_free(job);
         return;
     }
@@ -273,6 +276,44 @@ static void start_job(struct responder *responder)
     job_free(job);
 }
 
+static enum node_stage job_required_stage(const struct job *job)
+{
+    if (job->endpoint->examines)
+        return NODE_LAGGING;
+    return node_has_caught_up(job->console->config.node) ? NODE_LEADERLESS
+                                                         : NODE_SERVING;
+}
+
+/* Starts the job once the member has caught up far enough. As in await_client,
+ * only the exchange and its shard refer to the job meanwhile. */
+static void admit_job(struct shard_timer *timer)
+{
+    struct job *job = container_of(timer, struct job, wait);
+    uint64_t now_ns = clock_mono_ns();
+
+    if (node_startup_stage(job->console->config.node) >=
+        job_required_stage(job)) {
+        start_job(&job->responder);
+    } else if (now_ns < job->wait_end_ns) {
+        shard_timer_set(job->shard, &job->wait, now_ns + JOB_POLL_NS);
+    } else {
+        http_set_user(job->x, NULL);
+        fail_job(job, err_set(&job->msg, ERR_TIMEOUT,
+                              "chorad: this member has not caught up since "
+                              "its startup; try again, or use another member"));
+        job_free(job);
+    }
+}
+
+static void on_job_received(struct responder *responder)
+{
+    struct job *job = container_of(responder, struct job, responder);
+
+    job->wait_end_ns =
+        clock_mono_ns() + node_timeout_ns(job->console->config.node);
+    admit_job(&job->wait);
+}
+
 /* "127.0.0.1:40312" -> "127.0.0.1" */
 static char *peer_address(struct arena *arena, const char *peer)
 {
@@ -291,7 +332,8 @@ struct job *job_new(struct http_exchange *x, struct console *console,
     const char *token = http_value(x, "authorization");
 
     job->responder =
-        (struct responder){.closed = forget_job, .received = start_job};
+        (struct responder){.closed = forget_job, .received = on_job_received};
+    shard_timer_init(&job->wait, admit_job);
     job->console = console;
     job->caller.auth = console->auth;
     job->endpoint = endpoint;

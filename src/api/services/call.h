@@ -165,8 +165,8 @@ int call_identify(const struct rpc_call *call, struct auth_who *who);
 bool call_require_user(struct rpc_call *call);
 bool call_require_root(struct rpc_call *call);
 
-/* Runs before the handler. False: the call waits until this member has caught up for the
- * first time, or has applied the entry that issued the call's token. */
+/* Runs before the handler. False: the call waits until this member has applied the
+ * entry that issued the call's token. */
 bool call_admit(struct rpc_call *call);
 
 /* ---- barrier.c: linearizable reads ---- */

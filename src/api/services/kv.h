@@ -6,7 +6,7 @@
 
 extern const struct rpc_service service_kv;
 
-/* Returns whether a unary call of this service is a serializable Range or Txn. */
+/* Returns whether a call of this service is a serializable Range, RangeStream or Txn. */
 bool kv_is_serializable_read(const struct rpc_call *call);
 
 #endif

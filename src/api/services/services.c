@@ -87,18 +87,29 @@ void services_close_local(void *ctx, void *arg)
 
 /* ---- hooks for the gRPC server and the main loop ---- */
 
+/* A member that has just restarted knows neither its leader nor its current
+ * role. Its calls wait, and admission.c repeats both checks. */
+static bool has_just_restarted(const struct node *node)
+{
+    return node_startup_stage(node) == NODE_STARTING &&
+           node_has_caught_up(node) && !node_is_rejoining(node) &&
+           node_availability(node) != NODE_UNAVAILABLE;
+}
+
 bool services_has_leader(void *ctx)
 {
     const struct services *services = ctx;
 
-    return node_has_leader(services->node);
+    return has_just_restarted(services->node) ||
+           node_has_leader(services->node);
 }
 
 bool services_is_learner(void *ctx)
 {
     const struct services *services = ctx;
 
-    return node_is_learner(services->node);
+    return !has_just_restarted(services->node) &&
+           node_is_learner(services->node);
 }
 
 bool services_repairs_damage(void *ctx)

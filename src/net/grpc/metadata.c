@@ -217,25 +217,37 @@ int metadata_read(struct call *call, const struct http2_field *fields,
     return err;
 }
 
-static bool is_learners_business(const struct rpc_call *pub)
+static bool is_refused_by_learner(const struct rpc_call *pub)
 {
-    return pub->method->on_learner != NULL && pub->method->on_learner(pub);
+    const struct rpc_config *config = &pub->shard->server->config;
+
+    return config->is_learner != NULL && config->is_learner(config->ctx) &&
+           (pub->method->on_learner == NULL || !pub->method->on_learner(pub));
+}
+
+static bool lacks_required_leader(const struct rpc_call *pub)
+{
+    const struct rpc_config *config = &pub->shard->server->config;
+
+    return pub->has_leader && config->has_leader != NULL &&
+           !config->has_leader(config->ctx);
+}
+
+int rpc_check_role(const struct rpc_call *pub)
+{
+    if (is_refused_by_learner(pub))
+        return ERR_LEARNER;
+    return lacks_required_leader(pub) ? ERR_NO_LEADER : 0;
 }
 
 int metadata_check(struct call *call)
 {
-    const struct rpc_config *config = &call->pub.shard->server->config;
-
     if (call->pub.token.data == NULL)
         call->pub.token = call->pub.authorization;
-    if (config->is_learner != NULL && config->is_learner(config->ctx) &&
-        !is_learners_business(&call->pub))
+    if (is_refused_by_learner(&call->pub))
         return ERR_LEARNER;
     if (!utf8_is_valid(call->pub.api_version))
         return ERR_BAD_CLIENT_VERSION;
     rpc_metrics_api_version(call);
-    if (call->pub.has_leader && config->has_leader != NULL &&
-        !config->has_leader(config->ctx))
-        return ERR_NO_LEADER;
-    return 0;
+    return lacks_required_leader(&call->pub) ? ERR_NO_LEADER : 0;
 }

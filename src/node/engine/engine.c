@@ -118,6 +118,7 @@ int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
     /* The WAL's commit index can lag, but every applied entry was committed. */
     if (init.hard_state.commit < applied)
         init.hard_state.commit = applied;
+    engine->first_barrier.wal_commit = init.hard_state.commit;
     /* Raft's snapshot has no data. A follower that needs it is sent an image of
      * the current store. */
     if (contents->snapshot.index > 0)
@@ -143,6 +144,7 @@ static void check_by_clock(struct engine *engine, uint64_t now_ns)
 {
     engine_settle_ticks(engine, now_ns);
     engine_check_stall(engine, now_ns);
+    engine_check_stage(engine, now_ns);
     engine_check_availability(engine);
     engine_check_priority(engine, now_ns);
     engine_refresh(engine);

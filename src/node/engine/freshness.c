@@ -51,6 +51,7 @@ static void gaps_closed(struct node_barrier *barrier)
         return;
     engine->freshness.closed = engine->freshness.asked;
     engine_confirm_availability(engine);
+    engine_begin_serving(engine);
     engine_refresh(engine);
     engine_release_held(engine);
 }

@@ -114,6 +114,13 @@ void engine_check_availability(struct engine *engine);
 /* Records that this member has passed a read barrier, or has become leader. */
 void engine_confirm_availability(struct engine *engine);
 
+/* ---- stage.c ---- */
+
+/* Call it on every tick, and when a leader is found. */
+void engine_check_stage(struct engine *engine, uint64_t now_ns);
+/* Records that every write from before this member's startup is applied. */
+void engine_begin_serving(struct engine *engine);
+
 /* ---- leadership.c ---- */
 
 /* Records the role and leader that Raft reports. Must not step Raft. */

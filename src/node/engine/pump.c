@@ -343,6 +343,8 @@ static void publish_status(struct engine *engine)
     atomic_store_explicit(&out->applied, engine->applied, memory_order_relaxed);
     atomic_store_explicit(&out->leader, status.leader, memory_order_relaxed);
     atomic_store_explicit(&out->is_leader, leads, memory_order_relaxed);
+    if (leads && engine->applied_term == status.term)
+        engine_begin_serving(engine);
     /* Stored last, with release order: a reader that sees it also sees the
      * entries applied before. */
     atomic_store_explicit(&engine->reads.free,

@@ -1,5 +1,5 @@
 /* The plants in startup, repair, rejoin and recovery. Each was once a real fault. */
-#include "api/services/call.h"
+#include "api/services/call_needs.h"
 #include "chorad/base/file.h"
 #include "chorad/data_dir.h"
 #include "chorad/recovery.h"
@@ -126,10 +126,11 @@ SIM_WRAP(int, repair_replace_store, struct repair_target *target,
     return __real_repair_replace_store(target, message, path, msg);
 }
 
-SIM_WRAP(bool, call_admit, struct rpc_call *call)
+SIM_WRAP(enum node_stage, call_required_stage, struct rpc_call *call)
 {
-    return (empty_member_serves.on && !node_has_caught_up(sim.life->node)) ||
-           __real_call_admit(call);
+    return empty_member_serves.on && !node_has_caught_up(sim.life->node)
+               ? NODE_STARTING
+               : __real_call_required_stage(call);
 }
 
 SIM_WRAP(int, wal_scrub, const struct wal_scrub *scrub, struct errmsg *msg)

@@ -141,6 +141,8 @@ static void open_local(struct api_call *call)
     note_revisions(call);
     call->opened_rev = call->member_rev;
     call->opened_compacted_rev = call->compacted_rev;
+    call->opened_in_startup =
+        node_startup_stage(call->server->life->node) != NODE_SERVING;
     call->local = rpc_local_open(call->server->rpc, call->shard, call->path,
                                  &metadata, &handler, call);
     CHECK(call->local != NULL);

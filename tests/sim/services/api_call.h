@@ -39,6 +39,7 @@ struct api_call {
     int64_t compacted_rev; /* the same for its compacted revision */
     int64_t opened_rev;    /* the same two when the call arrived */
     int64_t opened_compacted_rev;
+    bool opened_in_startup; /* before the member's first read barrier */
     /* The revision in the header of a response that had begun, and that the server could
      * not complete because of a compaction. 0: none. */
     int64_t cut_rev;

@@ -194,7 +194,8 @@ static void check_error(struct kv_attempt *attempt, const struct api_call *call)
         is_valid = true;
         break;
     case ERR_RETRY_ELSEWHERE:
-        is_valid = call->options.is_go_client && !may_be_stale(request);
+        is_valid = call->options.is_go_client &&
+                   (!may_be_stale(request) || call->opened_in_startup);
         break;
     default:
         /* The requests are well formed, and their user may access all of their keys. */

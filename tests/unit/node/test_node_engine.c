@@ -917,6 +917,57 @@ static void follow_other(struct bench *b)
     until(b, engine_is_fresh(&b->engine));
 }
 
+static void check_stage_at(struct bench *b, uint64_t since_startup_ns)
+{
+    engine_check_stage(&b->engine,
+                       b->engine.leadership.opened_ns + since_startup_ns);
+}
+
+static void pass_two_election_timeouts(struct bench *b)
+{
+    for (unsigned i = 0; i < 2 * engine_election_ticks(&b->engine); i++)
+        check_stage_at(b, 0);
+}
+
+static void only_a_barrier_ends_the_startup(void **state)
+{
+    struct bench *b = *state;
+
+    check_stage_at(b, 0);
+    assert_int_equal(b->engine.status.stage, NODE_STARTING);
+    pass_two_election_timeouts(b);
+    assert_int_equal(b->engine.status.stage, NODE_LEADERLESS);
+    follow(b, OTHER);
+    assert_int_equal(b->engine.status.stage, NODE_STARTING);
+    pass_two_election_timeouts(b);
+    check_stage_at(b, HOUR_NS);
+    assert_int_equal(b->engine.status.stage, NODE_LAGGING);
+    follow_other(b);
+    check_stage_at(b, HOUR_NS);
+    assert_int_equal(b->engine.status.stage, NODE_SERVING);
+}
+
+static void nothing_is_served_before_the_wal_is_applied(void **state)
+{
+    struct bench *b = *state;
+
+    b->engine.first_barrier.wal_commit = 1;
+    pass_two_election_timeouts(b);
+    check_stage_at(b, HOUR_NS);
+    assert_int_equal(b->engine.status.stage, NODE_STARTING);
+}
+
+static void the_only_voter_waits_for_its_election(void **state)
+{
+    struct bench *b = open_bench(1);
+
+    (void)state;
+    pass_two_election_timeouts(b);
+    assert_int_equal(b->engine.status.stage, NODE_STARTING);
+    until(b, b->engine.status.stage == NODE_SERVING);
+    close_bench(b);
+}
+
 /* OTHER has an entry in that term, and it is committed. */
 static void commit(struct bench *b, uint64_t term, const struct raft_entry *of)
 {
@@ -1185,6 +1236,9 @@ int main(void)
         OF_THREE(what_was_lost_with_a_leader_is_proposed_again),
         OF_THREE(behind_a_snapshot_nothing_is_proposed_again),
         OF_THREE(heartbeats_pass_a_half_applied_entry),
+        OF_THREE(only_a_barrier_ends_the_startup),
+        OF_THREE(nothing_is_served_before_the_wal_is_applied),
+        cmocka_unit_test(the_only_voter_waits_for_its_election),
         OF_THREE(a_snapshot_takes_the_place_of_all),
     };
     (void)setenv("UV_THREADPOOL_SIZE", NODE_POOL_THREADS, 1);

@@ -50,7 +50,7 @@ bool call_require_root(struct rpc_call *call)
     return require_who(call, true);
 }
 
-/* ---- calls that wait for this member to catch up ------------------------- */
+/* ---- calls that wait for their token ---- */
 
 struct admission {
     struct rpc_call *call;
@@ -64,18 +64,6 @@ static void admit_waiting(struct loop_task *task)
     rpc_admit(container_of(task, struct admission, back)->call);
 }
 
-static void admit_if_caught_up(struct loop_task *task)
-{
-    struct admission *a = container_of(task, struct admission, back);
-
-    if (a->barrier.err == 0)
-        rpc_admit(a->call);
-    else if (a->barrier.err == ERR_STOPPED || !rpc_may_wait(a->call))
-        rpc_reject(a->call, a->barrier.err);
-    else
-        node_barrier(services_of(a->call)->node, &a->barrier);
-}
-
 static void index_applied(struct node_barrier *barrier)
 {
     struct admission *a = container_of(barrier, struct admission, barrier);
@@ -83,32 +71,20 @@ static void index_applied(struct node_barrier *barrier)
     rpc_post(a->call->shard, &a->back);
 }
 
-static struct node_barrier *hold_call(struct rpc_call *call,
-                                      void (*then)(struct loop_task *task))
-{
-    struct admission *a = arena_alloc(&call->arena, sizeof(*a));
-
-    *a = (struct admission){
-        .call = call, .barrier.done = index_applied, .back.run = then};
-    return &a->barrier;
-}
-
 bool call_admit(struct rpc_call *call)
 {
     struct services *services = services_of(call);
+    struct admission *a;
     uint64_t index;
 
-    /* As in etcd, calls wait until the member has caught up for the first
-     * time. */
-    if (!node_has_caught_up(services->node)) {
-        node_barrier(services->node, hold_call(call, admit_if_caught_up));
-        return false;
-    }
     if (call->token.data == NULL || !call_auth_on(call) ||
         !auth_token_pending(services->auth, auth_bare_token(call->token),
                             node_status(services->node).applied_index,
                             clock_mono_ns(), &index))
         return true;
-    node_await_index(services->node, hold_call(call, admit_waiting), index);
+    a = arena_alloc(&call->arena, sizeof(*a));
+    *a = (struct admission){
+        .call = call, .barrier.done = index_applied, .back.run = admit_waiting};
+    node_await_index(services->node, &a->barrier, index);
     return false;
 }

@@ -222,7 +222,8 @@ bool kv_is_serializable_read(const struct rpc_call *call)
 
     if (call->method->open == open_txn)
         return check_txn_size(call) == 0 && is_serializable_txn(call);
-    return call->method->open == read_start_range &&
+    return (call->method->open == read_start_range ||
+            call->method->open == range_stream_open) &&
            request_read_range(call->request, &req) == 0 && req.serializable;
 }
 

@@ -1,0 +1,14 @@
+/* Classifies calls by what they need from this member, before their handlers run. */
+#ifndef CHORAD_SERVICES_CALL_NEEDS_H
+#define CHORAD_SERVICES_CALL_NEEDS_H
+
+#include "services/call.h"
+
+/* Returns the first stage of the startup in which the call is served. */
+enum node_stage call_required_stage(struct rpc_call *call);
+
+/* Returns whether the call may be refused so that the Go client retries it at another
+ * member. */
+bool call_is_redirectable(struct rpc_call *call);
+
+#endif

@@ -1,0 +1,53 @@
+/* Tracks how far this member has caught up since its startup; see enum node_stage.
+ *
+ * A follower passes a read barrier whenever it learns of a leader (freshness.c). For a
+ * leader, the first applied entry of its term proves the same. Neither adds a request to
+ * the startup. */
+#include "internal.h"
+
+#define STAGE_LEADERLESS_ELECTIONS 2
+
+/* The only voter needs no other member, however long its election takes. Until
+ * then it may lack acknowledged writes, because the WAL's commit index can
+ * lag. */
+static bool has_found_no_quorum(const struct engine *engine)
+{
+    const struct raft_ids *voters = &engine->conf.voters;
+
+    if (voters->count == 1 && voters->ids[0] == engine->config.member_id)
+        return false;
+    return engine->first_barrier.leaderless_ticks >=
+               (uint64_t)STAGE_LEADERLESS_ELECTIONS *
+                   engine_election_ticks(engine) &&
+           engine->applied >= atomic_load(&engine->status.commit);
+}
+
+static enum node_stage stage_before_barrier(const struct engine *engine,
+                                            uint64_t now_ns)
+{
+    if (engine->applied < engine->first_barrier.wal_commit)
+        return NODE_STARTING;
+    if (has_found_no_quorum(engine))
+        return NODE_LEADERLESS;
+    return now_ns - engine->leadership.opened_ns >= engine_timeout_ns(engine)
+               ? NODE_LAGGING
+               : NODE_STARTING;
+}
+
+void engine_check_stage(struct engine *engine, uint64_t now_ns)
+{
+    struct first_barrier *first = &engine->first_barrier;
+
+    if (atomic_load(&engine->status.stage) == NODE_SERVING)
+        return;
+    first->leaderless_ticks =
+        engine->leader == RAFT_NONE ? first->leaderless_ticks + 1 : 0;
+    atomic_store(&engine->status.stage, stage_before_barrier(engine, now_ns));
+}
+
+void engine_begin_serving(struct engine *engine)
+{
+    /* A leader calls this for each update, and every call reads the stage. */
+    if (atomic_load(&engine->status.stage) != NODE_SERVING)
+        atomic_store(&engine->status.stage, NODE_SERVING);
+}
