@@ -69,16 +69,16 @@ static void delay_call(struct delayed_call *delayed)
         delayed->poll_ns = POLL_NS;
 }
 
-/* The request timeout applies without a leader, as at a running member, and to
- * calls without a deadline. Other calls wait as long as their clients, as in
- * etcd. So do watches, lease renewals, and all calls to a new member. */
+/* The request timeout applies without a leader, as at a running member. Other
+ * calls wait as long as their clients, as in etcd. So do watches, lease
+ * renewals, and all calls to a new member. */
 static bool has_waited_too_long(const struct rpc_call *call,
                                 enum node_stage stage)
 {
     const struct node *node = services_of(call)->node;
 
     return call->method->kind != RPC_BIDI && node_has_caught_up(node) &&
-           (stage == NODE_LEADERLESS || call->deadline_ns == UINT64_MAX) &&
+           stage == NODE_LEADERLESS &&
            clock_mono_ns() - call->start_ns >= node_timeout_ns(node);
 }
 
