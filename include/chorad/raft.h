@@ -501,6 +501,11 @@ void raft_report_unreachable(struct raft *raft, uint64_t id);
 /* Makes the leader's next quorum check count the peer, as if it had responded. Unsafe with
  * RAFT_READ_LEASE. */
 void raft_report_active(struct raft *raft, uint64_t id);
+/* The last index that the peer has acknowledged to this leader; 0 in other roles. */
+uint64_t raft_match(const struct raft *raft, uint64_t id);
+/* Makes a leader forget the peer's acknowledgements after `index`, and probe its log
+ * again. The commit index stays. */
+void raft_lower_match(struct raft *raft, uint64_t id, uint64_t index);
 /* Reports the result of sending a snapshot to the peer. */
 void raft_report_snapshot(struct raft *raft, uint64_t id, bool ok);
 

@@ -80,6 +80,26 @@ void raft_report_unreachable(struct raft *r, uint64_t id)
         r, &(struct raft_message){.type = RAFT_MSG_UNREACHABLE, .from = id});
 }
 
+uint64_t raft_match(const struct raft *r, uint64_t id)
+{
+    const struct progress *pr = tracker_find(&r->trk, id);
+
+    return r->role == RAFT_LEADER && pr != NULL ? pr->match : 0;
+}
+
+void raft_lower_match(struct raft *r, uint64_t id, uint64_t index)
+{
+    struct progress *pr = tracker_find(&r->trk, id);
+
+    if (raft_match(r, id) <= index)
+        return;
+    /* Probing starts at the old position, because the log may be compacted at
+     * `index`. A rejection then moves it to the end of the member's log. */
+    if (pr->state == RAFT_PROGRESS_REPLICATE)
+        progress_become_probe(pr);
+    pr->match = index;
+}
+
 void raft_report_active(struct raft *r, uint64_t id)
 {
     struct progress *pr = tracker_find(&r->trk, id);
