@@ -65,9 +65,17 @@ void peers_respond(struct peers_request *request, unsigned status,
 
 /* ---- the transport ------------------------------------------------------- */
 
+/* The node's decision about a process that presents a member's id. */
+enum peers_verdict {
+    PEERS_ACCEPT,
+    PEERS_RETRY, /* not decided yet */
+    PEERS_COPY,  /* another process is that member */
+};
+
 struct peers_config {
     uv_loop_t *loop;
     uint64_t member_id;
+    uint64_t process_id; /* for the peers' `judge_process`; 0: none */
     uint64_t cluster_id;
     const char *const *peer_urls; /* advertised URLs; NULL-terminated */
     /* For https URLs and inbound TLS connections; must outlive the transport. If
@@ -122,6 +130,12 @@ struct peers_config {
      * `identity` (see peers_set_identity; "" if it has none). Called before any
      * message of a request or stream is delivered. Optional. */
     bool (*admit)(void *arg, uint64_t id, const char *identity);
+    /* Optional. Called after `admit` for a sender that has a process id. `at_url`: the
+     * process has responded to a stream request at the member's URL, and must be accepted. */
+    enum peers_verdict (*judge_process)(void *arg, uint64_t id,
+                                        uint64_t process_id, bool at_url);
+    /* Optional. Reports that member `by` has judged this process to be PEERS_COPY. */
+    void (*judged_copy)(void *arg, uint64_t by);
     /* Returns true if the id belongs to a removed member. */
     bool (*is_removed)(void *arg, uint64_t id);
     /* Optional. Returns whether a certificate of this common name is revoked. Its
@@ -169,6 +183,12 @@ void peers_probe_now(struct peers *peers);
  * `urls`. */
 void peers_add(struct peers *peers, uint64_t id, const char *const *urls);
 void peers_remove(struct peers *peers, uint64_t id);
+
+/* Closes the streams to and from the member's other processes, and drops the messages
+ * that are queued for the member. */
+void peers_keep_process(struct peers *peers, uint64_t id, uint64_t process_id);
+/* While suspended, this member dials no streams, and those that it has dialed are closed. */
+void peers_suspend(struct peers *peers, bool suspended);
 
 /* Returns the time (monotonic ns) since which the member has been continuously
  * reachable, or 0 if it is unreachable. */

@@ -12,6 +12,7 @@
 #include "node/engine.h"
 #include "node/remote.h"
 
+struct peer_process;
 struct version_poll;
 
 struct members_metrics {
@@ -32,6 +33,16 @@ struct claim {
 struct heard_member {
     uint64_t id;
     uint64_t at_ns;
+};
+
+/* This process's check of its own registered peer URLs. */
+struct own_url_check {
+    struct peers_call call;
+    char *url;     /* not NULL during the call */
+    size_t cursor; /* the index of that URL */
+    uint64_t due_ns;
+    bool awaited; /* this member stays out of Raft until the first result */
+    bool reached_self;
 };
 
 struct members {
@@ -73,6 +84,13 @@ struct members {
     size_t heard_count;
     bool url_unregistered;
     bool was_dialed; /* another member has opened a stream since startup */
+
+    /* processes.c, own_url.c */
+    uint64_t process_id;
+    struct peer_process *processes;
+    struct own_url_check own_url;
+    bool
+        is_copy; /* another process with this member id is at the registered URL */
 
     uint64_t leader_seen_ns;
     uint64_t quorum_log_ns;      /* when a lost quorum may be logged again */
@@ -138,6 +156,21 @@ void members_refuse_clients(struct members *members, const char *reason);
 void members_check_standing(struct members *members, bool published);
 /* Returns why the other members cannot dial this one, with the remedy, or NULL. */
 const char *members_listener_mismatch(const struct members *members);
+
+/* ---- processes.c, own_url.c: two processes with one member id ---- */
+
+#define MEMBERS_PROCESS_PATH "/chorad/process"
+
+/* Appends the body of GET MEMBERS_PROCESS_PATH. */
+void members_put_process(const struct members *members, struct buf *out);
+/* Implements the transport's `judge_process` callback. */
+enum peers_verdict members_judge_process(struct members *members, uint64_t id,
+                                         uint64_t process_id, bool at_url);
+/* Takes this process out of Raft and refuses clients, unless a peer has dialed it. `by` is
+ * the member that has found the original, and may be this one. */
+void members_note_copy(struct members *members, uint64_t by);
+/* A peer has opened a stream, so this process is at its registered URL. */
+void members_note_dialed(struct members *members);
 
 /* ---- peers.c: the peer transport ---- */
 

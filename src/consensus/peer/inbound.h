@@ -77,6 +77,8 @@ struct inbound {
 
 /* Validates a complete request head. Sets `purpose` and its fields, or `refused`. */
 void inbound_judge(struct inbound *inbound);
+/* Sets `refused` and returns false unless the node accepts the sender's process. */
+bool inbound_check_process(struct inbound *inbound);
 
 /* ---- inbound.c ----------------------------------------------------------- */
 

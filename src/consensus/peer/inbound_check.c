@@ -115,6 +115,23 @@ static bool check_identity(struct inbound *inbound)
     return false;
 }
 
+bool inbound_check_process(struct inbound *inbound)
+{
+    enum peers_verdict verdict = peers_judge_process(
+        inbound->peers, inbound->sender, &inbound->reader, false);
+
+    if (verdict == PEERS_RETRY)
+        inbound_refuse(inbound, 503, WIRE_UNDECIDED);
+    if (verdict != PEERS_COPY)
+        return verdict == PEERS_ACCEPT;
+    if (inbound_may_complain(inbound))
+        log_warn("rejected a copy of a member: " WIRE_COPY,
+                 LOG_HEX("remote-peer-id", inbound->sender),
+                 LOG_STR("remote-peer-address", conn_remote(inbound->conn)));
+    inbound_refuse(inbound, 409, WIRE_COPY);
+    return false;
+}
+
 static bool is_related(const struct inbound *inbound)
 {
     const struct peers_config *config = &inbound->peers->config;
@@ -177,7 +194,7 @@ static void judge_post(struct inbound *inbound, enum inbound_purpose purpose)
 
     inbound->purpose = purpose;
     if (!check_method(inbound, "POST") || !check_sender(inbound) ||
-        !check_identity(inbound))
+        !check_identity(inbound) || !inbound_check_process(inbound))
         return;
     /* The sender may be a new member whose addition has not been applied here
      * yet. Raft needs its URLs to respond to it. */
@@ -258,6 +275,8 @@ static void judge_stream(struct inbound *inbound)
         inbound_refuse(inbound, 412, "to field mismatch");
         return;
     }
+    if (!inbound_check_process(inbound))
+        return;
     inbound->writer =
         &peer->writers[msgapp != NULL ? FRAME_MSGAPP : FRAME_MESSAGE];
 }

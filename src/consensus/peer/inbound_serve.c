@@ -45,6 +45,9 @@ static void deliver_posted(struct inbound *inbound, struct raft_message *m)
         respond_plain(inbound, 500, "error processing raft message\n");
         return;
     }
+    /* Another process may have replaced the sender while the body arrived. */
+    if (!inbound_check_process(inbound))
+        return;
     if (peer != NULL)
         metric_add(peer->metrics.received_bytes, (double)inbound->body.len);
     /* The body's buffer is reused for the next request, so the entries get
@@ -146,11 +149,12 @@ static void serve_stream(struct inbound *inbound)
 {
     const struct peers_config *config = &inbound->peers->config;
     struct stream_writer *writer = inbound->writer;
+    uint64_t process_id = wire_process_id(&inbound->reader);
 
     if (config->dialed != NULL)
         config->dialed(config->arg);
     /* The stream writer takes over the connection and sends the response. */
-    stream_writer_attach(writer, inbound_hand_over(inbound));
+    stream_writer_attach(writer, inbound_hand_over(inbound), process_id);
 }
 
 static void serve_probing(struct inbound *inbound)

@@ -94,7 +94,9 @@ struct stream_reader {
     unsigned signs_of_life;
     /* The last stream reached the peer's process without a proxy. */
     bool direct;
-    size_t picked; /* index of the dialed URL */
+    size_t picked;       /* index of the dialed URL */
+    uint64_t process_id; /* of the peer, while streaming; 0: it has none */
+    unsigned undecided;  /* WIRE_UNDECIDED responses since the last stream */
     bool streaming;
     bool delivered;        /* a received_all call is due */
     uint64_t counted;      /* frames.message_bytes added to metrics */
@@ -106,6 +108,7 @@ struct stream_writer {
     struct peer *peer;
     enum frame_kind kind;
     struct conn *conn;
+    uint64_t process_id; /* of the peer; 0: it has none */
     struct frame_writer writer;
     struct mqueue queue;
     struct mqueue heartbeats; /* and their responses; sent first */
@@ -227,6 +230,7 @@ struct peers {
     void (*flush)(uv_idle_t *soon); /* writes the queued messages */
     bool flush_due;
     bool closing;
+    bool suspended;
     bool notified_removed;
     void (*closed)(void *arg);
     void *closed_arg;
@@ -245,6 +249,10 @@ struct peer *peers_find_member(const struct peers *peers, uint64_t id);
 /* Passes the identity in the head of a request or stream to the node's `admit`. */
 bool peers_admit(const struct peers *peers, uint64_t from,
                  const struct http1_reader *head);
+/* Passes the process id in such a head to the node's `judge_process`. */
+enum peers_verdict peers_judge_process(const struct peers *peers, uint64_t from,
+                                       const struct http1_reader *head,
+                                       bool at_url);
 /* Validates a message from the claimed `sender` and delivers it to the node. Returns
  * NULL, or the refusal reason, which has been counted and logged. The caller must
  * then close the connection. */
@@ -292,6 +300,8 @@ void stream_reader_open(struct stream_reader *reader, struct peer *peer,
  * them. */
 void stream_reader_close(struct stream_reader *reader);
 void stream_reader_free(struct stream_reader *reader);
+/* Closes the stream or ends the attempt, and dials again unless the transport is suspended. */
+void stream_reader_restart(struct stream_reader *reader);
 
 /* ---- stream_writer.c ------------------------------------------------------------ */
 
@@ -303,7 +313,10 @@ static inline bool stream_writer_is_up(const struct stream_writer *writer)
     return writer->conn != NULL;
 }
 /* Takes over `conn` as the stream, replacing any previous one. */
-void stream_writer_attach(struct stream_writer *writer, struct conn *conn);
+void stream_writer_attach(struct stream_writer *writer, struct conn *conn,
+                          uint64_t process_id);
+/* Closes the stream, if there is one, and drops its messages. */
+void stream_writer_detach(struct stream_writer *writer);
 /* Queues the message and takes it over. If the queue is full, closes the message and
  * returns false. */
 bool stream_writer_push(struct stream_writer *writer,

@@ -149,6 +149,36 @@ void peers_remove(struct peers *peers, uint64_t id)
     log_info("removed remote peer", LOG_HEX("removed-remote-peer-id", id));
 }
 
+void peers_keep_process(struct peers *peers, uint64_t id, uint64_t process_id)
+{
+    struct peer *peer = peers_find_member(peers, id);
+
+    if (peer == NULL)
+        return;
+    for (int kind = FRAME_MSGAPP; kind <= FRAME_MESSAGE; kind++) {
+        struct stream_reader *reader = &peer->readers[kind];
+
+        if (reader->streaming && reader->process_id != process_id)
+            stream_reader_restart(reader);
+        if (peer->writers[kind].process_id != process_id)
+            stream_writer_detach(&peer->writers[kind]);
+    }
+    mqueue_clear(&peer->pipeline.queue);
+}
+
+void peers_suspend(struct peers *peers, bool suspended)
+{
+    if (peers->suspended == suspended)
+        return;
+    peers->suspended = suspended;
+    for (struct peer *peer = peers->list; peer != NULL; peer = peer->next) {
+        if (peer->remote)
+            continue;
+        stream_reader_restart(&peer->readers[FRAME_MSGAPP]);
+        stream_reader_restart(&peer->readers[FRAME_MESSAGE]);
+    }
+}
+
 /* ---- remotes: senders that are not members ------------------------------- */
 
 void peers_note_remote(struct peers *peers, uint64_t id, const char *urls)

@@ -198,6 +198,7 @@ static void set_identity(struct peers *peers)
 
     self->member_id = config->member_id;
     self->cluster_id = config->cluster_id;
+    self->process_id = config->process_id;
     (void)snprintf(self->version, sizeof(self->version), "%s", config->version);
     (void)snprintf(self->min_version, sizeof(self->min_version), "%s",
                    config->min_cluster_version);
@@ -215,6 +216,8 @@ struct peers *peers_open(const struct peers_config *config)
     struct peers *peers = mem_zalloc(sizeof(*peers));
     int err;
 
+    /* Timeouts count from the loop's time, which is old after a long startup. */
+    uv_update_time(config->loop);
     peers->config = *config;
     peers->snap_dir = mem_strdup(config->snap_dir);
     list_init(&peers->inbound);

@@ -132,6 +132,9 @@ static void on_posted(struct exchange *x, int err)
         return;
     if (err < 0) {
         fail_post(peer, x->why[0] ? x->why : err_text(err));
+    } else if (x->status == 503 && contains_text(x->response, WIRE_UNDECIDED)) {
+        /* The message is lost, but the connection to the peer works. */
+        peer_unreachable(peer);
     } else if (pipeline_check_response(peer->peers, peer->id, x->status,
                                        x->response, &msg) < 0) {
         if (peer->gone)

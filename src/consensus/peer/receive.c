@@ -72,3 +72,15 @@ bool peers_admit(const struct peers *peers, uint64_t from,
            peers->config.admit(peers->config.arg, from,
                                http1_value(head, WIRE_IDENTITY));
 }
+
+enum peers_verdict peers_judge_process(const struct peers *peers, uint64_t from,
+                                       const struct http1_reader *head,
+                                       bool at_url)
+{
+    uint64_t process_id = wire_process_id(head);
+
+    if (peers->config.judge_process == NULL || process_id == 0)
+        return PEERS_ACCEPT;
+    return peers->config.judge_process(peers->config.arg, from, process_id,
+                                       at_url);
+}

@@ -22,6 +22,10 @@
 /* The timeout for opening a stream stops doubling once it has reached this
  * value. */
 #define ATTEMPT_MAX_MS 10000
+/* A peer normally decides about a new process within one round trip. Until then, its
+ * WIRE_UNDECIDED is no failure, and the request is repeated soon. */
+#define UNDECIDED_MS 20
+#define UNDECIDED_MAX 40
 
 static void on_stream_reader_data(void *arg, struct bytes in);
 static void on_stream_reader_ended(void *arg, const char *why);
@@ -170,6 +174,9 @@ static int on_stream_head(void *arg)
         return 0;
     if (!peers_admit(peer->peers, peer->id, &reader->reader))
         return ERR_INVALID;
+    (void)peers_judge_process(peer->peers, peer->id, &reader->reader, true);
+    reader->process_id = wire_process_id(&reader->reader);
+    reader->undecided = 0;
     /* The body of this response is an endless sequence of frames. */
     reader->streaming = true;
     metric_add(peer->metrics.streams, 1);
@@ -220,17 +227,31 @@ static int on_stream_whole(void *arg)
 static const struct http1_events wire_events = {on_stream_head, on_stream_body,
                                                 on_stream_whole};
 
+static bool has_text(const struct stream_reader *reader, int len,
+                     const char *text)
+{
+    return bytes_cmp(bytes_of(reader->text.data, (size_t)len),
+                     bytes_of_string(text)) == 0;
+}
+
 /* Handles a complete response whose status is not 200. */
 static void end_without_stream(struct stream_reader *reader)
 {
     struct peer *peer = reader->peer;
+    const struct peers_config *config = &peer->peers->config;
     unsigned status = reader->reader.parser.status_code;
     char why[160];
     int len = (int)reader->text.len;
-    bool verified;
 
     while (len > 0 && reader->text.data[len - 1] == '\n')
         len--;
+    if (has_text(reader, len, WIRE_UNDECIDED) &&
+        reader->undecided < UNDECIDED_MAX) {
+        reader->undecided++;
+        drop_stream_reader(reader);
+        net_timer_set(&peer->peers->net, &reader->redial, UNDECIDED_MS);
+        return;
+    }
     /* A 404 means that the peer does not know this member. That ends when the
      * peer applies this member's addition. */
     if (status == 404)
@@ -242,11 +263,12 @@ static void end_without_stream(struct stream_reader *reader)
             why, sizeof(why), "http status %u: %.*s", status,
             len < 80 ? len : 80,
             reader->text.data != NULL ? (const char *)reader->text.data : "");
-    verified = bytes_cmp(bytes_of(reader->text.data, (size_t)len),
-                         bytes_of_string(WIRE_REMOVED_VERIFIED)) == 0;
     fail_stream_reader(reader, why);
     if (status == 410)
-        peers_notify_removed(peer->peers, peer->id, verified);
+        peers_notify_removed(peer->peers, peer->id,
+                             has_text(reader, len, WIRE_REMOVED_VERIFIED));
+    else if (has_text(reader, len, WIRE_COPY) && config->judged_copy != NULL)
+        config->judged_copy(config->arg, peer->id);
 }
 
 /* ---- the connection ------------------------------------------------------ */
@@ -372,6 +394,8 @@ static void on_redial(struct net_timer *timer)
     /* Free the previous connection's parsers in this timer callback, because
      * the connection may have been closed from inside a parser's callback. */
     clear_stream_reader(reader);
+    if (peers->suspended)
+        return;
     if (url == NULL) {
         dial_later(reader);
         return;
@@ -394,6 +418,12 @@ void stream_reader_open(struct stream_reader *reader, struct peer *peer,
     reader->attempt.due = on_attempt_timeout;
     reset_attempt_limit(reader);
     net_timer_set(&peer->peers->net, &reader->redial, 0);
+}
+
+void stream_reader_restart(struct stream_reader *reader)
+{
+    drop_stream_reader(reader);
+    net_timer_set(&peers_of(reader)->net, &reader->redial, 0);
 }
 
 void stream_reader_close(struct stream_reader *reader)

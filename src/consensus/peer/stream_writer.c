@@ -204,7 +204,19 @@ bool stream_writer_push(struct stream_writer *writer,
     return true;
 }
 
-void stream_writer_attach(struct stream_writer *writer, struct conn *conn)
+void stream_writer_detach(struct stream_writer *writer)
+{
+    if (writer->conn == NULL)
+        return;
+    log_warn("closed TCP streaming connection with remote peer",
+             LOG_STR("stream-writer-type", frame_kind_name(writer->kind)),
+             LOG_HEX("remote-peer-id", writer->peer->id));
+    if (drop_stream_writer(writer))
+        peer_unreachable(writer->peer);
+}
+
+void stream_writer_attach(struct stream_writer *writer, struct conn *conn,
+                          uint64_t process_id)
 {
     struct peer *peer = writer->peer;
     const struct peers_limits *limits = &peer->peers->limits;
@@ -212,14 +224,9 @@ void stream_writer_attach(struct stream_writer *writer, struct conn *conn)
 
     /* The peer dials again when it has lost a stream, which may still appear
      * open on this side. */
-    if (writer->conn != NULL) {
-        log_warn("closed TCP streaming connection with remote peer",
-                 LOG_STR("stream-writer-type", frame_kind_name(writer->kind)),
-                 LOG_HEX("remote-peer-id", peer->id));
-        if (drop_stream_writer(writer))
-            peer_unreachable(peer);
-    }
+    stream_writer_detach(writer);
     writer->conn = conn;
+    writer->process_id = process_id;
     writer->counted = 0;
     frame_writer_init(&writer->writer, writer->kind);
     conn_use(conn, &events, writer);

@@ -13,6 +13,7 @@
 struct wire_identity {
     uint64_t member_id;
     uint64_t cluster_id;
+    uint64_t process_id; /* 0: none */
     char version[32];
     char min_version[32];
     char *peer_urls; /* "http://a:2380,http://b:2380", or NULL */
@@ -31,11 +32,15 @@ struct wire_identity {
 #define WIRE_AUTHORIZATION "Authorization"
 #define WIRE_EXPECT "Expect"
 #define WIRE_IDENTITY "X-Chorad-Identity"
+#define WIRE_PROCESS "X-Chorad-Process"
 /* In the response that opens a stream: conn_origin as the server sees it. */
 #define WIRE_ORIGIN "X-Chorad-Origin"
 
 /* Parses an id of at most 16 hexadecimal digits. Returns false if it is invalid. */
 bool wire_parse_id(const char *text, uint64_t *id);
+
+/* The head's process id, or 0. */
+uint64_t wire_process_id(const struct http1_reader *r);
 
 /* The minor version in the head's X-Server-Version; 0 unless it is 3.x. */
 unsigned wire_minor_version(const struct http1_reader *r);
@@ -52,6 +57,10 @@ int wire_check_sender(const struct wire_identity *self,
 #define WIRE_REMOVED_VERIFIED WIRE_REMOVED " of this history"
 /* The text for a peer that `admit` refuses. */
 #define WIRE_HISTORY_MISMATCH "history mismatch"
+/* The bodies of a 503 for PEERS_RETRY, and of a 409 for PEERS_COPY. */
+#define WIRE_UNDECIDED "checking which process has this member ID"
+#define WIRE_COPY                                                              \
+    "another process with this member ID runs at its registered peer URL"
 
 /* ---- writing ------------------------------------------------------------- */
 

@@ -15,6 +15,13 @@ bool wire_parse_id(const char *text, uint64_t *id)
     return true;
 }
 
+uint64_t wire_process_id(const struct http1_reader *r)
+{
+    uint64_t id;
+
+    return wire_parse_id(http1_value(r, WIRE_PROCESS), &id) ? id : 0;
+}
+
 struct version {
     unsigned long major;
     unsigned long minor;

@@ -35,6 +35,13 @@ static void put_header(struct buf *out, const char *name, const char *value)
         buf_printf(out, "%s: %s\r\n", name, value);
 }
 
+static void put_own_headers(struct buf *out, const struct wire_identity *self)
+{
+    put_header(out, WIRE_IDENTITY, self->identity);
+    if (self->process_id != 0)
+        buf_printf(out, WIRE_PROCESS ": %" PRIx64 "\r\n", self->process_id);
+}
+
 void wire_put_request(struct buf *out, const struct wire_identity *self,
                       const struct wire_request *request)
 {
@@ -44,7 +51,7 @@ void wire_put_request(struct buf *out, const struct wire_identity *self,
                "User-Agent: chorad\r\n",
                request->method, request->path, request->host);
     put_identity(out, self);
-    put_header(out, WIRE_IDENTITY, self->identity);
+    put_own_headers(out, self);
     if (request->raft_to != 0)
         buf_printf(out, "X-Raft-To: %" PRIx64 "\r\n", request->raft_to);
     put_header(out, "Content-Type", request->content_type);
@@ -101,7 +108,7 @@ void wire_put_stream_head(struct buf *out, const struct wire_identity *self,
                           uint64_t origin)
 {
     put_status_line(out, self, 200);
-    put_header(out, WIRE_IDENTITY, self->identity);
+    put_own_headers(out, self);
     buf_printf(out,
                "X-Server-Version: %s\r\n" WIRE_ORIGIN ": %" PRIx64 "\r\n"
                "Transfer-Encoding: chunked\r\n\r\n",

@@ -16,7 +16,7 @@ void members_check_quorum(struct members *members, uint64_t now_ns)
         QUIET_ELECTION_TIMEOUTS * members->config->election_ms * NS_PER_MS;
 
     /* The first leader has term 2. Before that, there is nothing to recover. */
-    if (engine->leader != RAFT_NONE || engine->term < 2 ||
+    if (engine->leader != RAFT_NONE || engine->term < 2 || members->is_copy ||
         members->leader_seen_ns == 0)
         members->leader_seen_ns = now_ns;
     if (now_ns - members->leader_seen_ns < quiet_ns ||

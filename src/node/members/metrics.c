@@ -129,5 +129,6 @@ void members_close(struct members *members)
     free(members->metrics.shown_version);
     raft_ids_close(&members->metrics.shown_ids);
     raft_ids_close(&members->remote.peer_ids);
+    members_prune_processes(members);
     raft_ids_close(&members->leaving_ids);
 }

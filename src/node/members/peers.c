@@ -108,6 +108,7 @@ void members_connect(struct members *members, struct peers_config *config,
 
     config->loop = members->engine->loop;
     config->member_id = members->domain->member_id;
+    config->process_id = members->process_id = random_u64() | 1;
     config->cluster_id = members->domain->cluster_id;
     config->peer_urls = own->peer_urls;
     config->tls = own->peer_tls;
@@ -124,6 +125,8 @@ void members_connect(struct members *members, struct peers_config *config,
      * takes its peers from the initial cluster. */
     for (size_t i = 0; i < start->list.n; i++)
         members_know_peer(members, &start->list.members[i]);
-    if (start->list.n == 0)
+    if (start->list.n == 0) {
         members_know_peers(members);
+        members_await_own_url(members);
+    }
 }

@@ -16,7 +16,7 @@
 
 static bool is_out_of_raft(const struct members *members)
 {
-    return members->removed || members->lost_entries;
+    return members->removed || members->lost_entries || members->is_copy;
 }
 
 static void leave_raft(struct members *members, const char *refusal)
@@ -36,7 +36,8 @@ void members_refuse_clients(struct members *members, const char *reason)
 bool members_may_exchange(const struct members *members,
                           enum raft_message_type type)
 {
-    if (members_await_founders(members) || members->lost_entries)
+    if (members_await_founders(members) || members->lost_entries ||
+        members->is_copy || members->own_url.awaited)
         return false;
     /* A removed member has stepped down, so it never sends these two types. It
      * still accepts them, because they may commit its removal and so complete a
@@ -47,6 +48,18 @@ bool members_may_exchange(const struct members *members,
             !members->identity.wal_unchecked) ||
            (type != RAFT_MSG_VOTE && type != RAFT_MSG_PRE_VOTE &&
             type != RAFT_MSG_TIMEOUT_NOW);
+}
+
+void members_set_copy(struct members *members, bool is_copy)
+{
+    if (members->is_copy == is_copy)
+        return;
+    members->is_copy = is_copy;
+    if (is_copy)
+        leave_raft(members, "this process is a copy of a member that runs at "
+                            "its registered peer URL");
+    else
+        members_refuse_clients(members, NULL);
 }
 
 /* ---- removal ---- */
@@ -174,6 +187,7 @@ void members_note_message(struct members *members,
                           const struct raft_message *message,
                           const char *refusal)
 {
+    members_note_process_heard(members, message->from);
     if (refusal != NULL)
         note_refusal_as_claim(members, message->term, refusal);
     else if (message->type == RAFT_MSG_HEARTBEAT)
@@ -254,6 +268,8 @@ const char *members_listener_mismatch(const struct members *members)
 void members_check_standing(struct members *members, bool published)
 {
     check_claims(members);
+    members_check_own_url(members);
+    members_prune_processes(members);
     if (!published)
         return;
     atomic_store(&members->caught_up, true);

@@ -137,7 +137,22 @@ static void on_dialed(void *arg)
 {
     const struct peer_api *api = arg;
 
-    api->members->was_dialed = true;
+    members_note_dialed(api->members);
+}
+
+static enum peers_verdict on_process_claims(void *arg, uint64_t id,
+                                            uint64_t process_id, bool at_url)
+{
+    const struct peer_api *api = arg;
+
+    return members_judge_process(api->members, id, process_id, at_url);
+}
+
+static void on_judged_copy(void *arg, uint64_t by)
+{
+    const struct peer_api *api = arg;
+
+    members_note_copy(api->members, by);
 }
 
 static bool on_asked_if_revoked(void *arg, const char *common_name)
@@ -159,6 +174,8 @@ void peer_api_serve(struct peer_api *api, struct peers_config *config)
     config->dialed = on_dialed;
     config->snapshot_sent = on_snapshot_sent;
     config->admit = on_admit;
+    config->judge_process = on_process_claims;
+    config->judged_copy = on_judged_copy;
     config->is_related = on_asked_if_related;
     config->is_removed = on_asked_if_removed;
     config->is_revoked = on_asked_if_revoked;

@@ -76,6 +76,19 @@ static void on_status(void *arg, struct peers_request *request,
     buf_close(&out);
 }
 
+static void on_process(void *arg, struct peers_request *request,
+                       const struct peers_query *query)
+{
+    const struct peer_api *api = arg;
+    struct buf out = {0};
+
+    if (!route_method(request, query, "GET"))
+        return;
+    members_put_process(api->members, &out);
+    peers_respond(request, 200, "text/plain", bytes_of(out.data, out.len));
+    buf_close(&out);
+}
+
 static void on_rejoin(void *arg, struct peers_request *request,
                       const struct peers_query *query)
 {
@@ -237,6 +250,7 @@ const struct peers_route peer_api_routes[] = {
     {"/members", on_members},
     {"/version", on_version},
     {MEMBER_STATUS_PATH, on_status},
+    {MEMBERS_PROCESS_PATH, on_process},
     {REPAIR_PATH, on_repair},
     {BACKUP_REQUEST_PATH, on_backup},
     {"/chorad/defragment", route_defragment},

@@ -24,9 +24,11 @@
 struct known {
     uint64_t id;
     unsigned slot; /* of its registered peer URL; SIM_SLOTS if it is `remote` */
+    unsigned advertised_slot; /* if it is `remote` */
     uint64_t active_since;
     uint64_t last_active;
-    bool remote; /* only from what it sent */
+    bool remote;          /* only from what it sent */
+    struct peers *stream; /* the process whose stream this member sends on */
 };
 
 struct peers {
@@ -36,6 +38,8 @@ struct peers {
     size_t known_count;
     char identity[IDENTITY_TEXT_MAX];
     bool closed;
+    bool suspended;
+    bool was_dialed;
     bool notified_removed;
     struct peers_request *calls; /* all that it has made */
     bool fetches; /* for peer_fetch, which blocks the main thread */
@@ -78,14 +82,14 @@ static struct peers *peers_at(unsigned slot)
                                                                      : NULL;
 }
 
-/* Of a member and its clone, either one may have the current stream. */
+/* Of a member and its clone, prefers the one that was reached at the registered URL. */
 static struct peers *find_peers(uint64_t id)
 {
     struct peers *found = NULL;
 
     for (unsigned i = 0; i < SIM_SLOTS; i++)
         if (peers_at(i) != NULL && up[i]->config.member_id == id &&
-            (found == NULL || sim.now_ns / SIM_S % 2 == 0))
+            (found == NULL || up[i]->was_dialed))
             found = up[i];
     return found;
 }
@@ -113,11 +117,24 @@ static struct peers *find_at_url_of(struct peers *peers, uint64_t id)
     return known != NULL ? peers_at(known->slot) : NULL;
 }
 
-/* A stream needs only one of the two to reach the other at its URL. */
-static bool can_connect(struct peers *a, struct peers *b)
+static bool is_open(const struct peers *peers)
 {
-    return find_at_url_of(a, b->config.member_id) == b ||
-           find_at_url_of(b, a->config.member_id) == a;
+    return peers != NULL && peers_at(peers->life->slot) == peers;
+}
+
+/* Returns the process that gets the messages for a member: the one that has dialed the
+ * stream, or else the one at the member's URL, as with the pipeline. */
+static struct peers *find_recipient(struct peers *peers, uint64_t id)
+{
+    const struct known *known = find_known(peers, id);
+    struct peers *at_url;
+
+    if (known == NULL)
+        return NULL;
+    if (is_open(known->stream) && !known->stream->suspended)
+        return known->stream;
+    at_url = peers_at(known->remote ? known->advertised_slot : known->slot);
+    return at_url != NULL && at_url->config.member_id == id ? at_url : NULL;
 }
 
 /* Where connections are refused both ways nothing gets through either. */
@@ -160,7 +177,19 @@ static void learn(struct peers *peers, uint64_t id)
         return;
     CHECK(peers->known_count < PEERS_MAX);
     peers->known[peers->known_count++] =
-        (struct known){.id = id, .slot = SIM_SLOTS, .remote = true};
+        (struct known){.id = id,
+                       .slot = SIM_SLOTS,
+                       .advertised_slot = SIM_SLOTS,
+                       .remote = true};
+}
+
+/* A sender that is not a known member is reached at the URL that it advertises. */
+static void note_remote_sender(struct peers *peers, const struct peers *from)
+{
+    struct known *known = find_known(peers, from->config.member_id);
+
+    if (known != NULL && known->remote)
+        known->advertised_slot = from->life->slot;
 }
 
 /* ---- messages ----------------------------------------------------------- */
@@ -214,6 +243,16 @@ static bool admits(struct peers *to, const struct peers *from)
            listens(to->life);
 }
 
+/* A member that is being repaired accepts every process. */
+static enum peers_verdict judge(struct peers *to, const struct peers *from,
+                                bool at_url)
+{
+    if (to->config.judge_process == NULL || from->config.process_id == 0)
+        return PEERS_ACCEPT;
+    return to->config.judge_process(to->config.arg, from->config.member_id,
+                                    from->config.process_id, at_url);
+}
+
 static void deliver_image(struct parcel *parcel, const struct raft_message *m)
 {
     struct peers *to = parcel->to;
@@ -237,11 +276,13 @@ static void deliver(void *arg)
 
     if (listens(to->life) && !to->closed &&
         !is_apart(parcel->from_slot, to->life->slot) &&
-        admits(to, parcel->from)) {
+        admits(to, parcel->from) &&
+        judge(to, parcel->from, false) == PEERS_ACCEPT) {
         CHECK(unpack(&m, parcel) == 0);
         rules_arrived(to->life, &m);
         refound_check_message(parcel->from_slot, to->life->slot);
         learn(to, m.from);
+        note_remote_sender(to, parcel->from);
         sim_note((uint64_t)m.type << 32 ^ m.from ^ m.index ^ m.term << 8);
         if (parcel->image != NULL) {
             deliver_image(parcel, &m);
@@ -393,14 +434,95 @@ static void dial_if_removed(struct peers *from, struct peers *to)
     sim_at(delay_of(from, to), to->life, on_dialed, dial);
 }
 
+/* ---- streams ------------------------------------------------------------ */
+
+struct stream_request {
+    struct peers *from;
+    struct peers *to;
+    enum peers_verdict verdict;
+};
+
+static void on_stream_response(void *arg)
+{
+    struct stream_request r = *(struct stream_request *)arg;
+    const struct peers_config *config = &r.from->config;
+
+    free(arg);
+    if (!listens(r.from->life) || r.from->closed || r.from->suspended ||
+        !is_open(r.to))
+        return;
+    if (r.verdict == PEERS_COPY)
+        config->judged_copy(config->arg, r.to->config.member_id);
+    else if (admits(r.from, r.to))
+        (void)judge(r.from, r.to, true);
+}
+
+static void on_stream_request(void *arg)
+{
+    struct stream_request r = *(struct stream_request *)arg;
+    struct known *known;
+
+    free(arg);
+    if (!r.to->life->up || r.to->closed || !is_open(r.from) ||
+        !admits(r.to, r.from))
+        return;
+    known = find_known(r.to, r.from->config.member_id);
+    if (known == NULL || known->remote)
+        return;
+    r.verdict = judge(r.to, r.from, false);
+    if (r.verdict == PEERS_RETRY)
+        return;
+    if (r.verdict == PEERS_ACCEPT) {
+        known->stream = r.from;
+        r.to->was_dialed = true;
+        r.to->config.dialed(r.to->config.arg);
+    }
+    arg = memcpy(mem_alloc(sizeof(r)), &r, sizeof(r));
+    sim_at(delay_of(r.to, r.from), r.from->life, on_stream_response, arg);
+}
+
+/* Dials the stream on which `from` receives from a member, unless it is open. */
+static void dial_stream(struct peers *from, uint64_t id)
+{
+    struct peers *to = find_at_url_of(from, id);
+    const struct known *known;
+    struct stream_request *r;
+
+    if (from->suspended || from->closed || !reachable(from, to) ||
+        !reachable(to, from) || to->config.member_id != id)
+        return;
+    known = find_known(to, from->config.member_id);
+    if (known == NULL || known->remote || known->stream == from)
+        return;
+    r = mem_alloc(sizeof(*r));
+    *r = (struct stream_request){.from = from, .to = to};
+    sim_at(delay_of(from, to), to->life, on_stream_request, r);
+}
+
+void peers_keep_process(struct peers *peers, uint64_t id, uint64_t process_id)
+{
+    struct known *known = find_known(peers, id);
+
+    if (known != NULL && known->stream != NULL &&
+        known->stream->config.process_id != process_id)
+        known->stream = NULL;
+}
+
+void peers_suspend(struct peers *peers, bool suspended)
+{
+    peers->suspended = suspended;
+}
+
+/* ---- sending ------------------------------------------------------------ */
+
 static void send_one(struct peers *peers, const struct raft_message *m)
 {
-    struct peers *to = find_peers(m->to);
+    struct peers *to = find_recipient(peers, m->to);
 
     rules_sent(peers->life, m);
     if (find_known(peers, m->to) == NULL)
         return;
-    if (!reachable(peers, to) || !can_connect(peers, to)) {
+    if (!reachable(peers, to)) {
         if (sim_chance(100))
             sim_at(SIM_MS, peers->life, tell_unreachable,
                    new_report(peers, m->to));
@@ -521,15 +643,15 @@ static void image_arrives(void *arg)
 
 static void hand_over(struct sending *s, bool ok)
 {
-    struct peers *to = find_peers(s->message.to);
+    struct peers *to = find_at_url_of(s->from, s->message.to);
     struct arriving *a = mem_zalloc(sizeof(*a));
 
     a->to = to;
     a->to_id = s->message.to;
     a->from = s->from;
     a->from_life = s->from->life;
-    if (!ok || to != find_at_url_of(s->from, s->message.to) ||
-        !reachable(s->from, to) || sim_chance(net_faults.lose)) {
+    if (!ok || !reachable(s->from, to) ||
+        to->config.member_id != s->message.to || sim_chance(net_faults.lose)) {
         sim_at(SIM_MS, a->from_life, tell_failed, a);
         buf_close(&s->image);
         return;
@@ -657,11 +779,13 @@ static void look(void *arg)
 
     for (size_t i = 0; i < peers->known_count; i++) {
         struct known *known = &peers->known[i];
-        struct peers *to = find_peers(known->id);
+        struct peers *to = find_recipient(peers, known->id);
 
-        dial_if_removed(peers, peers_at(known->slot));
+        if (!peers->suspended)
+            dial_if_removed(peers, peers_at(known->slot));
+        dial_stream(peers, known->id);
         if (known->remote || !reachable(peers, to) || !reachable(to, peers) ||
-            !can_connect(peers, to) || to->life->repairing)
+            to->life->repairing)
             known->active_since = 0;
         else if (known->active_since == 0)
             known->active_since = sim.now_ns;

@@ -1,0 +1,127 @@
+/* Keeps this process out of Raft if it is a copy of a running member.
+ *
+ * Peers refuse a copy (processes.c), but etcd and older members do not. A process therefore
+ * asks its own registered peer URLs which process runs there, before it dials a stream or
+ * sends a message. If none responds, it continues, and asks again once per election timeout.
+ *
+ * Peers dial only registered URLs. A stream that one of them opens therefore outweighs all
+ * other evidence, which may rest on an outdated membership or on another view of the network. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/units.h"
+
+#include <stdlib.h>
+
+static void end_own_url_wait(struct members *members)
+{
+    members->own_url.awaited = false;
+    if (members->remote.peers != NULL)
+        peers_suspend(members->remote.peers, members->is_copy);
+}
+
+static const struct cluster_member *find_self(const struct members *members)
+{
+    return cluster_find(members->domain->cluster, members->domain->member_id);
+}
+
+void members_note_copy(struct members *members, uint64_t by)
+{
+    const struct cluster_member *self = find_self(members);
+
+    if (members->was_dialed || members->is_copy)
+        return;
+    log_error("this process is a copy: another process with the same member ID "
+              "runs at the registered peer URL",
+              LOG_HEX("local-member-id", members->domain->member_id),
+              LOG_STR("registered-peer-url",
+                      self != NULL && self->peer_urls[0] != NULL
+                          ? self->peer_urls[0]
+                          : ""),
+              LOG_HEX("found-by-member-id", by),
+              LOG_STR("remedy",
+                      "stop this process; to use this host as another member, "
+                      "empty its data directory and run `etcdctl member add`"));
+    members_set_copy(members, true);
+    end_own_url_wait(members);
+}
+
+void members_note_dialed(struct members *members)
+{
+    if (members->is_copy)
+        log_info("a peer has reached this process at its registered peer URL, "
+                 "so it is no longer treated as a copy");
+    members->was_dialed = true;
+    members_set_copy(members, false);
+    end_own_url_wait(members);
+}
+
+static void on_own_url_named(struct peers_call *call, int err, unsigned status,
+                             struct bytes body)
+{
+    struct members *members = container_of(call, struct members, own_url.call);
+    struct own_url_check *check = &members->own_url;
+    uint64_t id = members->domain->member_id;
+    uint64_t at_url =
+        err == 0 ? members_read_process(members, id, status, body) : 0;
+
+    free(check->url);
+    check->url = NULL;
+    if (engine_ends(members->engine))
+        return;
+    if (at_url == 0) {
+        check->cursor++;
+        members_check_own_url(members);
+    } else if (at_url == members->process_id) {
+        check->reached_self = true;
+        end_own_url_wait(members);
+    } else {
+        members_note_copy(members, id);
+    }
+}
+
+static void ask_own_url(struct members *members, const char *url)
+{
+    struct own_url_check *check = &members->own_url;
+
+    check->url = mem_strdup(url);
+    check->call = members_process_call(members);
+    check->call.url = check->url;
+    check->call.done = on_own_url_named;
+    peers_call(members->remote.peers, &check->call);
+}
+
+void members_check_own_url(struct members *members)
+{
+    struct own_url_check *check = &members->own_url;
+    const struct cluster_member *self = find_self(members);
+    size_t n = 0;
+
+    if (members->was_dialed || members->is_copy || check->reached_self ||
+        check->url != NULL || engine_ends(members->engine) ||
+        clock_mono_ns() < check->due_ns)
+        return;
+    /* A young member finds its peers in the WAL, not in the store. */
+    if (self == NULL || members->remote.peer_ids.count == 0) {
+        if (!raft_has_committed(members->engine->raft))
+            end_own_url_wait(members);
+        return;
+    }
+    while (self->peer_urls[n] != NULL)
+        n++;
+    if (check->cursor < n) {
+        ask_own_url(members, self->peer_urls[check->cursor]);
+        return;
+    }
+    check->cursor = 0;
+    check->due_ns = clock_mono_ns() + members->config->election_ms * NS_PER_MS;
+    end_own_url_wait(members);
+}
+
+void members_await_own_url(struct members *members)
+{
+    members->own_url.awaited = true;
+    peers_suspend(members->remote.peers, true);
+    members_check_own_url(members);
+}

@@ -1,0 +1,243 @@
+/* Decides with which process of another member this one exchanges Raft messages.
+ *
+ * A copy of a data directory has the original's member id and identity, so each process
+ * also presents a random process id. One process per member is accepted. When another one
+ * appears, this member asks the registered peer URL for its process id:
+ *
+ *   the new process responds   It replaces the accepted one. This is a restart.
+ *   another process responds   That one is accepted. The new one is a copy, and stays
+ *                              refused even if the original stops.
+ *   no such member responds    The new process is accepted once the previous one is silent.
+ *                              The member may have moved, which etcd tolerates.
+ *
+ * In the last case, the process may also be a copy whose original is down. When a process
+ * responds at the URL again, the leader forgets what was acknowledged from elsewhere. Its
+ * heartbeats would otherwise prove to the original that it has lost entries (standing.c).
+ * Earlier acknowledgements stay, so a rolled-back directory is still found. */
+#include "internal.h"
+
+#include "chorad/base/clock.h"
+#include "chorad/base/log.h"
+#include "chorad/base/units.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+#define PROCESS_TEXT_MAX 1024
+
+struct peer_process {
+    struct peer_process *next;
+    struct members *members;
+    uint64_t member_id;
+    /* Process ids; 0: none. */
+    uint64_t accepted;
+    uint64_t copy;
+    uint64_t claimant; /* the reason for `call`, while that is pending */
+    uint64_t previous; /* `accepted` when the call began */
+    struct peers_call call;
+    uint64_t heard_ns; /* the last message of the accepted process; 0: none */
+    /* The accepted process has not responded at the registered URL. The member had
+     * acknowledged `match` in `term` before the first such process. */
+    bool is_elsewhere;
+    uint64_t term;
+    uint64_t match;
+};
+
+/* ---- asking a URL for its process ---- */
+
+void members_put_process(const struct members *members, struct buf *out)
+{
+    uint64_t id = members->domain->member_id;
+
+    buf_printf(out, "%" PRIx64 " %" PRIx64 " %" PRIx64 "\n", id,
+               identity_directory(&members->identity, id), members->process_id);
+}
+
+uint64_t members_process_timeout_ms(const struct members *members)
+{
+    return members->config->election_ms / 2;
+}
+
+struct peers_call members_process_call(const struct members *members)
+{
+    return (struct peers_call){.method = "GET",
+                               .path = MEMBERS_PROCESS_PATH,
+                               .response_max = PROCESS_TEXT_MAX,
+                               .timeout_ms =
+                                   members_process_timeout_ms(members)};
+}
+
+uint64_t members_read_process(const struct members *members, uint64_t id,
+                              unsigned status, struct bytes body)
+{
+    uint64_t known = identity_directory(&members->identity, id);
+    char text[PROCESS_TEXT_MAX] = "";
+    char *at = text;
+    uint64_t directory;
+
+    if (status != 200 || body.len == 0 || body.len >= sizeof(text))
+        return 0;
+    memcpy(text, body.data, body.len);
+    if (strtoull(at, &at, 16) != id)
+        return 0;
+    /* An emptied member can have the same id, but is not the original. */
+    directory = strtoull(at, &at, 16);
+    return known == 0 || directory == known ? strtoull(at, NULL, 16) : 0;
+}
+
+/* ---- the records ---- */
+
+static struct peer_process *find_process(const struct members *members,
+                                         uint64_t id)
+{
+    struct peer_process *peer = members->processes;
+
+    while (peer != NULL && peer->member_id != id)
+        peer = peer->next;
+    return peer;
+}
+
+static struct peer_process *add_process(struct members *members, uint64_t id)
+{
+    struct peer_process *peer = mem_zalloc(sizeof(*peer));
+
+    peer->members = members;
+    peer->member_id = id;
+    peer->next = members->processes;
+    members->processes = peer;
+    return peer;
+}
+
+void members_prune_processes(struct members *members)
+{
+    for (struct peer_process **at = &members->processes; *at != NULL;) {
+        struct peer_process *peer = *at;
+
+        if (peer->claimant != 0 ||
+            raft_ids_has(&members->remote.peer_ids, peer->member_id)) {
+            at = &peer->next;
+            continue;
+        }
+        *at = peer->next;
+        free(peer);
+    }
+}
+
+void members_note_process_heard(struct members *members, uint64_t id)
+{
+    struct peer_process *peer = find_process(members, id);
+
+    if (peer != NULL)
+        peer->heard_ns = clock_mono_ns();
+}
+
+/* ---- deciding ---- */
+
+static void accept_process(struct peer_process *peer, uint64_t process_id)
+{
+    if (peer->accepted == process_id)
+        return;
+    peer->accepted = process_id;
+    peer->heard_ns = 0;
+    peers_keep_process(peer->members->remote.peers, peer->member_id,
+                       process_id);
+}
+
+static void accept_at_url(struct peer_process *peer, uint64_t process_id)
+{
+    const struct engine *engine = peer->members->engine;
+
+    if (peer->is_elsewhere && engine->raft != NULL)
+        raft_lower_match(engine->raft, peer->member_id,
+                         engine->term == peer->term ? peer->match : 0);
+    peer->is_elsewhere = false;
+    accept_process(peer, process_id);
+}
+
+static void accept_elsewhere(struct peer_process *peer, uint64_t process_id)
+{
+    const struct engine *engine = peer->members->engine;
+
+    if (!peer->is_elsewhere) {
+        peer->is_elsewhere = true;
+        peer->term = engine->term;
+        peer->match = raft_match(engine->raft, peer->member_id);
+    }
+    log_info(
+        "accepted a member that did not respond at its registered peer URL",
+        LOG_HEX("remote-peer-id", peer->member_id));
+    accept_process(peer, process_id);
+}
+
+static bool is_process_silent(const struct peer_process *peer)
+{
+    return peer->heard_ns == 0 ||
+           clock_mono_ns() - peer->heard_ns >=
+               members_process_timeout_ms(peer->members) * NS_PER_MS;
+}
+
+/* etcd and older members have no process id, and do not know the path. A connection that
+ * works although no process has been accepted shows that the URL still leads to the member. */
+static bool is_older_process_at_url(const struct peer_process *peer,
+                                    unsigned status)
+{
+    return status == 404 && peer->accepted == 0 &&
+           peers_active_since(peer->members->remote.peers, peer->member_id) !=
+               0;
+}
+
+/* The claimant ran before the request was sent. If another process responds, the claimant
+ * is therefore a copy or has exited. It cannot be that process's successor. */
+static void on_process_named(struct peers_call *call, int err, unsigned status,
+                             struct bytes body)
+{
+    struct peer_process *peer = container_of(call, struct peer_process, call);
+    const struct members *members = peer->members;
+    uint64_t claimant = peer->claimant;
+    uint64_t at_url =
+        err == 0 ? members_read_process(members, peer->member_id, status, body)
+                 : 0;
+
+    peer->claimant = 0;
+    if (err == ERR_STOPPED || err == ERR_NOTFOUND ||
+        members->engine->raft == NULL || members->remote.peers == NULL)
+        return;
+    if (at_url != 0) {
+        if (at_url != claimant)
+            peer->copy = claimant;
+        accept_at_url(peer, at_url);
+    } else if (err == 0 && is_older_process_at_url(peer, status)) {
+        peer->copy = claimant;
+    } else if (peer->accepted == peer->previous && is_process_silent(peer)) {
+        accept_elsewhere(peer, claimant);
+    }
+}
+
+enum peers_verdict members_judge_process(struct members *members, uint64_t id,
+                                         uint64_t process_id, bool at_url)
+{
+    struct peer_process *peer = find_process(members, id);
+
+    /* A member whose addition has not been applied here has no registered URL yet. */
+    if (!raft_ids_has(&members->remote.peer_ids, id))
+        return PEERS_ACCEPT;
+    if (peer == NULL)
+        peer = add_process(members, id);
+    if (at_url)
+        accept_at_url(peer, process_id);
+    if (process_id == peer->accepted)
+        return PEERS_ACCEPT;
+    if (process_id == peer->copy)
+        return PEERS_COPY;
+    if (peer->claimant == 0) {
+        peer->claimant = process_id;
+        peer->previous = peer->accepted;
+        peer->call = members_process_call(members);
+        peer->call.to = id;
+        peer->call.done = on_process_named;
+        peers_call(members->remote.peers, &peer->call);
+    }
+    return PEERS_RETRY;
+}
