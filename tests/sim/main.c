@@ -31,7 +31,7 @@ struct options {
     bool verbose;
     bool logs;
     bool twice;
-    bool until_found; /* stops at the first fault, and wants one */
+    bool until_found; /* wants the plant's rule to fail, and stops then */
     bool marks;       /* every mark must be reached */
 };
 
@@ -47,7 +47,8 @@ struct child {
 struct totals {
     uint64_t runs;
     uint64_t faults;
-    uint64_t unavoidable;
+    uint64_t found; /* faults that the plant's rule has shown */
+    uint64_t excused[EXCUSES];
     uint64_t steps;
     uint64_t answers;
     uint64_t elections;
@@ -149,7 +150,8 @@ static bool finish(struct child *child, int status, struct totals *totals)
                child->seed, plant_name() != NULL ? " --plant " : "",
                plant_name() != NULL ? plant_name() : "");
     }
-    totals->unavoidable += r.unavoidable;
+    totals->found += WIFEXITED(status) && WEXITSTATUS(status) == SIM_FOUND;
+    totals->excused[r.excuse]++;
     totals->steps += r.steps;
     totals->answers += r.answers;
     totals->elections += r.elections;
@@ -174,22 +176,42 @@ static uint64_t now_ms(void)
     return (uint64_t)ts.tv_sec * 1000 + (uint64_t)ts.tv_nsec / 1000000;
 }
 
+/* Prints the runs without a verdict by reason, and returns their number. */
+static uint64_t report_excuses(const struct totals *totals)
+{
+    uint64_t all = totals->runs - totals->excused[EXCUSE_NONE];
+
+    printf("unavoidable loss, without a verdict: %" PRIu64 " runs\n", all);
+    for (enum sim_excuse e = EXCUSE_NONE + 1; e < EXCUSES; e++)
+        printf("%7" PRIu64 " %s\n", totals->excused[e], sim_excuse_text(e));
+    return all;
+}
+
+/* The limit is 1 %. A small sample gets more, because it could exceed that by chance. */
+static uint64_t excuses_allowed(uint64_t runs)
+{
+    return runs < 1000 ? 5 + runs / 200 : runs / 100;
+}
+
 /* Prints the summary, and returns the exit status. */
 static int report(const struct options *o, const struct totals *totals,
                   uint64_t took_ms)
 {
     unsigned unreached = o->marks ? marks_report() : 0;
+    uint64_t excused = report_excuses(totals);
 
-    printf("unavoidable loss, without a verdict: %" PRIu64 " runs\n",
-           totals->unavoidable);
     printf("%" PRIu64 " runs, %" PRIu64 " failed; %.1f s; %" PRIu64
            " steps, %" PRIu64 " answers, %" PRIu64 " elections, %" PRIu64
            " entries\n",
            totals->runs, totals->faults, (double)took_ms / 1000, totals->steps,
            totals->answers, totals->elections, totals->entries);
-    if ((o->marks || totals->runs >= 1000) &&
-        totals->unavoidable > totals->runs / 20) {
-        printf("error: more than 5 %% of the runs have no verdict; narrow the "
+    if (o->until_found) {
+        if (totals->found == 0)
+            printf("error: no run has failed with \"%s\"\n", plant_rule());
+        return totals->found > 0 ? 0 : 1;
+    }
+    if (excused > excuses_allowed(totals->runs)) {
+        printf("error: more than 1 %% of the runs have no verdict; narrow the "
                "causes in promises.c\n");
         return 1;
     }
@@ -199,8 +221,6 @@ static int report(const struct options *o, const struct totals *totals,
                unreached);
         return 1;
     }
-    if (o->until_found)
-        return totals->faults > 0 ? 0 : 1;
     return totals->faults > 0 ? 1 : 0;
 }
 
@@ -227,7 +247,7 @@ static int run_many(const struct options *o)
             return 2;
         bool ok = finish(child, status, &totals);
         running--;
-        if ((!ok && (o->until_found || totals.faults == 20)) ||
+        if ((o->until_found ? totals.found > 0 : totals.faults >= 20) ||
             (o->seconds > 0 && (now_ms() - began) / 1000 >= o->seconds))
             end = next;
         if (ok && o->twice && !child->again) {
@@ -287,6 +307,8 @@ int main(int argc, char **argv)
         else
             return usage();
     }
+    if (o.until_found && plant_name() == NULL)
+        return usage();
     if (o.jobs < 1 || o.jobs > 64)
         o.jobs = 2;
     if (o.seconds > 0)

@@ -82,14 +82,17 @@ static void choose_extremes(void)
         nemesis_settings.harm = (unsigned)sim_between(10, 60);
         nemesis_settings.moment = sim_chance(400) ? 200 : 0;
         member_settings.auto_rejoin = sim_chance(700);
-        /* With an unknown membership, harm.c cannot count the sound WALs. */
-        if (member_settings.auto_rejoin || !harm_is_repairable())
+        /* harm.c has to know the membership, which only resize.c keeps track of. That
+         * identifies members by their URLs, which swaps and clones confuse. */
+        if (member_settings.auto_rejoin
+                ? harm_is_chosen(HARM_SWAP) || harm_is_chosen(HARM_CLONE)
+                : !harm_is_repairable())
             nemesis_settings.change = 0;
     }
     /* A leader resends what a member has forgotten as fast as that member rejects it.
      * Duplicates, which TCP does not have, would multiply that exchange. */
     if (harm_is_chosen(HARM_CUT_WAL) || harm_is_chosen(HARM_ROLL_BACK) ||
-        harm_is_chosen(HARM_CLONE))
+        harm_is_chosen(HARM_CLONE) || harm_is_chosen(HARM_DROP_CACHE))
         net_faults.duplicate = 0;
     /* A source is stale only if the WAL is released often. */
     if (harm_is_chosen(HARM_FLIP_STORE) && sim_chance(600))
@@ -302,7 +305,7 @@ static const char *leaderless(void)
 static void settle(void)
 {
     run_await(leaderless);
-    run_until(sim.now_ns + 12 * SIM_S);
+    run_until(sim.now_ns + 11 * SIM_S);
     client_quiet();
     PARTS_CALL(quiet);
     run_until(sim.now_ns + SIM_S);
@@ -416,7 +419,7 @@ struct run_result run(uint64_t seed, bool verbose)
     if (setjmp(sim.end) == 0)
         run_steps();
     return (struct run_result){
-        .unavoidable = sim.over,
+        .excuse = sim.excuse,
         .trace = sim.trace,
         .steps = sim.steps,
         .answers = client_answers(),

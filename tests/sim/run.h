@@ -5,7 +5,7 @@
 #include "sim.h"
 
 struct run_result {
-    bool unavoidable; /* it ended without a verdict; see sim_unavoidable */
+    enum sim_excuse excuse; /* why it ended without a verdict */
     uint64_t trace;
     uint64_t steps;
     uint64_t answers;

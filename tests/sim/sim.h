@@ -47,6 +47,16 @@
 
 struct node;
 
+/* Why a run ends without a verdict; see promises.h. */
+enum sim_excuse {
+    EXCUSE_NONE,
+    EXCUSE_FORGOTTEN_VOTE,
+    EXCUSE_FORGOTTEN_TERM,
+    EXCUSE_FORGOTTEN_ENTRY,
+    EXCUSE_CLONE,
+    EXCUSES,
+};
+
 /* One life of a member's process: from its start to its crash. What is left
  * behind by a crash is never freed, as nobody runs who could. */
 struct life {
@@ -58,7 +68,7 @@ struct life {
     bool starts_alone; /* its startup reaches no peer */
     bool restarts;     /* at once, when it has stopped */
     bool io_failed;    /* the disk has failed one of its calls */
-    bool harmed; /* its data may be damaged, now or earlier in this life */
+    bool harmed; /* its data may be damaged; ends with member.was_harmed */
     bool told_removed;
     uint64_t paused_until;
     struct node *node;
@@ -80,8 +90,8 @@ struct sim {
     unsigned
         preempt; /* per mille of locks before which a thread loses the CPU */
     bool verbose;
-    bool over;
-    jmp_buf end; /* where sim_step goes once the run is over */
+    enum sim_excuse excuse; /* ends the run */
+    jmp_buf end;            /* where sim_step goes once the run is over */
 };
 extern struct sim sim;
 
@@ -111,14 +121,15 @@ void sim_say(const char *fmt, ...) __attribute__((format(printf, 1, 2)));
 _Noreturn void sim_fail(const char *fmt, ...)
     __attribute__((format(printf, 1, 2)));
 /* Ends the run without a fault: the faults have made a loss unavoidable. */
-_Noreturn void sim_unavoidable(const char *why);
+_Noreturn void sim_unavoidable(enum sim_excuse excuse);
+const char *sim_excuse_text(enum sim_excuse excuse);
 #define SIM_RULE(cond, ...)                                                    \
     do {                                                                       \
         if (!(cond))                                                           \
             sim_fail(__VA_ARGS__);                                             \
     } while (0)
-/* Exit codes of a run. */
-enum { SIM_OK = 0, SIM_FAILED = 3 };
+/* Exit codes of a run. SIM_FOUND: it broke the rule that its plant names. */
+enum { SIM_OK = 0, SIM_FAILED = 3, SIM_FOUND = 4 };
 
 /* ---- clock.c ---- */
 

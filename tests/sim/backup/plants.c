@@ -11,42 +11,57 @@
 #include "system/disk.h"
 
 PLANT(error_ignored, "backup-error-ignored",
-      "an upload that failed counts as stored");
+      "an upload that failed counts as stored", "reported the backup ok");
 PLANT(name_unsynced, "backup-name-unsynced",
-      "the name of an object in a directory is not made durable");
+      "the name of an object in a directory is not made durable",
+      "reported the backup ok");
 PLANT(gap_hidden, "backup-gap-hidden",
-      "the status is ok between a gap and the next base");
+      "the status is ok between a gap and the next base",
+      "reported the backup ok");
 PLANT(loss_ignored, "backup-loss-ignored",
-      "the status stays ok after an audit has found a loss");
+      "the status stays ok after an audit has found a loss",
+      "reported the backup ok");
 PLANT(damage_forgotten, "backup-damage-forgotten",
-      "damage that was found gets no marker");
+      "damage that was found gets no marker", "reported the backup ok");
 PLANT(keys_ignored, "backup-keys-ignored",
-      "a leader continues a chain that other keys decrypt");
+      "a leader continues a chain that other keys decrypt",
+      "its keys do not decrypt");
 PLANT(base_given_up, "backup-base-given-up",
-      "a base that failed is never taken again");
+      "a base that failed is never taken again",
+      "the backup's status is not ok");
 PLANT(clone_imagined, "backup-clone-imagined",
-      "a leader takes its predecessor's segment for a clone's");
+      "a leader takes its predecessor's segment for a clone's",
+      "a conflict marker, but no clone");
 PLANT(clone_ignored, "backup-clone-ignored",
-      "a leader that is not new does not look for other writers");
+      "a leader that is not new does not look for other writers",
+      "stays in a clone's history");
 PLANT(conflict_unmarked, "backup-conflict-unmarked",
-      "a leader leaves a clone's history without a conflict marker");
+      "a leader leaves a clone's history without a conflict marker",
+      "no conflict marker keeps");
 PLANT(pruned_early, "backup-pruned-early",
-      "pruning ignores the retention period");
+      "pruning ignores the retention period",
+      "the target is before the start of the backup");
 PLANT(dated_early, "backup-dated-early",
-      "entries get a time before they were applied");
+      "entries get a time before they were applied", "a restore to time");
 PLANT(dated_late, "backup-dated-late",
-      "entries get a time a second after they were applied");
-PLANT(unencrypted, "backup-unencrypted", "some objects are not encrypted");
+      "entries get a time a second after they were applied",
+      "a restore to time");
+PLANT(unencrypted, "backup-unencrypted", "some objects are not encrypted",
+      "a restore fails");
 PLANT(end_refused, "restore-end-refused",
-      "an old gap prevents a restore of the latest state");
+      "an old gap prevents a restore of the latest state",
+      "the end of the backup cannot be restored");
 PLANT(log_skipped, "restore-log-skipped",
-      "a restore of the latest state stops at the base");
+      "a restore of the latest state stops at the base",
+      "a restore to the end");
 PLANT(lease_dropped, "restore-lease-dropped",
-      "a replay detaches keys from their leases");
+      "a replay detaches keys from their leases", "differs from the cluster's");
 PLANT(past_altered, "restore-past-altered",
-      "a replay stores a wrong value, which the next write hides");
+      "a replay stores a wrong value, which the next write hides",
+      "the hash differs from");
 PLANT(old_wal_replayed, "restore-replays-old-wal",
-      "a restored store starts on the WAL that was left in --wal-dir");
+      "a restored store starts on the WAL that was left in --wal-dir",
+      "does not refuse its old WAL");
 
 /* ---- the uploader ---- */
 

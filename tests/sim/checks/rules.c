@@ -391,6 +391,16 @@ static void check_rule(const struct life *life, const struct raft_status *st)
     *before = st->commit;
 }
 
+/* Only committed entries are released from a log. */
+static bool has_committed_entry(const struct raft *raft, uint64_t index)
+{
+    uint64_t term;
+
+    return index < raft_first_index(raft) ||
+           (raft_term_at(raft, index, &term) == 0 &&
+            term == committed_at(index)->term);
+}
+
 static void check_leader(const struct life *life, const struct raft_status *st)
 {
     struct raft_progress_status progress[16];
@@ -399,6 +409,8 @@ static void check_leader(const struct life *life, const struct raft_status *st)
     uint64_t term;
 
     SIM_RULE(st->term < TERMS_MAX, "too many elections");
+    if (*leader != 0 && seen[life->slot].led != st->term)
+        promises_excuse_second_leader(st->term, st->id);
     SIM_RULE(*leader == 0 || *leader == st->id,
              "two leaders in term %" PRIu64 ": %" PRIx64 " and %" PRIx64,
              st->term, *leader, st->id);
@@ -424,7 +436,10 @@ static void check_leader(const struct life *life, const struct raft_status *st)
         (raft_term_at(life->node->engine.raft, index, &term) == 0 &&
          term == committed_at(index)->term))
         return;
-    promises_excuse_lost_entry(index);
+    /* Later entries may have been committed by another membership. */
+    while (!has_committed_entry(life->node->engine.raft, index - 1))
+        index--;
+    promises_excuse_lost_entry(life, committed_at(index)->term, index);
     sim_fail("%u leads in term %" PRIu64
              " without the committed entry at %" PRIu64,
              life->slot, st->term, index);

@@ -6,13 +6,17 @@
 #include "system/member.h"
 
 PLANT(countdown_uncleared, "countdown-uncleared",
-      "a leader acknowledges a renewal without clearing the lease's countdown");
+      "a leader acknowledges a renewal without clearing the lease's countdown",
+      "but was promised|does not know lease");
 PLANT(countdown_outdated, "countdown-outdated",
-      "a leader resumes a countdown although another has led in between");
+      "a leader resumes a countdown although another has led in between",
+      "resumes a countdown from before");
 PLANT(countdown_overrides, "countdown-overrides",
-      "a final countdown shortens a lease that the new leader has renewed");
+      "a final countdown shortens a lease that the new leader has renewed",
+      "but was promised|does not know lease");
 PLANT(countdown_ignored, "countdown-ignored",
-      "each new leader restarts an abandoned lease's TTL");
+      "each new leader restarts an abandoned lease's TTL",
+      "an abandoned lease does not end");
 
 static bool ignores_countdowns(void)
 {

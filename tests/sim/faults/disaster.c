@@ -4,6 +4,7 @@
 #include "backup/backup.h"
 #include "checks/ledger.h"
 #include "checks/rules.h"
+#include "chorad/data_dir.h"
 #include "node/internal.h"
 #include "part.h"
 #include "run.h"
@@ -24,8 +25,10 @@ struct disaster {
         kept; /* the old history's writes up to this revision must survive */
     int64_t reached;          /* the old history's revision when it stopped */
     struct keyspace old_keys; /* of lasting_keys, before the quorum was lost */
-    bool
-        must_cancel; /* the old members were serving when the survivor started */
+    /* The old members were serving when the survivor started, and still run. */
+    bool must_yield;
+    bool plan_was_deleted;
+    bool old_members_were_stopped;
 };
 
 static void pass(uint64_t least_ms, uint64_t most_ms)
@@ -44,7 +47,7 @@ static void start_emptied(struct member *m)
     sim_say("%u starts with empty volumes", m->slot);
     hold_down(m);
     volume_empty(m->slot, VOLUME_BOTH);
-    m->harmed = true;
+    m->harmed = m->was_harmed = true;
     member_start(m);
 }
 
@@ -168,6 +171,29 @@ static const char *survivor_is_not_serving(const struct disaster *d)
                : "the survivor does not serve";
 }
 
+/* The survivor exits instead of recovering beside a quorum of the old members. The
+ * operator then gives up the plan, or stops them. */
+static void resolve_refused_plan(struct disaster *d)
+{
+    struct data_path plan =
+        data_path(volume_data_dir(d->survivor->slot), DATA_RECOVERY_PENDING);
+
+    if (d->survivor->life != NULL || disk_find(plan.text) == NULL)
+        return;
+    if (!d->old_members_were_stopped && sim_chance(500)) {
+        sim_say("the operator deletes the plan");
+        disk_remove_tree(plan.text);
+        d->plan_was_deleted = true;
+        return;
+    }
+    sim_say("the operator stops the old members");
+    d->must_yield = false;
+    d->old_members_were_stopped = true;
+    for (unsigned i = 0; i < d->size; i++)
+        if (member_at(i) != d->survivor)
+            hold_down(member_at(i));
+}
+
 static void rebuild_from_survivor(struct disaster *d)
 {
     unsigned acknowledged = ledger_acknowledged();
@@ -177,14 +203,19 @@ static void rebuild_from_survivor(struct disaster *d)
     if (sim_chance(300)) {
         start_old_members(d);
         pass(0, 4000);
-        d->must_cancel = ledger_acknowledged() > acknowledged;
+        d->must_yield = ledger_acknowledged() > acknowledged;
     }
     start_survivor(d);
     end_ns = sim.now_ns + 40 * SIM_S;
     while (survivor_is_not_serving(d) != NULL) {
         SIM_RULE(sim.now_ns < end_ns, "%s", survivor_is_not_serving(d));
         pass(100, 100);
+        resolve_refused_plan(d);
     }
+    SIM_RULE(d->remedy != REMEDY_RECOVER || d->plan_was_deleted ||
+                 d->survivor->life->node->members.identity.history !=
+                     d->old_history,
+             "the survivor serves without carrying out its recovery");
     start_old_members(d);
     pass(0, 3000);
     if (member_life(d->survivor->slot) != NULL &&
@@ -320,7 +351,7 @@ static void verify(const struct disaster *d)
     struct life *leader = member_leader();
     int64_t lost = ledger_verify(leader, d->old_history, d->kept);
 
-    SIM_RULE(!d->must_cancel ||
+    SIM_RULE(!d->must_yield ||
                  leader->node->members.identity.history == d->old_history,
              "the survivor has started a new history beside a serving quorum");
     /* Old members that returned may have gone further than the plan could know. */

@@ -172,6 +172,16 @@ bool disk_flip_store(const char *path, bool any_page)
     return false;
 }
 
+bool disk_zero_store_header(const char *path)
+{
+    struct file *file = disk_find(path);
+
+    if (file == NULL)
+        return false;
+    zero(file, 0, 2 * DISK_PAGE);
+    return file->damaged;
+}
+
 bool disk_is_damaged(const char *path)
 {
     const struct file *file = disk_find(path);

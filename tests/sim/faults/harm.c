@@ -3,6 +3,7 @@
 
 #include "checks/promises.h"
 #include "checks/rules.h"
+#include "clone.h"
 #include "nemesis.h"
 #include "node/internal.h"
 #include "part.h"
@@ -22,7 +23,6 @@ static bool published
     [SIM_SLOTS]; /* the cluster has seen it run, and it knows its peers */
 static bool has_copy[SIM_SLOTS];
 static struct member *swapped[2];
-static struct member *clone_host;
 
 bool harm_is_chosen(enum harm_kind kind)
 {
@@ -48,22 +48,59 @@ bool harm_choose(void)
 
 /* ---- how much the cluster can bear -------------------------------------- */
 
+/* A clone may stand in for its original at any time. */
 static bool is_sound(const struct member *m)
 {
-    return !m->harmed && !m->learner && !member_is_damaged(m);
+    return !m->harmed && !m->learner && !member_is_damaged(m) &&
+           !clone_involves(m);
 }
 
-/* Whether a majority stays sound without these two members, which may be the same. */
-static bool can_spare(const struct member *a, const struct member *b)
+/* Whether a majority stays sound without `a` and `b`, which may be the same or NULL. The
+ * membership does not include `outside`, which may be NULL too. */
+static bool has_sound_majority(const struct member *a, const struct member *b,
+                               const struct member *outside)
 {
     unsigned sound = 0;
+    unsigned all = 0;
 
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);
 
-        sound += member_counts(m) && m != a && m != b && is_sound(m);
+        if (!member_counts(m) || m == outside)
+            continue;
+        all++;
+        sound += m != a && m != b && is_sound(m);
     }
-    return 2 * sound > member_count();
+    return 2 * sound > all;
+}
+
+/* Emptied founders that reach no peer would found a second cluster if they were a
+ * majority of --initial-cluster, whatever the membership is by now. */
+static bool has_sound_founders(const struct member *a, const struct member *b)
+{
+    unsigned sound = 0;
+
+    for (unsigned i = 0; i < member_settings.first_members; i++)
+        sound +=
+            member_at(i) != a && member_at(i) != b && !member_at(i)->harmed;
+    return 2 * sound > member_settings.first_members;
+}
+
+/* Whether a majority stays sound without these two members, which may be the same, before
+ * and after a membership change that is under way. */
+static bool can_spare(const struct member *a, const struct member *b)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (member_at(i)->is_changing &&
+            !has_sound_majority(a, b, member_at(i)))
+            return false;
+    return has_sound_majority(a, b, NULL) &&
+           (harm_is_repairable() || has_sound_founders(a, b));
+}
+
+bool harm_allows_removal(const struct member *m)
+{
+    return has_sound_majority(NULL, NULL, m);
 }
 
 /* No member can notice a loss before the members have recorded each other's identity. */
@@ -76,7 +113,7 @@ static bool may_harm(const struct member *m)
 static bool is_in_order(const struct member *m)
 {
     return unmounted[m->slot] == 0 && m != swapped[0] && m != swapped[1] &&
-           (clone_host == NULL || m->id != clone_host->id);
+           !clone_involves(m);
 }
 
 /* It has caught up as a voter, and no fault is waiting to be noticed. */
@@ -115,7 +152,7 @@ static void mark_damaged(struct member *m, const char *how)
         m->life->harmed = true;
 }
 
-static void mark_harmed(struct member *m, const char *how)
+void harm_mark(struct member *m, const char *how)
 {
     mark_damaged(m, how);
     m->needs_operator = true;
@@ -124,7 +161,7 @@ static void mark_harmed(struct member *m, const char *how)
 
 static void empty_as_operator(struct member *m)
 {
-    mark_harmed(m, "the operator empties its volumes");
+    harm_mark(m, "the operator empties its volumes");
     volume_empty(m->slot, VOLUME_BOTH);
 }
 
@@ -164,6 +201,18 @@ static bool has_abandoned_history(const struct member *m)
     return true;
 }
 
+/* Damage to a store can wait for a later read, so it excuses a repair while it is there.
+ * After a lost quorum, the remedy may still replace a member that looks sound. */
+static void note_recovery(struct member *m)
+{
+    if (!(m->harmed || m->was_harmed) || !has_recovered(m))
+        return;
+    m->harmed = m->needs_operator = false;
+    if (!member_is_damaged(m) && !damage_is_found(&m->life->node->damage) &&
+        !atomic_load(&m->life->node->scrub.wal_damaged) && !rules_have_ended())
+        m->was_harmed = m->life->harmed = false;
+}
+
 static void note_recoveries(void *arg)
 {
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
@@ -171,8 +220,7 @@ static void note_recoveries(void *arg)
             awaits_operator(member_at(i)))
             empty_as_operator(member_at(i));
         published[i] |= has_published(member_at(i));
-        if (member_at(i)->harmed && has_recovered(member_at(i)))
-            member_at(i)->harmed = member_at(i)->needs_operator = false;
+        note_recovery(member_at(i));
     }
     sim_at(SIM_S / 5, NULL, note_recoveries, arg);
 }
@@ -262,7 +310,7 @@ static void flip_wal(struct member *m)
         take_down(m);
     if (!disk_flip_wal(volume_wal_dir(m->slot), &in_last_mark))
         return;
-    mark_harmed(m, "a bit of the WAL flips");
+    harm_mark(m, "a bit of the WAL flips");
     if (in_last_mark)
         note_wal_damage(m, LAST_MARK_FLIPPED);
 }
@@ -271,7 +319,7 @@ static void zero_wal_now(struct member *m)
 {
     if (!disk_zero_wal(volume_wal_dir(m->slot)))
         return;
-    mark_harmed(m, "a block of the WAL reads as zeros");
+    harm_mark(m, "a block of the WAL reads as zeros");
     note_wal_damage(m, BLOCK_ZEROED);
 }
 
@@ -291,8 +339,54 @@ static void cut_wal(struct member *m)
     take_down(m);
     if (!disk_cut_wal(volume_wal_dir(m->slot)))
         return;
-    mark_harmed(m, "the WAL loses its tail");
+    harm_mark(m, "the WAL loses its tail");
     promises_may_forget(m->slot);
+}
+
+/* The slots that miss the last writes before a disk drops its cache, as a mask. */
+static unsigned stale_slots;
+
+/* The power fails everywhere. The members that have the last writes return last. */
+static void drop_cache_now(void *arg)
+{
+    struct member *m = arg;
+    unsigned stale = stale_slots;
+
+    stale_slots = 0;
+    nemesis_heal_after(0);
+    if (!may_harm(m))
+        return;
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
+        if (member_at(i)->life == NULL || (stale >> i & 1))
+            continue;
+        member_crash(member_at(i), true);
+        member_restart_after(member_at(i), sim_between(4 * SIM_S, 7 * SIM_S));
+    }
+    cut_wal(m);
+    if (disk_zero_store_header(member_store_path(m)))
+        harm_mark(m, "the store loses its header");
+}
+
+/* First cuts off as many others as the cluster can do without. */
+static void drop_cache(struct member *m)
+{
+    unsigned left = (member_count() - 1) / 2;
+    unsigned first = (unsigned)sim_below(SIM_SLOTS);
+
+    if (stale_slots != 0 || !published[m->slot])
+        return;
+    for (unsigned i = 0; i < SIM_SLOTS && left > 0; i++) {
+        const struct member *other = member_at((first + i) % SIM_SLOTS);
+
+        if (other == m || !member_counts(other) ||
+            other->life == member_leader())
+            continue;
+        sim_say("%u is cut off, to miss the last writes", other->slot);
+        cut_off(other, other);
+        stale_slots |= 1U << other->slot;
+        left--;
+    }
+    sim_at(sim_between(SIM_S / 4, SIM_S), NULL, drop_cache_now, m);
 }
 
 /* ---- mistakes ----------------------------------------------------------- */
@@ -300,7 +394,7 @@ static void cut_wal(struct member *m)
 static void empty(struct member *m)
 {
     take_down(m);
-    mark_harmed(m, "a volume is emptied");
+    harm_mark(m, "a volume is emptied");
     volume_empty(m->slot, random_volumes());
 }
 
@@ -311,7 +405,7 @@ static void mount_again(void *arg)
     if (unmounted[m->slot] == 0)
         return;
     take_down(m);
-    mark_harmed(m, "its volume is mounted again");
+    harm_mark(m, "its volume is mounted again");
     volume_put_back(m->slot, unmounted[m->slot], "unmounted");
     unmounted[m->slot] = 0;
 }
@@ -321,7 +415,7 @@ static void unmount(struct member *m)
     if (!is_in_order(m))
         return;
     take_down(m);
-    mark_harmed(m, "a volume is not mounted");
+    harm_mark(m, "a volume is not mounted");
     unmounted[m->slot] = random_volumes();
     volume_set_aside(m->slot, unmounted[m->slot], "unmounted");
     sim_at(sim_between(SIM_S, 8 * SIM_S), NULL, mount_again, m);
@@ -336,7 +430,7 @@ static void put_copy_back(void *arg)
     if (!may_harm(m) || !is_in_order(m))
         return;
     take_down(m);
-    mark_harmed(m, "an older copy is put back");
+    harm_mark(m, "an older copy is put back");
     volume_put_back(m->slot, volumes, "copy");
     if (volumes & VOLUME_WAL)
         promises_may_forget(m->slot);
@@ -358,7 +452,7 @@ static void move_lost_back(void *arg)
     if (!may_harm(m) || !is_in_order(m) || !volume_has_lost(m->slot))
         return;
     take_down(m);
-    mark_harmed(m, "the operator moves its data back from lost/");
+    harm_mark(m, "the operator moves its data back from lost/");
     volume_move_lost_back(m->slot);
     promises_may_forget(m->slot);
 }
@@ -375,9 +469,19 @@ void harm_data_was_moved_aside(unsigned slot)
                move_lost_back, m);
 }
 
+static struct member *any_member(void)
+{
+    struct member *m;
+
+    do
+        m = member_at((unsigned)sim_below(SIM_SLOTS));
+    while (!member_counts(m));
+    return m;
+}
+
 static struct member *another_sound(const struct member *m)
 {
-    struct member *other = member_at((unsigned)sim_below(member_count()));
+    struct member *other = any_member();
 
     return other != m && is_sound(m) && is_sound(other) && is_in_order(m) &&
                    is_in_order(other) && member_is_known_to_all(other)
@@ -429,33 +533,16 @@ static void undo_swap(void)
     }
 }
 
-static void stop_clone(void *arg)
+/* The clone runs on a spare machine, or in the place of another member's data. */
+static void make_clone(struct member *m)
 {
-    (void)arg;
-    if (clone_host == NULL)
-        return;
-    take_down(clone_host);
-    promises_clone_ended();
-    mark_harmed(clone_host, "the operator removes the clone");
-    volume_empty(clone_host->slot, VOLUME_BOTH);
-    clone_host = NULL;
-}
+    struct member *host = another_sound(m);
 
-static void clone_onto(struct member *m)
-{
-    struct member *original = another_sound(m);
-
-    if (original == NULL || clone_host != NULL || !can_spare(m, original))
+    if (!is_sound(m) || !is_in_order(m) || member_life(m->slot) == NULL)
         return;
-    take_down(m);
-    mark_harmed(m, "it gets a copy of another member's volumes");
-    mark_harmed(original, "it is cloned");
-    volume_copy(original->slot, m->slot, "clone");
-    volume_put_back(m->slot, VOLUME_BOTH, "clone");
-    promises_cloned(original->directory);
-    m->id = original->id;
-    clone_host = m;
-    sim_at(sim_between(SIM_S, 5 * SIM_S), NULL, stop_clone, NULL);
+    if (host == NULL || !can_spare(m, host) || sim_chance(300))
+        host = member_at(MEMBER_SPARE_SLOT);
+    clone_start(m, host);
 }
 
 /* ---- by chance ---------------------------------------------------------- */
@@ -466,13 +553,13 @@ static struct member *choose_victim(void)
     struct life *leader = member_leader();
 
     for (unsigned i = 0; i < SIM_SLOTS; i++)
-        if (member_at(i)->harmed && sim_chance(500))
+        if (member_counts(member_at(i)) && member_at(i)->harmed &&
+            sim_chance(500))
             return member_at(i);
     if (swapped[0] != NULL && sim_chance(500))
         return swapped[sim_below(2)];
-    return member_at(leader != NULL && sim_chance(200)
-                         ? leader->slot
-                         : (unsigned)sim_below(member_count()));
+    return leader != NULL && sim_chance(200) ? member_at(leader->slot)
+                                             : any_member();
 }
 
 void harm_strike(void)
@@ -482,7 +569,7 @@ void harm_strike(void)
         [HARM_ZERO_WAL] = zero_wal,     [HARM_CUT_WAL] = cut_wal,
         [HARM_EMPTY] = empty,           [HARM_UNMOUNT] = unmount,
         [HARM_ROLL_BACK] = roll_back,   [HARM_SWAP] = swap,
-        [HARM_CLONE] = clone_onto,
+        [HARM_CLONE] = make_clone,      [HARM_DROP_CACHE] = drop_cache,
     };
     struct member *m = choose_victim();
     enum harm_kind kind;
@@ -517,7 +604,7 @@ static void end_harm(void)
     if (chosen != 0)
         strike_last();
     over = true;
-    stop_clone(NULL);
+    clone_stop();
     for (unsigned i = 0; i < SIM_SLOTS; i++)
         mount_again(member_at(i));
     if (swapped[0] != NULL)

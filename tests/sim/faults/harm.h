@@ -4,13 +4,14 @@
 #ifndef SIM_HARM_H
 #define SIM_HARM_H
 
-#include "sim.h"
+#include "system/member.h"
 
 enum harm_kind {
     HARM_FLIP_STORE,
     HARM_FLIP_WAL,
     HARM_ZERO_WAL,
     HARM_CUT_WAL,
+    HARM_DROP_CACHE, /* the WAL loses its tail, and the store its header */
     HARM_EMPTY,
     HARM_UNMOUNT,
     HARM_ROLL_BACK,
@@ -24,6 +25,10 @@ bool harm_choose(void);
 bool harm_is_chosen(enum harm_kind kind);
 /* Returns whether this run damages only stores. */
 bool harm_is_repairable(void);
+/* Returns whether the other members would have a sound majority after its removal. */
+bool harm_allows_removal(const struct member *m);
+/* Notes that the member may be unable to continue under its id. */
+void harm_mark(struct member *m, const char *how);
 /* Inflicts one, if the cluster can bear it now. */
 void harm_strike(void);
 /* A rejoin has moved this member's data to lost/. The operator may move it back. */

@@ -6,6 +6,7 @@
 #include "chorad/base/check.h"
 #include "harm.h"
 #include "node/internal.h"
+#include "resize.h"
 #include "rpc.pb-c.h"
 #include "system/member.h"
 #include "system/net.h"
@@ -22,7 +23,8 @@ static void restart(void *arg)
 {
     struct member *m = arg;
 
-    if (m->life == NULL && (!m->removed || !over))
+    if (m->life == NULL && (!m->removed || !over) &&
+        (m->slot != MEMBER_SPARE_SLOT || m->id != 0))
         member_start(m);
 }
 
@@ -64,6 +66,16 @@ static void crash(void)
         return;
     bool power = sim_chance(600);
     crash_and_restart(m, power, sim_between(SIM_MS, 3 * SIM_S));
+}
+
+void nemesis_crash(void *arg)
+{
+    struct life *life = member_random_life();
+
+    (void)arg;
+    if (!over && life != NULL)
+        crash_and_restart(member_at(life->slot), sim_chance(600),
+                          sim_between(SIM_S, 3 * SIM_S));
 }
 
 static void crash_now(void *arg)
@@ -358,7 +370,9 @@ static void change_members(void)
 
     if (under_way != NULL)
         return;
-    if (learner != NULL && sim_chance(700))
+    if (member_settings.auto_rejoin)
+        resize_begin();
+    else if (learner != NULL && sim_chance(700))
         begin_change(NODE_PROMOTE_MEMBER, learner, false);
     else if (member_count() < 6 && member_free_slot() != NULL &&
              sim_chance(600))

@@ -24,6 +24,8 @@ extern struct nemesis_settings nemesis_settings;
 void nemesis_start(void);
 /* Ends all cuts of the network after this delay. */
 void nemesis_heal_after(uint64_t delay_ns);
+/* Crashes a running member for a few seconds. A callback for sim_at. */
+void nemesis_crash(void *arg);
 /* Something is under way that a crash may break. */
 void nemesis_moment(const struct life *life);
 /* May end the calling member's process before its next system call. */

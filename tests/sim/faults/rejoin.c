@@ -44,13 +44,14 @@ bool sim_rejoin_settled(const struct life *leader)
 
     if (!member_settings.auto_rejoin)
         return true;
-    for (unsigned i = 0; i < member_settings.first_members; i++) {
+    for (unsigned i = 0; i < SIM_SLOTS; i++) {
         const struct member *m = member_at(i);
         const struct cluster_member *listed = cluster_find(cluster, m->id);
 
-        if (m->learner || listed == NULL || listed->is_learner)
+        if (member_counts(m) &&
+            (m->learner || listed == NULL || listed->is_learner))
             return false;
     }
     (void)cluster_members(cluster, &n);
-    return n == member_settings.first_members;
+    return n == member_count();
 }

@@ -4,56 +4,84 @@
 #include "consensus/raft/internal.h"
 #include "consensus/wal/reader.h"
 #include "node/internal.h"
+#include "part.h"
 #include "plant.h"
 #include "sim.h"
 
 PLANT(commit_any_term, "commit-any-term",
-      "a leader commits entries of older terms by counting");
-PLANT(vote_unsynced, "vote-unsynced", "term and vote don't reach the disk");
-PLANT(vote_twice, "vote-twice", "a member grants its vote to every candidate");
+      "a leader commits entries of older terms by counting",
+      "an entry of term");
+PLANT(vote_unsynced, "vote-unsynced", "term and vote don't reach the disk",
+      "now knows of|has forgotten its vote");
+PLANT(vote_twice, "vote-twice", "a member grants its vote to every candidate",
+      "votes twice");
 PLANT(vote_asked_early, "vote-asked-early",
-      "a candidate asks before its term is on disk");
+      "a candidate asks before its term is on disk",
+      "now knows of|has forgotten its vote");
 PLANT(ack_before_disk, "ack-before-disk",
-      "a follower acknowledges entries before they are on disk");
-PLANT(sync_lost, "sync-lost", "the log is written, but not synced");
+      "a follower acknowledges entries before they are on disk",
+      "has acknowledged index");
+PLANT(sync_lost, "sync-lost", "the log is written, but not synced",
+      "has acknowledged index|now knows of|has forgotten its vote");
 PLANT(name_unsynced, "name-unsynced",
-      "a new segment's name is not made durable");
-PLANT(torn_tail, "torn-tail", "damage in the log is taken for its torn end");
+      "a new segment's name is not made durable",
+      "has lost entries that the store|has acknowledged index");
+PLANT(torn_tail, "torn-tail", "damage in the log is taken for its torn end",
+      "has acknowledged index|now knows of|has forgotten its vote");
 PLANT(hole_is_torn, "hole-is-torn",
-      "zeros inside the WAL are taken for a torn write");
-PLANT(read_unasked, "read-unasked", "a read passes without a barrier");
+      "zeros inside the WAL are taken for a torn write",
+      "has acknowledged index|now knows of|has forgotten its vote");
+PLANT(read_unasked, "read-unasked", "a read passes without a barrier",
+      "comes before it|is ordered before revision");
 PLANT(read_by_lease, "read-by-lease",
-      "a leader serves reads without confirming its leadership");
+      "a leader serves reads without confirming its leadership",
+      "comes before it|is ordered before revision");
 PLANT(read_vouched, "read-vouched",
-      "a follower's read request also confirms the next round");
-PLANT(read_joined, "read-joined", "reads join a round that is under way");
+      "a follower's read request also confirms the next round",
+      "comes before it|is ordered before revision");
+PLANT(read_joined, "read-joined", "reads join a round that is under way",
+      "comes before it|is ordered before revision");
 PLANT(read_early, "read-early",
-      "a leader answers before an entry of its term is committed");
+      "a leader answers before an entry of its term is committed",
+      "comes before it|is ordered before revision");
 PLANT(read_late, "read-late",
-      "a read counts heartbeats that were sent before it came");
-PLANT(applied_twice, "applied-twice", "a member applies some entries twice");
+      "a read counts heartbeats that were sent before it came",
+      "comes before it|is ordered before revision");
+PLANT(applied_twice, "applied-twice", "a member applies some entries twice",
+      "after entry");
 PLANT(conf_state_lost, "conf-state-lost",
-      "a snapshot goes out without its configuration");
+      "a snapshot goes out without its configuration", "was refused");
 PLANT(conf_change_early, "conf-change-early",
-      "a change of the membership counts as soon as it is proposed");
+      "a change of the membership counts as soon as it is proposed",
+      "has another configuration");
 PLANT(lease_deposed, "lease-deposed",
-      "a leader renews leases without confirming its leadership");
+      "a leader renews leases without confirming its leadership",
+      "but was promised|does not know lease");
 PLANT(term_unasked, "term-unasked",
-      "a member that sees the leader's process end skips the pre-vote");
+      "a member that sees the leader's process end skips the pre-vote",
+      "enters term");
 PLANT(leader_left, "leader-left",
-      "members that hear their leader give others their pre-votes");
-PLANT(event_skipped, "event-skipped", "watchers miss a change");
-PLANT(ids_reused, "ids-reused", "requests get the same ids after a restart");
+      "members that hear their leader give others their pre-votes",
+      "enters term");
+PLANT(event_skipped, "event-skipped", "watchers miss a change",
+      "shows other changes");
+PLANT(ids_reused, "ids-reused", "requests get the same ids after a restart",
+      "acknowledged, but not there|differs from the model");
 PLANT(commit_unwritten, "commit-unwritten",
-      "the WAL lacks the commit index that precedes an entry");
+      "the WAL lacks the commit index that precedes an entry",
+      "logs a change of the configuration");
 PLANT(emptied_counted, "emptied-counted",
-      "the votes and acknowledgements of an emptied member count");
+      "the votes and acknowledgements of an emptied member count",
+      "which has another history");
 PLANT(repair_stale, "repair-stale",
-      "a store is repaired from a source that is older than the WAL's start");
+      "a store is repaired from a source that is older than the WAL's start",
+      "does not start after its repair|was repaired to index");
 PLANT(histories_merged, "histories-merged",
-      "a member accepts a peer that has founded another history");
+      "a member accepts a peer that has founded another history",
+      "which has another history");
 PLANT(proposed_twice, "proposed-twice",
-      "a forwarded proposal can also enter the next leader's log");
+      "a forwarded proposal can also enter the next leader's log",
+      "written twice");
 
 /* ---- raft ---------------------------------------------------------------- */
 
@@ -230,11 +258,24 @@ SIM_WRAP(void, engine_take_barriers, struct engine *engine)
     engine->reads.next = NULL;
 }
 
-SIM_WRAP(uint64_t, clock_wall_ns, void)
+static uint64_t next_ids[SIM_SLOTS];
+
+static void note_next_id(struct life *life)
 {
-    return ids_reused.on ? UINT64_C(1700000000) * SIM_S
-                         : __real_clock_wall_ns();
+    if (life->up)
+        next_ids[life->slot] = life->node->engine.next_id;
 }
+
+/* Only the last requests of the previous process can still be under way. */
+static void reuse_ids(struct life *life)
+{
+    uint64_t id = next_ids[life->slot];
+
+    if (ids_reused.on && id >> 48 == life->node->engine.next_id >> 48)
+        life->node->engine.next_id = id - sim_between(1, 8);
+}
+
+SIM_PART(id_plant) = {.opened = reuse_ids, .ended = note_next_id};
 
 SIM_WRAP(int, apply_entry, struct apply *apply, const struct apply_job *job,
          struct apply_result *result)

@@ -11,37 +11,52 @@
 #include "system/member.h"
 
 PLANT(force_acts_again, "force-acts-again",
-      "--force-new-cluster is not spent for a member that joined with it");
+      "--force-new-cluster is not spent for a member that joined with it",
+      "has not caught up");
 PLANT(instruction_not_canceled, "instruction-not-canceled",
-      "a pending recovery or the force flag acts beside a serving quorum");
+      "a pending recovery or the force flag acts beside a serving quorum",
+      "beside a serving quorum");
 PLANT(removed_keeps_voting, "removed-keeps-voting",
-      "a member that has learned of its removal stays in Raft until it exits");
+      "a member that has learned of its removal stays in Raft until it exits",
+      "after it was told of its removal");
 PLANT(rollback_ignored, "rollback-ignored",
-      "a member ignores the proof that it has lost acknowledged entries");
+      "a member ignores the proof that it has lost acknowledged entries",
+      "has not caught up");
 PLANT(live_member_replaced, "live-member-replaced",
-      "a rejoin removes a member that the leader still hears");
+      "a rejoin removes a member that the leader still hears",
+      "which it hears");
 PLANT(damage_stops_all, "damage-stops-all",
-      "a member that cannot repair a record raises CORRUPT");
+      "a member that cannot repair a record raises CORRUPT",
+      "has the CORRUPT alarm");
 PLANT(rejoin_deletes_wal, "rejoin-deletes-wal",
-      "a rejoin deletes the old WAL instead of moving it");
+      "a rejoin deletes the old WAL instead of moving it",
+      "the last segment of a used WAL");
 PLANT(pending_deletes_data, "pending-deletes-data",
-      "a pending rejoin deletes data that was moved back from lost/");
+      "a pending rejoin deletes data that was moved back from lost/",
+      "the last segment of a used WAL");
 PLANT(repair_deletes_copy, "repair-deletes-copy",
-      "a resumed repair deletes kv.damaged before a newer copy replaces it");
+      "a resumed repair deletes kv.damaged before a newer copy replaces it",
+      "while the member has no other store");
 PLANT(unsynced_trusted, "unsynced-trusted",
-      "startup relies on data that a killed process has not synced");
+      "startup relies on data that a killed process has not synced",
+      "that a killed process has not synced");
 PLANT(empty_member_serves, "empty-member-serves",
-      "a member serves clients before it has caught up");
+      "a member serves clients before it has caught up",
+      "serves clients from a new directory");
 PLANT(scrub_stops_at_zeros, "scrub-stops-at-zeros",
-      "the scrub takes zeros for the end of the WAL");
+      "the scrub takes zeros for the end of the WAL", "misses damage");
 PLANT(token_blocks_rejoin, "token-blocks-rejoin",
-      "an emptied member ignores a cluster whose id differs from its settings");
+      "an emptied member ignores a cluster whose id differs from its settings",
+      "has not caught up");
 PLANT(replaced_stays_out, "replaced-stays-out",
-      "a directory whose id a rejoin has replaced never rejoins");
+      "a directory whose id a rejoin has replaced never rejoins",
+      "has not caught up");
 PLANT(recover_keeps_revision, "recover-keeps-revision",
-      "a recovery that loses writes reuses their revisions");
+      "a recovery that loses writes reuses their revisions",
+      "a watcher can resume after it");
 PLANT(inspects_page_cache, "inspects-page-cache",
-      "recover inspect reports entries that a power failure can lose");
+      "recover inspect reports entries that a power failure can lose",
+      "lacks the write");
 
 static const struct startup_row *row_with(enum startup_action action)
 {

@@ -5,9 +5,11 @@
 #include "sim.h"
 
 PLANT(flush_passes_wal, "flush-passes-wal",
-      "the store is flushed past the synced end of the WAL");
+      "the store is flushed past the synced end of the WAL",
+      "although its store had reached");
 PLANT(change_before_sync, "change-before-sync",
-      "a configuration change is applied before its sync");
+      "a configuration change is applied before its sync",
+      "entry->index <= synced");
 
 SIM_WRAP(int, engine_await_wal, struct engine *engine, struct errmsg *msg)
 {

@@ -3,6 +3,8 @@
  * later, so each round uses a new user and role, and ends at its first failure. */
 #include "workloads.h"
 
+#include "faults/nemesis.h"
+
 #include <string.h>
 
 /* A user with a role of the same name, which permits one interval of keys. */
@@ -11,6 +13,13 @@ struct grant {
     ProtobufCBinaryData key;
     ProtobufCBinaryData end;
 };
+
+static bool has_enabled;
+
+bool auth_client_has_enabled(void)
+{
+    return has_enabled;
+}
 
 /* An earlier attempt may have succeeded without a response. */
 static bool manage(struct api_client *root, const char *method, void *request)
@@ -137,6 +146,7 @@ static void tenant_step(struct api_client *client)
         return;
     check_access(client, &tenant, tenant.key, false);
     if (sim_chance(50)) {
+        has_enabled = false;
         (void)manage(client, "Auth/AuthDisable",
                      &(Etcdserverpb__AuthDisableRequest){0});
         client->has_stopped = true;
@@ -150,9 +160,14 @@ static void enable_step(struct api_client *client)
     struct grant app = {login_app, root.key, root.end};
 
     api_client_think(SIM_S / 4);
-    if (add_grant(client, &root) && add_grant(client, &app) &&
-        manage(client, "Auth/AuthEnable",
-               &(Etcdserverpb__AuthEnableRequest){0}))
+    if (!add_grant(client, &root) || !add_grant(client, &app))
+        return;
+    /* One member misses it. */
+    if (sim_chance(500))
+        sim_at(0, NULL, nemesis_crash, NULL);
+    has_enabled = manage(client, "Auth/AuthEnable",
+                         &(Etcdserverpb__AuthEnableRequest){0});
+    if (has_enabled)
         client->step = tenant_step;
 }
 

@@ -163,6 +163,7 @@ static void configure(struct life *life, struct node_config *config)
     const uint64_t simple_ttl_s = 5;
     struct errmsg msg;
 
+    restart_client_prepare(life);
     config->quota_bytes = server_settings.services.quota_bytes;
     /* Each batch takes a sync, and these clients write many more keys. */
     if (is_on)
@@ -181,6 +182,7 @@ static void opened(struct life *life)
     if (!is_on)
         return;
     server_open(life);
+    restart_client_start(server_at(life->slot));
     if (api_phase == API_FAULTS && sim_chance(500))
         api_call_send(api_call_open(server_at(life->slot), "Maintenance/Status",
                                     (struct api_call_options){0}),

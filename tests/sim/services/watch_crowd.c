@@ -11,7 +11,8 @@
 #define SCANS_PER_REVISION 4
 
 PLANT(oldest_watcher_first, "oldest-watcher-first",
-      "each scan serves only the watcher that lags the most");
+      "each scan serves only the watcher that lags the most",
+      "is starved by later ones");
 
 static struct api_call *call;
 static int64_t oldest_rev;

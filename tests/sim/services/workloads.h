@@ -11,6 +11,13 @@ void lock_clients_start(void);
 void admin_client_start(void);
 /* Enables authentication early in the run. */
 void auth_client_start(void);
+/* Returns whether authentication has been enabled, and no request has been sent to disable it. */
+bool auth_client_has_enabled(void);
+
+/* Call the first before a life opens, and the second when its server has. It starts a
+ * client that connects at that moment. */
+void restart_client_prepare(const struct life *life);
+void restart_client_start(struct server *server);
 
 /* Leads the cluster into NOSPACE and out again. Call it in the scheduler, when the other
  * clients have stopped and all members are sound. --auto-defrag must be off. */

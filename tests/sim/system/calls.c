@@ -20,7 +20,8 @@
 
 PLANT(
     cache_trusted, "cache-trusted",
-    "startup reads entries that a failed sync has left only in the page cache");
+    "startup reads entries that a failed sync has left only in the page cache",
+    "WAL pages whose sync has failed");
 
 /* Descriptors from here on are simulated. */
 #define FD_BASE 100000

@@ -2,6 +2,7 @@
  * the trace, whose hash tells whether two runs were the same. */
 #include "chorad/base/check.h"
 #include "chorad/base/crc32c.h"
+#include "plants/plant.h"
 #include "sim.h"
 #include <stdarg.h>
 #include <stdio.h>
@@ -103,7 +104,7 @@ bool sim_step(void)
     sim.life = e.life;
     e.run(e.arg);
     sim.life = NULL;
-    if (sim.over)
+    if (sim.excuse != EXCUSE_NONE)
         longjmp(sim.end, 1);
     return true;
 }
@@ -168,18 +169,38 @@ void sim_say(const char *fmt, ...)
 
 void sim_fail(const char *fmt, ...)
 {
+    char text[1024];
     va_list args;
 
     va_start(args, fmt);
     print_line("FAULT: ", fmt, args);
     va_end(args);
-    _exit(SIM_FAILED);
+    va_start(args, fmt);
+    (void)vsnprintf(text, sizeof(text), fmt, args);
+    va_end(args);
+    _exit(plant_is_found_by(text) ? SIM_FOUND : SIM_FAILED);
 }
 
-void sim_unavoidable(const char *why)
+const char *sim_excuse_text(enum sim_excuse excuse)
 {
-    sim_say("the run ends with an unavoidable loss: %s", why);
-    sim.over = true;
+    static const char *const texts[EXCUSES] = {
+        [EXCUSE_FORGOTTEN_VOTE] =
+            "a member forgets its vote, and elects a second leader",
+        [EXCUSE_FORGOTTEN_TERM] =
+            "a member follows a leader that it had deposed",
+        [EXCUSE_FORGOTTEN_ENTRY] =
+            "a member elects a leader without an entry that it forgot",
+        [EXCUSE_CLONE] = "a clone breaks a promise of its absent original",
+    };
+
+    return texts[excuse];
+}
+
+void sim_unavoidable(enum sim_excuse excuse)
+{
+    sim_say("the run ends with an unavoidable loss: %s",
+            sim_excuse_text(excuse));
+    sim.excuse = excuse;
     if (task_current() != NULL)
         task_park();
     longjmp(sim.end, 1);

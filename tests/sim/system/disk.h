@@ -97,6 +97,8 @@ void disk_note_damage(struct file *file, uint64_t offset);
 bool disk_flip_wal(const char *dir, bool *in_last_mark);
 bool disk_zero_wal(const char *dir);
 bool disk_cut_wal(const char *dir);
+/* Zeroes both meta pages, so that the store does not open. */
+bool disk_zero_store_header(const char *path);
 /* Flips a bit of any page, or only of a record, which has a checksum. */
 bool disk_flip_store(const char *path, bool any_page);
 /* Returns whether this file, or a segment in this directory, was damaged. */

@@ -49,8 +49,6 @@ SIM_WRAP(int, store_open, const struct store_config *config, struct store **out,
          struct errmsg *msg)
 {
     struct store_config small = *config;
-    uint64_t index = 0;
-    uint64_t term;
     int err;
 
     if (small.check_later > 0 && member_settings.checks_pages_later) {
@@ -58,14 +56,12 @@ SIM_WRAP(int, store_open, const struct store_config *config, struct store **out,
         small.cache_bytes = 1;
     }
     err = __real_store_open(&small, out, msg);
-    if (err == 0)
-        store_consistent_index(*out, &index, &term);
-    else if (err != ERR_CORRUPT)
+    if (err < 0 && err != ERR_CORRUPT)
         return err;
     for (unsigned slot = 0; slot < SIM_SLOTS; slot++)
         if (strcmp(config->dir,
                    data_path(volume_data_dir(slot), DATA_STORE).text) == 0)
-            promises_store_opened(slot, index);
+            promises_store_opened(slot, err == 0 ? *out : NULL);
     return err;
 }
 

@@ -91,7 +91,7 @@ static int on_start(void *arg, struct cluster_start *start, struct errmsg *msg)
     if (m->joins.n == 0)
         return first_cluster(start, names[m->slot], msg);
     start->cluster_id = member_first_cluster_id();
-    start->self = m->id;
+    start->self = m->joins_as;
     start->join = true;
     start->list.n = m->joins.n;
     start->list.members = mem_zalloc(m->joins.n * sizeof(*m->joins.members));
@@ -177,13 +177,20 @@ static void die(void *arg)
                          sim_between(SIM_S / 10, 2 * SIM_S));
 }
 
+/* An I/O error excuses only the exit whose message names it. */
+static bool blames_disk(const struct life *life, const char *why)
+{
+    return life->io_failed && (strcasestr(why, err_text(ERR_IO)) != NULL ||
+                               strcasestr(why, err_text(ERR_NOSPC)) != NULL);
+}
+
 static void on_fatal(void *arg, const char *why)
 {
     struct life *life = arg;
 
     sim_say("%u gives up: %s", life->slot, why);
-    SIM_RULE(life->io_failed || life->harmed, "%u gives up: %s", life->slot,
-             why);
+    SIM_RULE(blames_disk(life, why) || life->harmed, "%u gives up: %s",
+             life->slot, why);
     sim_at(SIM_US, NULL, die, life);
 }
 
@@ -192,7 +199,7 @@ static void on_removed(void *arg)
     struct life *life = arg;
 
     SIM_RULE(!member_settings.auto_rejoin || members[life->slot].was_harmed ||
-                 members[life->slot].removed,
+                 members[life->slot].removed || members[life->slot].is_changing,
              "%u was removed although it has its data", life->slot);
     /* With --auto-rejoin, a member that has reached no peer tries again. */
     members[life->slot].removed |=
@@ -303,14 +310,14 @@ static void start_failed(struct life *life, const struct errmsg *msg)
 
     sim_say("%u doesn't start: %s", m->slot, msg->text);
     SIM_RULE(
-        !m->repaired || life->io_failed || m->needs_operator ||
+        !m->repaired || blames_disk(life, msg->text) || m->needs_operator ||
             disk_find(data_path(volume_data_dir(m->slot), DATA_REJOIN_PENDING)
                           .text) != NULL,
         "%u does not start after its repair: %s", m->slot, msg->text);
     if (life->restarts)
         return;
-    SIM_RULE(life->harmed || life->io_failed || m->removed ||
-                 rules_have_ended(),
+    SIM_RULE(life->harmed || blames_disk(life, msg->text) || m->removed ||
+                 m->is_changing || rules_have_ended(),
              "%u doesn't start: %s", m->slot, msg->text);
     end_life(life);
     member_restart_after(m, sim_between(SIM_S, 3 * SIM_S));
@@ -580,7 +587,7 @@ struct member *member_newest(void)
 
 struct member *member_free_slot(void)
 {
-    for (unsigned i = member_settings.first_members; i < SIM_SLOTS; i++)
+    for (unsigned i = member_settings.first_members; i < MEMBER_SPARE_SLOT; i++)
         if (members[i].id == 0)
             return &members[i];
     return NULL;
@@ -589,7 +596,7 @@ struct member *member_free_slot(void)
 void member_join(struct member *m, uint64_t id, bool learner,
                  const struct cluster_list *list)
 {
-    m->id = id;
+    m->id = m->joins_as = id;
     m->learner = learner;
     m->joins.n = list->n;
     m->joins.members = mem_zalloc(list->n * sizeof(*list->members));

@@ -5,6 +5,9 @@
 #include "chorad/cluster.h"
 #include "sim.h"
 
+/* No member is added in this slot. It may run a clone. */
+#define MEMBER_SPARE_SLOT (SIM_SLOTS - 1)
+
 struct member {
     unsigned slot;
     struct life *life; /* NULL: down */
@@ -14,17 +17,19 @@ struct member {
     bool
         needs_operator; /* without --auto-rejoin: a repair cannot cure the harm */
     bool has_synced_entry; /* of any leader */
-    bool was_harmed;       /* at any time of the run */
-    bool forces;           /* its settings have --force-new-cluster */
-    uint64_t directory;    /* of its last life that opened */
-    bool restarts_itself;  /* its next life is a restart in place */
+    bool was_harmed; /* and it has not recovered with undamaged files since */
+    bool forces;     /* its settings have --force-new-cluster */
+    uint64_t directory;   /* of its last life that opened */
+    bool restarts_itself; /* its next life is a restart in place */
     bool removed;
-    bool repaired; /* and has not started since */
+    bool is_changing; /* an operator is adding or removing it (resize.h) */
+    bool repaired;    /* and has not started since */
     bool
         repair_failed; /* the next life opens the node without another attempt */
     uint64_t wal_start; /* when it last crashed */
     bool learner;
     struct cluster_list joins; /* the cluster it joins; else the first one */
+    uint64_t joins_as;         /* its id in that list */
     uint64_t restarts_at;      /* 0: not down, or not by itself */
 };
 

@@ -8,6 +8,7 @@
 #include "chorad/peer.h"
 #include "chorad/raftpb.h"
 #include "disk.h"
+#include "faults/clone.h"
 #include "faults/nemesis.h"
 #include "faults/refound.h"
 #include "member.h"
@@ -68,6 +69,15 @@ void net_heal(void)
 void net_refuse(unsigned from, unsigned to)
 {
     refusals[from][to] = true;
+}
+
+bool net_is_disturbed(unsigned slot)
+{
+    for (unsigned i = 0; i < SIM_SLOTS; i++)
+        if (cuts[slot][i] || cuts[i][slot] || refusals[slot][i] ||
+            refusals[i][slot])
+            return true;
+    return false;
 }
 
 void net_life_ended(const struct life *life)
@@ -280,6 +290,7 @@ static void deliver(void *arg)
         judge(to, parcel->from, false) == PEERS_ACCEPT) {
         CHECK(unpack(&m, parcel) == 0);
         rules_arrived(to->life, &m);
+        clone_check_message(parcel->from_slot, to->life, &m);
         refound_check_message(parcel->from_slot, to->life->slot);
         learn(to, m.from);
         note_remote_sender(to, parcel->from);

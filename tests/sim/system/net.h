@@ -18,6 +18,8 @@ extern struct net_faults net_faults;
 /* Nothing goes from one slot to the other, in this direction. */
 void net_cut(unsigned from, unsigned to, bool cut);
 void net_heal(void);
+/* Returns whether a link of this slot is cut or refused. */
+bool net_is_disturbed(unsigned slot);
 
 /* All connections between the two members have ended, because one of them has
  * or because of something between: who still runs looks whether the other one's
