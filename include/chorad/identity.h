@@ -75,7 +75,7 @@ struct identity {
     uint64_t unapplied; /* entries in the Raft log that may be committed */
     bool forced;   /* --force-new-cluster has taken effect and is still set */
     bool wal_lost; /* the WAL lacks something that this member acknowledged */
-    /* A repair could not check the WAL, and no leader has completed it since. */
+    /* No store showed how far the WAL must reach, and no leader has completed it since. */
     bool wal_unchecked;
     bool removed; /* this member has been removed from this history */
     size_t n;

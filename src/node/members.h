@@ -195,6 +195,9 @@ int members_drop_identity(const char *wal_dir, struct errmsg *msg);
 /* Sets `wal_lost` in the file of a member whose identity has not been loaded. */
 int members_mark_wal_lost(const char *wal_dir, uint64_t member_id,
                           struct errmsg *msg);
+/* The same for `wal_unchecked`. No effect on a member that knows no peer's directory. */
+int members_mark_wal_unchecked(const char *wal_dir, uint64_t member_id,
+                               struct errmsg *msg);
 /* Reads the identity, or creates one. `term` is that of the WAL's hard state. */
 int members_load_identity(struct members *members, const char *wal_dir,
                           const struct cluster_start *start, uint64_t term,

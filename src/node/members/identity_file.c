@@ -112,6 +112,19 @@ int members_mark_wal_lost(const char *wal_dir, uint64_t member_id,
     return err < 0 ? err : identity_write_file(wal_dir, &identity, msg);
 }
 
+int members_mark_wal_unchecked(const char *wal_dir, uint64_t member_id,
+                               struct errmsg *msg)
+{
+    struct identity identity;
+    int err = identity_read_file(wal_dir, member_id, &identity, msg);
+
+    /* etcd and chorad 0.1 write no identity. */
+    if (err == ERR_NOTFOUND || (err == 0 && identity.n < 2))
+        return 0;
+    identity.wal_unchecked = true;
+    return err < 0 ? err : identity_write_file(wal_dir, &identity, msg);
+}
+
 static int read_identity(struct members *members, const char *wal_dir,
                          struct errmsg *msg)
 {

@@ -74,28 +74,19 @@ bool repair_can_check_wal(const struct node_config *config)
     return err == 0 ? applied.index > 0 : err != ERR_CORRUPT;
 }
 
-/* The mark is durable before the damaged store is replaced, and keeps the member
- * from voting (node/members.h). */
-static int mark_wal_unchecked(struct repair_target *target, const char *wal_dir,
-                              struct errmsg *msg)
-{
-    MARK_RARE("repair: the WAL cannot be checked");
-    log_warn("cannot check that the WAL is complete, because the damaged store "
-             "does not open; this member will not vote until a leader has "
-             "brought it up to date");
-    target->identity.wal_unchecked = true;
-    return identity_write_file(wal_dir, &target->identity, msg);
-}
-
 /* The damaged store may be the only evidence that the WAL has lost its tail. */
-static int check_wal_reaches_store(struct repair_target *target,
+static int check_wal_reaches_store(const struct repair_target *target,
                                    const char *wal_dir, struct errmsg *msg)
 {
     struct wal_position applied = {0};
     int err = read_applied_entry(target->config, &applied, msg);
 
-    if (err == ERR_CORRUPT || (err == 0 && applied.index == 0))
-        return mark_wal_unchecked(target, wal_dir, msg);
+    /* The mark is durable before the damaged store is replaced. */
+    if (err == ERR_CORRUPT || (err == 0 && applied.index == 0)) {
+        MARK_RARE("repair: the WAL cannot be checked");
+        return members_mark_wal_unchecked(wal_dir, target->log.metadata.node_id,
+                                          msg);
+    }
     if (err < 0 || applied.index <= target->log.snapshot.index)
         return err;
     err = wal_contents_check_applied(&target->log, applied.index, applied.term,

@@ -6,8 +6,10 @@
 #include "chorad/data_dir.h"
 #include "chorad/import.h"
 
+#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 /* Turns ERR_CORRUPT into a fact. The WAL is inspected last, so its damage is the cause
@@ -57,6 +59,16 @@ static int open_member_domain(struct domain *domain, const char *kv_dir,
                    cause.text);
 }
 
+/* LMDB takes an empty file for a new store. */
+static bool store_is_missing(const struct node_config *config)
+{
+    struct stat st;
+
+    return stat(data_path(config->data_dir, DATA_STORE_FILE).text, &st) == 0
+               ? st.st_size == 0
+               : errno == ENOENT;
+}
+
 /* Opens the store. Before that, it imports a database that etcd has left, or
  * that a leader sent before a crash. */
 static int inspect_store(struct boot *boot, const char *kv_dir,
@@ -67,6 +79,7 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
                                          .wal_dir = startup->wal_dir,
                                          .version = CHORAD_VERSION};
     int err = remove_unfinished_install(kv_dir, msg);
+    bool is_new = store_is_missing(startup->config);
 
     if (err == 0)
         err = repair_undo_rename(startup->config, msg);
@@ -79,6 +92,8 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
         store_consistent_index(startup->domain->store, &boot->applied,
                                &boot->applied_term);
     boot->empty_store = err == 0 && boot->applied == 0;
+    /* The identity is missing too if a crash followed the store's creation. */
+    boot->new_store = boot->empty_store && (is_new || boot->store_copy.n == 0);
     boot->store_has_no_keys =
         err == 0 && mvcc_revision(startup->domain->mvcc) == 1;
     return note_damage(boot, STORE_UNUSABLE, err, msg);

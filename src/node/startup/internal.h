@@ -78,6 +78,7 @@ struct boot {
     uint64_t applied; /* by the store */
     uint64_t applied_term;
     bool empty_store; /* it has opened, and has applied nothing */
+    bool new_store;   /* it is empty, because the previous one is gone */
     bool store_has_no_keys;
     struct identity store_copy; /* zeroed if the store has none */
     struct identity identity;   /* the WAL's, or else that copy */

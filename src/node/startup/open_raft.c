@@ -82,6 +82,10 @@ static int load_member(struct boot *boot, enum startup_action action,
                        &conf->learners.count);
     if (action == ACTION_REJOIN)
         err = rejoin_activate(startup->rejoin, id, msg);
+    /* The store is rebuilt from the WAL, but cannot show that the WAL is complete. */
+    if (action == ACTION_RUN && boot->new_store &&
+        startup_is(&boot->facts, WAL_SOUND))
+        err = members_mark_wal_unchecked(startup->wal_dir, id, msg);
     if (err == 0)
         err =
             members_load_identity(startup->members, startup->wal_dir,
@@ -137,6 +141,10 @@ static void log_member_start(const struct boot *boot)
              LOG_U64("applied-index", boot->startup->engine->applied),
              LOG_U64("entries-in-log", boot->log.entry_count),
              LOG_I64("revision", mvcc_revision(domain->mvcc)));
+    if (identity->wal_unchecked)
+        log_warn("cannot check that the WAL is complete, because the store was "
+                 "lost or did not open; this member does not vote until a "
+                 "leader has brought it up to date");
 }
 
 /* With an index checkpoint, this hash is the first read of most records. The

@@ -84,6 +84,25 @@ func TestUncheckedWALWaitsForQuorum(t *testing.T) {
 	requireVotesAgain(t, sound, damaged, stale)
 }
 
+// The WAL still begins at the first entry, so the store is rebuilt without a repair.
+func TestUncheckedWALDoesNotVoteWithRebuiltStore(t *testing.T) {
+	t.Parallel()
+	for name, lose := range map[string]func(kv string) error{
+		"directory": os.RemoveAll,
+		"contents":  func(kv string) error { return os.Truncate(filepath.Join(kv, "data.mdb"), 0) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			sound, damaged, stale := loseTailAndStore(t, startThree(t))
+			harness.Must(t, lose(filepath.Join(damaged.DataDir, "member/kv")))
+			launch(t, stale, damaged)
+			requireNoQuorum(t, stale)
+			awaitLog(t, damaged, "does not vote")
+			requireVotesAgain(t, sound, damaged, stale)
+		})
+	}
+}
+
 // A repair that has begun continues without a quorum, also across a restart.
 func TestUncheckedWALDoesNotVoteAfterRepair(t *testing.T) {
 	t.Parallel()

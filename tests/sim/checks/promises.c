@@ -126,9 +126,8 @@ void promises_store_opened(unsigned slot, struct store *store)
     store_consistent_index(store, &index, &term);
     if (last_run[slot].flushed > index)
         last_run[slot].flushed = index;
-    /* A repair has opened the damaged store with fewer checks, and compares the WAL. Or an
-     * operator has deleted it, and the member takes the WAL for complete, as etcd does. */
-    if (member_is_damaged(member_at(slot)) || index == 0)
+    /* A repair has opened the damaged store with fewer checks, and compares the WAL. */
+    if (member_is_damaged(member_at(slot)))
         last_run[slot].owed = 0;
 }
 
