@@ -131,13 +131,15 @@ static void on_size_poll_ended(struct ask_all *ask)
         end_quota_round(q, ERR_NO_SPACE);
     else if (verdict.action == QUOTA_ALARM)
         raise_nospace(q);
+    else if (verdict.action == QUOTA_UNKNOWN)
+        end_quota_round(q, ERR_TIMEOUT);
     else
         continue_over_quota(q);
 }
 
 /* ---- polling the other voters ---- */
 
-/* etcd does not serve GET /chorad/status. */
+/* etcd does not serve GET /chorad/status, and a proxy may refuse it. */
 static void on_size_status(struct ask_all *ask, uint64_t id, int err,
                            unsigned code, struct bytes body)
 {
@@ -146,7 +148,7 @@ static void on_size_status(struct ask_all *ask, uint64_t id, int err,
     struct member_status status = {0};
 
     (void)id;
-    if (err == 0 && code == 404)
+    if (err == 0 && code >= 400 && code < 500)
         buf_append(&q->sizes, &unknown, sizeof(unknown));
     else if (err == 0 && code == 200 &&
              member_status_decode(body, &status) == 0 && !status.repairing)

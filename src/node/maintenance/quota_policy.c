@@ -20,32 +20,41 @@ static uint64_t size_reached_by(const struct quota_facts *facts, size_t count)
 /* The others are measured against this member's quota, so the smallest quota limits the
  * cluster, as in etcd. They count as full from 90 % on, because the sizes of healthy
  * members differ a little. */
-static uint64_t room_of_quorum(const struct quota_facts *facts)
+static uint64_t room_of(const struct quota_facts *facts, uint64_t size)
 {
-    size_t others = facts->voters / 2 + 1 - facts->is_voter;
     uint64_t usable = facts->quota_bytes - facts->quota_bytes / 10;
-    uint64_t size;
 
-    if (others == 0)
-        return 0;
-    /* A network fault does not make the cluster full. */
-    if (facts->n_sizes < others)
-        return facts->earlier_room_bytes;
-    size = size_reached_by(facts, others);
     return size < usable ? usable - size : 0;
+}
+
+/* A full voter does not count, because it may be about to exit too. */
+static bool others_have_quorum(const struct quota_facts *facts)
+{
+    size_t with_room = 0;
+
+    for (size_t i = 0; i < facts->n_sizes; i++)
+        with_room += room_of(facts, facts->sizes[i]) > 0;
+    return with_room > facts->voters / 2;
 }
 
 struct quota_verdict quota_decide(const struct quota_facts *facts)
 {
-    uint64_t room = room_of_quorum(facts);
+    size_t others = facts->voters / 2 + 1 - facts->is_voter;
+    uint64_t room = facts->earlier_room_bytes;
 
+    if (others == 0)
+        return (struct quota_verdict){.action = QUOTA_ALARM};
+    /* A network fault does not make the cluster full. */
+    if (facts->n_sizes >= others)
+        room = room_of(facts, size_reached_by(facts, others));
+    else if (facts->cost >= room || facts->is_stuck)
+        return (struct quota_verdict){.action = QUOTA_UNKNOWN};
     if (facts->cost >= room)
         return (struct quota_verdict){.action = QUOTA_ALARM};
     if (!facts->is_stuck)
         return (struct quota_verdict){QUOTA_CONTINUE, room};
     /* If the quorum needs this member, only the alarm can bound its store, and it
      * keeps reads available. */
-    return (struct quota_verdict){.action = facts->n_sizes > facts->voters / 2
-                                                ? QUOTA_EXIT
-                                                : QUOTA_ALARM};
+    return (struct quota_verdict){
+        .action = others_have_quorum(facts) ? QUOTA_EXIT : QUOTA_ALARM};
 }

@@ -24,6 +24,7 @@ struct quota_facts {
 
 enum quota_action {
     QUOTA_ALARM,    /* raise NOSPACE */
+    QUOTA_UNKNOWN,  /* too few voters have responded */
     QUOTA_CONTINUE, /* only this member is full */
     QUOTA_EXIT,     /* the same, but its store would grow without bound */
 };

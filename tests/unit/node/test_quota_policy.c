@@ -27,7 +27,8 @@ static const struct row {
     {"two of five", 5, 4, {100, 2000, 300, 200}, 0, {QUOTA_CONTINUE, 600}},
     {"three of five", 5, 4, {100, 2000, 950, 200}, 0, {QUOTA_ALARM}},
     {"beside etcd", 3, 2, {100, ETCD}, 0, {QUOTA_ALARM}},
-    {"no response", 3, 0, {0}, 0, {QUOTA_ALARM}},
+    {"no response", 3, 0, {0}, 0, {QUOTA_UNKNOWN}},
+    {"stuck, and no response", 3, 0, {0}, STUCK | HAD_ROOM, {QUOTA_UNKNOWN}},
     {"no response this time", 3, 0, {0}, HAD_ROOM, {QUOTA_CONTINUE, 500}},
     {"a learner", 1, 1, {100}, LEARNER, {QUOTA_CONTINUE, 800}},
     {"a learner and a voter",
@@ -41,6 +42,12 @@ static const struct row {
     {"stuck, and one is down", 3, 1, {100}, STUCK, {QUOTA_ALARM}},
     {"stuck, of two", 2, 1, {100}, STUCK, {QUOTA_ALARM}},
     {"two are stuck", 3, 2, {100, 1000}, STUCK, {QUOTA_ALARM}},
+    {"two of five are stuck, and one is down",
+     5,
+     3,
+     {100, 100, 1000},
+     STUCK,
+     {QUOTA_ALARM}},
 };
 
 static void test_verdicts(void **state)
