@@ -116,8 +116,10 @@ void app_on_removed(void *arg)
                   "recover` or --force-new-cluster; to use this machine "
                   "again, empty the data directory and run `etcdctl member "
                   "add`. After a recovery, --auto-rejoin adds it instead. "
-                  "If the recovery was a mistake, keep this data and "
-                  "rebuild the cluster from it with `chorad recover`"));
+                  "If --force-new-cluster was a mistake, keep this data, stop "
+                  "the forced member and restart the others. If the recovery "
+                  "was a mistake, keep this data and rebuild the cluster from "
+                  "it with `chorad recover`"));
     /* A removal before the member became ready counts as a failed startup. */
     app->exit_status = app->was_ready ? 0 : 1;
     begin_stop(app);

@@ -19,7 +19,7 @@ uint64_t members_process_timeout_ms(const struct members *members);
 /* Returns a request for MEMBERS_PROCESS_PATH, without its recipient and callback. */
 struct peers_call members_process_call(const struct members *members);
 /* Returns the process id in the response to it, or 0 unless that process has the id and
- * the data directory of member `id`. */
+ * the data directory of member `id`, and this member's history. */
 uint64_t members_read_process(const struct members *members, uint64_t id,
                               unsigned status, struct bytes body);
 /* Call for each message from the member. */

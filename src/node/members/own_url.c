@@ -81,6 +81,26 @@ static void on_own_url_named(struct peers_call *call, int err, unsigned status,
     }
 }
 
+/* The startup has ignored the flag, because it took this process for the registered member.
+ * On a copy whose original is stopped, clients would then change the original cluster. */
+static void check_forced_copy(struct members *members,
+                              const struct cluster_member *self)
+{
+    const struct node_config *config = members->config;
+
+    if (!config->force_new_cluster || members->identity.forced_history ||
+        cluster_find_at(members->domain->cluster,
+                        (char *const *)(uintptr_t)config->peer_urls) != self)
+        return;
+    log_error("--force-new-cluster was ignored, but this process does not "
+              "respond at its registered peer URL; it is treated as a copy "
+              "until a peer reaches it",
+              LOG_STR("remedy",
+                      "to force a copy, copy the data again, and start it with "
+                      "its own --initial-advertise-peer-urls"));
+    members_set_copy(members, true);
+}
+
 static void ask_own_url(struct members *members, const char *url)
 {
     struct own_url_check *check = &members->own_url;
@@ -116,6 +136,7 @@ void members_check_own_url(struct members *members)
     }
     check->cursor = 0;
     check->due_ns = clock_mono_ns() + members->config->election_ms * NS_PER_MS;
+    check_forced_copy(members, self);
     end_own_url_wait(members);
 }
 

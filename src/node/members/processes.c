@@ -51,8 +51,9 @@ void members_put_process(const struct members *members, struct buf *out)
 {
     uint64_t id = members->domain->member_id;
 
-    buf_printf(out, "%" PRIx64 " %" PRIx64 " %" PRIx64 "\n", id,
-               identity_directory(&members->identity, id), members->process_id);
+    buf_printf(out, "%" PRIx64 " %" PRIx64 " %" PRIx64 " %" PRIx64 "\n", id,
+               identity_directory(&members->identity, id),
+               members->identity.history, members->process_id);
 }
 
 uint64_t members_process_timeout_ms(const struct members *members)
@@ -76,6 +77,7 @@ uint64_t members_read_process(const struct members *members, uint64_t id,
     char text[PROCESS_TEXT_MAX] = "";
     char *at = text;
     uint64_t directory;
+    uint64_t history;
 
     if (status != 200 || body.len == 0 || body.len >= sizeof(text))
         return 0;
@@ -84,7 +86,14 @@ uint64_t members_read_process(const struct members *members, uint64_t id,
         return 0;
     /* An emptied member can have the same id, but is not the original. */
     directory = strtoull(at, &at, 16);
-    return known == 0 || directory == known ? strtoull(at, NULL, 16) : 0;
+    if (known != 0 && directory != known)
+        return 0;
+    /* Nor is the member from which a recovered or forced cluster was copied. */
+    history = strtoull(at, &at, 16);
+    if (history != 0 && members->identity.history != 0 &&
+        history != members->identity.history)
+        return 0;
+    return strtoull(at, NULL, 16);
 }
 
 /* ---- the records ---- */

@@ -72,8 +72,8 @@ void members_removed_self(struct members *members, bool verified)
     members->removed = true;
     members->removed_ns = clock_mono_ns();
     leave_raft(members, "this member has been removed from the cluster");
-    log_warn("this member has been permanently removed from the cluster; its "
-             "data directory must be removed before it can join again",
+    log_warn("this member has been permanently removed from the cluster; it "
+             "cannot join that cluster again with its data directory",
              LOG_HEX("local-member-id", members->domain->member_id),
              LOG_STR("data-dir", members->config->data_dir));
 }

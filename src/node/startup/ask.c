@@ -123,7 +123,8 @@ static struct peer_report ask_for_offer(const struct boot *boot,
                         usable_id(boot, response.cluster_id));
     if (founds_other_cluster(boot, &response))
         response.peers = PEERS_OTHER_CLUSTER;
-    if (config->resizable)
+    /* An instruction is judged as on any other host. */
+    if (config->resizable && startup_is(&boot->facts, INSTRUCTION_NONE))
         response.peers = report_classify_resized(
             &response, offer.status, config->peer_urls,
             startup_is(&boot->facts, WAL_NONE) ? 0

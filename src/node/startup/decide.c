@@ -36,8 +36,8 @@ const struct startup_row startup_table[] = {
      "a quorum of the old members is serving; to recover anyway, stop them. To "
      "rehearse on a copy, block its access to them. If this is the original "
      "member and no recovery is needed, delete member/recovery.pending"},
-    {{INSTRUCTION_FORCE, PEERS_EXPECTING, PEERS_ADDED, PEERS_UNDECIDED,
-      PEERS_REFUSING, PEERS_OTHER_HISTORY, PEERS_OFFERING, QUORUM_YES},
+    {{INSTRUCTION_FORCE, PEERS_EXPECTING, PEERS_UNDECIDED, PEERS_REFUSING,
+      PEERS_OTHER_HISTORY, PEERS_OFFERING, QUORUM_YES},
      ACTION_IGNORE_FORCE,
      "a quorum of the other members is serving; remove the flag from the "
      "settings"},
@@ -77,6 +77,11 @@ const struct startup_row startup_table[] = {
     {{PEERS_UNLISTED, QUORUM_YES, RESIZE_ON},
      ACTION_WAIT,
      "the other members do not list this member; " AWAIT_RESIZE},
+    {{PEERS_OTHER_HISTORY, QUORUM_YES, RESIZE_ON},
+     ACTION_WAIT,
+     "the other members have another history, so this data may be the only "
+     "copy; if it is not needed, empty this member's volume (in Helm, delete "
+     "its claim and its pod)"},
     {{WAL_NONE, PEERS_UNLISTED, PEERS_ADDED, RESIZE_ON},
      ACTION_WAIT,
      "the other members have no quorum; " AWAIT_RESIZE},
@@ -117,7 +122,8 @@ const struct startup_row startup_table[] = {
     {{WAL_UNCHECKED, REPAIR_POSSIBLE, REPAIR_FAILED, QUORUM_NO},
      ACTION_WAIT,
      "the store does not open, so the WAL cannot be checked, and the other "
-     "members have no quorum; " RESTORE_QUORUM},
+     "members have no quorum; the store is repaired once they have "
+     "one: " RESTORE_QUORUM},
 
     /* Rejoins. */
     {{WAL_NONE, WAL_UNUSED, AUTO_ON, PEERS_OFFERING},

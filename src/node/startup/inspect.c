@@ -54,8 +54,8 @@ static int open_member_domain(struct domain *domain, const char *kv_dir,
         return err;
     cause = *msg;
     return err_set(msg, err,
-                   "%s; the store is damaged: replace this member, or restore "
-                   "the cluster from a snapshot",
+                   "%s; the store is damaged: unless it is repaired, replace "
+                   "this member, or restore the cluster from a snapshot",
                    cause.text);
 }
 

@@ -3,19 +3,61 @@ package waits
 import (
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 
 	"chorad.tests/api/harness"
 )
+
+// copyStopped stops the member, and returns a server with a copy of its data and other ports.
+func copyStopped(t *testing.T, original *harness.Server, options harness.Options) *harness.Server {
+	t.Helper()
+	stop(t, original)
+	copied := harness.New(t, options)
+	harness.Must(t, os.CopyFS(filepath.Join(copied.DataDir, "member"), os.DirFS(filepath.Join(original.DataDir, "member"))))
+	return copied
+}
+
+func TestForcedCopyLeavesOriginalClusterAlone(t *testing.T) {
+	t.Parallel()
+	cluster := startThree(t)
+	original, other := cluster.Members[0], cluster.Members[1]
+	put(t, original, "production")
+	sameURL := copyStopped(t, original, harness.Options{Args: slices.Concat(fast,
+		[]string{"--force-new-cluster", "--initial-advertise-peer-urls", original.PeerURL})})
+	put(t, other, "the others have a quorum")
+	for range 2 {
+		logged := strings.Count(sameURL.Log(), "treated as a copy")
+		launch(t, sameURL)
+		harness.Await(t, "the copy is refused", func() bool { return strings.Count(sameURL.Log(), "treated as a copy") > logged })
+		sameURL.Kill()
+	}
+
+	launch(t, original)
+	requireKey(t, original, "production")
+	ownURL := copyStopped(t, original, underClusterStart("--force-new-cluster"))
+	launch(t, ownURL)
+	put(t, ownURL, "rehearsal")
+	if has(t, other, "rehearsal") {
+		t.Fatal("a write to the copy has reached the original cluster")
+	}
+
+	// The copy's registered peer URL is still the original's.
+	launch(t, original)
+	requireKey(t, original, "production")
+	addLearner(t, ownURL, harness.New(t, harness.Options{}))
+	ownURL.Kill()
+	launch(t, ownURL)
+	put(t, ownURL, "with a learner")
+}
 
 func TestRecoveryOfCopyExitsBesideOriginal(t *testing.T) {
 	t.Parallel()
 	cluster := startThree(t)
 	original := cluster.Members[0]
 	put(t, original, "production")
-	stop(t, original)
-	copied := harness.New(t, harness.Options{Args: fast})
-	harness.Must(t, os.CopyFS(filepath.Join(copied.DataDir, "member"), os.DirFS(filepath.Join(original.DataDir, "member"))))
+	copied := copyStopped(t, original, harness.Options{Args: fast})
 	launch(t, original)
 	requireKey(t, original, "production")
 

@@ -85,7 +85,7 @@ func TestClusterStartKeepsOtherHistory(t *testing.T) {
 	first.Restart(t)
 	addLearner(t, first, second)
 	launch(t, second)
-	awaitLog(t, second, "different history")
+	awaitLog(t, second, "delete its claim")
 	if _, err := os.Stat(filepath.Join(second.DataDir, "lost")); err == nil {
 		t.Error("the data of another history was moved aside")
 	}

@@ -134,7 +134,8 @@ static bool can_occur(const struct startup_facts *f)
         (!IS(WAL_NONE) ||
          IS(REJOIN_PENDING, AUTO_ON, INITIAL_EXISTING, RESIZE_ON)))
         return false;
-    if ((IS(PEERS_ADDED) && IS(RESIZE_OFF)) ||
+    if ((IS(PEERS_ADDED) &&
+         IS(RESIZE_OFF, INSTRUCTION_FORCE, INSTRUCTION_RECOVER)) ||
         (IS(WAL_UNCHECKED) && IS(STORE_SOUND, REPAIR_IMPOSSIBLE)))
         return false;
     return !IS(ID_REPLACED, ID_REMOVED, ID_DIVERGED, STORE_BAD_RECORD,
@@ -147,8 +148,10 @@ static bool can_occur(const struct startup_facts *f)
 /* Whether the rows for `chorad cluster start` apply. */
 static bool awaits_resize(const struct startup_facts *f)
 {
-    return IS(RESIZE_ON) && IS(PEERS_UNLISTED, PEERS_ADDED) &&
-           IS(WAL_NONE, QUORUM_YES);
+    return IS(RESIZE_ON) &&
+           (IS(QUORUM_YES)
+                ? IS(PEERS_UNLISTED, PEERS_ADDED, PEERS_OTHER_HISTORY)
+                : IS(PEERS_UNLISTED, PEERS_ADDED) && IS(WAL_NONE));
 }
 
 #define KEEPS_ID ACTION_RUN, ACTION_REFUSE_CLIENTS, ACTION_ALARM, ACTION_REPAIR
