@@ -34,8 +34,8 @@
  *
  * The file <wal-dir>/identity has that line, preceded by version=1 and forced=0|1 and
  * followed by crc=<CRC-32C of the bytes before "crc="> and a newline. The fields
- * first=1, forced-history=1, lost=1, unchecked=1 and removed=1 are present only while they
- * are set, and so are parent, parent-index, backup-url, backup-history and
+ * first=1, forced-history=1, maybe-copy=1, lost=1, unchecked=1 and removed=1 are present
+ * only while they are set, and so are parent, parent-index, backup-url, backup-history and
  * backup-encrypted=1.
  *
  * The store's directory has a copy of the file, which ties the store to its history when
@@ -73,7 +73,10 @@ struct identity {
     /* These two only show the operator which side has data. */
     uint64_t revision;
     uint64_t unapplied; /* entries in the Raft log that may be committed */
-    bool forced;   /* --force-new-cluster has taken effect and is still set */
+    bool forced; /* --force-new-cluster has taken effect and is still set */
+    /* That flag was ignored beside a quorum, and this directory has not been reached at
+     * the registered peer URL since. */
+    bool maybe_copy;
     bool wal_lost; /* the WAL lacks something that this member acknowledged */
     /* No store showed how far the WAL must reach, and no leader has completed it since. */
     bool wal_unchecked;

@@ -103,7 +103,7 @@ void app_on_removed(void *arg)
         return;
     log_error(
         "the member has been permanently removed from the cluster; its "
-        "data-dir must be removed",
+        "data-dir cannot be used in that cluster again",
         LOG_STR("data-dir", app->config->data_dir),
         LOG_STR(
             "remedy",

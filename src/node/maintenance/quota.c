@@ -102,6 +102,16 @@ static void continue_over_quota(struct quota_check *q)
     end_quota_round(q, 0);
 }
 
+static void refuse_without_verdict(struct quota_check *q)
+{
+    if (log_rate_is_due(&q->warn_ns, clock_mono_ns(), WARN_EVERY_NS))
+        log_warn("refusing writes: this member's database has reached the "
+                 "quota, and too few voters have reported their sizes",
+                 LOG_STR("remedy", "start the other members, and let peer "
+                                   "proxies pass " MEMBER_STATUS_PATH));
+    end_quota_round(q, ERR_TIMEOUT);
+}
+
 static bool refuses_writes(const struct maintenance *maintenance)
 {
     return engine_ends(maintenance->engine) ||
@@ -132,7 +142,7 @@ static void on_size_poll_ended(struct ask_all *ask)
     else if (verdict.action == QUOTA_ALARM)
         raise_nospace(q);
     else if (verdict.action == QUOTA_UNKNOWN)
-        end_quota_round(q, ERR_TIMEOUT);
+        refuse_without_verdict(q);
     else
         continue_over_quota(q);
 }

@@ -21,6 +21,13 @@ static void end_own_url_wait(struct members *members)
         peers_suspend(members->remote.peers, members->is_copy);
 }
 
+static void confirm_original(struct members *members)
+{
+    members->identity_changed |= members->identity.maybe_copy;
+    members->identity.maybe_copy = false;
+    end_own_url_wait(members);
+}
+
 static const struct cluster_member *find_self(const struct members *members)
 {
     return cluster_find(members->domain->cluster, members->domain->member_id);
@@ -54,7 +61,7 @@ void members_note_dialed(struct members *members)
                  "so it is no longer treated as a copy");
     members->was_dialed = true;
     members_set_copy(members, false);
-    end_own_url_wait(members);
+    confirm_original(members);
 }
 
 static void on_own_url_named(struct peers_call *call, int err, unsigned status,
@@ -75,7 +82,7 @@ static void on_own_url_named(struct peers_call *call, int err, unsigned status,
         members_check_own_url(members);
     } else if (at_url == members->process_id) {
         check->reached_self = true;
-        end_own_url_wait(members);
+        confirm_original(members);
     } else {
         members_note_copy(members, id);
     }
@@ -83,14 +90,9 @@ static void on_own_url_named(struct peers_call *call, int err, unsigned status,
 
 /* The startup has ignored the flag, because it took this process for the registered member.
  * On a copy whose original is stopped, clients would then change the original cluster. */
-static void check_forced_copy(struct members *members,
-                              const struct cluster_member *self)
+static void check_forced_copy(struct members *members)
 {
-    const struct node_config *config = members->config;
-
-    if (!config->force_new_cluster || members->identity.forced_history ||
-        cluster_find_at(members->domain->cluster,
-                        (char *const *)(uintptr_t)config->peer_urls) != self)
+    if (!members->identity.maybe_copy)
         return;
     log_error("--force-new-cluster was ignored, but this process does not "
               "respond at its registered peer URL; it is treated as a copy "
@@ -136,7 +138,7 @@ void members_check_own_url(struct members *members)
     }
     check->cursor = 0;
     check->due_ns = clock_mono_ns() + members->config->election_ms * NS_PER_MS;
-    check_forced_copy(members, self);
+    check_forced_copy(members);
     end_own_url_wait(members);
 }
 

@@ -59,14 +59,20 @@ static int open_member_domain(struct domain *domain, const char *kv_dir,
                    cause.text);
 }
 
-/* LMDB takes an empty file for a new store. */
-static bool store_is_missing(const struct node_config *config)
+/* Removes the identity of a store whose file is missing, or empty, which LMDB
+ * takes for a new store. Until a startup writes it again, its absence shows
+ * that the store was lost. */
+static int forget_lost_store(struct boot *boot, const char *kv_dir,
+                             struct errmsg *msg)
 {
+    const char *data_dir = boot->startup->config->data_dir;
     struct stat st;
+    bool is_lost = stat(data_path(data_dir, DATA_STORE_FILE).text, &st) == 0
+                       ? st.st_size == 0
+                       : errno == ENOENT;
 
-    return stat(data_path(config->data_dir, DATA_STORE_FILE).text, &st) == 0
-               ? st.st_size == 0
-               : errno == ENOENT;
+    boot->new_store = is_lost || boot->store_copy.n == 0;
+    return is_lost ? members_drop_identity(kv_dir, msg) : 0;
 }
 
 /* Opens the store. Before that, it imports a database that etcd has left, or
@@ -79,12 +85,13 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
                                          .wal_dir = startup->wal_dir,
                                          .version = CHORAD_VERSION};
     int err = remove_unfinished_install(kv_dir, msg);
-    bool is_new = store_is_missing(startup->config);
 
     if (err == 0)
         err = repair_undo_rename(startup->config, msg);
     if (err == 0)
         err = import_run(&import, msg);
+    if (err == 0)
+        err = forget_lost_store(boot, kv_dir, msg);
     if (err == 0)
         err = open_member_domain(startup->domain, kv_dir, msg);
     /* A store with a damaged record still shows how far the WAL must reach. */
@@ -92,8 +99,7 @@ static int inspect_store(struct boot *boot, const char *kv_dir,
         store_consistent_index(startup->domain->store, &boot->applied,
                                &boot->applied_term);
     boot->empty_store = err == 0 && boot->applied == 0;
-    /* The identity is missing too if a crash followed the store's creation. */
-    boot->new_store = boot->empty_store && (is_new || boot->store_copy.n == 0);
+    boot->new_store &= boot->empty_store;
     boot->store_has_no_keys =
         err == 0 && mvcc_revision(startup->domain->mvcc) == 1;
     return note_damage(boot, STORE_UNUSABLE, err, msg);

@@ -83,8 +83,7 @@ static int load_member(struct boot *boot, enum startup_action action,
     if (action == ACTION_REJOIN)
         err = rejoin_activate(startup->rejoin, id, msg);
     /* The store is rebuilt from the WAL, but cannot show that the WAL is complete. */
-    if (action == ACTION_RUN && boot->new_store &&
-        startup_is(&boot->facts, WAL_SOUND))
+    if (err == 0 && boot->new_store && startup_is(&boot->facts, WAL_SOUND))
         err = members_mark_wal_unchecked(startup->wal_dir, id, msg);
     if (err == 0)
         err =
@@ -96,6 +95,7 @@ static int load_member(struct boot *boot, enum startup_action action,
      * Raft starts, so that a flag that stays in the settings never takes effect
      * later. */
     identity->forced = spent;
+    identity->maybe_copy = boot->force_ignored && action == ACTION_RUN;
     return members_save_identity(startup->members, msg);
 }
 
@@ -144,7 +144,10 @@ static void log_member_start(const struct boot *boot)
     if (identity->wal_unchecked)
         log_warn("cannot check that the WAL is complete, because the store was "
                  "lost or did not open; this member does not vote until a "
-                 "leader has brought it up to date");
+                 "leader has brought it up to date",
+                 LOG_STR("remedy",
+                         "start the other members; if they have no "
+                         "quorum without this one, use `chorad recover`"));
 }
 
 /* With an index checkpoint, this hash is the first read of most records. The

@@ -67,6 +67,7 @@ static void ignore_force(struct boot *boot, const struct startup_row *row)
     MARK_RARE("startup: --force-new-cluster is ignored");
     log_error("ignoring --force-new-cluster", LOG_STR("reason", row->reason));
     startup_set(&boot->facts, INSTRUCTION_NONE);
+    boot->force_ignored = boot->report.quorum;
     if (startup_is(&boot->facts, RESIZE_ON)) {
         startup_set(&boot->facts, PEERS_UNASKED);
         startup_set(&boot->facts, QUORUM_NO);

@@ -28,6 +28,8 @@ void identity_format(const struct identity *identity, struct buf *out)
                    identity->backup_url, identity->backup_history);
     if (identity->backup_encrypted)
         buf_printf(out, " backup-encrypted=1");
+    if (identity->maybe_copy)
+        buf_printf(out, " maybe-copy=1");
     if (identity->wal_lost)
         buf_printf(out, " lost=1");
     if (identity->wal_unchecked)
@@ -106,6 +108,7 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                  : name_is(name, "first")            ? &out->first
                  : name_is(name, "forced-history")   ? &out->forced_history
                  : name_is(name, "backup-encrypted") ? &out->backup_encrypted
+                 : name_is(name, "maybe-copy")       ? &out->maybe_copy
                  : name_is(name, "lost")             ? &out->wal_lost
                  : name_is(name, "unchecked")        ? &out->wal_unchecked
                  : name_is(name, "removed")          ? &out->removed

@@ -103,6 +103,23 @@ func TestUncheckedWALDoesNotVoteWithRebuiltStore(t *testing.T) {
 	}
 }
 
+// The first startup creates a new store, and then fails on a damaged identity file.
+func TestLostStoreOutlastsFailedStartup(t *testing.T) {
+	t.Parallel()
+	sound, damaged, stale := loseTailAndStore(t, startThree(t))
+	harness.Must(t, os.Remove(filepath.Join(damaged.DataDir, "member/kv/data.mdb")))
+	path := filepath.Join(damaged.DataDir, "member/wal/identity")
+	identity, err := os.ReadFile(path)
+	harness.Must(t, err)
+	harness.WriteFile(t, path, "damaged", 0o600)
+	launch(t, damaged)
+	awaitExit(t, damaged, "this member cannot start")
+	harness.WriteFile(t, path, string(identity), 0o600)
+	launch(t, stale, damaged)
+	requireNoQuorum(t, stale)
+	requireVotesAgain(t, sound, damaged, stale)
+}
+
 // A repair that has begun continues without a quorum, also across a restart.
 func TestUncheckedWALDoesNotVoteAfterRepair(t *testing.T) {
 	t.Parallel()
