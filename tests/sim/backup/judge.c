@@ -76,7 +76,7 @@ static void compare_hash(const struct restore *r)
     if (err != ERR_COMPACTED && err != ERR_FUTURE_REV)
         rules_read_ended(sim.life, err);
     SIM_RULE(err < 0 || live.compact_rev != r->hash.compact_rev ||
-                 live.hash == r->hash.hash,
+                 mvcc_hash_matches(&live, r->hash.hash),
              "the hash differs from %u's after a restore to revision %" PRIu64,
              sim.life->slot, r->reached.revision);
 }

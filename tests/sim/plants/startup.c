@@ -14,7 +14,7 @@ PLANT(force_acts_again, "force-acts-again",
       "--force-new-cluster is not spent for a member that joined with it",
       "has not caught up");
 PLANT(instruction_not_canceled, "instruction-not-canceled",
-      "a pending recovery or the force flag acts beside a serving quorum",
+      "--force-new-cluster acts beside a serving quorum",
       "beside a serving quorum");
 PLANT(removed_keeps_voting, "removed-keeps-voting",
       "a member that has learned of its removal stays in Raft until it exits",
@@ -57,6 +57,23 @@ PLANT(recover_keeps_revision, "recover-keeps-revision",
 PLANT(inspects_page_cache, "inspects-page-cache",
       "recover inspect reports entries that a power failure can lose",
       "lacks the write");
+PLANT(restart_serves_past, "restart-serves-past",
+      "a restarted member serves at once if it has caught up before",
+      "serves the past after its startup");
+PLANT(unchecked_wal_votes, "unchecked-wal-votes",
+      "a store that does not open is repaired without a quorum, and its member "
+      "votes",
+      "votes with a WAL that it could not check");
+PLANT(recovery_skipped, "recovery-skipped",
+      "a member with a recovery plan runs in its old cluster if that has a "
+      "quorum",
+      "without carrying out its recovery");
+PLANT(clone_accepted, "clone-accepted",
+      "members accept any process that has a member's id",
+      "is displaced by its clone");
+PLANT(clone_acks_kept, "clone-acks-kept",
+      "a leader keeps a clone's acknowledgements when the original returns",
+      "is displaced by its clone");
 
 static const struct startup_row *row_with(enum startup_action action)
 {
@@ -71,11 +88,12 @@ SIM_WRAP(const struct startup_row *, startup_decide,
 {
     const struct startup_row *row = __real_startup_decide(facts);
 
-    if (instruction_not_canceled.on &&
-        row->action == ACTION_CANCEL_INSTRUCTION &&
+    if (instruction_not_canceled.on && row->action == ACTION_IGNORE_FORCE &&
         startup_is(facts, WAL_SOUND))
-        return row_with(startup_is(facts, INSTRUCTION_FORCE) ? ACTION_FORCE
-                                                             : ACTION_RECOVER);
+        return row_with(ACTION_FORCE);
+    if (recovery_skipped.on && row->action == ACTION_EXIT &&
+        startup_is(facts, INSTRUCTION_RECOVER) && startup_is(facts, WAL_SOUND))
+        return row_with(ACTION_RUN);
     if (damage_stops_all.on && row->action == ACTION_REFUSE_CLIENTS &&
         startup_is(facts, STORE_BAD_RECORD))
         return row_with(ACTION_ALARM);
@@ -183,4 +201,46 @@ SIM_WRAP(int, wal_sync_stopped, const char *dir, struct errmsg *msg)
 SIM_WRAP(int, data_dir_sync, const char *data_dir, struct errmsg *msg)
 {
     return unsynced_trusted.on ? 0 : __real_data_dir_sync(data_dir, msg);
+}
+
+SIM_WRAP(enum node_stage, node_startup_stage, const struct node *node)
+{
+    return restart_serves_past.on && node_has_caught_up(node)
+               ? NODE_SERVING
+               : __real_node_startup_stage(node);
+}
+
+SIM_WRAP(bool, repair_can_check_wal, const struct node_config *config)
+{
+    return unchecked_wal_votes.on || __real_repair_can_check_wal(config);
+}
+
+SIM_WRAP(int, members_mark_wal_unchecked, const char *wal_dir,
+         uint64_t member_id, struct errmsg *msg)
+{
+    return unchecked_wal_votes.on
+               ? 0
+               : __real_members_mark_wal_unchecked(wal_dir, member_id, msg);
+}
+
+SIM_WRAP(enum peers_verdict, members_judge_process, struct members *members,
+         uint64_t id, uint64_t process_id, bool at_url)
+{
+    return clone_accepted.on
+               ? PEERS_ACCEPT
+               : __real_members_judge_process(members, id, process_id, at_url);
+}
+
+SIM_WRAP(uint64_t, members_read_process, const struct members *members,
+         uint64_t id, unsigned status, struct bytes body)
+{
+    return clone_accepted.on
+               ? 0
+               : __real_members_read_process(members, id, status, body);
+}
+
+SIM_WRAP(void, raft_lower_match, struct raft *raft, uint64_t id, uint64_t index)
+{
+    if (!clone_acks_kept.on)
+        __real_raft_lower_match(raft, id, index);
 }
