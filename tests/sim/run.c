@@ -82,6 +82,10 @@ static void choose_extremes(void)
         nemesis_settings.harm = (unsigned)sim_between(10, 60);
         nemesis_settings.moment = sim_chance(400) ? 200 : 0;
         member_settings.auto_rejoin = sim_chance(700);
+        member_settings.resizable =
+            member_settings.auto_rejoin && sim_chance(350);
+        if (member_settings.resizable && sim_chance(600))
+            nemesis_settings.change = 60;
         /* harm.c has to know the membership, which only resize.c keeps track of. That
          * identifies members by their URLs, which swaps and clones confuse. */
         if (member_settings.auto_rejoin

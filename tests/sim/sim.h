@@ -70,6 +70,8 @@ struct life {
     bool io_failed;    /* the disk has failed one of its calls */
     bool harmed; /* its data may be damaged; ends with member.was_harmed */
     bool told_removed;
+    bool
+        saw_quorum; /* a peer has completed a linearizable read for its startup */
     uint64_t paused_until;
     struct node *node;
     struct task *main_task;

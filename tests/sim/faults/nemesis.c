@@ -533,9 +533,7 @@ void nemesis_end(void)
         faults->spared = 0;
         if (m->life != NULL)
             m->life->paused_until = 0;
-        if (m->life == NULL && member_counts(m) &&
-            (m->started || m->joins.n > 0 ||
-             m->slot < member_settings.first_members))
+        if (m->life == NULL && member_counts(m))
             m->restarts_at = sim.now_ns;
     }
 }

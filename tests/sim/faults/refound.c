@@ -76,7 +76,8 @@ void refound_run(void)
     unsigned n = member_settings.first_members;
     uint64_t end_ns = sim.now_ns + REFOUND_NS;
 
-    if (!has_only_founders())
+    /* With --bootstrap-require-all, a majority cannot found a cluster. */
+    if (!has_only_founders() || member_settings.resizable)
         return;
     sim_say("a majority founds the cluster again");
     rules_end();

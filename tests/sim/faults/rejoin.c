@@ -37,6 +37,17 @@ void sim_rejoin_booted(struct member *m, const struct node *node)
     sim_at(SIM_MS, NULL, follow_rejoin, m);
 }
 
+void sim_rejoin_check_move(const struct life *life)
+{
+    const struct member *m = member_at(life->slot);
+
+    SIM_RULE(life->saw_quorum,
+             "%u moves its data aside although it has seen no quorum", m->slot);
+    SIM_RULE(m->was_harmed || m->removed || m->is_changing ||
+                 !m->has_synced_entry || refound_has_emptied(m->slot),
+             "%u moves its data aside although that is sound", m->slot);
+}
+
 bool sim_rejoin_settled(const struct life *leader)
 {
     const struct cluster *cluster = leader->node->domain.cluster;

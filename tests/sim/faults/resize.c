@@ -98,7 +98,9 @@ static void start_learner(const struct cluster *cluster, uint64_t id)
 
     list.members =
         (struct cluster_member *)(uintptr_t)cluster_members(cluster, &list.n);
-    member_join(plan.member, id, false, &list);
+    plan.member->removed = false;
+    member_join(plan.member, id, false,
+                member_settings.resizable ? NULL : &list);
     plan.kind = NODE_PROMOTE_MEMBER;
 }
 
@@ -146,6 +148,18 @@ static bool may_remove(const struct member *m)
     return member_counts(m) && member_count() > 3 && harm_allows_removal(m);
 }
 
+/* Only `chorad cluster start` can add a member on a removed member's volume. */
+static struct member *choose_addition(void)
+{
+    for (unsigned i = 0; member_settings.resizable && i < MEMBER_SPARE_SLOT;
+         i++)
+        if (member_at(i)->removed) {
+            harm_mark(member_at(i), "is added again on its old volume");
+            return member_at(i);
+        }
+    return member_free_slot();
+}
+
 void resize_begin(void)
 {
     static bool has_begun;
@@ -155,7 +169,7 @@ void resize_begin(void)
         return;
     if (may_remove(m))
         plan.kind = NODE_REMOVE_MEMBER;
-    else if (member_count() < MEMBERS_MAX && (m = member_free_slot()) != NULL)
+    else if (member_count() < MEMBERS_MAX && (m = choose_addition()) != NULL)
         plan.kind = NODE_ADD_MEMBER;
     else
         return;

@@ -4,6 +4,7 @@
 #include "chorad/data_dir.h"
 #include "chorad/recovery.h"
 #include "faults/harm.h"
+#include "faults/rejoin.h"
 #include "node/internal.h"
 #include "node/repair/internal.h"
 #include "node/startup/internal.h"
@@ -140,6 +141,8 @@ SIM_WRAP(int, rejoin_move_aside, const struct node_config *config,
         file_exists(data_path(config->data_dir, DATA_REJOIN_PENDING).text);
     int err;
 
+    if (!move.resumes)
+        sim_rejoin_check_move(sim.life);
     if ((rejoin_deletes_wal.on && move.empty_store) ||
         (pending_deletes_data.on && was_pending && !move.resumes))
         return rejoin_remove_unused(config, start, msg);

@@ -61,14 +61,16 @@ static void init_slot(unsigned slot)
     url_lists[slot][0] = urls[slot];
 }
 
-static int first_cluster(struct cluster_start *start, const char *self,
+/* A member that was added later lists itself as one more founder. */
+static int first_cluster(struct cluster_start *start, unsigned self,
                          struct errmsg *msg)
 {
     int err = 0;
 
-    for (unsigned i = 0; i < member_settings.first_members && err == 0; i++)
-        err = cluster_start_add(start, names[i], url_lists[i], "sim", msg);
-    return err < 0 ? err : cluster_start_finish(start, self);
+    for (unsigned i = 0; i < SIM_SLOTS && err == 0; i++)
+        if (i < member_settings.first_members || i == self)
+            err = cluster_start_add(start, names[i], url_lists[i], "sim", msg);
+    return err < 0 ? err : cluster_start_finish(start, names[self]);
 }
 
 uint64_t member_first_cluster_id(void)
@@ -76,7 +78,7 @@ uint64_t member_first_cluster_id(void)
     struct cluster_start first = {0};
     uint64_t id;
 
-    CHECK(first_cluster(&first, names[0], NULL) == 0);
+    CHECK(first_cluster(&first, 0, NULL) == 0);
     id = first.cluster_id;
     cluster_start_close(&first);
     return id;
@@ -89,7 +91,7 @@ static int on_start(void *arg, struct cluster_start *start, struct errmsg *msg)
     struct member *m = &members[life->slot];
 
     if (m->joins.n == 0)
-        return first_cluster(start, names[m->slot], msg);
+        return first_cluster(start, m->slot, msg);
     start->cluster_id = member_first_cluster_id();
     start->self = m->joins_as;
     start->join = true;
@@ -243,16 +245,21 @@ static void on_restart(void *arg, bool orderly)
  * mistake while it runs. */
 static int fetch_from_peer(struct peer_fetch *fetch, struct errmsg *msg)
 {
+    int err;
+
     if (sim.life->starts_alone)
         return err_set(msg, ERR_IO, "no response");
-    return net_fetch(fetch);
+    err = net_fetch(fetch);
+    sim.life->saw_quorum |=
+        fetch->status == 200 && strcmp(fetch->path, "/downgrade/enabled") == 0;
+    return err;
 }
 
 static void on_waiting(void *arg)
 {
     struct life *life = arg;
 
-    life->starts_alone = false;
+    life->starts_alone = life->saw_quorum = false;
 }
 
 static struct node_config settings(struct life *life)
@@ -299,6 +306,9 @@ static struct node_config settings(struct life *life)
         .removed = on_removed,
         .restart = on_restart,
         .auto_rejoin = member_settings.auto_rejoin,
+        .bootstrap_require_all = member_settings.resizable,
+        .resizable = member_settings.resizable,
+        .start_empty_after = member_settings.resizable ? "" : NULL,
         .repair_limit = 100,
         .arg = life,
     };
@@ -598,9 +608,12 @@ void member_join(struct member *m, uint64_t id, bool learner,
 {
     m->id = m->joins_as = id;
     m->learner = learner;
-    m->joins.n = list->n;
-    m->joins.members = mem_zalloc(list->n * sizeof(*list->members));
-    for (size_t i = 0; i < list->n; i++)
+    if (list != NULL) {
+        m->joins.n = list->n;
+        m->joins.members = mem_zalloc(list->n * sizeof(*list->members));
+    }
+    for (size_t i = 0; i < m->joins.n; i++)
         m->joins.members[i] = cluster_member_copy(&list->members[i]);
-    member_start(m);
+    if (m->life == NULL)
+        member_start(m);
 }

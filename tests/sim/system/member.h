@@ -47,6 +47,7 @@ struct member_settings {
     unsigned older_slots;     /* the first so many ignore lease countdowns */
     bool strict_reconfig;
     bool auto_rejoin;
+    bool resizable;       /* as under `chorad cluster start` */
     bool peers_reachable; /* no startup fails to reach its peers by chance */
     bool wal_volume;      /* --wal-dir */
     uint64_t flush_interval_ns;
@@ -97,7 +98,7 @@ const char *member_name(unsigned slot);
 const char *const *member_urls(unsigned slot);
 /* Returns the slot of a peer URL, or SIM_SLOTS. */
 unsigned member_slot_at(const char *url);
-/* The cluster has taken it in: it starts. */
+/* The cluster has taken it in: it starts. Without a list, it has a founder's settings. */
 void member_join(struct member *m, uint64_t id, bool learner,
                  const struct cluster_list *list);
 

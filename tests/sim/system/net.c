@@ -248,7 +248,8 @@ static int unpack(struct raft_message *m, const struct parcel *parcel)
 /* Recording the identity writes a file, which may fail and stop the member. */
 static bool admits(struct peers *to, const struct peers *from)
 {
-    return to->config.admit(to->config.arg, from->config.member_id,
+    return to->config.cluster_id == from->config.cluster_id &&
+           to->config.admit(to->config.arg, from->config.member_id,
                             from->identity) &&
            listens(to->life);
 }
