@@ -12,6 +12,7 @@
 #include "faults/rejoin.h"
 #include "node/internal.h"
 #include "part.h"
+#include "plants/plant.h"
 #include "system/disk.h"
 #include "system/member.h"
 #include "system/net.h"
@@ -19,6 +20,7 @@
 #include <stdlib.h>
 
 #define FAULTS_NS (15 * SIM_S)
+#define FEW_FAULTS_NS (2 * SIM_S)
 /* Within that the cluster must have found itself again. */
 #define SETTLE_NS (40 * SIM_S)
 
@@ -70,7 +72,7 @@ static void choose_clocks(void)
 static void choose_extremes(void)
 {
     /* Leaders that are cut off, and nothing else in their way. */
-    if (sim_chance(150)) {
+    if (plant_chance(FOCUS_ELECTIONS, 150)) {
         nemesis_settings.crash = nemesis_settings.pause = 1;
         nemesis_settings.cut = sim_chance(500) ? 60 : 0;
         nemesis_settings.reset = 60 - nemesis_settings.cut;
@@ -81,7 +83,7 @@ static void choose_extremes(void)
     if (harm_choose()) {
         nemesis_settings.harm = (unsigned)sim_between(10, 60);
         nemesis_settings.moment = sim_chance(400) ? 200 : 0;
-        member_settings.auto_rejoin = sim_chance(700);
+        member_settings.auto_rejoin = plant_chance(FOCUS_REJOIN, 700);
         member_settings.resizable =
             member_settings.auto_rejoin && sim_chance(350);
         if (member_settings.resizable && sim_chance(600))
@@ -401,7 +403,8 @@ static void run_steps(void)
     client_start();
     nemesis_start();
     PARTS_CALL(start);
-    run_until(sim.now_ns + FAULTS_NS);
+    run_until(sim.now_ns +
+              (plant_needs(FOCUS_PHASES) ? FEW_FAULTS_NS : FAULTS_NS));
     sim_say("no more faults");
     nemesis_end();
     PARTS_CALL(end_faults);
@@ -409,9 +412,10 @@ static void run_steps(void)
     run_compare_members();
     judge();
     PARTS_CALL(verify);
-    if (!sim_chance(500) || !member_all_are_sound())
+    if (!plant_phase_chance(FOCUS_REFOUND | FOCUS_DISASTER, 500) ||
+        !member_all_are_sound())
         return;
-    if (sim_chance(400))
+    if (plant_phase_chance(FOCUS_REFOUND, 400))
         refound_run();
     else
         disaster_run();

@@ -11,57 +11,61 @@
 #include "system/disk.h"
 
 PLANT(error_ignored, "backup-error-ignored",
-      "an upload that failed counts as stored", "reported the backup ok");
+      "an upload that failed counts as stored", "reported the backup ok",
+      FOCUS_BACKUP);
 PLANT(name_unsynced, "backup-name-unsynced",
       "the name of an object in a directory is not made durable",
-      "reported the backup ok");
+      "reported the backup ok", FOCUS_BACKUP);
 PLANT(gap_hidden, "backup-gap-hidden",
       "the status is ok between a gap and the next base",
-      "reported the backup ok");
+      "reported the backup ok", FOCUS_BACKUP_GAPS);
 PLANT(loss_ignored, "backup-loss-ignored",
       "the status stays ok after an audit has found a loss",
-      "reported the backup ok");
+      "reported the backup ok", FOCUS_BACKUP);
 PLANT(damage_forgotten, "backup-damage-forgotten",
-      "damage that was found gets no marker", "reported the backup ok");
+      "damage that was found gets no marker", "reported the backup ok",
+      FOCUS_BACKUP);
 PLANT(keys_ignored, "backup-keys-ignored",
       "a leader continues a chain that other keys decrypt",
-      "its keys do not decrypt");
+      "its keys do not decrypt", FOCUS_BACKUP);
 PLANT(base_given_up, "backup-base-given-up",
       "a base that failed is never taken again",
-      "the backup's status is not ok");
+      "the backup's status is not ok", FOCUS_BACKUP);
 PLANT(clone_imagined, "backup-clone-imagined",
       "a leader takes its predecessor's segment for a clone's",
-      "a conflict marker, but no clone");
+      "a conflict marker, but no clone", FOCUS_BACKUP);
 PLANT(clone_ignored, "backup-clone-ignored",
       "a leader that is not new does not look for other writers",
-      "stays in a clone's history");
+      "stays in a clone's history", FOCUS_BACKUP_CLONE);
 PLANT(conflict_unmarked, "backup-conflict-unmarked",
       "a leader leaves a clone's history without a conflict marker",
-      "no conflict marker keeps");
+      "no conflict marker keeps", FOCUS_BACKUP_CLONE);
 PLANT(pruned_early, "backup-pruned-early",
       "pruning ignores the retention period",
-      "the target is before the start of the backup");
+      "the target is before the start of the backup", FOCUS_BACKUP);
 PLANT(dated_early, "backup-dated-early",
-      "entries get a time before they were applied", "a restore to time");
+      "entries get a time before they were applied", "a restore to time",
+      FOCUS_BACKUP);
 PLANT(dated_late, "backup-dated-late",
       "entries get a time a second after they were applied",
-      "a restore to time");
+      "a restore to time", FOCUS_BACKUP);
 PLANT(unencrypted, "backup-unencrypted", "some objects are not encrypted",
-      "a restore fails");
+      "a restore fails", FOCUS_BACKUP);
 PLANT(end_refused, "restore-end-refused",
       "an old gap prevents a restore of the latest state",
-      "the end of the backup cannot be restored");
+      "the end of the backup cannot be restored", FOCUS_BACKUP_GAPS);
 PLANT(log_skipped, "restore-log-skipped",
-      "a restore of the latest state stops at the base",
-      "a restore to the end");
+      "a restore of the latest state stops at the base", "a restore to the end",
+      FOCUS_BACKUP);
 PLANT(lease_dropped, "restore-lease-dropped",
-      "a replay detaches keys from their leases", "differs from the cluster's");
+      "a replay detaches keys from their leases", "differs from the cluster's",
+      FOCUS_BACKUP);
 PLANT(past_altered, "restore-past-altered",
       "a replay stores a wrong value, which the next write hides",
-      "the hash differs from");
+      "the hash differs from", FOCUS_BACKUP);
 PLANT(old_wal_replayed, "restore-replays-old-wal",
       "a restored store starts on the WAL that was left in --wal-dir",
-      "does not refuse its old WAL");
+      "does not refuse its old WAL", FOCUS_RESTORE);
 
 /* ---- the uploader ---- */
 

@@ -5,6 +5,7 @@
 #include "chorad/base/check.h"
 #include "node/internal.h"
 #include "part.h"
+#include "plants/plant.h"
 #include "run.h"
 #include "system/disk.h"
 #include "system/member.h"
@@ -37,7 +38,8 @@ static void choose_backup(void)
 {
     static const char *const recipients[] = {"age1first", "age1second"};
 
-    if (!sim_chance(333))
+    if (!plant_chance(FOCUS_BACKUP | FOCUS_BACKUP_GAPS | FOCUS_BACKUP_CLONE,
+                      333))
         return;
     backup_config = (struct node_backup_config){
         .url = sim_chance(500) ? "s3://bucket/prefix"
@@ -56,7 +58,7 @@ static void choose_backup(void)
     backup_config.retention_ns =
         sim_chance(500) ? sim_between(1, 15) * SIM_S : 0;
     backup_config.max_wal_bytes = (uint64_t)1 << 30;
-    if (sim_chance(400))
+    if (plant_chance(FOCUS_BACKUP_GAPS, 400))
         choose_short_wal();
 }
 
@@ -165,7 +167,7 @@ static void verify_backup(void)
     CHECK(run_task(auditor, run_final_drill, &history));
     claims_judge();
     judge_restores();
-    has_clone = sim_chance(200);
+    has_clone = plant_phase_chance(FOCUS_BACKUP_CLONE, 200);
     if (has_clone)
         clone_run();
 }

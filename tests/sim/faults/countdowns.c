@@ -16,7 +16,7 @@ PLANT(countdown_overrides, "countdown-overrides",
       "but was promised|does not know lease");
 PLANT(countdown_ignored, "countdown-ignored",
       "each new leader restarts an abandoned lease's TTL",
-      "an abandoned lease does not end");
+      "an abandoned lease does not end", FOCUS_MINORITY);
 
 static bool ignores_countdowns(void)
 {

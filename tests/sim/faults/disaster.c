@@ -7,6 +7,7 @@
 #include "chorad/data_dir.h"
 #include "node/internal.h"
 #include "part.h"
+#include "plants/plant.h"
 #include "run.h"
 #include "system/commands.h"
 #include "system/disk.h"
@@ -377,6 +378,12 @@ static bool all_have_history(const struct disaster *d)
 
 static enum remedy choose_remedy(void)
 {
+    if (plant_needs(FOCUS_RECOVER))
+        return REMEDY_RECOVER;
+    if (plant_needs(FOCUS_FORCE))
+        return REMEDY_FORCE;
+    if (plant_needs(FOCUS_RESTORE))
+        return REMEDY_SNAPSHOT;
     return backup_is_restorable() && sim_chance(500)
                ? REMEDY_BACKUP
                : (enum remedy)sim_below(REMEDY_BACKUP);

@@ -7,6 +7,7 @@
 #include "nemesis.h"
 #include "node/internal.h"
 #include "part.h"
+#include "plants/plant.h"
 #include "run.h"
 #include "system/disk.h"
 #include "system/member.h"
@@ -34,8 +35,25 @@ bool harm_is_repairable(void)
     return chosen == 1U << HARM_FLIP_STORE;
 }
 
+static unsigned kinds_for_plant(void)
+{
+    static const unsigned focuses[HARM_KINDS] = {
+        [HARM_FLIP_STORE] = FOCUS_FLIP_STORE, [HARM_ZERO_WAL] = FOCUS_ZERO_WAL,
+        [HARM_DROP_CACHE] = FOCUS_DROP_CACHE, [HARM_EMPTY] = FOCUS_EMPTY,
+        [HARM_ROLL_BACK] = FOCUS_ROLL_BACK,   [HARM_CLONE] = FOCUS_CLONE,
+    };
+    unsigned kinds = 0;
+
+    for (unsigned i = 0; i < HARM_KINDS; i++)
+        kinds |= (unsigned)plant_needs(focuses[i]) << i;
+    return kinds;
+}
+
 bool harm_choose(void)
 {
+    chosen = kinds_for_plant();
+    if (chosen != 0)
+        return true;
     for (uint64_t n = sim_chance(600) ? sim_between(1, 4) : 0; n > 0; n--)
         chosen |= 1U << sim_below(HARM_KINDS);
     if (sim_chance(100))

@@ -13,6 +13,7 @@
 #include "handicap.h"
 #include "node/internal.h"
 #include "part.h"
+#include "plants/plant.h"
 #include "run.h"
 #include "services/changelog.h"
 #include "services/workloads.h"
@@ -309,14 +310,16 @@ static void verify(void)
     const struct life *leader = member_leader();
     unsigned ttl_s = (unsigned)sim_between(2, 4);
 
-    if (!sim_chance(300) || leader == NULL || !find_voters(leader))
+    if (!plant_phase_chance(FOCUS_MINORITY | FOCUS_SLOW_DISKS, 300) ||
+        leader == NULL || !find_voters(leader))
         return;
     for (unsigned i = 0; i < voter_count; i++)
         probe_subscribe(voters[i]);
     healthy_count = voter_count;
     member_settings.older_slots = 0;
     grant_lease(KEPT_LEASE, KEPT_TTL_S);
-    if (!member_settings.has_priorities && sim_chance(200))
+    if (!member_settings.has_priorities &&
+        plant_phase_chance(FOCUS_SLOW_DISKS, 200))
         check_slow_cluster();
     grant_lease(EARLY_LEASE, ttl_s);
     break_minority(member_leader());

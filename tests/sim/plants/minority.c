@@ -10,34 +10,34 @@
 
 PLANT(commit_needs_all, "commit-needs-all",
       "an entry commits only when every connected follower has it",
-      "no write succeeds|no lease is granted");
+      "no write succeeds|no lease is granted", FOCUS_MINORITY);
 PLANT(deaf_leader_stays, "deaf-leader-stays",
       "a leader that receives no responses keeps leading",
-      "no write succeeds|no lease is granted");
+      "no write succeeds|no lease is granted", FOCUS_MINORITY);
 PLANT(stalled_leader_stays, "stalled-leader-stays",
       "a leader whose WAL stalls keeps leading",
-      "a member with a stalled WAL still leads");
+      "a member with a stalled WAL still leads", FOCUS_MINORITY);
 PLANT(full_leader_stays, "full-leader-stays",
       "a leader whose store stalls keeps leading",
-      "no write succeeds|no lease is granted");
+      "no write succeeds|no lease is granted", FOCUS_MINORITY);
 PLANT(delay_unreported, "delay-unreported",
       "a slow leader hands over to a follower that is as slow",
-      "the leader gives up, although");
+      "the leader gives up, although", FOCUS_SLOW_DISKS);
 PLANT(late_votes_ignored, "late-votes-ignored",
       "a candidate ignores the votes that arrive after its timeout",
-      "no write succeeds on slow disks");
+      "no write succeeds on slow disks", FOCUS_SLOW_DISKS);
 PLANT(timeout_unstretched, "timeout-unstretched",
       "members with slow disks keep their election timeout, and split the vote",
-      "no write succeeds on slow disks");
+      "no write succeeds on slow disks", FOCUS_SLOW_DISKS);
 PLANT(expiry_needs_all, "expiry-needs-all",
       "leases expire only while every voter is connected",
-      "an abandoned lease does not end");
+      "an abandoned lease does not end", FOCUS_MINORITY);
 PLANT(events_held, "events-held",
       "a follower's watchers get events only when a batch is full",
-      "the watcher misses a write");
+      "the watcher misses a write", FOCUS_MINORITY);
 PLANT(watch_silent, "watch-silent",
       "a watcher at a cut-off or stalled member gets no events and no error",
-      "still waits for revision");
+      "still waits for revision", FOCUS_SERVICES | FOCUS_MINORITY);
 
 SIM_WRAP(uint64_t, tracker_committed, const struct tracker *trk)
 {

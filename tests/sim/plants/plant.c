@@ -50,6 +50,22 @@ bool plant_is_found_by(const char *failure)
     return false;
 }
 
+bool plant_needs(unsigned focus)
+{
+    return chosen != NULL && (chosen->focus & focus) != 0;
+}
+
+bool plant_chance(unsigned focus, unsigned permille)
+{
+    return sim_chance(permille) || plant_needs(focus);
+}
+
+bool plant_phase_chance(unsigned focus, unsigned permille)
+{
+    return plant_needs(FOCUS_PHASES) ? plant_needs(focus)
+                                     : sim_chance(permille);
+}
+
 /* A plant may name the condition of one of the member's own assertions. */
 SIM_WRAP(void, check_failed, const char *cond, const char *file, int line)
 {

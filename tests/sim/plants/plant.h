@@ -5,26 +5,60 @@
 
 #include <stdbool.h>
 
+/* What a run needs before it can show a plant. Other runs have these by chance. */
+enum plant_focus {
+    FOCUS_SERVICES = 1 << 0,
+    FOCUS_AUTH = 1 << 1,
+    FOCUS_BACKUP = 1 << 2,
+    FOCUS_BACKUP_GAPS = 1 << 3,
+    FOCUS_REJOIN = 1 << 4,
+    FOCUS_ELECTIONS = 1 << 5, /* leaders that are cut off */
+    /* The kinds of harm. A run with one of these has no others. */
+    FOCUS_FLIP_STORE = 1 << 6,
+    FOCUS_ZERO_WAL = 1 << 7,
+    FOCUS_DROP_CACHE = 1 << 8,
+    FOCUS_EMPTY = 1 << 9,
+    FOCUS_ROLL_BACK = 1 << 10,
+    FOCUS_CLONE = 1 << 11,
+    /* The phases after the faults. A run with one of these has few faults. */
+    FOCUS_QUOTA = 1 << 12,
+    FOCUS_CROWD = 1 << 13,
+    FOCUS_MINORITY = 1 << 14,
+    FOCUS_SLOW_DISKS = 1 << 15,
+    FOCUS_REFOUND = 1 << 16,
+    FOCUS_RECOVER = 1 << 17,
+    FOCUS_FORCE = 1 << 18,
+    FOCUS_RESTORE = 1 << 19,
+    FOCUS_BACKUP_CLONE = 1 << 20,
+};
+
+#define FOCUS_DISASTER (FOCUS_RECOVER | FOCUS_FORCE | FOCUS_RESTORE)
+#define FOCUS_PHASES                                                           \
+    (FOCUS_QUOTA | FOCUS_CROWD | FOCUS_MINORITY | FOCUS_SLOW_DISKS |           \
+     FOCUS_REFOUND | FOCUS_DISASTER | FOCUS_BACKUP_CLONE)
+
 struct plant {
     const char *name;
     const char *what;
     /* Words from the message of the rule that must find it, or from the condition of an
      * assertion. "|" separates the messages of a rule that is checked in several places. */
     const char *rule;
+    unsigned focus; /* a mask of enum plant_focus */
     bool on;
     struct plant *next;
 };
 
 void plant_add(struct plant *plant);
 
-/* Defines `variable`, whose field `on` tells whether this run has the bug. */
-#define PLANT(variable, name, what, rule)                                      \
+/* Defines `variable`, whose field `on` tells whether this run has the bug. The other
+ * arguments are its first fields; `focus` is optional. */
+#define PLANT(variable, ...)                                                   \
     static struct plant variable;                                              \
     __attribute__((constructor)) static void add_##variable(void)              \
     {                                                                          \
         plant_add(&(variable));                                                \
     }                                                                          \
-    static struct plant variable = {name, what, rule}
+    static struct plant variable = {__VA_ARGS__}
 
 /* Returns false if there is no plant of that name. */
 bool plant_choose(const char *name);
@@ -34,6 +68,12 @@ const char *plant_name(void);
 const char *plant_rule(void);
 /* Returns whether a plant is chosen, and this failure is that of its rule. */
 bool plant_is_found_by(const char *failure);
+/* Returns whether the chosen plant has any focus of this mask. */
+bool plant_needs(unsigned focus);
+/* Like sim_chance, but certain if the plant needs the focus. */
+bool plant_chance(unsigned focus, unsigned permille);
+/* The same for a phase, which is left out if the plant needs another one. */
+bool plant_phase_chance(unsigned focus, unsigned permille);
 void plant_list(void);
 
 #endif

@@ -30,12 +30,13 @@ PLANT(torn_tail, "torn-tail", "damage in the log is taken for its torn end",
       "has acknowledged index|now knows of|has forgotten its vote");
 PLANT(hole_is_torn, "hole-is-torn",
       "zeros inside the WAL are taken for a torn write",
-      "has acknowledged index|now knows of|has forgotten its vote");
+      "has acknowledged index|now knows of|has forgotten its vote",
+      FOCUS_ZERO_WAL);
 PLANT(read_unasked, "read-unasked", "a read passes without a barrier",
       "comes before it|is ordered before revision");
 PLANT(read_by_lease, "read-by-lease",
       "a leader serves reads without confirming its leadership",
-      "comes before it|is ordered before revision");
+      "comes before it|is ordered before revision", FOCUS_ELECTIONS);
 PLANT(read_vouched, "read-vouched",
       "a follower's read request also confirms the next round",
       "comes before it|is ordered before revision");
@@ -56,13 +57,13 @@ PLANT(conf_change_early, "conf-change-early",
       "has another configuration");
 PLANT(lease_deposed, "lease-deposed",
       "a leader renews leases without confirming its leadership",
-      "but was promised|does not know lease");
+      "but was promised|does not know lease", FOCUS_ELECTIONS);
 PLANT(term_unasked, "term-unasked",
       "a member that sees the leader's process end skips the pre-vote",
-      "enters term");
+      "enters term", FOCUS_ELECTIONS);
 PLANT(leader_left, "leader-left",
       "members that hear their leader give others their pre-votes",
-      "enters term");
+      "enters term", FOCUS_ELECTIONS);
 PLANT(event_skipped, "event-skipped", "watchers miss a change",
       "shows other changes");
 PLANT(ids_reused, "ids-reused", "requests get the same ids after a restart",
@@ -72,13 +73,14 @@ PLANT(commit_unwritten, "commit-unwritten",
       "logs a change of the configuration");
 PLANT(emptied_counted, "emptied-counted",
       "the votes and acknowledgements of an emptied member count",
-      "which has another history");
+      "which has another history", FOCUS_REFOUND);
 PLANT(repair_stale, "repair-stale",
       "a store is repaired from a source that is older than the WAL's start",
-      "does not start after its repair|was repaired to index");
+      "does not start after its repair|was repaired to index",
+      FOCUS_FLIP_STORE);
 PLANT(histories_merged, "histories-merged",
       "a member accepts a peer that has founded another history",
-      "which has another history");
+      "which has another history", FOCUS_REFOUND);
 PLANT(proposed_twice, "proposed-twice",
       "a forwarded proposal can also enter the next leader's log",
       "written twice");

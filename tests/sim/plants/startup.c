@@ -13,22 +13,22 @@
 
 PLANT(force_acts_again, "force-acts-again",
       "--force-new-cluster is not spent for a member that joined with it",
-      "has not caught up");
+      "has not caught up", FOCUS_FORCE);
 PLANT(instruction_not_canceled, "instruction-not-canceled",
       "--force-new-cluster acts beside a serving quorum",
-      "beside a serving quorum");
+      "beside a serving quorum", FOCUS_FORCE);
 PLANT(removed_keeps_voting, "removed-keeps-voting",
       "a member that has learned of its removal stays in Raft until it exits",
       "after it was told of its removal");
 PLANT(rollback_ignored, "rollback-ignored",
       "a member ignores the proof that it has lost acknowledged entries",
-      "has not caught up");
+      "has not caught up", FOCUS_ROLL_BACK | FOCUS_REJOIN);
 PLANT(live_member_replaced, "live-member-replaced",
       "a rejoin removes a member that the leader still hears",
       "which it hears");
 PLANT(damage_stops_all, "damage-stops-all",
       "a member that cannot repair a record raises CORRUPT",
-      "has the CORRUPT alarm");
+      "has the CORRUPT alarm", FOCUS_FLIP_STORE);
 PLANT(rejoin_deletes_wal, "rejoin-deletes-wal",
       "a rejoin deletes the old WAL instead of moving it",
       "the last segment of a used WAL");
@@ -37,15 +37,17 @@ PLANT(pending_deletes_data, "pending-deletes-data",
       "the last segment of a used WAL");
 PLANT(repair_deletes_copy, "repair-deletes-copy",
       "a resumed repair deletes kv.damaged before a newer copy replaces it",
-      "while the member has no other store");
+      "while the member has no other store", FOCUS_FLIP_STORE);
 PLANT(unsynced_trusted, "unsynced-trusted",
       "startup relies on data that a killed process has not synced",
       "that a killed process has not synced");
 PLANT(empty_member_serves, "empty-member-serves",
       "a member serves clients before it has caught up",
-      "serves clients from a new directory");
+      "serves clients from a new directory",
+      FOCUS_SERVICES | FOCUS_EMPTY | FOCUS_REJOIN);
 PLANT(scrub_stops_at_zeros, "scrub-stops-at-zeros",
-      "the scrub takes zeros for the end of the WAL", "misses damage");
+      "the scrub takes zeros for the end of the WAL", "misses damage",
+      FOCUS_ZERO_WAL);
 PLANT(token_blocks_rejoin, "token-blocks-rejoin",
       "an emptied member ignores a cluster whose id differs from its settings",
       "has not caught up");
@@ -54,27 +56,27 @@ PLANT(replaced_stays_out, "replaced-stays-out",
       "has not caught up");
 PLANT(recover_keeps_revision, "recover-keeps-revision",
       "a recovery that loses writes reuses their revisions",
-      "a watcher can resume after it");
+      "a watcher can resume after it", FOCUS_RECOVER);
 PLANT(inspects_page_cache, "inspects-page-cache",
       "recover inspect reports entries that a power failure can lose",
-      "lacks the write");
+      "lacks the write", FOCUS_RECOVER);
 PLANT(restart_serves_past, "restart-serves-past",
       "a restarted member serves at once if it has caught up before",
-      "serves the past after its startup");
+      "serves the past after its startup", FOCUS_SERVICES);
 PLANT(unchecked_wal_votes, "unchecked-wal-votes",
       "a store that does not open is repaired without a quorum, and its member "
       "votes",
-      "votes with a WAL that it could not check");
+      "votes with a WAL that it could not check", FOCUS_DROP_CACHE);
 PLANT(recovery_skipped, "recovery-skipped",
       "a member with a recovery plan runs in its old cluster if that has a "
       "quorum",
-      "without carrying out its recovery");
+      "without carrying out its recovery", FOCUS_RECOVER);
 PLANT(clone_accepted, "clone-accepted",
       "members accept any process that has a member's id",
-      "is displaced by its clone");
+      "is displaced by its clone", FOCUS_CLONE);
 PLANT(clone_acks_kept, "clone-acks-kept",
       "a leader keeps a clone's acknowledgements when the original returns",
-      "is displaced by its clone");
+      "is displaced by its clone", FOCUS_CLONE);
 
 static const struct startup_row *row_with(enum startup_action action)
 {

@@ -209,7 +209,7 @@ PLANT(announced_held, "announced-held",
       "a slow sender holds|a prompt sender waits");
 PLANT(throttle_kept, "throttle-kept",
       "a throttled connection resumes only if its own charges change",
-      "a connection stays throttled");
+      "a connection stays throttled", FOCUS_SERVICES);
 PLANT(stopped_forever, "stopped-forever",
       "a slow message that was stopped is never admitted",
       "a slow sender is not admitted");

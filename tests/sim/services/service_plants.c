@@ -14,23 +14,24 @@
 /* ---- Watch -------------------------------------------------------------- */
 
 PLANT(watch_gap_left, "watch-gap",
-      "a watcher that falls behind skips a revision", "does not get event");
+      "a watcher that falls behind skips a revision", "does not get event",
+      FOCUS_SERVICES);
 PLANT(watch_repeats, "watch-repeats",
       "a watcher that falls behind repeats a revision",
-      "does not get event|repeated or unwanted event");
+      "does not get event|repeated or unwanted event", FOCUS_SERVICES);
 PLANT(watch_split, "watch-split",
       "each fragment of a large revision claims to be the last",
-      "does not get event");
+      "does not get event", FOCUS_SERVICES);
 PLANT(watch_no_prev, "watch-no-prev", "watchers get no previous values",
-      "prev_kv at revision");
+      "prev_kv at revision", FOCUS_SERVICES);
 PLANT(watch_stuck, "watch-stuck", "watchers that fall behind are never served",
-      "still waits for revision");
+      "still waits for revision", FOCUS_SERVICES);
 PLANT(progress_early, "progress-early",
-      "a progress response ignores lagging watchers",
-      "is notified of progress");
+      "a progress response ignores lagging watchers", "is notified of progress",
+      FOCUS_SERVICES);
 PLANT(compacted_wrongly, "compacted-wrongly",
       "a canceled watcher is told a later revision than the compacted one",
-      "is canceled for a compaction");
+      "is canceled for a compaction", FOCUS_SERVICES);
 
 SIM_WRAP(void, watch_fall_behind, struct watcher *watcher, int64_t next_rev)
 {
@@ -82,7 +83,7 @@ SIM_WRAP(void, watch_respond_progress, struct watch_stream *stream)
 
 PLANT(proposed_redirected, "proposed-redirected",
       "a write that may still commit is refused as safe to retry",
-      "no request explains revision");
+      "no request explains revision", FOCUS_SERVICES);
 
 SIM_WRAP(void, rpc_fail, struct rpc_call *call, int err)
 {
@@ -96,36 +97,37 @@ SIM_WRAP(void, rpc_fail, struct rpc_call *call, int err)
 
 PLANT(compare_first_key, "compare-first-key",
       "a compare of a range checks only its first key",
-      "differs from the model");
+      "differs from the model", FOCUS_SERVICES);
 PLANT(range_no_barrier, "range-no-barrier",
-      "the KV service reads without a barrier", "is ordered before revision");
+      "the KV service reads without a barrier", "is ordered before revision",
+      FOCUS_SERVICES);
 PLANT(stream_unpinned, "stream-unpinned",
       "each chunk of a RangeStream reads the newest revision",
-      "differs from the model");
+      "differs from the model", FOCUS_SERVICES);
 PLANT(applied_refused, "applied-refused",
       "some applied writes are reported as refused",
-      "no request explains revision");
+      "no request explains revision", FOCUS_SERVICES);
 PLANT(put_lease_lost, "put-lease-lost",
       "a put in a transaction does not find its lease",
-      "fails without a reason in the model");
+      "fails without a reason in the model", FOCUS_SERVICES);
 PLANT(put_key_lost, "put-key-lost",
       "a put with ignore_lease in a transaction does not find its key",
-      "fails without a reason in the model");
+      "fails without a reason in the model", FOCUS_SERVICES);
 PLANT(txn_ops_short, "txn-ops-short",
       "a transaction with exactly --max-txn-ops is refused",
-      "fails without a reason in the model");
+      "fails without a reason in the model", FOCUS_SERVICES);
 PLANT(stream_compacted_early, "stream-compacted-early",
       "a RangeStream cannot read the revision of the latest compaction",
-      "fails without a reason in the model");
+      "fails without a reason in the model", FOCUS_SERVICES);
 PLANT(window_byte_leaks, "window-byte-leaks",
       "a proposal that fails as compacted keeps one byte of the window",
-      "queue->proposed_cost == 0");
+      "queue->proposed_cost == 0", FOCUS_SERVICES);
 PLANT(unread_leaks, "unread-leaks",
       "the unread responses of a canceled call stay in the memory budget",
-      "of its memory budget");
+      "of its memory budget", FOCUS_SERVICES);
 PLANT(window_leaks, "window-leaks",
       "a completed proposal keeps its share of the window",
-      "queue->proposed_cost == 0");
+      "queue->proposed_cost == 0", FOCUS_SERVICES);
 
 SIM_WRAP(void, proposal_queue_done, struct call_proposal *done)
 {
@@ -197,13 +199,13 @@ SIM_WRAP(int, query_range_chunk, struct mvcc_reader *reader,
 
 PLANT(response_unpinned, "response-unpinned",
       "a KV response in progress does not delay a compaction",
-      "fails without a reason in the model");
+      "fails without a reason in the model", FOCUS_SERVICES);
 PLANT(watcher_unpinned, "watcher-unpinned",
       "a lagging watcher does not delay a compaction",
-      "is canceled for a compaction");
+      "is canceled for a compaction", FOCUS_SERVICES);
 PLANT(remainder_sees_all, "remainder-sees-all",
       "the remainder of a read in a transaction sees its later writes",
-      "Txn fails at|differs from the model");
+      "Txn fails at|differs from the model", FOCUS_SERVICES);
 
 SIM_WRAP(int, query_remainder_pin, struct mvcc *mvcc,
          struct query_remainder *rest)
@@ -232,27 +234,29 @@ SIM_WRAP(bool, item_live_within, const struct item *item, int64_t rev,
 /* ---- the other services ------------------------------------------------- */
 
 PLANT(lock_newest_first, "lock-newest-first",
-      "a lock's queue puts the newest key first", "which was not the owner");
+      "a lock's queue puts the newest key first", "which was not the owner",
+      FOCUS_SERVICES);
 PLANT(lease_unlisted, "lease-unlisted", "LeaseTimeToLive omits a key",
-      "does not know lease");
+      "does not know lease", FOCUS_SERVICES);
 PLANT(put_unchecked, "put-unchecked", "any user may put any key",
-      "is wrongly permitted");
+      "is wrongly permitted", FOCUS_AUTH);
 PLANT(tokens_rejected, "tokens-rejected", "no token is accepted",
-      "no KV request has succeeded");
+      "no KV request has succeeded", FOCUS_AUTH);
 PLANT(hash_local, "hash-local", "HashKV depends on the member",
-      "HashKV differs");
+      "HashKV differs", FOCUS_SERVICES);
 PLANT(alarm_ignored, "alarm-ignored", "writes succeed during a NOSPACE alarm",
-      "during NOSPACE");
+      "during NOSPACE", FOCUS_QUOTA);
 PLANT(quota_ignored, "quota-ignored", "the store may grow beyond its quota",
-      "exceed the quota");
+      "exceed the quota", FOCUS_QUOTA);
 PLANT(txn_always_costs, "txn-always-costs",
       "NOSPACE refuses transactions that only delete",
-      "fails without a reason in the model");
+      "fails without a reason in the model", FOCUS_QUOTA);
 PLANT(defrag_skipped, "defrag-skipped",
-      "a defragmentation leaves the file as it is", "do not free the space");
+      "a defragmentation leaves the file as it is", "do not free the space",
+      FOCUS_QUOTA);
 PLANT(snapshot_garbled, "snapshot-garbled",
       "a snapshot's chunk changes after it was summed",
-      "does not end with its checksum");
+      "does not end with its checksum", FOCUS_SERVICES);
 
 SIM_WRAP(struct key_place *, key_order_add, struct key_order *order,
          struct bytes key, int64_t rev)

@@ -14,6 +14,7 @@
 #include "chorad/node_config.h"
 #include "kv_check.h"
 #include "part.h"
+#include "plants/plant.h"
 #include "run.h"
 #include "small_limits.h"
 #include "system/disk.h"
@@ -29,7 +30,8 @@ static enum { NO_AUTH, SIMPLE_TOKENS, JWT_TOKENS } auth;
 
 static void choose(void)
 {
-    is_on = sim_chance(500);
+    is_on = plant_chance(
+        FOCUS_SERVICES | FOCUS_AUTH | FOCUS_QUOTA | FOCUS_CROWD, 500);
     if (!is_on)
         return;
     server_settings.shards = (unsigned)sim_between(1, 2);
@@ -46,7 +48,7 @@ static void choose(void)
         sim_chance(200) ? (uint32_t)sim_between(4, 20) : 128;
     server_settings.services.watch_progress_ns = sim_between(1, 3) * SIM_S;
     server_settings.services.stop_on_defrag = sim_chance(500);
-    if (sim_chance(300))
+    if (plant_chance(FOCUS_AUTH, 300))
         auth = sim_chance(600) ? SIMPLE_TOKENS : JWT_TOKENS;
     limits_shrink();
     server_settings.has_senders =
@@ -120,7 +122,7 @@ static void check_idle(void)
         "no write passes the proposal queue of %u, which has no other clients",
         life->slot);
     run_await(busy);
-    if (sim_chance(300) && server_at(life->slot) != NULL) {
+    if (plant_phase_chance(FOCUS_CROWD, 300) && server_at(life->slot) != NULL) {
         watch_crowd_start(server_at(life->slot));
         run_until(sim.now_ns + SIM_MS);
         run_await(busy);
@@ -137,7 +139,7 @@ static void verify(void)
              "no KV request has succeeded after the faults");
     check_idle();
     if (!member_settings.auto_defrag && member_all_are_sound() &&
-        sim_chance(250))
+        plant_phase_chance(FOCUS_QUOTA, 250))
         quota_check();
     kv_check_origins();
 }
