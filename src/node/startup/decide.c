@@ -67,9 +67,6 @@ const struct startup_row startup_table[] = {
     {{WAL_NONE, REJOIN_NONE, PEERS_ADDED, QUORUM_YES},
      ACTION_JOIN,
      "a resize has added this member"},
-    {{WAL_NONE, PEERS_ADDED, QUORUM_YES},
-     ACTION_CANCEL_REJOIN,
-     "a resize has added this member, so it joins instead"},
     {{PEERS_ADDED, QUORUM_YES},
      ACTION_REJOIN,
      "a resize has added a new member here; moving an earlier member's data to "

@@ -303,8 +303,8 @@ static bool follows_the_resize(const struct startup_facts *f,
     if (IS(RESIZE_OFF, WAL_FOREIGN) || !IS(INSTRUCTION_NONE))
         return true;
     if (IS(PEERS_ADDED) && IS(QUORUM_YES))
-        return IS(WAL_NONE) ? DOES(ACTION_JOIN, ACTION_CANCEL_REJOIN)
-                            : DOES(ACTION_REJOIN);
+        return IS(WAL_NONE) && IS(REJOIN_NONE) ? DOES(ACTION_JOIN)
+                                               : DOES(ACTION_REJOIN);
     if (awaits_resize(f))
         return DOES(ACTION_WAIT);
     return !DOES(ACTION_FOUND) || IS(PEERS_EXPECTING, BACKUP_NONE);
