@@ -71,6 +71,8 @@ struct request_fate {
 void faults_start(void);
 void faults_end(void);
 bool faults_are_active(void);
+/* Returns whether a request of this member's process has been made to fail. */
+bool faults_have_failed(const struct life *life);
 /* The requests of this process meet no faults until the next call. Accepts NULL. */
 void faults_spare(const struct life *life);
 /* Decides what happens to the running process's next request. */

@@ -8,6 +8,7 @@
 static struct {
     bool active;
     const struct life *spared;
+    const struct life *failed[SIM_OUTSIDE + 1];
     uint64_t latency_ns;
     unsigned failures; /* these two per mille of the requests */
     unsigned stalls;
@@ -55,6 +56,11 @@ bool faults_are_active(void)
     return faults.active;
 }
 
+bool faults_have_failed(const struct life *life)
+{
+    return faults.failed[life->slot] == life;
+}
+
 void faults_spare(const struct life *life)
 {
     faults.spared = life;
@@ -77,5 +83,7 @@ struct request_fate faults_draw(void)
     else if (sim_chance(faults.failures))
         fate.outcome =
             sim_chance(500) ? REQUEST_REJECTED : REQUEST_RESPONSE_LOST;
+    if (fate.outcome != REQUEST_SERVED || fate.delay_ns > faults.latency_ns)
+        faults.failed[sim.life->slot] = sim.life;
     return fate;
 }

@@ -156,11 +156,19 @@ static void check_changes(const struct wal_batch *batch)
         *open = 0;
 }
 
+/* An added member that has a founder's settings and reaches no peer begins a log of its
+ * own. --bootstrap-require-all must keep that log in term 1. */
+static bool may_found_alone(unsigned slot)
+{
+    return member_settings.resizable && slot >= member_settings.first_members;
+}
+
 SIM_WRAP(int, wal_append, struct wal *wal, const struct wal_batch *batch,
          struct errmsg *msg)
 {
     for (size_t i = 0; one_history && i < batch->entry_count; i++)
-        check_logged(&batch->entries[i]);
+        if (batch->entries[i].term > 1 || !may_found_alone(sim.life->slot))
+            check_logged(&batch->entries[i]);
     if (one_history)
         check_changes(batch);
     return __real_wal_append(wal, batch, msg);
@@ -525,6 +533,9 @@ void rules_step(struct life *life)
         seen[life->slot].life = life;
     }
     raft_status(life->node->engine.raft, &st);
+    if (st.term <= 1 && may_found_alone(life->slot) &&
+        life->node->domain.cluster_id != member_first_cluster_id())
+        return;
     if (st.role == RAFT_LEADER)
         check_leader(life, &st);
     check_committed(life, &st);

@@ -183,8 +183,8 @@ static void empty_as_operator(struct member *m)
     volume_empty(m->slot, VOLUME_BOTH);
 }
 
-/* Only an operator gives up an unreadable store whose place in the cluster is held by a
- * voter that has never published. */
+/* Only an operator gives up data whose place in the cluster is held by a voter that has
+ * never published: an unreadable store, or the data from before `member add`. */
 static bool awaits_operator(const struct member *m)
 {
     const struct life *leader = member_leader();
@@ -195,8 +195,11 @@ static bool awaits_operator(const struct member *m)
             : NULL;
 
     return over && member_settings.auto_rejoin && m->life == NULL &&
-           member_is_damaged(m) && listed != NULL && !listed->is_learner &&
-           listed->client_urls[0] == NULL;
+           listed != NULL && !listed->is_learner &&
+           listed->client_urls[0] == NULL &&
+           (member_is_damaged(m) ||
+            (listed->name[0] == '\0' &&
+             cluster_is_removed(leader->node->domain.cluster, m->id)));
 }
 
 /* A cluster's first leader can fail before a quorum has learned its history id. A member that

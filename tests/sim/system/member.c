@@ -1,6 +1,7 @@
 /* Members from their first start to their end: a life is one process of a
  * member, whose disk the next one finds as the end of the last one left it. */
 #include "member.h"
+#include "backup/backup.h"
 #include "checks/client.h"
 #include "checks/promises.h"
 #include "checks/rules.h"
@@ -76,8 +77,10 @@ static int first_cluster(struct cluster_start *start, unsigned self,
 uint64_t member_first_cluster_id(void)
 {
     struct cluster_start first = {0};
-    uint64_t id;
+    static uint64_t id;
 
+    if (id != 0)
+        return id;
     CHECK(first_cluster(&first, 0, NULL) == 0);
     id = first.cluster_id;
     cluster_start_close(&first);
@@ -314,6 +317,13 @@ static struct node_config settings(struct life *life)
     };
 }
 
+/* A founder under `chorad cluster start` must list the backup location first. */
+static bool blames_backup(const struct life *life, const char *why)
+{
+    return faults_have_failed(life) &&
+           strstr(why, "cannot check that --backup-url is unused") != NULL;
+}
+
 static void start_failed(struct life *life, const struct errmsg *msg)
 {
     struct member *m = &members[life->slot];
@@ -326,7 +336,8 @@ static void start_failed(struct life *life, const struct errmsg *msg)
         "%u does not start after its repair: %s", m->slot, msg->text);
     if (life->restarts)
         return;
-    SIM_RULE(life->harmed || blames_disk(life, msg->text) || m->removed ||
+    SIM_RULE(life->harmed || blames_disk(life, msg->text) ||
+                 blames_backup(life, msg->text) || m->removed ||
                  m->is_changing || rules_have_ended(),
              "%u doesn't start: %s", m->slot, msg->text);
     end_life(life);
