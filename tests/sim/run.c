@@ -110,6 +110,35 @@ static void choose_extremes(void)
         };
 }
 
+static void follow_plant(void)
+{
+    struct nemesis_settings *n = &nemesis_settings;
+
+    if (plant_has_focus() && n->harm > 0)
+        n->harm = 100;
+    if (plant_needs(FOCUS_HANDOVERS | FOCUS_CHANGES | FOCUS_BAD_DISKS |
+                    FOCUS_COMPACTIONS))
+        *n = (struct nemesis_settings){
+            .every_ns = sim_between(SIM_S / 5, SIM_S),
+            .crash = 20,
+            .disk = plant_needs(FOCUS_BAD_DISKS) ? 60 : 0,
+            .change = plant_needs(FOCUS_CHANGES) ? 60 : 0,
+            .compact = plant_needs(FOCUS_COMPACTIONS) ? 200 : 0,
+            .transfer = plant_needs(FOCUS_HANDOVERS) ? 60 : 0,
+        };
+    if (plant_needs(FOCUS_MOMENTS))
+        n->moment = 300;
+    if (plant_needs(FOCUS_HANDOVERS)) {
+        client_settings.clients = client_settings.lessees = 4;
+        client_settings.leasing = 1000;
+        member_settings.leases_look_overdue = true;
+    }
+    if (plant_needs(FOCUS_IDLE))
+        client_settings.think_ns = 4 * SIM_S;
+    if (plant_needs(FOCUS_ELECTIONS | FOCUS_SLOW_DISKS))
+        member_settings.pre_vote = true;
+}
+
 /* Each run has a character of its own: what never happens in one of them
  * happens often in another. */
 static void choose_settings(void)
@@ -160,6 +189,7 @@ static void choose_settings(void)
         .moment = sim_chance(300) ? 200 : 0,
     };
     choose_extremes();
+    follow_plant();
     choose_background_jobs();
     choose_clocks();
     PARTS_CALL(choose);
@@ -412,10 +442,10 @@ static void run_steps(void)
     run_compare_members();
     judge();
     PARTS_CALL(verify);
-    if (!plant_phase_chance(FOCUS_REFOUND | FOCUS_DISASTER, 500) ||
+    if (!plant_part_chance(FOCUS_REFOUND | FOCUS_DISASTER, 500) ||
         !member_all_are_sound())
         return;
-    if (plant_phase_chance(FOCUS_REFOUND, 400))
+    if (plant_part_chance(FOCUS_REFOUND, 400))
         refound_run();
     else
         disaster_run();

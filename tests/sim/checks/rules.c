@@ -157,7 +157,7 @@ static void check_changes(const struct wal_batch *batch)
 }
 
 /* An added member that has a founder's settings and reaches no peer begins a log of its
- * own. --bootstrap-require-all must keep that log in term 1. */
+ * own. --bootstrap-require-all must keep it out of Raft. */
 static bool may_found_alone(unsigned slot)
 {
     return member_settings.resizable && slot >= member_settings.first_members;
@@ -179,6 +179,12 @@ SIM_WRAP(int, wal_append, struct wal *wal, const struct wal_batch *batch,
 #define TERMS_MAX 4096
 
 static uint64_t leaders[TERMS_MAX];
+static uint64_t latest_led_term;
+
+uint64_t rules_latest_led_term(void)
+{
+    return latest_led_term;
+}
 
 uint64_t rules_leader_of(uint64_t term)
 {
@@ -431,6 +437,8 @@ static void check_leader(const struct life *life, const struct raft_status *st)
         return;
     seen[life->slot].led = st->term;
     *leader = st->id;
+    if (latest_led_term < st->term)
+        latest_led_term = st->term;
     elections++;
     sim_say("%u leads in term %" PRIu64, life->slot, st->term);
     nemesis_moment(life);
@@ -533,7 +541,8 @@ void rules_step(struct life *life)
         seen[life->slot].life = life;
     }
     raft_status(life->node->engine.raft, &st);
-    if (st.term <= 1 && may_found_alone(life->slot) &&
+    if (may_found_alone(life->slot) &&
+        members_await_founders(&life->node->members) &&
         life->node->domain.cluster_id != member_first_cluster_id())
         return;
     if (st.role == RAFT_LEADER)

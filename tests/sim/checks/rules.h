@@ -31,6 +31,8 @@ void rules_unlinks(const char *path);
 bool rules_has_caught_up(const struct life *life);
 /* Returns the id of the term's leader, or 0. */
 uint64_t rules_leader_of(uint64_t term);
+/* Returns the highest term that has had a leader. */
+uint64_t rules_latest_led_term(void);
 bool rules_have_ended(void);
 
 /* Fails the run if a read has failed although the member's store is sound. */

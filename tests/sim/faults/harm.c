@@ -38,9 +38,13 @@ bool harm_is_repairable(void)
 static unsigned kinds_for_plant(void)
 {
     static const unsigned focuses[HARM_KINDS] = {
-        [HARM_FLIP_STORE] = FOCUS_FLIP_STORE, [HARM_ZERO_WAL] = FOCUS_ZERO_WAL,
-        [HARM_DROP_CACHE] = FOCUS_DROP_CACHE, [HARM_EMPTY] = FOCUS_EMPTY,
-        [HARM_ROLL_BACK] = FOCUS_ROLL_BACK,   [HARM_CLONE] = FOCUS_CLONE,
+        [HARM_FLIP_STORE] = FOCUS_FLIP_STORE,
+        [HARM_ZERO_WAL] = FOCUS_ZERO_WAL,
+        [HARM_DROP_CACHE] = FOCUS_DROP_CACHE,
+        [HARM_EMPTY] = FOCUS_EMPTY,
+        [HARM_ROLL_BACK] = FOCUS_ROLL_BACK,
+        [HARM_CLONE] = FOCUS_CLONE,
+        [HARM_SWAP] = FOCUS_SWAP,
     };
     unsigned kinds = 0;
 
@@ -52,8 +56,8 @@ static unsigned kinds_for_plant(void)
 bool harm_choose(void)
 {
     chosen = kinds_for_plant();
-    if (chosen != 0)
-        return true;
+    if (plant_has_focus())
+        return chosen != 0;
     for (uint64_t n = sim_chance(600) ? sim_between(1, 4) : 0; n > 0; n--)
         chosen |= 1U << sim_below(HARM_KINDS);
     if (sim_chance(100))

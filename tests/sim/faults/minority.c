@@ -310,7 +310,7 @@ static void verify(void)
     const struct life *leader = member_leader();
     unsigned ttl_s = (unsigned)sim_between(2, 4);
 
-    if (!plant_phase_chance(FOCUS_MINORITY | FOCUS_SLOW_DISKS, 300) ||
+    if (!plant_part_chance(FOCUS_MINORITY | FOCUS_SLOW_DISKS, 300) ||
         leader == NULL || !find_voters(leader))
         return;
     for (unsigned i = 0; i < voter_count; i++)
@@ -319,7 +319,7 @@ static void verify(void)
     member_settings.older_slots = 0;
     grant_lease(KEPT_LEASE, KEPT_TTL_S);
     if (!member_settings.has_priorities &&
-        plant_phase_chance(FOCUS_SLOW_DISKS, 200))
+        plant_part_chance(FOCUS_SLOW_DISKS, 200))
         check_slow_cluster();
     grant_lease(EARLY_LEASE, ttl_s);
     break_minority(member_leader());

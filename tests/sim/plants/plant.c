@@ -55,15 +55,19 @@ bool plant_needs(unsigned focus)
     return chosen != NULL && (chosen->focus & focus) != 0;
 }
 
+bool plant_has_focus(void)
+{
+    return chosen != NULL && chosen->focus != 0;
+}
+
 bool plant_chance(unsigned focus, unsigned permille)
 {
     return sim_chance(permille) || plant_needs(focus);
 }
 
-bool plant_phase_chance(unsigned focus, unsigned permille)
+bool plant_part_chance(unsigned focus, unsigned permille)
 {
-    return plant_needs(FOCUS_PHASES) ? plant_needs(focus)
-                                     : sim_chance(permille);
+    return plant_has_focus() ? plant_needs(focus) : sim_chance(permille);
 }
 
 /* A plant may name the condition of one of the member's own assertions. */

@@ -5,31 +5,41 @@
 
 #include <stdbool.h>
 
-/* What a run needs before it can show a plant. Other runs have these by chance. */
+/* What a run needs before it can show a plant. Other runs have these by chance. A plant with
+ * a focus runs without the services, backup, harm and phases that it does not name. */
 enum plant_focus {
     FOCUS_SERVICES = 1 << 0,
     FOCUS_AUTH = 1 << 1,
-    FOCUS_BACKUP = 1 << 2,
-    FOCUS_BACKUP_GAPS = 1 << 3,
-    FOCUS_REJOIN = 1 << 4,
-    FOCUS_ELECTIONS = 1 << 5, /* leaders that are cut off */
-    /* The kinds of harm. A run with one of these has no others. */
-    FOCUS_FLIP_STORE = 1 << 6,
-    FOCUS_ZERO_WAL = 1 << 7,
-    FOCUS_DROP_CACHE = 1 << 8,
-    FOCUS_EMPTY = 1 << 9,
-    FOCUS_ROLL_BACK = 1 << 10,
-    FOCUS_CLONE = 1 << 11,
+    FOCUS_SENDERS = 1 << 2,
+    FOCUS_SMALL_LIMITS = 1 << 3,
+    FOCUS_BACKUP = 1 << 4,
+    FOCUS_BACKUP_GAPS = 1 << 5,
+    FOCUS_REJOIN = 1 << 6,
+    FOCUS_ELECTIONS = 1 << 7, /* leaders are cut off */
+    FOCUS_HANDOVERS = 1 << 8, /* leadership moves often, among many leases */
+    FOCUS_IDLE = 1 << 9,      /* few writes */
+    FOCUS_MOMENTS = 1 << 10,  /* crashes at critical steps */
+    FOCUS_BAD_DISKS = 1 << 11,
+    FOCUS_CHANGES = 1 << 12, /* of the membership */
+    FOCUS_COMPACTIONS = 1 << 13,
+    /* The kinds of harm. */
+    FOCUS_FLIP_STORE = 1 << 14,
+    FOCUS_ZERO_WAL = 1 << 15,
+    FOCUS_DROP_CACHE = 1 << 16,
+    FOCUS_EMPTY = 1 << 17,
+    FOCUS_ROLL_BACK = 1 << 18,
+    FOCUS_SWAP = 1 << 19,
+    FOCUS_CLONE = 1 << 20,
     /* The phases after the faults. A run with one of these has few faults. */
-    FOCUS_QUOTA = 1 << 12,
-    FOCUS_CROWD = 1 << 13,
-    FOCUS_MINORITY = 1 << 14,
-    FOCUS_SLOW_DISKS = 1 << 15,
-    FOCUS_REFOUND = 1 << 16,
-    FOCUS_RECOVER = 1 << 17,
-    FOCUS_FORCE = 1 << 18,
-    FOCUS_RESTORE = 1 << 19,
-    FOCUS_BACKUP_CLONE = 1 << 20,
+    FOCUS_QUOTA = 1 << 21,
+    FOCUS_CROWD = 1 << 22,
+    FOCUS_MINORITY = 1 << 23,
+    FOCUS_SLOW_DISKS = 1 << 24,
+    FOCUS_REFOUND = 1 << 25,
+    FOCUS_RECOVER = 1 << 26,
+    FOCUS_FORCE = 1 << 27,
+    FOCUS_RESTORE = 1 << 28,
+    FOCUS_BACKUP_CLONE = 1 << 29,
 };
 
 #define FOCUS_DISASTER (FOCUS_RECOVER | FOCUS_FORCE | FOCUS_RESTORE)
@@ -70,10 +80,11 @@ const char *plant_rule(void);
 bool plant_is_found_by(const char *failure);
 /* Returns whether the chosen plant has any focus of this mask. */
 bool plant_needs(unsigned focus);
+bool plant_has_focus(void);
 /* Like sim_chance, but certain if the plant needs the focus. */
 bool plant_chance(unsigned focus, unsigned permille);
-/* The same for a phase, which is left out if the plant needs another one. */
-bool plant_phase_chance(unsigned focus, unsigned permille);
+/* The same for a costly part of a run, which is left out if the plant has another focus. */
+bool plant_part_chance(unsigned focus, unsigned permille);
 void plant_list(void);
 
 #endif

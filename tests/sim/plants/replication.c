@@ -60,10 +60,10 @@ PLANT(lease_deposed, "lease-deposed",
       "but was promised|does not know lease", FOCUS_ELECTIONS);
 PLANT(term_unasked, "term-unasked",
       "a member that sees the leader's process end skips the pre-vote",
-      "enters term", FOCUS_ELECTIONS);
+      "enters term", FOCUS_ELECTIONS | FOCUS_IDLE);
 PLANT(leader_left, "leader-left",
       "members that hear their leader give others their pre-votes",
-      "enters term", FOCUS_ELECTIONS);
+      "enters term", FOCUS_ELECTIONS | FOCUS_IDLE);
 PLANT(event_skipped, "event-skipped", "watchers miss a change",
       "shows other changes");
 PLANT(ids_reused, "ids-reused", "requests get the same ids after a restart",

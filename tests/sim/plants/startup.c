@@ -24,8 +24,8 @@ PLANT(rollback_ignored, "rollback-ignored",
       "a member ignores the proof that it has lost acknowledged entries",
       "has not caught up", FOCUS_ROLL_BACK | FOCUS_REJOIN);
 PLANT(live_member_replaced, "live-member-replaced",
-      "a rejoin removes a member that the leader still hears",
-      "which it hears");
+      "a rejoin removes a member that the leader still hears", "which it hears",
+      FOCUS_SWAP | FOCUS_EMPTY | FOCUS_REJOIN);
 PLANT(damage_stops_all, "damage-stops-all",
       "a member that cannot repair a record raises CORRUPT",
       "has the CORRUPT alarm", FOCUS_FLIP_STORE);
@@ -37,7 +37,7 @@ PLANT(pending_deletes_data, "pending-deletes-data",
       "the last segment of a used WAL");
 PLANT(repair_deletes_copy, "repair-deletes-copy",
       "a resumed repair deletes kv.damaged before a newer copy replaces it",
-      "while the member has no other store", FOCUS_FLIP_STORE);
+      "while the member has no other store", FOCUS_FLIP_STORE | FOCUS_MOMENTS);
 PLANT(unsynced_trusted, "unsynced-trusted",
       "startup relies on data that a killed process has not synced",
       "that a killed process has not synced");

@@ -6,7 +6,7 @@
 
 PLANT(flush_passes_wal, "flush-passes-wal",
       "the store is flushed past the synced end of the WAL",
-      "although its store had reached");
+      "although its store had reached", FOCUS_BAD_DISKS);
 PLANT(change_before_sync, "change-before-sync",
       "a configuration change is applied before its sync",
       "entry->index <= synced");

@@ -206,13 +206,13 @@ void senders_stop(struct senders *senders)
 
 PLANT(announced_held, "announced-held",
       "a slow sender keeps the memory for its announced length",
-      "a slow sender holds|a prompt sender waits");
+      "a slow sender holds|a prompt sender waits", FOCUS_SENDERS);
 PLANT(throttle_kept, "throttle-kept",
       "a throttled connection resumes only if its own charges change",
-      "a connection stays throttled", FOCUS_SERVICES);
+      "a connection stays throttled", FOCUS_SENDERS);
 PLANT(stopped_forever, "stopped-forever",
       "a slow message that was stopped is never admitted",
-      "a slow sender is not admitted");
+      "a slow sender is not admitted", FOCUS_SENDERS);
 
 SIM_WRAP(void, budget_check_pace, struct budget_part *part)
 {

@@ -30,13 +30,15 @@ static enum { NO_AUTH, SIMPLE_TOKENS, JWT_TOKENS } auth;
 
 static void choose(void)
 {
-    is_on = plant_chance(
-        FOCUS_SERVICES | FOCUS_AUTH | FOCUS_QUOTA | FOCUS_CROWD, 500);
+    is_on =
+        plant_part_chance(FOCUS_SERVICES | FOCUS_SENDERS | FOCUS_SMALL_LIMITS |
+                              FOCUS_AUTH | FOCUS_QUOTA | FOCUS_CROWD,
+                          500);
     if (!is_on)
         return;
     server_settings.shards = (unsigned)sim_between(1, 2);
     server_settings.memory_budget =
-        sim_chance(500) ? sim_between(16, 256) << 10 : 0;
+        plant_chance(FOCUS_SENDERS, 500) ? sim_between(16, 256) << 10 : 0;
     server_settings.services = (struct services_config){
         .warn_unary_ns = 300 * SIM_MS,
         .warn_apply_ns = 100 * SIM_MS,
@@ -52,7 +54,7 @@ static void choose(void)
         auth = sim_chance(600) ? SIMPLE_TOKENS : JWT_TOKENS;
     limits_shrink();
     server_settings.has_senders =
-        server_settings.memory_budget > 0 && sim_chance(400);
+        server_settings.memory_budget > 0 && plant_chance(FOCUS_SENDERS, 400);
 }
 
 static void start(void)
@@ -122,7 +124,7 @@ static void check_idle(void)
         "no write passes the proposal queue of %u, which has no other clients",
         life->slot);
     run_await(busy);
-    if (plant_phase_chance(FOCUS_CROWD, 300) && server_at(life->slot) != NULL) {
+    if (plant_part_chance(FOCUS_CROWD, 300) && server_at(life->slot) != NULL) {
         watch_crowd_start(server_at(life->slot));
         run_until(sim.now_ns + SIM_MS);
         run_await(busy);
@@ -139,7 +141,7 @@ static void verify(void)
              "no KV request has succeeded after the faults");
     check_idle();
     if (!member_settings.auto_defrag && member_all_are_sound() &&
-        plant_phase_chance(FOCUS_QUOTA, 250))
+        plant_part_chance(FOCUS_QUOTA, 250))
         quota_check();
     kv_check_origins();
 }

@@ -7,6 +7,7 @@
 #include "chorad/feed.h"
 #include "chorad/grpc.h"
 #include "chorad/write_limits.h"
+#include "plants/plant.h"
 #include "server.h"
 #include "storage/mvcc/pin.h"
 #include "system/member.h"
@@ -72,9 +73,9 @@ void limits_shrink(void)
 {
     if (sim_chance(600))
         shrink_writes();
-    if (sim_chance(800))
+    if (plant_chance(FOCUS_SMALL_LIMITS, 800))
         shrink_services();
-    if (sim_chance(200))
+    if (!plant_needs(FOCUS_COMPACTIONS) && sim_chance(200))
         pin_stall_ns = sim_between(1, 500) * SIM_MS;
     if (sim_chance(500))
         fiber_slice = sim_between(1, 20);

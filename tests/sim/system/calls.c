@@ -21,7 +21,7 @@
 PLANT(
     cache_trusted, "cache-trusted",
     "startup reads entries that a failed sync has left only in the page cache",
-    "WAL pages whose sync has failed");
+    "WAL pages whose sync has failed", FOCUS_BAD_DISKS);
 
 /* Descriptors from here on are simulated. */
 #define FD_BASE 100000
