@@ -205,6 +205,8 @@ static int report(const struct options *o, const struct totals *totals,
            " entries\n",
            totals->runs, totals->faults, (double)took_ms / 1000, totals->steps,
            totals->answers, totals->elections, totals->entries);
+    if (plant_name() != NULL)
+        printf("%" PRIu64 " runs have found the plant\n", totals->found);
     if (o->until_found) {
         if (totals->found == 0)
             printf("error: no run has failed with \"%s\"\n", plant_rule());

@@ -82,7 +82,7 @@ static void choose_extremes(void)
     }
     if (harm_choose()) {
         nemesis_settings.harm = (unsigned)sim_between(10, 60);
-        nemesis_settings.moment = sim_chance(400) ? 200 : 0;
+        nemesis_settings.moment = plant_chance(FOCUS_FLIP_STORE, 400) ? 200 : 0;
         member_settings.auto_rejoin = plant_chance(FOCUS_REJOIN, 700);
         member_settings.resizable =
             member_settings.auto_rejoin && sim_chance(350);
@@ -116,26 +116,22 @@ static void follow_plant(void)
 
     if (plant_has_focus() && n->harm > 0)
         n->harm = 100;
-    if (plant_needs(FOCUS_HANDOVERS | FOCUS_CHANGES | FOCUS_BAD_DISKS |
-                    FOCUS_COMPACTIONS))
+    if (plant_needs(FOCUS_HANDOVERS | FOCUS_BAD_DISKS | FOCUS_COMPACTIONS))
         *n = (struct nemesis_settings){
-            .every_ns = sim_between(SIM_S / 5, SIM_S),
+            .every_ns = sim_between(SIM_S / 10, SIM_S / 2),
             .crash = 20,
             .disk = plant_needs(FOCUS_BAD_DISKS) ? 60 : 0,
-            .change = plant_needs(FOCUS_CHANGES) ? 60 : 0,
             .compact = plant_needs(FOCUS_COMPACTIONS) ? 200 : 0,
             .transfer = plant_needs(FOCUS_HANDOVERS) ? 60 : 0,
         };
-    if (plant_needs(FOCUS_MOMENTS))
-        n->moment = 300;
-    if (plant_needs(FOCUS_HANDOVERS)) {
+    if (plant_needs(FOCUS_LEASES)) {
         client_settings.clients = client_settings.lessees = 4;
         client_settings.leasing = 1000;
         member_settings.leases_look_overdue = true;
     }
     if (plant_needs(FOCUS_IDLE))
         client_settings.think_ns = 4 * SIM_S;
-    if (plant_needs(FOCUS_ELECTIONS | FOCUS_SLOW_DISKS))
+    if (plant_needs(FOCUS_ELECTIONS))
         member_settings.pre_vote = true;
 }
 
@@ -158,7 +154,7 @@ static void choose_settings(void)
         .has_priorities = sim_chance(150),
         .leases_look_overdue = sim_chance(600),
         .strict_reconfig = sim_chance(500),
-        .wal_volume = sim_chance(400),
+        .wal_volume = plant_chance(FOCUS_WAL_VOLUME, 400),
     };
     net_faults = (struct net_faults){
         .lose = sim_chance(500) ? 0 : (unsigned)sim_below(60),

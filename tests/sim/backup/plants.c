@@ -30,7 +30,7 @@ PLANT(keys_ignored, "backup-keys-ignored",
       "its keys do not decrypt", FOCUS_BACKUP);
 PLANT(base_given_up, "backup-base-given-up",
       "a base that failed is never taken again",
-      "the backup's status is not ok", FOCUS_BACKUP);
+      "the backup's status is not ok", FOCUS_BACKUP_GAPS);
 PLANT(clone_imagined, "backup-clone-imagined",
       "a leader takes its predecessor's segment for a clone's",
       "a conflict marker, but no clone", FOCUS_BACKUP);
@@ -65,7 +65,7 @@ PLANT(past_altered, "restore-past-altered",
       "the hash differs from", FOCUS_BACKUP);
 PLANT(old_wal_replayed, "restore-replays-old-wal",
       "a restored store starts on the WAL that was left in --wal-dir",
-      "does not refuse its old WAL", FOCUS_RESTORE);
+      "does not refuse its old WAL", FOCUS_RESTORE | FOCUS_WAL_VOLUME);
 
 /* ---- the uploader ---- */
 

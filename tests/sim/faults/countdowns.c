@@ -10,13 +10,13 @@
 
 PLANT(countdown_uncleared, "countdown-uncleared",
       "a leader acknowledges a renewal without clearing the lease's countdown",
-      "but was promised|does not know lease", FOCUS_HANDOVERS);
+      "but was promised|does not know lease", FOCUS_HANDOVERS | FOCUS_LEASES);
 PLANT(countdown_outdated, "countdown-outdated",
       "a leader resumes a countdown although another has led in between",
-      "resumes a countdown from before", FOCUS_HANDOVERS);
+      "resumes a countdown from before", FOCUS_HANDOVERS | FOCUS_LEASES);
 PLANT(countdown_overrides, "countdown-overrides",
       "a final countdown shortens a lease that the new leader has renewed",
-      "but was promised|does not know lease", FOCUS_HANDOVERS);
+      "but was promised|does not know lease", FOCUS_HANDOVERS | FOCUS_LEASES);
 PLANT(countdown_ignored, "countdown-ignored",
       "each new leader restarts an abandoned lease's TTL",
       "an abandoned lease does not end", FOCUS_MINORITY);
@@ -38,8 +38,7 @@ static void check_promises(const struct lessor *lessor, uint64_t now_ns)
         return;
     for (size_t i = 0; i < h.renewal_count; i++) {
         const struct history_renewal *r = &h.renewals[i];
-        const struct lease *lease =
-            r->found ? lease_find(lessor, r->id) : NULL;
+        const struct lease *lease = r->found ? lease_find(lessor, r->id) : NULL;
         uint64_t until_ns = r->start_ns + (uint64_t)r->ttl_s * SIM_S;
 
         SIM_RULE(

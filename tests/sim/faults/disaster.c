@@ -29,6 +29,7 @@ struct disaster {
     /* The old members were serving when the survivor started, and still run. */
     bool must_yield;
     bool plan_was_deleted;
+    bool old_members_returned;
     bool old_members_were_stopped;
 };
 
@@ -181,6 +182,8 @@ static void resolve_refused_plan(struct disaster *d)
 
     if (d->survivor->life != NULL || disk_find(plan.text) == NULL)
         return;
+    SIM_RULE(d->old_members_returned,
+             "the survivor refuses its plan although no old member runs");
     if (!d->old_members_were_stopped && sim_chance(500)) {
         sim_say("the operator deletes the plan");
         disk_remove_tree(plan.text);
@@ -201,7 +204,8 @@ static void rebuild_from_survivor(struct disaster *d)
     uint64_t end_ns;
 
     instruct_survivor(d);
-    if (sim_chance(300)) {
+    d->old_members_returned = plant_chance(FOCUS_OLD_QUORUM, 300);
+    if (d->old_members_returned) {
         start_old_members(d);
         pass(0, 4000);
         d->must_yield = ledger_acknowledged() > acknowledged;

@@ -12,40 +12,41 @@ enum plant_focus {
     FOCUS_AUTH = 1 << 1,
     FOCUS_SENDERS = 1 << 2,
     FOCUS_SMALL_LIMITS = 1 << 3,
-    FOCUS_BACKUP = 1 << 4,
-    FOCUS_BACKUP_GAPS = 1 << 5,
-    FOCUS_REJOIN = 1 << 6,
-    FOCUS_ELECTIONS = 1 << 7, /* leaders are cut off */
-    FOCUS_HANDOVERS = 1 << 8, /* leadership moves often, among many leases */
-    FOCUS_IDLE = 1 << 9,      /* few writes */
-    FOCUS_MOMENTS = 1 << 10,  /* crashes at critical steps */
+    FOCUS_SLOW_CLIENTS = 1 << 4,
+    FOCUS_BACKUP = 1 << 5,
+    FOCUS_BACKUP_GAPS = 1 << 6,
+    FOCUS_REJOIN = 1 << 7,
+    FOCUS_ELECTIONS = 1 << 8, /* leaders are cut off */
+    FOCUS_HANDOVERS = 1 << 9, /* leadership moves often */
+    FOCUS_IDLE = 1 << 10,     /* few writes */
     FOCUS_BAD_DISKS = 1 << 11,
-    FOCUS_CHANGES = 1 << 12, /* of the membership */
+    FOCUS_LEASES = 1 << 12,
     FOCUS_COMPACTIONS = 1 << 13,
+    FOCUS_WAL_VOLUME = 1 << 14,
+    FOCUS_OLD_QUORUM = 1 << 15, /* old members return before a recovery */
     /* The kinds of harm. */
-    FOCUS_FLIP_STORE = 1 << 14,
-    FOCUS_ZERO_WAL = 1 << 15,
-    FOCUS_DROP_CACHE = 1 << 16,
-    FOCUS_EMPTY = 1 << 17,
-    FOCUS_ROLL_BACK = 1 << 18,
-    FOCUS_SWAP = 1 << 19,
-    FOCUS_CLONE = 1 << 20,
+    FOCUS_FLIP_STORE = 1 << 16,
+    FOCUS_ZERO_WAL = 1 << 17,
+    FOCUS_DROP_CACHE = 1 << 18,
+    FOCUS_EMPTY = 1 << 19,
+    FOCUS_ROLL_BACK = 1 << 20,
+    FOCUS_SWAP = 1 << 21,
+    FOCUS_CLONE = 1 << 22,
     /* The phases after the faults. A run with one of these has few faults. */
-    FOCUS_QUOTA = 1 << 21,
-    FOCUS_CROWD = 1 << 22,
-    FOCUS_MINORITY = 1 << 23,
-    FOCUS_SLOW_DISKS = 1 << 24,
-    FOCUS_REFOUND = 1 << 25,
-    FOCUS_RECOVER = 1 << 26,
-    FOCUS_FORCE = 1 << 27,
-    FOCUS_RESTORE = 1 << 28,
-    FOCUS_BACKUP_CLONE = 1 << 29,
+    FOCUS_QUOTA = 1 << 23,
+    FOCUS_MINORITY = 1 << 24,
+    FOCUS_SLOW_DISKS = 1 << 25,
+    FOCUS_REFOUND = 1 << 26,
+    FOCUS_RECOVER = 1 << 27,
+    FOCUS_FORCE = 1 << 28,
+    FOCUS_RESTORE = 1 << 29,
+    FOCUS_BACKUP_CLONE = 1 << 30,
 };
 
 #define FOCUS_DISASTER (FOCUS_RECOVER | FOCUS_FORCE | FOCUS_RESTORE)
 #define FOCUS_PHASES                                                           \
-    (FOCUS_QUOTA | FOCUS_CROWD | FOCUS_MINORITY | FOCUS_SLOW_DISKS |           \
-     FOCUS_REFOUND | FOCUS_DISASTER | FOCUS_BACKUP_CLONE)
+    (FOCUS_QUOTA | FOCUS_MINORITY | FOCUS_SLOW_DISKS | FOCUS_REFOUND |         \
+     FOCUS_DISASTER | FOCUS_BACKUP_CLONE)
 
 struct plant {
     const char *name;

@@ -41,7 +41,7 @@ PLANT(read_vouched, "read-vouched",
       "a follower's read request also confirms the next round",
       "comes before it|is ordered before revision");
 PLANT(read_joined, "read-joined", "reads join a round that is under way",
-      "comes before it|is ordered before revision");
+      "comes before it|is ordered before revision", FOCUS_ELECTIONS);
 PLANT(read_early, "read-early",
       "a leader answers before an entry of its term is committed",
       "comes before it|is ordered before revision");
@@ -57,7 +57,7 @@ PLANT(conf_change_early, "conf-change-early",
       "has another configuration");
 PLANT(lease_deposed, "lease-deposed",
       "a leader renews leases without confirming its leadership",
-      "but was promised|does not know lease", FOCUS_ELECTIONS);
+      "but was promised|does not know lease", FOCUS_ELECTIONS | FOCUS_LEASES);
 PLANT(term_unasked, "term-unasked",
       "a member that sees the leader's process end skips the pre-vote",
       "enters term", FOCUS_ELECTIONS | FOCUS_IDLE);

@@ -16,7 +16,7 @@ PLANT(force_acts_again, "force-acts-again",
       "has not caught up", FOCUS_FORCE);
 PLANT(instruction_not_canceled, "instruction-not-canceled",
       "--force-new-cluster acts beside a serving quorum",
-      "beside a serving quorum", FOCUS_FORCE);
+      "beside a serving quorum", FOCUS_FORCE | FOCUS_OLD_QUORUM);
 PLANT(removed_keeps_voting, "removed-keeps-voting",
       "a member that has learned of its removal stays in Raft until it exits",
       "after it was told of its removal");
@@ -31,13 +31,14 @@ PLANT(damage_stops_all, "damage-stops-all",
       "has the CORRUPT alarm", FOCUS_FLIP_STORE);
 PLANT(rejoin_deletes_wal, "rejoin-deletes-wal",
       "a rejoin deletes the old WAL instead of moving it",
-      "the last segment of a used WAL");
+      "the last segment of a used WAL",
+      FOCUS_EMPTY | FOCUS_REJOIN | FOCUS_WAL_VOLUME);
 PLANT(pending_deletes_data, "pending-deletes-data",
       "a pending rejoin deletes data that was moved back from lost/",
       "the last segment of a used WAL");
 PLANT(repair_deletes_copy, "repair-deletes-copy",
       "a resumed repair deletes kv.damaged before a newer copy replaces it",
-      "while the member has no other store", FOCUS_FLIP_STORE | FOCUS_MOMENTS);
+      "while the member has no other store", FOCUS_FLIP_STORE);
 PLANT(unsynced_trusted, "unsynced-trusted",
       "startup relies on data that a killed process has not synced",
       "that a killed process has not synced");
@@ -59,7 +60,7 @@ PLANT(recover_keeps_revision, "recover-keeps-revision",
       "a watcher can resume after it", FOCUS_RECOVER);
 PLANT(inspects_page_cache, "inspects-page-cache",
       "recover inspect reports entries that a power failure can lose",
-      "lacks the write", FOCUS_RECOVER);
+      "refuses its plan|lacks the write", FOCUS_RECOVER);
 PLANT(restart_serves_past, "restart-serves-past",
       "a restarted member serves at once if it has caught up before",
       "serves the past after its startup", FOCUS_SERVICES);
@@ -70,7 +71,7 @@ PLANT(unchecked_wal_votes, "unchecked-wal-votes",
 PLANT(recovery_skipped, "recovery-skipped",
       "a member with a recovery plan runs in its old cluster if that has a "
       "quorum",
-      "without carrying out its recovery", FOCUS_RECOVER);
+      "without carrying out its recovery", FOCUS_RECOVER | FOCUS_OLD_QUORUM);
 PLANT(clone_accepted, "clone-accepted",
       "members accept any process that has a member's id",
       "is displaced by its clone", FOCUS_CLONE);
@@ -95,8 +96,11 @@ SIM_WRAP(const struct startup_row *, startup_decide,
         startup_is(facts, WAL_SOUND))
         return row_with(ACTION_FORCE);
     if (recovery_skipped.on && row->action == ACTION_EXIT &&
-        startup_is(facts, INSTRUCTION_RECOVER) && startup_is(facts, WAL_SOUND))
-        return row_with(ACTION_RUN);
+        startup_is(facts, INSTRUCTION_RECOVER) &&
+        startup_is(facts, WAL_SOUND)) {
+        startup_set((struct startup_facts *)(uintptr_t)facts, INSTRUCTION_NONE);
+        return __real_startup_decide(facts);
+    }
     if (damage_stops_all.on && row->action == ACTION_REFUSE_CLIENTS &&
         startup_is(facts, STORE_BAD_RECORD))
         return row_with(ACTION_ALARM);
@@ -154,14 +158,13 @@ SIM_WRAP(int, rejoin_move_aside, const struct node_config *config,
     return err;
 }
 
-SIM_WRAP(int, repair_replace_store, struct repair_target *target,
-         const struct raft_message *message, const char *path,
+SIM_WRAP(int, repair_undo_rename, const struct node_config *config,
          struct errmsg *msg)
 {
     if (repair_deletes_copy.on)
         (void)file_remove_tree(
-            data_path(target->config->data_dir, DATA_STORE_DAMAGED).text, NULL);
-    return __real_repair_replace_store(target, message, path, msg);
+            data_path(config->data_dir, DATA_STORE_DAMAGED).text, NULL);
+    return __real_repair_undo_rename(config, msg);
 }
 
 SIM_WRAP(enum node_stage, call_required_stage, struct rpc_call *call)

@@ -6,7 +6,8 @@
 
 PLANT(flush_passes_wal, "flush-passes-wal",
       "the store is flushed past the synced end of the WAL",
-      "although its store had reached", FOCUS_BAD_DISKS);
+      "although its store had reached|has lost entries that the store",
+      FOCUS_BAD_DISKS | FOCUS_WAL_VOLUME);
 PLANT(change_before_sync, "change-before-sync",
       "a configuration change is applied before its sync",
       "entry->index <= synced");

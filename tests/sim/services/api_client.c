@@ -1,6 +1,7 @@
 /* Chooses the member and the options for each call, and renews tokens. */
 #include "api_client.h"
 
+#include "plants/plant.h"
 #include "run.h"
 
 #include <stdio.h>
@@ -26,10 +27,11 @@ struct api_client *api_client_start(struct login *login,
     struct api_client *client = mem_alloc(sizeof(*client));
     struct life *process = run_new_process(0);
 
-    *client = (struct api_client){.login = login,
-                                  .is_slow = sim_chance(400),
-                                  .step = step,
-                                  .next = clients};
+    *client =
+        (struct api_client){.login = login,
+                            .is_slow = plant_chance(FOCUS_SLOW_CLIENTS, 400),
+                            .step = step,
+                            .next = clients};
     clients = client;
     /* A main task is never preempted, so a member cannot end during shard_post. */
     process->main_task = task_start(process, run_client, client);

@@ -103,7 +103,7 @@ PLANT(range_no_barrier, "range-no-barrier",
       FOCUS_SERVICES);
 PLANT(stream_unpinned, "stream-unpinned",
       "each chunk of a RangeStream reads the newest revision",
-      "differs from the model", FOCUS_SMALL_LIMITS);
+      "differs from the model", FOCUS_SMALL_LIMITS | FOCUS_SLOW_CLIENTS);
 PLANT(applied_refused, "applied-refused",
       "some applied writes are reported as refused",
       "no request explains revision", FOCUS_SERVICES);
@@ -119,7 +119,7 @@ PLANT(txn_ops_short, "txn-ops-short",
 PLANT(stream_compacted_early, "stream-compacted-early",
       "a RangeStream cannot read the revision of the latest compaction",
       "fails without a reason in the model",
-      FOCUS_SMALL_LIMITS | FOCUS_COMPACTIONS);
+      FOCUS_SMALL_LIMITS | FOCUS_SLOW_CLIENTS | FOCUS_COMPACTIONS);
 PLANT(window_byte_leaks, "window-byte-leaks",
       "a proposal that fails as compacted keeps one byte of the window",
       "queue->proposed_cost == 0", FOCUS_SERVICES);
@@ -201,10 +201,10 @@ SIM_WRAP(int, query_range_chunk, struct mvcc_reader *reader,
 PLANT(response_unpinned, "response-unpinned",
       "a KV response in progress does not delay a compaction",
       "fails without a reason in the model",
-      FOCUS_SMALL_LIMITS | FOCUS_COMPACTIONS);
+      FOCUS_SMALL_LIMITS | FOCUS_SLOW_CLIENTS | FOCUS_COMPACTIONS);
 PLANT(watcher_unpinned, "watcher-unpinned",
       "a lagging watcher does not delay a compaction",
-      "is canceled for a compaction", FOCUS_SMALL_LIMITS | FOCUS_COMPACTIONS);
+      "is canceled for a compaction", FOCUS_SERVICES | FOCUS_SLOW_CLIENTS);
 PLANT(remainder_sees_all, "remainder-sees-all",
       "the remainder of a read in a transaction sees its later writes",
       "Txn fails at|differs from the model", FOCUS_SERVICES);

@@ -30,10 +30,9 @@ static enum { NO_AUTH, SIMPLE_TOKENS, JWT_TOKENS } auth;
 
 static void choose(void)
 {
-    is_on =
-        plant_part_chance(FOCUS_SERVICES | FOCUS_SENDERS | FOCUS_SMALL_LIMITS |
-                              FOCUS_AUTH | FOCUS_QUOTA | FOCUS_CROWD,
-                          500);
+    is_on = plant_part_chance(FOCUS_SERVICES | FOCUS_SENDERS |
+                                  FOCUS_SMALL_LIMITS | FOCUS_AUTH | FOCUS_QUOTA,
+                              500);
     if (!is_on)
         return;
     server_settings.shards = (unsigned)sim_between(1, 2);
@@ -124,7 +123,7 @@ static void check_idle(void)
         "no write passes the proposal queue of %u, which has no other clients",
         life->slot);
     run_await(busy);
-    if (plant_part_chance(FOCUS_CROWD, 300) && server_at(life->slot) != NULL) {
+    if (sim_chance(300) && server_at(life->slot) != NULL) {
         watch_crowd_start(server_at(life->slot));
         run_until(sim.now_ns + SIM_MS);
         run_await(busy);

@@ -12,7 +12,7 @@
 
 PLANT(oldest_watcher_first, "oldest-watcher-first",
       "each scan serves only the watcher that lags the most",
-      "is starved by later ones", FOCUS_CROWD);
+      "is starved by later ones", FOCUS_SERVICES);
 
 static struct api_call *call;
 static int64_t oldest_rev;

@@ -182,11 +182,14 @@ static void die(void *arg)
                          sim_between(SIM_S / 10, 2 * SIM_S));
 }
 
-/* An I/O error excuses only the exit whose message names it. */
+/* An I/O error excuses only the exit whose message names it. After a failed write of its
+ * meta page, LMDB reports that to every thread. */
 static bool blames_disk(const struct life *life, const char *why)
 {
-    return life->io_failed && (strcasestr(why, err_text(ERR_IO)) != NULL ||
-                               strcasestr(why, err_text(ERR_NOSPC)) != NULL);
+    return life->io_failed &&
+           (strcasestr(why, err_text(ERR_IO)) != NULL ||
+            strcasestr(why, err_text(ERR_NOSPC)) != NULL ||
+            strstr(why, "Update of meta page failed") != NULL);
 }
 
 static void on_fatal(void *arg, const char *why)
