@@ -2,6 +2,7 @@
  * drill. Some runs also lose or damage objects. */
 #include "backup.h"
 
+#include "plants/plant.h"
 #include "run.h"
 
 typedef void command_fn(struct objstore *store, const struct backup_history *h);
@@ -109,7 +110,7 @@ static void *run_operator(void *arg)
                                            restore_time, verify_chain, prune};
     static command_fn *const harms[] = {lose_object, lose_object, lose_all,
                                         damage_object, damage_object};
-    unsigned harmful = sim_chance(300) ? 600 : 0;
+    unsigned harmful = plant_chance(FOCUS_BACKUP_LOSSES, 300) ? 600 : 0;
 
     (void)arg;
     for (;;) {

@@ -21,25 +21,25 @@ PLANT(gap_hidden, "backup-gap-hidden",
       "reported the backup ok", FOCUS_BACKUP_GAPS);
 PLANT(loss_ignored, "backup-loss-ignored",
       "the status stays ok after an audit has found a loss",
-      "reported the backup ok", FOCUS_BACKUP);
+      "reported the backup ok", FOCUS_BACKUP_LOSSES);
 PLANT(damage_forgotten, "backup-damage-forgotten",
       "damage that was found gets no marker", "reported the backup ok",
-      FOCUS_BACKUP);
+      FOCUS_BACKUP_LOSSES);
 PLANT(keys_ignored, "backup-keys-ignored",
       "a leader continues a chain that other keys decrypt",
       "its keys do not decrypt", FOCUS_BACKUP);
 PLANT(base_given_up, "backup-base-given-up",
       "a base that failed is never taken again",
-      "the backup's status is not ok", FOCUS_BACKUP_GAPS);
+      "the backup's status is not ok", FOCUS_BACKUP_GAPS | FOCUS_BACKUP_LOSSES);
 PLANT(clone_imagined, "backup-clone-imagined",
       "a leader takes its predecessor's segment for a clone's",
       "a conflict marker, but no clone", FOCUS_BACKUP);
 PLANT(clone_ignored, "backup-clone-ignored",
       "a leader that is not new does not look for other writers",
-      "stays in a clone's history", FOCUS_BACKUP_CLONE);
+      "stays in a clone's history", FOCUS_BACKUP);
 PLANT(conflict_unmarked, "backup-conflict-unmarked",
       "a leader leaves a clone's history without a conflict marker",
-      "no conflict marker keeps", FOCUS_BACKUP_CLONE);
+      "no conflict marker keeps", FOCUS_BACKUP);
 PLANT(pruned_early, "backup-pruned-early",
       "pruning ignores the retention period",
       "the target is before the start of the backup", FOCUS_BACKUP);

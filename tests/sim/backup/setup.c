@@ -39,7 +39,7 @@ static void choose_backup(void)
     static const char *const recipients[] = {"age1first", "age1second"};
 
     if (!plant_part_chance(
-            FOCUS_BACKUP | FOCUS_BACKUP_GAPS | FOCUS_BACKUP_CLONE, 333))
+            FOCUS_BACKUP | FOCUS_BACKUP_GAPS | FOCUS_BACKUP_LOSSES, 333))
         return;
     backup_config = (struct node_backup_config){
         .url = sim_chance(500) ? "s3://bucket/prefix"
@@ -167,7 +167,7 @@ static void verify_backup(void)
     CHECK(run_task(auditor, run_final_drill, &history));
     claims_judge();
     judge_restores();
-    has_clone = plant_part_chance(FOCUS_BACKUP_CLONE, 200);
+    has_clone = sim_chance(200);
     if (has_clone)
         clone_run();
 }

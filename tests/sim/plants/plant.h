@@ -15,38 +15,38 @@ enum plant_focus {
     FOCUS_SLOW_CLIENTS = 1 << 4,
     FOCUS_BACKUP = 1 << 5,
     FOCUS_BACKUP_GAPS = 1 << 6,
-    FOCUS_REJOIN = 1 << 7,
-    FOCUS_ELECTIONS = 1 << 8, /* leaders are cut off */
-    FOCUS_HANDOVERS = 1 << 9, /* leadership moves often */
-    FOCUS_IDLE = 1 << 10,     /* few writes */
-    FOCUS_BAD_DISKS = 1 << 11,
-    FOCUS_LEASES = 1 << 12,
-    FOCUS_COMPACTIONS = 1 << 13,
-    FOCUS_WAL_VOLUME = 1 << 14,
-    FOCUS_OLD_QUORUM = 1 << 15, /* old members return before a recovery */
+    FOCUS_BACKUP_LOSSES = 1 << 7,
+    FOCUS_REJOIN = 1 << 8,
+    FOCUS_ELECTIONS = 1 << 9,  /* leaders are cut off */
+    FOCUS_HANDOVERS = 1 << 10, /* leadership moves often */
+    FOCUS_IDLE = 1 << 11,      /* few writes */
+    FOCUS_BAD_DISKS = 1 << 12,
+    FOCUS_LEASES = 1 << 13,
+    FOCUS_COMPACTIONS = 1 << 14,
+    FOCUS_WAL_VOLUME = 1 << 15,
+    FOCUS_OLD_QUORUM = 1 << 16, /* old members return before a recovery */
     /* The kinds of harm. */
-    FOCUS_FLIP_STORE = 1 << 16,
-    FOCUS_ZERO_WAL = 1 << 17,
-    FOCUS_DROP_CACHE = 1 << 18,
-    FOCUS_EMPTY = 1 << 19,
-    FOCUS_ROLL_BACK = 1 << 20,
-    FOCUS_SWAP = 1 << 21,
-    FOCUS_CLONE = 1 << 22,
+    FOCUS_FLIP_STORE = 1 << 17,
+    FOCUS_ZERO_WAL = 1 << 18,
+    FOCUS_DROP_CACHE = 1 << 19,
+    FOCUS_EMPTY = 1 << 20,
+    FOCUS_ROLL_BACK = 1 << 21,
+    FOCUS_SWAP = 1 << 22,
+    FOCUS_CLONE = 1 << 23,
     /* The phases after the faults. A run with one of these has few faults. */
-    FOCUS_QUOTA = 1 << 23,
-    FOCUS_MINORITY = 1 << 24,
-    FOCUS_SLOW_DISKS = 1 << 25,
-    FOCUS_REFOUND = 1 << 26,
-    FOCUS_RECOVER = 1 << 27,
-    FOCUS_FORCE = 1 << 28,
-    FOCUS_RESTORE = 1 << 29,
-    FOCUS_BACKUP_CLONE = 1 << 30,
+    FOCUS_QUOTA = 1 << 24,
+    FOCUS_MINORITY = 1 << 25,
+    FOCUS_SLOW_DISKS = 1 << 26,
+    FOCUS_REFOUND = 1 << 27,
+    FOCUS_RECOVER = 1 << 28,
+    FOCUS_FORCE = 1 << 29,
+    FOCUS_RESTORE = 1 << 30,
 };
 
 #define FOCUS_DISASTER (FOCUS_RECOVER | FOCUS_FORCE | FOCUS_RESTORE)
 #define FOCUS_PHASES                                                           \
     (FOCUS_QUOTA | FOCUS_MINORITY | FOCUS_SLOW_DISKS | FOCUS_REFOUND |         \
-     FOCUS_DISASTER | FOCUS_BACKUP_CLONE)
+     FOCUS_DISASTER)
 
 struct plant {
     const char *name;

@@ -96,7 +96,7 @@ SIM_WRAP(const struct startup_row *, startup_decide,
         startup_is(facts, WAL_SOUND))
         return row_with(ACTION_FORCE);
     if (recovery_skipped.on && row->action == ACTION_EXIT &&
-        startup_is(facts, INSTRUCTION_RECOVER) &&
+        sim.life->saw_quorum && startup_is(facts, INSTRUCTION_RECOVER) &&
         startup_is(facts, WAL_SOUND)) {
         startup_set((struct startup_facts *)(uintptr_t)facts, INSTRUCTION_NONE);
         return __real_startup_decide(facts);

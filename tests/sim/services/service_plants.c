@@ -204,7 +204,8 @@ PLANT(response_unpinned, "response-unpinned",
       FOCUS_SMALL_LIMITS | FOCUS_SLOW_CLIENTS | FOCUS_COMPACTIONS);
 PLANT(watcher_unpinned, "watcher-unpinned",
       "a lagging watcher does not delay a compaction",
-      "is canceled for a compaction", FOCUS_SERVICES | FOCUS_SLOW_CLIENTS);
+      "is canceled for a compaction",
+      FOCUS_SMALL_LIMITS | FOCUS_SLOW_CLIENTS | FOCUS_COMPACTIONS);
 PLANT(remainder_sees_all, "remainder-sees-all",
       "the remainder of a read in a transaction sees its later writes",
       "Txn fails at|differs from the model", FOCUS_SERVICES);
@@ -223,6 +224,12 @@ SIM_WRAP(void, watch_pin_watcher, const struct watcher *watcher)
 {
     if (!watcher_unpinned.on)
         __real_watch_pin_watcher(watcher);
+}
+
+SIM_WRAP(void, watch_pin_advance, const struct watch_stream *stream)
+{
+    if (!watcher_unpinned.on)
+        __real_watch_pin_advance(stream);
 }
 
 SIM_WRAP(bool, item_live_within, const struct item *item, int64_t rev,
