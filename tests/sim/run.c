@@ -124,6 +124,9 @@ static void follow_plant(void)
             .compact = plant_needs(FOCUS_COMPACTIONS) ? 200 : 0,
             .transfer = plant_needs(FOCUS_HANDOVERS) ? 60 : 0,
         };
+    /* A new leader would take a base anyway. */
+    if (plant_needs(FOCUS_BACKUP_GAPS))
+        n->every_ns = 4 * FAULTS_NS;
     if (plant_needs(FOCUS_LEASES)) {
         client_settings.clients = client_settings.lessees = 4;
         client_settings.leasing = 1000;

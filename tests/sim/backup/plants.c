@@ -30,7 +30,7 @@ PLANT(keys_ignored, "backup-keys-ignored",
       "its keys do not decrypt", FOCUS_BACKUP);
 PLANT(base_given_up, "backup-base-given-up",
       "a base that failed is never taken again",
-      "the backup's status is not ok", FOCUS_BACKUP_GAPS | FOCUS_BACKUP_LOSSES);
+      "the backup's status is not ok", FOCUS_BACKUP_GAPS);
 PLANT(clone_imagined, "backup-clone-imagined",
       "a leader takes its predecessor's segment for a clone's",
       "a conflict marker, but no clone", FOCUS_BACKUP);
