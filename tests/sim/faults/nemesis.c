@@ -249,6 +249,8 @@ static void begin_defragmentation(void *arg)
     engine_work(&life->node->engine, &d->work);
 }
 
+static void compact_now(void *arg);
+
 static void bad_disk(void)
 {
     unsigned slot = (unsigned)sim_below(SIM_SLOTS);
@@ -257,6 +259,8 @@ static void bad_disk(void)
 
     if (life != NULL && sim_chance(300))
         sim_at(SIM_US, life, begin_defragmentation, life);
+    else if (life != NULL)
+        sim_at(SIM_US, life, compact_now, life);
     faults->spared =
         member_settings.wal_volume ? (unsigned)sim_below(VOLUME_BOTH) : 0;
     switch (sim_below(5)) {

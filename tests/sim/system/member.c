@@ -440,9 +440,9 @@ void member_start(struct member *m)
     CHECK(m->life == NULL);
     life->slot = m->slot;
     life->starts_alone =
-        !m->restarts_itself &&
-        (refound_has_emptied(m->slot) ||
-         (!member_settings.peers_reachable && sim_chance(400)));
+        (!m->restarts_itself && refound_has_emptied(m->slot)) ||
+        (!member_settings.peers_reachable &&
+         sim_chance(m->restarts_itself ? 200 : 400));
     life->harmed = m->harmed || member_is_damaged(m);
     m->restarts_itself = false;
     m->life = life;
