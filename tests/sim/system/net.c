@@ -245,6 +245,33 @@ static int unpack(struct raft_message *m, const struct parcel *parcel)
     return err;
 }
 
+/* The real transport presents an identity once per stream, and this one with each message.
+ * Parsing it every time would take a twentieth of a run. */
+SIM_WRAP(int, identity_parse, struct bytes text, struct identity *out)
+{
+    static struct {
+        struct buf text;
+        struct identity identity;
+    } parsed[2 * SIM_SLOTS];
+    static size_t count;
+    const size_t size = sizeof(parsed) / sizeof(parsed[0]);
+    int err;
+
+    for (size_t i = 0; i < count && i < size; i++)
+        if (bytes_cmp(text,
+                      bytes_of(parsed[i].text.data, parsed[i].text.len)) == 0) {
+            *out = parsed[i].identity;
+            return 0;
+        }
+    err = __real_identity_parse(text, out);
+    if (err < 0)
+        return err;
+    parsed[count % size].text.len = 0;
+    buf_append(&parsed[count % size].text, text.data, text.len);
+    parsed[count++ % size].identity = *out;
+    return 0;
+}
+
 /* Recording the identity writes a file, which may fail and stop the member. */
 static bool admits(struct peers *to, const struct peers *from)
 {
