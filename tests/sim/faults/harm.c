@@ -147,6 +147,7 @@ static bool has_recovered(const struct member *m)
     return life != NULL && leader != NULL && is_in_order(m) &&
            node_has_caught_up(life->node) && node_refusal(life->node) == NULL &&
            life->node->members.loss_claim.term == 0 &&
+           !life->node->members.saved_identity.wal_unchecked &&
            life->node->engine.applied ==
                raft_last_index(leader->node->engine.raft) &&
            raft_ids_has(&leader->node->engine.conf.voters, m->id) &&
