@@ -11,6 +11,8 @@
 #define WATCH_EVERY_NS (20 * SIM_MS)
 /* The time that the peers have to notice an original that has returned. */
 #define RETURN_NS (2 * SIM_S)
+/* Most of an election timeout. */
+#define REFUTE_TICKS 7
 
 /* The latest clone. Its messages may arrive after its end. */
 static struct {
@@ -122,10 +124,15 @@ static void note_clone_message(const struct raft_message *m)
 }
 
 /* A heartbeat commits only what its recipient has acknowledged. The original would take a
- * higher index for proof that it has lost entries. */
+ * higher index for proof that it has lost entries. After a clone has stood in, the leader
+ * cannot know better at once, but must refute that within an election timeout. */
 static void check_original(const struct life *life,
                            const struct raft_message *m)
 {
+    const struct claim *claim = &life->node->members.loss_claim;
+
+    if (copy.stands_in && (claim->term == 0 || claim->ticks < REFUTE_TICKS))
+        return;
     SIM_RULE(
         m->type != RAFT_MSG_HEARTBEAT || copy.original->was_harmed ||
             m->commit <= raft_last_index(life->node->engine.raft),
