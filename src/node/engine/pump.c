@@ -212,6 +212,9 @@ void engine_take_appended(struct engine *engine)
         queued = queued->next;
         take_back(engine, append);
     }
+    /* A failure ends the pump before it has returned these. */
+    if (engine->failed)
+        finish_idle_appends(engine);
     engine_set_batching(engine);
 }
 
