@@ -22,6 +22,7 @@
 #define FAULTS_NS (15 * SIM_S)
 #define FEW_FAULTS_NS (2 * SIM_S)
 /* Within that the cluster must have found itself again. */
+#define CALM_NS (11 * SIM_S)
 #define SETTLE_NS (40 * SIM_S)
 
 struct part *parts;
@@ -341,7 +342,13 @@ static const char *leaderless(void)
 static void settle(void)
 {
     run_await(leaderless);
-    run_until(sim.now_ns + 11 * SIM_S);
+    run_until(sim.now_ns + CALM_NS);
+    /* Members that were still stopping can end the first leader's term. Without
+     * pre-votes, stale candidates can then delay the next election for long. */
+    if (leaderless() != NULL) {
+        run_await(leaderless);
+        run_until(sim.now_ns + CALM_NS);
+    }
     client_quiet();
     PARTS_CALL(quiet);
     run_until(sim.now_ns + SIM_S);

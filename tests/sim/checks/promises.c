@@ -100,6 +100,11 @@ void promises_may_forget(unsigned slot)
     last_run[slot].owed = 0;
 }
 
+void promises_store_replaced(unsigned slot)
+{
+    last_run[slot].owed = 0;
+}
+
 /* The member may start again with a short log, but it knows that this may be so. It owes
  * the committed entries that it has acknowledged or applied. */
 static void note_unreadable_store(unsigned slot)

@@ -18,6 +18,9 @@ struct store;
 /* The WAL in this slot suffers a loss that its member cannot be expected to notice. The
  * next startup on it may know less than was promised. */
 void promises_may_forget(unsigned slot);
+/* An earlier store is put back. It opens, so the member no longer knows that its WAL was
+ * beside one that did not. */
+void promises_store_replaced(unsigned slot);
 /* A process has opened the store in this slot. NULL: it is too damaged to open. */
 void promises_store_opened(unsigned slot, struct store *store);
 /* A clone of this directory has sent the message in place of its absent original, and a

@@ -5,6 +5,7 @@
 #include "chorad/base/crc32c.h"
 #include "chorad/base/pb.h"
 #include "chorad/feed.h"
+#include "faults/clone.h"
 #include "faults/nemesis.h"
 #include "keys.h"
 #include "node/internal.h"
@@ -289,6 +290,9 @@ static void check_unseated(const struct life *life,
 
     if (!one_history || !member_settings.pre_vote || m->context != NULL ||
         leads == NULL || !heard_it(leader, leader, m->term - 1, since_ns))
+        return;
+    /* The clone's pre-vote counts although its original hears the leader. */
+    if (clone_stands_in())
         return;
     voters = &raft_conf_state(leads->node->engine.raft)->voters;
     /* What it sent before it was removed still arrives, but isn't listened to. */

@@ -31,6 +31,11 @@ bool clone_is(const struct life *life)
     return copy.exists && life->slot == copy.host->slot;
 }
 
+bool clone_stands_in(void)
+{
+    return copy.exists && copy.stands_in;
+}
+
 bool clone_involves(const struct member *m)
 {
     return copy.exists && (m == copy.original || m == copy.host);

@@ -18,6 +18,7 @@ void clone_start(struct member *original, struct member *host);
 void clone_stop(void);
 
 bool clone_is(const struct life *life);
+bool clone_stands_in(void);
 /* Returns whether the member is the original or the host of a clone that exists. */
 bool clone_involves(const struct member *m);
 /* Call it for each message that a life accepts, before Raft sees it. */

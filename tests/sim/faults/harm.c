@@ -433,6 +433,8 @@ static void mount_again(void *arg)
     take_down(m);
     harm_mark(m, "its volume is mounted again");
     volume_put_back(m->slot, unmounted[m->slot], "unmounted");
+    if (unmounted[m->slot] & VOLUME_DATA)
+        promises_store_replaced(m->slot);
     unmounted[m->slot] = 0;
 }
 
@@ -460,6 +462,8 @@ static void put_copy_back(void *arg)
     volume_put_back(m->slot, volumes, "copy");
     if (volumes & VOLUME_WAL)
         promises_may_forget(m->slot);
+    if (volumes & VOLUME_DATA)
+        promises_store_replaced(m->slot);
 }
 
 static void roll_back(struct member *m)
