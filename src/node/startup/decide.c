@@ -79,8 +79,7 @@ const struct startup_row startup_table[] = {
      "the other members have another history, so this data may be the only "
      "copy; if --force-new-cluster was a mistake, keep the data and stop the "
      "forced member. If the data is not needed, empty this member's volume (in "
-     "Helm, delete "
-     "its claim and its pod)"},
+     "Helm, delete its claim and its pod)"},
     {{WAL_NONE, PEERS_UNLISTED, PEERS_ADDED, RESIZE_ON},
      ACTION_WAIT,
      "the other members have no quorum; " AWAIT_RESIZE},
