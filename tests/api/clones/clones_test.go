@@ -17,7 +17,7 @@ func TestCloneOfLeaderWithSameSettings(t *testing.T) {
 	clone := copyOf(t, original, "--auto-rejoin",
 		"--initial-advertise-peer-urls", original.PeerURL, "--initial-cluster", c.Initial())
 	harness.Must(t, clone.Launch())
-	awaitLog(t, clone, copyLog)
+	clone.AwaitLog(t, copyLog)
 	requireShutOut(t, clone, original, "beside the original")
 
 	original.Kill()
@@ -35,7 +35,7 @@ func TestCloneAmongEtcdMembers(t *testing.T) {
 	original := harness.StartCluster(t, harness.Options{}, "", etcd, etcd).Members[0]
 	clone := copyOf(t, original)
 	harness.Must(t, clone.Launch())
-	awaitLog(t, clone, copyLog)
+	clone.AwaitLog(t, copyLog)
 	requireShutOut(t, clone, original, "beside the original")
 }
 
@@ -47,7 +47,7 @@ func TestPeersRefuseClone(t *testing.T) {
 	proxyWithoutHairpin(t, original)
 	clone := copyOf(t, original)
 	harness.Must(t, clone.Launch())
-	awaitLog(t, clone, copyLog)
+	clone.AwaitLog(t, copyLog)
 	requireShutOut(t, clone, original, "beside the original")
 }
 
@@ -69,7 +69,7 @@ func TestOriginalReturns(t *testing.T) {
 			}
 			original.Restart(t)
 			if cloneRuns {
-				awaitLog(t, clone, copyLog)
+				clone.AwaitLog(t, copyLog)
 				requireShutOut(t, clone, original, "beside the original")
 			}
 			original.Kill()
@@ -111,6 +111,6 @@ func TestCloneOfEtcdMember(t *testing.T) {
 	original := harness.StartCluster(t, harness.Options{}, harness.Tool(t, "etcd"), "", "").Members[0]
 	clone := copyOf(t, original)
 	harness.Must(t, clone.Launch())
-	awaitLog(t, clone, copyLog)
+	clone.AwaitLog(t, copyLog)
 	requireShutOut(t, clone, original, "beside the original")
 }

@@ -84,14 +84,6 @@ func copyOf(t *testing.T, original *harness.Server, args ...string) *harness.Ser
 	return clone
 }
 
-func awaitLog(t *testing.T, s *harness.Server, text string) {
-	t.Helper()
-	logged := func() bool { return strings.Contains(s.Log(), text) }
-	if harness.Eventually(harness.Patience(), func() bool { return logged() || !s.Alive() }); !logged() {
-		t.Fatalf("%s does not log %q\n%s", s.Name, text, s.LogTail(10))
-	}
-}
-
 // requireShutOut checks that the clone accepts no write, and that no entry with the key reaches it.
 func requireShutOut(t *testing.T, clone, member *harness.Server, key string) {
 	t.Helper()

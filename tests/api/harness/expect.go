@@ -16,6 +16,14 @@ func Await(t testing.TB, what string, holds func() bool) {
 	}
 }
 
+// AwaitLog waits until the server log contains the text, and ends the test after Patience.
+func (s *Server) AwaitLog(t testing.TB, text string) {
+	t.Helper()
+	if !s.WaitLog(text, Patience()) {
+		t.Fatalf("%s has not logged %q\n%s", s.Name, text, s.LogTail(20))
+	}
+}
+
 // Run runs a program without input.
 func Run(t testing.TB, name string, args ...string) Result {
 	t.Helper()

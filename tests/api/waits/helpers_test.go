@@ -73,13 +73,6 @@ func requireKey(t *testing.T, s *harness.Server, key string) {
 	}
 }
 
-func awaitLog(t *testing.T, s *harness.Server, text string) {
-	t.Helper()
-	if !s.WaitLog(text, harness.Patience()) {
-		t.Fatalf("%s has not logged %q\n%s", s.Name, text, s.LogTail(10))
-	}
-}
-
 func awaitExit(t *testing.T, s *harness.Server, text string) {
 	t.Helper()
 	harness.Await(t, s.Name+" exits", func() bool { return !s.Alive() })

@@ -124,7 +124,7 @@ func TestNewTokenReplacesClusterInPlace(t *testing.T) {
 		s.AddArgs("--initial-cluster-token=new")
 		launch(t, s)
 		if s != cluster.Members[2] {
-			awaitLog(t, s, "another cluster lists this member's peer URL")
+			s.AwaitLog(t, "another cluster lists this member's peer URL")
 		}
 	}
 	for _, s := range cluster.Members {

@@ -52,7 +52,7 @@ func growByOne(t *testing.T) (first, second *harness.Server, id uint64) {
 	second.Existing = false
 	put(t, first, "key")
 	launch(t, second)
-	awaitLog(t, second, "the other members do not list this member")
+	second.AwaitLog(t, "the other members do not list this member")
 	id = addLearner(t, first, second)
 	requireJoinedAs(t, second, id)
 	harness.Await(t, "the learner has saved the history", func() bool {
@@ -85,7 +85,7 @@ func TestClusterStartKeepsOtherHistory(t *testing.T) {
 	first.Restart(t)
 	addLearner(t, first, second)
 	launch(t, second)
-	awaitLog(t, second, "delete its claim")
+	second.AwaitLog(t, "delete its claim")
 	if _, err := os.Stat(filepath.Join(second.DataDir, "lost")); err == nil {
 		t.Error("the data of another history was moved aside")
 	}

@@ -75,8 +75,8 @@ func TestUncheckedWALWaitsForQuorum(t *testing.T) {
 	t.Parallel()
 	sound, damaged, stale := loseTailAndStore(t, startThree(t))
 	launch(t, stale, damaged)
-	awaitLog(t, damaged, "the WAL cannot be checked")
-	awaitLog(t, damaged, "chorad recover")
+	damaged.AwaitLog(t, "the WAL cannot be checked")
+	damaged.AwaitLog(t, "chorad recover")
 	requireNoQuorum(t, stale)
 	if strings.Contains(damaged.Log(), "repaired the store") {
 		t.Fatal("the store was repaired without a quorum")
@@ -97,7 +97,7 @@ func TestUncheckedWALDoesNotVoteWithRebuiltStore(t *testing.T) {
 			harness.Must(t, lose(filepath.Join(damaged.DataDir, "member/kv")))
 			launch(t, stale, damaged)
 			requireNoQuorum(t, stale)
-			awaitLog(t, damaged, "does not vote")
+			damaged.AwaitLog(t, "does not vote")
 			requireVotesAgain(t, sound, damaged, stale)
 		})
 	}
@@ -126,9 +126,9 @@ func TestUncheckedWALDoesNotVoteAfterRepair(t *testing.T) {
 	sound, damaged, stale := loseTailAndStore(t, startThree(t))
 	harness.WriteFile(t, filepath.Join(damaged.DataDir, "member/repair/pending"), "", 0o600)
 	launch(t, stale)
-	awaitLog(t, stale, "restarting local member")
+	stale.AwaitLog(t, "restarting local member")
 	launch(t, damaged)
-	awaitLog(t, damaged, "repaired the store")
+	damaged.AwaitLog(t, "repaired the store")
 	requireNoQuorum(t, stale)
 	damaged.Kill()
 	harness.Run(t, damaged.Binary, "recover", "apply", "--data-dir", damaged.DataDir).

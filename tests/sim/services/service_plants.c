@@ -30,7 +30,7 @@ PLANT(progress_early, "progress-early",
       "a progress response ignores lagging watchers", "is notified of progress",
       FOCUS_SERVICES);
 PLANT(compacted_wrongly, "compacted-wrongly",
-      "a canceled watcher is told a later revision than the compacted one",
+      "a watch cancellation reports a compact revision that is too high",
       "is canceled for a compaction", FOCUS_SERVICES);
 
 SIM_WRAP(void, watch_fall_behind, struct watcher *watcher, int64_t next_rev)
