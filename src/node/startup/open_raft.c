@@ -95,7 +95,7 @@ static int load_member(struct boot *boot, enum startup_action action,
      * Raft starts, so that a flag that stays in the settings never takes effect
      * later. */
     identity->forced = spent;
-    identity->maybe_copy = boot->force_ignored && action == ACTION_RUN;
+    identity->maybe_copy |= boot->force_ignored && action == ACTION_RUN;
     return members_save_identity(startup->members, msg);
 }
 

@@ -27,7 +27,10 @@ func TestForcedCopyLeavesOriginalClusterAlone(t *testing.T) {
 	sameURL := copyStopped(t, original, harness.Options{Args: slices.Concat(fast,
 		[]string{"--force-new-cluster", "--initial-advertise-peer-urls", original.PeerURL})})
 	put(t, other, "the others have a quorum")
-	for range 2 {
+	for attempt := range 3 {
+		if attempt == 2 {
+			sameURL.AddArgs("--force-new-cluster=false")
+		}
 		logged := strings.Count(sameURL.Log(), "treated as a copy")
 		launch(t, sameURL)
 		harness.Await(t, "the copy is refused", func() bool { return strings.Count(sameURL.Log(), "treated as a copy") > logged })
