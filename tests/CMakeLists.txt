@@ -65,7 +65,7 @@ endforeach()
 set_tests_properties(unit.test_wal_damage unit.test_bbolt unit.test_peer
   unit.test_raft_net PROPERTIES COST 10)
 
-# These are CPU-bound, and the longest under sanitizers.
+# These are CPU-bound, and the longest under sanitizers. There, each commit selects a share.
 foreach(stem wal_damage bbolt store_verify mvcc_count mvcc_model raft_net
     raft_refuse mvcc_checkpoint mvcc_bounds mvcc_index snapshot store_model apply_txn
     wal_property auth_intervals raftpb_message import peer_frame)

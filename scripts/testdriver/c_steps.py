@@ -15,11 +15,14 @@ ASAN_ENV = {
     "UBSAN_OPTIONS": "print_stacktrace=1",
 }
 TSAN_OPTIONS = f"ignore_noninstrumented_modules=1 suppressions={ROOT}/tests/tsan.supp"
+PATIENT = ["-L", "patient"]
 SIM = RELEASE.path / "tests/sim/chorad_sim"
 # The simulation must find each planted fault within this many seeds.
 PLANT_SEEDS = 2000
 # Each commit selects one of this many shares of the plants.
 PLANT_SHARES = 12
+# Likewise for the unit tests with the label "patient", under sanitizers.
+PATIENT_SHARES = 3
 RELEASE_SEEDS = 20000
 SHORT_FUZZ_S = 2
 # This many seeds must reach every mark.
@@ -60,20 +63,29 @@ def sanitized(ctx: Context) -> None:
         ctx.build(tree, target)
 
 
+def _patient_share(ctx: Context, suite: str, build: Path) -> list[str]:
+    """The CTest options that leave out the long tests of the other commits' shares."""
+    names = [] if ctx.release else ctest.list_tests(ctx, f"{suite} patient", build, PATIENT)
+    others = [name for i, name in enumerate(names) if (i - ctx.commit) % PATIENT_SHARES != 0]
+    return ["-E", ctest.pattern(others)] if others else []
+
+
 def asan(ctx: Context, select: Sequence[str] = ()) -> None:
     if ctx.build(ASAN):
+        select = select or _patient_share(ctx, "asan", ASAN.path)
         ctest.run_tests(ctx, "asan", ASAN.path, select, ASAN_ENV)
 
 
 def tsan(ctx: Context, select: Sequence[str] = ()) -> None:
     if ctx.build(TSAN, _tsan_target(ctx)):
+        select = select or _patient_share(ctx, "tsan", TSAN.path)
         ctest.run_tests(ctx, "tsan", TSAN.path, [*select, *([] if ctx.release else ["-L", "threaded"])],
                         {"TSAN_OPTIONS": f"{TSAN_OPTIONS} halt_on_error=1"})
 
 
 def patient(ctx: Context) -> None:
-    asan(ctx, ["-L", "patient"])
-    tsan(ctx, ["-L", "patient"])
+    asan(ctx, PATIENT)
+    tsan(ctx, PATIENT)
 
 
 def coverage(ctx: Context) -> None:

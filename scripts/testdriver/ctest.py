@@ -17,9 +17,14 @@ class Result:
     output: str
 
 
+def pattern(names: Sequence[str]) -> str:
+    """A regular expression that matches exactly these tests."""
+    return f"^({'|'.join(map(re.escape, names))})$"
+
+
 def named(names: Sequence[str]) -> list[str]:
     """The options that select exactly these tests."""
-    return ["-R", f"^({'|'.join(map(re.escape, names))})$"]
+    return ["-R", pattern(names)]
 
 
 def list_tests(ctx: Context, suite: str, build: Path,

@@ -34,7 +34,7 @@ STEPS: dict[str, tuple[Step, str]] = {
     "sanitized": (c_steps.sanitized, "only the builds for asan and tsan"),
     "asan": (c_steps.asan, "unit tests under ASan and UBSan"),
     "tsan": (c_steps.tsan, "unit tests that use threads (release: all) under TSan"),
-    "patient": (c_steps.patient, "the long, CPU-bound part of asan and tsan"),
+    "patient": (c_steps.patient, "the long tests of asan and tsan, which otherwise run a third"),
     "fuzz": (c_steps.fuzz, "every fuzz target for 2 s (release: 60 s), or $FUZZ_SECONDS"),
     "api-asan": (go_steps.api_asan, "part of api against a server under ASan and UBSan"),
     "api-tsan": (go_steps.api_tsan, "part of api against a server under TSan"),
