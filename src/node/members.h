@@ -38,8 +38,8 @@ struct heard_member {
 /* This process's check of its own registered peer URLs. */
 struct own_url_check {
     struct peers_call call;
-    char *url;     /* not NULL during the call */
-    size_t cursor; /* the index of that URL */
+    char *target;  /* the call's URL or path; NULL without a call */
+    size_t cursor; /* counts the registered URLs, and then the peers */
     uint64_t due_ns;
     bool awaited; /* this member stays out of Raft until the first result */
     bool reached_self;
@@ -160,6 +160,8 @@ const char *members_listener_mismatch(const struct members *members);
 /* ---- processes.c, own_url.c: two processes with one member id ---- */
 
 #define MEMBERS_PROCESS_PATH "/chorad/process"
+/* POST, from a peer that opens no streams. The recipient's id follows in hexadecimal. */
+#define MEMBERS_DIALED_PATH "/chorad/dialed/"
 
 /* Appends the body of GET MEMBERS_PROCESS_PATH. */
 void members_put_process(const struct members *members, struct buf *out);
@@ -169,7 +171,7 @@ enum peers_verdict members_judge_process(struct members *members, uint64_t id,
 /* Takes this process out of Raft and refuses clients, unless a peer has dialed it. `by` is
  * the member that has found the original, and may be this one. */
 void members_note_copy(struct members *members, uint64_t by);
-/* A peer has opened a stream, so this process is at its registered URL. */
+/* A peer has dialed this process, which is therefore at its registered URL. */
 void members_note_dialed(struct members *members);
 
 /* ---- peers.c: the peer transport ---- */

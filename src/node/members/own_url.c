@@ -5,13 +5,18 @@
  * sends a message. If none responds, it continues, and asks again once per election timeout.
  *
  * Peers dial only registered URLs. A stream that one of them opens therefore outweighs all
- * other evidence, which may rest on an outdated membership or on another view of the network. */
+ * other evidence, which may rest on an outdated membership or on another view of the network.
+ *
+ * A process whose startup has ignored --force-new-cluster does not continue without either
+ * proof. All members may be in that state, in a network in which none can reach its own URL.
+ * Such a process opens no streams, so it dials its peers with MEMBERS_DIALED_PATH instead. */
 #include "internal.h"
 
 #include "chorad/base/clock.h"
 #include "chorad/base/log.h"
 #include "chorad/base/units.h"
 
+#include <inttypes.h>
 #include <stdlib.h>
 
 static void end_own_url_wait(struct members *members)
@@ -23,8 +28,16 @@ static void end_own_url_wait(struct members *members)
 
 static void confirm_original(struct members *members)
 {
-    members->identity_changed |= members->identity.maybe_copy;
-    members->identity.maybe_copy = false;
+    struct identity *identity = &members->identity;
+
+    if (members->is_copy)
+        log_info("this process has been reached at its registered peer URL, so "
+                 "it is no longer treated as a copy");
+    members->identity_changed |=
+        identity->maybe_copy || identity->was_reached != identity->forced;
+    identity->maybe_copy = false;
+    identity->was_reached = identity->forced;
+    members_set_copy(members, false);
     end_own_url_wait(members);
 }
 
@@ -56,11 +69,7 @@ void members_note_copy(struct members *members, uint64_t by)
 
 void members_note_dialed(struct members *members)
 {
-    if (members->is_copy)
-        log_info("a peer has reached this process at its registered peer URL, "
-                 "so it is no longer treated as a copy");
     members->was_dialed = true;
-    members_set_copy(members, false);
     confirm_original(members);
 }
 
@@ -73,8 +82,8 @@ static void on_own_url_named(struct peers_call *call, int err, unsigned status,
     uint64_t at_url =
         err == 0 ? members_read_process(members, id, status, body) : 0;
 
-    free(check->url);
-    check->url = NULL;
+    free(check->target);
+    check->target = NULL;
     if (engine_ends(members->engine))
         return;
     if (at_url == 0) {
@@ -88,44 +97,74 @@ static void on_own_url_named(struct peers_call *call, int err, unsigned status,
     }
 }
 
+static void on_peer_dialed(struct peers_call *call, int err, unsigned status,
+                           struct bytes body)
+{
+    (void)err;
+    (void)status;
+    (void)body;
+    /* A peer's response is no evidence about this process. */
+    on_own_url_named(call, ERR_IO, 0, (struct bytes){0});
+}
+
 /* The startup has ignored the flag, because it took this process for the registered member.
  * On a copy whose original is stopped, clients would then change the original cluster. */
-static void check_forced_copy(struct members *members)
+static void suspect_forced_copy(struct members *members)
 {
-    if (!members->identity.maybe_copy)
+    if (members->is_copy)
         return;
     log_error("--force-new-cluster was ignored, but this process does not "
               "respond at its registered peer URL; it is treated as a copy "
               "until a peer reaches it",
               LOG_STR("remedy",
-                      "to force a copy, copy the data again, and start it with "
-                      "its own --initial-advertise-peer-urls"));
+                      "if this is the original, check its peer URL; to clone "
+                      "the cluster, use `chorad snapshot restore`"));
     members_set_copy(members, true);
+    end_own_url_wait(members);
 }
 
 static void ask_own_url(struct members *members, const char *url)
 {
     struct own_url_check *check = &members->own_url;
 
-    check->url = mem_strdup(url);
+    check->target = mem_strdup(url);
     check->call = members_process_call(members);
-    check->call.url = check->url;
+    check->call.url = check->target;
     check->call.done = on_own_url_named;
     peers_call(members->remote.peers, &check->call);
+}
+
+static void dial_peer(struct members *members, uint64_t id)
+{
+    struct own_url_check *check = &members->own_url;
+
+    check->target = mem_printf(MEMBERS_DIALED_PATH "%" PRIx64, id);
+    check->call = members_process_call(members);
+    check->call.to = id;
+    check->call.method = "POST";
+    check->call.path = check->target;
+    check->call.done = on_peer_dialed;
+    peers_call(members->remote.peers, &check->call);
+}
+
+static bool is_own_url_settled(const struct members *members)
+{
+    return members->was_dialed || members->own_url.reached_self ||
+           (members->is_copy && !members->identity.maybe_copy);
 }
 
 void members_check_own_url(struct members *members)
 {
     struct own_url_check *check = &members->own_url;
+    const struct raft_ids *peers = &members->remote.peer_ids;
     const struct cluster_member *self = find_self(members);
     size_t n = 0;
 
-    if (members->was_dialed || members->is_copy || check->reached_self ||
-        check->url != NULL || engine_ends(members->engine) ||
-        clock_mono_ns() < check->due_ns)
+    if (is_own_url_settled(members) || check->target != NULL ||
+        engine_ends(members->engine) || clock_mono_ns() < check->due_ns)
         return;
     /* A young member finds its peers in the WAL, not in the store. */
-    if (self == NULL || members->remote.peer_ids.count == 0) {
+    if (self == NULL || peers->count == 0) {
         if (!raft_has_committed(members->engine->raft))
             end_own_url_wait(members);
         return;
@@ -136,9 +175,13 @@ void members_check_own_url(struct members *members)
         ask_own_url(members, self->peer_urls[check->cursor]);
         return;
     }
+    if (members->identity.maybe_copy && check->cursor < n + peers->count) {
+        suspect_forced_copy(members);
+        dial_peer(members, peers->ids[check->cursor - n]);
+        return;
+    }
     check->cursor = 0;
     check->due_ns = clock_mono_ns() + members->config->election_ms * NS_PER_MS;
-    check_forced_copy(members);
     end_own_url_wait(members);
 }
 

@@ -8,6 +8,8 @@
 #include "chorad/base/log.h"
 #include "node/backup_request.h"
 #include <errno.h>
+#include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
 
@@ -87,6 +89,24 @@ static void on_process(void *arg, struct peers_request *request,
     members_put_process(api->members, &out);
     peers_respond(request, 200, "text/plain", bytes_of(out.data, out.len));
     buf_close(&out);
+}
+
+static void on_dialed_by_peer(void *arg, struct peers_request *request,
+                              const struct peers_query *query)
+{
+    const struct peer_api *api = arg;
+    char own[sizeof(MEMBERS_DIALED_PATH) + 16];
+
+    if (!route_method(request, query, "POST"))
+        return;
+    (void)snprintf(own, sizeof(own), MEMBERS_DIALED_PATH "%" PRIx64,
+                   api->domain->member_id);
+    if (strcmp(query->path, own) != 0) {
+        route_error(request, 404, "this is another member");
+        return;
+    }
+    members_note_dialed(api->members);
+    peers_respond(request, 204, TEXT, (struct bytes){0});
 }
 
 static void on_rejoin(void *arg, struct peers_request *request,
@@ -251,6 +271,7 @@ const struct peers_route peer_api_routes[] = {
     {"/version", on_version},
     {MEMBER_STATUS_PATH, on_status},
     {MEMBERS_PROCESS_PATH, on_process},
+    {MEMBERS_DIALED_PATH, on_dialed_by_peer},
     {REPAIR_PATH, on_repair},
     {BACKUP_REQUEST_PATH, on_backup},
     {"/chorad/defragment", route_defragment},

@@ -199,6 +199,7 @@ int startup_end_forcing(struct startup *startup, const struct wal_contents *log,
 
     identity->wal_lost = false;
     identity->wal_unchecked = false;
+    identity->was_reached = false;
     identity->maybe_copy = false;
     identity->removed = false;
     identity->first = false;

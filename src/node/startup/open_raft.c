@@ -64,14 +64,36 @@ static int check_cluster_version(const struct domain *domain,
                    CLUSTER_API_VERSION, version);
 }
 
+/* Records that --force-new-cluster is set but has not acted. This precedes Raft, so
+ * that a flag that stays in the settings never takes effect later.
+ *
+ * The operator may have meant to force a copy of the directory, so the process must
+ * show that it is the registered member (members/own_url.c). Only a member that was
+ * forced with a stale registered URL cannot, and such a member has never been reached. */
+static int note_spent_force(struct boot *boot, enum startup_action action,
+                            struct errmsg *msg)
+{
+    struct members *members = boot->startup->members;
+    struct identity *identity = &members->identity;
+    bool spent =
+        boot->startup->config->force_new_cluster && action != ACTION_FORCE;
+    bool maybe_copy = spent && action == ACTION_RUN &&
+                      (boot->force_ignored || identity->was_reached);
+
+    if (identity->forced == spent && !maybe_copy)
+        return 0;
+    identity->forced = spent;
+    identity->was_reached &= spent;
+    identity->maybe_copy |= maybe_copy;
+    return members_save_identity(members, msg);
+}
+
 static int load_member(struct boot *boot, enum startup_action action,
                        struct errmsg *msg)
 {
     struct startup *startup = boot->startup;
     struct raft_conf_state *conf = &startup->engine->conf;
-    struct identity *identity = &startup->members->identity;
     uint64_t id = boot->log.metadata.node_id;
-    bool spent = startup->config->force_new_cluster && action != ACTION_FORCE;
     int err = 0;
 
     startup->engine->config.member_id = id;
@@ -89,14 +111,7 @@ static int load_member(struct boot *boot, enum startup_action action,
         err =
             members_load_identity(startup->members, startup->wal_dir,
                                   boot->start, boot->log.hard_state.term, msg);
-    if (err < 0 || identity->forced == spent)
-        return err;
-    /* `forced` makes later startups ignore --force-new-cluster. Save it before
-     * Raft starts, so that a flag that stays in the settings never takes effect
-     * later. */
-    identity->forced = spent;
-    identity->maybe_copy |= boot->force_ignored && action == ACTION_RUN;
-    return members_save_identity(startup->members, msg);
+    return err < 0 ? err : note_spent_force(boot, action, msg);
 }
 
 /* The first entries name the founders, and are the same in all their logs. */

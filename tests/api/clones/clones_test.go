@@ -3,6 +3,7 @@ package clones
 
 import (
 	"fmt"
+	"path/filepath"
 	"strings"
 	"testing"
 
@@ -49,6 +50,28 @@ func TestPeersRefuseClone(t *testing.T) {
 	harness.Must(t, clone.Launch())
 	clone.AwaitLog(t, copyLog)
 	requireShutOut(t, clone, original, "beside the original")
+}
+
+// Each member suspects that it is a forced copy, and only a peer can release it.
+func TestLeftoverForceOnAllMembersWithoutHairpin(t *testing.T) {
+	t.Parallel()
+	c := harness.StartCluster(t, harness.Options{}, "", "", "")
+	for _, s := range c.Members {
+		put(t, s, "before the flag")
+		s.AddArgs("--force-new-cluster")
+		proxyWithoutHairpin(t, s)
+		put(t, s, "with the flag")
+		harness.Await(t, "the confirmation is saved", func() bool {
+			return harness.Run(t, "grep", "-q", "reached=1", filepath.Join(s.DataDir, "member/wal/identity")).Code == 0
+		})
+	}
+	c.Kill()
+	for _, s := range c.Members {
+		harness.Must(t, s.Launch())
+	}
+	for _, s := range c.Members {
+		put(t, s, "after the restart")
+	}
 }
 
 // While the original is down, a clone looks like a member that has moved, and works as one.

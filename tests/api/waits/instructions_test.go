@@ -55,6 +55,39 @@ func TestForcedCopyLeavesOriginalClusterAlone(t *testing.T) {
 	put(t, ownURL, "with a learner")
 }
 
+func awaitIdentity(t *testing.T, s *harness.Server, pattern string) {
+	t.Helper()
+	harness.Await(t, "the identity file has "+pattern, func() bool {
+		return harness.Run(t, "grep", "-q", pattern, filepath.Join(s.DataDir, "member/wal/identity")).Code == 0
+	})
+}
+
+// restartWithForce leaves a spent --force-new-cluster in the member's settings.
+func restartWithForce(t *testing.T, s *harness.Server) {
+	t.Helper()
+	stop(t, s)
+	s.AddArgs("--force-new-cluster")
+	launch(t, s)
+	put(t, s, "restarted")
+	awaitIdentity(t, s, "reached=1")
+}
+
+func TestCopyWithSpentForceIsRefused(t *testing.T) {
+	t.Parallel()
+	cluster := startThree(t)
+	original := cluster.Members[0]
+	put(t, original, "production")
+	restartWithForce(t, original)
+	for _, args := range [][]string{nil, {"--initial-advertise-peer-urls", original.PeerURL}} {
+		copied := copyStopped(t, original, harness.Options{Args: slices.Concat(fast, args, []string{"--force-new-cluster"})})
+		launch(t, copied)
+		copied.AwaitLog(t, "treated as a copy")
+		copied.Kill()
+		launch(t, original)
+		requireKey(t, original, "production")
+	}
+}
+
 func TestRecoveryOfCopyExitsBesideOriginal(t *testing.T) {
 	t.Parallel()
 	cluster := startThree(t)
@@ -84,9 +117,7 @@ func takeOverStale(t *testing.T, instruct func(*harness.Server)) []*harness.Serv
 	cluster := startThree(t)
 	stale, others := cluster.Members[0], cluster.Members[1:]
 	for _, s := range cluster.Members {
-		harness.Await(t, "the history is saved", func() bool {
-			return harness.Run(t, "grep", "-q", "history=[1-9a-f]", filepath.Join(s.DataDir, "member/wal/identity")).Code == 0
-		})
+		awaitIdentity(t, s, "history=[1-9a-f]")
 	}
 	stop(t, stale)
 	put(t, others[0], "missed")
