@@ -8,6 +8,7 @@
  *   chorad_sim --marks ...               counts the runs that reach each mark */
 #include "checks/marks.h"
 #include "chorad/base/log.h"
+#include "faults/harm.h"
 #include "plants/plant.h"
 #include "run.h"
 #include <errno.h>
@@ -49,6 +50,8 @@ struct totals {
     uint64_t faults;
     uint64_t found; /* faults that the plant's rule has shown */
     uint64_t excused[EXCUSES];
+    uint64_t dead_ends[DEAD_ENDS];
+    uint64_t dead_end_seeds[DEAD_ENDS]; /* the last of each kind */
     uint64_t steps;
     uint64_t answers;
     uint64_t elections;
@@ -127,6 +130,16 @@ static void start(const struct options *o, struct child *child, uint64_t seed)
     child->out = fds[0];
 }
 
+static void count_dead_ends(struct totals *totals, unsigned kinds,
+                            uint64_t seed)
+{
+    for (unsigned i = 0; i < DEAD_ENDS; i++)
+        if (kinds >> i & 1) {
+            totals->dead_ends[i]++;
+            totals->dead_end_seeds[i] = seed;
+        }
+}
+
 /* True: it has shown no fault. */
 static bool finish(struct child *child, int status, struct totals *totals)
 {
@@ -152,6 +165,7 @@ static bool finish(struct child *child, int status, struct totals *totals)
     }
     totals->found += WIFEXITED(status) && WEXITSTATUS(status) == SIM_FOUND;
     totals->excused[r.excuse]++;
+    count_dead_ends(totals, r.dead_ends, child->seed);
     totals->steps += r.steps;
     totals->answers += r.answers;
     totals->elections += r.elections;
@@ -187,6 +201,19 @@ static uint64_t report_excuses(const struct totals *totals)
     return all;
 }
 
+static void report_dead_ends(const struct totals *totals)
+{
+    printf(
+        "runs in which an operator empties a member despite --auto-rejoin:\n");
+    for (enum dead_end kind = 0; kind < DEAD_ENDS; kind++) {
+        printf("%7" PRIu64 " %s", totals->dead_ends[kind],
+               harm_dead_end_text(kind));
+        if (totals->dead_ends[kind] > 0)
+            printf(" (such as seed %" PRIu64 ")", totals->dead_end_seeds[kind]);
+        printf("\n");
+    }
+}
+
 /* The limit is 1 %. A small sample gets more, because it could exceed that by chance. */
 static uint64_t excuses_allowed(uint64_t runs)
 {
@@ -200,6 +227,7 @@ static int report(const struct options *o, const struct totals *totals,
     unsigned unreached = o->marks ? marks_report() : 0;
     uint64_t excused = report_excuses(totals);
 
+    report_dead_ends(totals);
     printf("%" PRIu64 " runs, %" PRIu64 " failed; %.1f s; %" PRIu64
            " steps, %" PRIu64 " answers, %" PRIu64 " elections, %" PRIu64
            " entries\n",

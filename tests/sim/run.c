@@ -465,6 +465,7 @@ struct run_result run(uint64_t seed, bool verbose)
         run_steps();
     return (struct run_result){
         .excuse = sim.excuse,
+        .dead_ends = harm_dead_ends(),
         .trace = sim.trace,
         .steps = sim.steps,
         .answers = client_answers(),

@@ -6,6 +6,7 @@
 
 struct run_result {
     enum sim_excuse excuse; /* why it ended without a verdict */
+    unsigned dead_ends;     /* see harm.h */
     uint64_t trace;
     uint64_t steps;
     uint64_t answers;

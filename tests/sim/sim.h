@@ -69,6 +69,7 @@ struct life {
     bool restarts;     /* at once, when it has stopped */
     bool io_failed;    /* the disk has failed one of its calls */
     bool harmed; /* its data may be damaged; ends with member.was_harmed */
+    bool store_failed; /* damage has stopped its store */
     bool told_removed;
     bool
         saw_quorum; /* a peer has completed a linearizable read for its startup */

@@ -1,6 +1,7 @@
 /* Implements harm.h. */
 #include "harm.h"
 
+#include "checks/exits.h"
 #include "checks/promises.h"
 #include "checks/rules.h"
 #include "clone.h"
@@ -24,6 +25,7 @@ static bool published
     [SIM_SLOTS]; /* the cluster has seen it run, and it knows its peers */
 static bool has_copy[SIM_SLOTS];
 static struct member *swapped[2];
+static unsigned dead_ends; /* one bit for each kind */
 
 bool harm_is_chosen(enum harm_kind kind)
 {
@@ -207,24 +209,41 @@ static bool awaits_operator(const struct member *m)
              cluster_is_removed(leader->node->domain.cluster, m->id)));
 }
 
-/* A cluster's first leader can fail before a quorum has learned its history id. A member that
- * is damaged while it has that id keeps its data (rule 2 of startup), and asks the operator. */
+/* A cluster's first leader can fail before a quorum has learned its history id. Its successor
+ * chooses another id if its log no longer has the first request. A member that is damaged
+ * while it has the abandoned id keeps its data (rule 2 of startup), and asks the operator. */
 static bool has_abandoned_history(const struct member *m)
 {
-    static uint64_t first_history[SIM_SLOTS];
-    const struct life *leader = member_leader();
-    uint64_t *history = &first_history[m->slot];
+    return over && m->harmed && !rules_have_ended() &&
+           exits_blame_first_history(m);
+}
 
-    if (m->life != NULL && m->life->up)
-        *history = node_has_caught_up(m->life->node)
-                       ? 0
-                       : m->life->node->members.identity.history;
-    if (!over || !member_settings.auto_rejoin || rules_have_ended() ||
-        m->life != NULL || !m->harmed || leader == NULL || *history == 0 ||
-        *history == leader->node->members.identity.history)
-        return false;
-    *history = 0;
-    return true;
+static void resolve_dead_end(struct member *m, enum dead_end kind)
+{
+    sim_say("%u cannot rejoin: %s", m->slot, harm_dead_end_text(kind));
+    dead_ends |= 1U << kind;
+    if (m->life != NULL) {
+        member_crash(m, false);
+        member_restart_after(m, SIM_S);
+    }
+    empty_as_operator(m);
+}
+
+unsigned harm_dead_ends(void)
+{
+    return dead_ends;
+}
+
+const char *harm_dead_end_text(enum dead_end kind)
+{
+    static const char *const texts[DEAD_ENDS] = {
+        [DEAD_END_FIRST_HISTORY] =
+            "a damaged member has an abandoned first history id",
+        [DEAD_END_UNPUBLISHED] =
+            "a voter that has never published is listed at the member's URL",
+    };
+
+    return texts[kind];
 }
 
 /* Damage to a store can wait for a later read, so it excuses a repair while it is there.
@@ -242,9 +261,10 @@ static void note_recovery(struct member *m)
 static void note_recoveries(void *arg)
 {
     for (unsigned i = 0; i < SIM_SLOTS; i++) {
-        if (has_abandoned_history(member_at(i)) ||
-            awaits_operator(member_at(i)))
-            empty_as_operator(member_at(i));
+        if (has_abandoned_history(member_at(i)))
+            resolve_dead_end(member_at(i), DEAD_END_FIRST_HISTORY);
+        else if (awaits_operator(member_at(i)))
+            resolve_dead_end(member_at(i), DEAD_END_UNPUBLISHED);
         published[i] |= has_published(member_at(i));
         note_recovery(member_at(i));
     }

@@ -20,6 +20,13 @@ enum harm_kind {
     HARM_KINDS,
 };
 
+/* The exceptions to rule 8 of startup: an operator empties a member despite --auto-rejoin. */
+enum dead_end {
+    DEAD_END_FIRST_HISTORY,
+    DEAD_END_UNPUBLISHED,
+    DEAD_ENDS,
+};
+
 /* Draws the kinds of this run. Returns false if it has none. */
 bool harm_choose(void);
 bool harm_is_chosen(enum harm_kind kind);
@@ -33,5 +40,8 @@ void harm_mark(struct member *m, const char *how);
 void harm_strike(void);
 /* A rejoin has moved this member's data to lost/. The operator may move it back. */
 void harm_data_was_moved_aside(unsigned slot);
+/* Returns those that this run has met, one bit for each kind. */
+unsigned harm_dead_ends(void);
+const char *harm_dead_end_text(enum dead_end kind);
 
 #endif

@@ -43,8 +43,8 @@ void sim_rejoin_check_move(const struct life *life)
 
     SIM_RULE(life->saw_quorum,
              "%u moves its data aside although it has seen no quorum", m->slot);
-    SIM_RULE(m->was_harmed || m->removed || m->is_changing ||
-                 !m->has_synced_entry || refound_has_emptied(m->slot),
+    SIM_RULE(m->was_harmed || m->removed || !m->has_synced_entry ||
+                 refound_has_emptied(m->slot),
              "%u moves its data aside although that is sound", m->slot);
 }
 

@@ -182,6 +182,11 @@ void resize_begin(void)
     has_begun = true;
 }
 
+bool resize_is_removing(const struct member *m)
+{
+    return plan.member == m && plan.kind == NODE_REMOVE_MEMBER;
+}
+
 static const char *unsettled(void)
 {
     return plan.member != NULL ? "a membership change has not finished" : NULL;

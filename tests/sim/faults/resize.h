@@ -5,7 +5,11 @@
 #ifndef SIM_RESIZE_H
 #define SIM_RESIZE_H
 
+#include "system/member.h"
+
 /* Begins to add or remove a member, unless a change is under way. */
 void resize_begin(void);
+/* Returns whether the change that is under way removes this member. */
+bool resize_is_removing(const struct member *m);
 
 #endif

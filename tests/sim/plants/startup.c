@@ -1,5 +1,6 @@
 /* The plants in startup, repair, rejoin and recovery. Each was once a real fault. */
 #include "api/services/call_needs.h"
+#include "checks/exits.h"
 #include "chorad/base/file.h"
 #include "chorad/data_dir.h"
 #include "chorad/recovery.h"
@@ -92,6 +93,7 @@ SIM_WRAP(const struct startup_row *, startup_decide,
 {
     const struct startup_row *row = __real_startup_decide(facts);
 
+    exits_note_decision(facts, row);
     if (instruction_not_canceled.on && row->action == ACTION_IGNORE_FORCE &&
         startup_is(facts, WAL_SOUND))
         return row_with(ACTION_FORCE);

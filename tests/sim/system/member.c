@@ -1,8 +1,8 @@
 /* Members from their first start to their end: a life is one process of a
  * member, whose disk the next one finds as the end of the last one left it. */
 #include "member.h"
-#include "backup/backup.h"
 #include "checks/client.h"
+#include "checks/exits.h"
 #include "checks/promises.h"
 #include "checks/rules.h"
 #include "checks/watcher.h"
@@ -182,23 +182,12 @@ static void die(void *arg)
                          sim_between(SIM_S / 10, 2 * SIM_S));
 }
 
-/* An I/O error excuses only the exit whose message names it. After a failed write of its
- * meta page, LMDB reports that to every thread. */
-static bool blames_disk(const struct life *life, const char *why)
-{
-    return life->io_failed &&
-           (strcasestr(why, err_text(ERR_IO)) != NULL ||
-            strcasestr(why, err_text(ERR_NOSPC)) != NULL ||
-            strstr(why, "Update of meta page failed") != NULL);
-}
-
 static void on_fatal(void *arg, const char *why)
 {
     struct life *life = arg;
 
     sim_say("%u gives up: %s", life->slot, why);
-    SIM_RULE(blames_disk(life, why) || life->harmed, "%u gives up: %s",
-             life->slot, why);
+    exits_check_fatal(life, why);
     sim_at(SIM_US, NULL, die, life);
 }
 
@@ -206,9 +195,7 @@ static void on_removed(void *arg)
 {
     struct life *life = arg;
 
-    SIM_RULE(!member_settings.auto_rejoin || members[life->slot].was_harmed ||
-                 members[life->slot].removed || members[life->slot].is_changing,
-             "%u was removed although it has its data", life->slot);
+    exits_check_removed(life);
     /* With --auto-rejoin, a member that has reached no peer tries again. */
     members[life->slot].removed |=
         !member_settings.auto_rejoin && !rules_have_ended();
@@ -320,29 +307,20 @@ static struct node_config settings(struct life *life)
     };
 }
 
-/* A founder under `chorad cluster start` must list the backup location first. */
-static bool blames_backup(const struct life *life, const char *why)
-{
-    return faults_have_failed(life) &&
-           strstr(why, "cannot check that --backup-url is unused") != NULL;
-}
-
 static void start_failed(struct life *life, const struct errmsg *msg)
 {
     struct member *m = &members[life->slot];
 
     sim_say("%u doesn't start: %s", m->slot, msg->text);
     SIM_RULE(
-        !m->repaired || blames_disk(life, msg->text) || m->needs_operator ||
+        !m->repaired || exits_blame_disk(life, msg->text) ||
+            m->needs_operator ||
             disk_find(data_path(volume_data_dir(m->slot), DATA_REJOIN_PENDING)
                           .text) != NULL,
         "%u does not start after its repair: %s", m->slot, msg->text);
     if (life->restarts)
         return;
-    SIM_RULE(life->harmed || blames_disk(life, msg->text) ||
-                 blames_backup(life, msg->text) || m->removed ||
-                 m->is_changing || rules_have_ended(),
-             "%u doesn't start: %s", m->slot, msg->text);
+    exits_check_startup(life, msg->text);
     end_life(life);
     member_restart_after(m, sim_between(SIM_S, 3 * SIM_S));
 }

@@ -1,0 +1,24 @@
+/* Judges each exit and each failed startup of a member by the reason that it gives. */
+#ifndef SIM_EXITS_H
+#define SIM_EXITS_H
+
+#include "node/startup/decide.h"
+#include "system/member.h"
+
+/* Called with each decision of the startup table, by the life that made it. */
+void exits_note_decision(const struct startup_facts *facts,
+                         const struct startup_row *row);
+
+/* Each fails the run unless the faults so far justify the exit. */
+void exits_check_fatal(const struct life *life, const char *why);
+void exits_check_startup(const struct life *life, const char *why);
+void exits_check_removed(const struct life *life);
+
+/* Returns whether the reason names an I/O error that this life has met. */
+bool exits_blame_disk(const struct life *life, const char *why);
+
+/* Returns whether the member has exited, or waits, because its history id is not the
+ * cluster's, in a run whose leaders chose different first ids. */
+bool exits_blame_first_history(const struct member *m);
+
+#endif
