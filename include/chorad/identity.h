@@ -74,10 +74,10 @@ struct identity {
     uint64_t revision;
     uint64_t unapplied; /* entries in the Raft log that may be committed */
     bool forced; /* --force-new-cluster has taken effect and is still set */
-    /* With that flag set, the member has been reached at its registered peer URL. */
-    bool was_reached;
-    /* A startup has ignored that flag, beside a quorum or with `was_reached`, and the
-     * member has not been reached at its registered peer URL since. */
+    /* With that flag set, the member has been alone, and has not been reached at its
+     * registered peer URL since. That URL may be stale. */
+    bool was_alone;
+    /* A startup has ignored that flag, and the member has not been reached there since. */
     bool maybe_copy;
     bool wal_lost; /* the WAL lacks something that this member acknowledged */
     /* No store showed how far the WAL must reach, and no leader has completed it since. */

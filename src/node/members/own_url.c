@@ -19,6 +19,10 @@
 #include <inttypes.h>
 #include <stdlib.h>
 
+/* A fenced process delays nothing by waiting, so it allows this many election timeouts for
+ * each call. */
+#define FENCED_CALL_ELECTIONS 5
+
 static void end_own_url_wait(struct members *members)
 {
     members->own_url.awaited = false;
@@ -26,17 +30,22 @@ static void end_own_url_wait(struct members *members)
         peers_suspend(members->remote.peers, members->is_copy);
 }
 
-static void confirm_original(struct members *members)
+static void clear_suspicion(struct members *members, bool was_alone)
 {
     struct identity *identity = &members->identity;
 
+    members->identity_changed |=
+        identity->maybe_copy || identity->was_alone != was_alone;
+    identity->maybe_copy = false;
+    identity->was_alone = was_alone;
+}
+
+static void confirm_original(struct members *members)
+{
     if (members->is_copy)
         log_info("this process has been reached at its registered peer URL, so "
                  "it is no longer treated as a copy");
-    members->identity_changed |=
-        identity->maybe_copy || identity->was_reached != identity->forced;
-    identity->maybe_copy = false;
-    identity->was_reached = identity->forced;
+    clear_suspicion(members, false);
     members_set_copy(members, false);
     end_own_url_wait(members);
 }
@@ -73,6 +82,14 @@ void members_note_dialed(struct members *members)
     confirm_original(members);
 }
 
+static void end_round(struct members *members)
+{
+    members->own_url.cursor = 0;
+    members->own_url.due_ns =
+        clock_mono_ns() + members->config->election_ms * NS_PER_MS;
+    end_own_url_wait(members);
+}
+
 static void on_own_url_named(struct peers_call *call, int err, unsigned status,
                              struct bytes body)
 {
@@ -94,6 +111,7 @@ static void on_own_url_named(struct peers_call *call, int err, unsigned status,
         confirm_original(members);
     } else {
         members_note_copy(members, id);
+        end_round(members);
     }
 }
 
@@ -117,10 +135,21 @@ static void suspect_forced_copy(struct members *members)
               "respond at its registered peer URL; it is treated as a copy "
               "until a peer reaches it",
               LOG_STR("remedy",
-                      "if this is the original, check its peer URL; to clone "
+                      "if this is the original, make that URL reachable, or "
+                      "change it with `etcdctl member update`; if the others "
+                      "have no quorum for that, use `chorad recover`. To clone "
                       "the cluster, use `chorad snapshot restore`"));
     members_set_copy(members, true);
     end_own_url_wait(members);
+}
+
+static struct peers_call new_own_url_call(const struct members *members)
+{
+    struct peers_call call = members_process_call(members);
+
+    if (members->is_copy)
+        call.timeout_ms = FENCED_CALL_ELECTIONS * members->config->election_ms;
+    return call;
 }
 
 static void ask_own_url(struct members *members, const char *url)
@@ -128,7 +157,7 @@ static void ask_own_url(struct members *members, const char *url)
     struct own_url_check *check = &members->own_url;
 
     check->target = mem_strdup(url);
-    check->call = members_process_call(members);
+    check->call = new_own_url_call(members);
     check->call.url = check->target;
     check->call.done = on_own_url_named;
     peers_call(members->remote.peers, &check->call);
@@ -139,7 +168,7 @@ static void dial_peer(struct members *members, uint64_t id)
     struct own_url_check *check = &members->own_url;
 
     check->target = mem_printf(MEMBERS_DIALED_PATH "%" PRIx64, id);
-    check->call = members_process_call(members);
+    check->call = new_own_url_call(members);
     check->call.to = id;
     check->call.method = "POST";
     check->call.path = check->target;
@@ -165,6 +194,10 @@ void members_check_own_url(struct members *members)
         return;
     /* A young member finds its peers in the WAL, not in the store. */
     if (self == NULL || peers->count == 0) {
+        /* A member that is really alone has no other cluster to change. */
+        if (self != NULL &&
+            members->engine->applied == raft_last_index(members->engine->raft))
+            clear_suspicion(members, members->identity.forced);
         if (!raft_has_committed(members->engine->raft))
             end_own_url_wait(members);
         return;
@@ -180,9 +213,7 @@ void members_check_own_url(struct members *members)
         dial_peer(members, peers->ids[check->cursor - n]);
         return;
     }
-    check->cursor = 0;
-    check->due_ns = clock_mono_ns() + members->config->election_ms * NS_PER_MS;
-    end_own_url_wait(members);
+    end_round(members);
 }
 
 void members_await_own_url(struct members *members)

@@ -199,12 +199,12 @@ int startup_end_forcing(struct startup *startup, const struct wal_contents *log,
 
     identity->wal_lost = false;
     identity->wal_unchecked = false;
-    identity->was_reached = false;
     identity->maybe_copy = false;
     identity->removed = false;
     identity->first = false;
     identity->forced_history = action == ACTION_FORCE;
     identity->forced = startup->config->force_new_cluster;
+    identity->was_alone = identity->forced;
     identity_stop_waiting(identity);
     return members_begin_history(startup->members, log->hard_state.term + 1,
                                  msg);

@@ -83,7 +83,6 @@ struct boot {
     struct identity store_copy; /* zeroed if the store has none */
     struct identity identity;   /* the WAL's, or else that copy */
     struct cluster_start saved; /* the content of rejoin.pending */
-    bool force_ignored;         /* because a quorum of the others is serving */
     bool moving; /* an interrupted rejoin was moving data aside */
 
     /* From the settings; zeroed until it is needed. */

@@ -68,8 +68,8 @@ static int check_cluster_version(const struct domain *domain,
  * that a flag that stays in the settings never takes effect later.
  *
  * The operator may have meant to force a copy of the directory, so the process must
- * show that it is the registered member (members/own_url.c). Only a member that was
- * forced with a stale registered URL cannot, and such a member has never been reached. */
+ * show that it is the registered member (members/own_url.c). A member that was
+ * alone is exempt, because a forced clone keeps its original's registered URL. */
 static int note_spent_force(struct boot *boot, enum startup_action action,
                             struct errmsg *msg)
 {
@@ -77,13 +77,12 @@ static int note_spent_force(struct boot *boot, enum startup_action action,
     struct identity *identity = &members->identity;
     bool spent =
         boot->startup->config->force_new_cluster && action != ACTION_FORCE;
-    bool maybe_copy = spent && action == ACTION_RUN &&
-                      (boot->force_ignored || identity->was_reached);
+    bool maybe_copy = spent && action == ACTION_RUN && !identity->was_alone;
 
     if (identity->forced == spent && !maybe_copy)
         return 0;
     identity->forced = spent;
-    identity->was_reached &= spent;
+    identity->was_alone &= spent;
     identity->maybe_copy |= maybe_copy;
     return members_save_identity(members, msg);
 }

@@ -60,14 +60,13 @@ static int wait_for_peers(struct boot *boot, const struct startup_row *row,
     return restart_if_disk_changed(boot, msg);
 }
 
-/* load_member records later in the identity that further startups must ignore
+/* note_spent_force records later in the identity that further startups must ignore
  * the flag too. */
 static void ignore_force(struct boot *boot, const struct startup_row *row)
 {
     MARK_RARE("startup: --force-new-cluster is ignored");
     log_error("ignoring --force-new-cluster", LOG_STR("reason", row->reason));
     startup_set(&boot->facts, INSTRUCTION_NONE);
-    boot->force_ignored = boot->report.quorum;
     if (startup_is(&boot->facts, RESIZE_ON)) {
         startup_set(&boot->facts, PEERS_UNASKED);
         startup_set(&boot->facts, QUORUM_NO);

@@ -46,8 +46,8 @@ void identity_format_file(const struct identity *identity, struct buf *out)
     struct buf body = {0};
 
     buf_printf(&body, "forced=%d ", identity->forced);
-    if (identity->was_reached)
-        buf_printf(&body, "reached=1 ");
+    if (identity->was_alone)
+        buf_printf(&body, "alone=1 ");
     identity_format(identity, &body);
     buf_printf(&body, " ");
     checked_text_format(FILE_VERSION, bytes_of(body.data, body.len), out);
@@ -107,7 +107,7 @@ static int parse_identity_field(struct bytes field, struct identity *out)
                    ? parse_entry((struct identity_entry){member, value}, out)
                    : ERR_MALFORMED;
     bool *flag = name_is(name, "forced")             ? &out->forced
-                 : name_is(name, "reached")          ? &out->was_reached
+                 : name_is(name, "alone")            ? &out->was_alone
                  : name_is(name, "first")            ? &out->first
                  : name_is(name, "forced-history")   ? &out->forced_history
                  : name_is(name, "backup-encrypted") ? &out->backup_encrypted

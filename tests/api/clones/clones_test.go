@@ -3,7 +3,6 @@ package clones
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -61,9 +60,6 @@ func TestLeftoverForceOnAllMembersWithoutHairpin(t *testing.T) {
 		s.AddArgs("--force-new-cluster")
 		proxyWithoutHairpin(t, s)
 		put(t, s, "with the flag")
-		harness.Await(t, "the confirmation is saved", func() bool {
-			return harness.Run(t, "grep", "-q", "reached=1", filepath.Join(s.DataDir, "member/wal/identity")).Code == 0
-		})
 	}
 	c.Kill()
 	for _, s := range c.Members {

@@ -55,11 +55,9 @@ func TestForcedCopyLeavesOriginalClusterAlone(t *testing.T) {
 	put(t, ownURL, "with a learner")
 }
 
-func awaitIdentity(t *testing.T, s *harness.Server, pattern string) {
+func identityHas(t *testing.T, s *harness.Server, pattern string) bool {
 	t.Helper()
-	harness.Await(t, "the identity file has "+pattern, func() bool {
-		return harness.Run(t, "grep", "-q", pattern, filepath.Join(s.DataDir, "member/wal/identity")).Code == 0
-	})
+	return harness.Run(t, "grep", "-q", pattern, filepath.Join(s.DataDir, "member/wal/identity")).Code == 0
 }
 
 // restartWithForce leaves a spent --force-new-cluster in the member's settings.
@@ -69,7 +67,7 @@ func restartWithForce(t *testing.T, s *harness.Server) {
 	s.AddArgs("--force-new-cluster")
 	launch(t, s)
 	put(t, s, "restarted")
-	awaitIdentity(t, s, "reached=1")
+	harness.Await(t, "the member is confirmed", func() bool { return !identityHas(t, s, "maybe-copy") })
 }
 
 func TestCopyWithSpentForceIsRefused(t *testing.T) {
@@ -86,6 +84,20 @@ func TestCopyWithSpentForceIsRefused(t *testing.T) {
 		launch(t, original)
 		requireKey(t, original, "production")
 	}
+}
+
+func TestSoleMemberWithSpentForceMayMove(t *testing.T) {
+	t.Parallel()
+	original := harness.New(t, harness.Options{Args: slices.Concat(fast, []string{"--force-new-cluster"})})
+	launch(t, original)
+	put(t, original, "founded")
+	restartWithForce(t, original)
+	moved := copyStopped(t, original, harness.Options{Args: slices.Concat(fast, []string{"--force-new-cluster"})})
+	launch(t, moved)
+	addLearner(t, moved, harness.New(t, harness.Options{}))
+	moved.Kill()
+	launch(t, moved)
+	put(t, moved, "with a learner")
 }
 
 func TestRecoveryOfCopyExitsBesideOriginal(t *testing.T) {
@@ -117,7 +129,7 @@ func takeOverStale(t *testing.T, instruct func(*harness.Server)) []*harness.Serv
 	cluster := startThree(t)
 	stale, others := cluster.Members[0], cluster.Members[1:]
 	for _, s := range cluster.Members {
-		awaitIdentity(t, s, "history=[1-9a-f]")
+		harness.Await(t, "the history is saved", func() bool { return identityHas(t, s, "history=[1-9a-f]") })
 	}
 	stop(t, stale)
 	put(t, others[0], "missed")
