@@ -214,7 +214,15 @@ static bool awaits_operator(const struct member *m)
  * while it has the abandoned id keeps its data (rule 2 of startup), and asks the operator. */
 static bool has_abandoned_history(const struct member *m)
 {
-    return over && m->harmed && !rules_have_ended() &&
+    static uint64_t histories[SIM_SLOTS];
+    const struct life *leader = member_leader();
+    uint64_t *history = &histories[m->slot];
+
+    if (m->life != NULL && m->life->up)
+        *history = m->life->node->members.identity.history;
+    return over && m->harmed && !rules_have_ended() && leader != NULL &&
+           *history != 0 &&
+           *history != leader->node->members.identity.history &&
            exits_blame_first_history(m);
 }
 
