@@ -30,22 +30,18 @@ static void end_own_url_wait(struct members *members)
         peers_suspend(members->remote.peers, members->is_copy);
 }
 
-static void clear_suspicion(struct members *members, bool was_alone)
+/* `was_alone` is the new value for the identity. */
+static void confirm_original(struct members *members, bool was_alone)
 {
     struct identity *identity = &members->identity;
 
+    if (members->is_copy)
+        log_info("this process is the registered member, so it is no longer "
+                 "treated as a copy");
     members->identity_changed |=
         identity->maybe_copy || identity->was_alone != was_alone;
     identity->maybe_copy = false;
     identity->was_alone = was_alone;
-}
-
-static void confirm_original(struct members *members)
-{
-    if (members->is_copy)
-        log_info("this process has been reached at its registered peer URL, so "
-                 "it is no longer treated as a copy");
-    clear_suspicion(members, false);
     members_set_copy(members, false);
     end_own_url_wait(members);
 }
@@ -79,7 +75,7 @@ void members_note_copy(struct members *members, uint64_t by)
 void members_note_dialed(struct members *members)
 {
     members->was_dialed = true;
-    confirm_original(members);
+    confirm_original(members, false);
 }
 
 static void end_round(struct members *members)
@@ -108,7 +104,7 @@ static void on_own_url_named(struct peers_call *call, int err, unsigned status,
         members_check_own_url(members);
     } else if (at_url == members->process_id) {
         check->reached_self = true;
-        confirm_original(members);
+        confirm_original(members, false);
     } else {
         members_note_copy(members, id);
         end_round(members);
@@ -197,8 +193,8 @@ void members_check_own_url(struct members *members)
         /* A member that is really alone has no other cluster to change. */
         if (self != NULL &&
             members->engine->applied == raft_last_index(members->engine->raft))
-            clear_suspicion(members, members->identity.forced);
-        if (!raft_has_committed(members->engine->raft))
+            confirm_original(members, members->identity.forced);
+        else if (!raft_has_committed(members->engine->raft))
             end_own_url_wait(members);
         return;
     }
