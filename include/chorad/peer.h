@@ -107,6 +107,9 @@ struct peers_config {
      * Returns the same as `received`. Optional. */
     const char *(*snapshot_announced)(void *arg,
                                       const struct raft_message *message);
+    /* Returns the free disk space that this snapshot needs, or 0 if it is unknown. With
+     * less, the transfer fails before the image is written. Optional. */
+    uint64_t (*snapshot_space)(void *arg, const struct raft_message *message);
     /* The number of bytes of that image that have arrived so far. Optional. */
     void (*snapshot_progress)(void *arg, uint64_t bytes);
     /* Delivers a SNAP message. The callee takes over the image file at `path`. It
@@ -196,6 +199,13 @@ uint64_t peers_active_since(const struct peers *peers, uint64_t id);
 /* When (monotonic ns) the connection to the member was lost, or when the member
  * was added if it has never connected. 0 if it is connected or unknown. */
 uint64_t peers_inactive_since(const struct peers *peers, uint64_t id);
+
+/* Returns the time (monotonic ns) since which the stream that this member dialed has been
+ * open and the member's current URLs have accepted new connections, or 0. Unlike
+ * peers_active_since, this ignores connections that the member has opened. */
+uint64_t peers_dialed_since(const struct peers *peers, uint64_t id);
+/* Returns whether a stream that the member has dialed is open. */
+bool peers_has_dialed(const struct peers *peers, uint64_t id);
 
 /* The x of the etcd version 3.x that the member last reported; 0 if it has not been in
  * contact since startup. */

@@ -35,6 +35,7 @@ struct download {
     struct snapshot_metrics metrics;
     uint64_t started_ns;
     uint64_t bytes;
+    uint64_t needed_bytes; /* of free disk space; set before the first job */
 
     struct buf filling;
     bool holding;
@@ -55,6 +56,18 @@ struct download {
 
 /* ---- the worker's part --------------------------------------------------- */
 
+static int check_space(struct download *d)
+{
+    uint64_t free_bytes = file_free_bytes(d->fd);
+
+    if (free_bytes >= d->needed_bytes)
+        return 0;
+    return err_set(&d->msg, ERR_NOSPC,
+                   "the snapshot needs %" PRIu64 " bytes, but only %" PRIu64
+                   " are free; free some space on the disk of %s",
+                   d->needed_bytes, free_bytes, d->peers->snap_dir);
+}
+
 static int open_tmp(struct download *d)
 {
     int err = file_make_dirs(d->peers->snap_dir, &d->msg);
@@ -69,7 +82,7 @@ static int open_tmp(struct download *d)
         d->tmp = NULL;
         return err;
     }
-    return 0;
+    return check_space(d);
 }
 
 static int make_durable(struct download *d)
@@ -296,6 +309,8 @@ static unsigned check_message(struct download *d, const char **text)
         *text = "invalid Raft message";
         return 400;
     }
+    if (peers->config.snapshot_space != NULL)
+        d->needed_bytes = peers->config.snapshot_space(peers->config.arg, m);
     log_info("receiving database snapshot",
              LOG_HEX("remote-snapshot-sender-id", m->from),
              LOG_U64("incoming-snapshot-index", index));

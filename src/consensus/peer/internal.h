@@ -172,6 +172,7 @@ struct peer {
     bool unreachable; /* to be reported */
     uint64_t active_since_ns;
     uint64_t inactive_since_ns; /* valid while active_since_ns is 0 */
+    uint64_t dialed_since_ns;   /* see peers_dialed_since */
     size_t requests;            /* its inbound requests in progress */
     struct peer_urls urls;
     /* Counts the streams that it has opened and the probes that it has responded
@@ -281,6 +282,8 @@ void peers_notify_removed(struct peers *peers, uint64_t by, bool verified);
 
 /* Marks the peer as reachable. */
 void peer_active(struct peer *peer);
+/* Records the result of a new connection to the peer's URL, or the loss of the stream. */
+void peer_note_dial(struct peer *peer, bool works);
 /* Marks the peer as inactive and logs the failure. Examples: `action` "dial" or
  * "read", `channel` "stream MsgApp v2". */
 void peer_inactive(struct peer *peer, const char *action, const char *channel,

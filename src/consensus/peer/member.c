@@ -119,6 +119,8 @@ void peers_add(struct peers *peers, uint64_t id, const char *const *urls)
          * they reach the same member. */
         conn_pool_forget(&peer->pool);
         conn_pool_forget(&peer->raft_pool);
+        /* The next probe shows whether the new URLs work. */
+        peer_note_dial(peer, false);
         log_info("updated remote peer", LOG_HEX("updated-remote-peer-id", id),
                  LOG_STRS("updated-remote-peer-urls", urls, n));
         return;

@@ -49,6 +49,14 @@ void peer_inactive(struct peer *peer, const char *action, const char *channel,
              LOG_HEX("peer-id", peer->id), LOG_STR("error", text));
 }
 
+void peer_note_dial(struct peer *peer, bool works)
+{
+    if (!works || !peer->readers[FRAME_MESSAGE].streaming)
+        peer->dialed_since_ns = 0;
+    else if (peer->dialed_since_ns == 0)
+        peer->dialed_since_ns = clock_mono_ns();
+}
+
 void peer_unreachable(struct peer *peer)
 {
     /* The report is deferred to the next flush, so that Raft gets it once and
@@ -71,6 +79,20 @@ uint64_t peers_inactive_since(const struct peers *peers, uint64_t id)
     if (peer == NULL || peer->active_since_ns != 0)
         return 0;
     return peer->inactive_since_ns;
+}
+
+uint64_t peers_dialed_since(const struct peers *peers, uint64_t id)
+{
+    const struct peer *peer = peers_find_member(peers, id);
+
+    return peer != NULL ? peer->dialed_since_ns : 0;
+}
+
+bool peers_has_dialed(const struct peers *peers, uint64_t id)
+{
+    const struct peer *peer = peers_find_member(peers, id);
+
+    return peer != NULL && stream_writer_is_up(&peer->writers[FRAME_MESSAGE]);
 }
 
 unsigned peers_minor_version(const struct peers *peers, uint64_t id)

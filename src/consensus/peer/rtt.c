@@ -158,6 +158,7 @@ static void on_probe_done(struct exchange *x, int err)
         rtt->healthy = false;
     }
     rtt->probed = true;
+    peer_note_dial(rtt->peer, rtt->healthy);
     net_timer_set(&peers->net, &rtt->timer, peers->limits.probe_ms);
 }
 
@@ -171,6 +172,8 @@ static void on_probe_due(struct net_timer *timer)
                                .response_max = RESPONSE_MAX,
                                .timeout_ms = rtt->peer->peers->limits.read_ms,
                                .done = on_probe_done};
+    /* Dial again, because a firewall may keep open connections and block new ones. */
+    conn_pool_forget(&rtt->peer->raft_pool);
     exchange_start(&rtt->peer->raft_pool, &rtt->x);
 }
 

@@ -55,6 +55,8 @@ static void drop_stream_reader(struct stream_reader *reader)
     if (reader->streaming)
         metric_add(reader->peer->metrics.streams, -1);
     reader->streaming = false;
+    if (reader->kind == FRAME_MESSAGE)
+        peer_note_dial(reader->peer, false);
 }
 
 /* Frees the parsers of the previous connection. They must not be in use on the
@@ -187,6 +189,7 @@ static int on_stream_head(void *arg)
         origin != 0 && origin == conn_origin(reader->conn, true);
     peer->minor_version = wire_minor_version(&reader->reader);
     peer_active(peer);
+    peer_note_dial(peer, true);
     death_stream_up(peer, true, reader->kind);
     log_info("established TCP streaming connection with remote peer",
              LOG_STR("stream-reader-type", frame_kind_name(reader->kind)),

@@ -28,7 +28,9 @@ struct known {
     unsigned advertised_slot; /* if it is `remote` */
     uint64_t active_since;
     uint64_t last_active;
-    bool remote;          /* only from what it sent */
+    uint64_t dialed_since;
+    const struct life *dialed; /* the process at its URL since then, or NULL */
+    bool remote;               /* only from what it sent */
     struct peers *stream; /* the process whose stream this member sends on */
 };
 
@@ -811,6 +813,19 @@ void peers_remove(struct peers *peers, uint64_t id)
         *known = peers->known[--peers->known_count];
 }
 
+static void probe_url(struct peers *peers, struct known *known)
+{
+    const struct peers *to = find_at_url_of(peers, known->id);
+    bool works = !known->remote && !peers->suspended && reachable(peers, to) &&
+                 reachable(to, peers) && to->config.member_id == known->id &&
+                 !to->life->repairing;
+    const struct life *dialed = works ? to->life : NULL;
+
+    if (dialed != known->dialed)
+        known->dialed_since = works ? sim.now_ns : 0;
+    known->dialed = dialed;
+}
+
 /* Probing. */
 static void look(void *arg)
 {
@@ -823,6 +838,7 @@ static void look(void *arg)
         if (!peers->suspended)
             dial_if_removed(peers, peers_at(known->slot));
         dial_stream(peers, known->id);
+        probe_url(peers, known);
         if (known->remote || !reachable(peers, to) || !reachable(to, peers) ||
             to->life->repairing)
             known->active_since = 0;
@@ -847,6 +863,23 @@ uint64_t peers_active_since(const struct peers *peers, uint64_t id)
         find_known((struct peers *)(uintptr_t)peers, id);
 
     return known != NULL ? known->active_since : 0;
+}
+
+uint64_t peers_dialed_since(const struct peers *peers, uint64_t id)
+{
+    const struct known *known =
+        find_known((struct peers *)(uintptr_t)peers, id);
+
+    return known != NULL ? known->dialed_since : 0;
+}
+
+bool peers_has_dialed(const struct peers *peers, uint64_t id)
+{
+    const struct known *known =
+        find_known((struct peers *)(uintptr_t)peers, id);
+
+    return known != NULL && known->active_since != 0 &&
+           is_open(known->stream) && !known->stream->suspended;
 }
 
 uint64_t peers_inactive_since(const struct peers *peers, uint64_t id)
