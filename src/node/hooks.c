@@ -189,6 +189,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
 {
     struct node *node = arg;
 
+    snapshotter_resume_sends(&node->snapshotter, now_ns);
     startup_check(&node->startup, now_ns);
     if (node->engine.halted)
         return;

@@ -17,6 +17,7 @@ struct snapshotter {
     uint64_t index; /* of the newest snapshot record in the WAL */
     bool under_way; /* the next record is being prepared */
     struct snapshot_send *sends;
+    struct snapshot_backoff *backoffs;
     /* Keep the entries after a sent snapshot until then. */
     uint64_t hold_until_ns;
     uint64_t recipient;      /* of the last snapshot, until it has caught up */
@@ -51,6 +52,11 @@ bool snapshotter_is_sending(const struct snapshotter *snapshotter, uint64_t to);
 void snapshotter_sent(struct snapshotter *snapshotter, uint64_t id, bool ok);
 /* Called after the transport has closed. Drops its references to all sends. */
 void snapshotter_forget_sends(struct snapshotter *snapshotter);
+
+/* ---- backoff.c ---- */
+
+/* Lets Raft request the snapshots again whose pause has ended. Call it on every tick. */
+void snapshotter_resume_sends(struct snapshotter *snapshotter, uint64_t now_ns);
 
 /* ---- install.c ---- */
 

@@ -387,5 +387,6 @@ void snapshotter_shut(struct snapshotter *snapshotter)
         free_install(snapshotter->install);
     }
     snapshotter->install = NULL;
+    snapshotter_free_backoffs(snapshotter);
     free(snapshotter->dir);
 }

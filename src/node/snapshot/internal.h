@@ -14,6 +14,14 @@ bool snapshotter_sends_need_log(const struct snapshotter *snapshotter);
  * even if it needs another snapshot afterwards. */
 void snapshotter_abandon_sends(struct snapshotter *snapshotter);
 
+/* backoff.c: records the result of a send that Raft has requested. */
+void snapshotter_note_result(struct snapshotter *snapshotter, uint64_t to,
+                             bool ok);
+/* backoff.c: returns true if sends to the member are paused. Raft's request is then
+ * reported as failed when the pause ends. */
+bool snapshotter_postpone_send(struct snapshotter *snapshotter, uint64_t to);
+void snapshotter_free_backoffs(struct snapshotter *snapshotter);
+
 /* hold.c: returns the first entry that some member is not known to have, or UINT64_MAX on
  * a follower. */
 uint64_t snapshotter_first_lacking(const struct snapshotter *snapshotter);

@@ -19,6 +19,7 @@
 #include "chorad/base/pacing.h"
 #include "chorad/base/units.h"
 #include "chorad/snapshot.h"
+#include "node/health/report.h"
 #include <errno.h>
 #include <fcntl.h>
 #include <poll.h>
@@ -43,6 +44,7 @@ struct snapshot_send {
      * entries. */
     bool owed;
     bool for_repair;
+    bool succeeded; /* the recipient has the image, and the log is still held */
     /* The log is no longer held for this send. That cancels the send, unless it
      * is for a repair. */
     atomic_bool abandoned;
@@ -239,6 +241,8 @@ static void free_if_over(struct snapshot_send *s)
         return;
     if (s->owed && raft != NULL)
         raft_report_snapshot(raft, s->to, false);
+    if (!s->for_repair)
+        snapshotter_note_result(s->snapshotter, s->to, s->succeeded);
     unlink_send(s);
     raft_message_close(&s->message);
     raft_snapshot_unref(s->snapshot);
@@ -268,10 +272,10 @@ static void send_begun(struct loop_task *task)
     raft_snapshot_unref(s->message.snapshot);
     s->message.snapshot = s->snapshot;
     s->snapshot = NULL;
-    if (s->for_repair) {
+    health_report_encode(&(struct health_report){.image_bytes = s->image_bytes},
+                         &s->message);
+    if (s->for_repair)
         s->message.log_term = snapshotter->engine->term;
-        s->message.index = s->image_bytes;
-    }
     s->with_peers = true;
     s->owed = false;
     peers_send_snapshot(snapshotter->members->remote.peers, &s->message,
@@ -312,7 +316,9 @@ void snapshotter_send(struct snapshotter *snapshotter,
      * it has been reported as failed. */
     if (s != NULL)
         s->owed = true;
-    if (s != NULL || snapshotter->engine->stopping) {
+    if (s != NULL || snapshotter->engine->stopping ||
+        (!snapshotter_is_for_repair(message) &&
+         snapshotter_postpone_send(snapshotter, message->to))) {
         raft_message_close(message);
         return;
     }
@@ -354,7 +360,8 @@ void snapshotter_sent(struct snapshotter *snapshotter, uint64_t id, bool ok)
         s = s->next;
     if (s == NULL)
         return;
-    if (ok && !atomic_load(&s->abandoned)) {
+    s->succeeded = ok && !atomic_load(&s->abandoned);
+    if (s->succeeded) {
         snapshotter->hold_until_ns = clock_mono_ns() + HOLD_NS;
         snapshotter->recipient = id;
     }
