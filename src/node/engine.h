@@ -218,23 +218,38 @@ struct follower_report {
     uint64_t delay_ns;
     uint64_t unflushed_bytes;
     uint64_t priority;
-    uint64_t reached_voters;
+    uint64_t dialed_by;
     bool is_blank; /* from etcd or an older chorad */
+};
+
+/* transferee.c: what this member knows about a voter as a future leader. */
+struct transferee {
+    uint64_t id;
+    uint64_t dialed_since_ns; /* see engine_note_link */
+    bool has_dialed;
+    uint64_t unstable_ns; /* when it last failed or was silent */
+    uint64_t failed_ns;
+    unsigned failures;
+    /* priority.c: the checks in a row that it has passed in `checked_term`. */
+    unsigned healthy_checks;
+    uint64_t checked_term;
+};
+
+struct transferees {
+    struct transferee voters[RAFT_CONF_CHANGES_MAX];
+    uint64_t expected;  /* the last known leader, or its transferee */
+    uint64_t dialed_by; /* this member's value for node/health/report.h */
 };
 
 /* priority.c */
 struct leader_priority {
     uint64_t offered; /* the configured priority, or 0 while unfit to lead */
-    uint64_t reached_voters;
     /* After its last stall as leader, this member offers priority 0 for `penalty_ns`. */
     uint64_t stalled_ns;
     uint64_t penalty_ns;
-    /* The leader's last check. `preferred` has won `wins` checks in a row. */
+    /* The leader's last check, and the commit index at that time. */
     uint64_t checked_ns;
     uint64_t checked_commit;
-    uint64_t preferred;
-    unsigned wins;
-    unsigned attempts;       /* transfers for priority in this term */
     bool transfer_is_manual; /* this leader's latest transfer */
     uint64_t manual_term;    /* for which an operator has chosen this member */
 };
@@ -292,6 +307,7 @@ struct engine_status {
     _Atomic uint64_t term;
     _Atomic uint64_t commit;
     _Atomic uint64_t applied;
+    _Atomic uint64_t quorum_backlog_bytes;
     atomic_bool is_leader;
     /* For half the request timeout. See stall.c. */
     atomic_bool disk_is_stalled;
@@ -367,6 +383,7 @@ struct engine {
     struct leadership leadership;
     struct stall stall;
     struct follower_report reports[RAFT_CONF_CHANGES_MAX];
+    struct transferees transferees;
     struct leader_priority priority;
     struct fast_failover fast_failover;
     struct engine_status status;
@@ -545,11 +562,18 @@ void engine_await_index(struct engine *engine, struct node_barrier *barrier,
 /* Returns false if this member may be stale after a pause or a leader change. */
 bool engine_is_fresh(const struct engine *engine);
 
-/* ---- stall.c ---- */
+/* ---- reports.c ---- */
 
-/* Returns whether the follower's delay is half the request timeout or more. Only a leader
- * knows this. */
-bool engine_follower_is_stalled(const struct engine *engine, uint64_t id);
+/* Returns the largest backlog of the other members that a commit needs. Any thread. */
+uint64_t engine_quorum_backlog_bytes(const struct engine *engine);
+
+/* ---- transferee.c ---- */
+
+/* Records since when this member's connection to the voter's registered URL has worked
+ * (0: it does not), and whether the voter has a stream open to this member. Call it for
+ * every voter on every tick. */
+void engine_note_link(struct engine *engine, uint64_t id,
+                      uint64_t dialed_since_ns, bool has_dialed);
 
 /* ---- fast_failover.c ---- */
 
@@ -570,8 +594,8 @@ const char *engine_receive(struct engine *engine,
 /* ---- leadership.c: leadership transfer ---- */
 
 void engine_move_leader(struct engine *engine, struct node_transfer *transfer);
-/* Before a shutdown, transfers leadership to the voter that has been connected
- * longest. Waits at most two election timeouts. ERR_NOT_LEADER; ERR_UNHEALTHY if
+/* Before a shutdown, transfers leadership to the best connected voter (transferee.c).
+ * Waits at most two election timeouts. ERR_NOT_LEADER; ERR_UNHEALTHY if
  * no other voter is connected. */
 void engine_hand_over(struct engine *engine, struct node_transfer *transfer);
 /* For the `leads` hook: returns whether a transfer has ended this member's leadership. */

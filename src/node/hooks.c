@@ -189,13 +189,13 @@ static void hook_tick(void *arg, uint64_t now_ns)
 {
     struct node *node = arg;
 
+    peer_api_check_links(&node->peer_api);
     snapshotter_resume_sends(&node->snapshotter, now_ns);
     startup_check(&node->startup, now_ns);
     if (node->engine.halted)
         return;
     members_check_standing(&node->members,
                            atomic_load(&node->maintenance.published));
-    peer_api_check_backlog(&node->peer_api);
     remote_check_forwards(&node->members.remote, now_ns);
     members_check_identity(&node->members);
     members_check_quorum(&node->members, now_ns);
@@ -230,7 +230,6 @@ static void hook_send(void *arg, struct raft_message *messages, size_t n)
     size_t kept = 0;
 
     for (size_t i = 0; i < n; i++) {
-        peer_api_write_backlog(&node->peer_api, &messages[i]);
         if (messages[i].type == RAFT_MSG_SNAP)
             snapshotter_send(&node->snapshotter, &messages[i]);
         else

@@ -9,12 +9,6 @@
 #include "node/repair.h"
 #include "node/snapshot.h"
 
-/* The largest write backlog of the other members. */
-struct peer_backlog {
-    _Atomic uint64_t bytes;
-    uint64_t since_tick_bytes;
-};
-
 struct peer_api {
     struct engine *engine;
     struct domain *domain;
@@ -24,20 +18,17 @@ struct peer_api {
     struct snapshotter *snapshotter;
     struct damage *damage;
     struct uploader *uploader; /* NULL without a backup URL */
-    struct peer_backlog backlog;
 };
 
 /* Sets the transport's callbacks in `config`, for members_connect. */
 void peer_api_serve(struct peer_api *api, struct peers_config *config);
 
-/* ---- backlog.c ---- */
+/* Passes the state of the connections to the engine. Call it on every tick. */
+void peer_api_check_links(const struct peer_api *api);
 
-/* Returns the largest unflushed backlog of any other member. Any thread. */
-uint64_t peer_api_backlog_bytes(const struct peer_api *api);
-/* Adds the backlog to an outgoing message, if its type carries one. */
-void peer_api_write_backlog(const struct peer_api *api,
-                            struct raft_message *message);
-/* Call at each tick. */
-void peer_api_check_backlog(struct peer_api *api);
+static inline uint64_t peer_api_backlog_bytes(const struct peer_api *api)
+{
+    return engine_quorum_backlog_bytes(api->engine);
+}
 
 #endif

@@ -61,7 +61,6 @@ func TestFrozenSnapshotRecipientIsAbandoned(t *testing.T) {
 	case <-timeout(t).Done():
 		t.Fatal("the leader has sent no snapshot")
 	}
-	// A learner that responds would slow the writes.
 	mustCall(t)(nil, learner.Signal(syscall.SIGSTOP))
 	defer learner.Kill()
 

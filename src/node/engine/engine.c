@@ -143,6 +143,8 @@ int engine_open_raft(struct engine *engine, const struct wal_contents *contents,
 static void check_by_clock(struct engine *engine, uint64_t now_ns)
 {
     engine_settle_ticks(engine, now_ns);
+    engine_check_transferees(engine, now_ns);
+    engine_update_backlog(engine);
     engine_check_stall(engine, now_ns);
     engine_check_stage(engine, now_ns);
     engine_check_availability(engine);

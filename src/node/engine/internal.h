@@ -132,11 +132,6 @@ void engine_follow_leader(struct engine *engine);
 /* Starts a transfer in Raft. `manual`: an operator has asked for it. The caller pumps. */
 void engine_transfer(struct engine *engine, uint64_t to, bool manual);
 void engine_check_transfers(struct engine *engine, uint64_t now_ns);
-typedef bool (*transferee_filter)(const struct engine *engine,
-                                  const struct raft_progress_status *follower);
-/* Returns the best connected voter that qualifies, or RAFT_NONE. NULL accepts all. */
-uint64_t engine_choose_transferee(const struct engine *engine,
-                                  transferee_filter qualifies);
 /* At startup, skips most of the first election timeout once a majority is
  * reachable. */
 void engine_settle_ticks(struct engine *engine, uint64_t now_ns);
@@ -144,23 +139,48 @@ void engine_settle_ticks(struct engine *engine, uint64_t now_ns);
  * it did. */
 bool engine_campaign_alone(struct engine *engine);
 
+/* ---- transferee.c ---- */
+
+/* Returns the voter's record, and creates it if there is none. */
+struct transferee *engine_transferee(struct engine *engine, uint64_t id);
+/* Recognizes a transfer in an accepted message. */
+void engine_expect_leader(struct engine *engine,
+                          const struct raft_message *message);
+/* Call it on every tick, before any transfer. */
+void engine_check_transferees(struct engine *engine, uint64_t now_ns);
+/* Returns whether the follower is a reachable, stable and current voter. */
+bool engine_may_receive_leadership(const struct engine *engine,
+                                   const struct raft_progress_status *follower);
+typedef bool (*transferee_filter)(const struct engine *engine,
+                                  const struct raft_progress_status *follower);
+/* For a leader that cannot stay. Among the voters that qualify (NULL: all), prefers one
+ * that may receive leadership, then a reachable one, then any connected one, as etcd
+ * would choose. RAFT_NONE if there is none. */
+uint64_t engine_choose_transferee(const struct engine *engine,
+                                  transferee_filter qualifies);
+
 /* ---- stall.c ---- */
 
 /* Measures this member's stall. A leader that has stalled for an election timeout hands
  * over if a quorum has faster disks. Call it on every tick. */
 void engine_check_stall(struct engine *engine, uint64_t now_ns);
+/* Returns whether the follower's delay is half the request timeout or more. Only a leader
+ * knows this. */
+bool engine_follower_is_stalled(const struct engine *engine, uint64_t id);
 bool engine_may_campaign(const struct engine *engine);
 /* Advances Raft's timers, unless a slow disk holds back this member's election. */
 void engine_tick_raft(struct engine *engine);
 
 /* ---- reports.c ---- */
 
-/* Adds this member's report to an outgoing heartbeat response. */
+/* Adds this member's report to an outgoing message. */
 void engine_write_report(const struct engine *engine,
                          struct raft_message *message);
-/* Records the report in an accepted heartbeat response. */
+/* Records the report in an accepted message. */
 void engine_read_report(struct engine *engine,
                         const struct raft_message *message);
+/* On the leader, recomputes engine_quorum_backlog_bytes. Call it on every tick. */
+void engine_update_backlog(struct engine *engine);
 /* Returns the follower's latest report, which is all zero if there is none. */
 const struct follower_report *engine_report_of(const struct engine *engine,
                                                uint64_t id);
@@ -174,11 +194,6 @@ bool engine_delay_is_below(const struct engine *engine, uint64_t id,
 void engine_check_priority(struct engine *engine, uint64_t now_ns);
 /* Keeps leadership from returning soon after this leader has stalled. */
 void engine_suspend_priority(struct engine *engine, uint64_t now_ns);
-/* Mark and recognize the MsgTimeoutNow of an operator's transfer. */
-void engine_write_manual(const struct engine *engine,
-                         struct raft_message *message);
-void engine_read_manual(struct engine *engine,
-                        const struct raft_message *message);
 
 /* ---- fast_failover.c ---- */
 

@@ -35,6 +35,7 @@ static void leader_changed(struct engine *engine, uint64_t leader, bool self)
     } else {
         engine_lose_freshness(engine);
     }
+    engine_check_transferees(engine, clock_mono_ns());
 }
 
 void engine_note_leader(struct engine *engine,
@@ -98,55 +99,12 @@ size_t engine_connected_since(const struct engine *engine, uint64_t since_ns,
                : voters + count_since(engine, &engine->conf.learners, since_ns);
 }
 
-/* Returns a negative, zero or positive number if `a` is a worse, equal or better
- * transferee. A transfer to a member that lags or hangs times out, and blocks proposals. */
-static int compare_transferees(const struct engine *engine,
-                               const struct raft_progress_status *a,
-                               const struct raft_progress_status *b)
-{
-    uint64_t a_priority = engine_report_of(engine, a->id)->priority;
-    uint64_t b_priority = engine_report_of(engine, b->id)->priority;
-
-    if (a->match != b->match)
-        return a->match > b->match ? 1 : -1;
-    if (a->recent_active != b->recent_active)
-        return a->recent_active - b->recent_active;
-    return (a_priority > b_priority) - (a_priority < b_priority);
-}
-
-/* Among equally good voters, chooses the one that has been connected
- * longest. */
-uint64_t engine_choose_transferee(const struct engine *engine,
-                                  transferee_filter qualifies)
-{
-    struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
-    size_t n = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
-    const struct raft_progress_status *best = NULL;
-    uint64_t best_since_ns = 0;
-
-    for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++) {
-        const struct raft_progress_status *p = &progress[i];
-        uint64_t since_ns =
-            p->is_learner || p->id == engine->config.member_id ||
-                    (qualifies != NULL && !qualifies(engine, p))
-                ? 0
-                : engine->hooks->active_since(engine->arg, p->id);
-        int order = best != NULL ? compare_transferees(engine, p, best) : 1;
-
-        if (since_ns != 0 &&
-            (order > 0 || (order == 0 && since_ns < best_since_ns))) {
-            best = p;
-            best_since_ns = since_ns;
-        }
-    }
-    return best != NULL ? best->id : RAFT_NONE;
-}
-
 void engine_transfer(struct engine *engine, uint64_t to, bool manual)
 {
     engine->leadership.transfer_ns = clock_mono_ns();
     engine->leadership.transfer_term = engine->term;
     engine->priority.transfer_is_manual = manual;
+    engine->transferees.expected = to;
     raft_transfer_leader(engine->raft, to);
 }
 

@@ -3,40 +3,21 @@
  *
  * The leader checks its followers twice per election timeout. It transfers only
  * to a strictly higher priority. A leader that an operator has chosen makes no
- * such transfer in its term. It learns of that choice from an `index` of 1 in
- * MsgTimeoutNow, a field that Raft ignores there. */
+ * such transfer in its term. */
 #include "internal.h"
 
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "chorad/write_limits.h"
 
-/* A follower must be the preferred leader in this many consecutive checks
- * before a transfer. A leader with priority 0 makes its first attempt without
- * this wait. */
+/* A follower must be healthy and outrank the leader in this many consecutive checks. For a
+ * leader with priority 0, one is enough. */
 #define STEADY_CHECKS 10U
-/* A failed transfer blocks proposals for an election timeout, so each attempt
- * doubles the wait before the next, at most this many times. */
-#define DOUBLINGS_MAX 6
 /* A leader that has handed over because of a stall reports priority 0 for this
  * many election timeouts. Repeated stalls double that time, at most
  * DOUBLINGS_MAX times. */
 #define PENALTY_TIMEOUTS 10
-
-void engine_write_manual(const struct engine *engine,
-                         struct raft_message *message)
-{
-    if (message->type == RAFT_MSG_TIMEOUT_NOW)
-        message->index = engine->priority.transfer_is_manual;
-}
-
-void engine_read_manual(struct engine *engine,
-                        const struct raft_message *message)
-{
-    if (message->type == RAFT_MSG_TIMEOUT_NOW && message->term >= engine->term)
-        engine->priority.manual_term =
-            message->index == 1 ? message->term + 1 : 0;
-}
+#define DOUBLINGS_MAX 6
 
 void engine_suspend_priority(struct engine *engine, uint64_t now_ns)
 {
@@ -74,25 +55,38 @@ static bool is_healthy_and_current(const struct engine *engine,
     return engine_delay_is_below(engine, follower->id,
                                  engine_election_ns(engine) / 2) &&
            report->unflushed_bytes < write_limits()->hold_proposals_bytes / 2 &&
-           report->reached_voters >= engine->priority.reached_voters &&
            follower->match >= engine->priority.checked_commit;
 }
 
-/* Returns the best voter that outranks this member, or RAFT_NONE. */
-static uint64_t find_preferred(const struct engine *engine)
+/* Checks each follower. Returns the best one that outranks this member, or RAFT_NONE. */
+static uint64_t find_preferred(struct engine *engine)
 {
     struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
     size_t n = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
-    uint64_t highest = engine->config.leader_priority;
+    uint64_t own = engine->config.leader_priority;
+    unsigned needed = own == 0 ? 1 : STEADY_CHECKS;
+    uint64_t highest = own;
     uint64_t best = RAFT_NONE;
 
     for (size_t i = 0; i < n && i < RAFT_CONF_CHANGES_MAX; i++) {
-        uint64_t priority = engine_report_of(engine, progress[i].id)->priority;
+        const struct raft_progress_status *follower = &progress[i];
+        uint64_t priority = engine_report_of(engine, follower->id)->priority;
+        struct transferee *voter;
 
-        if (priority > highest && !progress[i].is_learner &&
-            is_healthy_and_current(engine, &progress[i])) {
+        if (follower->is_learner)
+            continue;
+        voter = engine_transferee(engine, follower->id);
+        if (voter->checked_term != engine->term)
+            voter->healthy_checks = 0;
+        voter->checked_term = engine->term;
+        if (priority > own && is_healthy_and_current(engine, follower))
+            voter->healthy_checks += voter->healthy_checks < needed;
+        else
+            voter->healthy_checks = 0;
+        if (priority > highest && voter->healthy_checks == needed &&
+            engine_may_receive_leadership(engine, follower)) {
             highest = priority;
-            best = progress[i].id;
+            best = follower->id;
         }
     }
     return best;
@@ -100,22 +94,15 @@ static uint64_t find_preferred(const struct engine *engine)
 
 static void check_followers(struct engine *engine)
 {
-    struct leader_priority *p = &engine->priority;
     uint64_t best = find_preferred(engine);
-    bool is_urgent = engine->config.leader_priority == 0 && p->attempts == 0;
 
-    p->wins = best == p->preferred ? p->wins + 1 : 1;
-    p->preferred = best;
-    if (best == RAFT_NONE ||
-        (!is_urgent && p->wins < STEADY_CHECKS << p->attempts))
+    if (best == RAFT_NONE)
         return;
     log_info(
         "transferring leadership to a member with a higher --leader-priority",
         LOG_HEX("local-member-id", engine->config.member_id),
         LOG_HEX("transferee-member-id", best));
     MARK_RARE("engine: leadership moves to a higher priority");
-    p->wins = 0;
-    p->attempts += p->attempts < DOUBLINGS_MAX;
     engine_transfer(engine, best, false);
 }
 
@@ -127,14 +114,13 @@ void engine_check_priority(struct engine *engine, uint64_t now_ns)
     raft_status(engine->raft, &status);
     p->offered =
         is_fit_to_lead(engine, now_ns) ? engine->config.leader_priority : 0;
-    p->reached_voters = engine_connected_since(engine, UINT64_MAX, true);
-    if (status.role != RAFT_LEADER)
-        p->wins = p->attempts = 0;
-    else if (now_ns < p->checked_ns + engine_election_ns(engine) / 2)
-        return;
-    else if (status.term != p->manual_term &&
-             status.lead_transferee == RAFT_NONE)
-        check_followers(engine);
+    if (status.role == RAFT_LEADER) {
+        if (now_ns < p->checked_ns + engine_election_ns(engine) / 2)
+            return;
+        if (status.term != p->manual_term &&
+            status.lead_transferee == RAFT_NONE)
+            check_followers(engine);
+    }
     p->checked_ns = now_ns;
     p->checked_commit = status.commit;
 }

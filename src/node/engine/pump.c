@@ -367,10 +367,8 @@ static void carry_out_update(struct engine *engine, struct raft_update *update)
     publish_status(engine);
     if (update->has_soft_state)
         engine_note_leader(engine, &update->soft_state);
-    for (size_t i = 0; i < update->message_count; i++) {
+    for (size_t i = 0; i < update->message_count; i++)
         engine_write_report(engine, &update->messages[i]);
-        engine_write_manual(engine, &update->messages[i]);
-    }
     /* A leader sends its entries while it writes them (Raft dissertation,
      * 10.2.1). A follower's acknowledgements are not among these messages: Raft
      * releases them only after their append is done. */

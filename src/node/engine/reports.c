@@ -1,29 +1,14 @@
-/* Carries each follower's report to the leader, in fields of heartbeat responses that Raft
- * does not read. etcd and older members ignore these fields, and send 0.
+/* Exchanges reports with the other members (node/health/report.h), and derives from them
+ * the backlog that limits the write rate.
  *
- *   index        the delay in milliseconds (stall.c)
- *   reject_hint  the store's backlog, which peer_api/backlog.c writes
- *   log_term     the leader priority plus 1 (priority.c)
- *   commit       the number of voters that the member reaches, including itself */
+ * Only the leader and the fastest followers that complete its quorum count for that
+ * backlog. Any other member may fall behind until it needs a snapshot: slowing bulk writes
+ * for it would also delay the small writes that share their connections. */
 #include "internal.h"
 
 #include "chorad/base/units.h"
-
-/* Reported delays are capped at this value, so that sums cannot overflow. */
-#define DELAY_MAX_MS UINT32_MAX
-/* The priority of a member that reports none: the default of
- * --leader-priority. */
-#define UNREPORTED_PRIORITY 1
-
-void engine_write_report(const struct engine *engine,
-                         struct raft_message *message)
-{
-    if (message->type != RAFT_MSG_HEARTBEAT_RESP)
-        return;
-    message->index = engine->stall.delay_ns / NS_PER_MS;
-    message->log_term = engine->priority.offered + 1;
-    message->commit = engine->priority.reached_voters;
-}
+#include "chorad/write_rate.h"
+#include "node/health/report.h"
 
 /* Returns the position of the member's report, or else that of the oldest report. */
 static size_t find_report(const struct engine *engine, uint64_t id)
@@ -37,27 +22,6 @@ static size_t find_report(const struct engine *engine, uint64_t id)
             oldest = i;
     }
     return oldest;
-}
-
-void engine_read_report(struct engine *engine,
-                        const struct raft_message *message)
-{
-    uint64_t ms = message->index < DELAY_MAX_MS ? message->index : DELAY_MAX_MS;
-    bool has_priority = message->log_term > 0;
-
-    if (message->type != RAFT_MSG_HEARTBEAT_RESP)
-        return;
-    engine->reports[find_report(engine, message->from)] =
-        (struct follower_report){
-            .id = message->from,
-            .at_ns = engine->freshness.last_tick_ns,
-            .delay_ns = ms * NS_PER_MS,
-            .unflushed_bytes = message->reject_hint,
-            .priority =
-                has_priority ? message->log_term - 1 : UNREPORTED_PRIORITY,
-            .reached_voters = has_priority ? message->commit : UINT64_MAX,
-            .is_blank = !has_priority,
-        };
 }
 
 const struct follower_report *engine_report_of(const struct engine *engine,
@@ -79,4 +43,87 @@ bool engine_delay_is_below(const struct engine *engine, uint64_t id,
     uint64_t age_ns = engine->freshness.last_tick_ns - report->at_ns;
 
     return report->id == id && report->delay_ns + age_ns < limit_ns;
+}
+
+/* ---- the quorum's backlog ---- */
+
+uint64_t engine_quorum_backlog_bytes(const struct engine *engine)
+{
+    return atomic_load_explicit(&engine->status.quorum_backlog_bytes,
+                                memory_order_relaxed);
+}
+
+void engine_update_backlog(struct engine *engine)
+{
+    const struct raft_ids *voters = &engine->conf.voters;
+    uint64_t backlogs[RAFT_CONF_CHANGES_MAX];
+    size_t n = 0;
+
+    if (engine->role != RAFT_LEADER)
+        return;
+    for (size_t i = 0; i < voters->count && n < RAFT_CONF_CHANGES_MAX; i++)
+        if (voters->ids[i] != engine->config.member_id &&
+            !engine_follower_is_stalled(engine, voters->ids[i]))
+            backlogs[n++] =
+                engine_report_of(engine, voters->ids[i])->unflushed_bytes;
+    atomic_store_explicit(&engine->status.quorum_backlog_bytes,
+                          write_quorum_backlog(backlogs, n, voters->count),
+                          memory_order_relaxed);
+}
+
+/* ---- sending and receiving ---- */
+
+void engine_write_report(const struct engine *engine,
+                         struct raft_message *message)
+{
+    struct health_report report = {
+        .backlog_bytes = engine->hooks->unflushed_bytes(engine->arg),
+        .delay_ms = engine->stall.delay_ns / NS_PER_MS,
+        .priority = engine->priority.offered,
+        .dialed_by = engine->transferees.dialed_by,
+        .is_manual = engine->priority.transfer_is_manual};
+
+    if (message->type == RAFT_MSG_HEARTBEAT &&
+        engine_quorum_backlog_bytes(engine) > report.backlog_bytes)
+        report.backlog_bytes = engine_quorum_backlog_bytes(engine);
+    health_report_encode(&report, message);
+}
+
+/* Append responses update only the backlog, which can grow by many megabytes between two
+ * heartbeats. */
+static void record_report(struct engine *engine,
+                          const struct raft_message *message,
+                          const struct health_report *report)
+{
+    struct follower_report *known =
+        &engine->reports[find_report(engine, message->from)];
+
+    if (message->type == RAFT_MSG_HEARTBEAT_RESP)
+        *known = (struct follower_report){
+            .id = message->from,
+            .at_ns = engine->freshness.last_tick_ns,
+            .delay_ns = report->delay_ms * NS_PER_MS,
+            .priority = report->priority,
+            .dialed_by = report->dialed_by,
+            .is_blank = report->is_blank,
+        };
+    if (known->id == message->from)
+        known->unflushed_bytes = report->backlog_bytes;
+    engine_update_backlog(engine);
+}
+
+void engine_read_report(struct engine *engine,
+                        const struct raft_message *message)
+{
+    struct health_report report = health_report_decode(message);
+
+    if (message->term < engine->term)
+        return;
+    if (message->type == RAFT_MSG_TIMEOUT_NOW)
+        engine->priority.manual_term = report.is_manual ? message->term + 1 : 0;
+    else if (message->type == RAFT_MSG_HEARTBEAT)
+        atomic_store(&engine->status.quorum_backlog_bytes,
+                     report.backlog_bytes);
+    else if (health_report_has_backlog(message))
+        record_report(engine, message, &report);
 }

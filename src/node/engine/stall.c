@@ -139,7 +139,7 @@ static bool may_take_over(const struct engine *engine,
                           const struct raft_progress_status *follower)
 {
     return is_faster(engine, follower->id) &&
-           follower->match >= atomic_load(&engine->status.commit);
+           follower->match >= engine->priority.checked_commit;
 }
 
 static void hand_over(struct engine *engine)

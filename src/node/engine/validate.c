@@ -98,7 +98,7 @@ const char *engine_receive(struct engine *engine,
     if (why != NULL)
         return why;
     engine_read_report(engine, message);
-    engine_read_manual(engine, message);
+    engine_expect_leader(engine, message);
     /* Defer a proposal instead of dropping it. Its sender would not be
      * notified, and would wait for the full request timeout. */
     err = engine_must_defer(engine, message) ? ERR_AGAIN

@@ -15,6 +15,25 @@
 /* The longest that one large write delays other clients' writes. */
 #define DELAY_MAX_NS (100 * NS_PER_MS)
 
+uint64_t write_quorum_backlog(const uint64_t *backlog_bytes, size_t n,
+                              size_t voters)
+{
+    size_t needed = voters / 2;
+    uint64_t bytes = 0;
+
+    if (n < needed)
+        return 0;
+    for (size_t i = 0; i < n; i++) {
+        size_t faster = 0;
+
+        for (size_t j = 0; j < n; j++)
+            faster += backlog_bytes[j] < backlog_bytes[i];
+        if (faster < needed && backlog_bytes[i] > bytes)
+            bytes = backlog_bytes[i];
+    }
+    return bytes;
+}
+
 static uint64_t count_halvings(uint64_t backlog_bytes, uint64_t max)
 {
     const struct write_limits *limits = write_limits();

@@ -4,10 +4,6 @@
 
 #include "node/peer_api.h"
 
-/* backlog.c */
-void peer_api_read_backlog(struct peer_api *api,
-                           const struct raft_message *message);
-
 /* routes.c */
 extern const struct peers_route peer_api_routes[]; /* ends with a NULL path */
 

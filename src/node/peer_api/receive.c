@@ -2,6 +2,8 @@
  * those that were sent. */
 #include "internal.h"
 
+#include "node/health/report.h"
+
 /* Returns whether the unapplied entries exceed their limit. Returns false while
  * none of them can be applied, because their commit may arrive only with the
  * next append, which must then not be dropped. */
@@ -34,7 +36,6 @@ static const char *on_received(void *arg, const struct raft_message *message)
     if (!members_may_exchange(api->members, message->type) ||
         must_drop(api, message))
         return NULL;
-    peer_api_read_backlog(api, message);
     refusal = engine_receive(api->engine, message);
     members_note_message(api->members, message, refusal);
     return refusal;
@@ -57,6 +58,13 @@ static const char *on_announced(void *arg, const struct raft_message *message)
     if (snapshotter_is_for_repair(message))
         return "not-repairing";
     return engine_refusal(api->engine, message);
+}
+
+/* The image stays on the disk until a store of about its size has been built from it. */
+static uint64_t on_snapshot_space(void *arg, const struct raft_message *message)
+{
+    (void)arg;
+    return 2 * health_report_decode(message).image_bytes;
 }
 
 static void on_snapshot(void *arg, struct peers_request *request,
@@ -162,12 +170,24 @@ static bool on_asked_if_revoked(void *arg, const char *common_name)
     return auth_peer_is_revoked(api->domain->auth, common_name);
 }
 
+void peer_api_check_links(const struct peer_api *api)
+{
+    const struct peers *peers = api->members->remote.peers;
+    const struct raft_ids *voters = &api->engine->conf.voters;
+
+    for (size_t i = 0; i < voters->count; i++)
+        engine_note_link(api->engine, voters->ids[i],
+                         peers_dialed_since(peers, voters->ids[i]),
+                         peers_has_dialed(peers, voters->ids[i]));
+}
+
 void peer_api_serve(struct peer_api *api, struct peers_config *config)
 {
     config->routes = peer_api_routes;
     config->received = on_received;
     config->received_all = on_received_all;
     config->snapshot_announced = on_announced;
+    config->snapshot_space = on_snapshot_space;
     config->snapshot_received = on_snapshot;
     config->unreachable = on_unreachable;
     config->died = on_died;

@@ -44,6 +44,22 @@ static void a_small_backlog_has_no_limit(void **state)
     assert_int_equal(write_rate_for(MIB(30), MIB(36)), MIB(256));
 }
 
+static void only_the_fastest_quorum_counts(void **state)
+{
+    static const uint64_t bytes[] = {70, 10, 50, 10};
+
+    (void)state;
+    assert_int_equal(write_quorum_backlog(bytes, 0, 1), 0);
+    assert_int_equal(write_quorum_backlog(bytes, 1, 2), 70);
+    assert_int_equal(write_quorum_backlog(bytes, 2, 3), 10);
+    assert_int_equal(write_quorum_backlog(bytes, 3, 4), 50);
+    assert_int_equal(write_quorum_backlog(bytes, 4, 5), 10);
+    /* Some followers do not respond, so the quorum needs slower ones. */
+    assert_int_equal(write_quorum_backlog(bytes, 1, 3), 70);
+    assert_int_equal(write_quorum_backlog(bytes, 3, 5), 50);
+    assert_int_equal(write_quorum_backlog(bytes, 1, 5), 0);
+}
+
 static void a_stalled_peer_leaves_a_minimum_rate(void **state)
 {
     (void)state;
@@ -110,6 +126,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(each_limit_acts_at_its_stage),
         cmocka_unit_test(a_small_backlog_has_no_limit),
+        cmocka_unit_test(only_the_fastest_quorum_counts),
         cmocka_unit_test(a_stalled_peer_leaves_a_minimum_rate),
         cmocka_unit_test(idle_time_is_not_saved_up),
         cmocka_unit_test(a_large_write_delays_others_briefly),

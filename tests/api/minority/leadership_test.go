@@ -1,0 +1,145 @@
+package minority
+
+import (
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+var transfereeField = regexp.MustCompile(`"transferee-member-id":"([0-9a-f]+)"`)
+
+func newCluster(t *testing.T) *harness.Cluster {
+	args := []string{"--election-timeout=500", "--heartbeat-interval=50"}
+	return harness.NewCluster(t, harness.Options{Args: args}, "", "", "")
+}
+
+func idOf(t *testing.T, s *harness.Server) (id string) {
+	harness.Await(t, "the status of "+s.Name, func() bool {
+		status := statusOf(t, s)
+		id = fmt.Sprintf("%x", status.GetHeader().GetMemberId())
+		return status != nil
+	})
+	return id
+}
+
+// awaitLeader waits until one of the members leads. It writes, because an idle member keeps
+// reporting the duration of its last sync.
+func awaitLeader(t *testing.T, members ...*harness.Server) (leader *harness.Server) {
+	t.Helper()
+	if !harness.Eventually(3*harness.Patience(), func() bool {
+		time.Sleep(100 * time.Millisecond)
+		for _, leader = range members {
+			if put(t, leader) != nil {
+				continue
+			}
+			if status := statusOf(t, leader); status != nil && status.Leader == status.Header.MemberId {
+				return true
+			}
+		}
+		return false
+	}) {
+		t.Fatal("none of the expected members becomes the leader")
+	}
+	return leader
+}
+
+// transferees lists the IDs of the members to which a server log shows a transfer.
+func transferees(log string) (ids []string) {
+	for _, match := range transfereeField.FindAllStringSubmatch(log, -1) {
+		ids = append(ids, match[1])
+	}
+	return ids
+}
+
+func stop(t *testing.T, s *harness.Server) {
+	t.Helper()
+	_, err := s.Stop(syscall.SIGTERM, harness.Patience())
+	harness.Must(t, err)
+}
+
+func startWithPriority(t *testing.T, s *harness.Server, priority int) {
+	t.Helper()
+	s.AddArgs(fmt.Sprint("--leader-priority=", priority))
+	s.Restart(t)
+}
+
+// A member with the highest priority that others cannot dial is passed over in favor of one
+// with a lower priority, which starts later.
+func TestUndialedMemberReceivesNoLeadership(t *testing.T) {
+	t.Parallel()
+	for name, blocksLeader := range map[string]bool{"by any member": true, "by a follower": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			cluster := newCluster(t)
+			undialed, others := cluster.Members[0], cluster.Members[1:]
+			var blocked atomic.Pointer[string]
+			proxyPeerPort(t, cluster, undialed, func(r *http.Request) bool {
+				id := blocked.Load()
+				return id != nil && (blocksLeader || r.Header.Get("X-Server-From") == *id)
+			})
+			harness.Must(t, cluster.Run())
+			undialedID := idOf(t, undialed)
+			stop(t, undialed)
+			first := awaitLeader(t, others...)
+			second := others[1-slices.Index(others, first)]
+			secondID := idOf(t, second)
+			blocked.Store(&secondID)
+
+			startWithPriority(t, undialed, 9)
+			stop(t, second)
+			startWithPriority(t, second, 5)
+			before := len(first.Log())
+			// The undialed member can still win an election.
+			if awaitLeader(t, second, undialed) == second && blocksLeader {
+				stop(t, second)
+			}
+			// While `second` was down, only a leader's own dials could exclude the member.
+			if blocksLeader {
+				before = 0
+			}
+			if slices.Contains(transferees(first.Log()[before:]+second.Log()), undialedID) {
+				t.Fatal("leadership was transferred to the member that cannot be dialed")
+			}
+		})
+	}
+}
+
+// A member that has crashed twice as leader waits longer than one with a lower priority,
+// also under a leader that was a follower at the last crash.
+func TestCrashingLeaderWaitsLonger(t *testing.T) {
+	t.Parallel()
+	cluster := newCluster(t)
+	crashing, others := cluster.Members[0], cluster.Members[1:]
+	crashing.AddArgs("--leader-priority=9")
+	harness.Must(t, cluster.Run())
+	crashingID := idOf(t, crashing)
+	var interim *harness.Server
+	for range 2 {
+		awaitLeader(t, crashing)
+		for _, s := range others {
+			harness.Await(t, s.Name+" writes through the leader", func() bool { return put(t, s) == nil })
+		}
+		crashing.Kill()
+		interim = awaitLeader(t, others...)
+		crashing.Restart(t)
+	}
+
+	witness := others[1-slices.Index(others, interim)]
+	stop(t, interim)
+	startWithPriority(t, interim, 5)
+	stop(t, crashing)
+	before := len(witness.Log())
+	crashing.Restart(t)
+	awaitLeader(t, interim, crashing)
+	if ids := transferees(witness.Log()[before:]); len(ids) > 0 && ids[0] == crashingID {
+		t.Fatal("leadership returned to the crashing member before it went to the stable one")
+	}
+	awaitLeader(t, crashing)
+}
