@@ -97,7 +97,7 @@ void node_propose(struct node *node, struct node_request *request);
 /* Writes that have not reached a store yet. Callers propose less as these grow. */
 struct node_backlog {
     uint64_t own_bytes;
-    uint64_t peer_bytes; /* of the slowest other member that responds */
+    uint64_t peer_bytes; /* of the slowest other member that a commit needs */
 };
 /* Returns the current backlog. Any thread. */
 struct node_backlog node_backlog(const struct node *node);

@@ -15,7 +15,7 @@ struct node_backlog node_backlog(const struct node *node)
 {
     return (struct node_backlog){
         .own_bytes = domain_unflushed_bytes(&node->domain),
-        .peer_bytes = peer_api_backlog_bytes(&node->peer_api)};
+        .peer_bytes = engine_quorum_backlog_bytes(&node->engine)};
 }
 
 uint64_t node_timeout_ns(const struct node *node)

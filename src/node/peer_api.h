@@ -26,9 +26,4 @@ void peer_api_serve(struct peer_api *api, struct peers_config *config);
 /* Passes the state of the connections to the engine. Call it on every tick. */
 void peer_api_check_links(const struct peer_api *api);
 
-static inline uint64_t peer_api_backlog_bytes(const struct peer_api *api)
-{
-    return engine_quorum_backlog_bytes(api->engine);
-}
-
 #endif
