@@ -121,14 +121,15 @@ func TestCrashingLeaderWaitsLonger(t *testing.T) {
 	harness.Must(t, cluster.Run())
 	crashingID := idOf(t, crashing)
 	var interim *harness.Server
-	for range 2 {
+	// With priority 0, the member does not take over before the others are ready.
+	for _, priority := range []int{9, 0} {
 		awaitLeader(t, crashing)
 		for _, s := range others {
 			harness.Await(t, s.Name+" writes through the leader", func() bool { return put(t, s) == nil })
 		}
 		crashing.Kill()
 		interim = awaitLeader(t, others...)
-		crashing.Restart(t)
+		startWithPriority(t, crashing, priority)
 	}
 
 	witness := others[1-slices.Index(others, interim)]
@@ -136,7 +137,7 @@ func TestCrashingLeaderWaitsLonger(t *testing.T) {
 	startWithPriority(t, interim, 5)
 	stop(t, crashing)
 	before := len(witness.Log())
-	crashing.Restart(t)
+	startWithPriority(t, crashing, 9)
 	awaitLeader(t, interim, crashing)
 	if ids := transferees(witness.Log()[before:]); len(ids) > 0 && ids[0] == crashingID {
 		t.Fatal("leadership returned to the crashing member before it went to the stable one")
