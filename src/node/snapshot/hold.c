@@ -7,6 +7,9 @@
 
 /* The memory that an entry takes beyond its encoded size, rounded up. */
 #define ENTRY_OVERHEAD_BYTES 128
+/* The limit with little memory. It must exceed LACKING_BYTES of log_release.c, which the
+ * log may already hold when a send begins. */
+#define HOLD_FLOOR_BYTES ((uint64_t)384 << 20)
 
 uint64_t snapshotter_first_lacking(const struct snapshotter *snapshotter)
 {
@@ -36,14 +39,20 @@ static uint64_t first_for_recipient(const struct snapshotter *snapshotter)
     return UINT64_MAX;
 }
 
-/* A larger store takes longer to send and to install, so more entries accumulate. */
+/* A larger store takes longer to send and to install, so more entries accumulate. Nothing
+ * slows the writes down for the recipient, so the limit must fit in memory. */
 static uint64_t hold_limit_bytes(const struct snapshotter *snapshotter)
 {
     uint64_t store_bytes = store_size(snapshotter->domain->store).total;
-    uint64_t spare_bytes = snapshotter->config->memory_bytes / 4;
-    uint64_t bytes = store_bytes < spare_bytes ? store_bytes : spare_bytes;
+    uint64_t memory_bytes = snapshotter->config->memory_bytes;
+    uint64_t bytes =
+        store_bytes < memory_bytes / 4 ? store_bytes : memory_bytes / 4;
 
-    return bytes > HOLD_MIN_BYTES ? bytes : HOLD_MIN_BYTES;
+    if (bytes < HOLD_MIN_BYTES)
+        bytes = HOLD_MIN_BYTES;
+    if (bytes > memory_bytes / 2)
+        bytes = memory_bytes / 2;
+    return bytes > HOLD_FLOOR_BYTES ? bytes : HOLD_FLOOR_BYTES;
 }
 
 static bool log_exceeds(const struct raft *raft, uint64_t limit_bytes)

@@ -5,7 +5,7 @@
 #include "node/snapshot.h"
 
 /* While a snapshot is sent, the limits on the held entries and on the growth of the
- * store's file are at least this. A lack of disk space can end the send sooner. */
+ * store's file are at least this. A lack of disk space or memory can end the send sooner. */
 #define HOLD_MIN_BYTES ((uint64_t)1 << 30)
 
 /* send.c: returns whether a snapshot is being sent that has not been abandoned. */
