@@ -3,11 +3,11 @@
 #include "peer_fixture.h"
 #include "testing.h"
 
-#include <fcntl.h>
 #include <setjmp.h>
 #include <signal.h>
 #include <stdarg.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 
 #include <cmocka.h>
 
@@ -84,7 +84,7 @@ static void send_snapshot(struct member *from, uint64_t needed_bytes)
     message.index = needed_bytes;
     message.snapshot = raft_snapshot_new(9, 5, &conf, NULL);
     peers_send_snapshot(from->peers, &message,
-                        open("/dev/null", O_RDONLY | O_CLOEXEC), NULL);
+                        memfd_create("image", MFD_CLOEXEC), NULL);
 }
 
 static void a_snapshot_that_cannot_fit_fails(void **state)
