@@ -66,7 +66,7 @@ void engine_expect_leader(struct engine *engine,
         engine->transferees.expected = engine->config.member_id;
 }
 
-static void count_failure(struct engine *engine, uint64_t now_ns)
+static void count_leader_failure(struct engine *engine, uint64_t now_ns)
 {
     uint64_t expected = engine->transferees.expected;
     struct raft_status status;
@@ -99,7 +99,7 @@ void engine_check_transferees(struct engine *engine, uint64_t now_ns)
     const struct raft_ids *voters = &engine->conf.voters;
     uint64_t forget_ns = FORGET_TIMEOUTS * engine_election_ns(engine);
 
-    count_failure(engine, now_ns);
+    count_leader_failure(engine, now_ns);
     engine->transferees.dialed_by = 0;
     for (size_t i = 0; i < voters->count; i++) {
         struct transferee *voter = engine_transferee(engine, voters->ids[i]);
