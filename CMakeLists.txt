@@ -100,8 +100,8 @@ chorad_module(replay backup_io filter domain snapshot data_dir DIR backup/replay
 chorad_group(node)
 chorad_module(import data_dir snapshot wal raft cluster json)
 chorad_module(node_flow base DIR flow HEADERS chorad/write_limits.h chorad/write_rate.h)
-chorad_module(node_health raft DIR health HEADERS node/health/report.h)
-chorad_module(node_engine node_health node_flow request raft wal base codec PkgConfig::UV
+chorad_module(node_health raft DIR health HEADERS chorad/node_health.h node/health/report.h)
+chorad_module(node_engine node_flow node_health request raft wal base codec PkgConfig::UV
   DIR engine HEADERS node/engine.h chorad/node_request.h)
 chorad_module(node_domain node_flow domain
   DIR domain HEADERS node/domain.h chorad/node_config.h)

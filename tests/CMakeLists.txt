@@ -30,6 +30,7 @@ target_link_libraries(unit_helpers PRIVATE ${CHORAD_MODULES} proto
   PkgConfig::CMOCKA chorad_warnings)
 # The engine's test has it, what stands below it, and hooks of the test's own.
 set(links_test_node_engine node_engine)
+set(links_test_health_state node_health)
 foreach(source ${unit_tests})
   get_filename_component(stem ${source} NAME_WE)
   add_executable(${stem} ${source})
@@ -46,8 +47,8 @@ endforeach()
 target_link_options(test_apply_faults PRIVATE LINKER:--wrap=store_get)
 
 # They read files of the source tree.
-set_tests_properties(unit.test_startup_decide unit.test_member_status PROPERTIES
-  WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
+set_tests_properties(unit.test_startup_decide unit.test_member_status
+  unit.test_health_state PROPERTIES WORKING_DIRECTORY ${CMAKE_SOURCE_DIR})
 
 # Members do the same with TLS.
 foreach(stem test_peer test_peer_snapshot)

@@ -103,6 +103,8 @@ struct node_backlog {
 struct node_backlog node_backlog(const struct node *node);
 /* Returns the request timeout: 5 s plus two election timeouts. Any thread. */
 uint64_t node_timeout_ns(const struct node *node);
+/* Returns the election timeout. Any thread. */
+uint64_t node_election_ns(const struct node *node);
 
 /* Returns a new id for a request or a lease, made of the low 16 bits of the
  * member id, the startup time and a counter, as in etcd. Ids are unique across
@@ -202,6 +204,8 @@ struct node_status node_status(const struct node *node);
 /* Returns a response header with the ids and the term. Its revision is 0. */
 struct apply_header node_header(const struct node *node);
 
+/* Returns the current health state. Any thread. */
+struct node_health node_health(const struct node *node);
 /* Returns why this member refuses clients, as a literal, or NULL. Any thread. */
 const char *node_refusal(const struct node *node);
 /* Returns how far this member has caught up since its startup. Any thread. */
@@ -221,13 +225,7 @@ bool node_repairs_damage(const struct node *node);
 /* Returns whether this member is rejoining after it lost its data. Its store
  * may then be empty or incomplete, and it counts as a learner. Any thread. */
 bool node_is_rejoining(const struct node *node);
-/* Returns whether, for half the request timeout, this member's WAL or store has blocked
- * writes or no waiting entry was committed. Any thread. */
-bool node_writes_are_stalled(const struct node *node);
-/* Always NODE_AVAILABLE without `redirect_clients`. Any thread. */
-enum node_availability node_availability(const struct node *node);
-/* Returns whether calls that require a leader may be served: this member knows of one, and
- * is not unavailable. Any thread. */
+/* Returns whether this member knows of a leader. Any thread. */
 bool node_has_leader(const struct node *node);
 
 /* The node owns these five. The pointers stay valid until node_close. */
@@ -244,8 +242,6 @@ struct cluster *node_cluster(struct node *node);
 bool node_peer_url_differs(const struct node *node);
 /* Returns whether another member has connected to this one since startup. */
 bool node_was_dialed(const struct node *node);
-/* Returns why the other members cannot dial this one, with the remedy, or NULL. */
-const char *node_peer_listener_mismatch(const struct node *node);
 
 /* Returns whether `cost` more bytes fit within the quota, in this member's store or in
  * those of a quorum. Any thread. */

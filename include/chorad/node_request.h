@@ -8,6 +8,7 @@
 #include "chorad/base/loop_task.h"
 #include "chorad/base/map.h"
 #include "chorad/base/mem.h"
+#include "chorad/node_health.h"
 #include "chorad/request.h"
 #include <stdbool.h>
 #include <stdint.h>
@@ -113,24 +114,6 @@ struct node_work {
     /* Private to the node. */
     struct list link;
     uv_work_t uv;
-};
-
-/* Whether a member can complete requests and barriers. */
-enum node_availability {
-    NODE_AVAILABLE,
-    NODE_DELAYED, /* by an election or its disk; it may become unavailable */
-    NODE_UNAVAILABLE, /* cut off or stalled */
-};
-
-/* How far a member has caught up since its startup. Each stage serves the calls of
- * those before it, and other calls wait. Only the last stage is permanent. */
-enum node_stage {
-    NODE_STARTING, /* serves no calls */
-    /* Has not caught up within the request timeout. Serves calls that return no keys. */
-    NODE_LAGGING,
-    /* Has found no leader for two election timeouts. Serves local reads. */
-    NODE_LEADERLESS,
-    NODE_SERVING, /* has passed a read barrier */
 };
 
 #endif

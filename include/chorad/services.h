@@ -53,7 +53,7 @@ void services_check_availability(struct services *services,
  * about ten times per progress interval, and not after rpc_stop has begun. */
 void services_tick(struct services *services);
 
-/* Sets the status that grpc.health.v1.Health reports, initially SERVING. Any thread. */
+/* False makes grpc.health.v1.Health report NOT_SERVING in any health state. Any thread. */
 void services_set_serving(struct services *services, bool serving);
 
 #endif

@@ -23,6 +23,11 @@ uint64_t node_timeout_ns(const struct node *node)
     return engine_timeout_ns(&node->engine);
 }
 
+uint64_t node_election_ns(const struct node *node)
+{
+    return engine_election_ns(&node->engine);
+}
+
 uint64_t node_next_id(struct node *node)
 {
     return engine_next_id(&node->engine);
@@ -200,11 +205,6 @@ bool node_was_dialed(const struct node *node)
     return node->members.was_dialed;
 }
 
-const char *node_peer_listener_mismatch(const struct node *node)
-{
-    return members_listener_mismatch(&node->members);
-}
-
 bool node_is_learner(const struct node *node)
 {
     return atomic_load_explicit(&node->members.is_learner,
@@ -223,23 +223,10 @@ bool node_is_rejoining(const struct node *node)
     return atomic_load(&node->rejoin.active);
 }
 
-bool node_writes_are_stalled(const struct node *node)
-{
-    return atomic_load(&node->engine.status.disk_is_stalled) ||
-           atomic_load(&node->engine.status.commit_is_stalled);
-}
-
-enum node_availability node_availability(const struct node *node)
-{
-    return atomic_load_explicit(&node->engine.status.availability,
-                                memory_order_relaxed);
-}
-
 bool node_has_leader(const struct node *node)
 {
     return atomic_load_explicit(&node->engine.status.leader,
-                                memory_order_relaxed) != RAFT_NONE &&
-           node_availability(node) != NODE_UNAVAILABLE;
+                                memory_order_relaxed) != RAFT_NONE;
 }
 
 bool node_within_quota(const struct node *node, uint64_t cost)

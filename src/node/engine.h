@@ -187,8 +187,17 @@ struct freshness {
 /* availability.c */
 struct availability {
     uint64_t leaderless_ticks;
+    uint64_t unconfirmed_ticks; /* since its last read barrier passed */
     uint64_t
-        unconfirmed_ticks; /* since the member's last read barrier passed */
+        unreached_ticks; /* that read rounds have waited since the last result */
+    uint64_t detached_ticks; /* in a row, in which it follows no leader */
+    uint64_t unfed_ticks; /* since a barrier passed or an entry was applied */
+    /* Messages with entries that have arrived since an append last finished. One append
+     * may cover several. */
+    uint64_t unsynced_messages;
+    /* At the last tick. */
+    uint64_t applied;
+    uint64_t finished_appends;
 };
 
 /* stage.c */
@@ -313,6 +322,7 @@ struct engine_status {
     atomic_bool disk_is_stalled;
     atomic_bool commit_is_stalled;
     _Atomic enum node_availability availability;
+    _Atomic enum node_outage outage;
     _Atomic enum node_stage stage;
 };
 

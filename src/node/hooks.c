@@ -196,6 +196,7 @@ static void hook_tick(void *arg, uint64_t now_ns)
         return;
     members_check_standing(&node->members,
                            atomic_load(&node->maintenance.published));
+    node_check_listener(node);
     remote_check_forwards(&node->members.remote, now_ns);
     members_check_identity(&node->members);
     members_check_quorum(&node->members, now_ns);

@@ -47,10 +47,17 @@ struct node {
     struct uploader *uploader; /* NULL without a backup URL */
     struct startup startup;
     struct peer_api peer_api;
+    _Atomic(const char *) listener_mismatch; /* see node_check_listener */
 
     void (*closed)(void *arg);
     void *closed_arg;
 };
+
+/* ---- health_facts.c ---- */
+
+/* Publishes the result of members_listener_mismatch to other threads. Call it at startup
+ * and on every tick. */
+void node_check_listener(struct node *node);
 
 /* ---- hooks.c: callbacks for the engine and the domain ---- */
 

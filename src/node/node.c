@@ -143,6 +143,7 @@ int node_open(uv_loop_t *loop, const struct node_config *config,
     leases_open(&node->leases);
     engine_start(&node->engine);
     members_changed(&node->members);
+    node_check_listener(node);
     /* Proposes this member's name and client URLs. Once that entry is applied,
      * the member has caught up and the config's `ready` is called. */
     maintenance_publish(&node->maintenance);

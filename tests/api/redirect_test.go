@@ -1,17 +1,23 @@
 package api
 
-// Tests of --redirect-clients, with a member that loses its peers but keeps its clients.
+// Tests of --redirect-clients, with a member that loses its peers or its disk but keeps its
+// clients.
 
 import (
 	"context"
+	"errors"
+	"net/http"
 	"testing"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/credentials/insecure"
 	healthpb "google.golang.org/grpc/health/grpc_health_v1"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
 
 	"chorad.tests/api/harness"
 )
@@ -71,19 +77,36 @@ func nextWatchResponse(t *testing.T, events clientv3.WatchChan) clientv3.WatchRe
 	}
 }
 
+// openRawWatch returns a watch stream that is not resumed when it ends.
+func openRawWatch(t *testing.T, conn *grpc.ClientConn, key string) pb.Watch_WatchClient {
+	t.Helper()
+	must := mustCall(t)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*harness.Patience())
+	t.Cleanup(cancel)
+	stream, err := pb.NewWatchClient(conn).Watch(ctx)
+	must(nil, err)
+	must(nil, stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
+		CreateRequest: &pb.WatchCreateRequest{Key: []byte(key)}}}))
+	must(stream.Recv())
+	return stream
+}
+
+func expectRawEvent(t *testing.T, name string, stream pb.Watch_WatchClient) {
+	t.Helper()
+	if response, err := stream.Recv(); len(response.GetEvents()) != 1 {
+		t.Errorf("%s got %v, %v", name, response, err)
+	}
+}
+
+// With these flags, an outage is long after 6 s.
+var shortElections = []string{"--heartbeat-interval=50", "--election-timeout=300"}
+
 func TestRedirectMovesClients(t *testing.T) {
 	t.Parallel()
-	cluster, cut := startWithPartition(t)
+	cluster, cut := startWithPartition(t, shortElections...)
 	member, must := cluster.Members[0], mustCall(t)
 	client := httpClient(t, member)
-	idle := client.Watch(t.Context(), "idle")
-	busy := client.Watch(t.Context(), "key")
-	var revision int64
-	for range 3 {
-		putOfSize(t, client, 1)
-		revision = nextWatchResponse(t, busy).Header.Revision
-	}
-	must(client.Compact(timeout(t), revision))
+	events := client.Watch(t.Context(), "key")
 	lease, err := client.Grant(timeout(t), 20)
 	must(nil, err)
 	renewals, err := client.KeepAlive(t.Context(), lease.ID)
@@ -93,27 +116,53 @@ func TestRedirectMovesClients(t *testing.T) {
 	client.SetEndpoints(cluster.Endpoints()...)
 	cut(true)
 	awaitServingStatus(t, member, healthpb.HealthCheckResponse_NOT_SERVING)
-	for version := int64(4); version < 20; version++ {
+	const puts = 6
+	for range puts {
 		putOfSize(t, client, 1)
 		must(client.Get(timeout(t), "key"))
-		must(client.TimeToLive(timeout(t), lease.ID))
-		must(client.MemberList(timeout(t)))
-		if got := nextWatchResponse(t, busy).Events; len(got) != 1 || got[0].Kv.Version != version {
-			t.Fatalf("the watch got %v instead of version %d", got, version)
+	}
+	must(client.TimeToLive(timeout(t), lease.ID))
+	must(client.MemberList(timeout(t)))
+	must(client.KeepAliveOnce(timeout(t), lease.ID))
+	for version := int64(0); version < puts; {
+		response := nextWatchResponse(t, events)
+		if len(response.Events) == 0 {
+			t.Fatalf("the watch got a response without events: %v", response)
 		}
-	}
-	if response := nextWatchResponse(t, idle); !response.IsProgressNotify() {
-		t.Errorf("the watch that was idle since before the compaction got %v", response)
-	}
-	must(client.Put(timeout(t), "idle", ""))
-	if response := nextWatchResponse(t, idle); len(response.Events) != 1 {
-		t.Errorf("the idle watch got %v", response)
+		for _, event := range response.Events {
+			if version++; event.Kv.Version != version {
+				t.Fatalf("the watch got %v instead of version %d", event, version)
+			}
+		}
 	}
 	if <-renewals == nil {
 		t.Error("the lease is not renewed")
 	}
 	cut(false)
 	awaitServingStatus(t, member, healthpb.HealthCheckResponse_SERVING)
+}
+
+func TestRedirectEndsWatchesAfterLongOutage(t *testing.T) {
+	t.Parallel()
+	cluster, cut := startWithPartition(t, shortElections...)
+	member := cluster.Members[0]
+	client := httpClient(t, member)
+	putOfSize(t, client, 1)
+	mustCall(t)(client.Put(timeout(t), "other", ""))
+	resumed := client.Watch(t.Context(), "key")
+	ended := openRawWatch(t, client.ActiveConnection(), "key")
+	bare := openRawWatch(t, bareConn(t, member), "key")
+
+	cut(true)
+	if response, err := ended.Recv(); !errors.Is(err, rpctypes.ErrGRPCStopped) {
+		t.Errorf("the stream of the Go client got %v, %v", response, err)
+	}
+	putOfSize(t, httpClient(t, cluster.Members[1]), 1)
+	cut(false)
+	expectRawEvent(t, "the watch of another client", bare)
+	if response := nextWatchResponse(t, resumed); len(response.Events) != 1 {
+		t.Errorf("the watch of a Go client with one endpoint got %v", response)
+	}
 }
 
 // failedPutAttempts returns how many calls the member gets for a put that times out.
@@ -130,48 +179,95 @@ func failedPutAttempts(t *testing.T, s *harness.Server, limit time.Duration) flo
 	return overloadMetric(t, s, started) - before
 }
 
-func TestRedirectKeepsOtherClients(t *testing.T) {
+func TestRedirectLeavesWatchesInShortOutage(t *testing.T) {
 	t.Parallel()
 	cluster, cut := startWithPartition(t)
 	member, must := cluster.Members[0], mustCall(t)
 	client := httpClient(t, member)
-	must(client.Put(timeout(t), "old", ""))
-	unchanged := client.Watch(t.Context(), "old")
-	resumed := client.Watch(t.Context(), "key")
-	ctx, cancel := context.WithTimeout(t.Context(), 3*harness.Patience())
-	defer cancel()
-	bare, err := pb.NewWatchClient(bareConn(t, member)).Watch(ctx)
+	old := openRawWatch(t, client.ActiveConnection(), "key")
+	must(client.Put(timeout(t), "other", ""))
+	put, err := client.Put(timeout(t), "other", "")
 	must(nil, err)
-	must(nil, bare.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{
-		CreateRequest: &pb.WatchCreateRequest{Key: []byte("key")}}}))
-	must(bare.Recv())
+	must(client.Compact(timeout(t), put.Header.Revision))
 
 	cut(true)
 	awaitServingStatus(t, member, healthpb.HealthCheckResponse_NOT_SERVING)
+	fresh := openRawWatch(t, client.ActiveConnection(), "key")
+	putOfSize(t, httpClient(t, cluster.Members[1]), 1)
+	cut(false)
+	expectRawEvent(t, "the watch from before the outage", old)
+	expectRawEvent(t, "the watch that began in the outage", fresh)
+}
+
+func TestRedirectHoldsCalls(t *testing.T) {
+	t.Parallel()
+	cluster, cut := startWithPartition(t, shortElections...)
+	member, must := cluster.Members[0], mustCall(t)
+	client := httpClient(t, member)
+	cut(true)
+	awaitServingStatus(t, member, healthpb.HealthCheckResponse_NOT_SERVING)
 	stale := clientv3.WithSerializable()
-	must(client.Status(ctx, member.Endpoint))
-	must(client.Get(ctx, "key", stale))
-	must(client.Txn(ctx).Then(clientv3.OpGet("key", stale)).Commit())
-	must(client.MemberList(ctx, stale))
-	must(client.Leases(ctx))
-	if n := failedPutAttempts(t, member, 3*time.Second); n < 2 || n > 30 {
+	must(client.Status(timeout(t), member.Endpoint))
+	must(client.Get(timeout(t), "key", stale))
+	must(client.Txn(timeout(t)).Then(clientv3.OpGet("key", stale)).Commit())
+	must(client.MemberList(timeout(t), stale))
+	must(client.Leases(timeout(t)))
+	if n := failedPutAttempts(t, member, 3*time.Second); n < 2 || n > 42 {
 		t.Errorf("a client with one endpoint made %v attempts in 3 s", n)
 	}
 
-	putOfSize(t, httpClient(t, cluster.Members[1]), 1)
+	// Behind a proxy, each attempt may arrive on a new connection.
+	const deadline, attempts = time.Minute, 100
+	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(),
+		rpctypes.MetadataClientAPIVersionKey, "3.7"), deadline)
+	defer cancel()
+	began := time.Now()
+	_, err := pb.NewKVClient(bareConn(t, member)).Range(ctx, &pb.RangeRequest{Key: []byte("key")})
+	if held := time.Since(began); held < deadline/attempts ||
+		status.Convert(err).Message() != "there is no connection available" {
+		t.Errorf("an attempt to read ended after %v with %v", held, err)
+	}
+
 	cut(false)
-	if response, err := bare.Recv(); len(response.GetEvents()) != 1 {
-		t.Errorf("the watch of another client got %v, %v", response, err)
-	}
-	if response := nextWatchResponse(t, resumed); len(response.Events) != 1 {
-		t.Errorf("the watch of the Go client got %v", response)
-	}
-	if response := nextWatchResponse(t, unchanged); !response.IsProgressNotify() {
-		t.Errorf("the watch of an unchanged key got %v", response)
-	}
-	if response, err := client.Get(ctx, "refused"); err != nil || response.Count != 0 {
+	if response, err := client.Get(timeout(t), "refused"); err != nil || response.Count != 0 {
 		t.Errorf("a read of the refused put got %v, %v", response, err)
 	}
+}
+
+func TestRedirectServesWithHungDisk(t *testing.T) {
+	t.Parallel()
+	cluster, slow := startWithDelay(t, "wal", time.Hour)
+	first, must := leader(t, cluster), mustCall(t)
+	member := cluster.Others(first)[0]
+	client, writer := httpClient(t, member), httpClient(t, first)
+	lease, err := client.Grant(timeout(t), 600)
+	must(nil, err)
+	slow(member, true)
+	defer slow(member, false)
+	putOfSize(t, writer, 1)
+	awaitStatus(t, member, http.StatusServiceUnavailable, "/health", "/readyz")
+	for range 400 {
+		putOfSize(t, client, 1)
+	}
+	awaitServingStatus(t, member, healthpb.HealthCheckResponse_NOT_SERVING)
+
+	// The leader's window fills until the member can no longer accept writes.
+	for !harness.Eventually(250*time.Millisecond, func() bool {
+		return overloadMetric(t, member, "chorad_redirecting_clients") == 1
+	}) {
+		putOfSize(t, writer, 1<<20)
+	}
+	must(client.Get(timeout(t), "key", clientv3.WithKeysOnly()))
+	for range 16 {
+		putOfSize(t, writer, 1<<20)
+	}
+	if n := failedPutAttempts(t, member, 5*time.Second); n < 2 {
+		t.Errorf("a put was not refused, but made %v attempts", n)
+	}
+	strict := clientv3.WithRequireLeader(timeout(t))
+	must(client.KeepAliveOnce(strict, lease.ID))
+	must(client.TimeToLive(strict, lease.ID))
+	must(client.Get(strict, "key", clientv3.WithSerializable(), clientv3.WithKeysOnly()))
 }
 
 func TestRedirectCanBeTurnedOff(t *testing.T) {
@@ -185,5 +281,5 @@ func TestRedirectCanBeTurnedOff(t *testing.T) {
 	if n := failedPutAttempts(t, member, 3*time.Second); n != 1 {
 		t.Errorf("the client made %v attempts", n)
 	}
-	awaitServingStatus(t, member, healthpb.HealthCheckResponse_SERVING)
+	awaitServingStatus(t, member, healthpb.HealthCheckResponse_NOT_SERVING)
 }

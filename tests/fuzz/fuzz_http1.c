@@ -78,28 +78,18 @@ struct auth *node_auth(struct node *n)
     return NULL;
 }
 
-bool node_writes_are_stalled(const struct node *n)
+struct node_health node_health(const struct node *n)
 {
     (void)n;
-    return false;
-}
-
-const char *node_peer_listener_mismatch(const struct node *n)
-{
-    (void)n;
-    return NULL;
+    return health_decide(
+        &(struct health_facts){.is_published = fake.status.is_ready,
+                               .has_leader = fake.status.leader != 0});
 }
 
 bool node_is_voter(const struct node *n)
 {
     (void)n;
     return true;
-}
-
-const char *node_refusal(const struct node *node)
-{
-    (void)node;
-    return NULL;
 }
 
 void node_put_version(const struct node *n, struct buf *out)

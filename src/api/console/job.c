@@ -276,12 +276,12 @@ static void start_job(struct responder *responder)
     job_free(job);
 }
 
-static enum node_stage job_required_stage(const struct job *job)
+static bool job_may_start(const struct job *job)
 {
-    if (job->endpoint->examines)
-        return NODE_LAGGING;
-    return node_has_caught_up(job->console->config.node) ? NODE_LEADERLESS
-                                                         : NODE_SERVING;
+    struct node_health health = node_health(job->console->config.node);
+
+    return health.stage >=
+           (job->endpoint->examines ? NODE_LAGGING : health.first_read_stage);
 }
 
 /* Starts the job once the member has caught up far enough. As in await_client,
@@ -291,8 +291,7 @@ static void admit_job(struct shard_timer *timer)
     struct job *job = container_of(timer, struct job, wait);
     uint64_t now_ns = clock_mono_ns();
 
-    if (node_startup_stage(job->console->config.node) >=
-        job_required_stage(job)) {
+    if (job_may_start(job)) {
         start_job(&job->responder);
     } else if (now_ns < job->wait_end_ns) {
         shard_timer_set(job->shard, &job->wait, now_ns + JOB_POLL_NS);

@@ -104,7 +104,7 @@ static void start_inquiry(struct inquiry *inquiry, struct http_exchange *x,
     const char *unavailable = surface_of(x)->routes->config.unavailable;
 
     if (unavailable == NULL)
-        unavailable = node_refusal(surface_of(x)->routes->config.node);
+        unavailable = node_health(surface_of(x)->routes->config.node).refusal;
     if (unavailable == NULL) {
         route_job_start(&inquiry->job, x);
         return;
@@ -182,20 +182,6 @@ static const char *alarm_reason(const struct inquiry *inquiry)
     return NULL;
 }
 
-/* Returns NULL if the member has a leader, is ready, and writes are not
- * stalled. */
-static const char *cluster_reason(const struct inquiry *inquiry)
-{
-    struct node_status status = node_status(node_of(inquiry));
-
-    if (status.leader == 0)
-        return "RAFT NO LEADER";
-    if (node_writes_are_stalled(node_of(inquiry)))
-        return "WRITES STALLED";
-    /* etcd does not respond on its client port until it is ready. */
-    return status.is_ready ? NULL : "NOT READY";
-}
-
 static void conclude_health(struct inquiry *inquiry, int err)
 {
     put_health(inquiry, err < 0 ? "RANGE ERROR:" : NULL, err_text(err));
@@ -208,7 +194,7 @@ static void run_health(struct route_job *job)
     const char *reason = alarm_reason(inquiry);
 
     if (reason == NULL && !inquiry->serializable)
-        reason = cluster_reason(inquiry);
+        reason = node_health(node_of(inquiry)).health_error;
     if (reason == NULL) {
         start_read(inquiry, !inquiry->serializable);
         return;
@@ -300,20 +286,14 @@ static void refuse_probes(struct inquiry *inquiry, const char *reason)
 static void conclude_read_probes(struct inquiry *inquiry, int err)
 {
     struct node *node = node_of(inquiry);
-    const char *refusal = node_refusal(node);
-    const char *mismatch = node_peer_listener_mismatch(node);
+    struct node_health health = node_health(node);
 
-    if (refusal != NULL) {
-        refuse_probes(inquiry, refusal);
+    if (health.refusal != NULL) {
+        refuse_probes(inquiry, health.refusal);
         return;
     }
-    /* In etcd, a stalled disk blocks the linearizable read and so fails its
-     * check. In chorad, the read may still succeed. */
-    if (node_writes_are_stalled(node))
-        inquiry->results.errors[PROBE_LINEARIZABLE_READ] =
-            "writes are stalled; check the disks of the members";
-    if (mismatch != NULL) {
-        inquiry->results.errors[PROBE_LINEARIZABLE_READ] = mismatch;
+    if (health.ready_error != NULL) {
+        inquiry->results.errors[PROBE_LINEARIZABLE_READ] = health.ready_error;
         err = 0; /* the read's own error would hide the cause */
     }
     if (alarms_active(node_alarms(node), ALARM_CORRUPT))

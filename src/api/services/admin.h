@@ -17,9 +17,9 @@ struct admin *admin_open(void);
  * frees the state. */
 void admin_close(struct admin *admin);
 
-/* Sets the status that the Health service reports, initially SERVING. Any thread. */
+/* False makes the Health service report NOT_SERVING in any health state. Any thread. */
 void health_set_serving(struct admin *admin, bool serving);
-/* An unavailable member reports NOT_SERVING, whatever that status is. Any thread. */
-void health_set_available(struct admin *admin, bool available);
+/* Makes each Health.Watch stream send its status if that has changed. Any thread. */
+void health_notify_watches(struct admin *admin);
 
 #endif

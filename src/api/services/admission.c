@@ -6,27 +6,20 @@
 #include "chorad/services.h"
 
 #include "call_needs.h"
-#include "refusal_pacer.h"
+#include "hold_time.h"
 #include "services/admin.h"
 #include "services/kv.h"
 
 #include "chorad/base/clock.h"
-#include "chorad/base/crc32c.h"
 #include "chorad/base/rare.h"
 #include "chorad/base/units.h"
 #include "chorad/connection.h"
-
-#include <string.h>
 
 /* A delayed call checks this often whether it can proceed. A startup usually
  * takes milliseconds, so calls that wait for it begin with the shorter
  * interval. */
 #define POLL_NS (50 * NS_PER_MS)
 #define FIRST_POLL_NS (2 * NS_PER_MS)
-/* Deadlines are rounded down to a multiple of this, so that the attempts of one
- * call, whose deadlines differ slightly, usually get the same key in the
- * pacer. */
-#define DEADLINE_GRAIN_NS (50 * NS_PER_MS)
 
 /* A call that waits to be admitted or refused. Allocated in the call's
  * arena. */
@@ -35,84 +28,108 @@ struct delayed_call {
     struct shard_timer timer;
     uint64_t poll_ns;
     enum node_stage stage; /* that it needs; NODE_STARTING if it had that */
+    enum health_need need;
     bool redirectable;
-    /* The earliest refusal because the member is unavailable, or 0 if it has
-     * not been. Shutdown or cancellation ends the wait sooner. */
+    /* The earliest refusal because the member is unavailable. Shutdown or cancellation
+     * ends the wait sooner. */
     uint64_t refusal_ns;
+    /* Shows whether a member with a stalled disk can still serve this read. */
+    struct call_barrier trial;
+    bool trial_passed;
+    bool decided;
 };
 
-static uint64_t refusal_time_ns(struct rpc_call *call)
+static uint64_t refusal_time_ns(const struct rpc_call *call)
 {
-    struct service_local *local = local_of(call);
-    const char *peer = rpc_peer(call);
-    uint32_t key = (uint32_t)(call->deadline_ns / DEADLINE_GRAIN_NS);
+    uint64_t remaining_ns = call->deadline_ns > call->start_ns
+                                ? call->deadline_ns - call->start_ns
+                                : 0;
 
-    key = crc32c(key, peer, strlen(peer));
-    key = crc32c(key, call->method->name, strlen(call->method->name));
-    key = crc32c(key, call->request.data, call->request.len);
-    if (local->pacer == NULL)
-        local->pacer = mem_zalloc(sizeof(*local->pacer));
-    return refusal_pacer_due_ns(local->pacer, key, clock_mono_ns());
+    return call->start_ns +
+           hold_time_ns(call_is_repeated(call), remaining_ns,
+                        node_timeout_ns(services_of(call)->node));
+}
+
+static void set_timer(struct delayed_call *delayed, uint64_t due_ns)
+{
+    shard_timer_set(rpc_shard_thread(delayed->call->shard), &delayed->timer,
+                    due_ns);
 }
 
 static void delay_call(struct delayed_call *delayed)
 {
-    struct rpc_call *call = delayed->call;
+    uint64_t now_ns = clock_mono_ns();
+    uint64_t due_ns = now_ns + delayed->poll_ns;
 
-    if (delayed->redirectable && delayed->refusal_ns == 0 &&
-        node_availability(services_of(call)->node) != NODE_AVAILABLE)
-        delayed->refusal_ns = refusal_time_ns(call);
-    shard_timer_set(rpc_shard_thread(call->shard), &delayed->timer,
-                    clock_mono_ns() + delayed->poll_ns);
+    if (delayed->refusal_ns > now_ns && delayed->refusal_ns < due_ns)
+        due_ns = delayed->refusal_ns;
+    set_timer(delayed, due_ns);
     delayed->poll_ns += delayed->poll_ns / 4;
     if (delayed->poll_ns > POLL_NS)
         delayed->poll_ns = POLL_NS;
+}
+
+static void end_trial(struct call_barrier *barrier, int err)
+{
+    struct delayed_call *delayed =
+        container_of(barrier, struct delayed_call, trial);
+
+    delayed->trial_passed = err == 0;
+    if (delayed->trial_passed && !delayed->decided)
+        set_timer(delayed, clock_mono_ns());
+    rpc_release(delayed->call);
+}
+
+/* The call may be refused before the barrier ends, so the trial holds its memory. */
+static void start_trial(struct delayed_call *delayed)
+{
+    rpc_hold(delayed->call);
+    delayed->trial =
+        (struct call_barrier){.call = delayed->call, .then = end_trial};
+    call_barrier(&delayed->trial);
 }
 
 /* The request timeout applies without a leader, as at a running member. Other
  * calls wait as long as their clients, as in etcd. So do watches, lease
  * renewals, and all calls to a new member. */
 static bool has_waited_too_long(const struct rpc_call *call,
-                                enum node_stage stage)
+                                const struct node_health *health)
 {
-    const struct node *node = services_of(call)->node;
-
-    return call->method->kind != RPC_BIDI && node_has_caught_up(node) &&
-           stage == NODE_LEADERLESS &&
-           clock_mono_ns() - call->start_ns >= node_timeout_ns(node);
+    return call->method->kind != RPC_BIDI && health->stage == NODE_LEADERLESS &&
+           health->first_read_stage == NODE_LEADERLESS &&
+           clock_mono_ns() - call->start_ns >=
+               node_timeout_ns(services_of(call)->node);
 }
 
 /* Returns 0 if the call may start, ERR_AGAIN if it must wait, or its error. */
-static int check_startup(const struct delayed_call *delayed)
+static int check_startup(const struct delayed_call *delayed,
+                         const struct node_health *health)
 {
     const struct rpc_call *call = delayed->call;
-    const struct node *node = services_of(call)->node;
-    /* Read first, because the checks below are final only after NODE_STARTING. */
-    enum node_stage stage = node_startup_stage(node);
     int err;
 
+    if (health->refusal != NULL)
+        return call_is_from_go_client(call) ? ERR_RETRY_ELSEWHERE : ERR_STOPPED;
     if (delayed->stage == NODE_STARTING)
         return 0;
-    if (node_refusal(node) != NULL)
-        return call_is_from_go_client(call) ? ERR_RETRY_ELSEWHERE : ERR_STOPPED;
     err = rpc_check_role(call);
-    if (err < 0 || stage >= delayed->stage)
+    if (err < 0 || health->stage >= delayed->stage)
         return err;
-    return has_waited_too_long(call, stage) ? ERR_TIMEOUT : ERR_AGAIN;
+    return has_waited_too_long(call, health) ? ERR_TIMEOUT : ERR_AGAIN;
 }
 
 /* The same for a redirectable call, after check_startup has returned `err`. */
-static int check_redirection(const struct delayed_call *delayed, int err)
+static int check_redirection(const struct delayed_call *delayed,
+                             const struct node_health *health, int err)
 {
-    enum node_availability state =
-        node_availability(services_of(delayed->call)->node);
+    /* The startup ends with a barrier, so a call that waits for it needs one. */
+    enum health_admission admission =
+        health->admission[err == ERR_AGAIN ? NEED_BARRIER : delayed->need];
 
-    /* A serializable read is redirected only while it cannot be served here. */
-    if (state == NODE_AVAILABLE || (err < 0 && err != ERR_AGAIN) ||
-        (err == 0 && delayed->stage == NODE_LEADERLESS))
+    if (admission == ADMIT_SERVE || (err < 0 && err != ERR_AGAIN) ||
+        (err == 0 && delayed->trial_passed))
         return err;
-    if (state != NODE_UNAVAILABLE || delayed->refusal_ns == 0 ||
-        clock_mono_ns() < delayed->refusal_ns)
+    if (admission == ADMIT_HOLD || clock_mono_ns() < delayed->refusal_ns)
         return ERR_AGAIN;
     MARK_RARE("services: call is redirected");
     return ERR_RETRY_ELSEWHERE;
@@ -120,6 +137,7 @@ static int check_redirection(const struct delayed_call *delayed, int err)
 
 static int check_delayed_call(const struct delayed_call *delayed)
 {
+    struct node_health health = node_health(services_of(delayed->call)->node);
     int err;
 
     if (!rpc_may_wait(delayed->call)) {
@@ -127,8 +145,20 @@ static int check_delayed_call(const struct delayed_call *delayed)
             return ERR_RETRY_ELSEWHERE;
         return rpc_cancelled(delayed->call) ? ERR_DEADLINE : ERR_STOPPED;
     }
-    err = check_startup(delayed);
-    return delayed->redirectable ? check_redirection(delayed, err) : err;
+    err = check_startup(delayed, &health);
+    return delayed->redirectable ? check_redirection(delayed, &health, err)
+                                 : err;
+}
+
+/* The trial began after the call, so it also serves as the read's own barrier. A second
+ * one might wait for the stalled disk, when the read can no longer be redirected. */
+static void start_delayed_call(const struct delayed_call *delayed)
+{
+    struct service_local *local = local_of(delayed->call);
+
+    local->confirmed = delayed->trial_passed ? delayed->call : NULL;
+    rpc_admit(delayed->call);
+    local->confirmed = NULL;
 }
 
 static void decide_delayed_call(struct shard_timer *timer)
@@ -137,47 +167,73 @@ static void decide_delayed_call(struct shard_timer *timer)
         container_of(timer, struct delayed_call, timer);
     int err = check_delayed_call(delayed);
 
+    delayed->decided = err != ERR_AGAIN;
     if (err == ERR_AGAIN)
         delay_call(delayed);
     else if (err < 0)
         rpc_reject(delayed->call, err);
     else if (call_admit(delayed->call))
-        rpc_admit(delayed->call);
+        start_delayed_call(delayed);
 }
 
 /* Returns the stage for which the call must wait, or NODE_STARTING. */
-static enum node_stage awaited_stage(struct rpc_call *call)
+static enum node_stage awaited_stage(struct rpc_call *call,
+                                     enum node_stage stage)
 {
-    enum node_stage stage = node_startup_stage(services_of(call)->node);
     enum node_stage required =
         stage == NODE_SERVING ? stage : call_required_stage(call);
 
     return stage < required ? required : NODE_STARTING;
 }
 
+/* Classifying a call may decode it, so a healthy member skips that. */
+static bool serves_everything(const struct node_health *health)
+{
+    for (int need = 0; need < HEALTH_NEEDS; need++)
+        if (health->admission[need] != ADMIT_SERVE)
+            return false;
+    return health->stage == NODE_SERVING;
+}
+
+/* A renewal stream always opens. keepalive_redirect ends it if its renewals fail. */
+static bool must_wait(const struct rpc_call *call, enum health_need need,
+                      const struct node_health *health)
+{
+    return health->admission[need] != ADMIT_SERVE &&
+           !(need == NEED_LEADER && call->method->kind == RPC_BIDI);
+}
+
 bool services_admit(void *ctx, struct rpc_call *call)
 {
     const struct services *services = ctx;
+    struct node_health health = node_health(services->node);
     struct delayed_call *delayed;
     enum node_stage stage;
+    enum health_need need;
 
     if (call->service == &service_health)
         return true;
-    stage = awaited_stage(call);
-    if (stage == NODE_STARTING &&
-        (node_availability(services->node) == NODE_AVAILABLE ||
-         !call_is_redirectable(call)))
+    if (serves_everything(&health))
+        return call_admit(call);
+    stage = awaited_stage(call, health.stage);
+    need = call_need(call);
+    if (stage == NODE_STARTING && !must_wait(call, need, &health))
         return call_admit(call);
     delayed = arena_alloc(&call->arena, sizeof(*delayed));
     *delayed = (struct delayed_call){
         .call = call,
         .poll_ns = stage == NODE_STARTING ? POLL_NS : FIRST_POLL_NS,
         .stage = stage,
+        .need = need,
+        /* A serializable read is redirected only while it waits for the startup. */
         .redirectable =
-            call_is_redirectable(call) ||
+            need != NEED_NOTHING ||
             (call_is_from_go_client(call) && call->service == &service_kv &&
-             call->method->kind == RPC_UNARY)};
+             call->method->kind == RPC_UNARY),
+        .refusal_ns = refusal_time_ns(call)};
     shard_timer_init(&delayed->timer, decide_delayed_call);
     delay_call(delayed);
+    if (need == NEED_BARRIER && health.tries_reads)
+        start_trial(delayed);
     return false;
 }

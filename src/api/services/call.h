@@ -57,7 +57,6 @@ struct admin;
 struct changes;
 struct pool;
 struct proposal_queue;
-struct refusal_pacer;
 struct wait_queues;
 struct watch_shard;
 
@@ -97,13 +96,14 @@ struct service_local {
     struct access_source *source; /* see access.h */
     /* The last one not yet sent to the loop. */
     struct call_barrier *last_barrier;
+    /* Set while admission starts a call that has already passed a barrier. */
+    const struct rpc_call *confirmed;
     struct proposal_queue *proposals;
     /* NULL until first use; freed by services_close. */
     struct changes *changes;
     struct watch_shard *watch;
     /* NULL until first use; freed by services_close_local. */
     struct wait_queues *queues;
-    struct refusal_pacer *pacer;
 };
 
 static inline struct services *services_of(const struct rpc_call *call)
@@ -154,6 +154,10 @@ static inline bool call_is_from_go_client(const struct rpc_call *call)
 {
     return call->api_version.len > 0;
 }
+
+/* An `on_redirect` for streams of events. Ends the stream with ERR_NO_LEADER if it requires
+ * a leader and this member has followed none for too long. */
+void call_end_if_leader_lost(struct rpc_call *call);
 
 /* Identifies the user by the token, or else by the client certificate, and counts the
  * call's load under that user. who->rev is 0 without credentials, or if authentication

@@ -3,6 +3,7 @@
 
 #include "services/admin.h"
 #include "services/kv.h"
+#include "services/watch.h"
 
 #include "chorad/codec.h"
 
@@ -43,26 +44,49 @@ static bool reads_local_data(const struct rpc_call *call)
  * are checked only once, and they would take effect when the quorum returns. */
 enum node_stage call_required_stage(struct rpc_call *call)
 {
-    if (!node_has_caught_up(services_of(call)->node))
+    if (node_health(services_of(call)->node).first_read_stage == NODE_SERVING)
         return NODE_SERVING;
     if (examines_member(call))
         return NODE_LAGGING;
     return reads_local_data(call) ? NODE_LEADERLESS : NODE_SERVING;
 }
 
-/* This excludes calls that work without a quorum, Maintenance calls other than
- * Alarm, and membership changes, whose errors guide the operator. It also
- * excludes server streams: the client retries none of them except Snapshot,
- * which needs no quorum. */
-bool call_is_redirectable(struct rpc_call *call)
+/* Some calls are never redirected: Maintenance calls other than Alarm, and membership
+ * changes, whose errors guide the operator; and server streams, of which the client retries
+ * only Snapshot, which needs no quorum. */
+enum health_need call_need(struct rpc_call *call)
 {
     if (!call_is_from_go_client(call) ||
-        call->method->kind == RPC_SERVER_STREAM)
-        return false;
+        call->method->kind == RPC_SERVER_STREAM || reads_local_data(call))
+        return NEED_NOTHING;
     if (call->service == &service_cluster)
-        return is_method(call, "MemberList") &&
-               lists_members_linearizably(call);
+        return is_method(call, "MemberList") && lists_members_linearizably(call)
+                   ? NEED_BARRIER
+                   : NEED_NOTHING;
     if (call->service == &service_maintenance)
-        return is_method(call, "Alarm");
-    return !reads_local_data(call);
+        return is_method(call, "Alarm") ? NEED_COMMIT : NEED_NOTHING;
+    if (call->service == &service_watch)
+        return NEED_EVENTS;
+    if (is_method(call, "LeaseKeepAlive") || is_method(call, "LeaseTimeToLive"))
+        return NEED_LEADER;
+    if (call->service == &service_kv ? kv_is_read(call)
+                                     : is_method(call, "Leader"))
+        return NEED_BARRIER;
+    return NEED_COMMIT;
+}
+
+/* Source: retry.go of etcd's client. Streams are left out, because the client reopens them
+ * without a limit. For the same reason, Authenticate counts only with a deadline: without
+ * one, it is part of opening a stream. */
+bool call_is_repeated(const struct rpc_call *call)
+{
+    static const char *const repeated[] = {
+        "Range", "LeaseGrant", "LeaseRevoke", "LeaseTimeToLive", "MemberList",
+        "Alarm", "UserGet",    "UserList",    "RoleGet",         "RoleList",
+    };
+
+    for (size_t i = 0; i < sizeof(repeated) / sizeof(repeated[0]); i++)
+        if (is_method(call, repeated[i]))
+            return true;
+    return is_method(call, "Authenticate") && call->deadline_ns != UINT64_MAX;
 }

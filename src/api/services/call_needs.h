@@ -7,8 +7,11 @@
 /* Returns the first stage of the startup in which the call is served. */
 enum node_stage call_required_stage(struct rpc_call *call);
 
-/* Returns whether the call may be refused so that the Go client retries it at another
- * member. */
-bool call_is_redirectable(struct rpc_call *call);
+/* Returns what the call needs, or NEED_NOTHING if it must not be refused so that the Go
+ * client retries it at another member. */
+enum health_need call_need(struct rpc_call *call);
+
+/* Returns whether the Go client repeats the call after etcd's request timeout. */
+bool call_is_repeated(const struct rpc_call *call);
 
 #endif

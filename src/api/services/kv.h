@@ -8,5 +8,7 @@ extern const struct rpc_service service_kv;
 
 /* Returns whether a call of this service is a serializable Range, RangeStream or Txn. */
 bool kv_is_serializable_read(const struct rpc_call *call);
+/* Returns whether it is a Range, a RangeStream or a Txn without writes. */
+bool kv_is_read(const struct rpc_call *call);
 
 #endif

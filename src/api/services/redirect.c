@@ -1,4 +1,4 @@
-/* Sends the clients of open streams to other members while this one is unavailable. */
+/* Applies the member's health state to open streams and to the Health service. */
 #include "chorad/services.h"
 
 #include "services/admin.h"
@@ -11,12 +11,13 @@
 void services_check_availability(struct services *services,
                                  struct rpc_server *server)
 {
-    bool unavailable = node_availability(services->node) == NODE_UNAVAILABLE;
+    struct node_health health = node_health(services->node);
 
-    health_set_available(services->admin, !unavailable);
-    if (unavailable)
+    health_notify_watches(services->admin);
+    if (health.is_redirecting || health.ends_leader_watches ||
+        health.ends_watches)
         rpc_redirect_streams(server);
-    if (node_has_leader(services->node))
+    if (health.has_leader)
         services->leaderless_checks = 0;
     else if (++services->leaderless_checks >= LEADERLESS_CHECKS_MAX)
         rpc_leader_lost(server);

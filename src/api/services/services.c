@@ -81,7 +81,6 @@ void services_close_local(void *ctx, void *arg)
     wait_queues_close(local->queues);
     proposal_queue_close(local->proposals);
     access_source_close(local->source);
-    free(local->pacer);
     free(local);
 }
 
@@ -93,7 +92,7 @@ static bool has_just_restarted(const struct node *node)
 {
     return node_startup_stage(node) == NODE_STARTING &&
            node_has_caught_up(node) && !node_is_rejoining(node) &&
-           node_availability(node) != NODE_UNAVAILABLE;
+           !node_health(node).is_redirecting;
 }
 
 bool services_has_leader(void *ctx)

@@ -1,4 +1,5 @@
-/* Decides whether this member's clients would be better served by another member.
+/* Measures what this member can complete, and for how long it has not fed its watches.
+ * chorad/node_health.h derives the consequences.
  *
  * A follower passes a read barrier once per election timeout. That proves that it reaches
  * the leader, that the leader has a quorum, and that it receives and applies entries. Time
@@ -9,107 +10,132 @@
 #include "chorad/base/rare.h"
 #include "chorad/write_limits.h"
 
-/* A follower becomes unavailable after this many election timeouts without a
- * leader, or without passing a read barrier. UNCONFIRMED_MAX includes the
- * timeout that passes before the barrier starts. */
+/* Limits in election timeouts for the counters of struct availability. UNCONFIRMED_MAX
+ * and UNFED_MAX include the timeout that passes before a barrier starts. */
 #define LEADERLESS_MAX 2
+#define UNREACHED_MAX 3
 #define UNCONFIRMED_MAX 4
-/* A follower with a stalled disk is blocked once more committed entries than
- * this are unsynced. It is half of the 512 appends that an etcd leader sends
- * without waiting for a response. */
-#define UNSYNCED_ENTRIES_MAX 256
+#define UNFED_MAX 21
 
-/* Returns whether this follower's stalled WAL has nearly filled the leader's
- * window of in-flight appends. Once the window is full, this member's proposals
- * still commit, but it no longer receives them and cannot respond to its
- * clients. */
+static bool has_lasted(const struct engine *engine, uint64_t ticks,
+                       uint64_t timeouts)
+{
+    return ticks >= timeouts * engine_election_ticks(engine);
+}
+
+/* Returns whether this follower's stalled WAL has nearly filled the leader's window of
+ * in-flight appends. Until then it serves all calls. Once the window is full, its proposals
+ * still commit, but it no longer receives them and cannot respond. A proposal cannot be
+ * refused afterwards, so the rest of the window is left for those in flight. */
 static bool window_is_closing(const struct engine *engine)
 {
-    uint64_t appends = engine->appends.submitted - engine->appends.finished;
+    uint64_t messages = engine->appends.submitted - engine->appends.finished;
     struct raft_status status;
 
+    if (messages < engine->availability.unsynced_messages)
+        messages = engine->availability.unsynced_messages;
     raft_status(engine->raft, &status);
     return engine->role != RAFT_LEADER &&
-           engine->stall.stall_ns > engine_election_ns(engine) / 2 &&
-           (appends > INFLIGHT_MESSAGES * 3 / 4 ||
+           wal_writer_stalled_ns(engine->writer) >
+               engine_election_ns(engine) / 2 &&
+           (messages > INFLIGHT_MESSAGES * 7 / 8 ||
             status.unsynced_size > write_limits()->inflight_bytes * 3 / 4);
 }
 
-/* With a hung WAL, a follower can serve its clients until the leader's window
- * of in-flight appends is full, so they must be redirected shortly before that.
- * A leader that has handed over because of a stall is blocked at once, because
- * it receives no further entries until its sync ends. */
-static bool disk_blocks_follower(const struct engine *engine)
+/* A leader that has handed over because of a stall receives no further entries until its
+ * sync ends. */
+static bool awaits_sync_after_handover(const struct engine *engine)
 {
-    uint64_t commit = atomic_load(&engine->status.commit);
-    uint64_t synced = raft_synced_index(engine->raft);
-
-    if (engine->role == RAFT_LEADER)
-        return false;
-    return engine->stall.handover_term != 0 ||
-           (atomic_load(&engine->status.disk_is_stalled) &&
-            (engine_store_is_full(engine) || window_is_closing(engine) ||
-             commit > synced + UNSYNCED_ENTRIES_MAX));
+    return engine->role != RAFT_LEADER && engine->stall.handover_term != 0;
 }
 
-static const char *why_unavailable(const struct engine *engine)
+static bool disk_blocks_follower(const struct engine *engine)
+{
+    return awaits_sync_after_handover(engine) ||
+           (engine->role != RAFT_LEADER &&
+            atomic_load(&engine->status.disk_is_stalled) &&
+            (engine_store_is_full(engine) || window_is_closing(engine)));
+}
+
+static enum node_availability classify_availability(const struct engine *engine)
 {
     const struct availability *a = &engine->availability;
 
+    if (has_lasted(engine, a->unconfirmed_ticks, UNCONFIRMED_MAX))
+        return engine->leader == RAFT_NONE ||
+                       has_lasted(engine, a->unreached_ticks, UNREACHED_MAX)
+                   ? NODE_CUT_OFF
+                   : NODE_BEHIND;
     if (disk_blocks_follower(engine))
-        return "the disk is stalled; check the disk";
-    if (a->unconfirmed_ticks <
-        (uint64_t)UNCONFIRMED_MAX * engine_election_ticks(engine))
-        return NULL;
-    return engine->leader == RAFT_NONE
-               ? "there is no leader; check the other members and the network"
-               : "this member is not current; check its disk and its link to "
-                 "the leader";
+        return NODE_DISK_BLOCKED;
+    if (a->leaderless_ticks > engine_election_ticks(engine) / 4)
+        return NODE_ELECTING;
+    return window_is_closing(engine) ? NODE_DISK_SLOW : NODE_AVAILABLE;
 }
 
-static void publish_availability(struct engine *engine)
+static enum node_outage classify_outage(const struct engine *engine)
 {
-    const char *why = why_unavailable(engine);
-    enum node_availability now = NODE_AVAILABLE;
-    enum node_availability before;
+    const struct availability *a = &engine->availability;
 
-    if (why != NULL)
-        now = NODE_UNAVAILABLE;
-    else if (engine->availability.leaderless_ticks >
-                 engine_election_ticks(engine) / 4 ||
-             window_is_closing(engine))
-        now = NODE_DELAYED;
-    before = atomic_exchange(&engine->status.availability, now);
-    if (now == before)
-        return;
-    if (now == NODE_UNAVAILABLE) {
+    if (has_lasted(engine, a->unfed_ticks, UNFED_MAX))
+        return NODE_OUTAGE_LONG;
+    return has_lasted(engine, 2 * a->detached_ticks, 5)
+               ? NODE_OUTAGE_LEADER_LOST
+               : NODE_OUTAGE_SHORT;
+}
+
+static void log_redirection(enum node_availability before,
+                            enum node_availability now)
+{
+    static const char *const reasons[] = {
+        [NODE_DISK_BLOCKED] = "the disk is stalled; check the disk",
+        [NODE_BEHIND] = "this member is not current; check its disk and its "
+                        "link to the leader",
+        [NODE_CUT_OFF] = "this member reaches no leader; check the other "
+                         "members and the network",
+    };
+
+    if (before < NODE_DISK_BLOCKED && now >= NODE_DISK_BLOCKED) {
         MARK_RARE("engine: member becomes unavailable");
         log_warn("redirecting clients to other members",
-                 LOG_STR("reason", why));
-    } else if (before == NODE_UNAVAILABLE) {
+                 LOG_STR("reason", reasons[now]));
+    } else if (before >= NODE_DISK_BLOCKED && now < NODE_DISK_BLOCKED) {
         log_info("no longer redirecting clients");
     }
 }
 
-void engine_confirm_availability(struct engine *engine)
+static void publish_availability(struct engine *engine)
 {
-    engine->availability = (struct availability){0};
+    enum node_availability now = classify_availability(engine);
+    enum node_availability before =
+        atomic_exchange(&engine->status.availability, now);
+
+    atomic_store(&engine->status.outage, classify_outage(engine));
     if (engine->config.redirect_clients)
-        publish_availability(engine);
+        log_redirection(before, now);
 }
 
-void engine_check_availability(struct engine *engine)
+static void reset_outage(struct availability *a)
+{
+    a->leaderless_ticks = 0;
+    a->unconfirmed_ticks = 0;
+    a->unreached_ticks = 0;
+    a->detached_ticks = 0;
+    a->unfed_ticks = 0;
+}
+
+void engine_confirm_availability(struct engine *engine)
+{
+    reset_outage(&engine->availability);
+    publish_availability(engine);
+}
+
+static void count_follower_tick(struct engine *engine)
 {
     struct availability *a = &engine->availability;
-    const struct raft_ids *voters = &engine->conf.voters;
     uint64_t timeout = engine_election_ticks(engine);
 
-    if (!engine->config.redirect_clients)
-        return;
-    if (engine->role == RAFT_LEADER ||
-        (voters->count == 1 && voters->ids[0] == engine->config.member_id)) {
-        *a = (struct availability){0};
-    } else if (engine->leader == RAFT_NONE) {
+    if (engine->leader == RAFT_NONE) {
         /* Learning of a new leader does not reset `unconfirmed_ticks`: the
          * member must also catch up and pass a barrier. */
         if (++a->leaderless_ticks >= LEADERLESS_MAX * timeout)
@@ -122,5 +148,30 @@ void engine_check_availability(struct engine *engine)
         if (a->unconfirmed_ticks >= timeout)
             engine_ask_leader(engine);
     }
+    a->unreached_ticks += engine->reads.round != NULL;
+    if (engine->leader == RAFT_NONE || awaits_sync_after_handover(engine) ||
+        has_lasted(engine, a->unconfirmed_ticks, UNCONFIRMED_MAX))
+        a->detached_ticks++;
+    else
+        a->detached_ticks = 0;
+    /* A member that lags still feeds its watches while it applies entries. */
+    a->unfed_ticks = engine->applied == a->applied ? a->unfed_ticks + 1 : 0;
+}
+
+void engine_check_availability(struct engine *engine)
+{
+    struct availability *a = &engine->availability;
+    const struct raft_ids *voters = &engine->conf.voters;
+
+    if (engine->role == RAFT_LEADER ||
+        (voters->count == 1 && voters->ids[0] == engine->config.member_id))
+        reset_outage(a);
+    else
+        count_follower_tick(engine);
+    if (engine->appends.finished != a->finished_appends ||
+        engine->appends.finished == engine->appends.submitted)
+        a->unsynced_messages = 0;
+    a->finished_appends = engine->appends.finished;
+    a->applied = engine->applied;
     publish_availability(engine);
 }

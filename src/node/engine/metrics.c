@@ -40,7 +40,8 @@ static double read_installing(void *arg)
 static double read_redirecting(void *arg)
 {
     const struct engine *engine = arg;
-    return atomic_load(&engine->status.availability) == NODE_UNAVAILABLE;
+    return engine->config.redirect_clients &&
+           atomic_load(&engine->status.availability) >= NODE_DISK_BLOCKED;
 }
 
 static const struct {

@@ -79,28 +79,20 @@ struct auth *node_auth(struct node *n)
     return NULL;
 }
 
-bool node_writes_are_stalled(const struct node *n)
+struct node_health node_health(const struct node *n)
 {
     (void)n;
-    return fake.is_stalled;
-}
-
-const char *node_peer_listener_mismatch(const struct node *n)
-{
-    (void)n;
-    return NULL;
+    return health_decide(
+        &(struct health_facts){.refusal = fake.refusal,
+                               .is_published = fake.status.is_ready,
+                               .has_leader = fake.status.leader != 0,
+                               .writes_are_stalled = fake.is_stalled});
 }
 
 bool node_is_voter(const struct node *n)
 {
     (void)n;
     return !fake.status.is_learner;
-}
-
-const char *node_refusal(const struct node *n)
-{
-    (void)n;
-    return fake.refusal;
 }
 
 bool auth_enabled(const struct auth *auth)

@@ -24,9 +24,10 @@ struct health_watch {
 
 static int status_now(const struct rpc_call *call)
 {
-    const struct admin *admin = services_of(call)->admin;
+    const struct services *services = services_of(call);
 
-    return atomic_load(&admin->serving) && !atomic_load(&admin->unavailable)
+    return atomic_load(&services->admin->serving) &&
+                   node_health(services->node).is_serving
                ? SERVING
                : NOT_SERVING;
 }
@@ -108,7 +109,7 @@ static void on_change(struct loop_task *task)
         rpc_release(w->call);
 }
 
-static void notify_health_watches(struct admin *admin)
+void health_notify_watches(struct admin *admin)
 {
     pthread_mutex_lock(&admin->health_lock);
     LIST_FOR_EACH (link, &admin->health_watches) {
@@ -125,13 +126,7 @@ static void notify_health_watches(struct admin *admin)
 void health_set_serving(struct admin *admin, bool serving)
 {
     atomic_store(&admin->serving, serving);
-    notify_health_watches(admin);
-}
-
-void health_set_available(struct admin *admin, bool available)
-{
-    if (atomic_exchange(&admin->unavailable, !available) == available)
-        notify_health_watches(admin);
+    health_notify_watches(admin);
 }
 
 static void open_watch(struct rpc_call *call)

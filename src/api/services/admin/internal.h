@@ -13,7 +13,6 @@ struct admin {
     pthread_mutex_t health_lock; /* guards the list and each `posted` */
     struct list health_watches;
     atomic_bool serving;
-    atomic_bool unavailable;
     pthread_mutex_t snapshots_lock;
     pthread_cond_t snapshot_ended;
     unsigned snapshots; /* running snapshot threads; under snapshots_lock */

@@ -52,7 +52,8 @@ void call_barrier(struct call_barrier *barrier)
     struct service_local *local = local_of(barrier->call);
 
     barrier->ended_ns = 0;
-    if (node_reads_free(local->services->node)) {
+    if (node_reads_free(local->services->node) ||
+        local->confirmed == barrier->call) {
         barrier->then(barrier, 0);
         return;
     }

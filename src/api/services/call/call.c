@@ -79,3 +79,10 @@ bool call_is_full(const struct rpc_call *call)
     return rpc_queued_bytes(call) >= RPC_DRAIN_BYTES ||
            rpc_queued_messages(call) >= RPC_DRAIN_MESSAGES;
 }
+
+void call_end_if_leader_lost(struct rpc_call *call)
+{
+    if (call->has_leader &&
+        node_health(services_of(call)->node).ends_leader_watches)
+        rpc_finish(call, ERR_NO_LEADER);
+}

@@ -204,16 +204,24 @@ static void open_compact(struct rpc_call *call)
                      call->request);
 }
 
-static bool is_serializable_txn(const struct rpc_call *call)
+static bool is_readonly_txn(const struct rpc_call *call, bool only_serializable)
 {
     struct arena arena = {0};
     const Etcdserverpb__TxnRequest *req = (const void *)codec_unpack(
         &etcdserverpb__txn_request__descriptor, &arena, call->request);
-    bool serializable = req != NULL && request_txn_is_readonly(req) &&
-                        request_txn_is_serializable(req);
+    bool matches = req != NULL && request_txn_is_readonly(req) &&
+                   (!only_serializable || request_txn_is_serializable(req));
 
     arena_close(&arena);
-    return serializable;
+    return matches;
+}
+
+bool kv_is_read(const struct rpc_call *call)
+{
+    if (call->method->open == open_txn)
+        return check_txn_size(call) == 0 && is_readonly_txn(call, false);
+    return call->method->open == read_start_range ||
+           call->method->open == range_stream_open;
 }
 
 bool kv_is_serializable_read(const struct rpc_call *call)
@@ -221,7 +229,7 @@ bool kv_is_serializable_read(const struct rpc_call *call)
     Etcdserverpb__RangeRequest req;
 
     if (call->method->open == open_txn)
-        return check_txn_size(call) == 0 && is_serializable_txn(call);
+        return check_txn_size(call) == 0 && is_readonly_txn(call, true);
     return (call->method->open == read_start_range ||
             call->method->open == range_stream_open) &&
            request_read_range(call->request, &req) == 0 && req.serializable;

@@ -24,6 +24,9 @@
 #define WAITING_MAX NODE_KEPT_MAX
 /* The time budget for permission checks in one task on the main loop. */
 #define CHECK_NS NS_PER_MS
+/* A cut-off member that still knows a leader gives a renewal this many election
+ * timeouts, because the link may be only slow. */
+#define RENEWAL_ELECTIONS_MAX 2
 
 /* etcdserverpb.LeaseKeepAliveRequest and Response (proto/rpc_lease.proto). */
 enum { REQUEST_ID = 1, RESPONSE_ID = 2, RESPONSE_TTL = 3 };
@@ -38,7 +41,8 @@ struct keepalive {
     struct rpc_call *call;
     /* Owned by the shard. */
     struct batch waiting;
-    bool with_loop; /* the main loop owns `running` */
+    bool with_loop;     /* the main loop owns `running` */
+    uint64_t posted_ns; /* when `with_loop` was last set */
     bool paused;
     bool half_closed;
     bool over;
@@ -170,6 +174,7 @@ static int identify(struct keepalive *k)
 static void run_batch(struct keepalive *k)
 {
     k->with_loop = true;
+    k->posted_ns = clock_mono_ns();
     rpc_hold(k->call);
     node_run(services_of(k->call)->node, &k->there);
 }
@@ -306,9 +311,20 @@ void keepalive_drained(struct rpc_call *call)
     continue_stream(call->state);
 }
 
+/* Renewals need only the leader's response, so they succeed at a member that lags or
+ * whose disk hangs. The stream therefore ends only while a renewal waits in vain. */
 void keepalive_redirect(struct rpc_call *call)
 {
-    if (call_is_from_go_client(call))
+    const struct keepalive *k = call->state;
+    const struct node *node = services_of(call)->node;
+    struct node_health health = node_health(node);
+
+    if (!call_is_from_go_client(call) || !k->with_loop ||
+        health.admission[NEED_LEADER] != ADMIT_REDIRECT)
+        return;
+    if (!health.has_leader ||
+        clock_mono_ns() - k->posted_ns >=
+            RENEWAL_ELECTIONS_MAX * node_election_ns(node))
         rpc_finish(call, ERR_RETRY_ELSEWHERE);
 }
 

@@ -182,6 +182,7 @@ static const struct rpc_method methods[] = {
      .kind = RPC_SERVER_STREAM,
      .open = observe_open,
      .on_drained = observe_drained,
+     .on_redirect = call_end_if_leader_lost,
      .on_done = observe_done},
     {.name = "Resign", .kind = RPC_UNARY, .open = open_resign},
 };

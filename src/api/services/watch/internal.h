@@ -48,9 +48,8 @@ struct watcher {
     /* In the stream's `behind` or `unsynced`, or detached. */
     struct list waiting;
     int64_t id;
-    int64_t start_rev;  /* as asked for; 0: from now on */
-    int64_t next_rev;   /* nothing older is sent */
-    int64_t resume_rev; /* where its client would resume it at another member */
+    int64_t start_rev; /* as asked for; 0: from now on */
+    int64_t next_rev;  /* nothing older is sent */
     /* The compacted revision at its creation. It never gets older records, although a
      * pin may keep them. */
     int64_t compacted;
@@ -231,11 +230,6 @@ void watch_batch(struct changes_follower *follower, struct feed_batch *batch,
  * the feed has skipped the revisions from `from` on. */
 void watch_gap(struct changes_follower *follower, int64_t from,
                const struct mvcc_span *span);
-
-/* ---- resuming elsewhere (resume.c) ---- */
-
-/* Call it before the stream ends with ERR_RETRY_ELSEWHERE. */
-void watch_prepare_resume(struct watch_stream *stream);
 
 /* ---- progress (progress.c) ---- */
 

@@ -211,7 +211,6 @@ static void send_to_target(struct large_target *target)
         metric_add(watcher->stream->shard->metrics.events,
                    (double)response->events);
         watcher->quiet = false;
-        watcher->resume_rev = response->rev + 1;
         watch_response_with(watcher, &head, &response->source);
     }
     release_responses(target);

@@ -331,7 +331,6 @@ int64_t watch_send_deliveries(struct watcher *watcher,
         const struct feed_event *last =
             &round->batch->events[round->deliveries[to].event];
         send_response(watcher, round, at, to, revision ? revision : last->rev);
-        watcher->resume_rev = last->rev + 1;
         at = round->deliveries[to].next;
     }
     watcher->first = WATCH_NOBODY;

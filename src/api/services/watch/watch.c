@@ -198,8 +198,6 @@ static void create_watcher(struct watch_stream *stream,
     }
     open_reader(shard, &access);
     watcher = new_watcher(stream, req);
-    watcher->resume_rev =
-        watcher->start_rev != 0 ? watcher->start_rev : current;
     insert_watcher(stream, watcher);
     range_index_add(shard->index, key, end, &watcher->link);
     response.id = watcher->id;
@@ -310,15 +308,15 @@ static void stream_drained(struct rpc_call *call)
     rpc_resume(call);
 }
 
-/* A stream that requires a leader is skipped. If the member stays unavailable,
- * services_check_availability ends it with ERR_NO_LEADER, which its client
- * expects. */
+/* After a long outage, a stream ends as it does at shutdown. Only the Go client is known
+ * to resume it, so the streams of other clients stay open, as on etcd. */
 static void redirect_stream(struct rpc_call *call)
 {
-    if (!call_is_from_go_client(call) || call->has_leader)
-        return;
-    watch_prepare_resume(call->state);
-    rpc_finish(call, ERR_RETRY_ELSEWHERE);
+    if (call->has_leader)
+        call_end_if_leader_lost(call);
+    else if (call_is_from_go_client(call) &&
+             node_health(services_of(call)->node).ends_watches)
+        rpc_finish(call, ERR_STOPPED);
 }
 
 static void free_stream(struct watch_stream *stream)

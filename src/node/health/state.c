@@ -1,0 +1,75 @@
+/* Computes a member's health state from its facts. */
+#include "chorad/node_health.h"
+
+#include <stddef.h>
+
+/* In etcd, a stalled disk blocks the linearizable read and so fails the HTTP checks. In
+ * chorad, that read may still succeed. */
+static bool blocks_writes(const struct health_facts *facts)
+{
+    return facts->writes_are_stalled ||
+           facts->availability == NODE_DISK_BLOCKED;
+}
+
+static const char *decide_health_error(const struct health_facts *facts)
+{
+    if (!facts->has_leader)
+        return "RAFT NO LEADER";
+    if (blocks_writes(facts))
+        return "WRITES STALLED";
+    /* etcd does not respond on its client port until it is ready. */
+    return facts->is_published ? NULL : "NOT READY";
+}
+
+/* A listener mismatch harms no client. It fails only /readyz, to stop a rolling restart
+ * before the next member becomes unreachable too. */
+static const char *decide_ready_error(const struct health_facts *facts)
+{
+    if (facts->listener_mismatch != NULL)
+        return facts->listener_mismatch;
+    return blocks_writes(facts)
+               ? "writes are stalled; check the disks of the members"
+               : NULL;
+}
+
+/* A call is redirected only if the member lacks what that call needs. */
+static void decide_redirection(const struct health_facts *facts,
+                               struct node_health *health)
+{
+    enum node_availability state = facts->availability;
+    enum health_admission current = state >= NODE_DISK_BLOCKED ? ADMIT_REDIRECT
+                                    : state != NODE_AVAILABLE  ? ADMIT_HOLD
+                                                               : ADMIT_SERVE;
+
+    health->is_redirecting = current == ADMIT_REDIRECT;
+    health->tries_reads = state == NODE_DISK_SLOW || state == NODE_DISK_BLOCKED;
+    health->ends_leader_watches = facts->outage >= NODE_OUTAGE_LEADER_LOST;
+    health->ends_watches = facts->outage == NODE_OUTAGE_LONG;
+    health->admission[NEED_COMMIT] = current;
+    health->admission[NEED_BARRIER] = current;
+    if (state == NODE_ELECTING || state == NODE_CUT_OFF)
+        health->admission[NEED_LEADER] = current;
+    if (health->ends_watches)
+        health->admission[NEED_EVENTS] = ADMIT_REDIRECT;
+}
+
+struct node_health health_decide(const struct health_facts *facts)
+{
+    struct node_health health = {
+        .refusal = facts->refusal,
+        .health_error = decide_health_error(facts),
+        .ready_error = decide_ready_error(facts),
+        .is_serving = facts->refusal == NULL && facts->stage == NODE_SERVING &&
+                      facts->availability < NODE_DISK_BLOCKED &&
+                      !facts->writes_are_stalled,
+        .stage = facts->stage,
+        /* The store of a member that has never caught up may be empty. */
+        .first_read_stage =
+            facts->has_caught_up ? NODE_LEADERLESS : NODE_SERVING,
+        .has_leader = facts->has_leader,
+    };
+
+    if (facts->redirects_clients)
+        decide_redirection(facts, &health);
+    return health;
+}

@@ -1,0 +1,31 @@
+/* Collects the facts of chorad/node_health.h from the node's parts. */
+#include "internal.h"
+
+void node_check_listener(struct node *node)
+{
+    atomic_store(&node->listener_mismatch,
+                 members_listener_mismatch(&node->members));
+}
+
+/* The facts are read for each call and not once per tick, because a refusal must take
+ * effect at once. */
+struct node_health node_health(const struct node *node)
+{
+    const struct engine_status *status = &node->engine.status;
+    /* Read first, because the other facts are final only after NODE_STARTING. */
+    enum node_stage stage = node_startup_stage(node);
+
+    return health_decide(&(struct health_facts){
+        .refusal = node_refusal(node),
+        .listener_mismatch = atomic_load(&node->listener_mismatch),
+        .stage = stage,
+        .availability = atomic_load(&status->availability),
+        .outage = atomic_load(&status->outage),
+        .has_caught_up = node_has_caught_up(node),
+        .is_published = atomic_load(&node->maintenance.published),
+        .has_leader = node_has_leader(node),
+        .writes_are_stalled = atomic_load(&status->disk_is_stalled) ||
+                              atomic_load(&status->commit_is_stalled),
+        .redirects_clients = node->config.redirect_clients,
+    });
+}
