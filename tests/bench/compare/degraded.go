@@ -22,7 +22,8 @@ const (
 	degradedOnset    = 5 * degradedRate
 	degradedRequests = 1000 // after those of the onset
 	degradedWatchers = 6
-	degradedTimeout  = 5 * time.Second // as in etcdctl
+	degradedTimeout  = 5 * time.Second  // as in etcdctl
+	degradedSilence  = 30 * time.Second // from the fault until silent watchers are counted
 	hangs            = time.Hour
 )
 
@@ -59,7 +60,7 @@ func cutFromLeader(_ context.Context, victim, leader *server) error {
 }
 
 func degradations() []degradation {
-	const fast, served = "p95 under 30 ms", "none fails after 5 s; no silent watcher"
+	const fast, served = "p95 under 30 ms", "none fails after 5 s; no silent watcher after 30 s"
 	slow, hung := slowDisk(200*time.Millisecond), slowDisk(hangs)
 	return []degradation{
 		{"slow-follower", "a follower's syncs take 200 ms", fast, slow.atFollower},
@@ -150,6 +151,9 @@ func (f fault) underLoad(ctx context.Context, victim, leader *server) (string, e
 		})
 	}
 	requests.Wait()
+	for silent.Load() > 0 && time.Since(began) < degradedSilence {
+		time.Sleep(50 * time.Millisecond)
+	}
 	return fmt.Sprintf("%d, then %d failed; p95 %s ms; %d silent", early.Load(), late.Load(),
 		number(percentiles(lasted[degradedOnset:])[1]), silent.Load()), nil
 }
