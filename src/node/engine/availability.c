@@ -16,6 +16,8 @@
 #define UNREACHED_MAX 3
 #define UNCONFIRMED_MAX 4
 #define UNFED_MAX 21
+/* Half of the 512 appends that an etcd leader sends without waiting for a response. */
+#define UNSYNCED_ENTRIES_MAX 256
 
 static bool has_lasted(const struct engine *engine, uint64_t ticks,
                        uint64_t timeouts)
@@ -42,19 +44,27 @@ static bool window_is_closing(const struct engine *engine)
             status.unsynced_size > write_limits()->inflight_bytes * 3 / 4);
 }
 
-/* A leader that has handed over because of a stall receives no further entries until its
- * sync ends. */
-static bool awaits_sync_after_handover(const struct engine *engine)
-{
-    return engine->role != RAFT_LEADER && engine->stall.handover_term != 0;
-}
-
+/* A leader that has handed over because of a stall is blocked at once, because it receives
+ * no further entries until its sync ends. */
 static bool disk_blocks_follower(const struct engine *engine)
 {
-    return awaits_sync_after_handover(engine) ||
-           (engine->role != RAFT_LEADER &&
-            atomic_load(&engine->status.disk_is_stalled) &&
+    if (engine->role == RAFT_LEADER)
+        return false;
+    return engine->stall.handover_term != 0 ||
+           (atomic_load(&engine->status.disk_is_stalled) &&
             (engine_store_is_full(engine) || window_is_closing(engine)));
+}
+
+/* A client that requires a leader prefers an error to a stale watch. Its member therefore
+ * counts as detached from the leader before the smallest window of any leader is full. */
+static bool is_detached(const struct engine *engine)
+{
+    return engine->leader == RAFT_NONE || disk_blocks_follower(engine) ||
+           has_lasted(engine, engine->availability.unconfirmed_ticks,
+                      UNCONFIRMED_MAX) ||
+           (atomic_load(&engine->status.disk_is_stalled) &&
+            atomic_load(&engine->status.commit) >
+                raft_synced_index(engine->raft) + UNSYNCED_ENTRIES_MAX);
 }
 
 static enum node_availability classify_availability(const struct engine *engine)
@@ -115,18 +125,22 @@ static void publish_availability(struct engine *engine)
         log_redirection(before, now);
 }
 
-static void reset_outage(struct availability *a)
+static void reset_outage(struct engine *engine)
 {
+    struct availability *a = &engine->availability;
+
     a->leaderless_ticks = 0;
     a->unconfirmed_ticks = 0;
     a->unreached_ticks = 0;
-    a->detached_ticks = 0;
     a->unfed_ticks = 0;
+    /* A follower with a stalled disk may pass barriers and still be detached. */
+    if (engine->role == RAFT_LEADER || !is_detached(engine))
+        a->detached_ticks = 0;
 }
 
 void engine_confirm_availability(struct engine *engine)
 {
-    reset_outage(&engine->availability);
+    reset_outage(engine);
     publish_availability(engine);
 }
 
@@ -149,11 +163,7 @@ static void count_follower_tick(struct engine *engine)
             engine_ask_leader(engine);
     }
     a->unreached_ticks += engine->reads.round != NULL;
-    if (engine->leader == RAFT_NONE || awaits_sync_after_handover(engine) ||
-        has_lasted(engine, a->unconfirmed_ticks, UNCONFIRMED_MAX))
-        a->detached_ticks++;
-    else
-        a->detached_ticks = 0;
+    a->detached_ticks = is_detached(engine) ? a->detached_ticks + 1 : 0;
     /* A member that lags still feeds its watches while it applies entries. */
     a->unfed_ticks = engine->applied == a->applied ? a->unfed_ticks + 1 : 0;
 }
@@ -165,7 +175,7 @@ void engine_check_availability(struct engine *engine)
 
     if (engine->role == RAFT_LEADER ||
         (voters->count == 1 && voters->ids[0] == engine->config.member_id))
-        reset_outage(a);
+        reset_outage(engine);
     else
         count_follower_tick(engine);
     if (engine->appends.finished != a->finished_appends ||
