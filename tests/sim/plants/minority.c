@@ -38,6 +38,9 @@ PLANT(events_held, "events-held",
 PLANT(watch_silent, "watch-silent",
       "a watcher at a cut-off or stalled member gets no events and no error",
       "still waits for revision", FOCUS_SERVICES | FOCUS_MINORITY);
+PLANT(watch_ends_early, "watch-ends-early",
+      "every watch ends as early as one that requires a leader",
+      "ends watches after a short outage", FOCUS_SERVICES | FOCUS_MINORITY);
 
 SIM_WRAP(uint64_t, tracker_committed, const struct tracker *trk)
 {
@@ -107,4 +110,12 @@ SIM_WRAP(void, rpc_redirect_streams, struct rpc_server *server)
 {
     if (!watch_silent.on)
         __real_rpc_redirect_streams(server);
+}
+
+SIM_WRAP(struct node_health, health_decide, const struct health_facts *facts)
+{
+    struct node_health health = __real_health_decide(facts);
+
+    health.ends_watches |= watch_ends_early.on && health.ends_leader_watches;
+    return health;
 }

@@ -30,10 +30,28 @@ static void on_watch_tick(uv_timer_t *timer)
     services_tick(container_of(timer, struct server, watch_tick)->services);
 }
 
+/* A member that has reached a new revision within 20 election timeouts has been able to
+ * feed its watches. */
+static void check_outage_is_long(struct server *server)
+{
+    struct node *node = server->life->node;
+    int64_t revision = mvcc_revision(node_mvcc(node));
+    bool ends_watches = node_health(node).ends_watches;
+
+    SIM_RULE(!ends_watches || server->ends_watches ||
+                 sim.now_ns - server->revision_ns >= 20 * ELECTION_MS * SIM_MS,
+             "member %u ends watches after a short outage", server->life->slot);
+    server->ends_watches = ends_watches;
+    if (revision != server->revision)
+        server->revision_ns = sim.now_ns;
+    server->revision = revision;
+}
+
 static void on_leader_tick(uv_timer_t *timer)
 {
     struct server *server = container_of(timer, struct server, leader_tick);
 
+    check_outage_is_long(server);
     services_check_availability(server->services, server->rpc);
 }
 

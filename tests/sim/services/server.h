@@ -31,6 +31,10 @@ struct server {
     uint64_t drain_end_ns;
     uv_timer_t watch_tick;
     uv_timer_t leader_tick;
+    /* At the last `leader_tick`. */
+    bool ends_watches;
+    int64_t revision;
+    uint64_t revision_ns; /* when `revision` last changed */
     uv_work_t stopping;
 };
 
