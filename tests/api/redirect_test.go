@@ -252,9 +252,11 @@ func TestRedirectServesWithHungDisk(t *testing.T) {
 	awaitServingStatus(t, member, healthpb.HealthCheckResponse_NOT_SERVING)
 
 	// The leader's window fills until the member can no longer accept writes.
-	for !harness.Eventually(250*time.Millisecond, func() bool {
-		return overloadMetric(t, member, "chorad_redirecting_clients") == 1
-	}) {
+	redirects := func() bool { return overloadMetric(t, member, "chorad_redirecting_clients") == 1 }
+	for puts := 0; !harness.Eventually(250*time.Millisecond, redirects); puts++ {
+		if puts == 32 {
+			t.Fatal("the member accepts writes although the leader's window is full")
+		}
 		putOfSize(t, writer, 1<<20)
 	}
 	must(client.Get(timeout(t), "key", clientv3.WithKeysOnly()))
