@@ -1,6 +1,7 @@
 /* Defines struct node, the whole member. Each of its parts has its own folder;
  * from the lowest layer to the highest:
  *
+ *   health       derives the health state from the facts of the other parts
  *   engine       drives Raft: requests, read barriers, the WAL, leadership
  *   domain       holds the applied state: store, index, leases, auth
  *   remote       sends requests to the leader and to the other members
