@@ -221,11 +221,17 @@ func TestRedirectHoldsCalls(t *testing.T) {
 	ctx, cancel := context.WithTimeout(metadata.AppendToOutgoingContext(t.Context(),
 		rpctypes.MetadataClientAPIVersionKey, "3.7"), deadline)
 	defer cancel()
-	began := time.Now()
-	_, err := pb.NewKVClient(bareConn(t, member)).Range(ctx, &pb.RangeRequest{Key: []byte("key")})
-	if held := time.Since(began); held < deadline/attempts ||
-		status.Convert(err).Message() != "there is no connection available" {
-		t.Errorf("an attempt to read ended after %v with %v", held, err)
+	kv := pb.NewKVClient(bareConn(t, member))
+	for name, attempt := range map[string]func() (any, error){
+		"read":  func() (any, error) { return kv.Range(ctx, &pb.RangeRequest{Key: []byte("key")}) },
+		"write": func() (any, error) { return kv.Put(ctx, &pb.PutRequest{Key: []byte("refused")}) },
+	} {
+		began := time.Now()
+		_, err := attempt()
+		if held := time.Since(began); held < deadline/attempts ||
+			status.Convert(err).Message() != "there is no connection available" {
+			t.Errorf("an attempt to %s ended after %v with %v", name, held, err)
+		}
 	}
 
 	cut(false)
@@ -283,5 +289,5 @@ func TestRedirectCanBeTurnedOff(t *testing.T) {
 	if n := failedPutAttempts(t, member, 3*time.Second); n != 1 {
 		t.Errorf("the client made %v attempts", n)
 	}
-	awaitServingStatus(t, member, healthpb.HealthCheckResponse_NOT_SERVING)
+	awaitServingStatus(t, member, healthpb.HealthCheckResponse_SERVING)
 }

@@ -77,7 +77,10 @@ enum health_need call_need(struct rpc_call *call)
 
 /* Source: retry.go of etcd's client. Streams are left out, because the client reopens them
  * without a limit. For the same reason, Authenticate counts only with a deadline: without
- * one, it is part of opening a stream. */
+ * one, it is part of opening a stream.
+ *
+ * Without a leader, etcd fails a proposal with DEADLINE_EXCEEDED, which the client also
+ * repeats for a write. */
 bool call_is_repeated(const struct rpc_call *call)
 {
     static const char *const repeated[] = {
@@ -88,5 +91,8 @@ bool call_is_repeated(const struct rpc_call *call)
     for (size_t i = 0; i < sizeof(repeated) / sizeof(repeated[0]); i++)
         if (is_method(call, repeated[i]))
             return true;
-    return is_method(call, "Authenticate") && call->deadline_ns != UINT64_MAX;
+    if (is_method(call, "Authenticate"))
+        return call->deadline_ns != UINT64_MAX;
+    return call->method->kind == RPC_UNARY &&
+           !node_has_leader(services_of(call)->node);
 }

@@ -42,6 +42,8 @@ static void decide_redirection(const struct health_facts *facts,
                                                                : ADMIT_SERVE;
 
     health->is_redirecting = current == ADMIT_REDIRECT;
+    health->is_serving &= facts->stage == NODE_SERVING &&
+                          !health->is_redirecting && !facts->writes_are_stalled;
     health->tries_reads = state == NODE_DISK_SLOW || state == NODE_DISK_BLOCKED;
     health->ends_leader_watches = facts->outage >= NODE_OUTAGE_LEADER_LOST;
     health->ends_watches = facts->outage == NODE_OUTAGE_LONG;
@@ -59,9 +61,8 @@ struct node_health health_decide(const struct health_facts *facts)
         .refusal = facts->refusal,
         .health_error = decide_health_error(facts),
         .ready_error = decide_ready_error(facts),
-        .is_serving = facts->refusal == NULL && facts->stage == NODE_SERVING &&
-                      facts->availability < NODE_DISK_BLOCKED &&
-                      !facts->writes_are_stalled,
+        /* As in etcd, unless decide_redirection restricts it. */
+        .is_serving = facts->refusal == NULL,
         .stage = facts->stage,
         /* The store of a member that has never caught up may be empty. */
         .first_read_stage =

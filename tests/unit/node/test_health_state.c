@@ -56,7 +56,8 @@ static void check_probes_agree(const struct health_facts *facts)
         assert_false(health.is_serving || is_ready);
     if (facts->listener_mismatch != NULL)
         return;
-    assert_int_equal(health.is_serving, is_ready);
+    if (facts->redirects_clients)
+        assert_int_equal(health.is_serving, is_ready);
     if (facts->has_leader && facts->is_published)
         assert_int_equal(health.health_error == NULL,
                          health.ready_error == NULL);
@@ -90,7 +91,7 @@ static void check_flag_only_redirects(struct health_facts facts)
 
     facts.redirects_clients = false;
     off = health_decide(&facts);
-    assert_int_equal(off.is_serving, given.is_serving);
+    assert_int_equal(off.is_serving, facts.refusal == NULL);
     assert_ptr_equal(off.health_error, given.health_error);
     assert_ptr_equal(off.ready_error, given.ready_error);
     assert_false(off.is_redirecting || off.ends_watches ||
