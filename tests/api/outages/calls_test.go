@@ -1,0 +1,74 @@
+package outages
+
+// The calls that Go clients make during the outage.
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	clientv3 "go.etcd.io/etcd/client/v3"
+
+	"chorad.tests/api/harness"
+)
+
+// shortDeadline expires before a call to an isolated member times out and is retried elsewhere.
+const shortDeadline = 5 * time.Second
+
+// A wave is a set of calls that start together. None is in flight when the fault begins.
+type wave struct {
+	name   string
+	offset time.Duration // from the beginning of the fault
+	start  chan struct{}
+}
+
+type call struct {
+	name     string
+	op       clientv3.Op
+	deadline time.Duration
+	timeout  time.Duration // see outcome
+}
+
+// waves returns one wave before the target can have noticed the fault, and one after.
+func (o outage) waves() []wave {
+	waves := []wave{{"early", electionTimeout / 2, make(chan struct{})}}
+	if o.length > requestTimeout {
+		waves = append(waves, wave{"late", o.length * 3 / 4, make(chan struct{})})
+	}
+	return waves
+}
+
+func (s *side) prepareCalls(connections []connection) []wave {
+	long := s.length + harness.Patience()
+	calls := []call{
+		{"put", clientv3.OpPut("call", ""), long, requestTimeout},
+		// The client retries a read that has timed out on the server.
+		{"read with a long deadline", clientv3.OpGet("call"), long, 0},
+		{"read with a short deadline", clientv3.OpGet("call"), shortDeadline, shortDeadline},
+		{"serializable read", clientv3.OpGet("call", clientv3.WithSerializable()), shortDeadline, shortDeadline},
+	}
+	waves := s.waves()
+	for _, w := range waves {
+		for _, c := range connections {
+			for _, call := range calls {
+				s.prepareCall(w, c, call)
+			}
+		}
+	}
+	return waves
+}
+
+// prepareCall gives the call a client of its own, so that no other call advances its round robin.
+func (s *side) prepareCall(w wave, c connection, call call) {
+	client := s.dial(c.address)
+	s.settle(client, c, nextAtTarget)
+	s.probes.start(fmt.Sprintf("%s: %s %s", c.name, w.name, call.name), func() outcome {
+		defer client.Close()
+		<-w.start
+		start := time.Now()
+		ctx, cancel := context.WithTimeout(s.t.Context(), call.deadline)
+		defer cancel()
+		_, err := client.Do(ctx, call.op)
+		return outcome{err: err, start: start, timeout: call.timeout}
+	})
+}

@@ -1,0 +1,67 @@
+package outages
+
+// Injects the faults.
+
+import (
+	"fmt"
+	"syscall"
+	"time"
+
+	"chorad.tests/api/harness"
+)
+
+type event string
+
+const (
+	restart    event = "restart"     // the target is killed
+	cut        event = "cut"         // the target loses its peers, but keeps its clients
+	freeze     event = "freeze"      // the target's process is stopped
+	stall      event = "stall"       // the target's syncs hang
+	lostQuorum event = "lost_quorum" // the other two members are killed
+)
+
+// inject returns once the fault is in effect.
+func (s *side) inject() (heal func()) {
+	switch s.event {
+	case restart:
+		return s.kill(s.target)
+	case lostQuorum:
+		return s.kill(s.cluster.Others(s.target)...)
+	case cut:
+		return s.links.isolate(s.t, s.target, s.targetID)
+	case freeze:
+		harness.Must(s.t, s.target.Signal(syscall.SIGSTOP))
+		return func() { harness.Must(s.t, s.target.Signal(syscall.SIGCONT)) }
+	default:
+		return s.stallDisk()
+	}
+}
+
+func (s *side) kill(members ...*harness.Server) (heal func()) {
+	for _, member := range members {
+		member.Kill()
+	}
+	return func() {
+		for _, member := range members {
+			harness.Must(s.t, member.Launch())
+		}
+	}
+}
+
+// stallDisk uses strace, because a preloaded library cannot intercept the system calls of etcd.
+func (s *side) stallDisk() (heal func()) {
+	tracer := harness.RunInBackground(s.t, "strace", "-f", "-qq", "-p", fmt.Sprint(s.target.Pid()),
+		"-e", "signal=none", "-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:delay_enter=600s")
+	if !tracer.WaitOutput("sync(", harness.Patience()) {
+		s.t.Fatalf("strace has delayed no sync; it needs permission to use ptrace:\n%s", tracer.Output())
+	}
+	if s.length > requestTimeout {
+		// These writes fill the leader's window of 512 appends between the two waves of calls.
+		time.AfterFunc(2*time.Second, func() {
+			for range 600 {
+				_, _ = s.control.Put(s.t.Context(), "filler", "")
+			}
+		})
+	}
+	return tracer.Kill
+}
