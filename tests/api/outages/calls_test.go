@@ -48,22 +48,24 @@ func (s *side) prepareCalls(connections []connection) []wave {
 		{"serializable read", clientv3.OpGet("call", clientv3.WithSerializable()), shortDeadline, shortDeadline},
 	}
 	waves := s.waves()
-	for _, w := range waves {
-		for _, c := range connections {
+	for _, c := range connections {
+		var client *clientv3.Client
+		for _, w := range waves {
 			for _, call := range calls {
-				s.prepareCall(w, c, call)
+				// With three endpoints, another call would advance the client's round robin.
+				if client == nil || c.three {
+					client = s.dial(c.address)
+					s.settle(client, c, nextAtTarget)
+				}
+				s.prepareCall(client, fmt.Sprintf("%s: %s %s", c.name, w.name, call.name), w, call)
 			}
 		}
 	}
 	return waves
 }
 
-// prepareCall gives the call a client of its own, so that no other call advances its round robin.
-func (s *side) prepareCall(w wave, c connection, call call) {
-	client := s.dial(c.address)
-	s.settle(client, c, nextAtTarget)
-	s.probes.start(fmt.Sprintf("%s: %s %s", c.name, w.name, call.name), func() outcome {
-		defer client.Close()
+func (s *side) prepareCall(client *clientv3.Client, name string, w wave, call call) {
+	s.probes.start(name, func() outcome {
 		<-w.start
 		start := time.Now()
 		ctx, cancel := context.WithTimeout(s.t.Context(), call.deadline)

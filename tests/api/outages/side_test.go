@@ -5,6 +5,7 @@ package outages
 import (
 	"context"
 	"errors"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -33,6 +34,10 @@ func startSide(t *testing.T, binary string, o outage) *side {
 	s := &side{outage: o, t: t, armed: make(chan struct{}), recovered: make(chan struct{})}
 	s.cluster = harness.NewCluster(t, harness.Options{}, binary, binary, binary)
 	s.target, s.witness = s.cluster.Members[0], s.cluster.Members[1]
+	for _, member := range s.cluster.Members {
+		// Also in the release tier: a busy disk would add outages of its own.
+		member.DataDir = filepath.Join(harness.Memory(t), "data")
+	}
 	if o.event == lostQuorum {
 		s.witness = s.target
 	}

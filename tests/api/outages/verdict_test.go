@@ -24,6 +24,8 @@ func excuse(name string, etcd, chorad *report) string {
 		return "the stream ended after 20 election timeouts"
 	case lost.requiresLeader && errors.Is(lost.err, rpctypes.ErrNoLeader):
 		return "the client has asked for this error"
+	case lost.timeout > 0 && kept.start.After(etcd.faultEnded):
+		return "etcd's call began too late to meet the fault"
 	case lost.timeout > 0 && kept.end.After(etcd.faultEnded) && lost.end.Sub(lost.start) > lost.timeout*9/10:
 		// Whether a cluster recovers just before or just after a timeout is chance.
 		return "the call has timed out, and etcd did not serve it during the fault either"
