@@ -38,20 +38,28 @@ func (o outage) waves() []wave {
 	return waves
 }
 
-func (s *side) prepareCalls(connections []connection) []wave {
-	long := s.length + harness.Patience()
-	calls := []call{
-		{"put", clientv3.OpPut("call", ""), long, requestTimeout},
+func (o outage) calls(w wave) []call {
+	long, putTimeout := o.length+harness.Patience(), requestTimeout
+	if w.name == "late" && (o.event == cut || o.event == lostQuorum) {
+		// By now the target knows no leader. etcd then returns DeadlineExceeded instead of
+		// "request timed out", and the client retries even a write.
+		putTimeout = max(requestTimeout, o.length-w.offset)
+	}
+	return []call{
+		{"put", clientv3.OpPut("call", ""), long, putTimeout},
 		// The client retries a read that has timed out on the server.
 		{"read with a long deadline", clientv3.OpGet("call"), long, 0},
 		{"read with a short deadline", clientv3.OpGet("call"), shortDeadline, shortDeadline},
 		{"serializable read", clientv3.OpGet("call", clientv3.WithSerializable()), shortDeadline, shortDeadline},
 	}
+}
+
+func (s *side) prepareCalls(connections []connection) []wave {
 	waves := s.waves()
 	for _, c := range connections {
 		var client *clientv3.Client
 		for _, w := range waves {
-			for _, call := range calls {
+			for _, call := range s.calls(w) {
 				// With three endpoints, another call would advance the client's round robin.
 				if client == nil || c.three {
 					client = s.dial(c.address)

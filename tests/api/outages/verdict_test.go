@@ -19,6 +19,7 @@ const earliestStreamEnd = (20 - 2) * electionTimeout
 // excuse returns why chorad may lose a probe that etcd has kept, or "".
 func excuse(name string, etcd, chorad *report) string {
 	kept, lost := etcd.outcomes[name], chorad.outcomes[name]
+	timedOut := lost.timeout > 0 && lost.end.Sub(lost.start) > lost.timeout*9/10
 	switch {
 	case lost.streamEnd.After(chorad.faultBegan.Add(earliestStreamEnd)):
 		return "the stream ended after 20 election timeouts"
@@ -26,9 +27,12 @@ func excuse(name string, etcd, chorad *report) string {
 		return "the client has asked for this error"
 	case lost.timeout > 0 && kept.start.After(etcd.faultEnded):
 		return "etcd's call began too late to meet the fault"
-	case lost.timeout > 0 && kept.end.After(etcd.faultEnded) && lost.end.Sub(lost.start) > lost.timeout*9/10:
+	case timedOut && kept.end.After(etcd.faultEnded):
 		// Whether a cluster recovers just before or just after a timeout is chance.
 		return "the call has timed out, and etcd did not serve it during the fault either"
+	case timedOut && kept.end.Sub(kept.start) > lost.timeout:
+		// So is whether the target forwards an early put before it notices the fault.
+		return "the call has timed out, and so has its first attempt on etcd"
 	}
 	return ""
 }
