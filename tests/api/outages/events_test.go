@@ -4,6 +4,8 @@ package outages
 
 import (
 	"fmt"
+	"io/fs"
+	"path/filepath"
 	"syscall"
 	"time"
 
@@ -49,19 +51,30 @@ func (s *side) kill(members ...*harness.Server) (heal func()) {
 }
 
 // stallDisk uses strace, because a preloaded library cannot intercept the system calls of etcd.
+// It stalls only the WAL. Otherwise etcd would block more or fewer calls, depending on whether a
+// commit of its database happens to be in progress.
 func (s *side) stallDisk() (heal func()) {
-	tracer := harness.RunInBackground(s.t, "strace", "-f", "-qq", "-p", fmt.Sprint(s.target.Pid()),
-		"-e", "signal=none", "-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:delay_enter=600s")
+	args := []string{"-f", "-qq", "-p", fmt.Sprint(s.target.Pid()), "-e", "signal=none",
+		"-e", "trace=fsync,fdatasync", "-e", "inject=fsync,fdatasync:delay_enter=600s"}
+	harness.Must(s.t, filepath.WalkDir(s.target.DataDir, func(path string, _ fs.DirEntry, err error) error {
+		if filepath.Base(filepath.Dir(path)) == "wal" {
+			args = append(args, "-P", path)
+		}
+		return err
+	}))
+	tracer := harness.RunInBackground(s.t, "strace", args...)
 	if !tracer.WaitOutput("sync(", harness.Patience()) {
 		s.t.Fatalf("strace has delayed no sync; it needs permission to use ptrace:\n%s", tracer.Output())
 	}
 	if s.length > requestTimeout {
-		// These writes fill the leader's window of 512 appends between the two waves of calls.
-		time.AfterFunc(2*time.Second, func() {
-			for range 600 {
-				_, _ = s.control.Put(s.t.Context(), "filler", "")
-			}
-		})
+		// These writes pile up at the target between the two waves of calls.
+		for range 8 {
+			time.AfterFunc(2*time.Second, func() {
+				for range 80 {
+					_, _ = s.control.Put(s.t.Context(), "filler", "")
+				}
+			})
+		}
 	}
 	return tracer.Kill
 }
