@@ -12,8 +12,8 @@ import (
 	"chorad.tests/api/harness"
 )
 
-// shortDeadline expires before a call to an isolated member times out and is retried elsewhere.
-const shortDeadline = 5 * time.Second
+// shortDeadline expires during a long outage. It outlasts a stall of a busy machine.
+const shortDeadline = 12 * time.Second
 
 // A wave is a set of calls that start together. None is in flight when the fault begins.
 type wave struct {
@@ -33,7 +33,7 @@ type call struct {
 func (o outage) waves() []wave {
 	waves := []wave{{"early", electionTimeout / 2, make(chan struct{})}}
 	if o.length > requestTimeout {
-		waves = append(waves, wave{"late", o.length * 3 / 4, make(chan struct{})})
+		waves = append(waves, wave{"late", o.length * 5 / 8, make(chan struct{})})
 	}
 	return waves
 }

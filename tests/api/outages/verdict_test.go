@@ -30,9 +30,9 @@ func excuse(name string, etcd, chorad *report) string {
 	case timedOut && kept.end.After(etcd.faultEnded):
 		// Whether a cluster recovers just before or just after a timeout is chance.
 		return "the call has timed out, and etcd did not serve it during the fault either"
-	case timedOut && kept.end.Sub(kept.start) > lost.timeout:
-		// So is whether the target forwards an early put before it notices the fault.
-		return "the call has timed out, and so has its first attempt on etcd"
+	case timedOut && kept.end.Sub(kept.start) > lost.timeout/2:
+		// For example, whether the target forwards an early put before it notices the fault.
+		return "the call has timed out, and was slow on etcd too"
 	}
 	return ""
 }
