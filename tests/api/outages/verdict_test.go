@@ -4,6 +4,7 @@ package outages
 
 import (
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -19,7 +20,9 @@ const earliestStreamEnd = (20 - 2) * electionTimeout
 // excuse returns why chorad may lose a probe that etcd has kept, or "".
 func excuse(name string, etcd, chorad *report) string {
 	kept, lost := etcd.outcomes[name], chorad.outcomes[name]
-	timedOut := lost.timeout > 0 && lost.end.Sub(lost.start) > lost.timeout*9/10
+	// A client that has used up its retries has not timed out, however long they took.
+	refused := strings.Contains(fmt.Sprint(lost.err), "there is no connection available")
+	timedOut := lost.timeout > 0 && lost.end.Sub(lost.start) > lost.timeout*9/10 && !refused
 	switch {
 	case lost.streamEnd.After(chorad.faultBegan.Add(earliestStreamEnd)):
 		return "the stream ended after 20 election timeouts"
