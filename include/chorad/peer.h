@@ -206,6 +206,8 @@ uint64_t peers_inactive_since(const struct peers *peers, uint64_t id);
 uint64_t peers_dialed_since(const struct peers *peers, uint64_t id);
 /* Returns whether a stream that the member has dialed is open. */
 bool peers_has_dialed(const struct peers *peers, uint64_t id);
+/* Returns whether chorad responded to the last stream that was opened to the member. */
+bool peers_runs_chorad(const struct peers *peers, uint64_t id);
 
 /* The x of the etcd version 3.x that the member last reported; 0 if it has not been in
  * contact since startup. */

@@ -100,6 +100,8 @@ struct engine_hooks {
     void (*tick)(void *arg, uint64_t now_ns);
     /* Returns since when (monotonic ns) that member has been reachable, or 0. */
     uint64_t (*active_since)(void *arg, uint64_t id);
+    /* Returns whether the member is known to run chorad. */
+    bool (*runs_chorad)(void *arg, uint64_t id);
     /* Returns whether the member was removed, or is leaving (members.h). */
     bool (*is_removed)(void *arg, uint64_t id);
     /* Returns the store's backlog, for chorad/write_limits.h. */

@@ -243,6 +243,14 @@ static void hook_send(void *arg, struct raft_message *messages, size_t n)
         messages[i] = (struct raft_message){0};
 }
 
+static bool hook_runs_chorad(void *arg, uint64_t id)
+{
+    const struct node *node = arg;
+    const struct peers *peers = node->members.remote.peers;
+
+    return peers != NULL && peers_runs_chorad(peers, id);
+}
+
 static uint64_t hook_active_since(void *arg, uint64_t id)
 {
     const struct node *node = arg;
@@ -303,6 +311,7 @@ const struct engine_hooks node_engine_hooks = {
     .may_lead = hook_may_lead,
     .tick = hook_tick,
     .active_since = hook_active_since,
+    .runs_chorad = hook_runs_chorad,
     .is_removed = hook_is_removed,
     .unflushed_bytes = hook_unflushed_bytes,
     .authorize = hook_authorize,

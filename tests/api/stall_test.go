@@ -191,36 +191,67 @@ func TestStallOfAllFollowers(t *testing.T) {
 func TestStallOfAFollower(t *testing.T) {
 	t.Parallel()
 	cluster, slow := startWithDelay(t, "wal", time.Hour)
-	lead := leader(t, cluster)
+	lead, must := leader(t, cluster), mustCall(t)
 	stalled := cluster.Others(lead)[0]
-	ctx, cancel := context.WithTimeout(t.Context(), 2*harness.Patience())
+	ctx, cancel := context.WithTimeout(t.Context(), 4*harness.Patience())
 	defer cancel()
-	client := httpClient(t, stalled)
-	strict := client.Watch(clientv3.WithRequireLeader(ctx), "key", clientv3.WithCreatedNotify())
-	<-strict
+	client, writer := httpClient(t, stalled), httpClient(t, lead)
+	watchStrictly := func() clientv3.WatchChan {
+		return client.Watch(clientv3.WithRequireLeader(ctx), "key", clientv3.WithCreatedNotify())
+	}
+	strict := watchStrictly()
+	nextWatchResponse(t, strict)
 	plain := client.Watch(ctx, "key", clientv3.WithRev(1))
 
+	// These appends would fill the window of an etcd leader, but not that of chorad.
 	slow(stalled, true)
-	putOfSize(t, httpClient(t, lead), 1)
-	if response := <-plain; len(response.Events) != 1 {
-		t.Fatalf("the other watch got %v", response.Err())
+	for range 500 {
+		must(writer.Put(ctx, "other", ""))
 	}
-	<-strict
-	writer := httpClient(t, lead)
-	for range 300 {
-		mustCall(t)(writer.Put(ctx, "other", ""))
+	awaitStatus(t, stalled, http.StatusServiceUnavailable, "/readyz")
+	select {
+	case response := <-strict:
+		t.Fatalf("the member is not blocked, but the watch that requires a leader got %v", response.Err())
+	case <-time.After(3500 * time.Millisecond): // it would end after 2.5 election timeouts
+	}
+	putOfSize(t, writer, 1)
+	nextWatchResponse(t, strict)
+	nextWatchResponse(t, plain)
+
+	for range 26 {
+		must(writer.Put(ctx, "other", strings.Repeat("x", 1<<20)))
 	}
 	if response := <-strict; !errors.Is(response.Err(), rpctypes.ErrNoLeader) {
 		t.Errorf("the watch that requires a leader got %v", response.Err())
 	}
-	if _, err := client.Get(ctx, "key", clientv3.WithSerializable()); err != nil {
-		t.Error(err)
+	if response := <-watchStrictly(); !errors.Is(response.Err(), rpctypes.ErrNoLeader) {
+		t.Errorf("a new watch that requires a leader got %+v", response)
 	}
+	must(client.Get(ctx, "key", clientv3.WithSerializable()))
 	putOfSize(t, writer, 1)
 	slow(stalled, false)
 	if response := <-plain; len(response.Events) != 1 {
 		t.Errorf("the other watch got %v", response.Err())
 	}
+}
+
+// An etcd leader sends 512 appends without a response. The follower must redirect before that.
+func TestStallUnderAnEtcdLeader(t *testing.T) {
+	t.Parallel()
+	cluster := harness.NewCluster(t, harness.Options{}, harness.Tool(t, "etcd"), "", "")
+	first, stalled := cluster.Members[0], cluster.Members[1]
+	slow := delaySyncs(t, "wal", time.Hour, stalled)
+	mustCall(t)(nil, cluster.Run())
+	lead(t, cluster, first)
+	putOfSize(t, httpClient(t, stalled), 1)
+	sameHashes(t, cluster)
+	slow(stalled, true)
+	defer slow(stalled, false)
+	writer := httpClient(t, first)
+	for range 500 {
+		putOfSize(t, writer, 1)
+	}
+	overloadAwait(t, stalled, "chorad_redirecting_clients", func(v float64) bool { return v == 1 })
 }
 
 // The entries after the hung sync never reach the WAL, so the kill loses them. If the member's

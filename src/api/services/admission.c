@@ -39,15 +39,19 @@ struct delayed_call {
     bool decided;
 };
 
-static uint64_t refusal_time_ns(const struct rpc_call *call)
+static uint64_t refusal_time_ns(const struct rpc_call *call,
+                                bool awaits_startup)
 {
+    uint64_t timeout_ns = node_timeout_ns(services_of(call)->node);
     uint64_t remaining_ns = call->deadline_ns > call->start_ns
                                 ? call->deadline_ns - call->start_ns
                                 : 0;
+    uint64_t hold_ns =
+        hold_time_ns(call_is_repeated(call), remaining_ns, timeout_ns);
 
-    return call->start_ns +
-           hold_time_ns(call_is_repeated(call), remaining_ns,
-                        node_timeout_ns(services_of(call)->node));
+    return call->start_ns + (awaits_startup
+                                 ? hold_time_in_startup_ns(hold_ns, timeout_ns)
+                                 : hold_ns);
 }
 
 static void set_timer(struct delayed_call *delayed, uint64_t due_ns)
@@ -122,11 +126,13 @@ static int check_startup(const struct delayed_call *delayed,
 static int check_redirection(const struct delayed_call *delayed,
                              const struct node_health *health, int err)
 {
+    /* The client would not retry a write after ERR_TIMEOUT, so a refusal replaces it. */
+    bool awaits_startup = err == ERR_AGAIN || err == ERR_TIMEOUT;
     /* The startup ends with a barrier, so a call that waits for it needs one. */
     enum health_admission admission =
-        health->admission[err == ERR_AGAIN ? NEED_BARRIER : delayed->need];
+        health->admission[awaits_startup ? NEED_BARRIER : delayed->need];
 
-    if (admission == ADMIT_SERVE || (err < 0 && err != ERR_AGAIN) ||
+    if (admission == ADMIT_SERVE || (err < 0 && !awaits_startup) ||
         (err == 0 && delayed->trial_passed))
         return err;
     if (admission == ADMIT_HOLD || clock_mono_ns() < delayed->refusal_ns)
@@ -230,7 +236,7 @@ bool services_admit(void *ctx, struct rpc_call *call)
             need != NEED_NOTHING ||
             (call_is_from_go_client(call) && call->service == &service_kv &&
              call->method->kind == RPC_UNARY),
-        .refusal_ns = refusal_time_ns(call)};
+        .refusal_ns = refusal_time_ns(call, stage != NODE_STARTING)};
     shard_timer_init(&delayed->timer, decide_delayed_call);
     delay_call(delayed);
     if (need == NEED_BARRIER && health.tries_reads)

@@ -80,7 +80,7 @@ enum health_need call_need(struct rpc_call *call)
  * one, it is part of opening a stream.
  *
  * Without a leader, etcd fails a proposal with DEADLINE_EXCEEDED, which the client also
- * repeats for a write. */
+ * repeats for a write. A read-only Txn is no proposal, and fails after one timeout. */
 bool call_is_repeated(const struct rpc_call *call)
 {
     static const char *const repeated[] = {
@@ -94,5 +94,5 @@ bool call_is_repeated(const struct rpc_call *call)
     if (is_method(call, "Authenticate"))
         return call->deadline_ns != UINT64_MAX;
     return call->method->kind == RPC_UNARY &&
-           !node_has_leader(services_of(call)->node);
+           !node_has_leader(services_of(call)->node) && !kv_is_read(call);
 }

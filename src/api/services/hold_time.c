@@ -6,6 +6,8 @@
 /* A repeated call is held for this share of its remaining time. With default timeouts,
  * 100 attempts then outlast a deadline of two minutes, and 92 % of any longer wait. */
 #define DEADLINE_SHARES 20
+/* During startup, the longest hold is this share of the request timeout. */
+#define STARTUP_SHARES 7
 
 uint64_t hold_time_ns(bool is_repeated, uint64_t remaining_ns,
                       uint64_t timeout_ns)
@@ -17,4 +19,11 @@ uint64_t hold_time_ns(bool is_repeated, uint64_t remaining_ns,
         return shortest_ns;
     /* No attempt waits longer than on etcd. */
     return share_ns < timeout_ns ? share_ns : timeout_ns;
+}
+
+uint64_t hold_time_in_startup_ns(uint64_t hold_ns, uint64_t timeout_ns)
+{
+    uint64_t longest_ns = timeout_ns / STARTUP_SHARES;
+
+    return hold_ns < longest_ns ? hold_ns : longest_ns;
 }

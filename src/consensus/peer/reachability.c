@@ -81,6 +81,13 @@ uint64_t peers_inactive_since(const struct peers *peers, uint64_t id)
     return peer->inactive_since_ns;
 }
 
+bool peers_runs_chorad(const struct peers *peers, uint64_t id)
+{
+    const struct peer *peer = peers_find_member(peers, id);
+
+    return peer != NULL && peer->runs_chorad;
+}
+
 uint64_t peers_dialed_since(const struct peers *peers, uint64_t id)
 {
     const struct peer *peer = peers_find_member(peers, id);

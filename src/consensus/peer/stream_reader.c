@@ -184,9 +184,10 @@ static int on_stream_head(void *arg)
     metric_add(peer->metrics.streams, 1);
     reader->logged[0] = '\0';
     net_timer_stop(&peer->peers->net, &reader->attempt);
-    reader->direct =
-        wire_parse_id(http1_value(&reader->reader, WIRE_ORIGIN), &origin) &&
-        origin != 0 && origin == conn_origin(reader->conn, true);
+    peer->runs_chorad =
+        wire_parse_id(http1_value(&reader->reader, WIRE_ORIGIN), &origin);
+    reader->direct = peer->runs_chorad && origin != 0 &&
+                     origin == conn_origin(reader->conn, true);
     peer->minor_version = wire_minor_version(&reader->reader);
     peer_active(peer);
     peer_note_dial(peer, true);

@@ -16,13 +16,21 @@
 #define UNREACHED_MAX 3
 #define UNCONFIRMED_MAX 4
 #define UNFED_MAX 21
-/* Half of the 512 appends that an etcd leader sends without waiting for a response. */
-#define UNSYNCED_ENTRIES_MAX 256
+/* The appends that an etcd leader sends without waiting for a response. */
+#define ETCD_INFLIGHT_MESSAGES 512
 
 static bool has_lasted(const struct engine *engine, uint64_t ticks,
                        uint64_t timeouts)
 {
     return ticks >= timeouts * engine_election_ticks(engine);
+}
+
+/* A leader that is not known to run chorad is assumed to have etcd's smaller window. */
+static uint64_t leader_window_messages(const struct engine *engine)
+{
+    return engine->hooks->runs_chorad(engine->arg, engine->leader)
+               ? INFLIGHT_MESSAGES
+               : ETCD_INFLIGHT_MESSAGES;
 }
 
 /* Returns whether this follower's stalled WAL has nearly filled the leader's window of
@@ -40,7 +48,7 @@ static bool window_is_closing(const struct engine *engine)
     return engine->role != RAFT_LEADER &&
            wal_writer_stalled_ns(engine->writer) >
                engine_election_ns(engine) / 2 &&
-           (messages > INFLIGHT_MESSAGES * 7 / 8 ||
+           (messages > leader_window_messages(engine) * 7 / 8 ||
             status.unsynced_size > write_limits()->inflight_bytes * 3 / 4);
 }
 
@@ -55,16 +63,12 @@ static bool disk_blocks_follower(const struct engine *engine)
             (engine_store_is_full(engine) || window_is_closing(engine)));
 }
 
-/* A client that requires a leader prefers an error to a stale watch. Its member therefore
- * counts as detached from the leader before the smallest window of any leader is full. */
+/* Returns whether this member counts as leaderless for watches that require a leader. */
 static bool is_detached(const struct engine *engine)
 {
     return engine->leader == RAFT_NONE || disk_blocks_follower(engine) ||
            has_lasted(engine, engine->availability.unconfirmed_ticks,
-                      UNCONFIRMED_MAX) ||
-           (atomic_load(&engine->status.disk_is_stalled) &&
-            atomic_load(&engine->status.commit) >
-                raft_synced_index(engine->raft) + UNSYNCED_ENTRIES_MAX);
+                      UNCONFIRMED_MAX);
 }
 
 static enum node_availability classify_availability(const struct engine *engine)

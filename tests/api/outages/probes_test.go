@@ -24,7 +24,9 @@ type outcome struct {
 
 type report struct {
 	faultBegan, faultEnded time.Time
-	outcomes               map[string]outcome
+	// keptLeader is set if the target was a follower whose stalled disk never blocked it.
+	keptLeader bool
+	outcomes   map[string]outcome
 }
 
 type probes struct {

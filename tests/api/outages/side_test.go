@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -103,6 +104,8 @@ func run(t *testing.T, binary string, o outage) *report {
 	s.releaseWaiters()
 	python.collect()
 	r.outcomes = s.probes.collect()
+	r.keptLeader = o.event == stall && o.role == follower &&
+		!strings.Contains(s.target.Log(), "redirecting clients to other members")
 	for _, st := range streams {
 		st.report(r)
 	}

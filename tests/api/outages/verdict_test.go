@@ -26,7 +26,8 @@ func excuse(name string, etcd, chorad *report) string {
 	switch {
 	case lost.streamEnd.After(chorad.faultBegan.Add(earliestStreamEnd)):
 		return "the stream ended after 20 election timeouts"
-	case lost.requiresLeader && errors.Is(lost.err, rpctypes.ErrNoLeader):
+	case lost.requiresLeader && errors.Is(lost.err, rpctypes.ErrNoLeader) &&
+		lost.end.After(chorad.faultBegan) && !chorad.keptLeader:
 		return "the client has asked for this error"
 	case lost.timeout > 0 && kept.start.After(etcd.faultEnded):
 		return "etcd's call began too late to meet the fault"

@@ -242,6 +242,27 @@ func TestWithoutQuorum(t *testing.T) {
 	}
 }
 
+// The Go client retries a write after this refusal, but not after "request timed out".
+func TestWriteWithoutQuorumIsRedirected(t *testing.T) {
+	t.Parallel()
+	s, others := outdated(t)
+	kill(others)
+	s.AddArgs("--heartbeat-interval=50", "--election-timeout=300")
+	// The hold time depends on the deadline, so the call has none.
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	defer time.AfterFunc(2*harness.Patience(), cancel).Stop()
+	ctx = metadata.AppendToOutgoingContext(ctx, rpctypes.MetadataClientAPIVersionKey, "3.7")
+	conn := launch(t, s)
+	// This read waits until the member has given up finding a leader.
+	_, err := pb.NewKVClient(conn).Range(patient(t), localRead)
+	harness.Must(t, err)
+	_, err = pb.NewKVClient(conn).Put(ctx, &pb.PutRequest{Key: key})
+	if status.Convert(err).Message() != "there is no connection available" {
+		t.Errorf("put: %v", err)
+	}
+}
+
 // The last write is in the WAL, but the commit index that covers it is not.
 func TestSoleMemberServesItsLastWrite(t *testing.T) {
 	t.Parallel()

@@ -865,6 +865,11 @@ uint64_t peers_active_since(const struct peers *peers, uint64_t id)
     return known != NULL ? known->active_since : 0;
 }
 
+bool peers_runs_chorad(const struct peers *peers, uint64_t id)
+{
+    return find_known((struct peers *)(uintptr_t)peers, id) != NULL;
+}
+
 uint64_t peers_dialed_since(const struct peers *peers, uint64_t id)
 {
     const struct known *known =

@@ -52,12 +52,21 @@ static void a_refusal_is_prompt(void **state)
     assert_int_equal(hold_time_ns(true, UINT64_MAX, TIMEOUT_NS), TIMEOUT_NS);
 }
 
+static void a_starting_member_holds_for_at_most_a_second(void **state)
+{
+    (void)state;
+    assert_int_equal(hold_time_in_startup_ns(TIMEOUT_NS, TIMEOUT_NS), NS_PER_S);
+    assert_int_equal(hold_time_in_startup_ns(250 * NS_PER_MS, TIMEOUT_NS),
+                     250 * NS_PER_MS);
+}
+
 int main(void)
 {
     const struct CMUnitTest tests[] = {
         cmocka_unit_test(a_write_outlasts_the_request_timeout),
         cmocka_unit_test(a_read_outlasts_its_deadline),
         cmocka_unit_test(a_refusal_is_prompt),
+        cmocka_unit_test(a_starting_member_holds_for_at_most_a_second),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);

@@ -119,8 +119,10 @@ static const char *admission_text(const struct node_health *health,
 {
     if (health->refusal != NULL)
         return "refused";
+    /* A call that waits for the startup needs the barrier that ends it. */
     if (health->stage != NODE_SERVING)
-        return "held";
+        return health->admission[NEED_BARRIER] == ADMIT_REDIRECT ? "redirected"
+                                                                 : "held";
     if (health->admission[need] == ADMIT_SERVE)
         return "served";
     if (need == NEED_BARRIER && health->tries_reads)
@@ -163,6 +165,8 @@ static void print_table(struct buf *out)
                     "|---|---|---|---|---|---|---|---|\n");
     print_row(out, "Healthy", &healthy);
     ROW("Starting", f.stage = NODE_STARTING, f.is_published = false);
+    ROW("Starting, cut off", f.stage = NODE_LEADERLESS, f.is_published = false,
+        f.availability = NODE_CUT_OFF, f.has_leader = false);
     ROW("Listener mismatch", f.listener_mismatch = "");
     ROW("Electing", f.availability = NODE_ELECTING, f.has_leader = false);
     ROW("Writes stalled", f.writes_are_stalled = true);

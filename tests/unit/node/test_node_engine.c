@@ -132,6 +132,13 @@ static void on_tick(void *arg, uint64_t now_ns)
     (void)now_ns;
 }
 
+static bool on_runs_chorad(void *arg, uint64_t id)
+{
+    (void)arg;
+    (void)id;
+    return true;
+}
+
 static uint64_t on_active_since(void *arg, uint64_t id)
 {
     const struct bench *b = arg;
@@ -186,6 +193,7 @@ static const struct engine_hooks hooks = {
     .may_lead = on_may_lead,
     .tick = on_tick,
     .active_since = on_active_since,
+    .runs_chorad = on_runs_chorad,
     .is_removed = on_is_removed,
     .unflushed_bytes = on_unflushed_bytes,
     .authorize = on_authorize,

@@ -291,6 +291,7 @@ static void open_stream(struct rpc_call *call)
     list_add_first(&shard->streams, &stream->link);
     call->state = stream;
     metric_add(shard->metrics.streams, 1);
+    call_end_if_leader_lost(call);
 }
 
 /* Schedules a scan for the watchers that fell behind while the stream was full,
