@@ -238,7 +238,14 @@ struct transferee {
     uint64_t id;
     uint64_t dialed_since_ns; /* see engine_note_link */
     bool has_dialed;
-    uint64_t unstable_ns; /* when it last failed or was silent */
+    /* Its current or last shortfall of dials. Zeroed when it no longer applies. */
+    struct dial_shortfall {
+        uint64_t since_ns; /* 0 while the leader does not observe it */
+        uint64_t seen_ns;
+        uint64_t needed; /* the count that ends it; 0 until it is confirmed */
+        size_t voters;   /* the number of voters at `seen_ns` */
+    } shortfall;
+    uint64_t unstable_ns; /* when it last failed, was silent or lacked a link */
     uint64_t failed_ns;
     unsigned failures;
     /* priority.c: the checks in a row that it has passed in `checked_term`. */
@@ -586,6 +593,9 @@ uint64_t engine_quorum_backlog_bytes(const struct engine *engine);
  * every voter on every tick. */
 void engine_note_link(struct engine *engine, uint64_t id,
                       uint64_t dialed_since_ns, bool has_dialed);
+/* For a leader: returns whether `id` is a voter without which the voters that have
+ * responded within an election timeout form no quorum. */
+bool engine_quorum_needs(const struct engine *engine, uint64_t id);
 
 /* ---- fast_failover.c ---- */
 

@@ -153,9 +153,8 @@ bool engine_may_receive_leadership(const struct engine *engine,
                                    const struct raft_progress_status *follower);
 typedef bool (*transferee_filter)(const struct engine *engine,
                                   const struct raft_progress_status *follower);
-/* For a leader that cannot stay. Among the voters that qualify (NULL: all), prefers one
- * that may receive leadership, then a reachable one, then any connected one, as etcd
- * would choose. RAFT_NONE if there is none. */
+/* For a leader that cannot stay. Returns the connected voter with the best rank
+ * (transferee.c) among those that qualify (NULL: all), or RAFT_NONE. */
 uint64_t engine_choose_transferee(const struct engine *engine,
                                   transferee_filter qualifies);
 

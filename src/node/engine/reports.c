@@ -57,15 +57,22 @@ void engine_update_backlog(struct engine *engine)
 {
     const struct raft_ids *voters = &engine->conf.voters;
     uint64_t backlogs[RAFT_CONF_CHANGES_MAX];
+    struct raft_progress_status progress[RAFT_CONF_CHANGES_MAX];
+    size_t members;
     size_t n = 0;
 
     if (engine->role != RAFT_LEADER)
         return;
-    for (size_t i = 0; i < voters->count && n < RAFT_CONF_CHANGES_MAX; i++)
-        if (voters->ids[i] != engine->config.member_id &&
-            !engine_follower_is_stalled(engine, voters->ids[i]))
-            backlogs[n++] =
-                engine_report_of(engine, voters->ids[i])->unflushed_bytes;
+    members = raft_progress(engine->raft, progress, RAFT_CONF_CHANGES_MAX);
+    /* A lagging follower may have a small backlog only because it receives little. */
+    for (size_t i = 0; i < members && i < RAFT_CONF_CHANGES_MAX; i++) {
+        const struct raft_progress_status *p = &progress[i];
+
+        if (p->id != engine->config.member_id && raft_ids_has(voters, p->id) &&
+            p->match >= engine->priority.checked_commit &&
+            !engine_follower_is_stalled(engine, p->id))
+            backlogs[n++] = engine_report_of(engine, p->id)->unflushed_bytes;
+    }
     atomic_store_explicit(&engine->status.quorum_backlog_bytes,
                           write_quorum_backlog(backlogs, n, voters->count),
                           memory_order_relaxed);

@@ -5,11 +5,16 @@
  * leader has dialed it there, and as many voters have dialed it as have dialed the leader.
  * It is *stable* once it has been connected and responding for a waiting time.
  *
+ * A voter has a *shortfall* while fewer voters have dialed it than have dialed the leader.
+ * The leader remembers a lasting shortfall, because the counts become equal when the voter
+ * that cannot dial it stops.
+ *
  * A *failure* is a transfer that the voter did not complete, or a leadership that it lost
  * without a transfer. Each doubles its waiting time. Every member counts the failures, so
  * the next leader knows them too. */
 #include "internal.h"
 
+#include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 
 /* The waiting time without failures, in election timeouts. */
@@ -17,6 +22,9 @@
 #define FAILURES_MAX 6
 /* Failures are forgotten after twice the longest waiting time without another. */
 #define FORGET_TIMEOUTS (2U * STABLE_TIMEOUTS << FAILURES_MAX)
+/* A shortfall is confirmed after this many election timeouts. By then, running voters have
+ * dialed a restarted one, and a voter that hangs counts as silent. */
+#define SHORTFALL_TIMEOUTS 2
 
 /* ---- what is known about each voter ---- */
 
@@ -51,6 +59,9 @@ void engine_note_link(struct engine *engine, uint64_t id,
 {
     struct transferee *voter = engine_transferee(engine, id);
 
+    /* A restart or a reconnect may have removed the cause. */
+    if (voter->dialed_since_ns != dialed_since_ns)
+        voter->shortfall = (struct dial_shortfall){0};
     voter->dialed_since_ns = dialed_since_ns;
     voter->has_dialed = has_dialed;
 }
@@ -94,36 +105,97 @@ static bool is_silent(const struct engine *engine, uint64_t id, uint64_t now_ns)
            engine_report_of(engine, id)->at_ns + limit_ns < now_ns;
 }
 
+/* `expected` counts the leader and the responding voters that have dialed it. */
+static void check_shortfall(struct engine *engine, struct transferee *voter,
+                            uint64_t expected, uint64_t now_ns)
+{
+    const struct follower_report *report = engine_report_of(engine, voter->id);
+    struct dial_shortfall *shortfall = &voter->shortfall;
+    uint64_t election_ns = engine_election_ns(engine);
+    bool is_known = engine->role == RAFT_LEADER &&
+                    voter->dialed_since_ns != 0 && report->id == voter->id &&
+                    now_ns <= report->at_ns + election_ns;
+
+    if (shortfall->voters != engine->conf.voters.count ||
+        shortfall->seen_ns + FORGET_TIMEOUTS * election_ns < now_ns ||
+        (is_known && shortfall->needed != 0 &&
+         report->dialed_by >= shortfall->needed))
+        *shortfall = (struct dial_shortfall){0};
+    if (!is_known || report->dialed_by >= expected) {
+        shortfall->since_ns = 0;
+        return;
+    }
+    if (shortfall->since_ns == 0)
+        shortfall->since_ns = now_ns;
+    shortfall->seen_ns = now_ns;
+    shortfall->voters = engine->conf.voters.count;
+    if (shortfall->needed != 0 ||
+        now_ns < shortfall->since_ns + SHORTFALL_TIMEOUTS * election_ns)
+        return;
+    shortfall->needed = expected;
+    log_warn("not every voter can dial a member, so its --leader-priority is "
+             "ignored. "
+             "Check that its peer URL is reachable from all members",
+             LOG_HEX("member-id", voter->id));
+}
+
+/* A leader that no voter can dial does not expect the transferee to dial it. */
+static bool has_links(const struct engine *engine,
+                      const struct transferee *voter)
+{
+    return voter->dialed_since_ns != 0 && voter->shortfall.needed == 0 &&
+           (voter->has_dialed || engine->transferees.dialed_by == 1);
+}
+
 void engine_check_transferees(struct engine *engine, uint64_t now_ns)
 {
     const struct raft_ids *voters = &engine->conf.voters;
     uint64_t forget_ns = FORGET_TIMEOUTS * engine_election_ns(engine);
+    uint64_t responding = 0;
 
     count_leader_failure(engine, now_ns);
     engine->transferees.dialed_by = 0;
     for (size_t i = 0; i < voters->count; i++) {
+        const struct transferee *voter =
+            find_transferee(engine, voters->ids[i]);
+        bool is_self = voters->ids[i] == engine->config.member_id;
+
+        engine->transferees.dialed_by += is_self || voter->has_dialed;
+        responding += is_self || (voter->has_dialed &&
+                                  !is_silent(engine, voter->id, now_ns));
+    }
+    for (size_t i = 0; i < voters->count; i++) {
         struct transferee *voter = engine_transferee(engine, voters->ids[i]);
 
-        engine->transferees.dialed_by +=
-            voter->has_dialed || voter->id == engine->config.member_id;
-        if (is_silent(engine, voter->id, now_ns))
+        check_shortfall(engine, voter, responding, now_ns);
+        if (is_silent(engine, voter->id, now_ns) ||
+            (engine->role == RAFT_LEADER && !has_links(engine, voter)))
             voter->unstable_ns = now_ns;
         if (voter->failed_ns + forget_ns < now_ns)
             voter->failures = 0;
     }
 }
 
+bool engine_quorum_needs(const struct engine *engine, uint64_t id)
+{
+    const struct raft_ids *voters = &engine->conf.voters;
+    size_t others = 0;
+
+    for (size_t i = 0; i < voters->count; i++)
+        others += voters->ids[i] == engine->config.member_id ||
+                  (voters->ids[i] != id &&
+                   !is_silent(engine, voters->ids[i],
+                              engine->freshness.last_tick_ns));
+    return raft_ids_has(voters, id) && others <= voters->count / 2;
+}
+
 /* ---- the rule ---- */
 
-/* A leader that no voter can dial does not expect the transferee to dial it. */
 static bool is_reachable(const struct engine *engine, uint64_t id)
 {
-    const struct transferee *voter = find_transferee(engine, id);
-    uint64_t dialed_by = engine->transferees.dialed_by;
-
-    return voter->dialed_since_ns != 0 &&
-           (voter->has_dialed || dialed_by == 1) &&
-           engine_report_of(engine, id)->dialed_by >= dialed_by &&
+    return has_links(engine, find_transferee(engine, id)) &&
+           engine_report_of(engine, id)->dialed_by >=
+               engine->transferees.dialed_by &&
            engine_delay_is_below(engine, id, engine_election_ns(engine));
 }
 
@@ -148,15 +220,37 @@ bool engine_may_receive_leadership(const struct engine *engine,
 
 /* ---- a leader that cannot stay ---- */
 
+/* From worst to best. A transfer to a voter that lags or hangs times out. */
+enum transferee_rank {
+    RANK_CONNECTED,
+    RANK_REACHABLE,
+    RANK_CURRENT, /* and responding; higher ranks are also reachable */
+    RANK_UNSTABLE,
+    RANK_STABLE,
+    RANK_UNSTABLE_WITH_PRIORITY, /* above 0, and without failures */
+    RANK_STABLE_WITH_PRIORITY,
+};
+
 static int rank_transferee(const struct engine *engine,
                            const struct raft_progress_status *follower)
 {
-    return is_reachable(engine, follower->id) +
-           engine_may_receive_leadership(engine, follower);
+    uint64_t id = follower->id;
+    bool has_priority = engine_report_of(engine, id)->priority > 0;
+
+    if (follower->match < engine->priority.checked_commit ||
+        !engine_delay_is_below(engine, id, engine_election_ns(engine)))
+        return is_reachable(engine, id) ? RANK_REACHABLE : RANK_CONNECTED;
+    if (!is_reachable(engine, id))
+        return RANK_CURRENT;
+    if (is_stable(engine, id))
+        return has_priority ? RANK_STABLE_WITH_PRIORITY : RANK_STABLE;
+    return has_priority && find_transferee(engine, id)->failures == 0
+               ? RANK_UNSTABLE_WITH_PRIORITY
+               : RANK_UNSTABLE;
 }
 
 /* Returns a negative, zero or positive number if `a` is a worse, equal or better
- * transferee. A transfer to a member that lags or hangs times out, and blocks proposals. */
+ * transferee. */
 static int compare_transferees(const struct engine *engine,
                                const struct raft_progress_status *a,
                                const struct raft_progress_status *b)

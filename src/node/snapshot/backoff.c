@@ -12,6 +12,8 @@
  * member waits after the cause is gone. */
 #define PAUSE_MIN_NS (500 * NS_PER_MS)
 #define PAUSE_MAX_NS (16 * NS_PER_S)
+/* The maximum while no write can commit without the member. */
+#define PAUSE_NEEDED_NS NS_PER_S
 
 /* Exists from a member's first failed send until one succeeds. */
 struct snapshot_backoff {
@@ -46,8 +48,12 @@ static bool is_paused(const struct snapshotter *snapshotter,
                       const struct snapshot_backoff *backoff, uint64_t now_ns)
 {
     const struct peers *peers = snapshotter->members->remote.peers;
+    uint64_t pause_ns = backoff->pause_ns;
 
-    return now_ns < backoff->failed_ns + backoff->pause_ns && peers != NULL &&
+    if (pause_ns > PAUSE_NEEDED_NS &&
+        engine_quorum_needs(snapshotter->engine, backoff->to))
+        pause_ns = PAUSE_NEEDED_NS;
+    return now_ns < backoff->failed_ns + pause_ns && peers != NULL &&
            peers_dialed_since(peers, backoff->to) <= backoff->failed_ns;
 }
 

@@ -812,6 +812,48 @@ static void hands_over_to_the_longest_log(void **state)
     assert_int_equal(transfer.to, OTHER);
 }
 
+/* Leads with two followers that have just reported. OTHER is current. Member 3 has no
+ * entries, and has been dialed. */
+static void lead_with_lagging_third(struct bench *b)
+{
+    struct engine *engine = &b->engine;
+
+    lead(b);
+    until(b, engine->applied > 0);
+    b->third_connected = true;
+    engine->priority.checked_commit = engine->applied;
+    for (uint64_t i = 0; i < 2; i++)
+        engine->reports[i] =
+            (struct follower_report){.id = OTHER + i,
+                                     .at_ns = engine->freshness.last_tick_ns,
+                                     .priority = 1,
+                                     .dialed_by = 3};
+    engine_note_link(engine, 3, 1, true);
+}
+
+static void a_current_transferee_outranks_a_reachable_one(void **state)
+{
+    struct bench *b = *state;
+
+    lead_with_lagging_third(b);
+    assert_int_equal(engine_choose_transferee(&b->engine, NULL), OTHER);
+    b->engine.priority.checked_commit = 0;
+    assert_int_equal(engine_choose_transferee(&b->engine, NULL), 3);
+}
+
+static void a_lagging_follower_does_not_hide_the_backlog(void **state)
+{
+    struct bench *b = *state;
+
+    lead_with_lagging_third(b);
+    b->engine.reports[0].unflushed_bytes = 1000;
+    engine_update_backlog(&b->engine);
+    assert_int_equal(engine_quorum_backlog_bytes(&b->engine), 1000);
+    b->engine.priority.checked_commit = 0;
+    engine_update_backlog(&b->engine);
+    assert_int_equal(engine_quorum_backlog_bytes(&b->engine), 0);
+}
+
 /* All that comes behind it waits, and goes on where it ends. */
 static void a_snapshot_takes_the_place_of_all(void **state)
 {
@@ -1239,6 +1281,8 @@ int main(void)
         OF_THREE(keeps_what_it_can_not_take_yet),
         OF_THREE(hands_leadership_on),
         OF_THREE(hands_over_to_the_longest_log),
+        OF_THREE(a_current_transferee_outranks_a_reachable_one),
+        OF_THREE(a_lagging_follower_does_not_hide_the_backlog),
         OF_THREE(asks_at_once_where_the_leader_died),
         OF_THREE(a_leader_that_is_heard_again_stays),
         OF_THREE(what_was_lost_with_a_leader_is_proposed_again),
