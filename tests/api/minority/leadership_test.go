@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"testing"
@@ -91,18 +92,24 @@ func TestUndialedMemberReceivesNoLeadership(t *testing.T) {
 			second := others[1-slices.Index(others, first)]
 			secondID := idOf(t, second)
 			blocked.Store(&secondID)
+			before := len(first.Log())
 
 			startWithPriority(t, undialed, 9)
+			if !blocksLeader {
+				harness.Await(t, "the leader notices the missing dial", func() bool {
+					return strings.Contains(first.Log(), "not every voter can dial a member")
+				})
+			}
 			stop(t, second)
+			// While `second` is down, both other members have been dialed equally often. The
+			// writes outlast the five election timeouts after which leadership would move.
+			for end := time.Now().Add(4 * time.Second); !blocksLeader && time.Now().Before(end); {
+				awaitLeader(t, first, undialed)
+			}
 			startWithPriority(t, second, 5)
-			before := len(first.Log())
 			// The undialed member can still win an election.
 			if awaitLeader(t, second, undialed) == second && blocksLeader {
 				stop(t, second)
-			}
-			// While `second` was down, only a leader's own dials could exclude the member.
-			if blocksLeader {
-				before = 0
 			}
 			if slices.Contains(transferees(first.Log()[before:]+second.Log()), undialedID) {
 				t.Fatal("leadership was transferred to the member that cannot be dialed")
@@ -119,7 +126,6 @@ func TestCrashingLeaderWaitsLonger(t *testing.T) {
 	crashing, others := cluster.Members[0], cluster.Members[1:]
 	crashing.AddArgs("--leader-priority=9")
 	harness.Must(t, cluster.Run())
-	crashingID := idOf(t, crashing)
 	var interim *harness.Server
 	// With priority 0, the member does not take over before the others are ready.
 	for _, priority := range []int{9, 0} {
@@ -133,14 +139,22 @@ func TestCrashingLeaderWaitsLonger(t *testing.T) {
 	}
 
 	witness := others[1-slices.Index(others, interim)]
-	stop(t, interim)
-	startWithPriority(t, interim, 5)
-	stop(t, crashing)
+	interimID := idOf(t, interim)
+	restart := func(s *harness.Server, priority int) {
+		stop(t, s)
+		startWithPriority(t, s, priority)
+		harness.Await(t, s.Name+" has rejoined", func() bool { return put(t, s) == nil })
+	}
+	// The witness is now the only member with a priority above 0.
+	restart(interim, 0)
+	awaitLeader(t, witness)
 	before := len(witness.Log())
-	startWithPriority(t, crashing, 9)
+	// Without its failures, the crashing member would be stable first.
+	restart(crashing, 9)
+	restart(interim, 5)
 	awaitLeader(t, interim, crashing)
-	if ids := transferees(witness.Log()[before:]); len(ids) > 0 && ids[0] == crashingID {
-		t.Fatal("leadership returned to the crashing member before it went to the stable one")
+	if ids := transferees(witness.Log()[before:]); len(ids) == 0 || ids[0] != interimID {
+		t.Fatalf("the witness transferred leadership to %v; want the stable member %s first", ids, interimID)
 	}
 	awaitLeader(t, crashing)
 }
