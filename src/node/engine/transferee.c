@@ -105,10 +105,10 @@ static bool is_silent(const struct engine *engine, uint64_t id, uint64_t now_ns)
            engine_report_of(engine, id)->at_ns + limit_ns < now_ns;
 }
 
-/* `expected` counts the leader and the responding voters that have dialed it. */
 static void check_shortfall(struct engine *engine, struct transferee *voter,
-                            uint64_t expected, uint64_t now_ns)
+                            uint64_t now_ns)
 {
+    uint64_t expected = engine->transferees.dialed_by;
     const struct follower_report *report = engine_report_of(engine, voter->id);
     struct dial_shortfall *shortfall = &voter->shortfall;
     uint64_t election_ns = engine_election_ns(engine);
@@ -151,23 +151,22 @@ void engine_check_transferees(struct engine *engine, uint64_t now_ns)
 {
     const struct raft_ids *voters = &engine->conf.voters;
     uint64_t forget_ns = FORGET_TIMEOUTS * engine_election_ns(engine);
-    uint64_t responding = 0;
 
     count_leader_failure(engine, now_ns);
     engine->transferees.dialed_by = 0;
     for (size_t i = 0; i < voters->count; i++) {
         const struct transferee *voter =
             find_transferee(engine, voters->ids[i]);
-        bool is_self = voters->ids[i] == engine->config.member_id;
 
-        engine->transferees.dialed_by += is_self || voter->has_dialed;
-        responding += is_self || (voter->has_dialed &&
-                                  !is_silent(engine, voter->id, now_ns));
+        /* The streams of a voter that hangs stay open, but it dials no restarted member. */
+        engine->transferees.dialed_by +=
+            voters->ids[i] == engine->config.member_id ||
+            (voter->has_dialed && !is_silent(engine, voter->id, now_ns));
     }
     for (size_t i = 0; i < voters->count; i++) {
         struct transferee *voter = engine_transferee(engine, voters->ids[i]);
 
-        check_shortfall(engine, voter, responding, now_ns);
+        check_shortfall(engine, voter, now_ns);
         if (is_silent(engine, voter->id, now_ns) ||
             (engine->role == RAFT_LEADER && !has_links(engine, voter)))
             voter->unstable_ns = now_ns;
