@@ -267,6 +267,9 @@ struct leader_priority {
     uint64_t penalty_ns;
     /* The leader's last check, and the commit index at that time. */
     uint64_t checked_ns;
+    uint64_t latest_commit;
+    /* The commit index one check earlier. A follower that has it counts as current, so
+     * that its round trip does not matter. */
     uint64_t checked_commit;
     bool transfer_is_manual; /* this leader's latest transfer */
     uint64_t manual_term;    /* for which an operator has chosen this member */

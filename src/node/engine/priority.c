@@ -114,13 +114,13 @@ void engine_check_priority(struct engine *engine, uint64_t now_ns)
     raft_status(engine->raft, &status);
     p->offered =
         is_fit_to_lead(engine, now_ns) ? engine->config.leader_priority : 0;
-    if (status.role == RAFT_LEADER) {
-        if (now_ns < p->checked_ns + engine_election_ns(engine) / 2)
-            return;
-        if (status.term != p->manual_term &&
-            status.lead_transferee == RAFT_NONE)
-            check_followers(engine);
-    }
+    if (status.role == RAFT_LEADER &&
+        now_ns < p->checked_ns + engine_election_ns(engine) / 2)
+        return;
     p->checked_ns = now_ns;
-    p->checked_commit = status.commit;
+    p->checked_commit = p->latest_commit;
+    p->latest_commit = status.commit;
+    if (status.role == RAFT_LEADER && status.term != p->manual_term &&
+        status.lead_transferee == RAFT_NONE)
+        check_followers(engine);
 }

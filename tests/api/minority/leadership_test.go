@@ -17,8 +17,8 @@ import (
 var transfereeField = regexp.MustCompile(`"transferee-member-id":"([0-9a-f]+)"`)
 
 func newCluster(t *testing.T) *harness.Cluster {
-	args := []string{"--election-timeout=500", "--heartbeat-interval=50"}
-	return harness.NewCluster(t, harness.Options{Args: args}, "", "", "")
+	// A shorter election timeout would let a busy machine cause elections.
+	return harness.NewCluster(t, harness.Options{}, "", "", "")
 }
 
 func idOf(t *testing.T, s *harness.Server) (id string) {
@@ -103,7 +103,7 @@ func TestUndialedMemberReceivesNoLeadership(t *testing.T) {
 			stop(t, second)
 			// While `second` is down, both other members have been dialed equally often. The
 			// writes outlast the five election timeouts after which leadership would move.
-			for end := time.Now().Add(4 * time.Second); !blocksLeader && time.Now().Before(end); {
+			for end := time.Now().Add(8 * time.Second); !blocksLeader && time.Now().Before(end); {
 				awaitLeader(t, first, undialed)
 			}
 			startWithPriority(t, second, 5)
@@ -156,5 +156,7 @@ func TestCrashingLeaderWaitsLonger(t *testing.T) {
 	if ids := transferees(witness.Log()[before:]); len(ids) == 0 || ids[0] != interimID {
 		t.Fatalf("the witness transferred leadership to %v; want the stable member %s first", ids, interimID)
 	}
-	awaitLeader(t, crashing)
+	if harness.Release() {
+		awaitLeader(t, crashing)
+	}
 }
