@@ -40,6 +40,11 @@ unsigned engine_election_ticks(const struct engine *engine)
     return (unsigned)(engine->config.election_ms / engine->config.heartbeat_ms);
 }
 
+uint64_t engine_stall_limit_ns(const struct engine *engine)
+{
+    return engine_timeout_ns(engine) / 2;
+}
+
 uint64_t engine_timeout_ns(const struct engine *engine)
 {
     return REQUEST_TIMEOUT_NS + 2 * engine_election_ns(engine);

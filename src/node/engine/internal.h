@@ -32,6 +32,10 @@ void waiting_remove(struct waiting *waiting, struct node_request *request);
 
 /* ---- common.c ---- */
 
+/* A disk counts as stalled after this time. A write may wait for two syncs, so it can time
+ * out if each takes this long. */
+uint64_t engine_stall_limit_ns(const struct engine *engine);
+
 /* Runs queued tasks for up to `for_ns`, but at least one. Returns true if more
  * may be queued. */
 bool engine_run_tasks(struct engine *engine, uint64_t for_ns);
@@ -163,9 +167,6 @@ uint64_t engine_choose_transferee(const struct engine *engine,
 /* Measures this member's stall. A leader that has stalled for an election timeout hands
  * over if a quorum has faster disks. Call it on every tick. */
 void engine_check_stall(struct engine *engine, uint64_t now_ns);
-/* Returns whether the follower's delay is half the request timeout or more. Only a leader
- * knows this. */
-bool engine_follower_is_stalled(const struct engine *engine, uint64_t id);
 bool engine_may_campaign(const struct engine *engine);
 /* Advances Raft's timers, unless a slow disk holds back this member's election. */
 void engine_tick_raft(struct engine *engine);

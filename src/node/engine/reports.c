@@ -70,7 +70,7 @@ void engine_update_backlog(struct engine *engine)
 
         if (p->id != engine->config.member_id && raft_ids_has(voters, p->id) &&
             p->match >= engine->priority.checked_commit &&
-            !engine_follower_is_stalled(engine, p->id))
+            engine_delay_is_below(engine, p->id, engine_stall_limit_ns(engine)))
             backlogs[n++] = engine_report_of(engine, p->id)->unflushed_bytes;
     }
     atomic_store_explicit(&engine->status.quorum_backlog_bytes,

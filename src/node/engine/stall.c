@@ -19,12 +19,6 @@
  * wait for an election after the disks have recovered. */
 #define TIMEOUT_FACTOR_MAX 8
 
-/* A write may wait for two syncs, so it can time out if each takes this long. */
-static uint64_t stall_limit_ns(const struct engine *engine)
-{
-    return engine_timeout_ns(engine) / 2;
-}
-
 /* Excludes time in which the whole process was paused, which is no evidence of a slow
  * disk. */
 static uint64_t while_awake(const struct engine *engine, uint64_t span_ns)
@@ -82,11 +76,6 @@ void engine_tick_raft(struct engine *engine)
         return;
     engine->stall.held_ticks = 0;
     raft_tick(engine->raft);
-}
-
-bool engine_follower_is_stalled(const struct engine *engine, uint64_t id)
-{
-    return !engine_delay_is_below(engine, id, stall_limit_ns(engine));
 }
 
 /* An etcd follower does not respond while it syncs its WAL, so a leader could
@@ -207,14 +196,15 @@ void engine_check_stall(struct engine *engine, uint64_t now_ns)
 
     /* Cap the duration of the last sync. The disk of an idle member may have
      * recovered since a long hang. */
-    if (sync_ns > stall_limit_ns(engine))
-        sync_ns = stall_limit_ns(engine);
+    if (sync_ns > engine_stall_limit_ns(engine))
+        sync_ns = engine_stall_limit_ns(engine);
     stall->stall_ns = wal_ns > store_ns ? wal_ns : store_ns;
     stall->delay_ns = stall->stall_ns > sync_ns ? stall->stall_ns : sync_ns;
     atomic_store(&engine->status.disk_is_stalled,
-                 stall->stall_ns > stall_limit_ns(engine));
+                 stall->stall_ns > engine_stall_limit_ns(engine));
     atomic_store(&engine->status.commit_is_stalled,
-                 commit_stall_ns(engine, now_ns) > stall_limit_ns(engine));
+                 commit_stall_ns(engine, now_ns) >
+                     engine_stall_limit_ns(engine));
     metric_set(engine->metrics.disk_stall, (double)stall->stall_ns / NS_PER_S);
     metric_set(engine->metrics.recent_sync,
                (double)wal_writer_usual_sync_ns(engine->writer) / NS_PER_S);
