@@ -155,10 +155,47 @@ static char *parent_dir(const char *path)
     return dir;
 }
 
+/* fsync needs a descriptor of the directory, and so the permission to list it.
+ * Without that, the whole file system is synced, through `entry` (which may be
+ * NULL or missing) or through an unnamed file in the directory. */
+static int sync_unlistable_dir(const char *dir, const char *entry,
+                               struct errmsg *msg)
+{
+    int fd = entry != NULL
+                 ? open_retrying(entry, O_RDONLY | O_NOFOLLOW | O_NONBLOCK, 0)
+                 : -1;
+    int err = 0;
+
+    if (fd < 0)
+        fd = open_retrying(dir, O_WRONLY | O_TMPFILE, 0600);
+    if (fd < 0)
+        return err_errno(msg, EACCES, "open %s", dir);
+    if (syncfs(fd) != 0)
+        err = err_errno(msg, errno, "syncfs %s", dir);
+    (void)close(fd);
+    return err;
+}
+
+/* A file's name is stored in its directory, so an fsync of the file alone does
+ * not make the name durable. */
+static int sync_dir_with(const char *dir, const char *entry, struct errmsg *msg)
+{
+    int fd = open_retrying(dir, O_RDONLY | O_DIRECTORY, 0);
+    int err = 0;
+
+    if (fd < 0)
+        return errno == EACCES ? sync_unlistable_dir(dir, entry, msg)
+                               : err_errno(msg, errno, "open %s", dir);
+    if (fsync(fd) != 0)
+        err = err_errno(msg, errno, "fsync %s", dir);
+    (void)close(fd);
+    return err;
+}
+
 static int sync_parent_dir(const char *path, struct errmsg *msg)
 {
     char *dir = parent_dir(path);
-    int err = file_sync_dir(dir, msg);
+    int err = sync_dir_with(dir, path, msg);
 
     free(dir);
     return err;
@@ -194,19 +231,9 @@ int file_remove_durably(const char *path, struct errmsg *msg)
     return err < 0 ? err : sync_parent_dir(path, msg);
 }
 
-/* A file's name is stored in its directory, so an fsync of the file alone does
- * not make the name durable. */
 int file_sync_dir(const char *path, struct errmsg *msg)
 {
-    int fd = open_retrying(path, O_RDONLY | O_DIRECTORY, 0);
-    int err = 0;
-
-    if (fd < 0)
-        return err_errno(msg, errno, "open %s", path);
-    if (fsync(fd) != 0)
-        err = err_errno(msg, errno, "fsync %s", path);
-    (void)close(fd);
-    return err;
+    return sync_dir_with(path, NULL, msg);
 }
 
 int file_sync_if_possible(const char *path, struct errmsg *msg)

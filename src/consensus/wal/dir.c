@@ -99,61 +99,6 @@ int wal_fd_sync_dir(int dir_fd, const char *dir, struct errmsg *msg)
     return 0;
 }
 
-/* Syncs the parent directory, which makes the entry of a new directory
- * durable. */
-static int sync_parent_of(char *path, struct errmsg *msg)
-{
-    char *slash = strrchr(path, '/');
-    const char *parent = ".";
-
-    if (slash == path)
-        parent = "/";
-    else if (slash != NULL)
-        parent = path;
-    if (slash != NULL && slash != path)
-        *slash = '\0';
-    int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    int err = fd < 0 ? err_errno(msg, errno, "%s", parent)
-                     : wal_fd_sync_dir(fd, parent, msg);
-    if (fd >= 0)
-        (void)close(fd);
-    if (slash != NULL && slash != path)
-        *slash = '/';
-    return err;
-}
-
-static int make_one(char *path, struct errmsg *msg)
-{
-    if (mkdir(path, 0700) == 0)
-        return sync_parent_of(path, msg);
-    if (errno == EEXIST)
-        return 0;
-    return err_errno(msg, errno, "%s: mkdir", path);
-}
-
-int wal_dir_make(const char *dir, struct errmsg *msg)
-{
-    char *path = mem_strdup(dir);
-    size_t len = strlen(path);
-    int err = 0;
-
-    while (len > 1 && path[len - 1] == '/')
-        path[--len] = '\0';
-    /* Creates each missing component of the path in order, and syncs its
-     * parent. */
-    for (char *p = path + 1; *p && err == 0; p++) {
-        if (*p != '/')
-            continue;
-        *p = '\0';
-        err = make_one(path, msg);
-        *p = '/';
-    }
-    if (err == 0)
-        err = make_one(path, msg);
-    free(path);
-    return err;
-}
-
 /* ---- files --------------------------------------------------------------- */
 
 int wal_fd_lock(int fd, const char *path, struct errmsg *msg)

@@ -23,9 +23,6 @@ void wal_name_print(char out[WAL_NAME_SIZE], struct wal_name name);
 int wal_dir_list(const char *dir, struct wal_name **names, size_t *count,
                  struct errmsg *msg);
 
-/* Durably creates the directory and its parents, with mode 0700. */
-int wal_dir_make(const char *dir, struct errmsg *msg);
-
 /* Calls fsync on the directory. `dir` is only for the error message. */
 int wal_fd_sync_dir(int dir_fd, const char *dir, struct errmsg *msg);
 

@@ -1,6 +1,7 @@
 /* Creates, opens and closes a WAL. */
 #include "chorad/wal.h"
 #include "chorad/base/check.h"
+#include "chorad/base/file.h"
 #include "chorad/base/log.h"
 #include "chorad/base/rare.h"
 #include "internal.h"
@@ -163,7 +164,7 @@ int wal_create(struct wal **out, const char *dir,
         err = err_set(msg, ERR_EXISTS,
                       "%s: a WAL already exists; use an empty directory", dir);
     if (err == 0)
-        err = wal_dir_make(dir, msg);
+        err = file_make_dirs(dir, msg);
     if (err == 0)
         err = new_wal(&wal, dir, options, msg);
     if (err < 0)
