@@ -183,6 +183,32 @@ static const char *port_colon(const struct parts *parts)
     return colon;
 }
 
+/* Decodes the zone of "fe80::1%25eth0" in place (RFC 6874). A zone after a bare
+ * '%' is taken as it is. */
+static void decode_zone(char *host)
+{
+    char *out = strchr(host, '%');
+    const char *in = out;
+
+    if (in == NULL || strncmp(in, "%25", 3) != 0 || in[3] == '\0')
+        return;
+    for (; *in != '\0'; out++) {
+        long code = 0;
+
+        if (in[0] == '%' && isxdigit((unsigned char)in[1]) &&
+            isxdigit((unsigned char)in[2]))
+            code = strtol((const char[]){in[1], in[2], '\0'}, NULL, 16);
+        /* The host is copied into log lines, so it must stay printable. */
+        if (code > ' ' && code < 0x7f) {
+            *out = (char)code;
+            in += 3;
+        } else {
+            *out = *in++;
+        }
+    }
+    *out = '\0';
+}
+
 static void take_host_port(struct url *url, const struct parts *parts,
                            const char *colon)
 {
@@ -201,6 +227,7 @@ static void take_host_port(struct url *url, const struct parts *parts,
         host_len -= 2;
     }
     url->host = mem_printf("%.*s", (int)host_len, host);
+    decode_zone(url->host);
 }
 
 static int take_url(struct url *url, const char *text, struct errmsg *msg)
@@ -268,8 +295,9 @@ char *url_authority(const struct url *url)
 {
     if (url_is_unix(url))
         return mem_strdup("localhost");
-    return mem_printf(strchr(url->host, ':') != NULL ? "[%s]:%d" : "%s:%d",
-                      url->host, url->port);
+    /* A zone has a meaning only on this host, so it is not sent (RFC 6874). */
+    return mem_printf(strchr(url->host, ':') != NULL ? "[%.*s]:%d" : "%.*s:%d",
+                      (int)strcspn(url->host, "%"), url->host, url->port);
 }
 
 static void push_url(struct url_list *urls, struct url url)

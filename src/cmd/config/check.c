@@ -1,6 +1,7 @@
 /* Validates the settings without I/O. */
 #include "internal.h"
 
+#include "chorad/base/address.h"
 #include "chorad/base/duration.h"
 #include "chorad/base/mem.h"
 #include "chorad/base/units.h"
@@ -9,7 +10,6 @@
 #include "chorad/tls.h"
 #include "rotation.h"
 
-#include <arpa/inet.h>
 #include <ctype.h>
 #include <stdlib.h>
 #include <string.h>
@@ -21,10 +21,9 @@
 
 static bool is_ip(const char *host)
 {
-    unsigned char addr[sizeof(struct in6_addr)];
+    char text[ADDRESS_TEXT_MAX];
 
-    return inet_pton(AF_INET, host, addr) == 1 ||
-           inet_pton(AF_INET6, host, addr) == 1;
+    return address_normal(host, text, sizeof(text));
 }
 
 /* Checks the host and port of each URL to listen on. */

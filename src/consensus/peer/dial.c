@@ -6,6 +6,7 @@
  */
 #include "conn_state.h"
 
+#include "chorad/base/address.h"
 #include "chorad/base/check.h"
 #include "chorad/base/queue.h"
 #include "conn_tls.h"
@@ -202,6 +203,9 @@ static bool add_address(struct dial *dial, const char *text)
     bool numeric = uv_ip4_addr(text, dial->port, &address->in4) == 0 ||
                    uv_ip6_addr(text, dial->port, &address->in6) == 0;
 
+    /* libuv knows only the names of interfaces, not their indexes. */
+    if (numeric && address->any.sa_family == AF_INET6)
+        address->in6.sin6_scope_id = address_scope(text);
     dial->address_count += numeric;
     return numeric;
 }

@@ -2,6 +2,7 @@
  * certificate. */
 #include "internal.h"
 
+#include "chorad/base/address.h"
 #include "chorad/base/quote.h"
 
 #include <arpa/inet.h>

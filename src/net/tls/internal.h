@@ -245,9 +245,6 @@ char *list_quote(const struct tls_list *list);
 
 /* ---- names.c ------------------------------------------------------------- */
 
-/* Normalizes an IP address to Go's format. False if `text` is not an
- * address. */
-bool address_normal(const char *text, char *out, size_t size);
 /* Matches `host` by Go's rules (source: crypto/x509, VerifyHostname).
  * ERR_INVALID with Go's message. */
 int names_check_host(const struct tls_identity *identity, const char *host,

@@ -2,6 +2,7 @@
  * self-signed certificates. */
 #include "internal.h"
 
+#include "chorad/base/address.h"
 #include "chorad/base/check.h"
 #include "chorad/base/clock.h"
 
@@ -92,7 +93,10 @@ static void add_uses(X509 *cert, X509V3_CTX *ctx, unsigned uses)
 static GENERAL_NAME *make_name(const char *host)
 {
     GENERAL_NAME *name = GENERAL_NAME_new();
-    ASN1_OCTET_STRING *address = a2i_IPADDRESS(host);
+    char normal[ADDRESS_TEXT_MAX];
+    /* A certificate has no place for the zone of an address. */
+    ASN1_OCTET_STRING *address = a2i_IPADDRESS(
+        address_normal(host, normal, sizeof(normal)) ? normal : host);
     ASN1_IA5STRING *text;
 
     CHECK(name != NULL);

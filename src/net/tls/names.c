@@ -2,6 +2,8 @@
  * the client's address. Does no I/O. */
 #include "internal.h"
 
+#include "chorad/base/address.h"
+
 #include <arpa/inet.h>
 #include <stdlib.h>
 #include <string.h>
@@ -12,22 +14,6 @@
 #define NAMES_REPORTED 100
 
 /* ---- addresses ----------------------------------------------------------- */
-
-bool address_normal(const char *text, char *out, size_t size)
-{
-    struct in_addr v4;
-    struct in6_addr v6;
-
-    if (inet_pton(AF_INET, text, &v4) == 1)
-        return inet_ntop(AF_INET, &v4, out, (socklen_t)size) != NULL;
-    if (inet_pton(AF_INET6, text, &v6) != 1)
-        return false;
-    /* Go treats an IPv4-mapped address as the IPv4 address. */
-    if (IN6_IS_ADDR_V4MAPPED(&v6))
-        return inet_ntop(AF_INET, &v6.s6_addr[12], out, (socklen_t)size) !=
-               NULL;
-    return inet_ntop(AF_INET6, &v6, out, (socklen_t)size) != NULL;
-}
 
 static bool list_has(const struct tls_list *list, const char *text)
 {

@@ -3,6 +3,7 @@
  * writes directly to the connection's output. */
 #include "internal.h"
 
+#include "chorad/base/address.h"
 #include "chorad/base/check.h"
 
 #include <arpa/inet.h>
