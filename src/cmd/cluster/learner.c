@@ -3,6 +3,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
+#include "chorad/base/url_compare.h"
 #include "rpc_auth.pb-c.h"
 
 #include <inttypes.h>
@@ -14,7 +15,7 @@
 static bool has_peer_url(const Etcdserverpb__Member *member, const char *url)
 {
     for (size_t i = 0; i < member->n_peerurls; i++)
-        if (strcmp(member->peerurls[i], url) == 0)
+        if (url_same(member->peerurls[i], url))
             return true;
     return false;
 }

@@ -3,55 +3,43 @@
 #include "internal.h"
 
 #include "chorad/base/mem.h"
-#include "chorad/base/url.h"
+#include "chorad/base/url_compare.h"
 #include "chorad/config.h"
 #include "legacy.h"
 
-#include <arpa/inet.h>
 #include <netdb.h>
 #include <stdlib.h>
 #include <string.h>
 #include <time.h>
 
-/* Writes an IP address in its canonical form, and copies a host name
- * unchanged. */
-static void normal_host(const char *host, char *out, size_t size)
+/* Returns the first URL of `a` that equals none of `b`, or NULL. */
+static const struct url *find_unmatched(const struct url_list *a,
+                                        const struct url_list *b)
 {
-    unsigned char addr[sizeof(struct in6_addr)];
+    for (size_t i = 0; i < a->n; i++) {
+        size_t j = 0;
 
-    if (inet_pton(AF_INET, host, addr) == 1)
-        (void)inet_ntop(AF_INET, addr, out, (socklen_t)size);
-    else if (inet_pton(AF_INET6, host, addr) == 1)
-        (void)inet_ntop(AF_INET6, addr, out, (socklen_t)size);
-    else
-        (void)snprintf(out, size, "%s", host);
+        while (j < b->n && !url_same(a->items[i].text, b->items[j].text))
+            j++;
+        if (j == b->n)
+            return &a->items[i];
+    }
+    return NULL;
 }
 
-static bool same_url(const struct url *a, const struct url *b)
-{
-    char left[NI_MAXHOST];
-    char right[NI_MAXHOST];
-
-    if (a->scheme != b->scheme || a->port != b->port)
-        return false;
-    normal_host(a->host, left, sizeof(left));
-    normal_host(b->host, right, sizeof(right));
-    return strcmp(left, right) == 0;
-}
-
-/* Compares the lists item by item. Both must be sorted and have the same
- * length. */
+/* Compares the lists in any order. Both must have the same length. */
 static bool have_same_addresses(const struct url_list *a,
                                 const struct url_list *b, struct errmsg *msg)
 {
-    for (size_t i = 0; i < a->n; i++) {
-        if (!same_url(&a->items[i], &b->items[i])) {
-            err_set(msg, ERR_INVALID, "resolved urls: \"%s\" != \"%s\"",
-                    a->items[i].text, b->items[i].text);
-            return false;
-        }
-    }
-    return true;
+    const struct url *left = find_unmatched(a, b);
+    const struct url *right = find_unmatched(b, a);
+
+    if (left == NULL && right == NULL)
+        return true;
+    err_set(msg, ERR_INVALID, "resolved urls: \"%s\" != \"%s\"",
+            (left != NULL ? left : a->items)->text,
+            (right != NULL ? right : b->items)->text);
+    return false;
 }
 
 /* Replaces the URL's host name with its IP address. */
@@ -64,7 +52,6 @@ static int resolve_url(struct url *url, const struct config_resolver *resolver,
     /* localhost isn't looked up (source: etcd's pkg/netutil). */
     if (url_is_unix(url) || strcmp(url->host, "localhost") == 0)
         return 0;
-    normal_host(url->host, address, sizeof(address));
     /* The lookup is retried: when all members start together, DNS may not have
      * their names yet. */
     for (int i = 0; resolver->resolve(resolver->arg, url->host, address,
@@ -95,8 +82,6 @@ static int resolve_copy(struct url_list *out, const struct url_list *urls,
         urls_add(out, &urls->items[i]);
         err = resolve_url(&out->items[i], resolver, msg);
     }
-    /* The addresses may sort differently than the names did. */
-    urls_sort(out);
     return err;
 }
 
@@ -174,7 +159,7 @@ static char *missing_urls(const struct url_list *a, const struct url_list *b,
         bool found = false;
 
         for (size_t j = 0; j < b->n; j++)
-            found = found || strcmp(a->items[i].text, b->items[j].text) == 0;
+            found = found || url_same(a->items[i].text, b->items[j].text);
         if (!found)
             urls_add(&missing, &a->items[i]);
     }

@@ -8,6 +8,7 @@
 
 #include "chorad/base/clock.h"
 #include "chorad/base/units.h"
+#include "chorad/base/url_compare.h"
 #include "cmd/resize.h"
 #include "rpc_cluster.pb-c.h"
 #include "rpc_maintenance.pb-c.h"
@@ -45,7 +46,7 @@ static size_t number_of_member(const struct resize *r,
 {
     for (size_t n = 0; n < NUMBERS_MAX; n++)
         for (size_t i = 0; i < member->n_peerurls; i++)
-            if (strcmp(member->peerurls[i], r->urls[n]) == 0)
+            if (url_same(member->peerurls[i], r->urls[n]))
                 return n;
     return NUMBERS_MAX;
 }

@@ -1,6 +1,8 @@
 /* Asks the peers about this member at startup, before the transport is open. */
 #include "internal.h"
 
+#include "chorad/base/url_compare.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,7 +24,7 @@ struct peer_urls {
 static bool has_url(const char *const *urls, size_t n, const char *url)
 {
     for (size_t i = 0; i < n && urls[i] != NULL; i++)
-        if (strcmp(urls[i], url) == 0)
+        if (url_same(urls[i], url))
             return true;
     return false;
 }

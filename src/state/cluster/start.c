@@ -76,19 +76,13 @@ static int compare_started(const void *a, const void *b)
 static const struct cluster_member *counterpart(const struct cluster_list *list,
                                                 const struct cluster_member *of)
 {
-    const struct cluster_member *named = NULL;
+    const struct cluster_member *found =
+        cluster_member_at(list->members, list->n, of->peer_urls);
 
-    for (size_t i = 0; i < list->n; i++) {
-        const struct cluster_member *m = &list->members[i];
-
-        for (char **a = m->peer_urls; *a != NULL; a++)
-            for (char **b = of->peer_urls; *b != NULL; b++)
-                if (strcmp(*a, *b) == 0)
-                    return m;
-        if (strcmp(m->name, of->name) == 0)
-            named = m;
-    }
-    return named;
+    for (size_t i = 0; i < list->n && found == NULL; i++)
+        if (strcmp(list->members[i].name, of->name) == 0)
+            found = &list->members[i];
+    return found;
 }
 
 /* Appends the member in the syntax of --initial-cluster. An added member has no

@@ -3,24 +3,43 @@
  * member with the same peer URLs add itself. */
 #include "internal.h"
 
+#include "chorad/base/url_compare.h"
+
 #include <stdlib.h>
 
-static bool urls_overlap(char *const *a, char *const *b)
+typedef bool (*url_test)(const char *a, const char *b);
+
+static bool is_same_text(const char *a, const char *b)
+{
+    return strcmp(a, b) == 0;
+}
+
+static bool urls_overlap(char *const *a, char *const *b, url_test same)
 {
     for (; *a != NULL; a++)
         for (char *const *url = b; *url != NULL; url++)
-            if (strcmp(*a, *url) == 0)
+            if (same(*a, *url))
                 return true;
     return false;
 }
 
+static struct cluster_member *first_at(struct cluster_member *members, size_t n,
+                                       char *const *urls, url_test same)
+{
+    for (size_t i = 0; i < n; i++)
+        if (urls_overlap(members[i].peer_urls, urls, same))
+            return &members[i];
+    return NULL;
+}
+
+/* Two members can be registered under different spellings of one address, so
+ * the identical text takes precedence. */
 struct cluster_member *cluster_member_at(struct cluster_member *members,
                                          size_t n, char *const *urls)
 {
-    for (size_t i = 0; i < n; i++)
-        if (urls_overlap(members[i].peer_urls, urls))
-            return &members[i];
-    return NULL;
+    struct cluster_member *found = first_at(members, n, urls, is_same_text);
+
+    return found != NULL ? found : first_at(members, n, urls, url_same);
 }
 
 const struct cluster_member *cluster_find_at(const struct cluster *cluster,
@@ -29,8 +48,18 @@ const struct cluster_member *cluster_find_at(const struct cluster *cluster,
     return cluster_member_at(cluster->members, cluster->len, urls);
 }
 
+/* For registered URLs. Applying an entry uses this, so it must compare them as
+ * every release does. */
 static struct cluster_member *vacancy_at(const struct cluster *cluster,
                                          char *const *urls)
+{
+    return first_at(cluster->vacancies.members, cluster->vacancies.n, urls,
+                    is_same_text);
+}
+
+/* For the URLs that a joiner advertises. */
+static struct cluster_member *vacancy_for(const struct cluster *cluster,
+                                          char *const *urls)
 {
     return cluster_member_at(cluster->vacancies.members, cluster->vacancies.n,
                              urls);
@@ -109,8 +138,8 @@ enum cluster_seat cluster_seat_at(const struct cluster *cluster,
     const struct cluster_member *holder = cluster_find_at(cluster, urls);
 
     if (holder == NULL)
-        return vacancy_at(cluster, urls) != NULL ? CLUSTER_SEAT_USED
-                                                 : CLUSTER_SEAT_NONE;
+        return vacancy_for(cluster, urls) != NULL ? CLUSTER_SEAT_USED
+                                                  : CLUSTER_SEAT_NONE;
     return holder->client_urls[0] != NULL || is_rejoin_learner(holder) ||
                    (has_run && holder->name[0] != '\0')
                ? CLUSTER_SEAT_USED
@@ -154,7 +183,7 @@ struct cluster_rejoin cluster_rejoin_step(const struct cluster *cluster,
                                    cluster_find_at(cluster, joiner->peer_urls)};
     if (next.member == NULL)
         next = (struct cluster_rejoin){CLUSTER_REJOIN_ADD,
-                                       vacancy_at(cluster, joiner->peer_urls)};
+                                       vacancy_for(cluster, joiner->peer_urls)};
     if (next.member == NULL || cluster_is_removed(cluster, joiner->id))
         return (struct cluster_rejoin){CLUSTER_REJOIN_REFUSE, NULL};
     return check_other_learners(cluster, next, max_learners);
@@ -164,11 +193,15 @@ int cluster_start_rejoin(struct cluster_start *start,
                          const struct cluster_list *members,
                          uint64_t cluster_id, char *const *own_urls)
 {
+    const struct cluster_member *former =
+        cluster_member_at(members->members, members->n, own_urls);
     struct cluster_list list = {
         mem_zalloc((members->n + 1) * sizeof(*list.members)), 0};
 
     for (size_t i = 0; i < members->n; i++)
-        if (!urls_overlap(members->members[i].peer_urls, own_urls))
+        if (&members->members[i] != former &&
+            !urls_overlap(members->members[i].peer_urls, own_urls,
+                          is_same_text))
             list.members[list.n++] = cluster_member_copy(&members->members[i]);
     if (list.n == 0 || cluster_id == 0) {
         cluster_list_close(&list);

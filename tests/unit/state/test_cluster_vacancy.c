@@ -151,6 +151,22 @@ static void test_unpublished_voter_is_used_if_host_has_data(void **state)
     cluster_close(c);
 }
 
+/* Lookups accept any spelling, but applying an entry compares the text. */
+static void test_other_spelling(void **state)
+{
+    char *upper_b[] = {(char[]){"http://B.:1"}, NULL};
+    struct cluster *c = three_voters(*state);
+
+    assert_int_equal(cluster_find_at(c, upper_b)->id, 2);
+    add_at(c, 4, upper_b, false, "");
+    assert_int_equal(cluster_find_at(c, upper_b)->id, 4);
+    assert_int_equal(cluster_find_at(c, url_b)->id, 2);
+    apply_change(c, CLUSTER_REMOVE, 2, CLUSTER_VACATE);
+    apply_change(c, CLUSTER_REMOVE, 4, "");
+    assert_int_equal(step_for(c, 7, upper_b), CLUSTER_REJOIN_ADD);
+    cluster_close(c);
+}
+
 #define WITH_STORE(f) cmocka_unit_test_setup_teardown(f, setup, teardown)
 
 int main(void)
@@ -158,6 +174,7 @@ int main(void)
     const struct CMUnitTest tests[] = {
         WITH_STORE(test_every_step_survives_a_restart),
         WITH_STORE(test_operator_removal_is_final),
+        WITH_STORE(test_other_spelling),
         WITH_STORE(test_voter_lost_twice_becomes_voter),
         WITH_STORE(test_operator_learner_stays_learner),
         WITH_STORE(test_unpublished_voter_is_used_if_host_has_data),
