@@ -38,6 +38,7 @@
     X(REVISION, "etcd_debugging_mvcc_current_revision", MAX, "")               \
     X(COMPACTED, "etcd_debugging_mvcc_compact_revision", MAX, "")              \
     X(DIALED_STREAMS, "chorad_peer_dialed_streams", MAX, "")                   \
+    X(URLS_MATCH, "chorad_peer_urls_match", MAX, "")                           \
     X(PACKAGED, "chorad_packaged_service", MAX, "")                            \
     X(DATA_FREE, "chorad_disk_free_bytes", MAX, "\"data\"")                    \
     X(DATA_DISK, "chorad_disk_size_bytes", MAX, "\"data\"")                    \

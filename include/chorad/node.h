@@ -238,8 +238,6 @@ struct auth *node_auth(struct node *node);
 /* Loop only. Installing a snapshot replaces both, so do not keep the pointers. */
 struct lessor *node_lessor(struct node *node);
 struct cluster *node_cluster(struct node *node);
-/* Returns whether this member advertises none of its registered peer URLs. */
-bool node_peer_url_differs(const struct node *node);
 /* Returns whether another member has connected to this one since startup. */
 bool node_was_dialed(const struct node *node);
 

@@ -193,6 +193,12 @@ void peers_keep_process(struct peers *peers, uint64_t id, uint64_t process_id);
 /* While suspended, this member dials no streams, and those that it has dialed are closed. */
 void peers_suspend(struct peers *peers, bool suspended);
 
+/* Sets *same to whether the URLs have the same scheme and port, and their hosts share an
+ * address. Never blocks: ERR_AGAIN until the host names have been resolved. A name that
+ * cannot be resolved has no address. */
+int peers_compare_urls(struct peers *peers, const char *a, const char *b,
+                       bool *same);
+
 /* Returns the time (monotonic ns) since which the member has been continuously
  * reachable, or 0 if it is unreachable. */
 uint64_t peers_active_since(const struct peers *peers, uint64_t id);

@@ -195,11 +195,6 @@ bool node_has_caught_up(const struct node *node)
     return atomic_load_explicit(&node->members.caught_up, memory_order_acquire);
 }
 
-bool node_peer_url_differs(const struct node *node)
-{
-    return node->members.url_unregistered;
-}
-
 bool node_was_dialed(const struct node *node)
 {
     return node->members.was_dialed;

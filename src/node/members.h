@@ -19,6 +19,7 @@ struct members_metrics {
     struct metric *late_heartbeats;
     struct metric *identity_conflicts;
     struct metric *promoted;
+    struct metric *urls_match;
     struct raft_ids shown_ids; /* the ids that have metric series */
     char *shown_version;
 };
@@ -82,7 +83,7 @@ struct members {
     struct claim divergence_claim;
     struct heard_member heard[IDENTITY_MEMBERS_MAX];
     size_t heard_count;
-    bool url_unregistered;
+    bool url_unregistered; /* advertised.c */
     bool was_dialed; /* another member has opened a stream since startup */
 
     /* processes.c, own_url.c */

@@ -104,16 +104,11 @@ func swapFollowerVolumes(t *testing.T, cluster *harness.Cluster) (leads, a, b *h
 func TestStartupReportsWrongPeerURL(t *testing.T) {
 	t.Parallel()
 	leads, a, b := swapFollowerVolumes(t, clusterWithKey(t, false))
-	reports := func(s *harness.Server) bool {
-		status, err := memberStatus(s)
-		return err == nil && strings.Contains(strings.Join(status.Errors, "\n"), "peer URL")
-	}
-	for _, s := range []*harness.Server{a, b} {
-		awaitCondition(t, s, "Status reports the peer URL", func() bool { return reports(s) })
-		awaitLogs(t, "peer URL differs from the registered one", s)
-	}
-	if reports(leads) {
-		t.Error("a member at its registered peer URL reports an error")
+	const warning = "peer URL differs from the registered one"
+	awaitLogs(t, warning, a)
+	awaitLogs(t, warning, b)
+	if strings.Contains(leads.Log(), warning) {
+		t.Error("a member at its registered peer URL logs the warning")
 	}
 }
 

@@ -22,6 +22,7 @@ struct resolver_entry {
     enum dns_kind kind;
     char *subject;
     bool running;
+    bool refresh; /* a query is wanted even without a caller */
     bool has_result;
     struct resolved result;
     struct net_timer no_thread; /* fails the query from the loop */
@@ -82,8 +83,9 @@ static void start_queries(struct resolver *resolver)
 
         if (resolver->running == RUNNING_MAX)
             return;
-        if (e->running || list_is_empty(&e->waiting))
+        if (e->running || (list_is_empty(&e->waiting) && !e->refresh))
             continue;
+        e->refresh = false;
         e->running = true;
         e->status = DNS_FAILED;
         resolver->running++;
@@ -205,8 +207,9 @@ const struct resolved *resolver_cached(const struct resolver *resolver,
     return e != NULL && e->has_result ? &e->result : NULL;
 }
 
-void resolver_ask(struct resolver *resolver, struct resolver_wait *wait,
-                  enum dns_kind kind, const char *subject)
+/* Returns the entry, which becomes the most recently used one. */
+static struct resolver_entry *use_entry(struct resolver *resolver,
+                                        enum dns_kind kind, const char *subject)
 {
     struct resolver_entry *e = find_entry(resolver, kind, subject);
 
@@ -215,10 +218,25 @@ void resolver_ask(struct resolver *resolver, struct resolver_wait *wait,
     else
         e = new_entry(resolver, kind, subject);
     list_add(&resolver->entries, &e->link);
+    return e;
+}
+
+void resolver_ask(struct resolver *resolver, struct resolver_wait *wait,
+                  enum dns_kind kind, const char *subject)
+{
     wait->waiting = true;
-    list_add(&e->waiting, &wait->link);
+    list_add(&use_entry(resolver, kind, subject)->waiting, &wait->link);
     start_queries(resolver);
     evict_idle_entries(resolver);
+}
+
+void resolver_refresh(struct resolver *resolver, enum dns_kind kind,
+                      const char *subject)
+{
+    struct resolver_entry *e = use_entry(resolver, kind, subject);
+
+    e->refresh = !e->running;
+    start_queries(resolver);
 }
 
 void resolver_cancel(struct resolver_wait *wait)

@@ -47,6 +47,9 @@ const struct resolved *resolver_cached(const struct resolver *resolver,
 /* Starts a query, or joins the one in flight. */
 void resolver_ask(struct resolver *resolver, struct resolver_wait *wait,
                   enum dns_kind kind, const char *subject);
+/* Starts a query for the cache, unless one is in flight. Cached results stay valid. */
+void resolver_refresh(struct resolver *resolver, enum dns_kind kind,
+                      const char *subject);
 /* `done` is not called. Has no effect on a caller that is not waiting. */
 void resolver_cancel(struct resolver_wait *wait);
 

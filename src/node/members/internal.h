@@ -34,6 +34,11 @@ void members_await_own_url(struct members *members);
 /* Call on every tick. */
 void members_check_own_url(struct members *members);
 
+/* ---- advertised.c ---- */
+
+/* Call on every tick, once the membership is current. */
+void members_check_advertised(struct members *members);
+
 /* ---- standing.c ---- */
 
 /* Takes this process out of Raft and refuses clients, or ends that. */

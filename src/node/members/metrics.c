@@ -116,6 +116,10 @@ void members_metrics_open(struct members *members)
                        "The total number of successful learner promotions "
                        "while this member is leader.",
                        NULL, 0);
+    m->urls_match = metric_gauge(
+        "chorad_peer_urls_match",
+        "1 if the advertised peer URLs name the registered addresses.", NULL,
+        0);
     metric_read(METRIC_GAUGE, "etcd_server_is_learner",
                 "Whether or not this member is a learner. 1 if is, 0 "
                 "otherwise.",

@@ -214,29 +214,6 @@ bool members_is_silent(const struct members *members, uint64_t id)
 
 /* ---- the peer URL ---- */
 
-static void check_peer_url(struct members *members)
-{
-    const struct cluster *cluster = members->domain->cluster;
-    const struct cluster_member *self =
-        cluster_find(cluster, members->domain->member_id);
-    const struct cluster_member *holder = cluster_find_at(
-        cluster, (char *const *)(uintptr_t)members->config->peer_urls);
-    bool differs = self != NULL && holder != self;
-
-    if (differs && !members->url_unregistered)
-        log_warn(
-            "this member's peer URL differs from the registered one",
-            LOG_STR("advertised-peer-url", members->config->peer_urls[0]),
-            LOG_STR("registered-peer-url",
-                    self->peer_urls[0] != NULL ? self->peer_urls[0] : ""),
-            LOG_HEX("member-registered-there", holder != NULL ? holder->id : 0),
-            LOG_STR("remedy",
-                    "check that the data directory belongs to this host; "
-                    "correct --initial-advertise-peer-urls, or run "
-                    "`etcdctl member update`"));
-    members->url_unregistered = differs;
-}
-
 /* A proxy may add or remove TLS, so differing schemes are no error once another
  * member has connected. */
 const char *members_listener_mismatch(const struct members *members)
@@ -274,6 +251,5 @@ void members_check_standing(struct members *members, bool published)
         return;
     atomic_store(&members->caught_up, true);
     check_wal_is_complete(members);
-    if (!members->config->peer_urls_unset)
-        check_peer_url(members);
+    members_check_advertised(members);
 }

@@ -97,6 +97,12 @@ bool doctor_list_has(const char *list, const char *item);
 /* Ignores the order. */
 bool doctor_lists_equal(const char *a, const char *b);
 
+/* ---- url_rules.c ---- */
+
+/* Like the two above, for lists of URLs in any spelling. */
+bool doctor_urls_have(const char *list, const char *urls);
+bool doctor_urls_equal(const char *a, const char *b);
+
 /* ---- sets.c ---- */
 
 /* Bit i stands for the cluster's members[i]. */

@@ -118,7 +118,8 @@ bool member_lags(const struct diagnosis *d, const struct doctor_member *member)
 }
 
 /* A member that has not set --initial-advertise-peer-urls reports the default
- * URL, so that URL does not count as a mismatch. */
+ * URL, so that URL does not count as a mismatch. Only the member can compare a
+ * host name with an address, because doctor may have another view of DNS. */
 bool member_is_misregistered(const struct doctor_member *member)
 {
     const char *advertised = member->advertised_peer_urls.text;
@@ -126,7 +127,8 @@ bool member_is_misregistered(const struct doctor_member *member)
 
     return advertised[0] != '\0' && registered[0] != '\0' &&
            strcmp(advertised, DEFAULT_PEER_URL) != 0 &&
-           !doctor_lists_equal(advertised, registered);
+           !(member->facts[DOCTOR_URLS_MATCH] > 0) &&
+           !doctor_urls_equal(advertised, registered);
 }
 
 static bool may_fail_to_start(const double *facts)

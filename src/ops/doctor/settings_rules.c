@@ -138,6 +138,24 @@ static const char *initial_entries(struct diagnosis *d,
     return entries;
 }
 
+/* Returns the URLs that the value of --initial-cluster lists under `name`, or
+ * all of them if that is NULL. */
+static const char *initial_urls(struct diagnosis *d, const char *initial,
+                                const char *name)
+{
+    char *rest = arena_dup(&d->arena, initial, strlen(initial) + 1);
+    const char *urls = "";
+
+    while (rest != NULL) {
+        char *url = strsep(&rest, ",");
+        const char *listed = strsep(&url, "=");
+
+        if (url != NULL && (name == NULL || strcmp(listed, name) == 0))
+            urls = diagnosis_format(d, "%s,%s", urls, url);
+    }
+    return urls;
+}
+
 /* Returns the reason why the member could not rejoin the cluster with an empty
  * data directory, or NULL. */
 static const char *rejoin_obstacle(struct diagnosis *d)
@@ -149,20 +167,19 @@ static const char *rejoin_obstacle(struct diagnosis *d)
     const struct doctor_member *other;
 
     if (advertised[0] != '\0' &&
-        !doctor_lists_equal(advertised, member->peer_urls.text))
+        !doctor_urls_equal(advertised, member->peer_urls.text))
         return diagnosis_format(d, "it advertises %s, but is registered at %s",
                                 advertised, member->peer_urls.text);
     if (initial == NULL ||
         !diagnosis_setting_is(d, member, "cluster-dir", "") ||
         !diagnosis_setting_is(d, member, "discovery-srv", ""))
         return NULL;
-    if (!doctor_list_has(initial, initial_entries(d, member) + 1))
+    if (!doctor_urls_have(initial_urls(d, initial, diagnosis_name(d, member)),
+                          member->peer_urls.text))
         return "--initial-cluster does not list its own name and peer URL";
     while ((other = set_take(d, &others)) != NULL)
-        if (strstr(initial,
-                   diagnosis_format(d, "=%.*s",
-                                    (int)strcspn(other->peer_urls.text, ","),
-                                    other->peer_urls.text)) != NULL)
+        if (doctor_urls_have(initial_urls(d, initial, NULL),
+                             other->peer_urls.text))
             return NULL;
     return "--initial-cluster lists no other current member";
 }

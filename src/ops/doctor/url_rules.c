@@ -1,7 +1,39 @@
 /* Implements the rules for client and peer URLs. */
 #include "internal.h"
 
+#include "chorad/base/url_compare.h"
+
 #include <inttypes.h>
+#include <stdlib.h>
+
+bool doctor_urls_have(const char *list, const char *urls)
+{
+    char *copy = mem_strdup(list);
+    char *url = mem_printf("%.*s", (int)strcspn(urls, ","), urls);
+    bool found = false;
+
+    for (char *rest = copy; rest != NULL && !found;)
+        found = url_same(strsep(&rest, ","), url);
+    free(url);
+    free(copy);
+    return found;
+}
+
+static bool includes_urls(const char *list, const char *urls)
+{
+    while (doctor_urls_have(list, urls)) {
+        urls = strchr(urls, ',');
+        if (urls == NULL)
+            return true;
+        urls++;
+    }
+    return false;
+}
+
+bool doctor_urls_equal(const char *a, const char *b)
+{
+    return includes_urls(a, b) && includes_urls(b, a);
+}
 
 /* A dead endpoint is reported only if all members respond. Otherwise it
  * probably belongs to a member that is down. */
@@ -48,8 +80,8 @@ static const struct doctor_member *find_url_owner(const struct diagnosis *d)
 
     while ((other = set_take(d, &others)) != NULL)
         if (member_is_misregistered(other) &&
-            doctor_list_has(other->advertised_peer_urls.text,
-                            d->member->peer_urls.text))
+            doctor_urls_have(other->advertised_peer_urls.text,
+                             d->member->peer_urls.text))
             break;
     return other;
 }

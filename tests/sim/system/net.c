@@ -554,6 +554,14 @@ void peers_suspend(struct peers *peers, bool suspended)
     peers->suspended = suspended;
 }
 
+int peers_compare_urls(struct peers *peers, const char *a, const char *b,
+                       bool *same)
+{
+    (void)peers;
+    *same = strcmp(a, b) == 0;
+    return 0;
+}
+
 /* ---- sending ------------------------------------------------------------ */
 
 static void send_one(struct peers *peers, const struct raft_message *m)

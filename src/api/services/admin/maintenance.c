@@ -36,8 +36,9 @@ static char *alarm_text(const struct alarm *alarm, struct arena *arena)
     return arena_dup(arena, text, (size_t)len + 1);
 }
 
-/* Fills in the `errors` field, a list of strings. As in etcd, a missing leader
- * is listed first. */
+/* Fills in the `errors` field as etcd does: a missing leader, then the alarms.
+ * Nothing else belongs there, because cluster managers take any entry for a
+ * failed member. Advice goes to the server log and to doctor. */
 static void add_errors(struct services *services, struct arena *arena,
                        bool no_leader, Etcdserverpb__StatusResponse *out)
 {
@@ -47,16 +48,12 @@ static void add_errors(struct services *services, struct arena *arena,
 
     if (n > ALARMS_SHOWN)
         n = ALARMS_SHOWN;
-    out->errors = arena_alloc(arena, (n + 2) * sizeof(*out->errors));
+    out->errors = arena_alloc(arena, (n + 1) * sizeof(*out->errors));
     if (no_leader)
         out->errors[out->n_errors++] =
             (char *)(uintptr_t)err_text(ERR_NO_LEADER);
     for (size_t i = 0; i < n; i++)
         out->errors[out->n_errors++] = alarm_text(&alarms[i], arena);
-    if (node_peer_url_differs(services->node))
-        out->errors[out->n_errors++] =
-            (char *)(uintptr_t) "chorad: this member's peer URL differs from "
-                                "the registered one";
 }
 
 static int make_status(struct loop_job *job)
