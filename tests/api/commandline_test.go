@@ -51,7 +51,7 @@ func TestCommandLineMistakes(t *testing.T) {
 			t.Errorf("chorad %s: want status %d and %q: %+v", c.args, c.code, c.text, got)
 		}
 	}
-	got := runServer(t, []string{"ETCD_BACKUP_RETENTION=7"})
+	got := runServer(t, []string{"ETCD_BACKUP_RETENTION=7", "ETCD_BACKUP_URL=file://" + harness.TempDir(t)})
 	if !strings.Contains(got.Stderr, `parse error","advice":"Expected a duration such as`) {
 		t.Errorf("a variable gets no advice: %+v", got)
 	}

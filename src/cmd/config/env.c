@@ -17,6 +17,7 @@
 #include <unistd.h>
 
 #define PREFIX "ETCD_"
+#define VARIABLE_IGNORED "environment variable is ignored"
 
 const char *env_value(char *const env[], const char *name)
 {
@@ -65,6 +66,11 @@ static int set_from(const struct flag *flag, const char *name,
 
     mistake_check_value(config, "environment-variable", name, value);
     if (flag_set(flag, config, value, &why) < 0) {
+        if (env_tolerates_invalid(flag)) {
+            config_warn(config, VARIABLE_IGNORED, "environment-variable", name,
+                        "Its value is not valid for --%s.", flag->name);
+            return 0;
+        }
         text = quote_text(value);
         err_set(msg, ERR_INVALID, "invalid value %s for %s: %s", text, name,
                 why.text);
@@ -137,8 +143,7 @@ static void check_damaged_name(struct config *config, const char *entry)
         isalnum((unsigned char)start[-1]) || flag_of(start) == NULL)
         return;
     name = mem_printf("%.*s", (int)strcspn(start, "="), start);
-    config_warn(config, "environment variable is ignored",
-                "environment-variable", name,
+    config_warn(config, VARIABLE_IGNORED, "environment-variable", name,
                 "Remove the characters before its name, such as a byte order "
                 "mark or blanks.");
     free(name);
@@ -150,6 +155,7 @@ static int read_entry(const char *entry, const bool *by_flag,
 {
     const struct flag *flag = flag_of(entry);
     const char *value = strchr(entry, '=');
+    const char *ignored;
     char *name;
     int err = 0;
 
@@ -157,11 +163,16 @@ static int read_entry(const char *entry, const bool *by_flag,
         return 0;
     name = mem_printf("%.*s", (int)(value - entry), entry);
     value++;
+    ignored = flag != NULL ? env_ignored_because(flag, value, config) : NULL;
     /* ETCD_VERSION is ignored, because it would make every startup print the
      * version and exit. */
     if (flag != NULL && strcmp(flag->name, "version") == 0) {
         config_note(config, LOG_WARN, "cannot set special environment variable",
                     "variable", name);
+    } else if (ignored != NULL) {
+        if (value[0] != '\0')
+            config_warn(config, VARIABLE_IGNORED, "environment-variable", name,
+                        "%s", ignored);
     } else if (flag != NULL && by_flag[flag_index(flag)]) {
         err = conflict(config, name, msg);
         /* Container platforms set their own ETCD_* variables (ETCD_PORT,
@@ -176,6 +187,14 @@ static int read_entry(const char *entry, const bool *by_flag,
     return err;
 }
 
+static bool is_read_last(const char *entry)
+{
+    const struct flag *flag =
+        strncmp(entry, PREFIX, strlen(PREFIX)) == 0 ? flag_of(entry) : NULL;
+
+    return flag != NULL && env_depends_on_others(flag);
+}
+
 int env_read(char *const env[], struct config *config, struct errmsg *msg)
 {
     bool by_flag[CONFIG_FLAGS_MAX];
@@ -184,12 +203,15 @@ int env_read(char *const env[], struct config *config, struct errmsg *msg)
     /* The copy records only the command line's flags, so that variables do not
      * conflict with each other. */
     memcpy(by_flag, config->set, sizeof(by_flag));
-    for (; *env != NULL && err == 0; env++) {
-        if (strncmp(*env, PREFIX, strlen(PREFIX)) == 0)
-            err = read_entry(*env, by_flag, config, msg);
-        else
-            check_damaged_name(config, *env);
+    for (char *const *at = env; *at != NULL && err == 0; at++) {
+        if (strncmp(*at, PREFIX, strlen(PREFIX)) != 0)
+            check_damaged_name(config, *at);
+        else if (!is_read_last(*at))
+            err = read_entry(*at, by_flag, config, msg);
     }
+    for (char *const *at = env; *at != NULL && err == 0; at++)
+        if (is_read_last(*at))
+            err = read_entry(*at, by_flag, config, msg);
     return err;
 }
 

@@ -15,6 +15,14 @@ enum config_action args_read(int argc, char *const argv[],
  * line for unknown variables. */
 int env_read(char *const env[], struct config *config, struct errmsg *msg);
 
+/* Returns whether env_ignored_because needs the other settings for this flag. */
+bool env_depends_on_others(const struct flag *flag);
+/* Returns why the flag's variable is ignored, as a sentence, or NULL if it applies. */
+const char *env_ignored_because(const struct flag *flag, const char *value,
+                                const struct config *config);
+/* Returns whether an invalid value of the flag's variable is only a warning. */
+bool env_tolerates_invalid(const struct flag *flag);
+
 /* In the container image, sets the defaults for the settings that were not given.
  * ERR_INVALID for a setting or a volume of another image that would be ignored. */
 int image_apply_defaults(char *const env[], struct config *config,

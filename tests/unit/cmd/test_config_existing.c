@@ -430,7 +430,8 @@ static void test_units(void **state)
     assert_int_equal(config.auto_defrag_threshold_megabytes, 1);
     assert_int_equal(config.backup.retention_ns, SECOND_NS * 204 * 3600);
     assert_int_equal(config.scrub_interval_ns, 5 * SECOND_NS);
-    assert_int_equal(load(WORDS(), WORDS("ETCD_SCRUB_INTERVAL=200000d")),
+    assert_int_equal(load(WORDS(), WORDS("ETCD_BACKUP_RETENTION=200000d",
+                                         "ETCD_BACKUP_URL=file:///b")),
                      CONFIG_BAD_SETTING);
     expect("Expected a duration such as 30s, 10m, 12h or 7d");
 }
