@@ -6,6 +6,7 @@
 #include <fcntl.h>
 #include <inttypes.h>
 #include <libgen.h>
+#include <signal.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -293,6 +294,15 @@ int file_make_dirs(const char *path, struct errmsg *msg)
 #define TRUNCATE_STEP_BYTES ((off_t)1 << 20)
 #define TRUNCATE_PAUSE_NS (2 * NS_PER_MS)
 
+/* Linux grants a write lease only on a file that is open nowhere else. An open during the
+ * lease sends a signal, so one is chosen that is ignored by default. */
+static bool is_only_opener(int fd)
+{
+    return fcntl(fd, F_SETSIG, SIGURG) == 0 &&
+           fcntl(fd, F_SETLEASE, F_WRLCK) == 0 &&
+           fcntl(fd, F_SETLEASE, F_UNLCK) == 0;
+}
+
 /* Freeing a large file at once keeps the file system's journal busy, which
  * delays WAL syncs. */
 void file_truncate_gradually(int fd, const atomic_bool *stop)
@@ -300,9 +310,9 @@ void file_truncate_gradually(int fd, const atomic_bool *stop)
     struct timespec pause = {0, TRUNCATE_PAUSE_NS};
     struct stat st;
 
-    /* A file that still has a hard link may be part of a backup, so it must not
-     * be truncated. */
-    if (fstat(fd, &st) != 0 || st.st_nlink > 0)
+    /* A file that has a hard link or a reader may be part of a backup, so it
+     * must not be truncated. */
+    if (fstat(fd, &st) != 0 || st.st_nlink > 0 || !is_only_opener(fd))
         return;
     for (off_t size = st.st_size; size > TRUNCATE_STEP_BYTES;) {
         if (stop != NULL && atomic_load(stop))

@@ -60,7 +60,7 @@ int file_remove_durably(const char *path, struct errmsg *msg);
 /* Frees the blocks of a durably unlinked file in small steps with pauses,
  * because freeing a large file at once stalls other writes to the file system.
  * Blocks. Returns early once *stop is true (`stop` may be NULL); closing `fd`
- * then frees the rest. */
+ * then frees the rest. Does nothing if the file is open elsewhere. */
 void file_truncate_gradually(int fd, const atomic_bool *stop);
 
 /* Removes a file and frees it with file_truncate_gradually. Succeeds if it does

@@ -7,7 +7,12 @@
 #include "chorad/base/log.h"
 #include "chorad/base/pacing.h"
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
+#include <sys/mman.h>
+#include <unistd.h>
+
+#define UNMAP_STEP_BYTES ((uint64_t)1 << 20)
 
 struct retiree {
     struct retiree *next;
@@ -17,16 +22,33 @@ struct retiree {
     atomic_bool done;
 };
 
-/* Truncates the file while it is still mapped, so that its pages are also
- * unmapped gradually. Unmapping them all at once would block other threads that
- * map memory. */
+/* Unmapping all pages at once would block other threads that map memory. */
+static void unmap_gradually(struct store_env *env)
+{
+    uint64_t size = store_env_file_size(env);
+
+    if (store_map_open(env, STORE_FILE, NULL) < 0)
+        return;
+    for (uint64_t at = 0; at < size && at + UNMAP_STEP_BYTES <= env->map.len;
+         at += UNMAP_STEP_BYTES)
+        (void)madvise((void *)(env->map.data + at), UNMAP_STEP_BYTES,
+                      MADV_DONTNEED);
+}
+
+/* LMDB opens the file twice. It is closed first, because file_truncate_gradually spares a
+ * file that is open elsewhere. */
 static void give_blocks_back(const struct retiree *r)
 {
     int fd;
 
     CHECK(mdb_env_get_fd(r->env->mdb, &fd) == 0);
-    file_truncate_gradually(fd, &r->store->stop_retiring);
+    fd = fcntl(fd, F_DUPFD_CLOEXEC, 0);
+    unmap_gradually(r->env);
     store_env_close(r->env);
+    if (fd < 0)
+        return;
+    file_truncate_gradually(fd, &r->store->stop_retiring);
+    (void)close(fd);
 }
 
 static void *run_retiree(void *arg)

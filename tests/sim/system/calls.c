@@ -536,8 +536,14 @@ SIM_WRAP(int, fcntl, int fd, int command, ...)
     if (command == F_GETFL)
         return h->direct ? O_DIRECT : 0;
     if (command == F_OFD_SETLK || command == F_SETLK || command == F_SETLKW ||
-        command == F_GETFD || command == F_SETFD)
+        command == F_GETFD || command == F_SETFD || command == F_SETSIG ||
+        command == F_SETLEASE)
         return 0;
+    if (command == F_DUPFD_CLOEXEC) {
+        h->file->refs++;
+        return new_handle((struct handle){
+            .kind = HANDLE_FILE, .file = h->file, .path = mem_strdup(h->path)});
+    }
     CHECK(command == F_SETFL);
     va_start(args, command);
     flags = va_arg(args, int);

@@ -308,10 +308,24 @@ static void test_remove_slowly(void **state)
 
     assert_true(fd >= 0);
     assert_int_equal(ftruncate(fd, 20 << 20), 0);
+    assert_int_equal(close(fd), 0);
+    /* O_PATH does not count as a reader. */
+    fd = open(path, O_PATH);
     assert_int_equal(file_remove_slowly(path, NULL, NULL), 0);
     assert_false(file_exists(path));
     assert_in_range(size_of(fd), 0, 4 << 20);
     assert_int_equal(file_remove_slowly(path, NULL, NULL), 0);
+    assert_int_equal(close(fd), 0);
+}
+
+static void test_a_reader_keeps_the_contents(void **state)
+{
+    const char *path = in(*state, "large");
+    int fd = open(path, O_RDONLY | O_CREAT, 0600);
+
+    assert_int_equal(truncate(path, 20 << 20), 0);
+    assert_int_equal(file_remove_slowly(path, NULL, NULL), 0);
+    assert_int_equal(size_of(fd), 20 << 20);
     assert_int_equal(close(fd), 0);
 }
 
@@ -368,6 +382,7 @@ int main(void)
         cmocka_unit_test_setup_teardown(test_remove_slowly, set_up_tmpfs,
                                         tear_down),
         TEST(test_another_name_keeps_the_contents),
+        TEST(test_a_reader_keeps_the_contents),
         TEST(test_mode_texts),
         TEST(test_open_directories),
         TEST(test_open_keys),
