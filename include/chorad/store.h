@@ -84,6 +84,9 @@ struct store_config {
     uint64_t check_later;
     /* A larger file does not fit into the page cache; see store_prefetch. 0: any fits. */
     uint64_t cache_bytes;
+    /* While another process reads the file, flushes wait until this many bytes are
+     * queued, so that its copy is consistent. 0: they do not wait. */
+    uint64_t copy_hold_bytes;
 
     /* Optional. Called on the flush thread before each batch. Blocks until the entries of
      * all marks are in the WAL. An error fails the store. */
@@ -172,8 +175,9 @@ struct store_txn;
  * transaction is aborted and the job ends with that error. */
 typedef int64_t (*store_step_cb)(void *arg, struct store_txn *txn);
 
-/* Lets the background page check (see `check_later`) run at full speed. Call it when a
- * caller waits for work that the check delays, such as a job. Any thread. */
+/* Lets the background page check (see `check_later`) run at full speed, and stops waiting
+ * for a copy (see `copy_hold_bytes`). Call it when a caller waits for work that they
+ * delay, such as a job. Any thread. */
 void store_unthrottle_check(struct store *store);
 
 /* Queues a job, which starts once all operations queued before it are on disk. Jobs run
@@ -327,8 +331,11 @@ int store_stamp(struct store *store, const uint64_t stamps[STORE_STAMPS],
 /* ---- verification ---- */
 
 struct store_verify {
-    bool records; /* also verify the records' CRCs, not only the pages */
-    bool later;   /* skip the key bucket's leaf pages */
+    bool records;     /* also verify the records' CRCs, not only the pages */
+    bool later;       /* skip the key bucket's leaf pages */
+    const char *name; /* of the file in messages; NULL: its path */
+    /* Optional. Set if the file verifies, but was evidently copied during commits. */
+    bool *spans_commits;
     /* Called for each damaged record; a nonzero result ends the verification. NULL: the
      * first damaged record ends it. */
     int (*damaged)(void *arg, const char *what);
@@ -347,6 +354,19 @@ int store_verify(const char *dir, const struct store_verify *config,
 /* Locks the store in `dir` against other members and tools until the caller closes *fd.
  * ERR_BUSY if it is already locked. */
 int store_lock(const char *dir, int *fd, struct errmsg *msg);
+
+/* ---- a store's file under any name ---- */
+
+/* Returns whether `path` is a regular file that begins like a store's. */
+bool store_is_file(const char *path);
+
+/* As store_lock, but other readers may lock too, and nothing is created. Sets *fd to -1
+ * if `dir` has no lock file that can be used. */
+int store_lock_shared(const char *dir, int *fd, struct errmsg *msg);
+
+/* Creates `dir` with a durable, unverified copy of the store's file at `path`, which is
+ * only read. ERR_BUSY if a transaction was committed to it meanwhile. */
+int store_copy_file(const char *path, const char *dir, struct errmsg *msg);
 
 /* ---- replacing the contents ---- */
 

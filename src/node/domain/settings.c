@@ -10,10 +10,16 @@
 /* A defragmentation leaves this much disk space for the WAL's growth while
  * flushes are suspended: the unflushed writes and the next segment. */
 #define LOG_GROWTH ((uint64_t)320 << 20)
+/* Unflushed writes that may wait for a copy of the store's file. They take three times
+ * their size in memory, and slow the writers above `full_rate_bytes`. */
+#define COPY_HOLD_BYTES ((uint64_t)16 << 20)
+#define COPY_HOLD_MEMORY_SHARE 32
 
 static struct store_config store_settings(const struct node_config *config,
                                           uint64_t quota)
 {
+    uint64_t hold = config->memory_bytes / COPY_HOLD_MEMORY_SHARE;
+
     return (struct store_config){
         .map_bytes = quota == 0 || quota > MAP_MAX_BYTES / MAP_QUOTAS
                          ? MAP_MAX_BYTES
@@ -25,6 +31,7 @@ static struct store_config store_settings(const struct node_config *config,
         /* The page cache can hold about three quarters of the memory. The key
          * index and the buffers need the rest. */
         .cache_bytes = config->memory_bytes / 4 * 3,
+        .copy_hold_bytes = hold < COPY_HOLD_BYTES ? hold : COPY_HOLD_BYTES,
     };
 }
 

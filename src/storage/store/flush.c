@@ -10,11 +10,13 @@
 #include <stdlib.h>
 #include <string.h>
 
-/* The backlog is the operations that were queued while the thread was parked. Each
+/* The backlog is the operations that were queued while the thread was parked or held. Each
  * batch takes BACKLOG_STEP_BYTES of it. Anything beyond BACKLOG_MAX_BYTES is flushed at
  * once. */
 #define BACKLOG_STEP_BYTES ((uint64_t)256 << 10)
 #define BACKLOG_MAX_BYTES ((uint64_t)32 << 20)
+/* How often the thread checks whether a hold (hold.c) has ended. */
+#define HOLD_POLL_NS (10 * NS_PER_MS)
 
 static bool is_pending(const struct store *store)
 {
@@ -47,7 +49,8 @@ void store_mark(struct store *store, uint64_t index, uint64_t term)
     /* Waking the thread for each entry would cost more than writing the entry. During a
      * timed sleep, wake it only for a full batch or a waiter. */
     if (store->state == FLUSH_IDLE || store->wanted > store->flushed.entries ||
-        ops->count.seq - store->flushed.seq >= store->config.flush_ops)
+        (!store->held &&
+         ops->count.seq - store->flushed.seq >= store->config.flush_ops))
         wake_flush(store);
     pthread_mutex_unlock(&store->lock);
 }
@@ -416,9 +419,11 @@ static bool batch_due(struct store *store, uint64_t now)
     /* The interval starts when this thread first finds unflushed writes. */
     if (store->due_ns == 0)
         store->due_ns = now + store->config.flush_interval_ns;
-    return store->stopping || now >= store->due_ns ||
-           store->wanted > store->flushed.entries ||
-           store->published.seq - store->flushed.seq >= store->config.flush_ops;
+    if (store->stopping || store->wanted > store->flushed.entries)
+        return true;
+    return !store->held &&
+           (now >= store->due_ns || store->published.seq - store->flushed.seq >=
+                                        store->config.flush_ops);
 }
 
 /* A job starts only after all operations queued before it are flushed, so a compaction
@@ -436,7 +441,7 @@ static bool job_may_run(const struct store *store)
  * compaction. */
 static bool job_due(const struct store *store, uint64_t now)
 {
-    return job_may_run(store) && !store->stopping &&
+    return job_may_run(store) && !store->stopping && !store->held &&
            now >= store->jobs->not_before_ns;
 }
 
@@ -470,7 +475,19 @@ static uint64_t next_time(const struct store *store)
         until = store->due_ns;
     if (job_may_run(store) && store->jobs->not_before_ns < until)
         until = store->jobs->not_before_ns;
-    return until;
+    return store->held && until != UINT64_MAX ? clock_mono_ns() + HOLD_POLL_NS
+                                              : until;
+}
+
+static void update_hold(struct store *store)
+{
+    bool was_held = store->held;
+
+    store->held = store_hold_update(store, clock_mono_ns());
+    if (was_held && !store->hold.is_read) {
+        store->backlog = BACKLOG_MAX_BYTES;
+        limit_backlog(store);
+    }
 }
 
 /* Runs the batch, stamp write and job step that are due. Returns true if any was. */
@@ -480,6 +497,7 @@ static bool do_what_is_due(struct store *store)
 
     store_choose_prefetch(store->env, store_size(store).file,
                           store->config.cache_bytes);
+    update_hold(store);
     if (batch_due(store, clock_mono_ns())) {
         flush_batch(store);
         worked = true;

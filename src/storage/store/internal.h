@@ -261,6 +261,15 @@ enum flush_state {
     FLUSH_PARKED /* paused while the file is copied or replaced */
 };
 
+/* Flush thread only, except for the atomic. */
+struct store_hold {
+    int fd;            /* inotify; -1: commits are never held back */
+    bool is_read;      /* another process has the file open */
+    bool has_given_up; /* on that process */
+    uint64_t since_ns; /* 0: no hold is in effect */
+    atomic_bool is_job_awaited;
+};
+
 struct store_metrics {
     struct metric_histogram *commit;
     struct metric_histogram *commit_write;
@@ -314,12 +323,14 @@ struct store {
     atomic_bool ends_jobs;
     atomic_bool defragging; /* also read without the lock */
     bool park;
+    bool held; /* the last result of store_hold_update */
     int failed;
     pthread_t thread;
     bool stopped;    /* the flush thread has been joined */
     uint64_t due_ns; /* flush thread only: the interval's end, or 0 */
     /* Flush thread only: queued bytes that later batches may take. */
     uint64_t backlog;
+    struct store_hold hold;
     /* Flush thread only: no remap before this time, unless urgent. */
     uint64_t next_remap_ns;
     atomic_bool remap_waits; /* long reads must end */
@@ -394,6 +405,13 @@ int store_park(struct store *store);
 void store_unpark(struct store *store);
 /* Ends all jobs with ERR_CANCELED. The flush thread must be parked. */
 void store_cancel_jobs(struct store *store);
+
+/* hold.c */
+void store_hold_open(struct store *store);
+void store_hold_close(struct store *store);
+/* Returns whether batches and jobs should wait, because another process reads the file.
+ * Flush thread only; needs the lock. */
+bool store_hold_update(struct store *store, uint64_t now_ns);
 
 /* defrag.c */
 /* Excludes other defragmentations and replacements until store_release_file.

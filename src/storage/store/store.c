@@ -316,6 +316,7 @@ int store_open(const struct store_config *config, struct store **out,
     if (err < 0)
         goto err_after_lock;
     store_metrics_open(store);
+    store_hold_open(store);
     store_choose_prefetch(store->env, store_size(store).file,
                           store->config.cache_bytes);
     err = pthread_create(&store->thread, NULL, store_flush_main, store);
@@ -334,6 +335,7 @@ int store_open(const struct store_config *config, struct store **out,
     return 0;
 
 err_after_env:
+    store_hold_close(store);
     store_metrics_close(store);
     store_env_unref(store->env);
 err_after_lock:
@@ -361,6 +363,7 @@ void store_close(struct store *store)
     store_stop(store);
     CHECK(store->readers == NULL);
     store_retired_join(store, true);
+    store_hold_close(store);
     store_metrics_close(store);
     store_env_unref(store->env);
     /* Release the lock last, because another process may then open the file. */

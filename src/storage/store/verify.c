@@ -101,6 +101,7 @@ static int visit_main(struct verify_tree *t, uint64_t page, struct bytes key,
     if (data.len != DB_BYTES || bucket.bucket == STORE_BUCKETS)
         return verify_damaged(t->v, "page %" PRIu64 ": invalid bucket entry",
                               page);
+    t->v->buckets++;
     bucket.name = store_bucket_name(bucket.bucket);
     bucket.no_leaves = t->v->config->later && bucket.bucket == STORE_KEY;
     db = verify_read_db(data.data);
@@ -120,7 +121,8 @@ static int visit_free(struct verify_tree *t, uint64_t page, struct bytes key,
     uint64_t last = UINT64_MAX;
 
     /* The key is the ID of the transaction that freed the pages. It cannot
-     * exceed the ID in the meta page. */
+     * exceed the ID in the meta page. No other page of LMDB names its
+     * transaction, so this is what detects most copies that span commits. */
     if (flags & NODE_DATABASE || key.len != 8 || data.len % 8 != 0 ||
         count > data.len / 8 - 1 || le_get_u64(key.data) > v->meta.txn)
         return verify_damaged(v, "page %" PRIu64 ": invalid freelist entry",
@@ -158,11 +160,30 @@ int verify_trees(struct verify *v)
     if (v->seen == NULL)
         return err_set(v->msg, ERR_NOMEM,
                        "%s: cannot allocate %" PRIu64 " bytes", v->path, bytes);
+    v->buckets = 0;
     err = verify_tree(&main, &v->meta.main);
+    /* Another tree's leaf in this place would pass for an empty store. */
+    if (err == 0 && v->meta.main.entries > 0 && v->buckets == 0)
+        err = verify_damaged(v, "page %" PRIu64 ": not the list of buckets",
+                             v->meta.main.root);
     if (err == 0)
         err = verify_tree(&free_pages, &v->meta.free);
     free(v->seen);
     return err == 0 ? verify_report(v) : err;
+}
+
+/* LMDB overwrites the pages of the older meta page first, and never before it has replaced
+ * that meta page, even in a crash. */
+static bool is_older_state_overwritten(const struct verify *newer)
+{
+    struct errmsg unread;
+    struct verify v = *newer;
+
+    v.meta = newer->older;
+    v.config = &(struct store_verify){.later = true};
+    v.msg = &unread;
+    return v.meta.last_page > newer->meta.last_page ||
+           verify_trees(&v) == ERR_CORRUPT;
 }
 
 static int verify_fd(struct verify *v, int fd)
@@ -189,6 +210,8 @@ static int verify_fd(struct verify *v, int fd)
     err = verify_metas(v);
     if (err == 0)
         err = verify_trees(v);
+    if (err == 0 && v->config->spans_commits != NULL)
+        *v->config->spans_commits = is_older_state_overwritten(v);
     (void)munmap(map, (size_t)v->size);
     return err;
 }
@@ -201,7 +224,7 @@ int store_verify(const char *dir, const struct store_verify *config,
     struct verify v = {
         .config = config,
         .msg = msg != NULL ? msg : &unread,
-        .path = path,
+        .path = config->name != NULL ? config->name : path,
     };
     int fd = open(path, O_RDONLY | O_CLOEXEC);
     int err;

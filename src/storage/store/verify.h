@@ -57,7 +57,9 @@ struct verify {
     uint64_t size; /* of the file */
     uint32_t page_bytes;
     struct lmdb_meta meta;
-    uint8_t *seen; /* a bit per page; NULL when checking single leaves */
+    struct lmdb_meta older;
+    unsigned buckets; /* found in the main database */
+    uint8_t *seen;    /* a bit per page; NULL when checking single leaves */
     const struct store_verify *config;
     uint64_t done; /* pages */
     struct errmsg *msg;
@@ -101,7 +103,7 @@ void verify_blame(struct verify *v, const char *fmt, ...)
 /* Calls the progress callback, and returns its result. */
 int verify_report(struct verify *v);
 
-/* verify_page.c: validates the meta pages and sets v->meta. */
+/* verify_page.c: validates the meta pages and sets v->meta and v->older. */
 int verify_metas(struct verify *v);
 struct lmdb_db verify_read_db(const uint8_t *in);
 /* Verifies a tree: each page has the right number and is used once, the keys are in

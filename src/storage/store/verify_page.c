@@ -97,6 +97,7 @@ int verify_metas(struct verify *v)
         return err;
     if (second.free.pad != bytes || !are_in_turn(v->meta.txn, second.txn))
         return verify_damaged(v, "the meta pages are inconsistent");
+    v->older = second.txn > v->meta.txn ? v->meta : second;
     if (second.txn > v->meta.txn)
         v->meta = second;
     /* The flags select the key order. With the wrong order, lookups would

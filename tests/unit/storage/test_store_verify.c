@@ -3,6 +3,7 @@
 #include "test_bbolt.h"
 #include "test_store.h"
 
+#include "chorad/base/be.h"
 #include "storage/store/internal.h"
 #include "testing.h"
 
@@ -103,6 +104,67 @@ static void all_damaged_records_are_named(void **state)
     assert_non_null(strstr(p.first, "authUsers, root"));
     assert_non_null(strstr(p.first, "page "));
     open_store(f);
+}
+
+/* Returns the root page that the newer or the older meta page has for the main database. */
+static uint8_t *main_root(const struct buf *file, size_t page_bytes, bool newer)
+{
+    const uint8_t *second = file->data + page_bytes;
+    bool second_is_newer =
+        le_get_u64(second + 144) > le_get_u64(file->data + 144);
+    const uint8_t *meta = second_is_newer == newer ? second : file->data;
+
+    return file->data + le_get_u64(meta + 128) * page_bytes;
+}
+
+/* The lease bucket gets as many records as the main database has. Its leaf then replaces
+ * the main database's, as it can in a copy that spans commits. */
+static void reuse_main_root(struct fixture *f, bool newer)
+{
+    char *path = data_path(f);
+    struct buf file = {0};
+    size_t page_bytes;
+    size_t lease_at;
+
+    for (int i = 0; i <= STORE_BUCKETS; i++)
+        put_text(f, STORE_LEASE, (char[]){(char)('a' + i), 0}, "a lease");
+    mark_flush(f);
+    mark_flush(f);
+    close_store(f);
+    assert_int_equal(file_read(path, SIZE_MAX, &file, NULL), 0);
+    page_bytes = le_get_u32(file.data + 40);
+    lease_at = (size_t)((uint8_t *)memmem(file.data, file.len, "a lease", 7) -
+                        file.data);
+    memcpy(main_root(&file, page_bytes, newer) + 8,
+           file.data + lease_at / page_bytes * page_bytes + 8, page_bytes - 8);
+    assert_int_equal(file_write_atomic(path, file.data, file.len, 0600, NULL),
+                     0);
+    buf_close(&file);
+    free(path);
+}
+
+static void another_leaf_is_no_empty_store(void **state)
+{
+    struct problems p;
+    struct errmsg msg = {""};
+
+    reuse_main_root(*state, true);
+    assert_int_equal(verify(*state, &p, &msg), ERR_CORRUPT);
+    assert_non_null(strstr(msg.text, "not the list of buckets"));
+}
+
+static void an_overwritten_older_state_is_noticed(void **state)
+{
+    struct fixture *f = *state;
+    bool spans = false;
+    const struct store_verify config = {.spans_commits = &spans};
+
+    fill(f, 300);
+    assert_int_equal(store_verify(f->dir, &config, NULL), 0);
+    assert_false(spans);
+    reuse_main_root(f, false);
+    assert_int_equal(store_verify(f->dir, &config, NULL), 0);
+    assert_true(spans);
 }
 
 static void a_short_file_is_refused(void **state)
@@ -330,10 +392,16 @@ static void flipped_bits_are_found_later(void **state)
 int main(void)
 {
     static const struct CMUnitTest tests[] = {
-        TEST(sound_files_pass),        TEST(all_damaged_records_are_named),
-        TEST(a_short_file_is_refused), TEST(what_isnt_there_is_said),
-        TEST(the_lock_is_kept),        TEST(flags_of_the_directory_are_checked),
-        TEST(flipped_bits_are_found),  TEST(flipped_bits_are_found_later),
+        TEST(sound_files_pass),
+        TEST(all_damaged_records_are_named),
+        TEST(a_short_file_is_refused),
+        TEST(what_isnt_there_is_said),
+        TEST(the_lock_is_kept),
+        TEST(flags_of_the_directory_are_checked),
+        TEST(flipped_bits_are_found),
+        TEST(flipped_bits_are_found_later),
+        TEST(another_leaf_is_no_empty_store),
+        TEST(an_overwritten_older_state_is_noticed),
     };
 
     return cmocka_run_group_tests(tests, NULL, NULL);
