@@ -14,6 +14,7 @@
 
 #include "chorad/backup_io.h"
 #include "chorad/mvcc.h"
+#include "chorad/raft.h"
 
 struct replay;
 
@@ -64,6 +65,16 @@ int replay_run(struct replay *replay, struct backup_target target,
  * manifest. It continues past the base if the manifest's HashKV requires that. */
 int replay_to_base(struct replay *replay, const struct backup_chain *next,
                    struct errmsg *msg);
+
+/* Opens the store in `kv_dir` for entries that do not come from a backup. Sets *term to
+ * that of its last entry. Close `*out` after an error too. */
+int replay_open_store(const char *kv_dir, struct replay **out, uint64_t *term,
+                      struct errmsg *msg);
+/* Applies the next entry to such a store. */
+int replay_apply(struct replay *replay, const struct raft_entry *entry,
+                 struct errmsg *msg);
+/* Waits until its writes and compactions are on disk. */
+int replay_flush(struct replay *replay, struct errmsg *msg);
 
 struct replay_status replay_status(const struct replay *replay);
 

@@ -10,9 +10,13 @@
 struct check {
     const struct options *options;
     bool quiet; /* collect problems without printing them */
+    /* Only warn of inconsistencies that etcd's data can have, and that a member accepts. */
+    bool lenient;
     struct place place;
     char **problems; /* the first CHECK_REPORTED_MAX */
     uint64_t n;
+    uint64_t warnings;
+    bool is_store_sound;
     struct progress_meter meter;
 
     /* What was found, for the result. */
@@ -30,6 +34,8 @@ struct check {
 /* Runs all checks on the directory that check->options names. An error means that
  * they could not run. Call check_close in any case. */
 int check_directory(struct check *check, struct errmsg *msg);
+/* Opens the store in place.kv_dir, whose pages are verified, and checks its contents. */
+void check_store(struct check *check);
 void check_close(struct check *check);
 
 /* Records a problem, and prints it unless `quiet` is set. */

@@ -37,6 +37,31 @@ int place_finish(const char *dir, struct errmsg *msg);
  * which is NULL after an error. */
 int tool_make_temp_dir(const char *purpose, char **dir, struct errmsg *msg);
 
+/* ---- a member's database, which is only read ---- */
+
+struct database {
+    char *file;
+    char *kv_dir; /* the file's directory */
+    char *
+        wal_dir; /* the default one; NULL unless the file is in a data directory */
+    bool is_file; /* the path names the file, not a directory */
+    int lock;
+};
+
+/* Returns whether `path` is a directory or a store's file, and so cannot be a snapshot. */
+bool database_is_meant(const char *path);
+/* Finds the store's file at `path`, which may also be a data directory, its member/ or
+ * its member/kv/. Keeps members from starting on it. ERR_BUSY if one is running. Call
+ * database_close even after an error. */
+int database_open(struct database *db, const char *path, struct errmsg *msg);
+/* Copies the file into the new directory `kv_dir`, and verifies every page and record of
+ * the copy. */
+int database_copy(const struct database *db, const char *kv_dir,
+                  const struct options *options, struct errmsg *msg);
+/* Adds the likely cause and the remedy to `msg`, and returns ERR_CORRUPT. */
+int database_damaged(struct errmsg *msg);
+void database_close(struct database *db);
+
 /* ---- a new WAL ---- */
 
 struct new_log {

@@ -68,7 +68,7 @@ static bool check_pages(struct check *c)
     return err == 0;
 }
 
-static void check_store(struct check *c)
+void check_store(struct check *c)
 {
     struct store_config config = {.dir = c->place.kv_dir};
     struct errmsg msg = {""};
@@ -100,6 +100,7 @@ int check_directory(struct check *c, struct errmsg *msg)
     (void)close(lock);
     if (sound)
         check_store(c);
+    c->is_store_sound = c->n == 0;
     /* The WAL is checked even if the store is damaged, because it is stored
      * separately and may allow a repair. */
     check_wal(c);
@@ -157,6 +158,11 @@ static void print_check_text(const struct check *c)
                      " problem(s) found: restore the member from a backup, or "
                      "remove it from the cluster and add it again\n",
                      c->n);
+    if (c->n > 0 && c->is_store_sound && c->applied > 0)
+        (void)printf("The database is intact. If no other member has the data, "
+                     "run `chorad snapshot restore --skip-hash-check %s "
+                     "--data-dir NEW_DIR`\n",
+                     c->place.data_dir);
 }
 
 int check_run(const struct options *options)

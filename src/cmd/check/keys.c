@@ -5,6 +5,7 @@
 #include "chorad/mvcc.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <stdlib.h>
 
 /* The scan keeps all lease IDs, because leases are few. For each key, it keeps
@@ -23,13 +24,24 @@ static void found_at(struct scan *s, const struct mvcc_rev *rev,
                 rev->main, rev->sub, what);
 }
 
+static void found_harmless_at(struct scan *s, const struct mvcc_rev *rev,
+                              const char *what)
+{
+    if (!s->check->lenient)
+        found_at(s, rev, what);
+    else if (s->check->warnings++ < CHECK_REPORTED_MAX)
+        (void)fprintf(stderr, "Warning: revision %" PRId64 ": %s\n", rev->main,
+                      what);
+}
+
 /* ---- record by record ---- */
 
 static void check_tombstone(struct scan *s, struct key_state *key,
                             const struct mvcc_rev *rev)
 {
     if (!key->live && key->main != 0)
-        found_at(s, rev, "the tombstone deletes a key that does not exist");
+        found_harmless_at(s, rev,
+                          "the tombstone deletes a key that does not exist");
     s->keys.live -= key->live;
     key->live = false;
 }
@@ -139,8 +151,8 @@ static void check_attached(struct scan *s)
         if (s->n_leases == 0 ||
             bsearch(&key->lease, s->leases, s->n_leases, sizeof(s->leases[0]),
                     compare_lease_ids) == NULL)
-            found_at(s, &rev,
-                     "the key is attached to a lease that does not exist");
+            found_harmless_at(
+                s, &rev, "the key is attached to a lease that does not exist");
     }
 }
 

@@ -36,7 +36,7 @@ const struct flag_info tool_flags[] = {
     {F_RESTORE, "skip-hash-check", 0, FLAG_IS_BOOL, AT(skip_hash_check), NULL,
      NULL,
      "Accept a file whose trailing checksum is missing or wrong, such as a\n"
-     "copy of etcd's database file."},
+     "copy of etcd's database file, or chorad's data directory or data.mdb."},
     {F_RESTORE, "bump-revision", 0, FLAG_IS_NUMBER, AT(bump_revision), "N",
      NULL,
      "Increase the revision by N, so that clients never see it decrease.\n"

@@ -1,17 +1,17 @@
-/* Implements "chorad hashkv" for a data directory or a snapshot file. A
- * snapshot is first loaded into a temporary store. */
+/* Implements "chorad hashkv" for a data directory, a database or a snapshot file. All
+ * but a writable data directory are first loaded into a temporary store. */
 #include "cmd/hashkv.h"
 #include "cmd/offline.h"
 
 #include "chorad/base/file.h"
+#include "chorad/data_dir.h"
 #include "chorad/mvcc.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/stat.h>
+#include <unistd.h>
 
 static int hash_opened_store(struct store *store, int64_t rev,
                              struct mvcc_hash *out, struct errmsg *msg)
@@ -91,6 +91,26 @@ static int hash_file(const struct options *options, struct mvcc_hash *out,
     return err;
 }
 
+static int hash_database(const struct options *options, struct mvcc_hash *out,
+                         struct errmsg *msg)
+{
+    char *dir = NULL;
+    struct database db;
+    int err = database_open(&db, options->args[0], msg);
+
+    if (err == 0)
+        err = tool_make_temp_dir("hashkv", &dir, msg);
+    if (err == 0)
+        err = database_copy(&db, dir, options, msg);
+    if (err == 0)
+        err = hash_built(dir, options, out, msg);
+    if (dir != NULL)
+        (void)file_remove_tree(dir, NULL);
+    free(dir);
+    database_close(&db);
+    return err;
+}
+
 static int print_hash(const struct mvcc_hash *hash, const char *format)
 {
     char number[16];
@@ -113,17 +133,18 @@ int hashkv_run(const struct options *options)
 {
     struct errmsg msg = {""};
     struct mvcc_hash hash = {0};
-    struct stat st;
     int err;
 
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
     if (options->rev > INT64_MAX)
         err = err_set(&msg, ERR_INVALID, "--rev is too large");
-    else if (stat(options->args[0], &st) != 0)
-        err = err_errno(&msg, errno, "%s", options->args[0]);
+    else if (access(data_path(options->args[0], DATA_STORE_FILE).text, W_OK) ==
+             0)
+        err = hash_dir(options, &hash, &msg);
+    else if (database_is_meant(options->args[0]))
+        err = hash_database(options, &hash, &msg);
     else
-        err = S_ISDIR(st.st_mode) ? hash_dir(options, &hash, &msg)
-                                  : hash_file(options, &hash, &msg);
+        err = hash_file(options, &hash, &msg);
     return err == 0 ? print_hash(&hash, options->write_out) : tool_fail(&msg);
 }

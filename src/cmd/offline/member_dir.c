@@ -24,6 +24,15 @@ int place_name(struct place *place, const struct options *options,
     /* Only a chorad data directory has the store's directory. */
     if (file_exists(place->kv_dir))
         return 0;
+    if (store_is_file(options->data_dir) ||
+        file_exists(data_path(options->data_dir, "data.mdb").text) ||
+        file_exists(data_path(options->data_dir, "kv/data.mdb").text))
+        return err_set(msg, ERR_NOTFOUND,
+                       "%s is only a part of a data directory; pass the "
+                       "directory that contains member/. `chorad hashkv` "
+                       "verifies a database by itself, and `chorad snapshot "
+                       "restore --skip-hash-check` restores it",
+                       options->data_dir);
     is_etcd = file_exists(data_path(options->data_dir, DATA_ETCD_DB).text);
     return err_set(msg, ERR_NOTFOUND,
                    is_etcd ? "%s is an etcd data directory; start chorad on it "

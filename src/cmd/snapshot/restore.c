@@ -1,7 +1,7 @@
 /* Implements "chorad snapshot restore", which restores a member from a snapshot file. */
 #include "cmd/snapshot.h"
 
-#include "cmd/restore.h"
+#include "salvage.h"
 
 #include "chorad/data_dir.h"
 
@@ -57,6 +57,8 @@ int restore_run(const struct options *options)
                     stderr);
         return EXIT_BAD_USAGE;
     }
+    if (database_is_meant(options->args[0]))
+        return salvage_run(options);
     err = restore_member(options, &source, &msg);
     bbolt_file_close(&r.image);
     if (err < 0)

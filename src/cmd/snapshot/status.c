@@ -132,6 +132,23 @@ static int print_status(const struct status *s, const char *format)
     return code;
 }
 
+static int refuse_database(const char *path)
+{
+    struct errmsg msg = {""};
+    struct database db;
+
+    if (database_open(&db, path, &msg) == 0)
+        (void)err_set(
+            &msg, ERR_INVALID,
+            "%s is a chorad database, not a snapshot; verify it with "
+            "`chorad hashkv`, or with `chorad check --data-dir` for a "
+            "whole data directory. `etcdctl snapshot save` creates a "
+            "snapshot",
+            db.file);
+    database_close(&db);
+    return tool_fail(&msg);
+}
+
 int status_run(const struct options *options)
 {
     struct errmsg msg = {""};
@@ -142,6 +159,8 @@ int status_run(const struct options *options)
 
     if (!print_knows(options->write_out))
         return EXIT_BAD_USAGE;
+    if (database_is_meant(options->args[0]))
+        return refuse_database(options->args[0]);
     keys_open(&s.keys);
     tool_progress_meter(&s.meter, options, "checking");
     err = bbolt_file_open(&image, options->args[0], &msg);

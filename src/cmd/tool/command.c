@@ -83,14 +83,16 @@ const struct command tool_commands[] = {
      "Verifies every page and the trailing checksum. Prints the hash,\n"
      "revision, number of keys, size and storage version, as etcdutl does.",
      status_run},
-    {"snapshot restore", "<file>", 1, 1,
+    {"snapshot restore", "<file or data directory>", 1, 1,
      F_DATA_DIR | F_WAL_DIR | F_MEMBER | F_RESTORE | F_PROGRESS | F_ETCDUTL |
          F_NO_OUTPUT,
      "create the data directory of a new member from a snapshot file",
      "Run it once for each member of the new cluster, with the same file\n"
      "and the same --initial-cluster. The data directory must be new or\n"
      "empty. If the member has a --wal-dir, move its contents away and pass\n"
-     "it too. If the command is interrupted, run it again.",
+     "it too. If the command is interrupted, run it again.\n"
+     "With --skip-hash-check, the source can be a stopped member's data\n"
+     "directory or its data.mdb, even if the WAL is lost. It is not changed.",
      restore_run},
     {"backup list", "", 0, 0, F_BACKUP | F_REPORT_OUT,
      "show the times and revisions that a continuous backup can restore",

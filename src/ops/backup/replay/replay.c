@@ -194,6 +194,43 @@ int replay_to_target(const struct replay_config *config,
     return err < 0 ? err : replay_run(*out, target, msg);
 }
 
+/* ---- entries from elsewhere ---- */
+
+int replay_open_store(const char *kv_dir, struct replay **out, uint64_t *term,
+                      struct errmsg *msg)
+{
+    struct replay *replay = mem_zalloc(sizeof(*replay));
+    int err;
+
+    *out = replay;
+    replay->config.durable = true;
+    err = machine_open(replay, kv_dir, msg);
+    if (err < 0)
+        return err;
+    store_consistent_index(replay->domain.store, &replay->status.at.index,
+                           term);
+    replay->status.at.revision = (uint64_t)mvcc_revision(replay->domain.mvcc);
+    return 0;
+}
+
+int replay_apply(struct replay *replay, const struct raft_entry *entry,
+                 struct errmsg *msg)
+{
+    int err = machine_apply(replay, entry, msg);
+
+    replay->status.at.index = entry->index;
+    replay->status.at.revision = (uint64_t)mvcc_revision(replay->domain.mvcc);
+    replay->status.entries++;
+    return err;
+}
+
+int replay_flush(struct replay *replay, struct errmsg *msg)
+{
+    return machine_settle(replay, msg);
+}
+
+/* ---- the result ---- */
+
 struct replay_status replay_status(const struct replay *replay)
 {
     return replay->status;

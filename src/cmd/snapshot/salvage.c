@@ -1,0 +1,189 @@
+/* Implements "chorad snapshot restore" for a member's own database: copies it, verifies
+ * the copy, and adds what the WAL still has. */
+#include "salvage.h"
+
+#include "cmd/check.h"
+
+#include "chorad/alarm.h"
+#include "chorad/base/clock.h"
+#include "chorad/data_dir.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+
+static int open_salvaged(void *arg, struct errmsg *msg)
+{
+    struct salvage *s = arg;
+    int err = database_open(&s->db, s->options->args[0], msg);
+
+    if (err < 0 || s->options->skip_hash_check)
+        return err;
+    return err_set(
+        msg, ERR_INVALID,
+        "%s is a chorad database, not a snapshot, and may lack the "
+        "newest writes; add --skip-hash-check to verify and restore it",
+        s->db.file);
+}
+
+/* Intact records can still contradict each other, if they are from different commits. */
+static int check_salvaged(const struct salvage *s, const char *kv_dir,
+                          struct errmsg *msg)
+{
+    struct check check = {.options = s->options,
+                          .quiet = true,
+                          .lenient = true,
+                          .place.kv_dir = mem_strdup(kv_dir)};
+    int err = 0;
+
+    check_store(&check);
+    if (check.n > 0) {
+        (void)err_set(msg, ERR_CORRUPT, "%s: %s", s->db.file,
+                      check.problems[0]);
+        err = database_damaged(msg);
+    }
+    check_close(&check);
+    return err;
+}
+
+/* Drops the free pages, which would count against the new cluster's quota. Without disk
+ * space for that, the store is still usable. */
+static int finish_salvaged(struct salvage *s, const char *kv_dir,
+                           struct errmsg *msg)
+{
+    struct store *store;
+    struct alarms *alarms;
+    int err = store_open(&(struct store_config){.dir = kv_dir}, &store, msg);
+
+    if (err < 0)
+        return err;
+    err = alarms_open(store, &alarms, msg);
+    if (err == 0) {
+        s->has_alarm = alarms_active(alarms, ALARM_NOSPACE) ||
+                       alarms_active(alarms, ALARM_CORRUPT);
+        alarms_close(alarms);
+        err = store_defrag(store, msg);
+    }
+    store_close(store);
+    return err == ERR_NOSPC ? 0 : err;
+}
+
+/* Members that were restored to different states must refuse each other, even at the same
+ * revision. The top bit distinguishes this origin (see identity.h) from a revision. */
+static uint64_t salvage_origin(const struct salvage *s)
+{
+    struct prng mix = {s->index};
+
+    mix.state = prng_next(&mix) ^ s->term;
+    mix.state = prng_next(&mix) ^ s->revision;
+    mix.state = prng_next(&mix) ^ s->options->bump_revision;
+    return prng_next(&mix) | UINT64_C(1) << 63;
+}
+
+static int build_salvaged(void *arg, const char *dir,
+                          struct restore_edits *edits, struct errmsg *msg)
+{
+    struct salvage *s = arg;
+    struct data_path kv_dir = data_path(dir, DATA_NAME_STORE);
+    uint64_t bump = s->options->bump_revision;
+    int err = database_copy(&s->db, kv_dir.text, s->options, msg);
+
+    if (err == 0)
+        err = check_salvaged(s, kv_dir.text, msg);
+    if (err == 0)
+        err = salvage_replay(s, kv_dir.text, msg);
+    if (err < 0)
+        return err;
+    /* Startup creates such a file in place of a lost one. */
+    if (s->index == 0)
+        return err_set(
+            msg, ERR_NOTFOUND,
+            "%s holds no data; use another member's data or a backup",
+            s->db.file);
+    if (bump > INT64_MAX - s->revision)
+        return err_set(msg, ERR_INVALID,
+                       "--bump-revision: revision %" PRIu64
+                       " would overflow; use a smaller value",
+                       s->revision);
+    edits->bump_to = bump > 0 ? s->revision + bump : 0;
+    edits->origin = salvage_origin(s);
+    return finish_salvaged(s, kv_dir.text, msg);
+}
+
+/* ---- the result ---- */
+
+static void print_unapplied(const struct salvage *s)
+{
+    uint64_t count = s->wal_end - s->index;
+
+    if (s->db.is_file)
+        (void)printf("Missing: %" PRIu64 " later entries in %s. To include "
+                     "them, restore from the data directory instead of the "
+                     "file.\n",
+                     count, s->db.wal_dir);
+    else if (s->wal == SALVAGE_WAL_SOUND)
+        (void)printf("May be missing: %" PRIu64
+                     " later entries in the WAL that "
+                     "are not known to be committed. `chorad recover` keeps "
+                     "them.\n",
+                     count);
+    else
+        (void)printf("Missing: %" PRIu64 " later entries, because the WAL does "
+                     "not continue from this database (%s).\n",
+                     count, s->wal_problem.text);
+}
+
+static void print_missing(const struct salvage *s)
+{
+    /* The WAL's errors end with advice for a member, which does not apply here. */
+    int cause = (int)strcspn(s->wal_problem.text, ";");
+
+    if (s->wal_end > s->index)
+        print_unapplied(s);
+    else if (s->wal == SALVAGE_WAL_UNUSABLE)
+        (void)printf("May be missing: later writes that were only in the WAL, "
+                     "which cannot be used (%.*s).\n",
+                     cause, s->wal_problem.text);
+    else if (s->wal == SALVAGE_WAL_ABSENT)
+        (void)puts("May be missing: later writes that were only in the WAL, "
+                   "which was not found. If it is intact elsewhere, start the "
+                   "member with it or use `chorad recover` instead.");
+    else
+        (void)puts("The WAL has no later entries. If this is a copy, writes "
+                   "since it was made are missing.");
+    if (s->has_other_voters)
+        (void)puts("Other members may have later writes. Restore all members "
+                   "from the same source.");
+}
+
+static void print_salvaged(const struct salvage *s)
+{
+    (void)printf("restored revision %" PRIu64 " from %s (%" PRIu64
+                 " WAL entries replayed)\n",
+                 s->revision, s->db.file, s->replayed);
+    print_missing(s);
+    if (s->options->bump_revision > 0)
+        (void)printf("The new cluster starts at revision %" PRIu64
+                     "; earlier revisions are compacted.\n",
+                     s->revision + s->options->bump_revision);
+    else
+        (void)puts("If clients have seen a later revision, restart them, or "
+                   "restore with --bump-revision and --mark-compacted.");
+    if (s->has_alarm)
+        (void)puts("An alarm is still active; see `etcdctl alarm list`.");
+    (void)fputs("Then ", stdout);
+    restore_print_start(s->options);
+}
+
+int salvage_run(const struct options *options)
+{
+    struct salvage s = {.options = options};
+    struct restore_source source = {open_salvaged, build_salvaged, &s};
+    struct errmsg msg = {""};
+    int err = restore_member(options, &source, &msg);
+
+    if (err == 0)
+        print_salvaged(&s);
+    database_close(&s.db);
+    return err == 0 ? EXIT_OK : tool_fail(&msg);
+}

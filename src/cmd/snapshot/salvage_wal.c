@@ -1,0 +1,148 @@
+/* Applies the WAL's entries that a salvaged database lacks, as far as they can be read. */
+#include "salvage.h"
+
+#include "chorad/cluster.h"
+#include "chorad/identity.h"
+#include "chorad/replay.h"
+
+#include <inttypes.h>
+
+struct wal_salvage {
+    struct salvage *s;
+    struct replay *replay;
+    struct errmsg *msg;
+};
+
+static int salvage_entry(struct wal_salvage *w, const struct raft_entry *entry)
+{
+    w->s->index = entry->index;
+    w->s->term = entry->term;
+    /* The replay skips membership changes, so any may have added a voter. */
+    w->s->has_other_voters |= entry->type != RAFT_ENTRY_NORMAL;
+    return replay_apply(w->replay, entry, w->msg);
+}
+
+static size_t count_voters(const struct cluster *cluster)
+{
+    size_t n;
+    size_t voters = 0;
+    const struct cluster_member *members = cluster_members(cluster, &n);
+
+    for (size_t i = 0; i < n; i++)
+        voters += !members[i].is_learner;
+    return voters;
+}
+
+/* Two clusters can have the same term at an index, and even the same IDs. Without both
+ * identity files, as in chorad 0.1, only the member's ID can be compared. `log` is NULL
+ * if the WAL is damaged. */
+static bool is_own_wal(const struct wal_salvage *w,
+                       const struct wal_contents *log)
+{
+    const struct database *db = &w->s->db;
+    struct identity of_store;
+    struct identity of_wal;
+
+    if (identity_read_file(db->kv_dir, 0, &of_store, NULL) == 0 &&
+        identity_read_file(db->wal_dir, 0, &of_wal, NULL) == 0 &&
+        of_store.n > 0)
+        return identity_is_related(&of_wal, &of_store);
+    return log != NULL &&
+           (w->s->index == 0 || cluster_find(replay_cluster(w->replay),
+                                             log->metadata.node_id) != NULL);
+}
+
+/* Applies committed entries until one cannot be read. This needs no snapshot record, and
+ * no segment before the one with the store's last entry, whose term must match. */
+static int salvage_readable(struct wal_salvage *w)
+{
+    const struct salvage *s = w->s;
+    struct wal_cursor *cursor =
+        wal_cursor_open(s->db.wal_dir, s->index > 0 ? s->index : 1);
+    struct raft_entry entry;
+    int err = 0;
+
+    while (err == 0 && wal_cursor_next(cursor, (struct wal_position){0}, &entry,
+                                       NULL) == 0) {
+        if (entry.index > s->index)
+            err = salvage_entry(w, &entry);
+        else if (entry.term != s->term)
+            break;
+    }
+    wal_cursor_close(cursor);
+    return err;
+}
+
+/* The commit index is written late, but every entry of the only voter is committed. */
+static int salvage_contents(struct wal_salvage *w,
+                            const struct wal_contents *log)
+{
+    const struct salvage *s = w->s;
+    int err = 0;
+
+    for (size_t i = s->index - log->snapshot.index;
+         i < log->entry_count && err == 0; i++) {
+        if (s->has_other_voters && s->index >= log->hard_state.commit)
+            break;
+        err = salvage_entry(w, &log->entries[i]);
+    }
+    return err;
+}
+
+static int salvage_intact_wal(struct wal_salvage *w,
+                              const struct wal_contents *log)
+{
+    struct salvage *s = w->s;
+    int err = 0;
+
+    if (!is_own_wal(w, log)) {
+        (void)err_set(&s->wal_problem, ERR_CORRUPT,
+                      "the WAL in %s belongs to another database",
+                      s->db.wal_dir);
+        return 0;
+    }
+    s->wal_end = log->snapshot.index + log->entry_count;
+    if (s->index < log->snapshot.index && !s->db.is_file)
+        err = salvage_readable(w);
+    if (err < 0 ||
+        wal_contents_check_applied(log, s->index, s->term, &s->wal_problem) < 0)
+        return err;
+    s->wal = SALVAGE_WAL_SOUND;
+    return s->db.is_file ? 0 : salvage_contents(w, log);
+}
+
+static int salvage_wal(struct wal_salvage *w)
+{
+    struct salvage *s = w->s;
+    struct wal_contents log;
+    int err = s->db.wal_dir != NULL
+                  ? wal_read(s->db.wal_dir, NULL, &log, &s->wal_problem)
+                  : ERR_NOTFOUND;
+
+    s->wal = err == ERR_NOTFOUND ? SALVAGE_WAL_ABSENT : SALVAGE_WAL_UNUSABLE;
+    if (err < 0)
+        return err != ERR_NOTFOUND && !s->db.is_file && is_own_wal(w, NULL)
+                   ? salvage_readable(w)
+                   : 0;
+    err = salvage_intact_wal(w, &log);
+    wal_contents_close(&log);
+    return err;
+}
+
+int salvage_replay(struct salvage *s, const char *kv_dir, struct errmsg *msg)
+{
+    struct wal_salvage w = {.s = s, .msg = msg};
+    int err = replay_open_store(kv_dir, &w.replay, &s->term, msg);
+
+    if (err == 0) {
+        s->index = replay_status(w.replay).at.index;
+        s->has_other_voters = count_voters(replay_cluster(w.replay)) != 1;
+        err = salvage_wal(&w);
+    }
+    if (err == 0)
+        err = replay_flush(w.replay, msg);
+    s->revision = replay_status(w.replay).at.revision;
+    s->replayed = replay_status(w.replay).entries;
+    replay_close(w.replay);
+    return err;
+}
