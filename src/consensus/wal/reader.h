@@ -71,6 +71,6 @@ int wal_reader_lost(struct wal_reader *r, uint64_t synced, struct errmsg *msg);
 
 #define WAL_ADVICE                                                             \
     "the WAL is damaged: remove this member from the cluster and add it "      \
-    "again with an empty data directory, or restore a snapshot"
+    "again with an empty data directory"
 
 #endif

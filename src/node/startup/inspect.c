@@ -287,8 +287,8 @@ static int inspect_wal(struct boot *boot, struct errmsg *msg)
     if (!exists)
         return err_set(msg, ERR_CORRUPT,
                        "found a database in %s but no WAL in %s: set --wal-dir "
-                       "to the WAL's location, restore the member with chorad "
-                       "snapshot restore, or remove it and add it again",
+                       "to the WAL's location, or remove the member and add it "
+                       "again",
                        startup->config->data_dir, startup->wal_dir);
     err = wal_open(&startup->engine->wal, startup->wal_dir, &options,
                    &boot->log, msg);

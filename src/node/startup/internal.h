@@ -95,6 +95,9 @@ struct boot {
 /* Opens the store and the WAL as far as they are usable, and sets the local facts. Damage
  * is a fact, not an error. */
 int boot_inspect(struct boot *boot, struct errmsg *msg);
+/* Adds the remedy for damaged data to boot->cause, or to `msg` if boot_inspect has
+ * failed with `err`. */
+void boot_advise(struct boot *boot, int err, struct errmsg *msg);
 /* Whether the member's data directory may hold anything of value. */
 bool boot_has_data(const struct boot *boot);
 bool boot_log_is_empty(const struct boot *boot);

@@ -265,6 +265,7 @@ int startup_run(struct startup *startup, struct cluster_start *start,
         err = data_dir_sync(config->data_dir, msg);
     if (err == 0)
         err = boot_inspect(&boot, msg);
+    boot_advise(&boot, err, msg);
     boot.fingerprint = disk_fingerprint(startup);
     if (err == 0)
         err = read_initial_cluster(&boot, msg);
