@@ -77,6 +77,12 @@
 
 struct wal;
 
+/* Limits the committed entries that a reader keeps in memory. It keeps the newest. */
+struct wal_keep {
+    uint64_t entries;
+    uint64_t bytes; /* of memory, together with the uncommitted entries */
+};
+
 struct wal_options {
     /* A segment is closed once it is at least this long, the first one sooner;
      * 0 means WAL_SEGMENT_BYTES. */
@@ -86,6 +92,16 @@ struct wal_options {
     /* wal_open, wal_read: ignore snapshot records after this index; 0 means
      * no limit. */
     uint64_t snapshot_limit;
+    /* Readers: keep only the last committed entry, those after it, and what `keep` allows
+     * before it. The others are verified and skipped, so that memory does not depend on the
+     * size of the WAL. */
+    bool tail_only;
+    struct wal_keep keep;
+};
+
+struct wal_position {
+    uint64_t index;
+    uint64_t term;
 };
 
 struct wal_metadata {
@@ -113,8 +129,12 @@ struct wal_contents {
      * than the one `snapshot` is in are not read. */
     struct wal_snapshot *snapshots;
     size_t snapshot_count;
-    /* Contiguous from snapshot.index + 1, without overwritten entries. A leader may
-     * still overwrite those after hard_state.commit. The payloads share buffers. */
+    /* With `tail_only`: the number of committed entries between `snapshot` and `entries`,
+     * and where they are stored. If any are skipped, `entries` is not empty. */
+    uint64_t skipped;
+    struct wal_map *map;
+    /* Contiguous from snapshot.index + skipped + 1, without overwritten entries. A leader
+     * may still overwrite those after hard_state.commit. The payloads may share buffers. */
     struct raft_entry *entries;
     size_t entry_count;
     /* The WAL ended in a torn write, which was discarded. */
@@ -124,6 +144,33 @@ struct wal_contents {
 /* Frees the contents. A caller that took over an entry's reference must have zeroed
  * that entry. */
 void wal_contents_close(struct wal_contents *contents);
+
+/* Returns the index of the last entry, or of the snapshot if there is none. */
+uint64_t wal_contents_last(const struct wal_contents *contents);
+/* Returns the term of an entry or of the snapshot, and 0 for any other index. */
+uint64_t wal_contents_term(const struct wal_contents *contents, uint64_t index);
+
+struct wal_visit {
+    uint64_t after;    /* only entries with a higher index */
+    bool only_changes; /* only configuration changes */
+    /* The entry is valid during the call. An error ends the visit. */
+    int (*entry)(void *arg, const struct raft_entry *entry, struct errmsg *msg);
+    void *arg;
+};
+
+/* Visits the entries in order. Reads the skipped ones from their segments. */
+int wal_contents_visit(const struct wal_contents *contents,
+                       const struct wal_visit *visit, struct errmsg *msg);
+
+/* Reads skipped entries from their segments, which may be in use but must not be released.
+ * It may outlive `contents`, which must have skipped entries. */
+struct wal_reread *wal_reread_open(const struct wal_contents *contents);
+/* Accepts NULL. */
+void wal_reread_close(struct wal_reread *reread);
+/* Returns a skipped entry, which is valid until the next call. Blocks. It is fastest for
+ * ascending indexes. After an error only close is valid. */
+int wal_reread_entry(struct wal_reread *reread, uint64_t index,
+                     const struct raft_entry **out, struct errmsg *msg);
 
 /* Checks that the log has, or begins right after, the entry that a store has applied last.
  * The term matters: a WAL that lost its tail can end in entries that a later leader had
@@ -139,8 +186,9 @@ int wal_exists(const char *dir, bool *exists, struct errmsg *msg);
 /* Like wal_read, but starts at the oldest segment, so that every record is verified.
  * `contents->snapshot` is the position before the first entry, with term 0 if that is
  * unknown. Sets *segments to the number of segments. */
-int wal_read_whole(const char *dir, struct wal_contents *contents,
-                   size_t *segments, struct errmsg *msg);
+int wal_read_whole(const char *dir, const struct wal_options *options,
+                   struct wal_contents *contents, size_t *segments,
+                   struct errmsg *msg);
 
 /* Syncs what a killed process may have left only in the page cache, so that a power
  * failure cannot change what a reader has seen. */
@@ -193,11 +241,6 @@ int wal_scrub(const struct wal_scrub *scrub, struct errmsg *msg);
 /* Reads a WAL that may be in use. Its memory is 1 MB, plus the entries that were not
  * yet committed at some point of the WAL. One thread at a time may use it. */
 struct wal_cursor;
-
-struct wal_position {
-    uint64_t index;
-    uint64_t term;
-};
 
 /* `dir` must outlive the cursor. `first` is at least 1. */
 struct wal_cursor *wal_cursor_open(const char *dir, uint64_t first);

@@ -68,6 +68,7 @@ struct new_log {
     const char *dir;
     struct wal_metadata metadata;
     const struct raft_snapshot *before; /* snapshot record before the entries */
+    const struct wal_contents *source; /* its entries are copied; may be NULL */
     const struct raft_entry *entries;
     size_t entry_count;
     struct raft_hard_state hard_state;

@@ -1,6 +1,6 @@
 /* Whole segments from memory. The first byte says in how many the rest is
  * divided, and whether the checksums are made right first, so that the fuzzer
- * gets behind them. */
+ * gets behind them. It also says whether only the tail is kept. */
 #include "chorad/base/be.h"
 #include "chorad/base/check.h"
 #include "chorad/base/crc32c.h"
@@ -54,7 +54,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     if (data[0] & 4)
         fix_checksums(copy, size - 1);
     size_t part = (size - 1) / count;
+    replay.options.tail_only = data[0] & 8;
     wal_replay_run_init(&run, &replay, &contents);
+    run.commit = data[0] >> 4;
     for (size_t i = 0; i < count; i++) {
         size_t len = i + 1 == count ? size - 1 - part * i : part;
         struct wal_source source =
@@ -65,7 +67,9 @@ int LLVMFuzzerTestOneInput(const uint8_t *data, size_t size)
     }
     wal_replay_run_close(&run);
     for (size_t i = 0; i < contents.entry_count; i++)
-        CHECK(contents.entries[i].index == i + 1);
+        CHECK(contents.entries[i].index == contents.skipped + i + 1);
+    for (uint64_t i = 1; i <= contents.skipped; i++)
+        CHECK(wal_contents_term(&contents, i) > 0);
     wal_contents_close(&contents);
     wal_replay_close(&replay);
     free(copy);

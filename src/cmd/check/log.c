@@ -23,25 +23,41 @@ static bool is_readable(const struct raft_entry *entry)
     return err == 0;
 }
 
+struct entry_check {
+    struct check *check;
+    uint64_t term; /* of the previous entry */
+};
+
+static int check_log_entry(void *arg, const struct raft_entry *entry,
+                           struct errmsg *msg)
+{
+    struct entry_check *state = arg;
+    struct check *c = state->check;
+
+    (void)msg;
+    /* Terms never decrease within one Raft log, so a decrease suggests that
+     * two logs were mixed. */
+    if (entry->term < state->term)
+        check_found(c,
+                    "%s: entry %" PRIu64 " has term %" PRIu64
+                    ", but the previous entry has term %" PRIu64,
+                    c->place.wal_dir, entry->index, entry->term, state->term);
+    state->term = entry->term;
+    if (!is_readable(entry))
+        check_found(c, "%s: entry %" PRIu64 " cannot be decoded",
+                    c->place.wal_dir, entry->index);
+    return 0;
+}
+
 static void check_log_entries(struct check *c, const struct wal_contents *log)
 {
-    uint64_t term = log->snapshot.term;
+    struct entry_check state = {c, log->snapshot.term};
+    struct wal_visit visit = {.entry = check_log_entry, .arg = &state};
+    uint64_t term = wal_contents_term(log, c->last_entry);
+    struct errmsg msg = {""};
 
-    for (size_t i = 0; i < log->entry_count; i++) {
-        const struct raft_entry *entry = &log->entries[i];
-
-        /* Terms never decrease within one Raft log, so a decrease suggests that
-         * two logs were mixed. */
-        if (entry->term < term)
-            check_found(c,
-                        "%s: entry %" PRIu64 " has term %" PRIu64
-                        ", but the previous entry has term %" PRIu64,
-                        c->place.wal_dir, entry->index, entry->term, term);
-        term = entry->term;
-        if (!is_readable(entry))
-            check_found(c, "%s: entry %" PRIu64 " cannot be decoded",
-                        c->place.wal_dir, entry->index);
-    }
+    if (wal_contents_visit(log, &visit, &msg) < 0)
+        check_found(c, "%s", msg.text);
     if (log->hard_state.term < term)
         check_found(c,
                     "%s: entries have term %" PRIu64
@@ -60,12 +76,14 @@ static void check_whole_log(struct check *c)
     struct errmsg msg = {""};
     struct wal_contents log;
 
-    if (wal_read_whole(c->place.wal_dir, &log, &c->segments, &msg) < 0) {
+    if (wal_read_whole(c->place.wal_dir,
+                       &(struct wal_options){.tail_only = true}, &log,
+                       &c->segments, &msg) < 0) {
         check_found(c, "%s", msg.text);
         return;
     }
     c->first_entry = log.snapshot.index + 1;
-    c->last_entry = log.snapshot.index + log.entry_count;
+    c->last_entry = wal_contents_last(&log);
     c->commit = log.hard_state.commit;
     check_log_entries(c, &log);
     if (log.repaired && !c->quiet)
@@ -82,7 +100,8 @@ static void check_store_fits(struct check *c)
     struct errmsg msg = {""};
     struct wal_contents log;
 
-    if (wal_read(c->place.wal_dir, NULL, &log, &msg) < 0) {
+    if (wal_read(c->place.wal_dir, &(struct wal_options){.tail_only = true},
+                 &log, &msg) < 0) {
         check_found(c, "%s", msg.text);
         return;
     }

@@ -134,8 +134,7 @@ static int write_exported_log(struct export *e, uint64_t applied)
         .dir = dir.text,
         .metadata = e->log.metadata,
         .before = snapshot,
-        .entries = e->log.entries,
-        .entry_count = e->log.entry_count,
+        .source = &e->log,
         .hard_state = e->log.hard_state,
     };
     int err;
@@ -212,7 +211,8 @@ int export_run(const struct options *options)
     if (err == 0 && (options->to == NULL || options->to[0] == '\0'))
         err = err_set(&msg, ERR_INVALID, "--to is required");
     if (err == 0)
-        err = wal_read(e.place.wal_dir, NULL, &e.log, &msg);
+        err = wal_read(e.place.wal_dir,
+                       &(struct wal_options){.tail_only = true}, &e.log, &msg);
     if (err == 0)
         err = export_all(&e);
     if (err == 0)

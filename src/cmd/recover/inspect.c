@@ -82,30 +82,47 @@ static void inspect_conf_change(struct check *c, struct recovery_report *report,
                        "--force-new-cluster can discard it");
 }
 
+struct log_inspection {
+    struct check *check;
+    struct recovery_report *report;
+};
+
+static int visit_conf_change(void *arg, const struct raft_entry *entry,
+                             struct errmsg *msg)
+{
+    const struct log_inspection *inspection = arg;
+
+    (void)msg;
+    inspect_conf_change(inspection->check, inspection->report, entry);
+    return 0;
+}
+
 static void inspect_log(struct check *c, struct recovery_report *report)
 {
+    struct log_inspection inspection = {c, report};
+    struct wal_visit visit = {.after = c->applied,
+                              .only_changes = true,
+                              .entry = visit_conf_change,
+                              .arg = &inspection};
     struct errmsg msg = {""};
     struct wal_contents log;
 
-    if (wal_read(c->place.wal_dir, NULL, &log, &msg) < 0) {
+    if (wal_read(c->place.wal_dir, &(struct wal_options){.tail_only = true},
+                 &log, &msg) < 0) {
         check_found(c, "%s", msg.text);
         return;
     }
     report->cluster_id = log.metadata.cluster_id;
     report->member_id = log.metadata.node_id;
     report->term = log.hard_state.term;
-    report->last_index = log.snapshot.index + log.entry_count;
-    report->last_term = log.entry_count > 0
-                            ? log.entries[log.entry_count - 1].term
-                            : log.snapshot.term;
+    report->last_index = wal_contents_last(&log);
+    report->last_term = wal_contents_term(&log, report->last_index);
     /* The commit index is synced lazily, so the store's applied index may be
      * higher. */
     report->commit =
         log.hard_state.commit > c->applied ? log.hard_state.commit : c->applied;
-    for (size_t i = 0; i < log.entry_count; i++)
-        if (log.entries[i].index > c->applied &&
-            log.entries[i].type != RAFT_ENTRY_NORMAL)
-            inspect_conf_change(c, report, &log.entries[i]);
+    if (wal_contents_visit(&log, &visit, &msg) < 0)
+        check_found(c, "%s", msg.text);
     wal_contents_close(&log);
 }
 

@@ -207,6 +207,27 @@ static int check_record_length(struct wal_reader *r, uint64_t announced,
     return 0;
 }
 
+/* Detects a valid record behind a damaged frame, which may understate its length. */
+static int check_own_length(struct wal_reader *r, uint64_t announced,
+                            struct errmsg *msg)
+{
+    uint64_t offset = r->record_offset + WAL_FRAME_BYTES;
+    uint64_t rest = r->source->size - offset;
+    uint64_t len = rest < WAL_RECORD_HEAD_MAX ? rest : WAL_RECORD_HEAD_MAX;
+    const uint8_t *p;
+    int err = load_window(r, offset, (size_t)len, &p, msg);
+
+    if (err < 0)
+        return err;
+    len = wal_record_own_length(bytes_of(p, (size_t)len));
+    if (len == 0 || len == announced || len > rest || len > RECORD_MAX)
+        return 0;
+    err = load_window(r, offset, (size_t)len, &p, msg);
+    if (err == 0 && whole_record(r, p, (size_t)len) > 0)
+        return wal_reader_damaged(r, msg, "invalid record length");
+    return err;
+}
+
 static int end_torn(struct wal_reader *r)
 {
     MARK_RARE("wal: last record is torn");
@@ -257,18 +278,8 @@ static int judge_broken(struct wal_reader *r, size_t len, uint64_t announced,
         MARK_RARE("wal: last segment is damaged, not torn");
         return wal_reader_damaged(r, msg, "%s", what);
     }
-    /* The rest of the file is loaded, because a damaged frame may understate
-     * the record's length. */
-    uint64_t rest = r->source->size - offset;
-    if (rest > RECORD_MAX)
-        rest = RECORD_MAX;
-    err = load_window(r, offset, (size_t)rest, &p, msg);
-    if (err < 0)
-        return err;
-    size_t whole = whole_record(r, p, (size_t)rest);
-    if (whole > 0 && whole != announced)
-        return wal_reader_damaged(r, msg, "invalid record length");
-    return end_torn(r);
+    err = check_own_length(r, announced, msg);
+    return err < 0 ? err : end_torn(r);
 }
 
 /* Handles a zero frame, which normally ends the segment's records. If the next

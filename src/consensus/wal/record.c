@@ -137,6 +137,20 @@ bool wal_record_contradicts(struct bytes head, uint64_t length)
     return at + value != length;
 }
 
+uint64_t wal_record_own_length(struct bytes head)
+{
+    size_t at = 0;
+    uint64_t value = 0;
+
+    for (uint32_t number = 1; number <= 3; number++)
+        if (at == head.len ||
+            head.data[at++] !=
+                pb_key(number, number == 3 ? PB_LEN : PB_VARINT) ||
+            read_varint(head, &at, &value) < 0)
+            return 0;
+    return value <= UINT64_MAX - at ? at + value : 0;
+}
+
 int wal_record_get(struct wal_record *record, struct bytes in)
 {
     struct pb_reader r = pb_over(in);

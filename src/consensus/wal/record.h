@@ -60,6 +60,12 @@ static inline uint64_t wal_frame_pad_bytes(uint64_t frame)
  * may end inside the record's head. */
 bool wal_record_contradicts(struct bytes head, uint64_t length);
 
+/* Maximum bytes of a record before its data. */
+#define WAL_RECORD_HEAD_MAX 33
+/* Returns the length of the record that starts with `head` according to its own fields, or
+ * 0 if they are incomplete or invalid. */
+uint64_t wal_record_own_length(struct bytes head);
+
 /* ERR_CORRUPT if it isn't a walpb.Record. */
 int wal_record_get(struct wal_record *record, struct bytes in);
 int wal_metadata_get(struct wal_metadata *metadata, struct bytes in);

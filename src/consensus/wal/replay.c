@@ -135,8 +135,8 @@ static struct wal_snapshot *newest_valid(const struct wal_replay *replay,
     struct wal_snapshot *best = NULL;
     for (size_t i = 0; i < replay->candidate_count; i++) {
         struct wal_snapshot *s = &replay->candidates[i];
-        if (s->index > commit ||
-            (replay->snapshot_limit && s->index > replay->snapshot_limit))
+        if (s->index > commit || (replay->options.snapshot_limit &&
+                                  s->index > replay->options.snapshot_limit))
             continue;
         if (best == NULL || s->index > best->index)
             best = s;
@@ -171,13 +171,14 @@ static int find_snapshot(struct wal_replay *replay,
         contents->hard_state = last;
         return 0;
     }
-    return err_set(
-        msg, ERR_CORRUPT,
-        "%s: no snapshot record at or before index %" PRIu64 "; " WAL_ADVICE,
-        replay->dir,
-        replay->snapshot_limit && replay->snapshot_limit < last.commit
-            ? replay->snapshot_limit
-            : last.commit);
+    return err_set(msg, ERR_CORRUPT,
+                   "%s: no snapshot record at or before index %" PRIu64
+                   "; " WAL_ADVICE,
+                   replay->dir,
+                   replay->options.snapshot_limit &&
+                           replay->options.snapshot_limit < last.commit
+                       ? replay->options.snapshot_limit
+                       : last.commit);
 }
 
 /* Checks that the segments' sequence numbers are consecutive. Entry indexes
@@ -232,9 +233,11 @@ static int read_segments(struct wal_replay *replay,
 
     contents->hard_state = (struct raft_hard_state){0};
     wal_replay_run_init(&run, replay, contents);
+    run.commit = before.commit;
     for (size_t i = replay->start; i < replay->count && err == 0; i++) {
         struct wal_source source;
         char *path;
+        run.name = replay->segments[i].name;
         err = segment_source(replay, i, &source, &path, msg);
         if (err == 0)
             err = wal_replay_run_segment(&run, &source, i + 1 == replay->count,
@@ -290,7 +293,7 @@ int wal_read(const char *dir, const struct wal_options *options,
 {
     struct wal_replay replay = {
         .dir = dir,
-        .snapshot_limit = options != NULL ? options->snapshot_limit : 0,
+        .options = options != NULL ? *options : (struct wal_options){0},
     };
     int err = wal_replay(&replay, contents, msg);
     wal_replay_close(&replay);
@@ -309,10 +312,15 @@ int wal_exists(const char *dir, bool *exists, struct errmsg *msg)
     return err == ERR_NOTFOUND ? 0 : err;
 }
 
-int wal_read_whole(const char *dir, struct wal_contents *contents,
-                   size_t *segments, struct errmsg *msg)
+int wal_read_whole(const char *dir, const struct wal_options *options,
+                   struct wal_contents *contents, size_t *segments,
+                   struct errmsg *msg)
 {
-    struct wal_replay replay = {.dir = dir, .whole = true};
+    struct wal_replay replay = {
+        .dir = dir,
+        .options = options != NULL ? *options : (struct wal_options){0},
+        .whole = true,
+    };
     int err;
 
     *contents = (struct wal_contents){0};

@@ -18,7 +18,7 @@ struct wal_replay {
     const char *dir;
     /* Open for writing, with locks. */
     bool write;
-    uint64_t snapshot_limit;
+    struct wal_options options;
     /* Replay from the first segment. If a leader's snapshot replaced the log, the
      * contents restart after that snapshot. */
     bool whole;
@@ -69,6 +69,13 @@ struct wal_replay_run {
     bool has_metadata;
     bool segment_has_metadata;
     size_t entry_cap;
+
+    /* For `tail_only`. The caller sets the name of each segment, and the WAL's final commit
+     * index if it knows it. */
+    struct wal_name name;
+    uint64_t commit;
+    size_t freed; /* leading entries that are yet to be skipped */
+    uint64_t kept_bytes;
 };
 
 void wal_replay_run_init(struct wal_replay_run *run, struct wal_replay *replay,
@@ -77,5 +84,16 @@ int wal_replay_run_segment(struct wal_replay_run *run,
                            const struct wal_source *source, bool last,
                            struct errmsg *msg);
 void wal_replay_run_close(struct wal_replay_run *run);
+
+/* ---- contents.c ---- */
+
+/* Appends the entry that the reader has just returned, with its payload in the reader's
+ * window. `crc` is the running checksum before its record. */
+void wal_run_add_entry(struct wal_replay_run *run, struct raft_entry entry,
+                       uint32_t crc);
+/* Drops the entries after `index`, which is at least the snapshot's. */
+void wal_run_truncate(struct wal_replay_run *run, uint64_t index);
+/* Moves the freed entries from `entries` to `skipped`. */
+void wal_run_skip_freed(struct wal_replay_run *run);
 
 #endif

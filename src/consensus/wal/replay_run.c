@@ -2,48 +2,12 @@
  * earlier one and all that follow it, as in Raft (dissertation, 3.5). */
 #include "replay.h"
 
-#include "chorad/base/rare.h"
 #include <inttypes.h>
 #include <stdlib.h>
 
 /* Maximum term of an entry. No cluster holds this many elections, and almost
  * every member id is larger; see decode_entry_record. */
 #define TERM_MAX (UINT64_C(1) << 40)
-
-void wal_contents_close(struct wal_contents *contents)
-{
-    for (size_t i = 0; i < contents->entry_count; i++)
-        raft_entry_unref(&contents->entries[i]);
-    free(contents->entries);
-    for (size_t i = 0; i < contents->snapshot_count; i++)
-        raft_conf_state_close(&contents->snapshots[i].conf_state);
-    free(contents->snapshots);
-    raft_conf_state_close(&contents->snapshot.conf_state);
-    *contents = (struct wal_contents){0};
-}
-
-int wal_contents_check_applied(const struct wal_contents *contents,
-                               uint64_t index, uint64_t term,
-                               struct errmsg *msg)
-{
-    uint64_t first = contents->snapshot.index;
-    uint64_t last = first + contents->entry_count;
-    uint64_t logged;
-
-    if (index < first || index > last)
-        return err_set(msg, ERR_CORRUPT,
-                       "the store ends at entry %" PRIu64
-                       ", but the WAL has entries %" PRIu64 " to %" PRIu64,
-                       index, first + 1, last);
-    logged = index == first ? contents->snapshot.term
-                            : contents->entries[index - first - 1].term;
-    if (logged == term)
-        return 0;
-    return err_set(msg, ERR_CORRUPT,
-                   "entry %" PRIu64 " has term %" PRIu64
-                   " in the WAL, but term %" PRIu64 " in the store",
-                   index, logged, term);
-}
 
 void wal_replay_run_init(struct wal_replay_run *run, struct wal_replay *replay,
                          struct wal_contents *contents)
@@ -53,15 +17,8 @@ void wal_replay_run_init(struct wal_replay_run *run, struct wal_replay *replay,
 
 void wal_replay_run_close(struct wal_replay_run *run)
 {
+    wal_run_skip_freed(run);
     wal_reader_close(&run->reader);
-}
-
-static void truncate_entries(struct wal_contents *c, size_t count)
-{
-    while (c->entry_count > count) {
-        MARK_RARE("wal: replay drops an overwritten entry");
-        raft_entry_unref(&c->entries[--c->entry_count]);
-    }
 }
 
 /* The checksum does not cover the record's type, so a hard state must not be
@@ -113,7 +70,7 @@ int wal_check_record_type(const struct wal_reader *r,
 }
 
 static int take_entry(struct wal_replay_run *run, struct bytes data,
-                      struct errmsg *msg)
+                      uint32_t crc, struct errmsg *msg)
 {
     struct wal_contents *c = run->contents;
     struct raft_entry entry;
@@ -122,7 +79,7 @@ static int take_entry(struct wal_replay_run *run, struct bytes data,
     if (err < 0)
         return err;
     uint64_t base = c->snapshot.index;
-    uint64_t next = base + c->entry_count + 1;
+    uint64_t next = wal_contents_last(c) + 1;
     /* Only uncommitted entries are ever overwritten. */
     if (entry.index <= c->hard_state.commit)
         return wal_reader_damaged(&run->reader, msg,
@@ -137,16 +94,9 @@ static int take_entry(struct wal_replay_run *run, struct bytes data,
     run->replay->last_index = entry.index;
     /* A rewritten entry discards all later ones, even if its own index is at or
      * before the snapshot. */
-    if (entry.index <= base) {
-        truncate_entries(c, 0);
-        return 0;
-    }
-    truncate_entries(c, (size_t)(entry.index - base - 1));
-    c->entries = mem_grow(c->entries, &run->entry_cap, c->entry_count + 1,
-                          sizeof(c->entries[0]));
-    if (entry.len > 0)
-        entry.owner = shared_ref(run->reader.window);
-    c->entries[c->entry_count++] = entry;
+    wal_run_truncate(run, entry.index > base ? entry.index - 1 : base);
+    if (entry.index > base)
+        wal_run_add_entry(run, entry, crc);
     return 0;
 }
 
@@ -191,14 +141,15 @@ static int take_metadata(struct wal_replay_run *run, struct bytes data,
 static void take_place(struct wal_replay_run *run, const struct wal_snapshot *s)
 {
     struct wal_contents *c = run->contents;
-    uint64_t at = s->index - c->snapshot.index;
+    uint64_t base = c->snapshot.index;
 
-    if (at == 0 && c->entry_count > 0 && c->entries[0].term < s->term)
-        truncate_entries(c, 0);
-    if (!run->replay->whole || s->index <= c->snapshot.index ||
-        (at <= c->entry_count && c->entries[at - 1].term == s->term))
+    if (s->index == base && wal_contents_term(c, base + 1) < s->term)
+        wal_run_truncate(run, base);
+    if (!run->replay->whole || s->index <= base ||
+        (s->index <= wal_contents_last(c) &&
+         wal_contents_term(c, s->index) == s->term))
         return;
-    truncate_entries(c, 0);
+    wal_run_truncate(run, base);
     c->snapshot.index = s->index;
     c->snapshot.term = s->term;
 }
@@ -229,11 +180,12 @@ static int take_snapshot(struct wal_replay_run *run, struct bytes data,
 }
 
 static int replay_record(struct wal_replay_run *run,
-                         const struct wal_record *record, struct errmsg *msg)
+                         const struct wal_record *record, uint32_t crc,
+                         struct errmsg *msg)
 {
     switch (record->type) {
     case WAL_ENTRY:
-        return take_entry(run, record->data, msg);
+        return take_entry(run, record->data, crc, msg);
     case WAL_STATE:
         return take_state(run, record->data, msg);
     case WAL_METADATA:
@@ -259,8 +211,10 @@ int wal_replay_run_segment(struct wal_replay_run *run,
         wal_reader_init(r, source, last);
     r->find_holes = true;
     run->segment_has_metadata = false;
-    while ((err = wal_reader_next(r, &record, msg)) == 0 && !r->ended) {
-        err = replay_record(run, &record, msg);
+    for (uint32_t crc = r->crc;
+         (err = wal_reader_next(r, &record, msg)) == 0 && !r->ended;
+         crc = r->crc) {
+        err = replay_record(run, &record, crc, msg);
         if (err < 0)
             return err;
     }

@@ -279,7 +279,7 @@ int wal_open(struct wal **out, const char *dir,
     struct wal_replay replay = {
         .dir = dir,
         .write = true,
-        .snapshot_limit = options != NULL ? options->snapshot_limit : 0,
+        .options = options != NULL ? *options : (struct wal_options){0},
     };
     struct wal *wal = NULL;
 

@@ -73,8 +73,9 @@ static void expect_damage(struct wal_fixture *f, struct buf whole, size_t at,
     write_segment(f, holed);
     if (wal_read(f->dir, NULL, &contents, &f->msg) != ERR_CORRUPT)
         fail_msg("%zu zeros at byte %zu were accepted", len, at);
-    assert_int_equal(wal_read_whole(f->dir, &contents, &segments, &f->msg),
-                     ERR_CORRUPT);
+    assert_int_equal(
+        wal_read_whole(f->dir, NULL, &contents, &segments, &f->msg),
+        ERR_CORRUPT);
     assert_int_equal(wal_fixture_reopen(f), ERR_CORRUPT);
     assert_non_null(strstr(f->msg.text, f->dir));
     after = read_segment(f);

@@ -36,7 +36,8 @@ static void append_some(struct model *m)
     struct raft_hard_state hs;
 
     if (prng_below(&m->prng, 10) == 0) {
-        m->term++;
+        /* --force-new-cluster overwrites entries within their term. */
+        m->term += prng_below(&m->prng, 4) != 0;
         if (m->last > m->commit)
             first = m->commit + 1 + prng_below(&m->prng, m->last - m->commit);
     }
@@ -104,12 +105,61 @@ static void check(const struct model *m)
     }
 }
 
+struct walk {
+    const struct model *m;
+    uint64_t index;
+};
+
+static int check_visited(void *arg, const struct raft_entry *entry,
+                         struct errmsg *msg)
+{
+    struct walk *walk = arg;
+    uint64_t index = ++walk->index;
+
+    (void)msg;
+    assert_true(wal_fixture_is(entry, walk->m->terms[index], index,
+                               walk->m->lens[index]));
+    return 0;
+}
+
+/* A reader that keeps only the tail stays within its limits, and reaches every entry. */
+static void check_tail(struct model *m)
+{
+    struct wal_options options = {
+        .tail_only = true,
+        .keep = {prng_below(&m->prng, 30), prng_below(&m->prng, 20000)},
+    };
+    struct walk walk = {m, m->snapshot +
+                               prng_below(&m->prng, m->last - m->snapshot + 1)};
+    struct wal_visit visit = {
+        .after = walk.index, .entry = check_visited, .arg = &walk};
+    struct wal_contents c;
+    uint64_t bytes = 0;
+    uint64_t first;
+
+    assert_int_equal(wal_read(m->f.dir, &options, &c, &m->f.msg), 0);
+    assert_int_equal(wal_contents_last(&c), m->last);
+    first = m->snapshot + c.skipped + 1;
+    assert_true(c.skipped == 0 || first <= m->commit);
+    for (size_t i = 0; i < c.entry_count; i++)
+        bytes += c.entries[i].len;
+    assert_true(first >= m->commit ||
+                (m->commit - first < options.keep.entries &&
+                 bytes <= options.keep.bytes));
+    for (uint64_t i = m->snapshot + 1; i <= m->last; i++)
+        assert_int_equal(wal_contents_term(&c, i), m->terms[i]);
+    assert_int_equal(wal_contents_visit(&c, &visit, &m->f.msg), 0);
+    assert_int_equal(walk.index, m->last);
+    wal_contents_close(&c);
+}
+
 static void reopen(struct model *m)
 {
     if (wal_fixture_reopen(&m->f) != 0)
         fail_msg("%s", m->f.msg.text);
     assert_false(m->f.contents.repaired);
     check(m);
+    check_tail(m);
 }
 
 /* Cuts the end of the last segment off; what is left is a beginning of what
